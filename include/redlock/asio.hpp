@@ -57,10 +57,10 @@
 #include "redlock/async.hpp"
 
 #ifdef REDLOCK_BOOST_ASIO
-namespace redlock::inline v0_2::asio::inline on_boost {
+namespace redlock::inline v0_3::asio::inline on_boost {
 namespace net = ::boost::asio;
 #else
-namespace redlock::inline v0_2::asio::inline on_standalone {
+namespace redlock::inline v0_3::asio::inline on_standalone {
 namespace net = ::asio;
 #endif
 
@@ -409,4 +409,4 @@ class BasicRedlock {
 
 using Redlock = BasicRedlock<>;
 
-}  // namespace redlock::inline v0_2::asio
+}  // namespace redlock::inline v0_3::asio

@@ -15,7 +15,7 @@
 #include "redlock/system/ref.hpp"
 #include "redlock/task.hpp"
 
-namespace redlock::inline v0_2 {
+namespace redlock::inline v0_3 {
 
 namespace detail {
 
@@ -141,7 +141,7 @@ inline void spawn(Task<> task) {
     [](Task<> own) -> detail::Spawned { co_await std::move(own); }(std::move(task));
 }
 
-}  // namespace redlock::inline v0_2
+}  // namespace redlock::inline v0_3
 
 #ifndef REDLOCK_COMPILED
 #include "redlock/impl/async.hpp"

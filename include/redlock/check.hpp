@@ -14,7 +14,7 @@
 
 #include "redlock/result.hpp"
 
-namespace redlock::inline v0_2 {
+namespace redlock::inline v0_3 {
 
 /// How bad a finding is.
 enum class Severity : std::uint8_t {
@@ -144,7 +144,7 @@ std::basic_ostream<char, Traits>& operator<<(std::basic_ostream<char, Traits>& o
     return out << to_string(report);
 }
 
-}  // namespace redlock::inline v0_2
+}  // namespace redlock::inline v0_3
 
 #ifndef REDLOCK_COMPILED
 #include "redlock/impl/check.hpp"

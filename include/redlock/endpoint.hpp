@@ -15,7 +15,7 @@
 #include "redlock/fwd.hpp"
 #include "redlock/version.hpp"
 
-namespace redlock::inline v0_2 {
+namespace redlock::inline v0_3 {
 
 namespace detail {
 
@@ -200,7 +200,7 @@ concept NodesLike = StringLike<T> || RangeOf<T, Endpoint> || std::same_as<T, End
 
 }  // namespace detail
 
-}  // namespace redlock::inline v0_2
+}  // namespace redlock::inline v0_3
 
 #ifndef REDLOCK_COMPILED
 #include "redlock/impl/endpoint.hpp"

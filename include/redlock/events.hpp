@@ -12,7 +12,7 @@
 
 #include "redlock/result.hpp"
 
-namespace redlock::inline v0_2 {
+namespace redlock::inline v0_3 {
 
 /// What all events say. They hold no password, no user and no Token; fencing tokens are no secret.
 struct Event {
@@ -168,4 +168,4 @@ class Observer {
     virtual void on_closed(const Event& /*event*/) {}
 };
 
-}  // namespace redlock::inline v0_2
+}  // namespace redlock::inline v0_3

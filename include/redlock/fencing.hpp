@@ -23,7 +23,7 @@
 #include "redlock/result.hpp"
 #include "redlock/token.hpp"
 
-namespace redlock::inline v0_2 {
+namespace redlock::inline v0_3 {
 
 namespace detail {
 
@@ -271,4 +271,4 @@ inline constexpr std::string_view postgres_fence =
     "ON CONFLICT (resource) DO UPDATE SET token = EXCLUDED.token WHERE f.token <= EXCLUDED.token "
     "RETURNING f.token";
 
-}  // namespace redlock::inline v0_2
+}  // namespace redlock::inline v0_3

@@ -4,7 +4,7 @@
 
 #include "redlock/version.hpp"
 
-namespace redlock::inline v0_2 {
+namespace redlock::inline v0_3 {
 
 namespace hiredis {
 class Transport;
@@ -51,4 +51,4 @@ template <class TimePoint>
 class Lease;
 }  // namespace detail
 
-}  // namespace redlock::inline v0_2
+}  // namespace redlock::inline v0_3

@@ -10,7 +10,7 @@
 
 #include "redlock/token.hpp"
 
-namespace redlock::inline v0_2 {
+namespace redlock::inline v0_3 {
 
 /// Lock::detach() returns it and Redlock::adopt() takes it. Anyone who knows it can hold, extend and unlock:
 /// send it as you would send a password, and adopt it once. Two clients that adopt it both hold the lock,
@@ -39,7 +39,7 @@ struct Handoff {
     [[nodiscard]] static Handoff parse(std::string_view text);
 };
 
-}  // namespace redlock::inline v0_2
+}  // namespace redlock::inline v0_3
 
 #ifndef REDLOCK_COMPILED
 #include "redlock/impl/handoff.hpp"

@@ -19,7 +19,7 @@
 #include "redlock/system/ref.hpp"
 #include "redlock/token.hpp"
 
-namespace redlock::inline v0_2 {
+namespace redlock::inline v0_3 {
 
 namespace detail {
 template <class Transport, class Clock>
@@ -146,7 +146,7 @@ class BasicLock {
     LeasePtr lease_;
 };
 
-}  // namespace redlock::inline v0_2
+}  // namespace redlock::inline v0_3
 
 #ifdef REDLOCK_COMPILED
 extern template class redlock::BasicLock<redlock::hiredis::Transport, redlock::LeaseClock>;

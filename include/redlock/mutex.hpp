@@ -14,7 +14,7 @@
 #include "redlock/redlock.hpp"
 #include "redlock/result.hpp"
 
-namespace redlock::inline v0_2 {
+namespace redlock::inline v0_3 {
 
 namespace detail {
 
@@ -123,7 +123,7 @@ class BasicMutex {
     std::optional<lock_type> lock_;  ///< of the thread that is within
 };
 
-}  // namespace redlock::inline v0_2
+}  // namespace redlock::inline v0_3
 
 #ifdef REDLOCK_COMPILED
 extern template class redlock::BasicMutex<redlock::hiredis::Transport, redlock::LeaseClock>;

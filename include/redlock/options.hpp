@@ -15,7 +15,7 @@
 #include "redlock/fwd.hpp"
 #include "redlock/result.hpp"
 
-namespace redlock::inline v0_2 {
+namespace redlock::inline v0_3 {
 
 /// As LockOptions::wait: until the lock is got or a stop is requested.
 inline constexpr std::chrono::milliseconds forever = std::chrono::milliseconds::max();
@@ -234,7 +234,7 @@ struct AsyncOptions {
     detail::Member<Executor> executor{};
 };
 
-}  // namespace redlock::inline v0_2
+}  // namespace redlock::inline v0_3
 
 #ifndef REDLOCK_COMPILED
 #include "redlock/impl/options.hpp"

@@ -22,7 +22,7 @@
 
 #include "redlock/events.hpp"
 
-namespace redlock::inline v0_2 {
+namespace redlock::inline v0_3 {
 
 /// What the metrics are labelled with.
 struct PrometheusOptions {
@@ -287,4 +287,4 @@ class PrometheusObserver final : public Observer {
     std::map<const void*, Redlock> redlocks_;
 };
 
-}  // namespace redlock::inline v0_2
+}  // namespace redlock::inline v0_3

@@ -24,7 +24,7 @@
 #include "redlock/result.hpp"
 #include "redlock/version.hpp"
 
-namespace redlock::inline v0_2 {
+namespace redlock::inline v0_3 {
 
 namespace detail {
 /// For <redlock/asio.hpp>: whether this Redlock drives the calls of the Lock, or the Lock owns nothing.
@@ -250,7 +250,7 @@ class BasicRedlock {
 template <class Transport>
 BasicRedlock(std::unique_ptr<Transport>, const Options& = {}) -> BasicRedlock<Transport, LeaseClock>;
 
-}  // namespace redlock::inline v0_2
+}  // namespace redlock::inline v0_3
 
 #ifdef REDLOCK_COMPILED
 extern template class redlock::BasicRedlock<redlock::hiredis::Transport, redlock::LeaseClock>;

@@ -21,7 +21,7 @@
 #include "redlock/token.hpp"
 #include "redlock/voting/quorum.hpp"
 
-namespace redlock::inline v0_2::detail {
+namespace redlock::inline v0_3::detail {
 
 template <class Transport, class Clock>
 class Adoption {
@@ -128,4 +128,4 @@ class Adoption {
     RoundFactory<Transport, Clock>& rounds_;
 };
 
-}  // namespace redlock::inline v0_2::detail
+}  // namespace redlock::inline v0_3::detail

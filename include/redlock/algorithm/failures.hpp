@@ -19,7 +19,7 @@
 #include "redlock/voting/claim.hpp"
 #include "redlock/voting/quorum.hpp"
 
-namespace redlock::inline v0_2::detail {
+namespace redlock::inline v0_3::detail {
 
 /// Names the first resources of a claim, and says how many more there are.
 [[nodiscard]] inline std::string describe(const Claim& claim) { return in_quotes(claim.resources); }
@@ -111,4 +111,4 @@ namespace redlock::inline v0_2::detail {
         joined({"the ttl is ", ttl.count(), " ms, but must be more than the drift of ", least, " µs"})};
 }
 
-}  // namespace redlock::inline v0_2::detail
+}  // namespace redlock::inline v0_3::detail

@@ -15,7 +15,7 @@
 #include "redlock/voting/numbers.hpp"
 #include "redlock/voting/quorum.hpp"
 
-namespace redlock::inline v0_2::detail {
+namespace redlock::inline v0_3::detail {
 
 /// One per resource, in the order of the claim; empty without fencing. Of an acquire that takes several
 /// numbers of each it is the last of them.
@@ -98,4 +98,4 @@ class HighestFence {
     return known;
 }
 
-}  // namespace redlock::inline v0_2::detail
+}  // namespace redlock::inline v0_3::detail

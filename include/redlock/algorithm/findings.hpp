@@ -28,7 +28,7 @@
 #include "redlock/voting/questions.hpp"
 #include "redlock/voting/quorum.hpp"
 
-namespace redlock::inline v0_2::detail {
+namespace redlock::inline v0_3::detail {
 
 /// The findings on one node.
 class NodeExamination {
@@ -446,4 +446,4 @@ inline void examine_own_clock(const std::vector<NodeFacts>& all, std::chrono::mi
     return report;
 }
 
-}  // namespace redlock::inline v0_2::detail
+}  // namespace redlock::inline v0_3::detail

@@ -20,7 +20,7 @@
 #include "redlock/token.hpp"
 #include "redlock/voting/quorum.hpp"
 
-namespace redlock::inline v0_2::detail {
+namespace redlock::inline v0_3::detail {
 
 /// Where the node has no key, its vote is the one it would give on an attempt, as far as that is known.
 [[nodiscard]] inline Inspection::Node inspected_node(NodeReport report, const Ballot& ballot,
@@ -79,4 +79,4 @@ inline void conclude(Inspection& inspection) {
     return inspection;
 }
 
-}  // namespace redlock::inline v0_2::detail
+}  // namespace redlock::inline v0_3::detail

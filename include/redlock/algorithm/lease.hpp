@@ -25,7 +25,7 @@
 #include "redlock/voting/numbers.hpp"
 #include "redlock/voting/quorum.hpp"
 
-namespace redlock::inline v0_2::detail {
+namespace redlock::inline v0_3::detail {
 
 /// How the holder's right stands. Only `held` may still act, and only before valid_until.
 enum class Hold : std::uint8_t { held, lost, released };
@@ -380,4 +380,4 @@ class Lease : public TimerEntry<TimePoint> {
     std::vector<SuspendedPtr> extensions_;  ///< the driver's: those that wait for their turn; seldom any
 };
 
-}  // namespace redlock::inline v0_2::detail
+}  // namespace redlock::inline v0_3::detail

@@ -4,7 +4,7 @@
 
 #include "redlock/algorithm/lease.hpp"
 
-namespace redlock::inline v0_2::detail {
+namespace redlock::inline v0_3::detail {
 
 /// Told on any thread, with no lock held.
 template <class TimePoint>
@@ -20,4 +20,4 @@ struct LeaseEvents {
     ~LeaseEvents() = default;
 };
 
-}  // namespace redlock::inline v0_2::detail
+}  // namespace redlock::inline v0_3::detail

@@ -12,7 +12,7 @@
 #include "redlock/text/printable.hpp"
 #include "redlock/voting/questions.hpp"
 
-namespace redlock::inline v0_2::detail {
+namespace redlock::inline v0_3::detail {
 
 class MissingRights {
    public:
@@ -88,4 +88,4 @@ class MissingRights {
     std::vector<std::string> losses_{};
 };
 
-}  // namespace redlock::inline v0_2::detail
+}  // namespace redlock::inline v0_3::detail

@@ -13,7 +13,7 @@
 #include "redlock/result.hpp"
 #include "redlock/voting/questions.hpp"
 
-namespace redlock::inline v0_2::detail {
+namespace redlock::inline v0_3::detail {
 
 /// One answer to a question: its text, or that of an error.
 struct Said {
@@ -49,4 +49,4 @@ struct NodeFacts {
     std::optional<Objection> objection{};  ///< why it does not vote in acquires
 };
 
-}  // namespace redlock::inline v0_2::detail
+}  // namespace redlock::inline v0_3::detail

@@ -29,7 +29,7 @@
 #include "redlock/token.hpp"
 #include "redlock/voting/quorum.hpp"
 
-namespace redlock::inline v0_2::detail {
+namespace redlock::inline v0_3::detail {
 
 template <class Transport, class Clock>
 class Protocol {
@@ -278,4 +278,4 @@ class Protocol {
     LeaseEvents<TimePoint>& events_;
 };
 
-}  // namespace redlock::inline v0_2::detail
+}  // namespace redlock::inline v0_3::detail

@@ -10,7 +10,7 @@
 #include "redlock/text/tls_faults.hpp"
 #include "redlock/version.hpp"
 
-namespace redlock::inline v0_2::detail {
+namespace redlock::inline v0_3::detail {
 
 /// Words in the reason, and what to do then.
 struct Remedy {
@@ -114,4 +114,4 @@ inline constexpr std::string_view silent_end_remedy =
                       "correct the host and the port in the URI: is it a Redis server? See also its log");
 }
 
-}  // namespace redlock::inline v0_2::detail
+}  // namespace redlock::inline v0_3::detail

@@ -11,7 +11,7 @@
 #include "redlock/options.hpp"
 #include "redlock/result.hpp"
 
-namespace redlock::inline v0_2::detail {
+namespace redlock::inline v0_3::detail {
 
 /// The longest wait that is counted, so that adding it to a point in time cannot overflow.
 inline constexpr std::chrono::milliseconds ages = std::chrono::hours{24 * 365 * 100};
@@ -87,4 +87,4 @@ struct TimeBudget {
     return is_granted && is_denied;
 }
 
-}  // namespace redlock::inline v0_2::detail
+}  // namespace redlock::inline v0_3::detail

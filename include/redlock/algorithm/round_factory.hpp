@@ -22,7 +22,7 @@
 #include "redlock/voting/command.hpp"
 #include "redlock/voting/quorum.hpp"
 
-namespace redlock::inline v0_2::detail {
+namespace redlock::inline v0_3::detail {
 
 /// What an attempt asks for.
 struct Attempt {
@@ -218,4 +218,4 @@ class RoundFactory {
     HighestFence highest_fence_;
 };
 
-}  // namespace redlock::inline v0_2::detail
+}  // namespace redlock::inline v0_3::detail

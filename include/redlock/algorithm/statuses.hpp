@@ -14,7 +14,7 @@
 #include "redlock/node_status.hpp"
 #include "redlock/result.hpp"
 
-namespace redlock::inline v0_2::detail {
+namespace redlock::inline v0_3::detail {
 
 [[nodiscard]] inline NodeStatus::Role role_by(std::string_view fault) noexcept {
     if (fault == not_a_master.text) return NodeStatus::Role::replica;
@@ -52,4 +52,4 @@ template <class EngineType>
     return status;
 }
 
-}  // namespace redlock::inline v0_2::detail
+}  // namespace redlock::inline v0_3::detail

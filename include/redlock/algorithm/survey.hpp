@@ -22,7 +22,7 @@
 #include "redlock/voting/command.hpp"
 #include "redlock/voting/questions.hpp"
 
-namespace redlock::inline v0_2::detail {
+namespace redlock::inline v0_3::detail {
 
 /// One survey. Changes nothing on the nodes.
 template <class Transport, class Clock>
@@ -260,4 +260,4 @@ class Survey {
     RoundPtr last_;
 };
 
-}  // namespace redlock::inline v0_2::detail
+}  // namespace redlock::inline v0_3::detail

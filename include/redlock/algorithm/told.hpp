@@ -10,7 +10,7 @@
 #include "redlock/events.hpp"
 #include "redlock/result.hpp"
 
-namespace redlock::inline v0_2::detail {
+namespace redlock::inline v0_3::detail {
 
 template <class E>
 [[nodiscard]] E event_of(const Claim& claim) {
@@ -90,4 +90,4 @@ void tell_late_renewal(const Lease<TimePoint>& lease, TimePoint now) noexcept {
     lease.events->tell(&Observer::on_renewal_late, event, lease.claim);
 }
 
-}  // namespace redlock::inline v0_2::detail
+}  // namespace redlock::inline v0_3::detail

@@ -12,7 +12,7 @@
 #include "redlock/options.hpp"
 #include "redlock/system/ref.hpp"
 
-namespace redlock::inline v0_2::detail {
+namespace redlock::inline v0_3::detail {
 
 /// Thousands of calls may begin at once. What is more than keeps the nodes busy would only wait there, beyond
 /// its deadline; so it waits here, where no time counts yet. Only the driver uses it.
@@ -80,4 +80,4 @@ class Admission {
     std::deque<SuspendedPtr> others_;
 };
 
-}  // namespace redlock::inline v0_2::detail
+}  // namespace redlock::inline v0_3::detail

@@ -12,7 +12,7 @@
 #include "redlock/engine/round.hpp"
 #include "redlock/system/ref.hpp"
 
-namespace redlock::inline v0_2::detail {
+namespace redlock::inline v0_3::detail {
 
 // Each await_suspend() that lets another thread resume the coroutine is gnu::noinline. clang++ before 17 may
 // keep local variables of what it inlines into a coroutine in its frame, which that thread may destroy
@@ -158,4 +158,4 @@ class OnCaller final : private Callback {
     std::exception_ptr error_;
 };
 
-}  // namespace redlock::inline v0_2::detail
+}  // namespace redlock::inline v0_3::detail

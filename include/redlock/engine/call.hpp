@@ -9,7 +9,7 @@
 #include "redlock/options.hpp"
 #include "redlock/system/ref.hpp"
 
-namespace redlock::inline v0_2::detail {
+namespace redlock::inline v0_3::detail {
 
 struct SuspendedBase;
 
@@ -65,4 +65,4 @@ class ParkedCalls {
     Call* last_ = nullptr;
 };
 
-}  // namespace redlock::inline v0_2::detail
+}  // namespace redlock::inline v0_3::detail

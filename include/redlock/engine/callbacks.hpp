@@ -9,7 +9,7 @@
 
 #include "redlock/options.hpp"
 
-namespace redlock::inline v0_2::detail {
+namespace redlock::inline v0_3::detail {
 
 /// The thread that runs it drives nothing meanwhile.
 struct Callback {
@@ -53,4 +53,4 @@ void run_by(const std::shared_ptr<const Executor>& executor, Work work) noexcept
     }
 }
 
-}  // namespace redlock::inline v0_2::detail
+}  // namespace redlock::inline v0_3::detail

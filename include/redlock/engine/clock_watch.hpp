@@ -13,7 +13,7 @@
 #include "redlock/text/printable.hpp"
 #include "redlock/text/times.hpp"
 
-namespace redlock::inline v0_2::detail {
+namespace redlock::inline v0_3::detail {
 
 /// When a node's wall clock was seen to jump, and how far.
 template <class TimePoint>
@@ -141,4 +141,4 @@ class ClockWatch {
     return joined({"its clock has jumped by ", signed_time(by)});
 }
 
-}  // namespace redlock::inline v0_2::detail
+}  // namespace redlock::inline v0_3::detail

@@ -30,7 +30,7 @@
 #include "redlock/voting/numbers.hpp"
 #include "redlock/voting/quorum.hpp"
 
-namespace redlock::inline v0_2::detail {
+namespace redlock::inline v0_3::detail {
 
 /// Told when the driver begins to wait in the transport, and when it is back, before anything is reported.
 struct DriverEvents {
@@ -318,4 +318,4 @@ class Dispatcher final : private TransportEvents, private RequestEvents<typename
     TimePoint turn_began_{};  ///< read once for the latencies of a turn; decisions read the clock themselves
 };
 
-}  // namespace redlock::inline v0_2::detail
+}  // namespace redlock::inline v0_3::detail

@@ -14,7 +14,7 @@
 #include "redlock/result.hpp"
 #include "redlock/text/printable.hpp"
 
-namespace redlock::inline v0_2::detail {
+namespace redlock::inline v0_3::detail {
 
 /// FNV-1a: the same in every process.
 [[nodiscard]] inline std::uint64_t hash_of(std::string_view text, std::uint64_t seed = 0xcbf29ce484222325) {
@@ -121,4 +121,4 @@ class Eligibility {
     bool is_unknown_ = true;  ///< the server does not say which process it is
 };
 
-}  // namespace redlock::inline v0_2::detail
+}  // namespace redlock::inline v0_3::detail

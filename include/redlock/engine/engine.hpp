@@ -24,7 +24,7 @@
 #include "redlock/system/ref.hpp"
 #include "redlock/task.hpp"
 
-namespace redlock::inline v0_2::detail {
+namespace redlock::inline v0_3::detail {
 
 template <class Transport, class Clock>
 class Engine final : public EventLoop<Transport, Clock> {
@@ -164,4 +164,4 @@ class Engine final : public EventLoop<Transport, Clock> {
     }
 };
 
-}  // namespace redlock::inline v0_2::detail
+}  // namespace redlock::inline v0_3::detail

@@ -29,7 +29,7 @@
 #include "redlock/options.hpp"
 #include "redlock/system/ref.hpp"
 
-namespace redlock::inline v0_2::detail {
+namespace redlock::inline v0_3::detail {
 
 template <class Transport, class Clock>
 class EventLoop : private DriverEvents {
@@ -486,4 +486,4 @@ class EventLoop : private DriverEvents {
     bool must_wake_driver_ = false;  ///< it is in the transport's poll, and does not know yet of a change
 };
 
-}  // namespace redlock::inline v0_2::detail
+}  // namespace redlock::inline v0_3::detail

@@ -18,7 +18,7 @@
 #include "redlock/system/ref.hpp"
 #include "redlock/system/threads.hpp"
 
-namespace redlock::inline v0_2::detail {
+namespace redlock::inline v0_3::detail {
 
 [[nodiscard]] inline std::chrono::microseconds in_us(std::chrono::nanoseconds time) noexcept {
     return std::chrono::duration_cast<std::chrono::microseconds>(time);
@@ -164,4 +164,4 @@ class EventQueue final : public Counted {
     std::thread thread_;  ///< since the first event
 };
 
-}  // namespace redlock::inline v0_2::detail
+}  // namespace redlock::inline v0_3::detail

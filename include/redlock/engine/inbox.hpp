@@ -11,7 +11,7 @@
 #include "redlock/engine/suspended.hpp"
 #include "redlock/system/ref.hpp"
 
-namespace redlock::inline v0_2::detail {
+namespace redlock::inline v0_3::detail {
 
 /// The engine's mutex guards it.
 template <class TimePoint>
@@ -69,4 +69,4 @@ class Inbox {
     std::vector<Call*> cancelled_;
 };
 
-}  // namespace redlock::inline v0_2::detail
+}  // namespace redlock::inline v0_3::detail

@@ -11,7 +11,7 @@
 
 #include "redlock/system/ref.hpp"
 
-namespace redlock::inline v0_2::detail {
+namespace redlock::inline v0_3::detail {
 
 /// A node's present connection, or its last one.
 template <class TimePoint>
@@ -102,4 +102,4 @@ class KeyRecords final : public Counted {
     std::vector<Record> records_;
 };
 
-}  // namespace redlock::inline v0_2::detail
+}  // namespace redlock::inline v0_3::detail

@@ -15,7 +15,7 @@
 #include "redlock/engine/event_queue.hpp"
 #include "redlock/events.hpp"
 
-namespace redlock::inline v0_2::detail {
+namespace redlock::inline v0_3::detail {
 
 /// Tells the observer what becomes of each node, and nothing twice. Without an observer it does nothing.
 template <class Transport, class Clock>
@@ -79,4 +79,4 @@ class NodeEvents {
     std::vector<Told> told_;  ///< of each node, last
 };
 
-}  // namespace redlock::inline v0_2::detail
+}  // namespace redlock::inline v0_3::detail

@@ -19,7 +19,7 @@
 #include "redlock/engine/transport.hpp"
 #include "redlock/voting/quorum.hpp"
 
-namespace redlock::inline v0_2::detail {
+namespace redlock::inline v0_3::detail {
 
 /// What the engine knows of one node.
 template <class TimePoint>
@@ -124,4 +124,4 @@ class Nodes {
     std::vector<Node<TimePoint>> nodes_;
 };
 
-}  // namespace redlock::inline v0_2::detail
+}  // namespace redlock::inline v0_3::detail

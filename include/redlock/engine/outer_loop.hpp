@@ -8,7 +8,7 @@
 
 #include "redlock/engine/transport.hpp"
 
-namespace redlock::inline v0_2::detail {
+namespace redlock::inline v0_3::detail {
 
 /// The engine's mutex guards all but acknowledge(). Of a transport without a descriptor it only notes who
 /// polls.
@@ -60,4 +60,4 @@ class OuterLoop {
     std::optional<std::chrono::steady_clock::time_point> next_turn_;
 };
 
-}  // namespace redlock::inline v0_2::detail
+}  // namespace redlock::inline v0_3::detail

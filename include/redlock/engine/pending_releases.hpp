@@ -15,7 +15,7 @@
 #include "redlock/engine/timers.hpp"
 #include "redlock/system/ref.hpp"
 
-namespace redlock::inline v0_2::detail {
+namespace redlock::inline v0_3::detail {
 
 /// The pending releases of one node, and when they are sent again.
 ///
@@ -135,4 +135,4 @@ class PendingReleases {
     std::optional<TimePoint> repeat_at_;  ///< the end of the pause
 };
 
-}  // namespace redlock::inline v0_2::detail
+}  // namespace redlock::inline v0_3::detail

@@ -10,7 +10,7 @@
 #include "redlock/engine/round.hpp"
 #include "redlock/system/ref.hpp"
 
-namespace redlock::inline v0_2::detail {
+namespace redlock::inline v0_3::detail {
 
 /// How many requests, and their bytes.
 struct Load {
@@ -69,4 +69,4 @@ class RequestQueue {
     std::array<Load, 2> loads_;  ///< of other requests, and of releases
 };
 
-}  // namespace redlock::inline v0_2::detail
+}  // namespace redlock::inline v0_3::detail

@@ -20,7 +20,7 @@
 #include "redlock/voting/command.hpp"
 #include "redlock/voting/reply.hpp"
 
-namespace redlock::inline v0_2::detail {
+namespace redlock::inline v0_3::detail {
 
 /// What the requests report.
 template <class TimePoint>
@@ -432,4 +432,4 @@ class Requests {
     NodeEvents<Transport, Clock> node_events_;
 };
 
-}  // namespace redlock::inline v0_2::detail
+}  // namespace redlock::inline v0_3::detail

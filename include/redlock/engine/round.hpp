@@ -22,7 +22,7 @@
 #include "redlock/voting/quorum.hpp"
 #include "redlock/voting/reply.hpp"
 
-namespace redlock::inline v0_2::detail {
+namespace redlock::inline v0_3::detail {
 
 /// What the engine has to know of a kind of command.
 struct CommandTraits {
@@ -154,4 +154,4 @@ struct Round final : Suspended<TimePoint> {
     }
 };
 
-}  // namespace redlock::inline v0_2::detail
+}  // namespace redlock::inline v0_3::detail

@@ -8,7 +8,7 @@
 #include "redlock/engine/timers.hpp"
 #include "redlock/system/ref.hpp"
 
-namespace redlock::inline v0_2::detail {
+namespace redlock::inline v0_3::detail {
 
 struct Call;
 
@@ -59,4 +59,4 @@ struct Suspended : SuspendedBase, TimerEntry<TimePoint> {
     Ref<Suspended> next_resumed{};  ///< in the Inbox
 };
 
-}  // namespace redlock::inline v0_2::detail
+}  // namespace redlock::inline v0_3::detail

@@ -11,7 +11,7 @@
 #include "redlock/clock.hpp"
 #include "redlock/system/ref.hpp"
 
-namespace redlock::inline v0_2::detail {
+namespace redlock::inline v0_3::detail {
 
 /// Where an entry stands in each of the heaps, from 1; 0: it is in none.
 template <class TimePoint>
@@ -157,4 +157,4 @@ class Timers {
     TimerHeaps<TimePoint> heaps_;
 };
 
-}  // namespace redlock::inline v0_2::detail
+}  // namespace redlock::inline v0_3::detail

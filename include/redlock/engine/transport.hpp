@@ -14,7 +14,7 @@
 #include "redlock/result.hpp"
 #include "redlock/voting/reply.hpp"
 
-namespace redlock::inline v0_2::detail {
+namespace redlock::inline v0_3::detail {
 
 /// How a node can be made to run a script.
 enum class Scripts : std::uint8_t {
@@ -155,4 +155,4 @@ concept IsPollable = requires(T& transport, std::optional<std::chrono::nanosecon
     transport.clear_signal();
 };
 
-}  // namespace redlock::inline v0_2::detail
+}  // namespace redlock::inline v0_3::detail

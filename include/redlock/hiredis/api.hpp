@@ -13,7 +13,7 @@
 #pragma GCC diagnostic pop
 #endif
 
-namespace redlock::inline v0_2::hiredis {
+namespace redlock::inline v0_3::hiredis {
 
 /// Frees what redisCommand() returns.
 struct FreeReply {
@@ -21,4 +21,4 @@ struct FreeReply {
 };
 using ReplyPtr = std::unique_ptr<redisReply, FreeReply>;
 
-}  // namespace redlock::inline v0_2::hiredis
+}  // namespace redlock::inline v0_3::hiredis

@@ -30,7 +30,7 @@
 #include "redlock/text/printable.hpp"
 #include "redlock/text/tls_faults.hpp"
 
-namespace redlock::inline v0_2::hiredis {
+namespace redlock::inline v0_3::hiredis {
 
 /// What both connections of a node remember of it: the one for requests and the subscription.
 template <class System>
@@ -433,4 +433,4 @@ class ConnectAttempt {
     std::optional<Reason> reason_;
 };
 
-}  // namespace redlock::inline v0_2::hiredis
+}  // namespace redlock::inline v0_3::hiredis

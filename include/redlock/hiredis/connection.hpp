@@ -31,7 +31,7 @@
 #include "redlock/text/printable.hpp"
 #include "redlock/voting/command.hpp"
 
-namespace redlock::inline v0_2::hiredis {
+namespace redlock::inline v0_3::hiredis {
 
 /// It has a stream that is in use, or an attempt to connect, or neither; or both, where the stream has been
 /// silent for so long that it may be dead. See detail::IsTransport for what the functions promise.
@@ -464,4 +464,4 @@ class Connection {
     bool is_held_ = false;              ///< the stream is used when a sentinel has confirmed it
 };
 
-}  // namespace redlock::inline v0_2::hiredis
+}  // namespace redlock::inline v0_3::hiredis

@@ -20,7 +20,7 @@
 #include "redlock/text/printable.hpp"
 #include "redlock/text/scrub.hpp"
 
-namespace redlock::inline v0_2::hiredis {
+namespace redlock::inline v0_3::hiredis {
 
 /// What one call of Options::credentials has come to.
 struct CredentialsAnswer {
@@ -164,4 +164,4 @@ class CredentialsSource {
     KnownCredentials known_;
 };
 
-}  // namespace redlock::inline v0_2::hiredis
+}  // namespace redlock::inline v0_3::hiredis

@@ -20,7 +20,7 @@
 #include "redlock/result.hpp"
 #include "redlock/text/scrub.hpp"
 
-namespace redlock::inline v0_2::hiredis {
+namespace redlock::inline v0_3::hiredis {
 
 /// Keeps SIGPIPE from the application while a thread writes through hiredis, whose version 0.14 can raise it.
 class NoSigpipe {
@@ -50,9 +50,9 @@ class NoSigpipe {
     bool was_pending_ = false;
 };
 
-}  // namespace redlock::inline v0_2::hiredis
+}  // namespace redlock::inline v0_3::hiredis
 
-namespace redlock::inline v0_2::detail {
+namespace redlock::inline v0_3::detail {
 
 /// Nothing where the connection failed.
 [[nodiscard]] inline hiredis::ReplyPtr ask(redisContext& connection,
@@ -99,9 +99,9 @@ namespace redlock::inline v0_2::detail {
     return Failure{errc::unknown, scrubbed(words_of_node, secrets)};
 }
 
-}  // namespace redlock::inline v0_2::detail
+}  // namespace redlock::inline v0_3::detail
 
-namespace redlock::inline v0_2::hiredis {
+namespace redlock::inline v0_3::hiredis {
 
 /// Runs one command, such as {"SET", key, value}, unless the token is late; gives its reply. The key of the
 /// command is its first argument; `fence` is the key that remembers the largest token, on the same node.
@@ -134,4 +134,4 @@ namespace redlock::inline v0_2::hiredis {
                               std::move(secrets));
 }
 
-}  // namespace redlock::inline v0_2::hiredis
+}  // namespace redlock::inline v0_3::hiredis

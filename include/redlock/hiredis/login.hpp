@@ -24,7 +24,7 @@
 #include "redlock/text/info.hpp"
 #include "redlock/voting/command.hpp"
 
-namespace redlock::inline v0_2::hiredis {
+namespace redlock::inline v0_3::hiredis {
 
 /// A connection as its server knows it: the id means that connection only in the same server process.
 struct Identity {
@@ -313,4 +313,4 @@ class Login {
     std::vector<Question> refused_;
 };
 
-}  // namespace redlock::inline v0_2::hiredis
+}  // namespace redlock::inline v0_3::hiredis

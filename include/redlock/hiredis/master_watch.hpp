@@ -12,7 +12,7 @@
 #include "redlock/hiredis/sentinels.hpp"
 #include "redlock/hiredis/system.hpp"
 
-namespace redlock::inline v0_2::hiredis {
+namespace redlock::inline v0_3::hiredis {
 
 /// Asks the sentinels again and again while there is a connection to the master. A master that is cut
 /// off from the sentinels goes on answering; nothing else tells that another has taken its place.
@@ -94,4 +94,4 @@ class MasterWatch {
     bool is_asked_ = false;
 };
 
-}  // namespace redlock::inline v0_2::hiredis
+}  // namespace redlock::inline v0_3::hiredis

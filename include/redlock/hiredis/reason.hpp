@@ -8,7 +8,7 @@
 #include "redlock/result.hpp"
 #include "redlock/version.hpp"
 
-namespace redlock::inline v0_2::hiredis {
+namespace redlock::inline v0_3::hiredis {
 
 /// Why something failed, as a vote, as text, and for check().
 struct Reason {
@@ -17,4 +17,4 @@ struct Reason {
     detail::Cause cause = detail::Cause::other;
 };
 
-}  // namespace redlock::inline v0_2::hiredis
+}  // namespace redlock::inline v0_3::hiredis

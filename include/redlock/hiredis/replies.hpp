@@ -11,7 +11,7 @@
 #include "redlock/engine/transport.hpp"
 #include "redlock/hiredis/api.hpp"
 
-namespace redlock::inline v0_2::hiredis {
+namespace redlock::inline v0_3::hiredis {
 
 [[nodiscard]] inline std::string_view text_of(const redisReply& reply) noexcept {
     return reply.str == nullptr ? std::string_view{} : std::string_view{reply.str, reply.len};
@@ -70,4 +70,4 @@ namespace redlock::inline v0_2::hiredis {
     return plain;
 }
 
-}  // namespace redlock::inline v0_2::hiredis
+}  // namespace redlock::inline v0_3::hiredis

@@ -27,7 +27,7 @@
 #include "redlock/text/printable.hpp"
 #include "redlock/version.hpp"
 
-namespace redlock::inline v0_2::hiredis {
+namespace redlock::inline v0_3::hiredis {
 
 /// A file descriptor that becomes readable when wake() is called, from any thread.
 class WakeUp {
@@ -191,4 +191,4 @@ class Lookups {
     detail::ForkMark fork_mark_;
 };
 
-}  // namespace redlock::inline v0_2::hiredis
+}  // namespace redlock::inline v0_3::hiredis

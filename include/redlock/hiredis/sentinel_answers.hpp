@@ -11,7 +11,7 @@
 
 #include "redlock/hiredis/sentinel_question.hpp"
 
-namespace redlock::inline v0_2::hiredis {
+namespace redlock::inline v0_3::hiredis {
 
 /// What the sentinels in a list answer to one question after another.
 ///
@@ -107,4 +107,4 @@ class SentinelAnswers {
     std::int64_t newest_epoch_ = -1;  ///< believed
 };
 
-}  // namespace redlock::inline v0_2::hiredis
+}  // namespace redlock::inline v0_3::hiredis

@@ -20,7 +20,7 @@
 #include "redlock/text/scrub.hpp"
 #include "redlock/voting/command.hpp"
 
-namespace redlock::inline v0_2::hiredis {
+namespace redlock::inline v0_3::hiredis {
 
 /// What a sentinel says of the master.
 struct Master {
@@ -149,4 +149,4 @@ class SentinelQuestion {
     std::string text_;
 };
 
-}  // namespace redlock::inline v0_2::hiredis
+}  // namespace redlock::inline v0_3::hiredis

@@ -30,7 +30,7 @@
 #include "redlock/text/printable.hpp"
 #include "redlock/text/tls_faults.hpp"
 
-namespace redlock::inline v0_2::hiredis {
+namespace redlock::inline v0_3::hiredis {
 
 /// Asks one sentinel after the other, until it is clear whom to believe; see SentinelAnswers.
 ///
@@ -391,4 +391,4 @@ class Sentinels {
     Reason reason_;
 };
 
-}  // namespace redlock::inline v0_2::hiredis
+}  // namespace redlock::inline v0_3::hiredis

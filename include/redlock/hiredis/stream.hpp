@@ -19,7 +19,7 @@
 #include "redlock/text/printable.hpp"
 #include "redlock/text/tls_faults.hpp"
 
-namespace redlock::inline v0_2::hiredis {
+namespace redlock::inline v0_3::hiredis {
 
 /// Bytes in pieces of any size become replies, by the parser of hiredis.
 template <class ByteStream>
@@ -115,4 +115,4 @@ class Stream {
     bool may_hold_more_ = false;
 };
 
-}  // namespace redlock::inline v0_2::hiredis
+}  // namespace redlock::inline v0_3::hiredis

@@ -25,7 +25,7 @@
 #include "redlock/options.hpp"
 #include "redlock/text/printable.hpp"
 
-namespace redlock::inline v0_2::hiredis {
+namespace redlock::inline v0_3::hiredis {
 
 /// One non-blocking connection per node. See detail::IsTransport for what each function promises.
 template <class System>
@@ -237,4 +237,4 @@ class Transport : public BasicTransport<OperatingSystem> {
 
 static_assert(detail::IsTransport<Transport>);
 
-}  // namespace redlock::inline v0_2::hiredis
+}  // namespace redlock::inline v0_3::hiredis

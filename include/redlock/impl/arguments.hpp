@@ -19,7 +19,7 @@
 #include "redlock/token.hpp"
 #include "redlock/voting/claim.hpp"
 
-namespace redlock::inline v0_2::detail {
+namespace redlock::inline v0_3::detail {
 
 [[nodiscard]] inline Failure invalid(std::string what) {
     return Failure{errc::invalid_argument, std::move(what)};
@@ -98,4 +98,4 @@ namespace redlock::inline v0_2::detail {
     return claim;
 }
 
-}  // namespace redlock::inline v0_2::detail
+}  // namespace redlock::inline v0_3::detail

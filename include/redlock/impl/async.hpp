@@ -17,7 +17,7 @@
 #include "redlock/impl/redlock.hpp"
 #include "redlock/voting/numbers.hpp"
 
-namespace redlock::inline v0_2::detail {
+namespace redlock::inline v0_3::detail {
 
 template <class T, class ClientType, class Work>
 [[nodiscard]] Async<T> async_call(std::shared_ptr<ClientType> client, Work work, AsyncOptions options) {
@@ -37,9 +37,9 @@ template <class Transport, class Clock>
     return async_call<T>(client, std::move(work), std::move(options));
 }
 
-}  // namespace redlock::inline v0_2::detail
+}  // namespace redlock::inline v0_3::detail
 
-namespace redlock::inline v0_2 {
+namespace redlock::inline v0_3 {
 
 template <class Transport, class Clock>
 auto BasicRedlock<Transport, Clock>::async_try_lock(const Resources& resources, std::chrono::milliseconds ttl,
@@ -92,4 +92,4 @@ Async<Result<void>> BasicLock<Transport, Clock>::async_unlock(AsyncOptions optio
                                  std::move(options));
 }
 
-}  // namespace redlock::inline v0_2
+}  // namespace redlock::inline v0_3

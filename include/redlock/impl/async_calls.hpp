@@ -16,7 +16,7 @@
 #include "redlock/result.hpp"
 #include "redlock/text/printable.hpp"
 
-namespace redlock::inline v0_2::detail {
+namespace redlock::inline v0_3::detail {
 
 /// Thread-safe.
 template <class Transport, class Clock>
@@ -134,4 +134,4 @@ class AsyncCalls {
     std::atomic<std::size_t> resumed_{0};
 };
 
-}  // namespace redlock::inline v0_2::detail
+}  // namespace redlock::inline v0_3::detail

@@ -18,7 +18,7 @@
 #include "redlock/token.hpp"
 #include "redlock/voting/numbers.hpp"
 
-namespace redlock::inline v0_2::detail {
+namespace redlock::inline v0_3::detail {
 
 /// Of all that get a lock. One that nobody takes is released, unless others may hold it by the same token.
 template <class ClientType, bool IsNew>
@@ -98,4 +98,4 @@ struct UnlockWork : LeaseWork<ClientType> {
     [[nodiscard]] auto begin(ClientType& client, Call* call) { return client.releasing(this->lease, call); }
 };
 
-}  // namespace redlock::inline v0_2::detail
+}  // namespace redlock::inline v0_3::detail

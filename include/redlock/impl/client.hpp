@@ -48,7 +48,7 @@
 #include "redlock/voting/numbers.hpp"
 #include "redlock/waiting/contention.hpp"
 
-namespace redlock::inline v0_2::detail {
+namespace redlock::inline v0_3::detail {
 
 /// The blocking calls. Thread-safe. The last owner drains what is in flight.
 template <class Transport, class Clock>
@@ -429,4 +429,4 @@ class Client final : private Upcalls<typename Clock::time_point>,
     ForkMark fork_mark_;
 };
 
-}  // namespace redlock::inline v0_2::detail
+}  // namespace redlock::inline v0_3::detail

@@ -20,7 +20,7 @@
 #include "redlock/system/ref.hpp"
 #include "redlock/task.hpp"
 
-namespace redlock::inline v0_2::detail {
+namespace redlock::inline v0_3::detail {
 
 /// For a thread that waits for a task.
 template <class ClientType>
@@ -198,4 +198,4 @@ class ClientCall final : public AsyncCall<T>, private Call, private TaskDone, pr
     bool has_result_ = false;                    ///< of the task, which nobody has taken
 };
 
-}  // namespace redlock::inline v0_2::detail
+}  // namespace redlock::inline v0_3::detail

@@ -11,7 +11,7 @@
 #include "redlock/impl/async_calls.hpp"
 #include "redlock/system/threads.hpp"
 
-namespace redlock::inline v0_2::detail {
+namespace redlock::inline v0_3::detail {
 
 /// Drives always, and resumes coroutines, until the Redlock is destroyed. Renewals have a thread of their
 /// own, which no coroutine keeps from them.
@@ -65,4 +65,4 @@ class IoThread final : private CallbackEvents {
     std::thread thread_;
 };
 
-}  // namespace redlock::inline v0_2::detail
+}  // namespace redlock::inline v0_3::detail

@@ -19,7 +19,7 @@
 #include "redlock/hiredis/transport.hpp"
 #include "redlock/impl/client.hpp"
 
-namespace redlock::inline v0_2 {
+namespace redlock::inline v0_3 {
 
 template <class Transport, class Clock>
 BasicLock<Transport, Clock>::BasicLock() noexcept = default;
@@ -130,4 +130,4 @@ std::vector<NodeReport> BasicLock<Transport, Clock>::nodes() const {
     return lease_ ? client_->reports(lease_) : std::vector<NodeReport>{};
 }
 
-}  // namespace redlock::inline v0_2
+}  // namespace redlock::inline v0_3

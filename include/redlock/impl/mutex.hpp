@@ -17,7 +17,7 @@
 #include "redlock/system/fork.hpp"
 #include "redlock/text/printable.hpp"
 
-namespace redlock::inline v0_2 {
+namespace redlock::inline v0_3 {
 
 namespace detail {
 
@@ -177,4 +177,4 @@ void BasicMutex<Transport, Clock>::unlock() noexcept {
     occupancy_->give();
 }
 
-}  // namespace redlock::inline v0_2
+}  // namespace redlock::inline v0_3

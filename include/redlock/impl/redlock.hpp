@@ -18,7 +18,7 @@
 #include "redlock/text/printable.hpp"
 #include "redlock/voting/numbers.hpp"
 
-namespace redlock::inline v0_2::detail {
+namespace redlock::inline v0_3::detail {
 
 [[nodiscard]] inline const Options& validated(const Options& options) {
     options.validate();
@@ -101,9 +101,9 @@ template <class Transport, class Clock>
     return lock_of(std::move(client), std::move(lease));
 }
 
-}  // namespace redlock::inline v0_2::detail
+}  // namespace redlock::inline v0_3::detail
 
-namespace redlock::inline v0_2 {
+namespace redlock::inline v0_3 {
 
 template <class Transport, class Clock>
 BasicRedlock<Transport, Clock>::BasicRedlock(const Endpoints& nodes, const Options& options)
@@ -232,4 +232,4 @@ Result<CheckReport> BasicRedlock<Transport, Clock>::check(std::string_view resou
     return client->check(std::string{resource});
 }
 
-}  // namespace redlock::inline v0_2
+}  // namespace redlock::inline v0_3

@@ -16,7 +16,7 @@
 #include "redlock/impl/inline.hpp"
 #include "redlock/task.hpp"
 
-namespace redlock::inline v0_2::detail {
+namespace redlock::inline v0_3::detail {
 
 /// What such a thread drives: the state of a Redlock, whose type it does not know.
 struct Drivable {
@@ -152,4 +152,4 @@ class TaskWaiter final : private TaskDone {
 
 REDLOCK_INLINE void wait_for(TaskBase& task) { TaskWaiter{}.wait_for(task); }
 
-}  // namespace redlock::inline v0_2::detail
+}  // namespace redlock::inline v0_3::detail

@@ -13,7 +13,7 @@
 #include "redlock/task.hpp"
 #include "redlock/voting/claim.hpp"
 
-namespace redlock::inline v0_2::detail {
+namespace redlock::inline v0_3::detail {
 
 /// Made when the call begins. Without an observer it does nothing. One that ends by an exception, or is
 /// destroyed, got no lock either.
@@ -83,4 +83,4 @@ Task<typename ToldCall<EngineType>::Acquired> told_call(const EngineType& engine
     co_return result;
 }
 
-}  // namespace redlock::inline v0_2::detail
+}  // namespace redlock::inline v0_3::detail

@@ -16,7 +16,7 @@
 #include "redlock/renewal/renewer.hpp"
 #include "redlock/system/threads.hpp"
 
-namespace redlock::inline v0_2::detail {
+namespace redlock::inline v0_3::detail {
 
 /// Runs the renewer when a lease is due, and finishes what callers have left unfinished. To the engine it is
 /// one more caller that waits. The thread starts when it first has something to do. Thread-safe.
@@ -196,4 +196,4 @@ class BackgroundThread final : private CallbackEvents {
     std::thread thread_;
 };
 
-}  // namespace redlock::inline v0_2::detail
+}  // namespace redlock::inline v0_3::detail

@@ -18,7 +18,7 @@
 #include "redlock/system/ref.hpp"
 #include "redlock/task.hpp"
 
-namespace redlock::inline v0_2::detail {
+namespace redlock::inline v0_3::detail {
 
 /// Thread-safe. The mutex is not held during I/O, callbacks or events.
 template <class Transport, class Clock>
@@ -165,4 +165,4 @@ class Renewer {
     std::size_t renewals_ = 0;  ///< that are under way
 };
 
-}  // namespace redlock::inline v0_2::detail
+}  // namespace redlock::inline v0_3::detail

@@ -6,7 +6,7 @@
 
 #include "redlock/system/ref.hpp"
 
-namespace redlock::inline v0_2::detail {
+namespace redlock::inline v0_3::detail {
 
 /// Goes on when a call has ended.
 struct Continuation {
@@ -35,4 +35,4 @@ class AsyncCall : public Counted {
     [[nodiscard]] virtual T take() = 0;
 };
 
-}  // namespace redlock::inline v0_2::detail
+}  // namespace redlock::inline v0_3::detail

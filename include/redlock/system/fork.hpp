@@ -9,7 +9,7 @@
 #include <atomic>
 #include <cstddef>
 
-namespace redlock::inline v0_2::detail {
+namespace redlock::inline v0_3::detail {
 
 /// Remembers the process that made it. To ask costs a load, since the kernel wipes a page of memory in a
 /// forked child (MADV_WIPEONFORK, since Linux 4.14); a process id would cost a system call on every
@@ -59,4 +59,4 @@ class ForkMark {
     pid_t pid_ = ::getpid();
 };
 
-}  // namespace redlock::inline v0_2::detail
+}  // namespace redlock::inline v0_3::detail

@@ -10,7 +10,7 @@
 #include <cstdint>
 #include <utility>
 
-namespace redlock::inline v0_2::detail {
+namespace redlock::inline v0_3::detail {
 
 /// Base of what a Ref owns.
 class Counted {
@@ -81,4 +81,4 @@ template <class T, class... Arguments>
     return Ref<T>{new T(std::forward<Arguments>(arguments)...)};
 }
 
-}  // namespace redlock::inline v0_2::detail
+}  // namespace redlock::inline v0_3::detail

@@ -9,7 +9,7 @@
 #include <thread>
 #include <utility>
 
-namespace redlock::inline v0_2::detail {
+namespace redlock::inline v0_3::detail {
 
 /// While it lives, the threads that this thread starts handle no signal of the process: the application's
 /// handlers run on the application's threads. A signal that a thread causes itself, such as a fault, still
@@ -37,4 +37,4 @@ class SignalsBlocked {
     return std::thread{std::move(work)};
 }
 
-}  // namespace redlock::inline v0_2::detail
+}  // namespace redlock::inline v0_3::detail

@@ -7,7 +7,7 @@
 
 #include "redlock/version.hpp"
 
-namespace redlock::inline v0_2::detail {
+namespace redlock::inline v0_3::detail {
 
 /// The value of a line "name:value" of INFO; empty: there is none.
 [[nodiscard]] inline std::string_view info_field(std::string_view info, std::string_view name) noexcept {
@@ -25,4 +25,4 @@ namespace redlock::inline v0_2::detail {
     return mode.empty() ? info_field(info, "server_mode") : mode;
 }
 
-}  // namespace redlock::inline v0_2::detail
+}  // namespace redlock::inline v0_3::detail

@@ -24,7 +24,7 @@
 #error "redlock/tls.hpp needs OpenSSL 3.0 or later"
 #endif
 
-namespace redlock::inline v0_2::detail {
+namespace redlock::inline v0_3::detail {
 
 struct FreeOpenssl {
     void operator()(SSL_CTX* context) const noexcept { SSL_CTX_free(context); }
@@ -101,4 +101,4 @@ template <class T>
     return OpensslPtr<T>{object};
 }
 
-}  // namespace redlock::inline v0_2::detail
+}  // namespace redlock::inline v0_3::detail

@@ -32,7 +32,7 @@
 #include "redlock/tls/openssl.hpp"
 #include "redlock/tls/options.hpp"
 
-namespace redlock::inline v0_2::detail {
+namespace redlock::inline v0_3::detail {
 
 /// Which file it is and in what state. A file that was replaced or written to has another.
 struct FileState {
@@ -307,4 +307,4 @@ struct OpensslContext {
     [[nodiscard]] static std::shared_ptr<OpensslContext> read(const TlsOptions& options);
 };
 
-}  // namespace redlock::inline v0_2::detail
+}  // namespace redlock::inline v0_3::detail

@@ -20,7 +20,7 @@
 #include "redlock/tls/openssl_context.hpp"
 #include "redlock/tls/session.hpp"
 
-namespace redlock::inline v0_2::detail {
+namespace redlock::inline v0_3::detail {
 
 /// Whom a certificate must be for: a DNS name, or an IP address.
 class PeerName {
@@ -264,4 +264,4 @@ inline std::shared_ptr<OpensslContext> OpensslContext::read(const TlsOptions& op
     return std::make_shared<OpensslContext>(std::move(files), std::move(ssl));
 }
 
-}  // namespace redlock::inline v0_2::detail
+}  // namespace redlock::inline v0_3::detail

@@ -23,7 +23,7 @@
 #include "redlock/tls/options.hpp"
 #include "redlock/tls/session.hpp"
 
-namespace redlock::inline v0_2::detail {
+namespace redlock::inline v0_3::detail {
 
 class OpensslTls final : public Tls {
    public:
@@ -124,4 +124,4 @@ class OpensslTls final : public Tls {
     mutable std::atomic<Made*> made_{nullptr};
 };
 
-}  // namespace redlock::inline v0_2::detail
+}  // namespace redlock::inline v0_3::detail

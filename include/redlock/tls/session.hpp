@@ -11,7 +11,7 @@
 
 #include "redlock/version.hpp"
 
-namespace redlock::inline v0_2 {
+namespace redlock::inline v0_3 {
 
 /// The TLS of one connection, which knows no socket: bytes of the wire on one side, plain bytes on the other.
 /// It begins the handshake when it is made. Used by one thread at a time. Nothing blocks; where memory runs
@@ -63,4 +63,4 @@ class Tls {
                                                               std::string& error) const = 0;
 };
 
-}  // namespace redlock::inline v0_2
+}  // namespace redlock::inline v0_3

@@ -10,7 +10,7 @@
 
 #include "redlock/system/ref.hpp"
 
-namespace redlock::inline v0_2::detail {
+namespace redlock::inline v0_3::detail {
 
 /// A key beside a resource, on the resource's hash slot (which its first '{…}' decides, where it has one),
 /// but for a name with a '}' and no such tag, as `a}b` and `{}x`: a tag ends at its first '}', so that none
@@ -53,4 +53,4 @@ struct Claim final : Counted {
     [[nodiscard]] bool is_fenced() const noexcept { return !counters.empty(); }
 };
 
-}  // namespace redlock::inline v0_2::detail
+}  // namespace redlock::inline v0_3::detail

@@ -17,7 +17,7 @@
 #include "redlock/voting/resp.hpp"
 #include "redlock/voting/scripts.hpp"
 
-namespace redlock::inline v0_2::detail {
+namespace redlock::inline v0_3::detail {
 
 /// One request, the same for every node.
 class Command {
@@ -228,4 +228,4 @@ struct FenceRequest {
     return {Command::Kind::question, std::move(writer).take()};
 }
 
-}  // namespace redlock::inline v0_2::detail
+}  // namespace redlock::inline v0_3::detail

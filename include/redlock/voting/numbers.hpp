@@ -12,7 +12,7 @@
 
 #include "redlock/version.hpp"
 
-namespace redlock::inline v0_2::detail {
+namespace redlock::inline v0_3::detail {
 
 /// Needs no memory of its own for as many as most replies have: there is one of these per node and round.
 class Numbers {
@@ -60,4 +60,4 @@ class Numbers {
     std::size_t few_count_ = 0;
 };
 
-}  // namespace redlock::inline v0_2::detail
+}  // namespace redlock::inline v0_3::detail

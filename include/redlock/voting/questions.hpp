@@ -15,7 +15,7 @@
 #include "redlock/voting/claim.hpp"
 #include "redlock/voting/scripts.hpp"
 
-namespace redlock::inline v0_2::detail {
+namespace redlock::inline v0_3::detail {
 
 /// What a node says of itself: sections of INFO, and what these lack.
 struct SelfQuestion {
@@ -129,4 +129,4 @@ enum class Denial : std::uint8_t { none, command, key, channel, unknown_command 
     return says("key") ? Denial::key : Denial::command;
 }
 
-}  // namespace redlock::inline v0_2::detail
+}  // namespace redlock::inline v0_3::detail

@@ -16,7 +16,7 @@
 #include "redlock/voting/command.hpp"
 #include "redlock/voting/numbers.hpp"
 
-namespace redlock::inline v0_2::detail {
+namespace redlock::inline v0_3::detail {
 
 /// One reply of a node, valid only while it is being handed over.
 struct Reply {
@@ -186,4 +186,4 @@ struct Answer {
     return answer;
 }
 
-}  // namespace redlock::inline v0_2::detail
+}  // namespace redlock::inline v0_3::detail

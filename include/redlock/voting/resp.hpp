@@ -11,7 +11,7 @@
 
 #include "redlock/text/printable.hpp"
 
-namespace redlock::inline v0_2::detail {
+namespace redlock::inline v0_3::detail {
 
 /// Writes one request.
 class RequestWriter {
@@ -44,4 +44,4 @@ class RequestWriter {
     std::string bytes_;
 };
 
-}  // namespace redlock::inline v0_2::detail
+}  // namespace redlock::inline v0_3::detail

@@ -10,7 +10,7 @@
 
 #include "redlock/voting/sha1.hpp"
 
-namespace redlock::inline v0_2::detail {
+namespace redlock::inline v0_3::detail {
 
 /// A Lua script, and its place in `every_script`.
 struct Script {
@@ -356,4 +356,4 @@ inline constexpr std::span<const Script* const> loaded_scripts = std::span{every
     return {names[script.index].data(), names[script.index].size()};
 }
 
-}  // namespace redlock::inline v0_2::detail
+}  // namespace redlock::inline v0_3::detail

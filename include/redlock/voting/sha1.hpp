@@ -8,7 +8,7 @@
 #include <cstdint>
 #include <string_view>
 
-namespace redlock::inline v0_2::detail {
+namespace redlock::inline v0_3::detail {
 
 /// One round of FIPS 180-4 over the 64 bytes of a block.
 inline void sha1_block(std::array<std::uint32_t, 5>& state, const std::array<std::uint8_t, 64>& block) {
@@ -62,4 +62,4 @@ inline void sha1_block(std::array<std::uint32_t, 5>& state, const std::array<std
     return hex;
 }
 
-}  // namespace redlock::inline v0_2::detail
+}  // namespace redlock::inline v0_3::detail

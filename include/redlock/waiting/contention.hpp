@@ -30,7 +30,7 @@
 #include "redlock/waiting/local_queues.hpp"
 #include "redlock/waiting/node_queue.hpp"
 
-namespace redlock::inline v0_2::detail {
+namespace redlock::inline v0_3::detail {
 
 template <class Transport, class Clock>
 class Contention {
@@ -434,4 +434,4 @@ class Contention {
     std::atomic<std::size_t> unattended_{0};  ///< releases that nobody waits for
 };
 
-}  // namespace redlock::inline v0_2::detail
+}  // namespace redlock::inline v0_3::detail

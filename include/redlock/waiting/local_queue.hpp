@@ -16,7 +16,7 @@
 #include "redlock/system/ref.hpp"
 #include "redlock/waiting/waiter.hpp"
 
-namespace redlock::inline v0_2::detail {
+namespace redlock::inline v0_3::detail {
 
 /// The waiters of this process for the same resources, and what is known of these resources.
 template <class TimePoint>
@@ -88,4 +88,4 @@ struct LocalQueue {
     }
 };
 
-}  // namespace redlock::inline v0_2::detail
+}  // namespace redlock::inline v0_3::detail

@@ -30,7 +30,7 @@
 #include "redlock/waiting/local_queue.hpp"
 #include "redlock/waiting/waiter.hpp"
 
-namespace redlock::inline v0_2::detail {
+namespace redlock::inline v0_3::detail {
 
 /// Thread-safe, but where a function says that it is the driver's.
 template <class Engine>
@@ -455,4 +455,4 @@ class LocalQueues {
     std::atomic<std::size_t> remembered_count_{0};
 };
 
-}  // namespace redlock::inline v0_2::detail
+}  // namespace redlock::inline v0_3::detail

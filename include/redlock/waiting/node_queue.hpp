@@ -26,7 +26,7 @@
 #include "redlock/waiting/local_queues.hpp"
 #include "redlock/waiting/queue_report.hpp"
 
-namespace redlock::inline v0_2::detail {
+namespace redlock::inline v0_3::detail {
 
 /// Only the driver uses it.
 template <class Transport, class Clock>
@@ -215,4 +215,4 @@ class NodeQueue {
     TimePoint used_at_{};
 };
 
-}  // namespace redlock::inline v0_2::detail
+}  // namespace redlock::inline v0_3::detail

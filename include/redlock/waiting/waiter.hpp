@@ -24,7 +24,7 @@
 #include "redlock/voting/claim.hpp"
 #include "redlock/waiting/queue_report.hpp"
 
-namespace redlock::inline v0_2::detail {
+namespace redlock::inline v0_3::detail {
 
 /// How long a waiter that nobody notifies waits before it first looks again.
 inline constexpr std::chrono::nanoseconds first_interval = std::chrono::milliseconds{250};
@@ -115,4 +115,4 @@ struct Waiter {
     [[nodiscard]] TimePoint end() const { return budget.began + budget.wait; }
 };
 
-}  // namespace redlock::inline v0_2::detail
+}  // namespace redlock::inline v0_3::detail
