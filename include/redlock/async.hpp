@@ -120,9 +120,9 @@ struct Spawned {
 }  // namespace detail
 
 /// Blocks until a coroutine has ended that was not begun yet, and returns its value, or throws what it threw.
-/// The coroutine runs on this thread, which drives the Redlocks meanwhile whose calls it awaits; those of
-/// others do not go on here. Where other awaitables resume it on another thread, the calls that it begins
-/// there need another that drives.
+/// The coroutine runs on this thread, or on the executor of a call. This thread drives the Redlocks whose
+/// calls it awaits, several at once in turns of a millisecond; it resumes no other coroutines. If other
+/// awaitables move the coroutine to another thread, the calls that it begins there need another driver.
 template <class T>
 T sync_wait(Task<T> task) {
     detail::wait_for(task);

@@ -106,6 +106,18 @@ static_assert(Clock<LeaseClock>);
 
 namespace detail {
 
+/// The longest wait that is counted, so that adding it to a point in time cannot overflow.
+inline constexpr std::chrono::milliseconds ages = std::chrono::hours{24 * 365 * 100};
+
+/// Any duration in nanoseconds, rounded up, from 0 to `ages`. A plain conversion overflows at 292 years.
+template <class Rep, class Period>
+[[nodiscard]] constexpr std::chrono::nanoseconds clamped(std::chrono::duration<Rep, Period> time) noexcept {
+    using Wide = std::chrono::duration<long double, std::nano>;
+    const Wide wide = time;
+    if (!(wide > Wide::zero())) return std::chrono::nanoseconds{0};
+    return std::chrono::ceil<std::chrono::nanoseconds>(std::min<Wide>(wide, ages));
+}
+
 /// Whether time passes by itself. Of any other clock only the transport knows how to wait.
 template <class C>
 inline constexpr bool is_real_time = std::derived_from<C, LeaseClock>;

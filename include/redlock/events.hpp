@@ -79,8 +79,7 @@ struct RenewalLateEvent : ResourceEvent {
     std::chrono::microseconds remaining{0};
 };
 
-/// A lock was lost while its holder still had it. Where it is not renewed and nobody asked for its lost(),
-/// that is noticed when the holder extends, unlocks or destroys it.
+/// A lock was lost while its holder still had it. An expiry is reported when the validity ends.
 struct LostEvent : ResourceEvent {
     enum class Reason : std::uint8_t {
         expired,      ///< its validity is over: it was not extended in time

@@ -2,6 +2,8 @@
 // Leader election: of many processes one does the work, and another takes over when it is gone.
 #pragma once
 
+#include <unistd.h>
+
 #include <atomic>
 #include <chrono>
 #include <condition_variable>
@@ -78,8 +80,16 @@ class BasicLeaderElection {
         }
     }
 
-    /// Whether this candidate leads. Local: no I/O, never blocks.
-    [[nodiscard]] bool is_leader() const noexcept { return is_leading_; }
+    /// Whether this candidate leads: a run() is doing the work, and its lock is valid at this moment. Local:
+    /// no I/O, never blocks. A forked child does not inherit it.
+    [[nodiscard]] bool is_leader() const noexcept {
+        if (process_ != ::getpid()) return false;
+        const std::lock_guard guard{mutex_};
+        for (const lock_type* lock : working_) {
+            if (lock->owns_lock()) return true;
+        }
+        return false;
+    }
 
     /// Who leads, as a quorum of the nodes says: the Options::owner of the leader's Redlock, or where it has
     /// none a digest of its token. Empty: nobody does. errc::unreachable: no quorum agrees on that. Blocks at
@@ -98,13 +108,22 @@ class BasicLeaderElection {
     /// While it lives, the candidate leads, unless the lock is lost.
     class Leading {
        public:
-        explicit Leading(std::atomic<bool>& flag) : flag_{flag} { flag = true; }
+        Leading(BasicLeaderElection& election, const lock_type& lock) : election_{election}, lock_{lock} {
+            const std::lock_guard guard{election.mutex_};
+            if (election.process_.exchange(::getpid()) != ::getpid()) election.working_.clear();
+            election.working_.push_back(&lock);
+        }
         Leading(const Leading&) = delete;
         Leading& operator=(const Leading&) = delete;
-        ~Leading() { flag_ = false; }
+        ~Leading() {
+            if (election_.process_ != ::getpid()) return;  // a thread of the parent may hold the mutex
+            const std::lock_guard guard{election_.mutex_};
+            std::erase(election_.working_, &lock_);
+        }
 
        private:
-        std::atomic<bool>& flag_;
+        BasicLeaderElection& election_;
+        const lock_type& lock_;
     };
 
     void check() const {
@@ -129,11 +148,8 @@ class BasicLeaderElection {
     void lead(const lock_type& lock, const std::stop_token& stop) {
         std::stop_source end;
         const auto request_end = [&] { end.request_stop(); };
-        const Leading leading{is_leading_};
-        const std::stop_callback on_lost{lock.lost(), [&] {
-                                             is_leading_ = false;
-                                             request_end();
-                                         }};
+        const Leading leading{*this, lock};
+        const std::stop_callback on_lost{lock.lost(), request_end};
         const std::stop_callback on_stop{stop, request_end};
         work_(lock, end.get_token());
     }
@@ -149,7 +165,9 @@ class BasicLeaderElection {
     const std::string resource_;
     const Work work_;
     const LeaderOptions options_;
-    std::atomic<bool> is_leading_{false};
+    mutable std::mutex mutex_;
+    std::vector<const lock_type*> working_;  ///< one per run() that is doing the work; at most one is valid
+    std::atomic<pid_t> process_{0};          ///< in which those run
 };
 
 using LeaderElection = BasicLeaderElection<hiredis::Transport, LeaseClock>;

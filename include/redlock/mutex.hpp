@@ -8,6 +8,7 @@
 #include <mutex>
 #include <optional>
 
+#include "redlock/clock.hpp"
 #include "redlock/fwd.hpp"
 #include "redlock/lock.hpp"
 #include "redlock/options.hpp"
@@ -77,13 +78,8 @@ class BasicMutex {
     /// as try_lock() does where that is longer.
     template <class Rep, class Period>
     [[nodiscard]] bool try_lock_for(const std::chrono::duration<Rep, Period>& timeout) {
-        // Compared as a floating-point number: what a caller means by for ever need not fit into a time
-        // point.
-        using Seconds = std::chrono::duration<long double>;
-        const Seconds asked = timeout;
-        if (!(asked > Seconds::zero())) return try_lock();
-        constexpr Nanoseconds longest = std::chrono::hours{24 * 365};
-        const auto left = asked < Seconds{longest} ? std::chrono::ceil<Nanoseconds>(timeout) : longest;
+        const Nanoseconds left = detail::clamped(timeout);
+        if (left == Nanoseconds::zero()) return try_lock();
         return try_lock_until(std::chrono::steady_clock::now() + left);
     }
 

@@ -85,7 +85,7 @@ class Resources {
 ///   | nodes()    | node_timeout                        | –                               |
 ///   | check()    | connect_timeout and node_timeout    | –                               |
 ///   | destructor | node_timeout; twice that with an    | –                               |
-///   |            | observer                            |                                 |
+///   |            | observer; see ~BasicRedlock()       |                                 |
 ///   | async_…()  | never                               | as above; it takes as long, and |
 ///   |            |                                     | longer where thousands wait for |
 ///   |            |                                     | their turn (see docs/async.md)  |
@@ -147,8 +147,10 @@ class BasicRedlock {
     BasicRedlock(const BasicRedlock&) = delete;
     BasicRedlock& operator=(const BasicRedlock&) = delete;
     /// Calls that have begun on other threads go on, but a lock() that waits ends with errc::cancelled, and
-    /// so do asynchronous calls: their coroutines go on within this, which then lasts as long as they do. Its
-    /// Locks stay. Does not wait for a callback of lost() that runs, which may go on when this has returned.
+    /// so do asynchronous calls. Waits until their coroutines have suspended again or ended, and until no
+    /// other thread is inside an executor. Work that an executor does not start within node_timeout stays
+    /// queued, and may run later. Its Locks stay. Does not wait for a callback of lost(). If thousands of
+    /// releases are queued, it sends them for as long as a quorum confirms them, up to 20 node_timeouts more.
     ~BasicRedlock();
 
     /// One attempt: one round trip, whatever the number of nodes.
@@ -223,8 +225,12 @@ class BasicRedlock {
     /// sync_wait() and Options::io_thread no coroutine goes on, unless it has an executor and a blocking call
     /// does the I/O: what was locked ends by its ttl then, and lost() tells it in time.
     void run(const std::stop_token& stop);
-    /// The same, for that long at most.
+    /// The same, for that long at most. Takes any duration, `forever` too.
     void run_for(std::chrono::nanoseconds time);
+    template <class Rep, class Period>
+    void run_for(std::chrono::duration<Rep, Period> time) {
+        run_for(detail::clamped(time));
+    }
 
     /// For an event loop: does all that can be done now, resumes the coroutines whose calls have ended, and
     /// never waits.

@@ -249,6 +249,25 @@ TEST(Async, R32_sync_wait_resumes_nobody_elses_coroutine) {
     EXPECT_TRUE(driven_until(locks, [&] { return is_done; }));
 }
 
+TEST(Async, R28_run_for_takes_any_duration) {
+    Cluster cluster{1};
+    const auto drives = [&](auto time) {
+        std::optional<Redlock> locks{connect_to(cluster)};
+        const auto work = [&]() -> Started {
+            static_cast<void>(co_await locks->async_try_lock("name", 60s));
+            locks.reset();  // ends run_for()
+        };
+        const Started started = work();
+        locks->run_for(time);
+        return started.is_done();
+    };
+    EXPECT_TRUE(drives(forever));
+    EXPECT_TRUE(drives(std::chrono::hours::max()));
+    EXPECT_TRUE(drives(std::chrono::nanoseconds::max()));
+    EXPECT_FALSE(drives(std::chrono::nanoseconds::min()));
+    EXPECT_FALSE(drives(-forever));
+}
+
 // ---- somebody else's loop ----------------------------------------------------------------------------
 
 TEST(AsyncLoop, the_handle_says_when_to_poll) {
@@ -621,6 +640,22 @@ TEST(AsyncMany, locks_that_are_dropped_together_leave_no_key) {
     }));
     cluster[2].resume();
     EXPECT_TRUE(is_clean(cluster)) << "without a thread that drives";
+}
+
+TEST(AsyncMany, R18_dropped_locks_do_not_prolong_the_destructor_if_a_quorum_hangs) {
+    Cluster cluster{3};
+    Options options = patient();
+    options.node_timeout = 500ms;
+    options.backlog = 64;  // 16 releases at a time
+    std::optional<Redlock> locks{connect_to(cluster, options)};
+    std::vector<Result<Lock>> held;
+    for (int i = 0; i < 300; ++i) held.push_back(sync_wait(locks->async_try_lock(std::to_string(i), 600s)));
+    cluster.pause_first(2);
+    held.clear();
+    const auto before = std::chrono::steady_clock::now();
+    locks.reset();
+    EXPECT_LT((std::chrono::steady_clock::now() - before) / options.node_timeout, 3);
+    cluster.resume_all();
 }
 
 TEST(AsyncMany, that_wait_for_one_resource_end_with_their_redlock) {

@@ -25,7 +25,6 @@ using LeasePtr = Protocol::LeasePtr;
 struct NoLeaseEvents final : core::LeaseEvents<LeaseClock::time_point> {
     void on_lease_shortened(core::Lease<LeaseClock::time_point>& /*lease*/) override {}
     void on_due_changed() override {}
-    void on_callback(bool /*is_running*/) override {}
 };
 
 // Starts any number of tasks, and drives until all have ended.

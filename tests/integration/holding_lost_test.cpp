@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "integration/holding_nodes.hpp"
+#include "support/recorder.hpp"
 
 namespace redlock::test {
 namespace {
@@ -93,7 +94,7 @@ TEST(HoldingLost, Is_triggered_already_when_asked_for_late) {
     Nodes nodes{3};
     auto lock = nodes.locks.try_lock("name", 100ms).value();
     ASSERT_TRUE(eventually(patience, [&] { return !lock.owns_lock(); }));
-    EXPECT_TRUE(eventually_lost(lock.lost()));
+    EXPECT_TRUE(lock.lost().stop_requested());
     EXPECT_EQ(lock.unlock().error(), errc::lost);
     EXPECT_TRUE(lock.lost().stop_requested());
 }
@@ -171,7 +172,6 @@ TEST(HoldingLost, A_callback_may_unlock_and_may_lock_on_the_same_Redlock) {
     EXPECT_TRUE(eventually(patience, [&] { return is_done.load(); }));
     EXPECT_EQ(unlocked, errc::lost);
     EXPECT_TRUE(next->owns_lock());
-    // The thread that ran the callback goes on to renew other leases.
     auto other = nodes.locks.lock("other", {.ttl = short_ttl, .renew = true}).value();
     EXPECT_TRUE(never_within(2 * short_ttl, [lost = other.lost()] { return lost.stop_requested(); }));
 }
@@ -224,6 +224,48 @@ TEST(HoldingLost, Many_leases_are_all_told_and_none_early) {
     }
     EXPECT_TRUE(eventually(patience, [&] { return told == count; }));
     EXPECT_EQ(early, 0U);
+}
+
+TEST(HoldingLost, R15_slow_callbacks_delay_neither_other_losses_nor_renewals) {
+    Nodes nodes{3};
+    constexpr int count = 20;
+    const auto renewed = nodes.locks.lock("renewed", {.ttl = 1s, .wait = 5s, .renew = true}).value();
+    std::atomic<int> running{0};
+    std::atomic<bool> may_end{false};
+    std::vector<Lock> held;
+    std::vector<std::unique_ptr<OnLost>> callbacks;
+    for (int i = 0; i < count; ++i) {
+        held.push_back(nodes.locks.lock(std::to_string(i), {.ttl = 60s, .wait = 5s}).value());
+        callbacks.push_back(std::make_unique<OnLost>(held.back().lost(), [&] {
+            ++running;
+            may_end.wait(false);
+        }));
+    }
+    for (Lock& lock : held) static_cast<void>(lock.extend(50ms));
+    EXPECT_TRUE(eventually(patience, [&] { return running == count || !renewed; }));
+    const auto first = renewed.expires_at();
+    EXPECT_TRUE(eventually(patience, [&] { return renewed.expires_at() - first > 500ms || !renewed; }));
+    EXPECT_EQ(running, count);
+    EXPECT_TRUE(renewed.owns_lock());
+    may_end = true;
+    may_end.notify_all();
+}
+
+TEST(HoldingLost, R15_the_observer_learns_of_an_expiry_while_the_lock_is_in_scope) {
+    Cluster cluster{3};
+    const auto seen = std::make_shared<Recorder>();
+    Options options = holding_options();
+    options.observer = seen;
+    {
+        Redlock locks{cluster.uris(), options};
+        const auto lasting = locks.lock("lasting", {.ttl = 600s, .wait = 5s}).value();
+        const auto tried = locks.try_lock("tried", short_ttl).value();
+        const auto waited = locks.lock("waited", {.ttl = 2 * short_ttl, .wait = 5s}).value();
+        const auto adopted = locks.adopt(locks.try_lock("adopted", 60s).value().detach(), short_ttl).value();
+        EXPECT_TRUE(seen->hears("lost expired", 3)) << seen->text();
+    }
+    EXPECT_TRUE(seen->hears("closed"));
+    EXPECT_EQ(seen->count("lost"), 3U) << seen->text();
 }
 
 TEST(HoldingLost, The_token_outlives_lock_and_Redlock) {

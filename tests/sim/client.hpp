@@ -626,7 +626,6 @@ class SimClient final : private detail::Upcalls<SimClock::time_point>,
         contention_.on_lease_shortened(lease);
     }
     void on_due_changed() override {}
-    void on_callback(bool /*is_running*/) override {}
 
     Network& network_;
     History& history_;

@@ -216,7 +216,6 @@ class ScenarioClient final : private detail::Upcalls<SimClock::time_point>,
         contention_.on_lease_shortened(lease);
     }
     void on_due_changed() override {}
-    void on_callback(bool /*is_running*/) override {}
 
     TimelineWriter& timeline_;
     std::uint32_t index_;

@@ -128,14 +128,12 @@ TEST(Closing, R32_a_callback_may_wait_for_who_destroys_its_redlock) {
                                       }};
     it.world.clock.advance(1s);
     is_called.wait();
-    it.world.all_move_time = true;  // the thread that ends it too
     held->detach();
     held = Failure{errc::lost};
     it.locks.reset();
-    EXPECT_EQ(it.world.transports, 1) << "another thread ends it, after the callback";
+    EXPECT_EQ(it.world.transports, 0) << "the callback does not delay the closing";
     is_destroyed.count_down();
     is_over.wait();
-    EXPECT_TRUE(eventually(30s, [&] { return it.world.transports == 0; }));
 }
 
 using PlainEngine = detail::Engine<ScriptedTransport, ManualClock>;

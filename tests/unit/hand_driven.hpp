@@ -70,7 +70,6 @@ class HandDriven final : private detail::Upcalls<ManualClock::time_point>,
     void on_reminder(TimePoint /*when*/) noexcept override {}
     void on_lease_shortened(detail::Lease<TimePoint>& lease) override;
     void on_due_changed() override {}
-    void on_callback(bool /*is_running*/) override {}
 
     World& world_;
     Engine engine_;

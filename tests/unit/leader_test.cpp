@@ -4,6 +4,7 @@
 
 #include <gtest/gtest.h>
 
+#include <atomic>
 #include <cstddef>
 #include <optional>
 #include <stdexcept>
@@ -106,6 +107,38 @@ TEST(LeaderElection, the_work_is_told_to_end_when_its_term_is_over) {
     election.run(office.stop.get_token());
     EXPECT_TRUE(was_told);
     EXPECT_GE(office.world.clock.now() - began, 900ms);
+}
+
+TEST(LeaderElection, R15_does_not_lead_after_a_pause_longer_than_the_ttl) {
+    Office office;
+    Election election{*office.locks, "office", [&](const ScriptedLock&, const std::stop_token&) {
+                          office.world.clock.advance(1min);
+                          EXPECT_FALSE(election.is_leader());
+                          office.stop.request_stop();
+                      }};
+    election.run(office.stop.get_token());
+}
+
+TEST(LeaderElection, leads_on_one_thread_when_the_overdue_work_of_another_ends) {
+    Office office;
+    std::atomic<int> terms{0};
+    std::atomic<bool> has_first_ended{false};
+    std::thread second;
+    Election election{*office.locks, "office", [&](const ScriptedLock& lock, const std::stop_token&) {
+                          if (++terms == 1) {
+                              office.world.clock.advance(1min);
+                              second = std::thread{[&] { election.run(office.stop.get_token()); }};
+                              EXPECT_TRUE(eventually(patience, [&] { return terms == 2; }));
+                              office.stop.request_stop();
+                              return;
+                          }
+                          EXPECT_TRUE(eventually(patience, [&] { return has_first_ended.load(); }));
+                          EXPECT_TRUE(election.is_leader() || !lock.owns_lock());
+                      }};
+    election.run(office.stop.get_token());
+    has_first_ended = true;
+    second.join();
+    EXPECT_FALSE(election.is_leader());
 }
 
 TEST(LeaderElection, gives_the_office_up_when_the_work_throws) {

@@ -296,26 +296,27 @@ class Lease : public TimerEntry<TimePoint> {
         return was_revoked_;
     }
 
-    /// Why it was lost, for the observer; none: that has been told.
-    [[nodiscard]] std::optional<LostEvent::Reason> take_loss(const Options& options) {
+    /// The first call passes `report` the reason of the loss, with the mutex held: a second thread that
+    /// notices the loss cannot queue its later events before this one.
+    template <class Report>
+    void report_loss(const Options& options, const Report& report) {
         const std::lock_guard lock{mutex_};
-        if (std::exchange(is_loss_told_, true)) return std::nullopt;
-        if (was_revoked_) return LostEvent::Reason::revoked;
-        if (!renewal) return LostEvent::Reason::expired;
+        if (std::exchange(is_loss_told_, true)) return;
+        if (was_revoked_) return report(LostEvent::Reason::revoked);
+        if (!renewal) return report(LostEvent::Reason::expired);
         // The last renewal before the limit asks for no more than is left, and gives less by the drift.
         const std::chrono::nanoseconds to_limit = -(valid_until_ - renewal->limit);
         const bool is_at_limit = to_limit <= drift_of(renewal->ttl, options) + std::chrono::milliseconds{1};
-        return is_at_limit ? LostEvent::Reason::renew_limit : LostEvent::Reason::expired;
+        report(is_at_limit ? LostEvent::Reason::renew_limit : LostEvent::Reason::expired);
     }
 
     /// Triggers lost(), with no lock of ours held: the callbacks of users may call us.
-    void tell_lost() {
-        std::stop_source source{std::nostopstate};
-        {
-            const std::lock_guard lock{mutex_};
-            source = lost_;
-        }
-        source.request_stop();
+    void tell_lost() { lost_source().request_stop(); }
+
+    /// Has no state if nobody has asked for lost().
+    [[nodiscard]] std::stop_source lost_source() const {
+        const std::lock_guard lock{mutex_};
+        return lost_;
     }
 
     /// The token of lost(); its state is made when it is first asked for.

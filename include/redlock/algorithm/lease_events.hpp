@@ -13,8 +13,8 @@ struct LeaseEvents {
     virtual void on_lease_shortened(Lease<TimePoint>& lease) = 0;
     /// By the renewer: a lease is due sooner than the renewer said, or a renewal has ended.
     virtual void on_due_changed() = 0;
-    /// By the renewer: before and after it runs a user's callback.
-    virtual void on_callback(bool is_running) = 0;
+    /// By the renewer: triggers lost(). A client with threads does that on another one.
+    virtual void on_lost(Lease<TimePoint>& lease) { lease.tell_lost(); }
 
    protected:
     ~LeaseEvents() = default;

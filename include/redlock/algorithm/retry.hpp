@@ -8,13 +8,11 @@
 #include <optional>
 #include <vector>
 
+#include "redlock/clock.hpp"
 #include "redlock/options.hpp"
 #include "redlock/result.hpp"
 
 namespace redlock::inline v0_3::detail {
-
-/// The longest wait that is counted, so that adding it to a point in time cannot overflow.
-inline constexpr std::chrono::milliseconds ages = std::chrono::hours{24 * 365 * 100};
 
 /// The time that a call which waits may take.
 template <class TimePoint>

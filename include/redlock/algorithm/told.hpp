@@ -28,16 +28,15 @@ template <class TimePoint>
 void tell_loss(Lease<TimePoint>& lease, TimePoint now, const Options& options,
                std::optional<LostEvent::Reason> known = std::nullopt) noexcept {
     if (!lease.events) return;
-    auto reason = lease.take_loss(options);
-    if (!reason) return;
-    if (known) reason = known;
-    const auto event = [&] {
-        auto lost = event_of<LostEvent>(*lease.claim);
-        lost.reason = *reason;
-        lost.held_for = in_us(now - lease.acquired_at);
-        return lost;
-    };
-    lease.events->tell(&Observer::on_lost, event, lease.claim);
+    lease.report_loss(options, [&](LostEvent::Reason reason) {
+        const auto event = [&] {
+            auto lost = event_of<LostEvent>(*lease.claim);
+            lost.reason = known.value_or(reason);
+            lost.held_for = in_us(now - lease.acquired_at);
+            return lost;
+        };
+        lease.events->tell(&Observer::on_lost, event, lease.claim);
+    });
 }
 
 /// `began`: when its holder gave it up.

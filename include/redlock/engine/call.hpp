@@ -34,7 +34,7 @@ struct Call {
     Call* previous = nullptr;        ///< of the ParkedCalls
     Call* next = nullptr;
     Callback* callback = nullptr;               ///< its own: the call is finished only until it has run this
-    CallbackEvents* callback_events = nullptr;  ///< constant; null: nobody is told
+    CallbackEvents* callback_events = nullptr;  ///< constant; null: its thread just runs them
 
     // where no thread waits for it; constant once it has begun
     CallbackThread callback_thread = CallbackThread::own;

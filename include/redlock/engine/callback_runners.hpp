@@ -47,9 +47,7 @@ class CallbackRunners {
         call_runner();
         if (call.is_runner) ++busy_runners_;
         lock.unlock();
-        if (call.callback_events != nullptr) call.callback_events->on_callback(true);
-        callback.run();
-        if (call.callback_events != nullptr) call.callback_events->on_callback(false);
+        call.callback_events != nullptr ? call.callback_events->on_callback(callback) : callback.run();
         lock.lock();
         if (call.is_runner) --busy_runners_;
         return true;
@@ -60,6 +58,7 @@ class CallbackRunners {
     void add_runner() noexcept { ++runners_; }
     void remove_runner() noexcept { --runners_; }
 
+    [[nodiscard]] bool has_runner() const noexcept { return runners_ > 0; }
     /// Whether one of them comes back soon.
     [[nodiscard]] bool has_free_runner() const noexcept { return runners_ > busy_runners_; }
 

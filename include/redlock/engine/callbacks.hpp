@@ -28,9 +28,10 @@ enum class CallbackThread : std::uint8_t {
     any,     ///< these, and any other that drives: the callbacks only pass work to an executor
 };
 
-/// Told before and after a callback of another call.
+/// Lets a thread of the library decide how it runs the callbacks of other calls.
 struct CallbackEvents {
-    virtual void on_callback(bool is_running) = 0;
+    /// Runs it, or has another thread run it.
+    virtual void on_callback(Callback& callback) noexcept = 0;
 
    protected:
     ~CallbackEvents() = default;

@@ -89,6 +89,9 @@ class Dispatcher final : private TransportEvents, private RequestEvents<typename
         return !transport_.unfinished() && !admission_.has_waiting() && requests_.are_settled();
     }
 
+    /// How many rounds a quorum has said yes to.
+    [[nodiscard]] std::uint64_t rounds_carried() const noexcept { return rounds_carried_; }
+
     /// Whether a reply is still to come.
     [[nodiscard]] bool has_unanswered() const { return requests_.has_unanswered(); }
 
@@ -148,6 +151,7 @@ class Dispatcher final : private TransportEvents, private RequestEvents<typename
         auto& suspended = static_cast<Suspended<TimePoint>&>(base);
         if (suspended.decided) return;
         timers_.remove(suspended);
+        if (suspended.kind == SuspendedBase::Kind::round && verdict == Verdict::carried) ++rounds_carried_;
         suspended.decided = true;
         suspended.verdict = verdict;
         if (suspended.call != nullptr) suspended.call->current = nullptr;
@@ -312,6 +316,7 @@ class Dispatcher final : private TransportEvents, private RequestEvents<typename
     Upcalls<TimePoint>* upcalls_ = nullptr;
     Admission<TimePoint> admission_;
     Requests<Transport, Clock> requests_;
+    std::uint64_t rounds_carried_ = 0;
     bool is_ending_ = false;
     Timers<Suspended<TimePoint>> timers_;
     std::vector<SuspendedPtr> awaiting_connections_;

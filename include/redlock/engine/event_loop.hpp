@@ -163,6 +163,12 @@ class EventLoop : private DriverEvents {
         if (!callbacks_.empty()) wake_driver(lock);
     }
 
+    /// Whether a thread or an event loop resumes the coroutines that have no executor.
+    [[nodiscard]] bool has_runner() const {
+        const Lock lock{mutex_};
+        return options_.io_thread || callbacks_.has_runner() || outer_loop_.is_polling();
+    }
+
     /// When poll() has to be called at the latest, since it last was.
     [[nodiscard]] std::optional<std::chrono::steady_clock::time_point> next_deadline() const {
         const Lock lock{mutex_};
@@ -228,6 +234,7 @@ class EventLoop : private DriverEvents {
     }
 
     /// For the last owner, when nobody else calls any more: drives until all is answered, at most `until`.
+    /// If thousands of releases wait for their turn, it goes on for as long as a quorum confirms them.
     void drain(TimePoint until) noexcept {
         Lock lock{mutex_};
         election_.become_driver();
@@ -235,9 +242,9 @@ class EventLoop : private DriverEvents {
         const TimePoint latest = until + 20 * options_.node_timeout;
         while (!has_passed(until) &&
                (!inbox_.empty() || transport_->unfinished() || dispatcher_.has_unanswered())) {
+            const std::uint64_t carried = dispatcher_.rounds_carried();
             static_cast<void>(turn(lock, nullptr, until));
-            // Thousands of Locks may just have been dropped.
-            if (dispatcher_.admission().has_waiting())
+            if (dispatcher_.admission().has_waiting() && dispatcher_.rounds_carried() != carried)
                 until = first_of(latest, now() + options_.node_timeout);
         }
     }

@@ -54,6 +54,9 @@ class TimerHeaps {
     }
 
     void add(EntryPtr entry) {
+        for (Heap& heap : heaps_) {  // first, so that it is in no heap if memory runs out
+            if (heap.size() == heap.capacity()) heap.reserve(2 * heap.size() + 1);
+        }
         for (std::size_t h = 1; h < heaps_.size(); ++h) add(h, entry);
         add(0, std::move(entry));
     }

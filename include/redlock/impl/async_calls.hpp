@@ -5,6 +5,8 @@
 #include <atomic>
 #include <chrono>
 #include <cstddef>
+#include <functional>
+#include <memory>
 #include <optional>
 #include <stop_token>
 #include <utility>
@@ -24,11 +26,12 @@ class AsyncCalls {
    public:
     using TimePoint = typename Clock::time_point;
 
-    /// While a coroutine goes on, on a thread that drives for it.
+    /// While this thread runs a resumed coroutine, or is inside an executor.
     class Resumed {
        public:
         explicit Resumed(AsyncCalls& calls) noexcept
             : calls_{calls}, outer_{std::exchange(innermost(), this)} {
+            ++calls.unsettled_;
             ++calls.resumed_;
         }
         Resumed(const Resumed&) = delete;
@@ -36,6 +39,7 @@ class AsyncCalls {
         ~Resumed() {
             innermost() = outer_;
             --calls_.resumed_;
+            --calls_.unsettled_;
         }
 
         /// How many of these calls go on within this function, on this thread.
@@ -71,6 +75,15 @@ class AsyncCalls {
                                                   engine_.options().async_calls, ") are under way"})};
     }
 
+    /// The user's executor, wrapped so that end() waits for it and for its work. The work must own the
+    /// client.
+    [[nodiscard]] Executor tracked(Executor executor) {
+        return [this, executor = std::move(executor)](std::function<void()> work) {
+            const Resumed inside{*this};
+            executor([posted = std::make_shared<Posted>(*this, std::move(work))] { posted->run(); });
+        };
+    }
+
     /// Stops when the Redlock is destroyed, and cancels all.
     [[nodiscard]] std::stop_token closing() const noexcept { return closing_.get_token(); }
     void close() noexcept { closing_.request_stop(); }
@@ -86,7 +99,7 @@ class AsyncCalls {
     }
 
     /// Drives until a stop is requested, the Redlock is destroyed, or the time is over. As a runner it also
-    /// resumes the coroutines of all; `events`: is told of that.
+    /// resumes the coroutines of all; `events`, if any, does that for it.
     void run(const std::stop_token& stop, const std::optional<TimePoint>& until, bool is_runner,
              CallbackEvents* events = nullptr) {
         Call call;
@@ -98,23 +111,28 @@ class AsyncCalls {
         engine_.drive_or_park(call, until);
     }
 
-    /// After close(): until all have ended, or none has for a node_timeout, and their coroutines are
-    /// suspended again, however long they work: they may use what ends after the Redlock. Those within which
-    /// this is called are not waited for.
-    void end() noexcept {
+    /// After close(): drives until all calls have ended, or none has for a node_timeout.
+    ///
+    /// The destructor also waits for the coroutines, since they may use what ends after the Redlock: without
+    /// a limit for those that run on other threads, and with the limit above for those that an executor has
+    /// queued, as it may need this thread. Nobody else does, or two coroutines would wait for each other.
+    void end(bool waits_for_coroutines) noexcept {
         thread_local const AsyncCalls* ending = nullptr;
         if (ending == this) return;  // a coroutine that goes on within this has begun another call
         const AsyncCalls* const before = std::exchange(ending, this);
         const std::size_t here = Resumed::here(*this);
         std::size_t left = 0;
         TimePoint until{};
-        while (count_ > 0 || resumed_ > here) {
-            TaskWaiter::run_one_of(this);
-            const std::size_t now_left = count_ + resumed_;
+        for (;;) {
+            std::size_t now_left = count_;  // first: a call counts as unsettled before it leaves this count
+            if (waits_for_coroutines) now_left += unsettled_ - here;
+            if (now_left == 0) break;
             if (std::exchange(left, now_left) != now_left) {
                 until = engine_.now() + engine_.options().node_timeout;
             }
-            if (resumed_ <= here && (engine_.now() - until).count() >= 0) break;
+            const bool may_give_up = !waits_for_coroutines || resumed_ <= here;
+            if (may_give_up && (engine_.now() - until).count() >= 0) break;
+            TaskWaiter::run_one_of(this);
             drive(engine_.now() + std::chrono::milliseconds{1}, true);
         }
         engine_.run_callbacks();
@@ -122,6 +140,33 @@ class AsyncCalls {
     }
 
    private:
+    /// Work that an executor has: counted until it runs or is dropped.
+    class Posted {
+       public:
+        Posted(AsyncCalls& calls, std::function<void()> work) : calls_{calls}, work_{std::move(work)} {
+            ++calls.unsettled_;
+        }
+        Posted(const Posted&) = delete;
+        Posted& operator=(const Posted&) = delete;
+        ~Posted() {
+            if (is_queued_) --calls_.unsettled_;
+        }
+
+        void run() {
+            if (!is_queued_.exchange(false)) return;
+            // Taken out, so that an executor that keeps finished work does not keep the client.
+            const std::function<void()> work = std::exchange(work_, {});
+            const Resumed resumed{calls_};
+            --calls_.unsettled_;
+            work();
+        }
+
+       private:
+        AsyncCalls& calls_;
+        std::function<void()> work_;
+        std::atomic<bool> is_queued_{true};
+    };
+
     void drive(TimePoint until, bool is_runner) noexcept {
         Call call;
         call.is_runner = is_runner;
@@ -132,6 +177,7 @@ class AsyncCalls {
     std::stop_source closing_;
     std::atomic<std::size_t> count_{0};
     std::atomic<std::size_t> resumed_{0};
+    std::atomic<std::size_t> unsettled_{0};  ///< those, and the work that executors have queued
 };
 
 }  // namespace redlock::inline v0_3::detail

@@ -60,14 +60,16 @@ class Client final : private Upcalls<typename Clock::time_point>,
     using LeasePtr = Ref<Lease<TimePoint>>;
     using Caller = typename EngineType::Caller;
 
-    /// The last owner may be a callback on the background thread, which cannot wait for its own end, or a
+    /// The last owner may be a callback on a thread of the client, which cannot wait for its own end, or a
     /// thread that such a callback waits for; then another thread destroys the client. A forked child waits
     /// for nothing and destroys nothing, since threads that do not exist there may hold it: it closes its
     /// copies of the sockets and leaves the memory.
     [[nodiscard]] static std::shared_ptr<Client> make(std::unique_ptr<Transport> transport, Clock clock,
                                                       const Options& options) {
-        return {new Client{std::move(transport), std::move(clock), options},
-                [](Client* last) { destroy(last); }};
+        std::shared_ptr<Client> client{new Client{std::move(transport), std::move(clock), options},
+                                       [](Client* last) { destroy(last); }};
+        client->background_thread_.set_owner(client);
+        return client;
     }
 
     Client(std::unique_ptr<Transport> transport, Clock clock, const Options& options)
@@ -86,7 +88,7 @@ class Client final : private Upcalls<typename Clock::time_point>,
     Client(const Client&) = delete;
     Client& operator=(const Client&) = delete;
 
-    /// All remaining work takes at most one node_timeout.
+    /// All remaining work takes at most one node_timeout, but see EventLoop::drain().
     ~Client() {
         io_thread_.join();  // it may drive still
         const TimePoint until = end();
@@ -100,7 +102,7 @@ class Client final : private Upcalls<typename Clock::time_point>,
     void close() noexcept {
         if (is_forked()) return;
         calls_.close();
-        end_calls();
+        calls_.end(/*waits_for_coroutines=*/true);
         engine_.let_any_run_callbacks();  // what could not end here
         engine_.end_polling();
     }
@@ -114,6 +116,7 @@ class Client final : private Upcalls<typename Clock::time_point>,
         ToldCall<EngineType> call{engine_, claim};
         auto result = engine_.run(protocol_.try_acquire(std::move(claim), ttl, nullptr));
         call.tell(result);
+        if (result) observe(*result);
         return result;
     }
 
@@ -125,7 +128,7 @@ class Client final : private Upcalls<typename Clock::time_point>,
         Caller caller{engine_, how.stop.itself(), may_last ? calls_.closing() : std::stop_token{}};
         auto result = contention_.acquire(std::move(claim), how, caller);
         call.tell(result);
-        if (result && how.renew) renew(*result, how);
+        if (result) watch(*result, how);
         return result;
     }
 
@@ -185,7 +188,7 @@ class Client final : private Upcalls<typename Clock::time_point>,
         auto result =
             engine_.run(adoption_.adopt(std::move(claim), std::move(token), std::move(fences), how.ttl));
         call.tell(result);
-        if (result && how.renew) renew(*result, how);
+        if (result) watch(*result, how);
         return result;
     }
 
@@ -249,7 +252,7 @@ class Client final : private Upcalls<typename Clock::time_point>,
     /// Of an asynchronous call.
     void hold(const LeasePtr& lease, const LockOptions& how) {
         lease->is_asynchronous = true;
-        if (how.renew) renew(lease, how);
+        watch(lease, how);
     }
 
     /// Sends the release and waits for no answer. Where another thread drives, waits until that has sent it:
@@ -288,7 +291,7 @@ class Client final : private Upcalls<typename Clock::time_point>,
         if (calls_.closing().stop_requested()) end_calls();  // what this thread kept from ending before
     }
     /// Those that are under way have been cancelled, since the Redlock is destroyed.
-    void end_calls() noexcept { calls_.end(); }
+    void end_calls() noexcept { calls_.end(/*waits_for_coroutines=*/false); }
 
     /// For an event loop of the application's own.
     [[nodiscard]] int native_handle() {
@@ -355,7 +358,14 @@ class Client final : private Upcalls<typename Clock::time_point>,
         return end_by_ ? *end_by_ : engine_.now() + engine_.options().node_timeout;
     }
 
-    void renew(const LeasePtr& lease, const LockOptions& how) {
+    /// An observer learns of the end of a validity when it comes.
+    void observe(const LeasePtr& lease) noexcept try {
+        if (lease->events && renewer_.add(lease)) background_thread_.wake_by(lease->valid_until());
+    } catch (const std::bad_alloc&) {  // the release reports the loss
+    }
+
+    void watch(const LeasePtr& lease, const LockOptions& how) {
+        if (!how.renew) return observe(lease);
         lease->renewal = {how.ttl, lease->acquired_at + limit_of(how)};
         renewer_.watch(lease);
     }
@@ -413,7 +423,7 @@ class Client final : private Upcalls<typename Clock::time_point>,
         contention_.on_lease_shortened(lease);
     }
     void on_due_changed() override { background_thread_.on_due_changed(); }
-    void on_callback(bool is_running) override { background_thread_.on_callback(is_running); }
+    void on_lost(Lease<TimePoint>& lease) override { background_thread_.trigger(lease.lost_source()); }
 
     EngineType engine_;
     RoundFactory<Transport, Clock> rounds_;

@@ -42,7 +42,8 @@ class ClientCall final : public AsyncCall<T>, private Call, private TaskDone, pr
         this->owner = this;
         // Not as a Member: that would be taken for something to be called, and never be empty.
         if (how.executor)
-            this->executor = std::make_shared<const Executor>(static_cast<Executor&&>(how.executor));
+            this->executor = std::make_shared<const Executor>(
+                client_->calls().tracked(static_cast<Executor&&>(how.executor)));
     }
 
     [[nodiscard]] bool start(Continuation continuation) override {
@@ -112,22 +113,32 @@ class ClientCall final : public AsyncCall<T>, private Call, private TaskDone, pr
 
     void prepare(Continuation continuation) {
         continuation_ = continuation;
-        TaskWaiter* const waiter = TaskWaiter::current();
-        if (waiter != nullptr && this->executor == nullptr) {
-            waiting_thread_ = waiter->add(drivable(client_));
+        task_.emplace(work_.begin(*client_, this));
+        if (WorkQueue::current() != nullptr) join_sync_wait();
+        on_closing_.emplace(client_->calls().closing(), Cancel{*this});
+        on_stop_.emplace(work_.stop(), Cancel{*this});
+    }
+
+    /// The thread in sync_wait() drives for this call. It also resumes the coroutine if the call has no
+    /// executor, unless an earlier one has moved the coroutine to another thread and the Redlock has a
+    /// runner.
+    void join_sync_wait() {
+        waiting_thread_ = Ref<WorkQueue>{WorkQueue::current()};
+        resumes_on_waiting_thread_ = this->executor == nullptr && (TaskWaiter::waits_here(*waiting_thread_) ||
+                                                                   !client_->engine().has_runner());
+        if (resumes_on_waiting_thread_) {
             this->executor = std::make_shared<const Executor>(
                 [queue = waiting_thread_, owner = &client_->calls()](const std::function<void()>& work) {
                     if (!queue->add(owner, work)) work();
                 });
             this->callback_thread = CallbackThread::any;
         }
-        task_.emplace(work_.begin(*client_, this));
-        on_closing_.emplace(client_->calls().closing(), Cancel{*this});
-        on_stop_.emplace(work_.stop(), Cancel{*this});
+        waiting_thread_->on_call_begun(drivable(client_));
     }
 
     /// In a driver's turn, or within start().
     void on_task_done() noexcept override {
+        if (waiting_thread_) waiting_thread_->on_call_ended(client_.get());
         has_result_ = true;
         State before = State::waiting;
         while (!state_.compare_exchange_weak(before, before == State::abandoned ? before : State::ended)) {
@@ -148,11 +159,12 @@ class ClientCall final : public AsyncCall<T>, private Call, private TaskDone, pr
         const auto go_on = [call] { call->go_on(); };
         if (state_ == State::abandoned) {
             client_->calls().on_ended();
-        } else if (waiting_thread_) {
+        } else if (resumes_on_waiting_thread_) {
             if (!waiting_thread_->add(&client_->calls(), [call] { call->end_here(); })) {
                 return leave_to_runners();
             }
         } else if (this->executor) {
+            const Resumed resumed{client_->calls()};
             client_->calls().on_ended();
             run_by(this->executor, go_on);
         } else {
@@ -170,11 +182,15 @@ class ClientCall final : public AsyncCall<T>, private Call, private TaskDone, pr
 
     /// Where it is inlined, g++ 12 warns at -O3 of a reference that may be null.
     [[gnu::noinline]] void go_on() const noexcept {
+        WorkQueue* const outer = WorkQueue::current();
+        if (waiting_thread_) WorkQueue::current() = waiting_thread_.get();
         if (state_ != State::abandoned) continuation_();
+        WorkQueue::current() = outer;
     }
 
     /// The thread on which it was to go on has returned from its sync_wait().
     void leave_to_runners() noexcept {
+        resumes_on_waiting_thread_ = false;
         waiting_thread_.reset();
         this->executor.reset();
         this->callback_thread = CallbackThread::runner;
@@ -193,9 +209,10 @@ class ClientCall final : public AsyncCall<T>, private Call, private TaskDone, pr
     std::optional<decltype(std::declval<Work&>().begin(std::declval<ClientType&>(), nullptr))> task_;
     std::optional<std::stop_callback<Cancel>> on_closing_;
     std::optional<std::stop_callback<Cancel>> on_stop_;
-    std::shared_ptr<WorkQueue> waiting_thread_;  ///< in a sync_wait(); null: none
-    std::exception_ptr error_;                   ///< why it could not begin
-    bool has_result_ = false;                    ///< of the task, which nobody has taken
+    Ref<WorkQueue> waiting_thread_;  ///< in a sync_wait(); null: none
+    std::exception_ptr error_;       ///< why it could not begin
+    bool has_result_ = false;        ///< of the task, which nobody has taken
+    bool resumes_on_waiting_thread_ = false;
 };
 
 }  // namespace redlock::inline v0_3::detail

@@ -51,7 +51,13 @@ class IoThread final : private CallbackEvents {
     }
 
    private:
-    void on_callback(bool is_running) override {
+    void on_callback(Callback& callback) noexcept override {
+        set_in_callback(true);
+        callback.run();
+        set_in_callback(false);
+    }
+
+    void set_in_callback(bool is_running) {
         const std::lock_guard lock{mutex_};
         is_in_callback_ = is_running;
         changed_.notify_all();

@@ -88,6 +88,7 @@ typename Clock::time_point BasicLock<Transport, Clock>::expires_at() const noexc
 template <class Transport, class Clock>
 std::stop_token BasicLock<Transport, Clock>::lost() const {
     if (!lease_ || client_->is_forked()) return {};
+    lease_->lose(client_->now());  // the first token of an expired lease is triggered from the start
     std::stop_token token = lease_->lost_token();
     // Also where it was lost between the two: then the renewer triggers lost().
     if (!token.stop_requested() && lease_->hold() != detail::Hold::released) client_->keep(lease_);

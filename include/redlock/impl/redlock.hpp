@@ -197,7 +197,7 @@ void BasicRedlock<Transport, Clock>::run(const std::stop_token& stop) {
 template <class Transport, class Clock>
 void BasicRedlock<Transport, Clock>::run_for(std::chrono::nanoseconds time) {
     const auto client = client_;
-    if (client) client->run({}, client->now() + std::min<std::chrono::nanoseconds>(time, detail::ages));
+    if (client) client->run({}, client->now() + detail::clamped(time));
 }
 
 template <class Transport, class Clock>

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <chrono>
 #include <condition_variable>
+#include <cstddef>
 #include <deque>
 #include <functional>
 #include <memory>
@@ -14,6 +15,7 @@
 #include <vector>
 
 #include "redlock/impl/inline.hpp"
+#include "redlock/system/ref.hpp"
 #include "redlock/task.hpp"
 
 namespace redlock::inline v0_3::detail {
@@ -23,11 +25,38 @@ struct Drivable {
     std::shared_ptr<void> client;
     /// Until a stop is requested, or the time is over. False: the Redlock is gone.
     bool (*drive)(void* client, const std::stop_token& stop, std::chrono::nanoseconds limit);
+    std::size_t calls = 0;  ///< of the task, that have not ended
 };
 
-/// What others have for the thread to do. They may come when it has gone on.
-class WorkQueue {
+/// What others have for the thread to do, and what it drives. They may come when it has gone on.
+class WorkQueue final : public Counted {
    public:
+    /// Of the sync_wait() whose task runs on this thread, which may be an executor's. Null: there is none.
+    [[nodiscard]] static WorkQueue*& current() noexcept {
+        thread_local WorkQueue* queue = nullptr;
+        return queue;
+    }
+
+    void on_call_begun(Drivable engine) {
+        const std::lock_guard lock{mutex_};
+        if (is_closed_) return;
+        Drivable* known = find(engine.client.get());
+        if (known == nullptr) known = &engines_.emplace_back(std::move(engine));
+        if (known->calls++ == 0) change_.request_stop();
+    }
+    void on_call_ended(const void* client) noexcept {
+        const std::lock_guard lock{mutex_};
+        if (Drivable* known = find(client)) --known->calls;
+    }
+    /// Those that the task has calls with; forgets the others.
+    [[nodiscard]] std::vector<Drivable> busy_engines() {
+        std::vector<Drivable> all;  // outlives the lock: it may be the last owner of a client
+        const std::lock_guard lock{mutex_};
+        all = engines_;
+        std::erase_if(engines_, [](const Drivable& engine) { return engine.calls == 0; });
+        return engines_;
+    }
+
     /// `owner`: on whose behalf. False: the thread does not wait any more.
     [[nodiscard]] bool add(const void* owner, std::function<void()> work) {
         const std::lock_guard lock{mutex_};
@@ -44,9 +73,11 @@ class WorkQueue {
     }
     /// Does all; whether the task has ended, and nothing is taken any more.
     [[nodiscard]] bool run() {
+        std::vector<Drivable> forgotten;  // as above
         std::unique_lock lock{mutex_};
         while (!work_.empty()) run(work_.begin(), lock);
         is_closed_ = has_ended_;
+        if (is_closed_) forgotten.swap(engines_);
         return has_ended_;
     }
 
@@ -72,6 +103,13 @@ class WorkQueue {
         std::function<void()> work;
     };
 
+    [[nodiscard]] Drivable* find(const void* client) noexcept {
+        for (Drivable& engine : engines_) {
+            if (engine.client.get() == client) return &engine;
+        }
+        return nullptr;
+    }
+
     void run(const std::deque<Item>::iterator& item, std::unique_lock<std::mutex>& lock) {
         std::function<void()> next = std::move(item->work);
         work_.erase(item);
@@ -82,18 +120,24 @@ class WorkQueue {
 
     std::mutex mutex_;
     std::deque<Item> work_;
+    std::vector<Drivable> engines_;
     std::stop_source change_;
     bool has_ended_ = false;
     bool is_closed_ = false;
 };
 
-/// The calls that the task begins on this thread go on here, and tell what to drive for them.
+/// Drives for the calls of a task, and resumes it after those that have no executor.
 class TaskWaiter final : private TaskDone {
    public:
-    TaskWaiter() noexcept : outer_{std::exchange(current(), this)} {}
+    TaskWaiter()
+        : outer_{std::exchange(current(), this)},
+          outer_queue_{std::exchange(WorkQueue::current(), queue_.get())} {}
     TaskWaiter(const TaskWaiter&) = delete;
     TaskWaiter& operator=(const TaskWaiter&) = delete;
-    ~TaskWaiter() { current() = outer_; }
+    ~TaskWaiter() {
+        current() = outer_;
+        WorkQueue::current() = outer_queue_;
+    }
 
     /// Of this thread; null: it waits for none.
     [[nodiscard]] static TaskWaiter*& current() noexcept {
@@ -106,25 +150,26 @@ class TaskWaiter final : private TaskDone {
         if (current() != nullptr) current()->queue_->run_one_of(owner);
     }
 
-    /// For a call that begins on this thread: where it goes on.
-    [[nodiscard]] const std::shared_ptr<WorkQueue>& add(Drivable engine) {
-        const auto is_known = [&](const Drivable& known) { return known.client == engine.client; };
-        if (std::none_of(engines_.begin(), engines_.end(), is_known)) engines_.push_back(std::move(engine));
-        return queue_;
+    [[nodiscard]] static bool waits_here(const WorkQueue& queue) noexcept {
+        return current() != nullptr && current()->queue_.get() == &queue;
     }
 
     /// Until the task has ended.
     void wait_for(TaskBase& task) {
         task.start(*this);
+        std::vector<Drivable> engines;
         while (!queue_->run()) {
             const std::stop_token changed = queue_->change();
-            const std::vector<Drivable> engines = engines_;  // an executor may run more on this thread
-            for (const Drivable& engine : engines) {
-                const auto limit = engines.size() == 1 ? long_time : short_time;
-                if (engine.drive(engine.client.get(), changed, limit)) continue;
-                std::erase_if(engines_, [&](const Drivable& known) { return known.client == engine.client; });
+            if (std::vector<Drivable> busy = queue_->busy_engines(); !busy.empty()) {
+                engines = std::move(busy);
+            } else if (engines.size() > 1) {
+                engines.pop_back();  // between calls it drives only one, which needs no polling
             }
-            if (engines_.empty()) sleep(changed);
+            if (engines.empty()) sleep(changed);
+            const auto limit = engines.size() == 1 ? long_time : short_time;
+            std::erase_if(engines, [&](const Drivable& engine) {
+                return !engine.drive(engine.client.get(), changed, limit);
+            });
         }
     }
 
@@ -134,7 +179,7 @@ class TaskWaiter final : private TaskDone {
         std::chrono::milliseconds{1};  ///< of several in turn
 
     void on_task_done() noexcept override {
-        const std::shared_ptr<WorkQueue> queue = queue_;  // this may be gone as soon as its thread sees it
+        const Ref<WorkQueue> queue = queue_;  // this may be gone as soon as its thread sees it
         queue->end();
     }
 
@@ -145,9 +190,9 @@ class TaskWaiter final : private TaskDone {
         std::condition_variable_any{}.wait(lock, changed, [] { return false; });
     }
 
+    const Ref<WorkQueue> queue_ = make_ref<WorkQueue>();
     TaskWaiter* const outer_;
-    std::vector<Drivable> engines_;
-    const std::shared_ptr<WorkQueue> queue_ = std::make_shared<WorkQueue>();
+    WorkQueue* const outer_queue_;
 };
 
 REDLOCK_INLINE void wait_for(TaskBase& task) { TaskWaiter{}.wait_for(task); }

@@ -7,19 +7,24 @@
 #include <condition_variable>
 #include <cstdint>
 #include <exception>
+#include <memory>
 #include <mutex>
 #include <optional>
+#include <stop_token>
 #include <thread>
 #include <utility>
 
 #include "redlock/engine/engine.hpp"
+#include "redlock/renewal/callback_threads.hpp"
 #include "redlock/renewal/renewer.hpp"
+#include "redlock/system/ref.hpp"
 #include "redlock/system/threads.hpp"
 
 namespace redlock::inline v0_3::detail {
 
 /// Runs the renewer when a lease is due, and finishes what callers have left unfinished. To the engine it is
-/// one more caller that waits. The thread starts when it first has something to do. Thread-safe.
+/// one more caller that waits. The thread starts when it first has something to do. It leaves
+/// users' code to CallbackThreads, so that it is always on time. Thread-safe.
 template <class Transport, class Clock>
 class BackgroundThread final : private CallbackEvents {
    public:
@@ -31,14 +36,17 @@ class BackgroundThread final : private CallbackEvents {
     BackgroundThread& operator=(const BackgroundThread&) = delete;
     ~BackgroundThread() = default;  // it has been joined
 
+    /// Before the first call. The owner keeps the engine alive.
+    void set_owner(std::weak_ptr<void> owner) noexcept { owner_ = std::move(owner); }
+
     /// Throws std::system_error where the system gives no thread, so that no caller relies on it in vain.
     void start() {
         const std::lock_guard lock{mutex_};
         if (!is_running_ && !stop_by_) start_running();
     }
 
-    /// Ends the thread; until then it waits for renewals under way. False: it runs a user's callback, which
-    /// may wait for the thread that calls this.
+    /// Ends the thread; until then it waits for renewals under way. False: it runs a user's callback for
+    /// lack of threads, which may wait for the thread that calls this.
     [[nodiscard]] bool stop(TimePoint until) {
         std::unique_lock lock{mutex_};
         stop_by_ = until;
@@ -55,6 +63,7 @@ class BackgroundThread final : private CallbackEvents {
             look_again();
         }
         if (thread_.joinable()) thread_.join();
+        if (callback_threads_) callback_threads_->close();
     }
 
     [[nodiscard]] bool is_this_thread() const noexcept {
@@ -66,11 +75,18 @@ class BackgroundThread final : private CallbackEvents {
         look_again();
     }
 
-    /// Also of a coroutine that goes on here, as after the end of its Redlock.
-    void on_callback(bool is_running) override {
+    /// Has the renewer run at that time or before. A stream of short holds wakes the thread about once a
+    /// second, not once per hold.
+    void wake_by(TimePoint when) noexcept {
         const std::lock_guard lock{mutex_};
-        is_in_callback_ = is_running;
-        changed_.notify_all();
+        if (is_running_ && wake_by_ && (*wake_by_ - when).count() <= 0) return;
+        wake_by_ = first_of(when, engine_.now() + longest_wait);
+        look_again();
+    }
+
+    /// By the renewer, on this thread.
+    void trigger(const std::stop_source& lost) noexcept {
+        if (lost.stop_possible()) run_elsewhere([source = lost]() mutable { source.request_stop(); });
     }
 
     /// By every caller that leaves something unfinished; only the first of them wakes the thread.
@@ -87,6 +103,32 @@ class BackgroundThread final : private CallbackEvents {
     }
 
    private:
+    /// An executor may resume its coroutine inline, and that may begin another call.
+    void on_callback(Callback& callback) noexcept override {
+        run_elsewhere([this, &callback, owner = owner_.lock()] {
+            callback.run();
+            engine_.flush_inbox();
+        });
+    }
+
+    template <class Work>
+    void run_elsewhere(Work work) noexcept {
+        try {
+            if (!callback_threads_) callback_threads_ = make_ref<CallbackThreads>();
+            callback_threads_->post(work);
+        } catch (const std::exception&) {  // no thread or no memory: late renewals are better than silence
+            set_in_callback(true);
+            work();
+            set_in_callback(false);
+        }
+    }
+
+    void set_in_callback(bool is_running) {
+        const std::lock_guard lock{mutex_};
+        is_in_callback_ = is_running;
+        changed_.notify_all();
+    }
+
     /// With the mutex held: something has changed, whatever the thread waits for.
     void look_again() {
         has_changed_ = true;
@@ -121,6 +163,11 @@ class BackgroundThread final : private CallbackEvents {
                 make_turn(lock);
                 continue;
             }
+            if (wake_by_ && (engine_.now() - *wake_by_).count() >= 0) {
+                wake_by_.reset();
+                continue;  // a lease may have been added since run_due()
+            }
+            if (wake_by_) due = due ? first_of(*due, *wake_by_) : *wake_by_;
             if (reminder_) due = due ? first_of(*due, *reminder_) : *reminder_;
             if (is_renewing) {
                 attend(lock, due, false);
@@ -182,6 +229,8 @@ class BackgroundThread final : private CallbackEvents {
 
     Engine<Transport, Clock>& engine_;
     Renewer<Transport, Clock>& renewer_;
+    std::weak_ptr<void> owner_;
+    Ref<CallbackThreads> callback_threads_;  ///< this thread's; null before the first callback
 
     std::mutex mutex_;
     std::condition_variable changed_;
@@ -190,6 +239,7 @@ class BackgroundThread final : private CallbackEvents {
     bool has_changed_ = false;
     Call* call_ = nullptr;               ///< while the thread waits on the engine
     std::optional<TimePoint> reminder_;  ///< when the engine needs a turn
+    std::optional<TimePoint> wake_by_;
     std::optional<TimePoint> stop_by_;
     bool is_running_ = false;
     bool is_in_callback_ = false;  ///< of a user

@@ -39,13 +39,16 @@ class Renewer {
     /// Until the lease is forgotten or lost: triggers lost() at the end of its validity, and renews it before
     /// that where it has a Renewal.
     void watch(const LeasePtr& lease) {
-        {
-            const std::lock_guard lock{mutex_};
-            if (leases_.has(*lease)) return;
-            lease->deadline = due_time(*lease);
-            leases_.add(lease);
-        }
-        events_.on_due_changed();
+        if (add(lease)) events_.on_due_changed();
+    }
+
+    /// The same, but the caller has run_due() called in time. False: it is watched already.
+    bool add(const LeasePtr& lease) {
+        const std::lock_guard lock{mutex_};
+        if (leases_.has(*lease)) return false;
+        lease->deadline = due_time(*lease);
+        leases_.add(lease);
+        return true;
     }
 
     void on_lease_shortened(LeaseType& lease) {
@@ -74,10 +77,9 @@ class Renewer {
                 if (lease->hold() == Hold::released) continue;
                 lock.unlock();
                 lease->lose(now);
-                tell_loss(*lease, now, engine_.options());
-                events_.on_callback(true);
-                lease->tell_lost();
-                events_.on_callback(false);
+                // The extension that found it revoked reports that, after its own event.
+                if (!lease->was_revoked()) tell_loss(*lease, now, engine_.options());
+                events_.on_lost(*lease);
                 lock.lock();
                 continue;
             }
