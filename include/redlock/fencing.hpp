@@ -7,8 +7,10 @@
 #pragma once
 
 #include <algorithm>
+#include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <initializer_list>
 #include <map>
 #include <mutex>
 #include <optional>
@@ -200,21 +202,97 @@ namespace detail {
     return objection_to(token);
 }
 
-/// The key of a command as far as it is known here: its first argument, if any.
-[[nodiscard]] inline std::span<const std::string> key_of(const std::vector<std::string>& command) {
-    return std::span{command}.subspan(command.empty() ? 0 : 1).first(command.size() > 1 ? 1 : 0);
+/// Whether the command has one of these upper-case names, in any case.
+[[nodiscard]] inline bool is_command(const std::vector<std::string>& command,
+                                     std::initializer_list<std::string_view> names) {
+    std::string name = command.empty() ? "" : command.front();
+    for (char& letter : name) {
+        if (letter >= 'a' && letter <= 'z') letter = static_cast<char>(letter - 'a' + 'A');
+    }
+    return std::find(names.begin(), names.end(), name) != names.end();
 }
 
-/// Checks the fence again after the command, which may have more keys than its first argument.
-inline constexpr std::string_view fenced_command_body = R"(
+/// Whether the command replies with the integer that it has stored.
+[[nodiscard]] inline bool is_increment(const std::vector<std::string>& command) {
+    return is_command(command, {"INCR", "INCRBY", "DECR", "DECRBY", "HINCRBY"});
+}
+
+// The parts of the script that runs one command. ARGV: the command, the fence, the token.
+
+inline constexpr std::string_view fenced_call = R"(
 local reply = redis.call(unpack(ARGV, 1, #ARGV - 2))
+)";
+
+/// Lua's numbers are doubles, so a large counter is read back as text.
+inline constexpr std::string_view fenced_read_back = R"(
+if math.abs(reply) >= 2^53 then
+  local is_field = string.upper(ARGV[1]) == 'HINCRBY'
+  local digits = is_field and redis.pcall('HGET', ARGV[2], ARGV[3]) or redis.pcall('GET', ARGV[2])
+  if type(digits) == 'string' then reply = digits end
+end
+)";
+
+/// Each batch repeats the first `head` words. Its size is even, which keeps pairs together.
+inline constexpr std::string_view fenced_batches = R"(
+local reply = 0
+for first = head + 1, #ARGV - 2, 4000 do
+  local words = {unpack(ARGV, 1, head)}
+  for i = first, math.min(first + 3999, #ARGV - 2) do words[#words + 1] = ARGV[i] end
+  local result = redis.call(unpack(words))
+  reply = is_sum and reply + result or result
+end
+)";
+
+/// Checks the fence again, since the command may have more keys than its first argument. Then checks the
+/// reply.
+inline constexpr std::string_view fenced_epilogue = R"(
 local fence, token = ARGV[#ARGV - 1], ARGV[#ARGV]
 if redis.pcall('GET', fence) ~= token then  -- an error, where its type is another
   redis.call('SET', fence, token)
   return redis.error_reply('ERR the command itself changed the key of its fence, which is put back')
 end
+local function is_rounded(value)
+  if type(value) ~= 'table' then return type(value) == 'number' and math.abs(value) >= 2^53 end
+  for _, element in ipairs(value) do
+    if is_rounded(element) then return true end
+  end
+  return false
+end
+if is_rounded(reply) then
+  return redis.error_reply('INEXACT the command ran, but Lua rounds integer replies from 2^53 on')
+end
 return reply
 )";
+
+/// The most values that Lua's unpack() returns: its stack has 8,000 slots, and its arguments take three.
+inline constexpr std::size_t unpack_max = 7'997;
+
+/// Lua that runs a long command in batches. Only commands whose later batches cannot fail once the first has
+/// run qualify, since Redis undoes nothing. Throws std::invalid_argument for all others.
+[[nodiscard]] inline LuaScript in_batches(const std::vector<std::string>& command) {
+    const bool is_sum = is_command(command, {"SADD", "SREM", "HSET", "HDEL", "ZREM", "DEL", "UNLINK"});
+    if (!is_sum && !is_command(command, {"RPUSH", "LPUSH", "RPUSHX", "LPUSHX", "HMSET", "MSET"})) {
+        throw std::invalid_argument{"the command has " + std::to_string(command.size()) +
+                                    " words, but Lua passes on at most " + std::to_string(unpack_max) +
+                                    ": split it, or loop in a script with fenced_eval()"};
+    }
+    const std::size_t head = is_command(command, {"MSET", "DEL", "UNLINK"}) ? 1 : 2;
+    const std::size_t step = is_command(command, {"MSET", "HSET", "HMSET"}) ? 2 : 1;
+    if ((command.size() - head) % step != 0) throw std::invalid_argument{"the command lacks its last value"};
+    LuaScript script{"local head, is_sum = " + std::to_string(head) + (is_sum ? ", true" : ", false")};
+    script.body.append(fenced_batches);
+    // Redis checks the rights and the slots of declared keys before the script starts.
+    const std::size_t keys_end = head == 1 ? command.size() : head;
+    for (std::size_t i = 1; i < keys_end; i += step) script.keys.push_back(command[i]);
+    return script;
+}
+
+[[nodiscard]] inline LuaScript in_one_call(const std::vector<std::string>& command) {
+    LuaScript script{std::string{fenced_call}};
+    if (is_increment(command)) script.body.append(fenced_read_back);
+    if (command.size() > 1) script.keys.push_back(command[1]);
+    return script;
+}
 
 }  // namespace detail
 
@@ -238,23 +316,39 @@ return reply
 
 /// The same for one command, such as SET or HSET, whose key is its first argument. A command that changes the
 /// key of the fence in another way ends in an error when it has run, and the token is put back.
+///
+/// From a magnitude of 2^53 on, INCR, INCRBY, DECR, DECRBY and HINCRBY reply with their exact digits as a
+/// string; any other command that returns such an integer runs and ends with the error "INEXACT". A command
+/// of more than 7,997 words throws std::invalid_argument, unless it is one of the bulk writes that
+/// docs/fencing.md lists.
 [[nodiscard]] inline std::vector<std::string> fenced_command(std::string_view fence, std::uint64_t token,
                                                              const std::vector<std::string>& command) {
-    const auto key = detail::key_of(command);
-    LuaScript script{std::string{detail::fenced_command_body}, {key.begin(), key.end()}, command};
+    LuaScript script =
+        command.size() > detail::unpack_max ? detail::in_batches(command) : detail::in_one_call(command);
+    script.body.append(detail::fenced_epilogue);
+    script.arguments = command;
     script.arguments.emplace_back(fence);
     script.arguments.push_back(std::to_string(token));
     return fenced_eval(fence, token, script);
 }
 
-/// For PostgreSQL: makes the table that remembers, where it is not there. It may be run at any time, within a
-/// transaction or not, and by several at once: IF NOT EXISTS alone would fail one of those with error 23505.
+/// For PostgreSQL: creates the fence table, unless the search_path already leads to one. Only creating it
+/// needs a right. It may run at any time, within a transaction or not, and in several sessions at once.
+/// Warns if it creates the table although a schema outside the search_path has one: the two share no tokens.
 inline constexpr std::string_view postgres_fence_table =
     "DO $$ BEGIN "
     "PERFORM pg_advisory_xact_lock(hashtext('redlock_fence')); "
-    "CREATE TABLE IF NOT EXISTS redlock_fence (resource text PRIMARY KEY, "
+    // IF NOT EXISTS looks at one schema only, and to_regclass() may answer from a stale cache.
+    "BEGIN PERFORM 1 FROM redlock_fence LIMIT 0; "
+    "EXCEPTION WHEN insufficient_privilege THEN NULL; "
+    "WHEN undefined_table THEN "
+    "IF EXISTS (SELECT 1 FROM pg_catalog.pg_class WHERE relname = 'redlock_fence') THEN "
+    "RAISE WARNING 'another redlock_fence exists outside the search_path; the new one does not know its "
+    "tokens'; "
+    "END IF; "
+    "CREATE TABLE redlock_fence (resource text PRIMARY KEY, "
     "token bigint NOT NULL CHECK (token BETWEEN 1 AND 9007199254740991)); "
-    "END $$";
+    "END; END $$";
 
 /// One statement: $1 the resource, $2 the token. It gives one row when the token is admitted and none when
 /// it is late. Run it first in the transaction that does the write: it locks the resource's row until the

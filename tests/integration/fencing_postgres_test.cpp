@@ -154,6 +154,43 @@ TEST_F(FencedPostgres, two_may_make_the_table_at_once) {
     EXPECT_TRUE(admits(first, resource, any_day));
 }
 
+TEST_F(FencedPostgres, an_existing_table_needs_no_right_to_create) {
+    PostgresSession session{*server};
+    session.run("CREATE ROLE plain");
+    session.run("REVOKE CREATE ON SCHEMA public FROM PUBLIC");
+    session.run("SET ROLE plain");
+    EXPECT_EQ(sqlstate_of([&] { session.run(postgres_fence_table); }), "");
+}
+
+TEST_F(FencedPostgres, a_table_later_in_the_search_path_is_not_shadowed) {
+    PostgresSession session{*server};
+    ASSERT_TRUE(admits(session, resource, any_day));
+    session.run("CREATE SCHEMA earlier");
+    session.run("SET search_path TO earlier, public");
+    session.run(postgres_fence_table);
+    EXPECT_FALSE(admits(session, resource, any_day - 1));
+}
+
+TEST_F(FencedPostgres, a_table_that_another_session_is_creating_is_not_shadowed) {
+    PostgresSession first{*server};
+    PostgresSession second{*server};
+    first.run("CREATE SCHEMA own");
+    first.run("CREATE SCHEMA common");
+    first.run("SET search_path TO common");
+    second.run("SET search_path TO own, common");
+    second.run("BEGIN ISOLATION LEVEL REPEATABLE READ");
+    second.run("SELECT to_regclass('redlock_fence')");  // caches that there is none
+    first.run("BEGIN");
+    first.run(postgres_fence_table);
+    ASSERT_TRUE(admits(first, resource, any_day));
+    second.send(postgres_fence_table);
+    EXPECT_TRUE(comes_to_wait(second));
+    first.run("COMMIT");
+    second.rows();
+    second.run("COMMIT");
+    EXPECT_FALSE(admits(second, resource, any_day - 1));
+}
+
 // --- whatever the isolation level --------------------------------------------------------------------------
 
 /// At READ COMMITTED, a late writer gets no row. At higher levels, PostgreSQL ends a transaction that

@@ -6,6 +6,7 @@
 #include <sys/socket.h>
 
 #include <atomic>
+#include <climits>
 #include <csignal>
 #include <cstdint>
 #include <memory>
@@ -278,6 +279,71 @@ TEST_F(FencedRedis, a_connection_that_does_not_block_is_refused) {
     const auto refused = run(today, {"SET", key, "value"});
     ASSERT_FALSE(refused);
     EXPECT_EQ(refused.error().code(), errc::invalid_argument);
+}
+
+// --- the limits of Lua ------------------------------------------------------------------------------------
+
+TEST_F(FencedRedis, counters_are_exact_in_all_64_bits) {
+    const auto count = [&](const std::vector<std::string>& command) {
+        const hiredis::ReplyPtr reply = run(today, command).value();
+        EXPECT_EQ(reply->type, REDIS_REPLY_INTEGER);
+        return reply->integer;
+    };
+    for (const long long start : {0LL, (1LL << 53) - 1, -(1LL << 53), 1LL << 60, LLONG_MAX - 3, LLONG_MIN}) {
+        node->query({"SET", key, std::to_string(start)});
+        EXPECT_EQ(count({"INCR", key}), start + 1);
+        EXPECT_EQ(count({"incrby", key, "2"}), start + 3);
+        EXPECT_EQ(count({"Decr", key}), start + 2);
+        EXPECT_EQ(count({"DECRBY", key, "2"}), start);
+        EXPECT_EQ(run(today, {"GET", key}).value()->type, REDIS_REPLY_STRING);
+        node->query({"HSET", key + ":hash", "id", std::to_string(start)});
+        EXPECT_EQ(count({"HINCRBY", key + ":hash", "id", "3"}), start + 3);
+    }
+    EXPECT_EQ(node->query(fenced_command(fence, today, {"INCR", key})).text, std::to_string(LLONG_MIN + 1));
+}
+
+TEST_F(FencedRedis, an_integer_that_lua_may_have_rounded_is_an_error) {
+    const std::string large = "9007199254740993";
+    const std::vector<std::string> bits{"BITFIELD", key + ":bits", "INCRBY", "i64", "0", large};
+    EXPECT_TRUE(node->query(fenced_command(fence, today, bits)).is_error());
+    const LuaScript script{"return {{redis.call('DECRBY', KEYS[1], ARGV[1])}}", {key}, {large}};
+    for (const auto& reply : {run(today, bits), hiredis::fenced_eval(*connection, fence, today, script)}) {
+        ASSERT_FALSE(reply);
+        EXPECT_EQ(reply.error().code(), errc::unknown);
+        EXPECT_THAT(reply.error().message(), HasSubstr("2^53"));
+    }
+}
+
+std::vector<std::string> padded_to(std::size_t words, std::vector<std::string> command) {
+    while (command.size() < words) command.push_back(std::to_string(command.size()));
+    return command;
+}
+
+TEST_F(FencedRedis, bulk_writes_may_have_any_length) {
+    for (const std::size_t words : {7'997U, 7'998U, 8'002U, 20'001U}) {
+        const auto push = padded_to(words, {"rpush", key});
+        EXPECT_EQ(run(today, push).value()->integer, static_cast<long long>(words) - 2);
+        EXPECT_EQ(run(today - 1, push).error().code(), errc::fenced);
+        std::vector<std::string> stored{"rpush", key};
+        for (const Reply& one : node->query({"LRANGE", key, "0", "-1"}).elements) stored.push_back(one.text);
+        EXPECT_TRUE(stored == push) << words;
+        node->query({"DEL", key});
+    }
+    EXPECT_EQ(run(today, padded_to(9'002, {"HSET", key})).value()->integer, 4'500);
+    EXPECT_EQ(node->query({"HGET", key, "9000"}).text, "9001");
+    EXPECT_EQ(run(today, padded_to(9'002, {"HDEL", key})).value()->integer, 4'500);
+    EXPECT_STREQ(run(today, padded_to(9'001, {"MSET"})).value()->str, "OK");
+    EXPECT_EQ(run(today, padded_to(9'001, {"DEL"})).value()->integer, 4'500);
+}
+
+TEST_F(FencedRedis, a_long_command_that_cannot_run_in_batches_changes_nothing) {
+    for (const auto& command : {padded_to(7'998, {"ZADD", key}), padded_to(9'001, {"HSET", key}),
+                                padded_to(9'000, {"DEL", key, fence})}) {
+        EXPECT_EQ(run(today, command).error().code(), errc::invalid_argument);
+        EXPECT_THROW(static_cast<void>(fenced_command(fence, today, command)), std::invalid_argument);
+    }
+    EXPECT_EQ(node->query({"EXISTS", key, fence}).number(), 0);
+    EXPECT_TRUE(run(today, padded_to(7'997, {"ZADD", key, "NX"})));
 }
 
 // --- a script of the user's ------------------------------------------------------------------------------

@@ -9,6 +9,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
+#include <stdexcept>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -78,6 +79,29 @@ namespace redlock::inline v0_3::detail {
         "EXEC will refuse this transaction"};
 }
 
+/// Whether the reply has an integer that Lua, whose numbers are doubles, may have rounded.
+[[nodiscard]] inline bool is_rounded(const redisReply& reply) noexcept {
+    constexpr auto exact_max = static_cast<long long>(fencing_token_max);
+    if (reply.type == REDIS_REPLY_INTEGER) return reply.integer > exact_max || reply.integer < -exact_max;
+    for (std::size_t i = 0; i < reply.elements; ++i) {
+        if (is_rounded(*reply.element[i])) return true;
+    }
+    return false;
+}
+
+/// The integer reply with these digits. hiredis frees it, so hiredis has to allocate it.
+[[nodiscard]] inline Result<hiredis::ReplyPtr> integer_reply(std::string_view digits) {
+    const std::string bytes = joined({":", digits, "\r\n"});
+    const std::unique_ptr<redisReader, decltype(&redisReaderFree)> reader{redisReaderCreate(),
+                                                                          &redisReaderFree};
+    void* reply = nullptr;
+    if (reader && redisReaderFeed(reader.get(), bytes.data(), bytes.size()) == REDIS_OK) {
+        redisReaderGetReply(reader.get(), &reply);
+    }
+    if (reply == nullptr) return Failure{errc::unknown, "the command ran, but its reply cannot be read"};
+    return hiredis::ReplyPtr{static_cast<redisReply*>(reply)};
+}
+
 /// Runs an EVAL that begins with the fence. No message repeats what is in `secrets`.
 [[nodiscard]] inline Result<hiredis::ReplyPtr> run_fenced(redisContext& connection, std::string_view fence,
                                                           std::uint64_t token,
@@ -90,6 +114,9 @@ namespace redlock::inline v0_3::detail {
     if (!reply) return Failure{errc::unknown, connection.errstr};
     const std::string_view words_of_node = hiredis::text_of(*reply);
     if (reply->type == REDIS_REPLY_STATUS && words_of_node == "QUEUED") return refuse_transaction(connection);
+    if (is_rounded(*reply)) {
+        return Failure{errc::unknown, "INEXACT the script ran, but Lua rounds integer replies from 2^53 on"};
+    }
     if (reply->type != REDIS_REPLY_ERROR) return reply;
     constexpr std::string_view refusal = "FENCED ";
     if (words_of_node.starts_with(refusal)) {
@@ -112,15 +139,25 @@ namespace redlock::inline v0_3::hiredis {
 /// does not block, or one within MULTI, whose EXEC is then refused too (see docs/fencing.md for
 /// transactions).
 ///
+/// INCR, INCRBY, DECR, DECRBY and HINCRBY return exact 64-bit integers. Any other integer with a magnitude of
+/// 2^53 or more is errc::unknown ("INEXACT"), although the command ran. A command that is too long for
+/// fenced_command() is errc::invalid_argument, and nothing is sent.
+///
 /// No other reply may be outstanding on the connection. Blocks as the connection does; of one within MULTI,
 /// for a second round trip. Thread-safe for different connections.
 [[nodiscard]] inline Result<ReplyPtr> fenced(redisContext& connection, std::string_view fence,
                                              std::uint64_t token, const std::vector<std::string>& command) {
     if (command.empty()) return Failure{errc::invalid_argument, "the command is empty"};
-    const std::string objection = detail::objection_to(fence, token, detail::key_of(command));
-    if (!objection.empty()) return Failure{errc::invalid_argument, objection};
-    return detail::run_fenced(connection, fence, token, fenced_command(fence, token, command),
-                              {command.begin() + 1, command.end()});
+    std::vector<std::string> words;
+    try {
+        words = fenced_command(fence, token, command);
+    } catch (const std::invalid_argument& error) {
+        return Failure{errc::invalid_argument, error.what()};
+    }
+    auto reply = detail::run_fenced(connection, fence, token, words, {command.begin() + 1, command.end()});
+    const bool is_digits = reply && (*reply)->type == REDIS_REPLY_STRING && detail::is_increment(command);
+    if (is_digits) return detail::integer_reply(text_of(**reply));
+    return reply;
 }
 
 /// The same for a script: it sees its own keys and arguments, and may change no key of the fence's name.
