@@ -154,9 +154,10 @@ class Observer {
     virtual void on_lost(const LostEvent& /*event*/) {}
     virtual void on_released(const ReleasedEvent& /*event*/) {}
 
-    /// A connection to a node is logged in.
+    /// A connection to a node is logged in, or a node that hung or refused votes again.
     virtual void on_node_up(const NodeEvent& /*event*/) {}
-    /// There is none any more, or none can be made. Told again when the reason changes.
+    /// The node has no connection (repeated if the reason changes), or it refused an attempt or an extension,
+    /// or left one unanswered for node_timeout.
     virtual void on_node_down(const NodeEvent& /*event*/) {}
     virtual void on_node_quarantined(const QuarantinedEvent& /*event*/) {}
     virtual void on_clock_jumped(const ClockJumpedEvent& /*event*/) {}

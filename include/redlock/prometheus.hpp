@@ -6,9 +6,11 @@
 #include <chrono>
 #include <cstddef>
 #include <functional>
+#include <initializer_list>
 #include <map>
 #include <memory>
 #include <mutex>
+#include <set>
 #include <stdexcept>
 #include <string>
 #include <string_view>
@@ -21,16 +23,18 @@
 #include <prometheus/registry.h>
 
 #include "redlock/events.hpp"
+#include "redlock/text/printable.hpp"
 
 namespace redlock::inline v0_3 {
 
-/// What the metrics are labelled with.
+/// What the metrics are labelled with. A value that is not UTF-8 is written with hex escapes.
 struct PrometheusOptions {
-    /// On every metric, as {"service", "billing"}.
+    /// On every metric, as {"service", "billing"}. If a metric has a label of the same name, such as `node`,
+    /// yours gets the prefix `client_` on that metric.
     ::prometheus::Labels labels{};
     /// Gives the label `resource` of what concerns locks. Each value is a time series of its own, for good:
-    /// let it be one of few, as "orders" for "orders/42". Called by one thread at a time; where it throws the
-    /// event is not counted. Empty: there is no such label.
+    /// let it be one of few, as "orders" for "orders/42". Called by one thread at a time; if it throws, the
+    /// event counts with an empty label. Without a function there is no such label.
     std::function<std::string(std::string_view resource)> resource_label{};
 };
 
@@ -65,20 +69,18 @@ class PrometheusObserver final : public Observer {
     explicit PrometheusObserver(const std::shared_ptr<::prometheus::Registry>& registry,
                                 PrometheusOptions options = {})
         : registry_{checked(registry)}, options_{std::move(options)} {
-        if (options_.resource_label) return;
-        prepare({});
-        for (const char* outcome : {"granted", "contended", "unreachable"}) {
-            calls_.Add({{"outcome", outcome}});
-        }
+        prepare(options_.resource_label ? Labels{{"resource", ""}} : Labels{});
     }
 
     /// Counts the event.
     void on_attempt(const AttemptEvent& event) override {
         observe(attempt_seconds_, of(event), event.took);
         for (const NodeReport& node : event.nodes) {
+            add_node(event, node.endpoint);
             if (node.vote != Vote::pending) count_vote(node);
             observe_latency(node);
         }
+        note_gauges(event);
     }
     void on_late_vote(const LateVoteEvent& event) override {
         if (!event.had_timed_out) count_vote(event.node);
@@ -91,7 +93,6 @@ class PrometheusObserver final : public Observer {
                               : event.way == Way::passed_on ? "passed_on"
                                                             : "adopted";
         const Labels labels = of(event);
-        prepare(labels);
         calls_.Add(with(labels, "outcome", outcome)).Increment();
         observe(wait_seconds_, labels, event.took);
         note_gauges(event);
@@ -103,6 +104,7 @@ class PrometheusObserver final : public Observer {
     void on_extended(const ExtendedEvent& event) override {
         const std::string_view outcome = event.failure ? to_string(*event.failure) : "extended";
         extensions_.Add(with(of(event), "outcome", outcome)).Increment();
+        note_gauges(event);
     }
     void on_renewal_late(const RenewalLateEvent& event) override {
         late_renewals_.Add(of(event)).Increment();
@@ -123,16 +125,19 @@ class PrometheusObserver final : public Observer {
         }
         note_gauges(event);
     }
-    void on_node_up(const NodeEvent& event) override {
-        clock_jumps_.Add({{"node", event.endpoint}});
-        note_node(event, true);
-    }
+    void on_node_up(const NodeEvent& event) override { note_node(event, true); }
     void on_node_down(const NodeEvent& event) override { note_node(event, false); }
+    void on_node_quarantined(const QuarantinedEvent& event) override {
+        note_node(event, false);
+        if (event.remaining.count() <= 0) return;
+        const std::lock_guard lock{mutex_};
+        redlocks_[event.redlock].quarantine_ends[event.endpoint] = event.at + event.remaining;
+    }
     void on_clock_jumped(const ClockJumpedEvent& event) override {
         clock_jumps_.Add({{"node", event.endpoint}}).Increment();
     }
     void on_missed(const MissedEvent& event) override {
-        missed_.Add({}).Increment(static_cast<double>(event.count));
+        missed_.Increment(static_cast<double>(event.count));
         note_gauges(event);
     }
     void on_closed(const Event& event) override {
@@ -145,6 +150,7 @@ class PrometheusObserver final : public Observer {
 
    private:
     using Labels = ::prometheus::Labels;
+    using Names = std::initializer_list<const char*>;
     template <class Metric>
     using Family = ::prometheus::Family<Metric>;
     using Counters = Family<::prometheus::Counter>;
@@ -156,6 +162,7 @@ class PrometheusObserver final : public Observer {
         std::size_t waiting = 0;
         std::size_t held = 0;
         std::map<std::string, bool> nodes{};  ///< whether each is up
+        std::map<std::string, std::chrono::steady_clock::time_point> quarantine_ends{};
     };
 
     [[nodiscard]] static std::shared_ptr<::prometheus::Registry> checked(
@@ -164,21 +171,50 @@ class PrometheusObserver final : public Observer {
         return registry;
     }
 
-    [[nodiscard]] Counters& counters(const char* name, const char* help) const {
+    /// Prometheus rejects the whole page if one label value is not UTF-8.
+    [[nodiscard]] static std::string as_utf8(const std::string& value) {
+        for (std::string_view rest = value; !rest.empty();) {
+            const detail::Character first = detail::first_character(rest);
+            if (!first.is_valid) return detail::printable(value);
+            rest.remove_prefix(first.size);
+        }
+        return value;
+    }
+
+    /// The user's labels for a metric that has the labels `own`. A series cannot have a name twice.
+    [[nodiscard]] Labels constant_labels(Names own) const {
+        Labels labels;
+        for (const auto& [name, value] : options_.labels) labels.emplace(name, as_utf8(value));
+        for (const char* taken : own) {
+            std::string name = taken;
+            if (!labels.contains(name) || (name == "resource" && !options_.resource_label)) continue;
+            while (labels.contains(name)) name = detail::joined({"client_", name});
+            labels.emplace(name, labels.at(taken));
+            labels.erase(taken);
+        }
+        return labels;
+    }
+
+    [[nodiscard]] Counters& counters(const char* name, const char* help, Names own) const {
         return ::prometheus::BuildCounter()
             .Name(name)
             .Help(help)
-            .Labels(options_.labels)
+            .Labels(constant_labels(own))
             .Register(*registry_);
     }
-    [[nodiscard]] Gauges& gauges(const char* name, const char* help) const {
-        return ::prometheus::BuildGauge().Name(name).Help(help).Labels(options_.labels).Register(*registry_);
+    [[nodiscard]] Gauges& gauges(const char* name, const char* help, Names own = {}) const {
+        return ::prometheus::BuildGauge()
+            .Name(name)
+            .Help(help)
+            .Labels(constant_labels(own))
+            .Register(*registry_);
     }
-    [[nodiscard]] Histograms& histograms(const char* name, const char* help) const {
+    [[nodiscard]] Histograms& histograms(const char* name, const char* help,
+                                         Names own = {"resource", "le"}) const {
         return ::prometheus::BuildHistogram()
             .Name(name)
             .Help(help)
-            .Labels(options_.labels)
+            .Labels(constant_labels(own))
             .Register(*registry_);
     }
 
@@ -202,15 +238,49 @@ class PrometheusObserver final : public Observer {
     [[nodiscard]] Labels of(const ResourceEvent& event) {
         if (!options_.resource_label) return {};
         const std::lock_guard lock{mutex_};
-        return {{"resource", options_.resource_label(event.resources.front())}};
+        std::string value;
+        try {
+            if (!event.resources.empty()) value = as_utf8(options_.resource_label(event.resources.front()));
+        } catch (...) {  // the event still counts, with an empty label
+        }
+        Labels labels{{"resource", value}};
+        if (resource_labels_.insert(value).second) prepare(labels);
+        return labels;
     }
 
-    /// What alarms look at. A rate needs a series that is there before the first event.
+    /// Creates the series at 0: rate() and increase() miss the first event of a series that begins at 1.
     void prepare(const Labels& labels) {
+        for (const char* outcome : {"granted", "passed_on", "adopted", "contended"}) {
+            calls_.Add(with(labels, "outcome", outcome));
+        }
+        extensions_.Add(with(labels, "outcome", "extended"));
+        for (const errc code : {errc::unreachable, errc::too_slow, errc::cancelled, errc::lost, errc::unknown,
+                                errc::invalid_argument}) {
+            for (Counters* family : {&calls_, &extensions_})
+                family->Add(with(labels, "outcome", to_string(code)));
+        }
+        for (Histograms* family :
+             {&attempt_seconds_, &wait_seconds_, &hold_seconds_, &validity_left_seconds_}) {
+            family->Add(labels, buckets());
+        }
         for (const char* reason : {"expired", "revoked", "renew_limit"}) {
             losses_.Add(with(labels, "reason", reason));
         }
         late_renewals_.Add(labels);
+    }
+
+    /// The same for a node that this Redlock names for the first time.
+    void add_node(const Event& event, const std::string& endpoint) {
+        const std::lock_guard lock{mutex_};
+        if (!redlocks_[event.redlock].nodes.try_emplace(endpoint, false).second) return;
+        const Labels labels{{"node", endpoint}};
+        for (const Vote vote : {Vote::granted, Vote::denied, Vote::timeout, Vote::unreachable, Vote::refused,
+                                Vote::quarantined}) {
+            votes_.Add(with(labels, "vote", to_string(vote)));
+        }
+        clock_jumps_.Add(labels);
+        latency_seconds_.Add(labels, buckets());
+        update_node(endpoint);
     }
 
     void count_vote(const NodeReport& node) {
@@ -226,9 +296,14 @@ class PrometheusObserver final : public Observer {
         redlock.waiting = event.waiting;
         redlock.held = event.held;
         update_gauges();
+        for (const auto& [endpoint, end] : redlock.quarantine_ends) {
+            if (event.at >= end && !std::exchange(redlock.nodes[endpoint], true)) update_node(endpoint);
+        }
     }
     void note_node(const NodeEvent& event, bool is_up) {
+        add_node(event, event.endpoint);
         const std::lock_guard lock{mutex_};
+        redlocks_[event.redlock].quarantine_ends.erase(event.endpoint);
         redlocks_[event.redlock].nodes[event.endpoint] = is_up;
         update_node(event.endpoint);
     }
@@ -244,7 +319,7 @@ class PrometheusObserver final : public Observer {
         waiting_.Set(static_cast<double>(waiting));
         held_.Set(static_cast<double>(held));
     }
-    /// A node is up where a Redlock reaches it. One that none uses any more has no series.
+    /// A node is up if it votes for any Redlock. One that none uses any more has no series.
     void update_node(const std::string& endpoint) {
         bool is_known = false;
         bool is_up = false;
@@ -262,7 +337,8 @@ class PrometheusObserver final : public Observer {
     const std::shared_ptr<::prometheus::Registry> registry_;
     const PrometheusOptions options_;
 
-    Counters& calls_ = counters("redlock_calls_total", "Calls for a lock, by how they ended");
+    Counters& calls_ =
+        counters("redlock_calls_total", "Calls for a lock, by how they ended", {"resource", "outcome"});
     Histograms& attempt_seconds_ =
         histograms("redlock_attempt_seconds", "Time until the nodes had decided an attempt");
     Histograms& wait_seconds_ =
@@ -270,21 +346,28 @@ class PrometheusObserver final : public Observer {
     Histograms& hold_seconds_ = histograms("redlock_hold_seconds", "Time for which a lock was held");
     Histograms& validity_left_seconds_ =
         histograms("redlock_validity_left_seconds", "Validity that was left when a lock was unlocked");
-    Counters& extensions_ = counters("redlock_extensions_total", "Extensions and renewals, by outcome");
-    Counters& late_renewals_ =
-        counters("redlock_renewals_late_total", "Renewals with less than a third of the validity left");
-    Counters& losses_ = counters("redlock_losses_total", "Locks that were lost while they were held");
+    Counters& extensions_ =
+        counters("redlock_extensions_total", "Extensions and renewals, by outcome", {"resource", "outcome"});
+    Counters& late_renewals_ = counters("redlock_renewals_late_total",
+                                        "Renewals with less than a third of the validity left", {"resource"});
+    Counters& losses_ =
+        counters("redlock_losses_total", "Locks that were lost while they were held", {"resource", "reason"});
     ::prometheus::Gauge& waiting_ = gauges("redlock_waiting", "Calls that wait for a lock").Add({});
     ::prometheus::Gauge& held_ = gauges("redlock_held", "Locks that are held").Add({});
-    Counters& votes_ = counters("redlock_node_votes_total", "Votes of a node on attempts");
-    Histograms& latency_seconds_ =
-        histograms("redlock_node_latency_seconds", "Time until a node had answered an attempt");
-    Gauges& node_up_ = gauges("redlock_node_up", "1: a node is connected; 0: it is not");
-    Counters& clock_jumps_ = counters("redlock_node_clock_jumps_total", "Jumps of a node's wall clock");
-    Counters& missed_ = counters("redlock_events_missed_total", "Events that are in no other metric");
+    Counters& votes_ = counters("redlock_node_votes_total", "Votes of a node on attempts", {"node", "vote"});
+    Histograms& latency_seconds_ = histograms("redlock_node_latency_seconds",
+                                              "Time until a node had answered an attempt", {"node", "le"});
+    Gauges& node_up_ =
+        gauges("redlock_node_up", "1: a node votes; 0: it is unreachable, hangs, refuses or is in quarantine",
+               {"node"});
+    Counters& clock_jumps_ =
+        counters("redlock_node_clock_jumps_total", "Jumps of a node's wall clock", {"node"});
+    ::prometheus::Counter& missed_ =
+        counters("redlock_events_missed_total", "Events that are in no other metric", {}).Add({});
 
     std::mutex mutex_;
     std::map<const void*, Redlock> redlocks_;
+    std::set<std::string> resource_labels_;  ///< those whose series exist
 };
 
 }  // namespace redlock::inline v0_3

@@ -35,6 +35,46 @@ TEST(ObserverOnNodes, is_told_of_a_node_that_dies_and_comes_back) {
     EXPECT_TRUE(eventually(patience, [&] { return use() && seen->count("up 1") == 2; })) << seen->text();
 }
 
+// The quorum decides without the hung node, so no round ever times out.
+TEST(ObserverOnNodes, a_hung_node_is_down_even_if_the_client_only_renews) {
+    Cluster cluster{3};
+    const auto seen = std::make_shared<Recorder>();
+    Redlock locks = connect_to(cluster, observed_by(seen));
+    warm_up(locks);
+    const auto lock = locks.lock("name", {.ttl = 2s, .wait = 20s, .renew = true});
+    ASSERT_TRUE(got(lock));
+    cluster.pause_first(1);
+    ASSERT_TRUE(seen->hears("down 0")) << seen->text();
+    cluster.resume_all();
+    EXPECT_TRUE(eventually(patience, [&] { return seen->count("up 0") >= 2; })) << seen->text();
+}
+
+TEST(ObserverOnNodes, one_attempt_that_times_out_reports_the_nodes_down) {
+    Cluster cluster{3};
+    const auto seen = std::make_shared<Recorder>();
+    Redlock locks = connect_to(cluster, observed_by(seen));
+    warm_up(locks);
+    cluster.pause_first(3);
+    EXPECT_FALSE(got(locks.try_lock("name", 10s)));
+    for (const char* line : {"down 0", "down 1", "down 2"}) ASSERT_TRUE(seen->hears(line)) << seen->text();
+    cluster.resume_all();
+}
+
+TEST(ObserverOnNodes, a_node_that_refuses_is_down_unless_one_bad_key_is_the_cause) {
+    Cluster cluster{1};
+    const auto seen = std::make_shared<Recorder>();
+    Redlock locks = connect_to(cluster, observed_by(seen, patient()));
+    cluster[0].query({"SET", "{bad}:redlock-fence", "no number"});
+    EXPECT_FALSE(got(locks.try_lock("bad", 10s)));
+    cluster[0].query({"CONFIG", "SET", "maxmemory", "1"});
+    for (int i = 0; i < 3; ++i) EXPECT_FALSE(got(locks.try_lock("name", 10s)));
+    cluster[0].query({"CONFIG", "SET", "maxmemory", "0"});
+    EXPECT_TRUE(got(locks.try_lock("name", 10s)));
+    ASSERT_TRUE(seen->hears("acquired")) << seen->text();
+    EXPECT_EQ(seen->count("down 0"), 1U) << seen->text();
+    EXPECT_EQ(seen->count("up 0"), 2U) << seen->text();
+}
+
 // The nodes hang: the renewals fail, which is told before the lock is lost.
 TEST(ObserverOnNodes, is_told_of_late_renewals_before_the_loss) {
     Cluster cluster{3};

@@ -6,6 +6,7 @@
 #include <gtest/gtest.h>
 
 #include <memory>
+#include <stdexcept>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -91,7 +92,7 @@ TEST_F(Metrics, each_node_votes_once_per_attempt) {
     EXPECT_TRUE(has(R"(redlock_node_votes_total{node="redis://a",vote="granted"} 1)")) << text();
     EXPECT_TRUE(has(R"(redlock_node_votes_total{node="redis://b",vote="granted"} 1)")) << text();
     EXPECT_TRUE(has(R"(redlock_node_votes_total{node="redis://c",vote="timeout"} 1)")) << text();
-    EXPECT_EQ(text().find(R"(node="redis://c",vote="granted")"), std::string::npos) << text();
+    EXPECT_TRUE(has(R"(redlock_node_votes_total{node="redis://c",vote="granted"} 0)")) << text();
     EXPECT_TRUE(has(R"(redlock_node_latency_seconds_count{node="redis://c"} 1)")) << text();
 }
 
@@ -111,6 +112,71 @@ TEST_F(Metrics, name_resources_only_as_the_user_says) {
     EXPECT_NE(text().find(R"(resource="orders")"), std::string::npos) << text();
     EXPECT_NE(text().find(R"(service="shop")"), std::string::npos) << text();
     EXPECT_EQ(text().find("orders/42"), std::string::npos) << text();
+}
+
+std::string whole_name(std::string_view name) { return std::string{name}; }
+
+// increase() misses the first event of a series that begins at 1.
+TEST_F(Metrics, every_counter_begins_at_zero) {
+    PrometheusObserver observer{registry, {.resource_label = whole_name}};
+    EXPECT_TRUE(has("redlock_events_missed_total 0"));
+    EXPECT_TRUE(has(R"(redlock_calls_total{outcome="too_slow",resource=""} 0)"));
+    auto attempt = of<AttemptEvent>(&one);
+    attempt.nodes = {{"redis://a", Vote::pending, "", 0us}};
+    observer.on_attempt(attempt);
+    EXPECT_TRUE(has(R"(redlock_calls_total{outcome="unreachable",resource="orders/42"} 0)"));
+    EXPECT_TRUE(has(R"(redlock_extensions_total{outcome="unknown",resource="orders/42"} 0)"));
+    EXPECT_TRUE(has(R"(redlock_node_votes_total{node="redis://a",vote="timeout"} 0)"));
+    EXPECT_TRUE(has(R"(redlock_node_clock_jumps_total{node="redis://a"} 0)"));
+    EXPECT_TRUE(has(R"(redlock_node_up{node="redis://a"} 0)"));
+}
+
+TEST_F(Metrics, a_node_is_down_during_its_quarantine) {
+    PrometheusObserver observer{registry};
+    auto node = of<QuarantinedEvent>(&one);
+    node.endpoint = "redis://a";
+    node.remaining = 10s;
+    observer.on_node_up(node);
+    observer.on_node_quarantined(node);
+    auto renewal = of<ExtendedEvent>(&one);
+    renewal.at += 9s;
+    observer.on_extended(renewal);
+    EXPECT_TRUE(has(R"(redlock_node_up{node="redis://a"} 0)"));
+    renewal.at += 1s;
+    observer.on_extended(renewal);
+    EXPECT_TRUE(has(R"(redlock_node_up{node="redis://a"} 1)"));
+}
+
+TEST_F(Metrics, a_constant_label_is_renamed_on_metrics_that_use_its_name) {
+    for (const char* label : {"node", "vote", "outcome", "reason", "resource", "le"}) {
+        const std::string name = label;
+        registry = std::make_shared<prometheus::Registry>();
+        PrometheusObserver observer{registry, {.labels = {{name, "mine"}}, .resource_label = whole_name}};
+        auto attempt = of<AttemptEvent>(&one);
+        attempt.nodes = {{"redis://a", Vote::granted, "", 1ms}};
+        observer.on_attempt(attempt);
+        EXPECT_TRUE(has(R"(node="redis://a",vote="granted"} 1)")) << name;
+        EXPECT_TRUE(has("redlock_held{" + name + R"(="mine"} 0)")) << name;
+        EXPECT_NE(text().find("client_" + name + R"(="mine")"), std::string::npos) << name;
+    }
+}
+
+TEST_F(Metrics, label_values_are_utf8) {
+    PrometheusObserver observer{registry,
+                                {.labels = {{"a", "\xff"}, {"b", "é\t"}},
+                                 .resource_label = [](std::string_view) { return "caf\xe9"; }}};
+    observer.on_renewal_late(of<RenewalLateEvent>(&one));
+    EXPECT_TRUE(has("redlock_renewals_late_total{a=\"\\\\xff\",b=\"é\t\",resource=\"caf\\\\xe9\"} 1"));
+}
+
+TEST_F(Metrics, an_event_counts_if_resource_label_throws) {
+    PrometheusObserver observer{
+        registry, {.resource_label = [](std::string_view) -> std::string { throw std::out_of_range{"no"}; }}};
+    observer.on_acquired(of<AcquiredEvent>(&one, 1));
+    EXPECT_TRUE(has("redlock_held 1"));
+    observer.on_lost(of<LostEvent>(&one));
+    EXPECT_TRUE(has("redlock_held 0"));
+    EXPECT_TRUE(has(R"(redlock_losses_total{reason="expired",resource=""} 1)"));
 }
 
 TEST_F(Metrics, need_a_registry) { EXPECT_THROW(PrometheusObserver{nullptr}, std::invalid_argument); }

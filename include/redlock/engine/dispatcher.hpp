@@ -71,6 +71,7 @@ class Dispatcher final : private TransportEvents, private RequestEvents<typename
         requests_.repeat_releases();
         if (upcalls_ != nullptr) upcalls_->on_turn();
         if (!transport_.poll(*this, may_wait ? time_left(until) : std::chrono::nanoseconds{0})) return false;
+        if (event_queue_ != nullptr) requests_.note_silence(turn_began_);
         fire_timers();
         admit_waiting();
         return true;

@@ -13,7 +13,9 @@
 #include "redlock/engine/clock_watch.hpp"
 #include "redlock/engine/eligibility.hpp"
 #include "redlock/engine/event_queue.hpp"
+#include "redlock/engine/nodes.hpp"
 #include "redlock/events.hpp"
+#include "redlock/voting/reply.hpp"
 
 namespace redlock::inline v0_3::detail {
 
@@ -31,6 +33,7 @@ class NodeEvents {
     void tell_up(std::size_t i, const Eligibility<TimePoint>& eligibility) {
         if (queue_ == nullptr || told_[i].server == eligibility.server()) return;
         told_[i].server = eligibility.server();
+        told_[i].failed_at.reset();
         queue_->tell(&Observer::on_node_up, [&] { return event_of<NodeEvent>(i); });
         const auto objection = eligibility.objection(clock_);
         if (!objection) return;
@@ -49,6 +52,33 @@ class NodeEvents {
         queue_->tell(&Observer::on_node_down, [&] { return event_of<NodeEvent>(i, told_[i].fault); });
     }
 
+    /// A connected node is down from a refusal until it votes on a later request. An error that is about the
+    /// value of one key, or about the script cache, says nothing of the node.
+    void note_answer(std::size_t i, const Node<TimePoint>& node, const Round<TimePoint>& round,
+                     const Answer& answer) {
+        if (queue_ == nullptr || !told_[i].server || !asks_for_lease(round.command)) return;
+        if (answer.vote == Vote::refused) {
+            for (const std::string_view code : {"FOREIGN", "WRONGTYPE", "NOSCRIPT"}) {
+                if (has_code(answer.text, code)) return;
+            }
+            return tell_failing(i, round.started, answer.text);
+        }
+        const std::optional<TimePoint>& failed_at = told_[i].failed_at;
+        if (!failed_at || round.started < *failed_at) return;
+        told_[i].server.reset();
+        tell_up(i, node.eligibility);
+    }
+
+    /// A connected node is also down if an answer is overdue, even in a round that the others have decided.
+    /// All replies that arrived before `now` must have been read.
+    void note_silence(std::size_t i, const Node<TimePoint>& node, TimePoint now,
+                      std::chrono::milliseconds timeout) {
+        if (!told_[i].server || now - node.link.since < timeout) return;
+        const Round<TimePoint>* oldest = node.in_flight.oldest_for_lease();
+        if (oldest == nullptr || now - oldest->started < timeout) return;
+        tell_failing(i, now, "it does not answer within node_timeout");
+    }
+
     void tell_jump(std::size_t i, const ClockJump<TimePoint>& jump) {
         if (queue_ == nullptr) return;
         queue_->tell(&Observer::on_clock_jumped, [&] {
@@ -60,9 +90,18 @@ class NodeEvents {
 
    private:
     struct Told {
-        std::optional<std::uint64_t> server{};  ///< it is up, with this server; none: it is down
+        std::optional<std::uint64_t> server{};  ///< the server that it is connected to, if any
         std::string fault{};                    ///< why it is down
+        /// Set if the node is connected but down. Votes on requests from before this time do not count.
+        std::optional<TimePoint> failed_at{};
     };
+
+    void tell_failing(std::size_t i, TimePoint at, std::string_view why) {
+        const bool was_up = !told_[i].failed_at;
+        told_[i].failed_at = at;
+        if (was_up)
+            queue_->tell(&Observer::on_node_down, [&] { return event_of<NodeEvent>(i, std::string{why}); });
+    }
 
     template <class E>
     [[nodiscard]] E event_of(std::size_t i, const std::string& detail = {}) const {

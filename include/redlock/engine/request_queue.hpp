@@ -22,6 +22,11 @@ struct Load {
     }
 };
 
+/// The answers to these requests show whether a node is of any use for locking.
+[[nodiscard]] inline bool asks_for_lease(const Command& command) noexcept {
+    return command.kind() == Command::Kind::acquire || command.kind() == Command::Kind::extend;
+}
+
 /// First in, first out: a ring that doubles when it is full, so that a steady flow allocates nothing.
 template <class TimePoint>
 class RequestQueue {
@@ -31,6 +36,16 @@ class RequestQueue {
     [[nodiscard]] bool empty() const noexcept { return size_ == 0; }
     [[nodiscard]] const Load& releases() const noexcept { return loads_[1]; }
     [[nodiscard]] const Load& others() const noexcept { return loads_[0]; }
+
+    /// The oldest acquire or extension, or null.
+    [[nodiscard]] const Round<TimePoint>* oldest_for_lease() const noexcept {
+        if (others().count == 0) return nullptr;
+        for (std::size_t i = 0; i < size_; ++i) {
+            const RoundPtr& round = ring_[(first_ + i) % ring_.size()];
+            if (asks_for_lease(round->command)) return round.get();
+        }
+        return nullptr;
+    }
 
     void push(RoundPtr round) {
         if (size_ == ring_.size()) grow();

@@ -75,6 +75,13 @@ class Requests {
         return false;
     }
 
+    /// Reports hung nodes to the observer.
+    void note_silence(TimePoint now) {
+        for (std::size_t i = 0; i < nodes_.size(); ++i) {
+            node_events_.note_silence(i, nodes_[i], now, options_.node_timeout);
+        }
+    }
+
     /// Sends a round to one node, or reports why not.
     void offer(std::size_t i, const RoundPtr& round) {
         auto& node = nodes_[i];
@@ -134,6 +141,7 @@ class Requests {
         // The login had not asked for it, or the right to it is gone.
         if (is_evalsha_refused(reply)) node.scripts = Scripts::by_text;
         if (must_heal && heal(i, round)) return;
+        if (!is_contradicted) node_events_.note_answer(i, node, *round, answer);
         doubt(i, *round, answer);
         doubt_clock(i, *round, answer);
         events_.on_answer(i, round, answer);
