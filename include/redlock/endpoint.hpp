@@ -27,6 +27,9 @@ template <class T, class Element>
 concept RangeOf =
     !StringLike<T> && std::constructible_from<Element, decltype(*std::begin(std::declval<const T&>()))>;
 
+/// Redis rejects a longer user or password from a client that is not logged in yet.
+inline constexpr std::size_t credential_max = 16'384;
+
 class UriParser;
 
 }  // namespace detail

@@ -74,7 +74,7 @@ struct Member : T {
 
 /// By whom a node is logged in to.
 struct Credentials {
-    std::string user{};      ///< empty: the default user. At most 65,536 bytes, none of them NUL
+    std::string user{};      ///< empty: the default user. At most 16,384 bytes, none of them NUL
     std::string password{};  ///< the same; empty: there is no log-in, and there may be no user either
 };
 
@@ -165,8 +165,8 @@ struct Options {
     /// The name that CLIENT LIST shows. No blanks or control characters; empty: no name is set.
     std::string client_name = "redlock";
     /// Who holds the locks, as in "app1:4711": inspect() shows it to all clients. It is at the front of each
-    /// token, in the value of the keys. Up to 64 printable ASCII characters without blanks; empty: nobody is
-    /// named.
+    /// token, in the value of the keys. Up to 1,024 printable ASCII characters without blanks; empty: nobody
+    /// is named. If it has more than 87, other clients see its first 64, a digest, and its last 8.
     std::string owner{};
     /// Whether a node is asked at each login who it is and what it permits (INFO, CLIENT, SCRIPT, EVALSHA and
     /// EVAL of scripts that do nothing); what it refuses for good is asked again after 10 minutes. Off,

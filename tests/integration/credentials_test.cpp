@@ -204,10 +204,23 @@ TEST(CredentialsTrouble, what_is_thrown_is_the_reason_of_the_node) {
     expect([] { return Credentials{std::string{"a\0b", 3}, "x"}; }, "the user contains a NUL byte");
     expect(
         [] {
-            return Credentials{"", std::string(65'537, 'x')};
+            return Credentials{"", std::string(16'385, 'x')};
         },
-        "the password has more than 65536 bytes");
-    expect([] { return Credentials{std::string(65'537, 'x'), "x"}; }, "the user has more than 65536 bytes");
+        "the password has more than 16384 bytes");
+    expect([] { return Credentials{std::string(16'385, 'x'), "x"}; }, "the user has more than 16384 bytes");
+}
+
+TEST(CredentialsTrouble, a_uri_takes_the_longest_password_that_redis_does_and_no_more) {
+    const std::string longest(16'384, 'x');
+    RedisServer server;
+    server.query({"CONFIG", "SET", "requirepass", longest});
+    Redlock locks{"unix://:%78" + longest.substr(1) + "@" + std::string{server.socket_path()}};
+    EXPECT_TRUE(got(locks.lock("name", {.ttl = 10s, .wait = 10s})));
+    for (const std::string& uri : {"redis://:x" + longest + "@h", "unix://x" + longest + ":p@/s",
+                                   "redis+sentinel://s/m?sentinel_password=x" + longest,
+                                   "redis+sentinel://s/m?sentinel_password=p&sentinel_user=x" + longest}) {
+        EXPECT_THROW(Endpoint{uri}, std::invalid_argument) << uri.substr(0, 60);
+    }
 }
 
 TEST(CredentialsTrouble, after_a_refusal_or_a_throw_it_is_asked_anew) {

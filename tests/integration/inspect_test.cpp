@@ -157,5 +157,25 @@ TEST_F(InspectTest, A_name_that_can_never_be_locked_is_an_error) {
     EXPECT_EQ(nodes.locks.inspect("").error(), errc::invalid_argument);
 }
 
+TEST_F(InspectTest, Long_owners_stay_distinct_in_tokens_that_every_release_can_adopt) {
+    const auto shown = [&](const std::string& owner) {
+        Options options = holding_options();
+        options.owner = owner;
+        Redlock holder{cluster().uris(), options};
+        const Lock lock = holder.lock(owner, {.ttl = 60s, .wait = 30s}).value();
+        EXPECT_LE(lock.token().str().size(), 128U);
+        EXPECT_EQ(holder.inspect(owner).value().owner, owner) << "a holder recognises itself";
+        return nodes.locks.inspect(owner).value().owner;
+    };
+    EXPECT_EQ(shown(std::string(87, 'x')), std::string(87, 'x'));
+    EXPECT_EQ(shown(std::string(88, 'x')).size(), 87U);
+    const std::string pod(63, 'p');
+    const std::string first = shown(pod + "_0b1e7c52-1111-4c1d-9d0e-5a7f3e2b8c64");
+    EXPECT_TRUE(first.starts_with(pod + "_") && first.ends_with("3e2b8c64")) << first;
+    EXPECT_NE(first, shown(pod + "_0b1e7c52-2222-4c1d-9d0e-5a7f3e2b8c64"));
+    EXPECT_EQ(shown(std::string(1'024, 'x')).size(), 87U);
+    EXPECT_THROW(shown(std::string(1'025, 'x')), std::invalid_argument);
+}
+
 }  // namespace
 }  // namespace redlock::test

@@ -18,6 +18,7 @@
 #include "redlock/result.hpp"
 #include "redlock/text/printable.hpp"
 #include "redlock/token.hpp"
+#include "redlock/voting/owner.hpp"
 #include "redlock/voting/quorum.hpp"
 
 namespace redlock::inline v0_3::detail {
@@ -30,6 +31,7 @@ namespace redlock::inline v0_3::detail {
     if (ballot.vote == Vote::granted) node.holder = std::exchange(node.report.detail, {});
     if (const std::size_t end = node.holder.find(' '); end != std::string::npos) {
         node.owner = printable(std::string_view{node.holder}.substr(end + 1));
+        if (node.owner == owner_in_token(options.owner)) node.owner = options.owner;
         node.holder.resize(end);
     }
     if (!node.holder.empty()) node.ttl = std::chrono::milliseconds{ballot.values[0]};

@@ -20,6 +20,7 @@
 #include "redlock/system/ref.hpp"
 #include "redlock/token.hpp"
 #include "redlock/voting/command.hpp"
+#include "redlock/voting/owner.hpp"
 #include "redlock/voting/quorum.hpp"
 
 namespace redlock::inline v0_3::detail {
@@ -69,7 +70,7 @@ class RoundFactory {
     [[nodiscard]] Token fresh_token() const {
         std::array<unsigned char, Token::byte_count> bytes{};  // [6]
         engine_.transport().random(bytes);
-        return Token{bytes, engine_.options().owner};
+        return Token{bytes, owner_};
     }
 
     void note_fences(const Fences& fences) noexcept { highest_fence_.note(fences); }
@@ -215,6 +216,7 @@ class RoundFactory {
     }
 
     EngineType& engine_;
+    const std::string owner_ = owner_in_token(engine_.options().owner);
     HighestFence highest_fence_;
 };
 

@@ -31,9 +31,9 @@ struct CredentialsAnswer {
 
 /// Why they cannot be right; empty: they may be.
 [[nodiscard]] inline std::string_view objection_to(const Credentials& credentials) noexcept {
-    constexpr std::size_t longest = 65'536;
-    if (credentials.user.size() > longest) return "the user has more than 65536 bytes";
-    if (credentials.password.size() > longest) return "the password has more than 65536 bytes";
+    constexpr std::size_t longest = detail::credential_max;
+    if (credentials.user.size() > longest) return "the user has more than 16384 bytes";
+    if (credentials.password.size() > longest) return "the password has more than 16384 bytes";
     if (credentials.user.find('\0') != std::string::npos) return "the user contains a NUL byte";
     if (credentials.password.find('\0') != std::string::npos) return "the password contains a NUL byte";
     if (!credentials.user.empty() && credentials.password.empty())

@@ -51,6 +51,10 @@ class UriParser {
         } else {
             fail_scheme(uri);
         }
+        const std::size_t longest =
+            std::max({endpoint_.user_.size(), endpoint_.password_.size(), endpoint_.sentinel_user_.size(),
+                      endpoint_.sentinel_password_.size()});
+        if (longest > credential_max) fail(uri, "Redis takes no user or password of more than 16384 bytes");
     }
 
    private:

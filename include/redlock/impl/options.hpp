@@ -82,9 +82,9 @@ REDLOCK_INLINE void Options::validate() const {
         detail::bad_option("Options::client_name", detail::in_quotes(client_name),
                            "printable ASCII without blanks");
     }
-    if (!detail::is_word(owner) || owner.size() > 64) {
+    if (!detail::is_word(owner) || owner.size() > 1'024) {
         detail::bad_option("Options::owner", detail::in_quotes(owner),
-                           "up to 64 characters of printable ASCII without blanks");
+                           "up to 1024 characters of printable ASCII without blanks");
     }
     detail::check_suffix("Options::fence_suffix", fence_suffix);
     detail::check_suffix("Options::queue_suffix", queue_suffix);
