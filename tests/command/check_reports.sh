@@ -23,12 +23,20 @@ expect 3 'ca_file|built without OpenSSL' --nodes rediss://127.0.0.1:1 --ca "$dir
 expect 0 '^a: available' inspect a
 "$redlock" run a sh -c "echo >'$directory/running'; exec sleep 1000" &
 pids+=("$!")
-holder=$(hostname | tr -c '!-~\n' '?' | cut -c 1-48):$!
+holder=$(hostname | tr -c '!-~\n' '?'):$!
 await 'the job does not run' test -e "$directory/running"
 expect 0 "^a: held by $holder, for [0-9.]+ s more" inspect a
 expect 0 "held +$holder" inspect a
 expect 0 "a held by $holder" watch --count 1 a
 grep -q 'node1.sock up$' "$directory/out" || fail 'watch does not say that a node is up'
+
+# The names of two pods may differ only in their last character.
+pod=$(printf 'p%.0s' {1..62})1
+if unshare --uts hostname "$pod" 2>/dev/null; then
+    # shellcheck disable=SC2016  # for the inner shell to expand
+    unshare --uts sh -c 'hostname "$1" && "$2" run pod "$2" inspect pod' sh "$pod" "$redlock" >"$directory/out"
+    grep -q "held by $pod:" "$directory/out" || fail "the host name is cut: $(cat "$directory/out")"
+fi
 
 # Without a terminal: a line for each change, and no more.
 "$redlock" watch --interval 50ms a >"$directory/watch.out" 2>&1 &
@@ -68,6 +76,29 @@ expect 3 'needs a password' --nodes "$nodes" --user alice check
 expect 3 'cannot be read' --nodes "$nodes" --password-file "$directory/none" check
 expect 3 'cannot be read' --nodes-file "$directory/none" check
 REDLOCK_NODES=$plain expect 3 'a time is from 0' --node-timeout -5s check
+
+# A pipe serves every login, and the job gets the rest of it.
+expect 0 '^b: available' --nodes "$nodes" --password-file <(echo $secret) inspect b
+rest=$(printf '%s\nrest\n' $secret | "$redlock" --nodes "$nodes" --password-file /dev/stdin run -w 10 b cat)
+[[ $rest == rest ]] || fail "the job read '$rest'"
+expect 2 'more than 16384 bytes' --nodes "$nodes" --password-file /dev/zero check
+
+# A signal ends the wait for a password.
+mkfifo "$directory/fifo"
+"$redlock" --nodes "$nodes" --password-file "$directory/fifo" run b true &
+pids+=("$!")
+{
+    kill -TERM "$!"
+    await 'SIGTERM does not end the wait for a password' has_ended "$!"
+} 3>"$directory/fifo"
+
+# A regular file is read again for each login.
+echo outdated >"$directory/password"
+"$redlock" -v --nodes "$nodes" --password-file "$directory/password" run -w 20 b true >"$directory/rotated.out" 2>&1 &
+pids+=("$!")
+await 'the outdated password is not refused' grep -q WRONGPASS "$directory/rotated.out"
+echo $secret >"$directory/password"
+wait "$!" || fail "the new password is not read: $(cat "$directory/rotated.out")"
 
 # What ps shows of a command that logs in, and all that it says, has no password.
 "$redlock" -vv --nodes-file "$directory/nodes" run c sleep 1000 >"$directory/secret.out" 2>&1 &

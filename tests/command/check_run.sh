@@ -53,6 +53,17 @@ await 'it does not wait' grep -q "waits for 'orders/1'" "$directory/waiter.out"
 kill -TERM "$wrapper"
 ends_with 143
 
+# A signal that was ignored at the start, as under nohup, stays ignored. Lower numbers are delivered first.
+(
+    trap '' HUP INT USR1
+    exec "$redlock" -vv run orders/1 true
+) >"$directory/nohup.out" 2>&1 &
+wrapper=$!
+pids+=("$wrapper")
+await 'it does not wait' grep -q "waits for 'orders/1'" "$directory/nohup.out"
+for signal in HUP INT USR1 TERM; do kill -"$signal" "$wrapper"; done
+ends_with 143
+
 # --- signals are passed on ------------------------------------------------------------------------------
 
 wrapper=$holder
@@ -92,6 +103,25 @@ start clean.out run --ttl 2s orders/1 bash -c "trap 'exit 0' TERM; echo ready; w
 await 'the job does not run' grep -q ready "$directory/clean.out"
 at_nodes del orders/1 >/dev/null
 ends_with 124
+
+# Without CAP_KILL, root may not signal another user's process: the situation of a user whose job runs under sudo.
+unprivileged=(setpriv --bounding-set -kill --inh-caps -kill)
+if [[ $EUID -eq 0 ]] && "${unprivileged[@]}" setpriv --reuid 65534 true 2>/dev/null; then
+    # shellcheck disable=SC2016  # for the job to expand
+    for launch in 'exec "$@"' '"$@" & wait'; do
+        : >"$directory/other"
+        "${unprivileged[@]}" "$redlock" run --ttl 2s --kill-after 100ms orders/1 sh -c "$launch" sh \
+            setpriv --reuid 65534 sh -c 'echo $$; exec sleep 100' >"$directory/other" 2>"$directory/other.out" </dev/null &
+        wrapper=$!
+        pids+=("$wrapper")
+        await 'the job does not run' grep -q . "$directory/other"
+        pids+=("$(cat "$directory/other")")
+        at_nodes del orders/1 >/dev/null
+        await "$launch: it does not say that the job survives" grep -q 'cannot end the command' "$directory/other.out"
+        kill -KILL "${pids[-1]}"
+        ends_with 124
+    done
+fi
 
 # --- redlock dies ---------------------------------------------------------------------------------------
 

@@ -96,7 +96,12 @@ bool Job::has_rest() const noexcept {
     // As the first process of a container this one inherits those that the job leaves.
     while (::waitpid(-pid_, nullptr, WNOHANG) > 0) {
     }
-    return ::kill(-pid_, 0) == 0;
+    return ::kill(-pid_, 0) == 0 || errno == EPERM;
+}
+
+bool Job::is_out_of_reach() const noexcept {
+    const auto is_forbidden = [](pid_t target) { return ::kill(target, 0) != 0 && errno == EPERM; };
+    return is_forbidden(-pid_) || (!status_ && is_forbidden(pid_));
 }
 
 std::optional<int> Job::poll() {

@@ -33,6 +33,9 @@ class Job {
     /// Whether any process of the group is left.
     [[nodiscard]] bool has_rest() const noexcept;
 
+    /// Whether we may not signal the command, or any of what is left of its group: it runs as another user.
+    [[nodiscard]] bool is_out_of_reach() const noexcept;
+
    private:
     void give_terminal() const noexcept;
     void take_terminal() const noexcept;

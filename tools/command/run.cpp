@@ -96,6 +96,11 @@ redlock::Result<redlock::Lock> acquire(redlock::Redlock& locks, const RunSetting
     return lock.get();
 }
 
+std::string survival_of(const Job& job) {
+    const std::string why = job.is_out_of_reach() ? "no permission to signal it" : "it survives SIGKILL";
+    return "cannot end the command (" + why + "); it still runs, without the lock";
+}
+
 /// Waits for the job to end, and returns its exit status. Where the lock is lost, ends the whole process
 /// group and returns lock_lost.
 int supervise(Job& job, const redlock::Lock& lock, const RunSettings& how, const Signals& signals) {
@@ -103,18 +108,25 @@ int supervise(Job& job, const redlock::Lock& lock, const RunSettings& how, const
     const std::stop_token lost = lock.lost();
     const std::stop_callback on_lost{lost, [&] { bell.ring(); }};
     std::optional<Clock::time_point> kill_at;
+    bool has_warned = false;
     for (;;) {
         const auto status = job.poll();
         if (status && !kill_at) return *status;
         // In some containers nobody takes note of the end of orphans: they seem to be there for ever.
         const bool is_over = kill_at && Clock::now() >= *kill_at + 1s;
+        if (is_over && !has_warned && (!status || job.is_out_of_reach())) {
+            has_warned = true;
+            say(survival_of(job));
+        }
         if (status && (is_over || !job.has_rest())) return lock_lost;
         if (lost.stop_requested() && !kill_at) {
             bell.clear();
             kill_at = Clock::now() + milliseconds_of(how.kill_after_s);
             job.send(SIGTERM);
             job.send(SIGCONT);
-            say("the lock '" + how.name + "' is lost: ending the command");  // last: it may block
+            has_warned = job.is_out_of_reach();
+            const std::string outcome = has_warned ? survival_of(job) : "ending the command";
+            say("the lock '" + how.name + "' is lost: " + outcome);  // last: it may block
         }
         std::optional<Clock::time_point> look_at = kill_at;
         const bool is_killed = kill_at && Clock::now() >= *kill_at;
@@ -131,8 +143,8 @@ int supervise(Job& job, const redlock::Lock& lock, const RunSettings& how, const
 }  // namespace
 
 int run(const Settings& settings, const RunSettings& how) {
-    const Signals signals;  // before there are threads
-    redlock::Redlock locks = connect(settings);
+    redlock::Redlock locks = connect(settings);  // may wait for a pipe, which a signal must interrupt
+    const Signals signals;
     auto lock = acquire(locks, how, signals);
     if (!lock) {
         const bool is_conflict = lock.error() == redlock::errc::contended;

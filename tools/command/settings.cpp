@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "settings.hpp"
 
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -27,15 +28,10 @@ std::string from_environment(const char* name) {
     return value != nullptr ? value : "";
 }
 
-std::ifstream opened(const std::string& path, const char* option) {
-    std::ifstream file{path};
-    if (!file) throw std::runtime_error{std::string{option} + ": '" + path + "' cannot be read"};
-    return file;
-}
-
 /// Lines with URIs; empty ones, and those that begin with '#', say nothing.
 std::string nodes_in(const std::string& path) {
-    std::ifstream file = opened(path, "--nodes-file");
+    std::ifstream file{path};
+    if (!file) throw std::runtime_error{"--nodes-file: '" + path + "' cannot be read"};
     std::string nodes;
     for (std::string line; std::getline(file, line);) {
         line.erase(0, line.find_first_not_of(" \t"));
@@ -73,7 +69,26 @@ std::string nodes_of(const Settings& settings) {
     return nodes;
 }
 
-/// The password is read anew for each log-in, so that it may be changed while the command runs.
+/// The first line. Reads without a buffer, so that the job gets the rest of a pipe.
+std::string password_in(const std::string& path) {
+    std::ifstream file;
+    file.rdbuf()->pubsetbuf(nullptr, 0);
+    file.open(path);
+    constexpr std::size_t read_max = 20'000;  // more than the library accepts
+    std::string line;
+    for (char letter = 0; line.size() < read_max && file.get(letter) && letter != '\n';)
+        line.push_back(letter);
+    if (!file && !file.eof()) throw std::runtime_error{"--password-file: '" + path + "' cannot be read"};
+    line.erase(line.find_last_not_of('\r') + 1);
+    return line;
+}
+
+bool is_regular_file(const std::string& path) {
+    struct stat status {};
+    return ::stat(path.c_str(), &status) == 0 && S_ISREG(status.st_mode);
+}
+
+/// A regular password file is read for each login, so that it can be rotated. A pipe can be read only once.
 redlock::CredentialsFunction credentials_of(const Settings& settings, const std::string& nodes) {
     const redlock::Endpoints all = std::string_view{nodes};
     const bool has_passwords = std::any_of(all.list().begin(), all.list().end(),
@@ -84,17 +99,13 @@ redlock::CredentialsFunction credentials_of(const Settings& settings, const std:
     }
     if (has_passwords) return {};
     std::string user = settings.user.empty() ? from_environment("REDLOCK_USER") : settings.user;
-    if (!settings.password_file.empty()) {
-        static_cast<void>(opened(settings.password_file, "--password-file"));
-        return [user, path = settings.password_file](const redlock::Endpoint&) {
-            redlock::Credentials credentials{user, {}};
-            std::ifstream file = opened(path, "--password-file");
-            std::getline(file, credentials.password);
-            credentials.password.erase(credentials.password.find_last_not_of('\r') + 1);
-            return credentials;
+    const std::string& path = settings.password_file;
+    std::string password = path.empty() ? from_environment("REDLOCK_PASSWORD") : password_in(path);
+    if (is_regular_file(path)) {
+        return [user, path](const redlock::Endpoint&) {
+            return redlock::Credentials{user, password_in(path)};
         };
     }
-    std::string password = from_environment("REDLOCK_PASSWORD");
     if (password.empty()) {
         if (user.empty()) return {};
         throw std::invalid_argument{"--user needs a password: --password-file or REDLOCK_PASSWORD"};
@@ -143,7 +154,6 @@ std::string owner_of_this_process() {
     std::string host{name.data()};
     std::replace_if(
         host.begin(), host.end(), [](char letter) { return letter <= ' ' || letter > '~'; }, '?');
-    host.resize(std::min<std::size_t>(host.size(), 48));
     return host + ":" + std::to_string(::getpid());
 }
 

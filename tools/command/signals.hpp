@@ -28,7 +28,8 @@ class Descriptor {
     int fd_;
 };
 
-/// From its construction on the process handles these signals by take() alone. Before any other thread.
+/// From its construction on the process handles these signals by take() alone.
+/// Construct it before any thread but the library's, which block all signals.
 class Signals {
    public:
     Signals() : fd_{(block(), ::signalfd(-1, &ours_, SFD_CLOEXEC | SFD_NONBLOCK))} {}
@@ -60,9 +61,12 @@ class Signals {
     void block() noexcept {
         ::signal(SIGCHLD, SIG_DFL);  // NOLINT(cert-err33-c): where it is ignored no end of a child is told
         ::sigemptyset(&ours_);
-        for (const int signal : {SIGHUP, SIGINT, SIGQUIT, SIGTERM, SIGUSR1, SIGUSR2, SIGALRM, SIGTSTP,
-                                 SIGCONT, SIGCHLD, SIGTTOU}) {
-            ::sigaddset(&ours_, signal);
+        for (const int signal : {SIGCONT, SIGCHLD, SIGTTOU}) ::sigaddset(&ours_, signal);
+        for (const int signal : {SIGHUP, SIGINT, SIGQUIT, SIGTERM, SIGUSR1, SIGUSR2, SIGALRM, SIGTSTP}) {
+            // The kernel queues a blocked signal even if it is ignored, as SIGHUP is under nohup.
+            struct sigaction action {};
+            ::sigaction(signal, nullptr, &action);
+            if (action.sa_handler != SIG_IGN) ::sigaddset(&ours_, signal);
         }
         sigset_t blocked = ours_;
         ::sigaddset(&blocked, SIGPIPE);  // a standard error that is closed must not end the job
