@@ -22,6 +22,7 @@ version_of_header() { sed -n 's/^#define REDLOCK_VERSION "\([0-9.]*\)"$/\1/p' "$
 repeated() {
     cat <<'END'
 README.md|find_package(redlock | REQUIRED
+docs/async.md|find_package(redlock | REQUIRED
 docs/guide.md|find_package(redlock | REQUIRED
 packaging/vcpkg/ports/redlock/vcpkg.json|"version": "|"
 END

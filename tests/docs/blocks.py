@@ -37,8 +37,6 @@ def unit(path, line, marker, code):
     kind, _, given = marker.rpartition("given:")
     given, _, local = given.partition("local:")
     kind = kind.removeprefix("as ").strip(", ") or "redlock::Task<>"
-    if kind.startswith("asio::"):
-        own = "#include <asio.hpp>\n" + own
     includes = "".join(f"#include <redlock/{name}.hpp>\n" for name in HEADERS)
     # The names of GIVEN may be declared anew within the block.
     return (f"#include <iostream>\n#include <memory>\n#include <string>\n{includes}{own}\n{GIVEN}\n{given}\n"
