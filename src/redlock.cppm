@@ -52,6 +52,7 @@ using redlock::to_string;
 using redlock::Vote;
 
 // looking at nodes
+using redlock::CertificateDates;
 using redlock::CheckReport;
 using redlock::Finding;
 using redlock::Inspection;

@@ -27,28 +27,30 @@ enum class Severity : std::uint8_t {
 struct Finding {
     /// What was found; the names, as to_string() gives them, stay as they are from version to version.
     enum class Code : std::uint8_t {
-        unreachable,         ///< there is no connection to the node
-        no_answer,           ///< it did not answer in time
-        login_refused,       ///< a wrong password or database, or no Redis; or there are no credentials
-        not_a_master,        ///< it is a replica or a sentinel
-        cluster_mode,        ///< it is a node of a Redis Cluster
-        same_server,         ///< it leads to the server of another of the nodes
-        evicts,              ///< it may evict locks when its memory is full
-        memory_nearly_full,  ///< it will soon refuse locks
-        writes_refused,      ///< it refuses writes at the moment
-        writes_unknown,      ///< whether that is so cannot be told without a resource's name
-        not_durable,         ///< a restart may forget locks, and restart_quarantine is off
-        durability_unknown,  ///< whether that is so may not be asked
-        replicated,          ///< a failover to its replica may forget locks
-        quarantined,         ///< it may have forgotten locks and does not vote in acquires for a while
-        clock_offset,        ///< its wall clock, or ours, is wrong
-        clock_jumped,        ///< its wall clock has jumped since we know it
-        too_old,             ///< its version
-        missing_rights,      ///< the user may not run all commands that the library sends
-        slow,                ///< its answers take too long for node_timeout
-        node_count,          ///< one node, or an even number
-        tls_failed,          ///< TLS with it failed, or one of both sides speaks it and the other does not
-        failover,            ///< nodes are found through sentinels; restart_quarantine must be long enough
+        unreachable,          ///< there is no connection to the node
+        no_answer,            ///< it did not answer in time
+        login_refused,        ///< a wrong password or database, or no Redis; or there are no credentials
+        not_a_master,         ///< it is a replica or a sentinel
+        cluster_mode,         ///< it is a node of a Redis Cluster
+        same_server,          ///< it leads to the server of another of the nodes
+        evicts,               ///< it may evict locks when its memory is full
+        memory_nearly_full,   ///< it will soon refuse locks
+        writes_refused,       ///< it refuses writes at the moment
+        writes_unknown,       ///< whether that is so cannot be told without a resource's name
+        not_durable,          ///< a restart may forget locks, and restart_quarantine is off
+        durability_unknown,   ///< whether that is so may not be asked
+        replicated,           ///< a failover to its replica may forget locks
+        quarantined,          ///< it may have forgotten locks and does not vote in acquires for a while
+        clock_offset,         ///< its wall clock, or ours, is wrong
+        clock_jumped,         ///< its wall clock has jumped since we know it
+        too_old,              ///< its version
+        missing_rights,       ///< the user may not run all commands that the library sends
+        slow,                 ///< its answers take too long for node_timeout
+        node_count,           ///< one node, or an even number
+        tls_failed,           ///< TLS with it failed, or one of both sides speaks it and the other does not
+        failover,             ///< nodes are found through sentinels; restart_quarantine must be long enough
+        certificate_expires,  ///< its certificate, or ours, expires within 14 days
+        tls_files_unusable,   ///< the TLS files have changed and cannot be loaded
     };
 
     Severity severity = Severity::note;  ///< how bad it is
@@ -126,6 +128,8 @@ struct CheckReport {
         case Code::node_count: return "node_count";
         case Code::tls_failed: return "tls_failed";
         case Code::failover: return "failover";
+        case Code::certificate_expires: return "certificate_expires";
+        case Code::tls_files_unusable: return "tls_files_unusable";
     }
     return "unspecified";
 }

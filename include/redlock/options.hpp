@@ -129,12 +129,13 @@ struct Options {
     /// unchanged: a node with such a counter refuses, a node with such a queue notifies nobody.
     std::string fence_suffix = "redlock-fence";
     std::string queue_suffix = "redlock-queue";
-    /// A node that restarted less than this ago does not vote in acquires, since it may have forgotten.
-    /// Set it to the longest ttl in use where nodes do not fsync always. A node that does not permit INFO
-    /// does not vote either. A new server reports its uptime in whole seconds, so one second less is counted.
-    /// Where this machine's clocks differ, as after suspend, the slower one counts. 0, or not set: off. Up to
-    /// 1 year. Of a redis+sentinel:// node also a new master does not vote for so long: with such a node it
-    /// has to be set, 0 too, and should be the longest ttl in use and 5 s more; see docs/sentinel.md.
+    /// A node that restarted or was a replica less than this ago does not vote in acquires, since it may have
+    /// forgotten; docs/operations.md has the limits. Set it to the longest ttl in use where nodes do not
+    /// fsync always. A node that does not permit INFO does not vote either. A new server reports its uptime
+    /// in whole seconds, so one second less is counted. Where this machine's clocks differ, as after suspend,
+    /// the slower one counts. 0, or not set: off. Up to 1 year. Of a redis+sentinel:// node also a new master
+    /// does not vote for so long: with such a node it has to be set, 0 too, and should be the longest ttl in
+    /// use and 5 s more; see docs/sentinel.md.
     std::optional<std::chrono::milliseconds> restart_quarantine{};
     /// A release notifies a waiter, which need not poll. Off, or where a node does not permit pub/sub,
     /// waiters use `retry` alone. All clients of a resource should have the same.

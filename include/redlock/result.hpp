@@ -39,7 +39,7 @@ enum class Vote : std::uint8_t {
     timeout,      ///< it did not answer in time, or has so much unanswered that it was not asked
     unreachable,  ///< there is no connection, or it ended before the answer came
     refused,      ///< it answered with an error, with rubbish, or is no master
-    quarantined,  ///< it restarted a short while ago, or does not say when, and may have forgotten a lock
+    quarantined,  ///< it may have forgotten a lock: it restarted, was a replica, or does not say
 };
 
 /// Its name, as it is written in code.

@@ -42,8 +42,8 @@ class Bytes {
 /// Whether the properties are promised in a world with such a fault.
 [[nodiscard]] bool is_allowed(const Plan& plan, Fault::Kind kind) {
     if (Fault::is_of_messages(kind) || kind == Fault::Kind::clock_forward) return false;
-    const bool forgets =
-        kind == Fault::Kind::crash_lose || kind == Fault::Kind::crash_undo || kind == Fault::Kind::failover;
+    const bool forgets = kind == Fault::Kind::crash_lose || kind == Fault::Kind::crash_undo ||
+                         kind == Fault::Kind::failover || kind == Fault::Kind::resync;
     if (forgets && (plan.options.restart_quarantine < plan.ttl_max || plan.hides_run_ids)) return false;
     if (kind == Fault::Kind::password && plan.wiring.password.empty()) return false;
     return kind != Fault::Kind::moved || (plan.node_count >= 3 && !plan.hides_run_ids);

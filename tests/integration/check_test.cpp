@@ -302,6 +302,21 @@ TEST(Check, A_sentinel_that_wants_a_password_is_named_with_the_option) {
     EXPECT_THAT(found(report, Code::failover, std::nullopt).remedy, HasSubstr("longest ttl")) << report;
 }
 
+TEST(Check, A_sentinel_without_a_password_or_without_room_has_its_own_remedy) {
+    SentinelServer open{{"maxclients 8"}};
+    Options options = patient();
+    options.restart_quarantine = 10s;
+    const auto remedy = [&](const std::string& query) {
+        return found(check_of({sentinel_uri({open.place()}) + query}, options), Code::login_refused, 0)
+            .remedy;
+    };
+    EXPECT_THAT(remedy("?sentinel_password=s3cret"), HasSubstr("remove sentinel_password"));
+    EXPECT_THAT(remedy("?sentinel_user=alice&sentinel_password=s3cret"), HasSubstr("remove both"));
+    std::vector<FileDescriptor> crowd(16);
+    for (FileDescriptor& one : crowd) one = connect_to(Address::loopback(open.port()));
+    EXPECT_THAT(remedy(""), HasSubstr("maxclients"));
+}
+
 TEST(Check, Credentials_that_there_are_none_of_are_named) {
     RedisServer node{durable};
     Options options = patient();

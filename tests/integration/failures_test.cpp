@@ -6,6 +6,7 @@
 #include <optional>
 
 #include "integration/fixture.hpp"
+#include "support/recorder.hpp"
 
 namespace redlock::test {
 namespace {
@@ -262,6 +263,103 @@ TEST(Restart, R19_a_loop_of_calls_that_end_at_once_reads_the_answers) {
                 << "at " << i << ": " << lock.error().message();
         }
     }
+}
+
+// One node that is past the quarantine of its start, and an empty server to replicate.
+class Promotion : public ::testing::Test {
+   protected:
+    void SetUp() override {
+        ASSERT_TRUE(eventually(patience, [&] { return is_old(); }));
+        warm_up(locks);
+    }
+
+    [[nodiscard]] bool is_old() { return std::stoi(node.info("server", "uptime_in_seconds")) >= 2; }
+    [[nodiscard]] Redlock new_client() const {
+        Options options = patient();
+        options.connect_timeout = 10s;
+        options.restart_quarantine = 1s;
+        options.observer = recorder;
+        return Redlock{{node.uri()}, options};
+    }
+    static void replicate(RedisServer& replica, RedisServer& master) {
+        replica.query({"REPLICAOF", "127.0.0.1", std::to_string(master.port())});
+        ASSERT_TRUE(
+            eventually(patience, [&] { return replica.info("replication", "master_link_status") == "up"; }));
+    }
+    void resync_and_promote() {
+        replicate(node, other);
+        node.query({"REPLICAOF", "NO", "ONE"});
+    }
+    // Tries again if the attempt ran into a killed connection.
+    [[nodiscard]] static Vote vote_for(Redlock& client) {
+        Vote vote = Vote::pending;
+        EXPECT_TRUE(eventually(patience, [&] {
+            auto lock = client.try_lock("name", 60s);
+            vote = lock ? Vote::granted : lock.error().nodes().front().vote;
+            EXPECT_TRUE(!lock || lock->unlock());
+            return vote != Vote::unreachable;
+        }));
+        return vote;
+    }
+    void expect_quarantine(Redlock& client) const {
+        const std::size_t events = recorder->count("quarantined");
+        const auto began = std::chrono::steady_clock::now();
+        ASSERT_EQ(vote_for(client), Vote::quarantined);
+        EXPECT_TRUE(eventually(patience, [&] { return vote_for(client) == Vote::granted; }));
+        EXPECT_GE(std::chrono::steady_clock::now() - began, 1s);
+        EXPECT_TRUE(recorder->hears("quarantined", events + 1));
+    }
+
+    const ServerOptions quick_sync{.tcp = true, .arguments = {"--repl-diskless-sync", "no"}};
+    RedisServer node{quick_sync};
+    RedisServer other{quick_sync};
+    std::shared_ptr<Recorder> recorder = std::make_shared<Recorder>();
+    Redlock locks = new_client();
+};
+
+TEST_F(Promotion, R25_starts_a_quarantine_on_an_idle_connection_and_after_a_reconnect) {
+    resync_and_promote();
+    expect_quarantine(locks);
+    resync_and_promote();  // from the same master, so master_replid2 stays the same
+    node.query({"CLIENT", "KILL", "TYPE", "normal"});
+    expect_quarantine(locks);
+    node.query({"CLIENT", "KILL", "TYPE", "normal"});
+    EXPECT_EQ(vote_for(locks), Vote::granted) << "one quarantine per promotion";
+    resync_and_promote();
+    EXPECT_EQ(locks.nodes().front().state, NodeStatus::State::quarantined);
+}
+
+TEST_F(Promotion, R25_starts_a_quarantine_in_a_new_client_until_the_node_restarts) {
+    resync_and_promote();
+    Redlock late = new_client();
+    expect_quarantine(late);
+    node.restart();  // from the master's snapshot, with its replication id
+    ASSERT_TRUE(eventually(patience, [&] { return is_old(); }));
+    Redlock later = new_client();
+    EXPECT_EQ(vote_for(later), Vote::granted);
+}
+
+TEST_F(Promotion, R25_other_changes_of_the_replication_id_start_no_quarantine) {
+    const auto id = [&] { return node.info("replication", "master_replid"); };
+    std::string before = id();
+    replicate(other, node);
+    ASSERT_NE(id(), before);
+    EXPECT_EQ(vote_for(locks), Vote::granted) << "the first replica attached";
+    before = id();
+    other.kill();
+    node.query({"CONFIG", "SET", "repl-backlog-ttl", "1"});
+    ASSERT_TRUE(eventually(patience, [&] { return id() != before; }));
+    EXPECT_EQ(vote_for(locks), Vote::granted) << "the backlog was freed";
+}
+
+TEST_F(Promotion, R25_a_grant_counts_only_if_the_node_confirms_that_it_is_a_master) {
+    node.query({"ACL", "SETUSER", "default", "-info"});
+    EXPECT_EQ(vote_for(locks), Vote::refused);
+    node.query({"ACL", "SETUSER", "default", "+info"});
+    ASSERT_TRUE(eventually(patience, [&] { return vote_for(locks) == Vote::granted; }));
+    node.query({"CONFIG", "SET", "replica-read-only", "no"});
+    replicate(node, other);
+    EXPECT_EQ(vote_for(locks), Vote::refused);
 }
 
 }  // namespace

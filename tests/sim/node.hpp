@@ -29,6 +29,7 @@ class SimNode {
     [[nodiscard]] std::int64_t wall_us() const noexcept { return time_.wall_us(*now_); }
     [[nodiscard]] bool is_up() const noexcept { return down_ == 0; }
     [[nodiscard]] Instant hung_until() const noexcept { return hung_until_; }
+    [[nodiscard]] Instant replica_until() const noexcept { return replica_until_; }
 
     /// When all locks that are kept now have expired.
     [[nodiscard]] Instant last_expiry() {

@@ -55,8 +55,9 @@ struct Fault {
         failover,  ///< another server answers at a node's addresses, perhaps without the last writes
         unknown,   ///< a node's name cannot be looked up for a while
         moved,     ///< the addresses of a node lead to the server of another for a while
+        resync,    ///< a node is a replica for a while, and a full sync replaces its data
     };
-    static constexpr std::size_t kind_count = 29;
+    static constexpr std::size_t kind_count = 30;
     /// TCP neither repeats nor drops what it carries.
     [[nodiscard]] static constexpr bool is_of_messages(Kind kind) noexcept {
         return kind == Kind::duplicate || kind == Kind::notice_lost || kind == Kind::notice_late;
@@ -101,7 +102,8 @@ struct Fault {
                                                                     "password changed",
                                                                     "failover",
                                                                     "name unknown",
-                                                                    "another node's server"};
+                                                                    "another node's server",
+                                                                    "full sync"};
     return names[static_cast<std::size_t>(kind)];
 }
 
@@ -210,7 +212,8 @@ struct Plan {
         return faults.empty() && options.notify && has_silent == calls_nobody.end() && all_vote && all_listen;
     }
     [[nodiscard]] bool may_forget() const {
-        return has(Fault::Kind::crash_lose) || has(Fault::Kind::crash_undo) || has(Fault::Kind::failover);
+        return has(Fault::Kind::crash_lose) || has(Fault::Kind::crash_undo) || has(Fault::Kind::failover) ||
+               has(Fault::Kind::resync);
     }
 
     /// Whether mutual exclusion is guaranteed: the assumptions of the algorithm hold.

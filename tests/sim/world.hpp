@@ -143,7 +143,8 @@ class World {
         // Some keys end only by their ttl: of a request that came twice, or late on a connection that cannot
         // be ended, or whose release was undone, or on a node whose clock is slow beyond the bound.
         if (plan_.hides_run_ids || plan_.has(Fault::Kind::duplicate) || plan_.has(Fault::Kind::crash_undo) ||
-            plan_.has(Fault::Kind::failover) || plan_.broken == Broken::drift) {
+            plan_.has(Fault::Kind::resync) || plan_.has(Fault::Kind::failover) ||
+            plan_.broken == Broken::drift) {
             return true;
         }
         // A key of a request that ran after the client stopped looking goes with the next connection.
@@ -159,10 +160,12 @@ class World {
         });
     }
 
-    /// How long a node may sit out. One that was replaced is noticed by the first write, which may be after a
-    /// quarantine.
+    /// How long a node may sit out. One that was replaced or promoted is noticed by the first write, which
+    /// may be after a quarantine.
     [[nodiscard]] milliseconds longest_quarantine() const {
-        const int times = plan_.has(Fault::Kind::failover) ? 2 : 1;
+        const bool is_promoted = plan_.depth == Depth::streams &&
+                                 (plan_.has(Fault::Kind::demote) || plan_.has(Fault::Kind::resync));
+        const int times = plan_.has(Fault::Kind::failover) || is_promoted ? 2 : 1;
         return times * plan_.options.restart_quarantine.value_or(std::chrono::milliseconds{0}) * 10 / 9;
     }
 

@@ -64,7 +64,7 @@ std::string hashed_name_of(const std::string& certificate) {
 CertificateAuthority::CertificateAuthority(std::string name) : name_{std::move(name)}, key_{make_key()} {
     static std::atomic<int> number{0};
     if (name_.empty()) name_ = "CA " + std::to_string(++number) + " of the tests";
-    body_ = make_body(*key_, name_, {.names = ""});
+    body_ = make_body(*key_, name_, {.names = "", .until = std::chrono::hours{24 * 365}});
     add_extension(*body_, NID_basic_constraints, "critical,CA:TRUE");
     add_extension(*body_, NID_key_usage, "critical,keyCertSign");
     must(X509_sign(body_.get(), key_.get(), EVP_sha256()) > 0, "X509_sign");

@@ -34,6 +34,13 @@ class CheckedTls : public TlsTest {
         }
         return "nothing found";
     }
+    static std::string report_on(const RedisServer& server, std::shared_ptr<const Tls> tls) {
+        Options options = patient();
+        options.tls = std::move(tls);
+        options.connect_timeout = 10s;
+        Redlock locks{{server.tls_uri()}, options};
+        return to_string(locks.check().value());
+    }
     std::string advice_on(const Certificate& certificate) const {
         write("bad", certificate);
         RedisServer server{{.tls = server_files("bad")}};
@@ -76,6 +83,43 @@ TEST_F(CheckedTls, A_password_is_no_matter_of_tls) {
     guarded.password = "secret";
     RedisServer server{guarded};
     EXPECT_THAT(advice(server.tls_uri(), tls()), StartsWith("login_refused: the user and the password"));
+}
+
+TEST_F(CheckedTls, A_certificate_that_expires_soon) {
+    constexpr auto day = 24h;
+    RedisServer daily{with_tls()};
+    EXPECT_THAT(report_on(daily, tls()), HasSubstr("note certificate_expires"));
+
+    write("server", ca_.issue({.until = 15 * day}));
+    RedisServer lasting{with_tls()};
+    EXPECT_THAT(report_on(lasting, tls()), Not(HasSubstr("certificate_expires")));
+    write("client", ca_.issue({.from = -day, .until = 150min}));
+    EXPECT_THAT(report_on(lasting, openssl_tls(mutual())),
+                HasSubstr("warning certificate_expires: our certificate chain expires in 2 hours"));
+
+    write("server", ca_.issue({.until = 7 * day}));
+    RedisServer ending{with_tls()};
+    const auto shared = tls();
+    for (const char* handshake : {"full", "resumed"}) {
+        EXPECT_THAT(report_on(ending, shared), HasSubstr("warning certificate_expires: " + ending.tls_uri() +
+                                                         ": its certificate chain expires in 7 days"))
+            << handshake;
+    }
+}
+
+TEST_F(CheckedTls, Files_that_cannot_be_reloaded) {
+    RedisServer server{with_tls()};
+    const auto shared = tls();
+    write_file(path("ca"), "");
+    EXPECT_THAT(report_on(server, shared), HasSubstr("warning tls_files_unusable: TlsOptions::ca_file is"));
+    write_file(path("ca"), ca_.certificate());
+    EXPECT_THAT(report_on(server, shared), Not(HasSubstr("tls_files_unusable")));
+}
+
+TEST_F(CheckedTls, A_server_with_too_many_clients) {
+    RedisServer server{with_tls()};
+    ASSERT_EQ(server.query({"CONFIG", "SET", "maxclients", "1"}).text, "OK");
+    EXPECT_THAT(advice(server.tls_uri(), tls()), HasSubstr("maxclients"));
 }
 
 }  // namespace

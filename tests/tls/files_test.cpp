@@ -181,16 +181,39 @@ TEST_F(TlsFiles, a_stricter_version_of_the_system_stays) {
     EXPECT_EQ(SSL_CTX_get_min_proto_version(context.get()), TLS1_3_VERSION);
 }
 
-TEST_F(TlsFiles, a_file_that_is_bad_later_is_the_reason_of_the_node_and_mended_when_it_is_good) {
-    const auto tls = openssl_tls({.ca_file = path("ca")});
-    std::string error;
-    EXPECT_NE(tls->connect("h", 6379, error), nullptr);
-    std::filesystem::rename(path("ca"), path("away"));
-    EXPECT_EQ(tls->connect("h", 6379, error), nullptr);
-    EXPECT_EQ(error,
-              "TlsOptions::ca_file is '" + path("ca") + "', which cannot be read: No such file or directory");
-    std::filesystem::rename(path("away"), path("ca"));
-    EXPECT_NE(tls->connect("h", 6379, error), nullptr);
+TEST_F(TlsFiles, R31_a_key_in_place_of_a_file_name_is_in_no_message) {
+    const std::string pem = new_key("ED25519");  // the shortest kind
+    const std::string base64 = pem.substr(pem.find('\n') + 1, 64);
+    std::string der;
+    std::string hex;
+    for (std::size_t i = 0; i < 32; ++i) {
+        der.push_back(i == 20 ? '\0' : base64[32 + i]);
+        hex.append(std::to_string(10 + i));
+    }
+    for (const std::string& key : {pem, base64, der, hex, "/" + base64, path("directory") + "/" + base64,
+                                   base64.substr(21), R"({"d":")" + base64 + R"("})"}) {
+        for (const TlsOptions& options :
+             {TlsOptions{.ca_file = key}, TlsOptions{.ca_directory = key}, TlsOptions{.key_file = key},
+              TlsOptions{.cert_file = key, .key_file = path("key")},
+              TlsOptions{.cert_file = path("cert"), .key_file = key}, TlsOptions{.server_name = key + "="}}) {
+            const std::string complaint = complaint_about(options);
+            ASSERT_NE(complaint.find("may be a key"), std::string::npos) << complaint;
+            EXPECT_EQ(complaint.find(base64.substr(32, 8)), std::string::npos) << complaint;
+            EXPECT_EQ(complaint.find(hex.substr(0, 8)), std::string::npos) << complaint;
+        }
+    }
+    const std::string typo = path("no-such-folder/certificates/redis-client.pem");
+    EXPECT_NE(complaint_about({.ca_file = typo}).find(typo), std::string::npos);
+}
+
+TEST_F(TlsFiles, the_rights_of_the_effective_user_count) {
+    constexpr uid_t nobody = 65534;
+    ASSERT_EQ(::chmod(path("ca").c_str(), 0600), 0);
+    if (::geteuid() != 0 || ::setreuid(nobody, 0) != 0) GTEST_SKIP() << "needs root";
+    EXPECT_EQ(complaint_about({.ca_file = path("ca")}), "");
+    ASSERT_EQ(::setreuid(0, nobody), 0);
+    EXPECT_TRUE(complaint_about({.ca_file = path("ca")}).ends_with("Permission denied"));
+    ASSERT_EQ(::setreuid(0, 0), 0);
 }
 
 TEST_F(TlsFiles, files_that_stay_are_not_read_again) {

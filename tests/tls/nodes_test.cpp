@@ -378,24 +378,50 @@ TEST_F(TlsNodes, certificates_are_rotated_while_it_runs) {
     EXPECT_TRUE(lock->unlock());
 }
 
-TEST_F(TlsNodes, a_file_that_is_missing_at_a_reconnect_is_the_reason) {
+TEST_F(TlsNodes, R22_the_last_good_files_serve_while_new_ones_are_incomplete) {
+    RedisServer server{with_tls(true)};
+    const auto shared = openssl_tls(mutual());
+    const auto connect = [&] { return reason(server.tls_uri(), over_tls(shared)); };
+    const Certificate foreign = CertificateAuthority{}.issue();
+    write_file(path("ca"), "");
+    EXPECT_EQ(connect(), "");
+    std::filesystem::remove(path("ca"));
+    EXPECT_EQ(connect(), "");
+    write_file(path("ca"), ca_.certificate());
+    write_file(path("client"), foreign.certificate);
+    EXPECT_EQ(connect(), "");
+    write_file(path("client.key"), foreign.key);
+    EXPECT_NE(connect(), "") << "the complete pair is used";
+}
+
+TEST_F(TlsNodes, R22_a_certificate_in_a_directory_may_be_empty_for_a_moment) {
     RedisServer server{with_tls()};
-    write_file(path("trusted"), ca_.certificate());
-    Options options = over_tls(openssl_tls({.ca_file = path("trusted")}));
-    options.node_timeout = 300ms;
-    Redlock locks{{server.tls_uri()}, options};
-    ASSERT_TRUE(locks.lock("a", {.ttl = 10s, .wait = 10s}).value().unlock());
-    std::filesystem::rename(path("trusted"), path("away"));
-    server.restart();
-    const bool is_named = eventually(patience, [&] {
-        const auto lock = locks.try_lock("a", 10s);
-        return !lock &&
-               lock.error().nodes().front().detail.starts_with("TlsOptions::ca_file is '" + path("trusted"));
-    });
-    EXPECT_TRUE(is_named);
-    std::filesystem::rename(path("away"), path("trusted"));
-    auto lock = locks.lock("a", {.ttl = 10s, .wait = 30s});
-    EXPECT_TRUE(lock) << lock.error().message();
+    const std::string file = path(hashed_name_of(ca_.certificate()));
+    write_file(file, ca_.certificate());
+    const auto shared = openssl_tls({.ca_directory = path("")});
+    EXPECT_EQ(reason(server.tls_uri(), over_tls(shared)), "");
+    write_file(file, "");
+    EXPECT_EQ(reason(server.tls_uri(), over_tls(shared)), "");
+}
+
+// With these settings Redis issues tickets, and aborts each handshake that presents one.
+TEST_F(TlsNodes, R22_a_refused_resumption_costs_no_connect) {
+    for (const std::string version : {"TLSv1.2", "TLSv1.3"}) {
+        ServerOptions options = with_tls(true);
+        options.tls->arguments = {"--tls-protocols", version, "--tls-session-caching", "no"};
+        RedisServer server{options};
+        Options client = over_tls(openssl_tls(mutual()));
+        for (int i = 0; i < 4; ++i) EXPECT_EQ(reason(server.tls_uri(), client), "") << version;
+        const std::string log = server.log();
+        EXPECT_EQ(log.find("Error accepting"), log.rfind("Error accepting")) << "the refusal is remembered";
+
+        // As a sentinel it gets as far as refusing the command.
+        client.tls = openssl_tls(mutual());
+        client.restart_quarantine = 0ms;
+        const std::string sentinel = "rediss+sentinel://" + server.tls_uri().substr(9) + "/main";
+        for (int i = 0; i < 2; ++i)
+            EXPECT_NE(reason(sentinel, client).find("unknown command"), std::string::npos);
+    }
 }
 
 // ---- processes and threads

@@ -15,6 +15,7 @@
 #include "redlock/algorithm/missing_rights.hpp"
 #include "redlock/algorithm/node_facts.hpp"
 #include "redlock/algorithm/remedies.hpp"
+#include "redlock/algorithm/tls_findings.hpp"
 #include "redlock/check.hpp"
 #include "redlock/engine/clock_watch.hpp"
 #include "redlock/engine/eligibility.hpp"
@@ -26,7 +27,6 @@
 #include "redlock/text/times.hpp"
 #include "redlock/text/tls_faults.hpp"
 #include "redlock/voting/questions.hpp"
-#include "redlock/voting/quorum.hpp"
 
 namespace redlock::inline v0_3::detail {
 
@@ -57,6 +57,7 @@ class NodeExamination {
         examine_rights();
         examine_latency();
         examine_clock(true_offset);
+        examine_certificate(facts_.certificate, index_, facts_.endpoint, findings_);
     }
 
    private:
@@ -116,7 +117,9 @@ class NodeExamination {
     void found_replica() {
         const bool is_told = facts_.fault.starts_with(not_a_master.text);  // and where it is
         found(Severity::error, Code::not_a_master, is_told ? facts_.fault : std::string{not_a_master.text},
-              no_vote, "name its master in the URI, or redis+sentinel:// where sentinels look after it");
+              no_vote,
+              "name its master in the URI, or redis+sentinel:// where sentinels look after it; promote it "
+              "only after it has been a replica for the longest ttl");
     }
     void found_sentinel() {
         found(Severity::error, Code::not_a_master, std::string{a_sentinel.text}, no_vote,
@@ -246,7 +249,7 @@ class NodeExamination {
     }
 
     void examine_replication() {
-        // Of another node it is not noticed that its name leads to a promoted replica.
+        // Without sentinels a new client may miss that the name leads to a promoted replica.
         const bool is_followed = facts_.endpoint.find("+sentinel://") != std::string::npos;
         std::uint64_t replicas = 0;
         if (!(is_followed && has_quarantine()) && !is_cluster() &&
@@ -386,27 +389,6 @@ inline void examine_failovers(const std::vector<NodeFacts>& all, const Options& 
          "and 5 s (docs/sentinel.md)"});
 }
 
-/// Whether the nodes that can vote in acquires are no quorum.
-[[nodiscard]] inline bool is_quorum_lost(const std::vector<NodeFacts>& all) {
-    const auto votes = [](const NodeFacts& facts) { return facts.has_answered && !facts.objection; };
-    const auto count = std::count_if(all.begin(), all.end(), votes);
-    return static_cast<std::size_t>(count) < quorum_of(all.size());
-}
-
-/// The median of the nodes' offsets, where a quorum of at least two says it; else zero. Of two in the middle
-/// our own clock says which.
-[[nodiscard]] inline std::chrono::microseconds offset_of_most(const std::vector<NodeFacts>& all) {
-    std::vector<std::chrono::microseconds> offsets;
-    for (const NodeFacts& facts : all) {
-        if (facts.clock_offset) offsets.push_back(*facts.clock_offset);
-    }
-    if (offsets.size() < std::max<std::size_t>(2, quorum_of(all.size()))) return {};
-    std::sort(offsets.begin(), offsets.end());
-    const std::chrono::microseconds low = offsets[(offsets.size() - 1) / 2];
-    const std::chrono::microseconds high = offsets[offsets.size() / 2];
-    return std::chrono::abs(low) < std::chrono::abs(high) ? low : high;
-}
-
 /// Where most nodes agree on another time than this machine's.
 inline void examine_own_clock(const std::vector<NodeFacts>& all, std::chrono::microseconds true_offset,
                               std::vector<Finding>& findings) {
@@ -431,6 +413,7 @@ inline void examine_own_clock(const std::vector<NodeFacts>& all, std::chrono::mi
     examine_node_count(all.size(), report.findings);
     examine_failovers(all, options, report.findings);
     examine_own_clock(all, true_offset, report.findings);
+    examine_own_tls(all, options, report.findings);
     for (std::size_t i = 0; i < all.size(); ++i) {
         const NodeFacts& facts = all[i];
         const std::string_view info = facts.server.text;

@@ -2,6 +2,7 @@
 // What a check has heard from a node.
 #pragma once
 
+#include <algorithm>
 #include <chrono>
 #include <cstddef>
 #include <optional>
@@ -12,6 +13,7 @@
 #include "redlock/engine/transport.hpp"
 #include "redlock/result.hpp"
 #include "redlock/voting/questions.hpp"
+#include "redlock/voting/quorum.hpp"
 
 namespace redlock::inline v0_3::detail {
 
@@ -47,6 +49,28 @@ struct NodeFacts {
     std::chrono::nanoseconds jump_age{0};
     bool jump_is_of_another_server = false;
     std::optional<Objection> objection{};  ///< why it does not vote in acquires
+    std::optional<CertificateDates> certificate{};
 };
+
+/// Whether the nodes that can vote in acquires are no quorum.
+[[nodiscard]] inline bool is_quorum_lost(const std::vector<NodeFacts>& all) {
+    const auto votes = [](const NodeFacts& facts) { return facts.has_answered && !facts.objection; };
+    const auto count = std::count_if(all.begin(), all.end(), votes);
+    return static_cast<std::size_t>(count) < quorum_of(all.size());
+}
+
+/// The median of the nodes' offsets, where a quorum of at least two says it; else zero. Of two in the middle
+/// our own clock says which.
+[[nodiscard]] inline std::chrono::microseconds offset_of_most(const std::vector<NodeFacts>& all) {
+    std::vector<std::chrono::microseconds> offsets;
+    for (const NodeFacts& facts : all) {
+        if (facts.clock_offset) offsets.push_back(*facts.clock_offset);
+    }
+    if (offsets.size() < std::max<std::size_t>(2, quorum_of(all.size()))) return {};
+    std::sort(offsets.begin(), offsets.end());
+    const std::chrono::microseconds low = offsets[(offsets.size() - 1) / 2];
+    const std::chrono::microseconds high = offsets[offsets.size() / 2];
+    return std::chrono::abs(low) < std::chrono::abs(high) ? low : high;
+}
 
 }  // namespace redlock::inline v0_3::detail

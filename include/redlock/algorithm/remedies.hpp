@@ -64,6 +64,9 @@ inline constexpr std::string_view silent_end_remedy =
         Remedy{tls_fault::unknown_ca,
                "TlsOptions::ca_file: the file of the CA that signed the server's certificate"},
         Remedy{"TlsOptions::", "correct that option, or the file"},
+        Remedy{tls_fault::closed_in_handshake,
+               "the server may have too many clients, which it cannot report over TLS: see maxclients and "
+               "rejected_connections in INFO; otherwise check its log, and that the URI has its tls-port"},
         Remedy{tls_fault::plain_server,
                "redis:// in the URI (with sentinels redis+sentinel://), where the server has no TLS; or its "
                "tls-port"},
@@ -81,9 +84,20 @@ inline constexpr std::string_view silent_end_remedy =
 
 /// `is_of_sentinels`: the sentinels, not the server, have refused it.
 [[nodiscard]] inline std::string_view login_remedy(std::string_view fault, bool is_of_sentinels) noexcept {
+    constexpr std::string_view no_password =
+        "remove sentinel_password from the URI: the sentinels have no password";
     constexpr std::array of_sentinels{
         Remedy{"NOAUTH", "…?sentinel_password=… in the URI, and sentinel_user=… where they have users"},
-        Remedy{"WRONGPASS", "correct sentinel_password, and sentinel_user, in the URI"},
+        Remedy{"WRONGPASS",
+               "correct sentinel_password and sentinel_user in the URI; remove both if the sentinels have no "
+               "password"},
+        Remedy{"ERR AUTH", no_password},
+        Remedy{"sent AUTH", no_password},
+        Remedy{"'auth'", "remove sentinel_user from the URI: these sentinels have no users"},
+        Remedy{"protected mode",
+               "set a password on the sentinels and sentinel_password in the URI, or protected-mode no "
+               "behind a firewall"},
+        Remedy{"max number of clients", "raise maxclients on the sentinels, or close connections"},
         Remedy{
             "NOPERM",
             "ACL SETUSER <user> +auth +sentinel|get-master-addr-by-name +sentinel|master, at the sentinels"},

@@ -225,6 +225,7 @@ class Survey {
         }
         add_jump(i, facts);
         facts.objection = engine_.objection_of(i);
+        facts.certificate = engine_.node(i).certificate;
         return facts;
     }
 

@@ -30,6 +30,9 @@ namespace redlock::inline v0_3::detail {
 /// Why one of two nodes that lead to one server has no vote (R24).
 inline constexpr Fault same_server{Vote::refused, "it is the same server as another of the nodes"};
 
+/// Why a grant does not count if the INFO behind it fails (R25).
+inline constexpr Fault role_unconfirmed{Vote::refused, "it did not confirm its role; is INFO permitted?"};
+
 /// 0: there is none.
 [[nodiscard]] inline std::chrono::milliseconds quarantine_of(const Options& options) noexcept {
     return options.restart_quarantine.value_or(std::chrono::milliseconds{0});
@@ -66,6 +69,8 @@ class Eligibility {
         is_replaceable_ = info.history.has_value();
         const std::string history = info.history.value_or("");
         is_unknown_ = info.run_id.empty() || (is_replaceable_ && history.empty());
+        reports_promotions_ = has_quarantine_ && info.promotion.has_value();
+        if (info.promotion && info.run_id == run_id_) on_promotion(*info.promotion, quarantine, now);
         if (is_unknown_ || (info.run_id == run_id_ && history == history_)) return;
         // Uptime is wall-clock time: it counts only for the first server seen at this node.
         const bool is_first = run_id_.empty();
@@ -73,7 +78,25 @@ class Eligibility {
         run_id_ = info.run_id;
         server_ = server_of(run_id_);
         history_ = history;
+        promotion_ = info.promotion.value_or("");
+        // Sentinels know the time of a promotion: it is part of the uptime.
+        is_promoted_ = info.is_promotion_recent && !is_replaceable_;
+        if (is_promoted_) quarantined_until_ = now + quarantine;
+        ++quarantines_;
     }
+
+    /// Starts a full quarantine if this promotion is new, see promotion_of().
+    void on_promotion(std::string_view promotion, std::chrono::milliseconds quarantine, TimePoint now) {
+        if (promotion.empty() || promotion == promotion_) return;
+        promotion_ = promotion;
+        is_promoted_ = true;
+        quarantined_until_ = now + quarantine;
+        ++quarantines_;
+    }
+
+    [[nodiscard]] bool reports_promotions() const noexcept { return reports_promotions_; }
+    /// Changes whenever a quarantine may have started.
+    [[nodiscard]] std::uint64_t quarantines() const noexcept { return quarantines_; }
 
     [[nodiscard]] const std::string& run_id() const noexcept { return run_id_; }
     /// Whether a failover has made another server the node's.
@@ -96,6 +119,7 @@ class Eligibility {
         }
         const std::chrono::nanoseconds left = quarantined_until_ - clock.now();
         if (left.count() <= 0) return std::nullopt;
+        if (is_promoted_) return Objection{"it was a replica, and may have forgotten locks", left};
         return Objection{is_replaceable_ ? "it became the master or restarted, and may have forgotten locks"
                                          : "it restarted, and may have forgotten locks",
                          left};
@@ -115,10 +139,14 @@ class Eligibility {
     std::string run_id_;
     std::uint64_t server_ = 0;  ///< see server_of()
     std::string history_;
+    std::string promotion_;
+    std::uint64_t quarantines_ = 0;
     TimePoint quarantined_until_{};
     bool has_quarantine_ = false;
     bool is_replaceable_ = false;
-    bool is_unknown_ = true;  ///< the server does not say which process it is
+    bool reports_promotions_ = false;
+    bool is_promoted_ = false;  ///< the reason for the last quarantine
+    bool is_unknown_ = true;    ///< the server does not say which process it is
 };
 
 }  // namespace redlock::inline v0_3::detail

@@ -31,10 +31,19 @@ class NodeEvents {
 
     /// Not again of the same server: idle connections end and are made anew.
     void tell_up(std::size_t i, const Eligibility<TimePoint>& eligibility) {
-        if (queue_ == nullptr || told_[i].server == eligibility.server()) return;
-        told_[i].server = eligibility.server();
-        told_[i].failed_at.reset();
-        queue_->tell(&Observer::on_node_up, [&] { return event_of<NodeEvent>(i); });
+        if (queue_ != nullptr && told_[i].server != eligibility.server()) {
+            told_[i].server = eligibility.server();
+            told_[i].quarantine.reset();
+            told_[i].failed_at.reset();
+            queue_->tell(&Observer::on_node_up, [&] { return event_of<NodeEvent>(i); });
+        }
+        tell_quarantine(i, eligibility);
+    }
+
+    /// Once per quarantine while the node stays up.
+    void tell_quarantine(std::size_t i, const Eligibility<TimePoint>& eligibility) {
+        if (queue_ == nullptr || told_[i].quarantine == eligibility.quarantines()) return;
+        told_[i].quarantine = eligibility.quarantines();
         const auto objection = eligibility.objection(clock_);
         if (!objection) return;
         queue_->tell(&Observer::on_node_quarantined, [&] {
@@ -94,6 +103,7 @@ class NodeEvents {
         std::string fault{};                    ///< why it is down
         /// Set if the node is connected but down. Votes on requests from before this time do not count.
         std::optional<TimePoint> failed_at{};
+        std::optional<std::uint64_t> quarantine{};
     };
 
     void tell_failing(std::size_t i, TimePoint at, std::string_view why) {

@@ -21,12 +21,20 @@
 
 namespace redlock::inline v0_3::detail {
 
+/// A reply that waits for the reply to role_request.
+struct HeldReply {
+    Reply::Kind kind{};
+    std::string text;
+    Answer answer;
+};
+
 /// What the engine knows of one node.
 template <class TimePoint>
 struct Node {
     RequestQueue<TimePoint> in_flight;  ///< handed to the transport; replies come in this order
     RequestQueue<TimePoint> waiting;    ///< for the connection that is being made
     std::size_t in_flight_unsure = 0;   ///< how many are in flight whose reply may need more, see Round
+    std::optional<HeldReply> held;      ///< to the first request in flight
     PendingReleases<TimePoint> pending_releases;
     Link<TimePoint> link;
     bool is_up = false;
@@ -37,8 +45,35 @@ struct Node {
     std::uint32_t sent_by_text = 0;  ///< a bit for each script, on this connection
     Eligibility<TimePoint> eligibility;
     ClockWatch<TimePoint> clock;
+    std::optional<CertificateDates> certificate;  ///< see NodeInfo
 
     std::string last_fault{};  ///< why its last connection ended
+
+    [[nodiscard]] bool checks_role(const Round<TimePoint>& round) const noexcept {
+        return eligibility.reports_promotions() && round.traits().checks_role;
+    }
+
+    /// In quarantine, neither a grant nor "there is no such key" counts (R25).
+    template <class Clock>
+    void doubt(const Round<TimePoint>& round, Answer& answer, const Clock& our_clock) const {
+        const bool has_no_key = round.command.kind() == Command::Kind::peek && answer.text.empty();
+        if (answer.vote != Vote::granted || !(has_no_key || round.traits().gives_fencing_tokens)) return;
+        const auto objection = eligibility.objection(our_clock);
+        if (!objection) return;
+        answer.vote = Vote::quarantined;
+        answer.text = objection->text();
+    }
+
+    /// A yes of a node whose clock has jumped by more than the drift since it granted the lease does not
+    /// count (R35). Its no does: the key is not there.
+    void doubt_clock(std::size_t i, const Round<TimePoint>& round, Answer& answer) const {
+        const auto& watch = clock;
+        round.ballots[i].clock_jumped = watch.jumped();
+        if (!round.granted_by || answer.vote != Vote::granted) return;
+        if (watch.jumped() - round.granted_by->ballots[i].clock_jumped <= round.granted_by->drift) return;
+        answer.vote = Vote::refused;
+        answer.text = words_of_jump(watch.last_jump()->by, watch.last_jump()->is_of_another_server);
+    }
 };
 
 template <class Transport, class TimePoint>

@@ -56,6 +56,9 @@ class RequestQueue {
         ++size_;
     }
 
+    /// The queue must not be empty.
+    [[nodiscard]] const Round<TimePoint>& front() const noexcept { return *ring_[first_]; }
+
     /// Takes the first out. Not of an empty one.
     [[nodiscard]] RoundPtr pop() {
         RoundPtr round = std::move(ring_[first_]);

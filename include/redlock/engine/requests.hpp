@@ -17,6 +17,7 @@
 #include "redlock/engine/transport.hpp"
 #include "redlock/options.hpp"
 #include "redlock/system/ref.hpp"
+#include "redlock/text/info.hpp"
 #include "redlock/voting/command.hpp"
 #include "redlock/voting/reply.hpp"
 
@@ -128,27 +129,14 @@ class Requests {
 
     // ---- what the transport reports ----------------------------------------------------------------
 
+    /// A connection survives REPLICAOF and REPLICAOF NO ONE. So a vote waits for the reply to the
+    /// role_request behind it, which shows any promotion before the vote (R25).
     void on_reply(std::size_t i, const Reply& reply) {
         auto& node = nodes_[i];
-        const RoundPtr round = node.in_flight.pop();
-        if (round->may_need_more()) --node.in_flight_unsure;
-        Answer answer = read_reply(round->command, reply);
-        if (round->command.kind() == Command::Kind::time) note_time(i, *round, answer, reply);
-        note_keys(i, *round, answer, reply.kind == Reply::Kind::error);
-        // What follows may end the connection, and the reply with it.
-        const bool is_contradicted = is_contradiction(reply) && !round->traits().may_be_refused;
-        const bool must_heal = is_unknown_script(reply) || is_evalsha_refused(reply);
-        // The login had not asked for it, or the right to it is gone.
-        if (is_evalsha_refused(reply)) node.scripts = Scripts::by_text;
-        if (must_heal && heal(i, round)) return;
-        if (!is_contradicted) node_events_.note_answer(i, node, *round, answer);
-        doubt(i, *round, answer);
-        doubt_clock(i, *round, answer);
-        events_.on_answer(i, round, answer);
-        if (round->traits().is_release && answer.vote == Vote::refused) on_release_refused(i, round);
-        if (is_contradicted) return drop(i, {answer.vote, answer.text});
-        if (node.is_duplicate) return drop_duplicate(i);
-        if (!node.pending_releases.empty()) send_pending(i, round->traits().is_release);
+        if (auto held = std::exchange(node.held, std::nullopt)) return on_role(i, reply, *held);
+        Answer answer = read_reply(node.in_flight.front().command, reply);
+        if (!node.checks_role(node.in_flight.front())) return finish(i, reply, answer);
+        node.held = HeldReply{reply.kind, std::string{reply.text}, std::move(answer)};
     }
 
     void on_up(std::size_t i, const NodeInfo& info) {
@@ -184,6 +172,7 @@ class Requests {
         node.pending_releases.on_connection_changed();
         node.clock.on_connection_changed();
         node.in_flight_unsure = 0;
+        node.held.reset();
         const std::string text{fault.text};  // a round that ends here may change what `fault` refers to
         node.last_fault = text;
         node_events_.tell_down(i, text);
@@ -203,6 +192,7 @@ class Requests {
         node.pending_releases.expire(i, node.link,
                                      clock_.now());  // before the link of their acquires changes
         node.link = {node.link.number + 1, clock_.now()};
+        node.certificate = info.certificate;
         node.scripts = info.scripts;
         node.loads_scripts = info.loads_scripts;
         node.sent_by_text = 0;
@@ -293,6 +283,7 @@ class Requests {
         if (round->keys && round->lasts.count() > 0) round->keys->on_sent(i, node.link, round->lasts);
         if (round->may_need_more()) ++node.in_flight_unsure;
         node.in_flight.push(round);
+        if (node.checks_role(*round)) transport_.send(i, role_request);
     }
 
     // ---- pending releases --------------------------------------------------------------------------
@@ -334,14 +325,39 @@ class Requests {
 
     // ---- replies -----------------------------------------------------------------------------------
 
-    /// A node without the key promises nothing while it would not vote on an acquire (R25).
-    void doubt(std::size_t i, const Round<TimePoint>& round, Answer& answer) {
-        const bool has_no_key = answer.vote == Vote::granted && answer.text.empty();
-        if (round.command.kind() != Command::Kind::peek || !has_no_key) return;
-        const auto objection = nodes_[i].eligibility.objection(clock_);
-        if (!objection) return;
-        answer.vote = Vote::quarantined;
-        answer.text = objection->text();
+    void on_role(std::size_t i, const Reply& role, HeldReply& held) {
+        const bool is_info = role.kind == Reply::Kind::text;
+        if (is_info && is_master(role.text)) {
+            nodes_[i].eligibility.on_promotion(promotion_of(role.text), quarantine_of(options_),
+                                               clock_.now());
+            node_events_.tell_quarantine(i, nodes_[i].eligibility);
+        } else if (held.answer.vote == Vote::granted) {
+            return drop(i, is_info ? not_a_master : role_unconfirmed);
+        }
+        finish(i, {held.kind, 0, held.text, {}}, held.answer);
+    }
+
+    /// Completes the oldest request in flight.
+    void finish(std::size_t i, const Reply& reply, Answer& answer) {
+        auto& node = nodes_[i];
+        const RoundPtr round = node.in_flight.pop();
+        if (round->may_need_more()) --node.in_flight_unsure;
+        if (round->command.kind() == Command::Kind::time) note_time(i, *round, answer, reply);
+        note_keys(i, *round, answer, reply.kind == Reply::Kind::error);
+        // What follows may end the connection, and the reply with it.
+        const bool is_contradicted = is_contradiction(reply) && !round->traits().may_be_refused;
+        const bool must_heal = is_unknown_script(reply) || is_evalsha_refused(reply);
+        // The login had not asked for it, or the right to it is gone.
+        if (is_evalsha_refused(reply)) node.scripts = Scripts::by_text;
+        if (must_heal && heal(i, round)) return;
+        if (!is_contradicted) node_events_.note_answer(i, node, *round, answer);
+        node.doubt(*round, answer, clock_);
+        node.doubt_clock(i, *round, answer);
+        events_.on_answer(i, round, answer);
+        if (round->traits().is_release && answer.vote == Vote::refused) on_release_refused(i, round);
+        if (is_contradicted) return drop(i, {answer.vote, answer.text});
+        if (node.is_duplicate) return drop_duplicate(i);
+        if (!node.pending_releases.empty()) send_pending(i, round->traits().is_release);
     }
 
     /// An error means that nothing was done; a reply that cannot be read may hide that something was.
@@ -407,17 +423,6 @@ class Requests {
         } else {
             watch.on_refused(reply.kind != Reply::Kind::error || forbids(reply, {"time", "TIME"}));
         }
-    }
-
-    /// A yes of a node whose clock has jumped by more than the drift since it granted the lease does not
-    /// count (R35). Its no does: the key is not there.
-    void doubt_clock(std::size_t i, const Round<TimePoint>& round, Answer& answer) {
-        const auto& watch = nodes_[i].clock;
-        round.ballots[i].clock_jumped = watch.jumped();
-        if (!round.granted_by || answer.vote != Vote::granted) return;
-        if (watch.jumped() - round.granted_by->ballots[i].clock_jumped <= round.granted_by->drift) return;
-        answer.vote = Vote::refused;
-        answer.text = words_of_jump(watch.last_jump()->by, watch.last_jump()->is_of_another_server);
     }
 
     // ---- connections -------------------------------------------------------------------------------

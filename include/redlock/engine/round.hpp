@@ -37,21 +37,23 @@ struct CommandTraits {
     bool may_run_late = false;
     /// It may be sent to learn that it is refused, which says nothing new of the connection.
     bool may_be_refused = false;
+    /// With a quarantine, role_request follows it (R25).
+    bool checks_role = false;
 };
 
 /// One row per kind, in their order.
 inline constexpr std::array<CommandTraits, 12> command_traits{{
-    {.kind = Command::Kind::acquire, .makes_keys = true, .gives_fencing_tokens = true},
-    {.kind = Command::Kind::adopt, .gives_fencing_tokens = true},
+    {.kind = Command::Kind::acquire, .makes_keys = true, .gives_fencing_tokens = true, .checks_role = true},
+    {.kind = Command::Kind::adopt, .gives_fencing_tokens = true, .checks_role = true},
     {.kind = Command::Kind::commit},
     {.kind = Command::Kind::extend},
     {.kind = Command::Kind::put_back, .makes_keys = true},
     {.kind = Command::Kind::release, .is_release = true, .may_run_late = true},
-    {.kind = Command::Kind::peek},
+    {.kind = Command::Kind::peek, .checks_role = true},
     {.kind = Command::Kind::enlist},
     {.kind = Command::Kind::delist, .may_run_late = true},
     {.kind = Command::Kind::load},
-    {.kind = Command::Kind::time},
+    {.kind = Command::Kind::time, .checks_role = true},
     {.kind = Command::Kind::question, .may_be_refused = true},
 }};
 

@@ -12,6 +12,7 @@
 #include <string_view>
 
 #include "redlock/result.hpp"
+#include "redlock/tls/session.hpp"
 #include "redlock/voting/reply.hpp"
 
 namespace redlock::inline v0_3::detail {
@@ -35,6 +36,10 @@ struct NodeInfo {
     /// each failover changes (the sentinels' config-epoch, else Redis' master_replid); empty where it may not
     /// be asked. Nothing: no other node.
     std::optional<std::string> history{};
+    /// See promotion_of(). Nothing if the server does not report promotions.
+    std::optional<std::string> promotion{};
+    bool is_promotion_recent = false;               ///< it may have been a moment ago
+    std::optional<CertificateDates> certificate{};  ///< see TlsSession::peer_certificate()
 };
 
 /// What became of a request that was to be sent.

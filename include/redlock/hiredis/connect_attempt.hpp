@@ -116,6 +116,7 @@ class ConnectAttempt {
     /// is: it has its data for no longer than it runs, and than it is known to be the master.
     [[nodiscard]] detail::NodeInfo info() const {
         detail::NodeInfo info = login_->info();
+        info.certificate = stream_->peer_certificate();
         if (!route_.sentinels) {
             info.history.reset();
             return info;
@@ -277,9 +278,9 @@ class ConnectAttempt {
     }
 
     /// Begins to connect to the current address.
-    bool open() {
+    bool open(std::unique_ptr<TlsSession> session = nullptr) {
         std::string fault;
-        auto session = begin_tls(route_.endpoint, route_.options, route_.addresses.place(), fault);
+        if (!session) session = begin_tls(route_.endpoint, route_.options, route_.addresses.place(), fault);
         if (!fault.empty()) {
             note({Vote::refused, std::move(fault), detail::Cause::tls});
             return false;
@@ -307,7 +308,7 @@ class ConnectAttempt {
             return accept_where_nothing_is_left();
         }
         const std::string why = stream_->error();
-        if (!has_said_why()) hang_up({Vote::unreachable, why});
+        if (!has_said_why()) hang_up({Vote::unreachable, why}, false);
     }
 
     /// Whether the peer has ended the connection before we sent anything, and said why: that is the reason.
@@ -392,8 +393,10 @@ class ConnectAttempt {
 
     /// A server that hangs up at the questions about scripts is not asked them again for a while, and in this
     /// attempt not even where it is another server each time.
-    void hang_up(Reason reason) {
-        if (login_->is_at_scripts()) {
+    void hang_up(Reason reason, bool was_connected = true) {
+        if (auto session = was_connected ? stream_->without_resumption() : nullptr) {
+            if (open(std::move(session))) return;
+        } else if (login_->is_at_scripts()) {
             has_hung_up_at_scripts_ = true;
             route_.memory->refusals.note(Refusals::Question::scripts, now());
             if (open()) return;

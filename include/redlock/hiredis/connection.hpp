@@ -295,6 +295,7 @@ class Connection {
         if (verdict == Verdict::none) return;
         const bool was_held = std::exchange(is_held_, false);
         if (verdict == Verdict::same) {
+            if (info_.promotion) info_.promotion->clear();  // the engine may know a later one
             if (was_held) events.on_up(node, info_);
             if (stream_) stream_->flush();
             return;
@@ -387,15 +388,16 @@ class Connection {
                 refusal_.clear();
                 if (!std::exchange(has_spoken_, true) && plain.kind == detail::Reply::Kind::error)
                     refusal_ = route_.credentials.known().scrubbed(plain.text);
-                if (plain.kind != detail::Reply::Kind::error && !tells_time(plain)) note_answer();
+                if (plain.kind != detail::Reply::Kind::error && !is_time_or_role(plain)) note_answer();
                 events.on_reply(node, plain);
             }
         }
         return false;
     }
 
-    /// TIME is answered by a node too that refuses all that locks need: that must not end the backoff (R22).
-    [[nodiscard]] static bool tells_time(const detail::Reply& reply) noexcept {
+    /// A node that refuses locks still answers these, so they must not end the backoff (R22).
+    [[nodiscard]] static bool is_time_or_role(const detail::Reply& reply) noexcept {
+        if (reply.text.starts_with("# Replication")) return true;
         const auto is_text = [](const detail::Reply& one) { return one.kind == detail::Reply::Kind::text; };
         return reply.elements.size() == 2 &&
                std::all_of(reply.elements.begin(), reply.elements.end(), is_text);

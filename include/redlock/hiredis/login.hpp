@@ -108,6 +108,8 @@ class Login {
             if (!may_be_refused(step, text_of(reply))) return fail(step, text_of(reply));
         }
         note(step, reply);
+        if (step == Step::info_replication && info_.is_promotion_recent)
+            say(out, Step::info_stats, {"INFO", "stats"});
         if (is_sentinel_) {
             text_ = detail::a_sentinel.text;
             return Outcome::failed;
@@ -144,6 +146,7 @@ class Login {
         auth,
         info_server,
         info_replication,
+        info_stats,
         id,
         set_name,
         select,
@@ -162,6 +165,7 @@ class Login {
     [[nodiscard]] static std::optional<Question> question_of(Step step) noexcept {
         switch (step) {
             case Step::info_server:
+            case Step::info_stats:
             case Step::info_replication: return Question::info;
             case Step::id: return Question::id;
             case Step::set_name: return Question::set_name;
@@ -254,12 +258,27 @@ class Login {
             if (!detail::read_number(uptime, seconds)) seconds = 0;
             info_.uptime = std::chrono::seconds{static_cast<std::int64_t>(seconds)};
         } else if (step == Step::info_replication) {
-            const std::string_view role = detail::info_field(text, "role");
-            info_.is_master = role.empty() || role == "master";
+            info_.is_master = detail::is_master(text);
             info_.history = detail::info_field(text, "master_replid");
+            note_promotion(text);
+        } else if (step == Step::info_stats) {
+            // A restart from a snapshot looks like a promotion, but such a process never read from a master.
+            if (detail::info_field(text, "total_net_repl_input_bytes") == "0")
+                info_.is_promotion_recent = false;
         } else if (step == Step::id) {
             id_ = reply.integer;
         }
+    }
+
+    /// A server does not say when it was promoted. With a backlog and no replicas it drops the trace after
+    /// repl-backlog-ttl. Otherwise the trace stays for good, and must not delay every new client.
+    void note_promotion(std::string_view text) {
+        if (!detail::needs_run_id(options_) || detail::info_field(text, "second_repl_offset").empty()) return;
+        const std::string_view promotion = detail::promotion_of(text);
+        info_.promotion = promotion;
+        info_.is_promotion_recent = !promotion.empty() &&
+                                    detail::info_field(text, "repl_backlog_active") == "1" &&
+                                    detail::info_field(text, "connected_slaves") == "0";
     }
 
     void note_refusal(Step step, std::string_view text) {

@@ -223,7 +223,6 @@ class Sentinels {
 
     void connect_next() {
         while (current().addresses.left() > 0) {
-            ++serial_;
             std::string fault;
             auto session = begin_tls(node_, options_, current().addresses.place(), fault);
             if (!fault.empty()) {
@@ -231,14 +230,20 @@ class Sentinels {
                 return leave();
             }
             begin_part(sentinel_until_, current().addresses.left());
-            stream().emplace(TlsStream{system_.connect(current().addresses.next()), std::move(session)});
-            current().late_replies = 0;
-            is_reused_ = false;
-            state_ = State::connecting;
-            if (stream()->error().empty()) return;
-            connect_error_ = stream()->error();
+            if (open(current().addresses.next(), std::move(session))) return;
         }
         leave_address({Vote::unreachable, std::exchange(connect_error_, {})});
+    }
+
+    [[nodiscard]] bool open(const Place& place, std::unique_ptr<TlsSession> session) {
+        ++serial_;
+        stream().emplace(TlsStream{system_.connect(place), std::move(session)});
+        current().late_replies = 0;
+        is_reused_ = false;
+        state_ = State::connecting;
+        if (stream()->error().empty()) return true;
+        connect_error_ = stream()->error();
+        return false;
     }
 
     void finish_connect() {
@@ -271,6 +276,11 @@ class Sentinels {
     /// A sentinel that closes idle connections is asked on a new one.
     void on_end(std::string text) {
         if (is_reused_ && !question_.has_answers()) return look_up();
+        if (auto session = stream()->without_resumption()) {
+            const Place place{current().addresses.current(), current().addresses.place().port};
+            if (!open(place, std::move(session))) connect_next();
+            return;
+        }
         if (stream()->is_refusal())
             return leave_address({Vote::refused, std::move(text), detail::Cause::tls});
         const bool is_of_tls = stream()->is_in_handshake();

@@ -6,6 +6,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <cstring>
+#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -97,6 +98,13 @@ class Stream {
     [[nodiscard]] bool is_in_handshake() const noexcept { return bytes_.is_in_handshake(); }
     /// Whether the end was a refusal, by one of the two peers.
     [[nodiscard]] bool is_refusal() const noexcept { return bytes_.is_refusal(); }
+    [[nodiscard]] std::optional<CertificateDates> peer_certificate() const {
+        return bytes_.session() != nullptr ? bytes_.session()->peer_certificate() : std::nullopt;
+    }
+    /// After the end: a session for a second try, if the peer may have refused to resume. Otherwise null.
+    [[nodiscard]] std::unique_ptr<TlsSession> without_resumption() const {
+        return bytes_.session() != nullptr && !first_byte_ ? bytes_.session()->without_resumption() : nullptr;
+    }
     /// How it ended, where no TLS was spoken. Most servers that want it just hang up.
     [[nodiscard]] std::string error_of_plain() const {
         return first_byte_ ? error_

@@ -69,6 +69,9 @@ class TlsStream {
         return session_ && session_->state() == TlsSession::State::handshaking;
     }
 
+    /// Null without TLS.
+    [[nodiscard]] const TlsSession* session() const noexcept { return session_.get(); }
+
     /// Whether encrypted bytes wait for the socket. Plain ones that wait for the handshake do not count.
     [[nodiscard]] bool has_unsent() const noexcept { return !wire_.empty(); }
 
@@ -165,7 +168,7 @@ class TlsStream {
         if (session_->state() == State::failed) {
             error_ = session_->error();
         } else if (is_in_handshake()) {
-            error_ = "the node closed the connection in the TLS handshake";
+            error_ = detail::tls_fault::closed_in_handshake;
         } else if (session_->state() == State::open && end_->error == 0) {
             error_ = "the node closed the connection without a TLS close_notify";
         }

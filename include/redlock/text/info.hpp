@@ -25,4 +25,18 @@ namespace redlock::inline v0_3::detail {
     return mode.empty() ? info_field(info, "server_mode") : mode;
 }
 
+/// From INFO replication. A server that gives no role counts as a master.
+[[nodiscard]] inline bool is_master(std::string_view info) noexcept {
+    const std::string_view role = info_field(info, "role");
+    return role.empty() || role == "master";
+}
+
+/// From INFO replication: an id of the server's last promotion, or empty if it shows none. A promotion draws
+/// a new master_replid and sets second_repl_offset. The first replica and a freed backlog also change the id,
+/// but reset that offset to -1.
+[[nodiscard]] inline std::string_view promotion_of(std::string_view info) noexcept {
+    const std::string_view offset = info_field(info, "second_repl_offset");
+    return offset.empty() || offset == "-1" ? std::string_view{} : info_field(info, "master_replid");
+}
+
 }  // namespace redlock::inline v0_3::detail

@@ -12,6 +12,7 @@ namespace redlock::inline v0_3::detail::tls_fault {
 inline constexpr std::string_view plain_server = "a plain server?";
 inline constexpr std::string_view plain_client = "it wants TLS: rediss://";
 inline constexpr std::string_view silent_end = "does it want TLS, rediss://?";  ///< to a plain client
+inline constexpr std::string_view closed_in_handshake = "the node closed the connection in the TLS handshake";
 inline constexpr std::string_view other_name = "TLS: its certificate is not for ";
 inline constexpr std::string_view expired = "TLS: its certificate, or that of a CA of it, has expired";
 inline constexpr std::string_view not_yet_valid = "TLS: its certificate is not valid yet";

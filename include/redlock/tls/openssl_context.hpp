@@ -3,6 +3,7 @@
 // sessions to resume.
 #pragma once
 
+#include <fcntl.h>
 #include <sys/stat.h>
 #include <sys/types.h>
 #include <time.h>
@@ -11,6 +12,7 @@
 #include <algorithm>
 #include <array>
 #include <cerrno>
+#include <chrono>
 #include <cstddef>
 #include <cstdlib>
 #include <cstring>
@@ -29,8 +31,10 @@
 #include <vector>
 
 #include "redlock/text/printable.hpp"
+#include "redlock/text/shown_path.hpp"
 #include "redlock/tls/openssl.hpp"
 #include "redlock/tls/options.hpp"
+#include "redlock/tls/session.hpp"
 
 namespace redlock::inline v0_3::detail {
 
@@ -69,6 +73,19 @@ struct FileStates {
     std::map<std::string, FileState> certificates{};  ///< in directories, which are there too, by their paths
 
     friend bool operator==(const FileStates&, const FileStates&) = default;
+
+    /// Whether a file of trusted certificates was truncated since `before`. OpenSSL accepts that silently in
+    /// a directory and in the system's store.
+    [[nodiscard]] bool has_truncated_ca(const FileStates& before) const {
+        const auto is_truncated = [](const FileState& now, const FileState& then) {
+            return now != FileState{} && now.size == 0 && then.size > 0;
+        };
+        for (const auto& [path, state] : certificates) {
+            const auto old = before.certificates.find(path);
+            if (old != before.certificates.end() && is_truncated(state, old->second)) return true;
+        }
+        return is_truncated(files[0], before.files[0]);
+    }
 
     void add_certificates(const std::string& directory) {
         certificates.emplace(directory, FileState::of(directory));
@@ -191,7 +208,7 @@ class OpensslContextMaker {
         if (std::filesystem::exists(status) && !std::filesystem::is_regular_file(status)) {
             fail(field, path, "which is no regular file");
         }
-        if (::access(path.c_str(), R_OK) != 0) {
+        if (::faccessat(AT_FDCWD, path.c_str(), R_OK, AT_EACCESS) != 0) {
             fail(field, path, joined({"which cannot be read: ", std::strerror(errno)}));
         }
     }
@@ -228,7 +245,7 @@ class OpensslContextMaker {
     [[noreturn]] static void fail(std::string_view field, const std::string& path, std::string_view why) {
         if (OpensslErrors::is_out_of_memory()) throw std::bad_alloc{};
         throw std::invalid_argument{
-            printable(joined({"redlock: TlsOptions::", field, " is '", path, "', ", why}))};
+            printable(joined({"redlock: TlsOptions::", field, " is ", shown_path(path), ", ", why}))};
     }
 
     const TlsOptions& options_;
@@ -236,19 +253,40 @@ class OpensslContextMaker {
     bool is_encrypted_ = false;  ///< the key
 };
 
+/// The dates of whichever expires first: `leaf` or a certificate of `chain`. Both may be null.
+[[nodiscard]] inline std::optional<CertificateDates> dates_of(const X509* leaf,
+                                                              const STACK_OF(X509) * chain) {
+    const auto time_of = [](const ASN1_TIME* time) {
+        std::tm date{};
+        return std::chrono::sys_seconds{
+            std::chrono::seconds{ASN1_TIME_to_tm(time, &date) == 1 ? ::timegm(&date) : 0}};
+    };
+    std::optional<CertificateDates> first;
+    const auto add = [&](const X509* certificate) {
+        const CertificateDates dates{time_of(X509_get0_notBefore(certificate)),
+                                     time_of(X509_get0_notAfter(certificate))};
+        if (!first || dates.not_after < first->not_after) first = dates;
+    };
+    if (leaf != nullptr) add(leaf);
+    for (int i = 0; i < sk_X509_num(chain); ++i) add(sk_X509_value(chain, i));
+    return first;
+}
+
 /// The last session of each node. Thread-safe. A lock that is not to be had at once is done without: then
 /// there is no session to resume.
 class OpensslSessions {
    public:
-    /// `connection`: that it is of; `resumed_until`: what resume() gave for it.
-    void store(const std::string& node, OpensslPtr<SSL_SESSION> session, const SSL& connection,
-               std::time_t resumed_until) {
+    /// `peer`: the chain that verified the session. `was_refused`: the node has just refused to resume one,
+    /// so it is offered none for ten minutes.
+    void store(const std::string& node, OpensslPtr<SSL_SESSION> session, const CertificateDates& peer,
+               bool was_refused) {
         const std::unique_lock lock{mutex_, std::try_to_lock};
         if (!lock) return;
         if (sessions_.size() >= most && sessions_.count(node) == 0) sessions_.erase(sessions_.begin());
         Kept& kept = sessions_[node];
         kept.session = std::move(session);
-        kept.until = end_of_trust(connection).value_or(resumed_until);
+        kept.peer = peer;
+        if (was_refused) kept.paused_until = std::chrono::steady_clock::now() + std::chrono::minutes{10};
     }
 
     void forget(const std::string& node) {
@@ -256,37 +294,27 @@ class OpensslSessions {
         if (lock) sessions_.erase(node);
     }
 
-    /// Has the connection go on with the last one, where there is one. Until when the peer can be trusted by
-    /// that; 0: it has to show its certificate.
-    [[nodiscard]] std::time_t resume(const std::string& node, SSL& connection) {
+    /// Makes the connection offer the node's last session, and returns the chain that verified it. Returns
+    /// nothing if there is no session to offer.
+    [[nodiscard]] std::optional<CertificateDates> resume(const std::string& node, SSL& connection) {
         const std::unique_lock lock{mutex_, std::try_to_lock};
-        if (!lock) return 0;
+        if (!lock) return std::nullopt;
         const auto found = sessions_.find(node);
-        if (found == sessions_.end() || found->second.until <= std::time(nullptr)) return 0;
-        SSL_SESSION* session = found->second.session.get();
-        if (SSL_SESSION_is_resumable(session) == 1) SSL_set_session(&connection, session);
-        return found->second.until;
+        if (found == sessions_.end()) return std::nullopt;
+        const Kept& kept = found->second;
+        const bool has_expired = kept.peer.not_after.time_since_epoch().count() <= std::time(nullptr);
+        if (has_expired || std::chrono::steady_clock::now() < kept.paused_until) return std::nullopt;
+        if (SSL_SESSION_is_resumable(kept.session.get()) != 1) return std::nullopt;
+        SSL_set_session(&connection, kept.session.get());
+        return kept.peer;
     }
 
    private:
     struct Kept {
         OpensslPtr<SSL_SESSION> session{};
-        std::time_t until = 0;
+        CertificateDates peer{};
+        std::chrono::steady_clock::time_point paused_until{};
     };
-
-    /// When the first certificate expires by which the peer was verified; nothing where that was an earlier
-    /// connection, whose session was resumed.
-    [[nodiscard]] static std::optional<std::time_t> end_of_trust(const SSL& connection) {
-        const STACK_OF(X509)* chain = SSL_get0_verified_chain(&connection);
-        std::optional<std::time_t> first;
-        for (int i = 0; i < sk_X509_num(chain); ++i) {
-            std::tm date{};
-            if (ASN1_TIME_to_tm(X509_get0_notAfter(sk_X509_value(chain, i)), &date) != 1) return 0;
-            const std::time_t end = ::timegm(&date);
-            first = std::min(first.value_or(end), end);
-        }
-        return first;
-    }
 
     static constexpr std::size_t most = 1024;
 

@@ -5,9 +5,9 @@
 #include <algorithm>
 #include <array>
 #include <cstddef>
-#include <ctime>
 #include <memory>
 #include <new>
+#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -50,9 +50,10 @@ class PeerName {
 /// Over memory BIOs.
 class OpensslSession final : public TlsSession {
    public:
-    /// `node`: by which name its sessions are kept.
-    OpensslSession(std::shared_ptr<OpensslContext> context, std::string node, PeerName name)
-        : context_{std::move(context)}, node_{std::move(node)}, name_{std::move(name)} {
+    /// `node`: by which name its sessions are kept. `is_retry`: see without_resumption().
+    OpensslSession(std::shared_ptr<OpensslContext> context, std::string node, PeerName name,
+                   bool is_retry = false)
+        : context_{std::move(context)}, node_{std::move(node)}, name_{std::move(name)}, is_retry_{is_retry} {
         const OpensslErrors errors;
         ssl_ = owned(SSL_new(context_->ssl.get()));
         incoming_ = owned(BIO_new(BIO_s_mem())).release();
@@ -65,12 +66,14 @@ class OpensslSession final : public TlsSession {
             fail(joined({"TLS: no certificate can be for ", in_quotes(name_.text())}));
             return;
         }
-        resumed_until_ = context_->sessions.resume(node_, *ssl_);
+        if (!is_retry_) offered_ = context_->sessions.resume(node_, *ssl_);
         shake_hands();
     }
 
-    /// An end without a word is no reason to do without the session next time.
+    /// An end without a word is no reason to do without the session next time, unless the handshake was
+    /// unfinished: the session may be why the peer did not answer.
     ~OpensslSession() override {
+        if (offered_ && state_ == State::handshaking) context_->sessions.forget(node_);
         if (state_ != State::failed) SSL_set_shutdown(ssl_.get(), SSL_SENT_SHUTDOWN | SSL_RECEIVED_SHUTDOWN);
     }
 
@@ -87,6 +90,16 @@ class OpensslSession final : public TlsSession {
     [[nodiscard]] const std::string& error() const noexcept override { return error_; }
     /// Whether the handshake was the short one.
     [[nodiscard]] bool is_resumed() const noexcept { return SSL_session_reused(ssl_.get()) == 1; }
+
+    [[nodiscard]] std::optional<CertificateDates> peer_certificate() const override {
+        return is_resumed() ? offered_ : dates_of(nullptr, SSL_get0_verified_chain(ssl_.get()));
+    }
+
+    [[nodiscard]] std::unique_ptr<TlsSession> without_resumption() const override try {
+        return offered_ ? std::make_unique<OpensslSession>(context_, node_, name_, true) : nullptr;
+    } catch (const std::bad_alloc&) {
+        return nullptr;
+    }
 
     void receive(std::string_view wire) override {
         const OpensslErrors errors;
@@ -150,7 +163,9 @@ class OpensslSession final : public TlsSession {
         const OpensslSession& self = of(ssl);
         OpensslPtr<SSL_SESSION> owner{session};
         try {
-            self.context_->sessions.store(self.node_, std::move(owner), *ssl, self.resumed_until_);
+            self.context_->sessions.store(self.node_, std::move(owner),
+                                          self.peer_certificate().value_or(CertificateDates{}),
+                                          self.is_retry_);
         } catch (const std::bad_alloc&) {  // the next handshake is a long one
             if (owner) return static_cast<void>(owner.release()), 0;
         }
@@ -246,10 +261,11 @@ class OpensslSession final : public TlsSession {
     std::shared_ptr<OpensslContext> context_;
     std::string node_;
     PeerName name_;
+    bool is_retry_;
     OpensslPtr<SSL> ssl_;
-    BIO* incoming_ = nullptr;  ///< of ssl_
-    BIO* outgoing_ = nullptr;  ///< of ssl_
-    std::time_t resumed_until_ = 0;
+    BIO* incoming_ = nullptr;                  ///< of ssl_
+    BIO* outgoing_ = nullptr;                  ///< of ssl_
+    std::optional<CertificateDates> offered_;  ///< set if it offered a session to resume
     State state_ = State::handshaking;
     std::string unwritten_;           ///< until more has arrived
     bool is_drained_ = false;         ///< there is nothing to read until more has arrived

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Makes the TLS of connections on OpenSSL, with the files as they are at the moment.
+// Makes the TLS of connections on OpenSSL, with the newest files that can be loaded.
 #pragma once
 
 #include <algorithm>
@@ -9,6 +9,7 @@
 #include <memory>
 #include <mutex>
 #include <new>
+#include <optional>
 #include <stdexcept>
 #include <string>
 #include <string_view>
@@ -45,15 +46,31 @@ class OpensslTls final : public Tls {
     [[nodiscard]] std::unique_ptr<TlsSession> connect(const std::string& host, std::uint16_t port,
                                                       std::string& error) const override try {
         const std::string& name = options_.server_name.empty() ? host : options_.server_name;
-        return std::make_unique<OpensslSession>(current(), joined({host, " ", port}), PeerName{name});
+        std::string file_error;
+        auto context = current(file_error);
+        if (context)
+            return std::make_unique<OpensslSession>(std::move(context), joined({host, " ", port}),
+                                                    PeerName{name});
+        error = file_error;
+        return nullptr;
     } catch (const std::bad_alloc&) {
         error = "out of memory";
         return nullptr;
-    } catch (const std::exception& failure) {
-        constexpr std::string_view prefix = "redlock: ";
-        error = failure.what();
-        if (error.starts_with(prefix)) error.erase(0, prefix.size());
-        return nullptr;
+    }
+
+    [[nodiscard]] std::optional<CertificateDates> own_certificate() const override {
+        std::string error;
+        const auto context = current(error);
+        if (!context) return std::nullopt;
+        STACK_OF(X509)* chain = nullptr;
+        SSL_CTX_get0_chain_certs(context->ssl.get(), &chain);
+        return dates_of(SSL_CTX_get0_certificate(context->ssl.get()), chain);
+    }
+
+    [[nodiscard]] std::string reload_error() const override {
+        std::string error;
+        static_cast<void>(current(error));
+        return error;
     }
 
    private:
@@ -68,8 +85,9 @@ class OpensslTls final : public Tls {
     void check_server_name() const {
         const std::string& name = options_.server_name;
         if (name.empty() || is_ip_address(name) || is_dns_name(name)) return;
-        throw std::invalid_argument{printable(joined({"redlock: TlsOptions::server_name is ", in_quotes(name),
-                                                      ", but must be a DNS name or an IP address"}))};
+        throw std::invalid_argument{
+            printable(joined({"redlock: TlsOptions::server_name is ", shown_path(name),
+                              ", but must be a DNS name or an IP address"}))};
     }
 
     /// Labels with dots between them, and one at the end or not. One that is a number at the end is of an
@@ -97,8 +115,9 @@ class OpensslTls final : public Tls {
                                             ", but must be TlsVersion::tls_1_2 or TlsVersion::tls_1_3"})};
     }
 
-    /// The context, made anew where the files have changed.
-    [[nodiscard]] std::shared_ptr<OpensslContext> current() const {
+    /// Reloads the files if they have changed. If that fails, as in the middle of a rotation, sets `error`
+    /// and returns the last context that loaded. A forked child may have none.
+    [[nodiscard]] std::shared_ptr<OpensslContext> current(std::string& error) const {
         Made& made = made_here();
         std::shared_ptr<OpensslContext> context;
         {
@@ -106,7 +125,21 @@ class OpensslTls final : public Tls {
             context = made.context;
         }
         if (context && context->files == file_states(options_)) return context;
-        context = OpensslContext::read(options_);
+        try {
+            auto fresh = OpensslContext::read(options_);
+            if (context && fresh->files.has_truncated_ca(context->files)) {
+                error = "a file of trusted certificates is empty";
+                return context;
+            }
+            context = std::move(fresh);
+        } catch (const std::bad_alloc&) {
+            throw;
+        } catch (const std::exception& failure) {
+            constexpr std::string_view prefix = "redlock: ";
+            error = failure.what();
+            if (error.starts_with(prefix)) error.erase(0, prefix.size());
+            return context;
+        }
         const std::lock_guard lock{made.mutex};
         made.context = context;
         return context;

@@ -2,9 +2,11 @@
 // What the connections ask of a TLS library. Behind it is OpenSSL, see tls.hpp; it may be another.
 #pragma once
 
+#include <chrono>
 #include <cstddef>
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -12,6 +14,12 @@
 #include "redlock/version.hpp"
 
 namespace redlock::inline v0_3 {
+
+/// When a certificate is valid. For a chain, the dates of the certificate that expires first.
+struct CertificateDates {
+    std::chrono::sys_seconds not_before{};  ///< the start
+    std::chrono::sys_seconds not_after{};   ///< the expiry
+};
 
 /// The TLS of one connection, which knows no socket: bytes of the wire on one side, plain bytes on the other.
 /// It begins the handshake when it is made. Used by one thread at a time. Nothing blocks; where memory runs
@@ -45,6 +53,12 @@ class TlsSession {
     [[nodiscard]] virtual std::size_t read(std::span<char> plain) = 0;
     /// Whether read() would give something.
     [[nodiscard]] virtual bool has_plain() = 0;
+
+    /// The peer's chain after the handshake, for check(). Nothing if it is unknown.
+    [[nodiscard]] virtual std::optional<CertificateDates> peer_certificate() const { return std::nullopt; }
+    /// Called if the connection ended before the peer's first reply. If this session tried to resume an
+    /// earlier one, returns a replacement that does a full handshake; the library then reconnects at once.
+    [[nodiscard]] virtual std::unique_ptr<TlsSession> without_resumption() const { return nullptr; }
 };
 
 /// Makes the TLS of connections: openssl_tls() in tls.hpp makes one on OpenSSL. Thread-safe; any number of
@@ -61,6 +75,11 @@ class Tls {
     /// why, in one line.
     [[nodiscard]] virtual std::unique_ptr<TlsSession> connect(const std::string& host, std::uint16_t port,
                                                               std::string& error) const = 0;
+
+    /// The client's chain, for check(). Nothing if there is none.
+    [[nodiscard]] virtual std::optional<CertificateDates> own_certificate() const { return std::nullopt; }
+    /// Why the current files cannot be loaded, for check(): one line without secrets. Empty if they can.
+    [[nodiscard]] virtual std::string reload_error() const { return {}; }
 };
 
 }  // namespace redlock::inline v0_3

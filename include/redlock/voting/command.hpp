@@ -221,6 +221,9 @@ struct FenceRequest {
     return {Command::Kind::time, std::move(writer).take()};
 }
 
+/// Shows whether the node is a replica, or was one.
+inline constexpr std::string_view role_request = "*2\r\n$4\r\nINFO\r\n$11\r\nreplication\r\n";
+
 /// Something that changes nothing, whose reply is taken as text. Its words are not secret.
 [[nodiscard]] inline Command question_command(std::span<const std::string> words) {
     RequestWriter writer{words.size()};

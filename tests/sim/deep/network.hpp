@@ -198,6 +198,7 @@ class Network {
             case Kind::crowded: server.be_crowded(until); break;
             case Kind::password: change_password(fault, until); break;
             case Kind::failover: fail_over(fault); break;
+            case Kind::resync: resync(fault, until); break;
             case Kind::moved: moved_until_[fault.node] = until; break;
             case Kind::unknown: unknown_until_[fault.node] = until; break;
             default: break;
@@ -628,6 +629,21 @@ class Network {
             const bool is_its =
                 connection.server == fault.node && connection.place == 0 && connection.session;
             if (is_its && !connection.session->channel.empty()) node.redis().unsubscribe(id);
+        }
+    }
+
+    /// REPLICAOF an empty server, or the next node. The process, its scripts and its connections stay.
+    void resync(const Fault& fault, Instant until) {
+        SimNode& node = nodes_[fault.node];
+        SimNode& master = nodes_[(fault.node + 1) % plan_.node_count];
+        node.demote(until);
+        servers_[fault.node].on_full_sync();
+        node.redis().store().forget_all();
+        if (fault.amount == 0) return;
+        const std::int64_t ahead_ms = (node.wall_us() - master.wall_us()) / 1000;
+        for (const ModelStore::Entry& entry : master.redis().entries_at(master.wall_us())) {
+            if (ModelStore::is_string(entry))
+                node.redis().store().put(entry.key, entry.value, entry.expires_ms + ahead_ms);
         }
     }
 

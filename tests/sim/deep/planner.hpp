@@ -32,6 +32,7 @@ class Planner {
         if (!plan_.faults.empty()) draw_faults();
         if (plan_.options.restart_quarantine > std::chrono::milliseconds{0} && random_.chance(30))
             draw_negative_uptime();
+        if (plan_.options.restart_quarantine >= plan_.ttl_max && random_.chance(40)) draw_resyncs();
         return std::move(plan_);
     }
 
@@ -133,6 +134,15 @@ class Planner {
         plan_.faults.push_back(set_back);
         for (std::uint32_t c = 1; c < plan_.client_count; ++c) {
             plan_.starts_at[c] = std::max(plan_.starts_at[c], Instant{plan_.ttl} / 2);
+        }
+    }
+
+    /// Nodes lose their data by a full sync instead of a restart.
+    void draw_resyncs() {
+        for (Fault& fault : plan_.faults) {
+            if (fault.kind != Kind::crash_lose || random_.one_in(8)) continue;
+            fault.kind = Kind::resync;
+            fault.amount = random_.between(0, 1);
         }
     }
 

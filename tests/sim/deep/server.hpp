@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <array>
+#include <chrono>
 #include <cstddef>
 #include <cstdint>
 #include <initializer_list>
@@ -128,7 +129,10 @@ class Server {
     void begin_anew() noexcept {
         ++generation_;
         next_id_ = first_id;
+        started_ = now_;
+        has_synced_ = false;
     }
+    void on_full_sync() noexcept { has_synced_ = true; }
     void refuse(Refusal why, Instant until) noexcept {
         refusal_ = why;
         refuses_until_ = std::max(refuses_until_, until);
@@ -276,12 +280,25 @@ class Server {
         if (which == "replication") {
             return resp_of_bulk(std::string{"# Replication\r\nrole:"} +
                                 (info.is_master && !is_old ? "master" : "slave") +
-                                "\r\nconnected_slaves:0\r\n");
+                                "\r\nconnected_slaves:0\r\n" + replication_ids());
         }
+        if (which == "stats")
+            return resp_of_bulk(has_synced_ ? "total_net_repl_input_bytes:171\r\n"
+                                            : "total_net_repl_input_bytes:0\r\n");
         const std::string run_id = is_old ? "old" + info.run_id : info.run_id;
         return resp_of_bulk("# Server\r\nredis_version:7.2.4\r\nredis_mode:standalone\r\nrun_id:" + run_id +
                             "\r\nuptime_in_seconds:" + std::to_string(info.uptime.count()) +
                             "\r\nuptime_in_days:0\r\n");
+    }
+
+    /// A promotion shows until the backlog is freed. At other times the id changes every second and means
+    /// nothing, as if replicas came and went.
+    [[nodiscard]] std::string replication_ids() const {
+        const Instant promoted = node_.replica_until();
+        const bool is_recent = promoted > started_ && now_ < promoted + std::chrono::hours{1};
+        const std::int64_t id = is_recent ? promoted.count() : now_ / std::chrono::seconds{1};
+        return "master_replid:" + std::to_string(id) + "\r\nsecond_repl_offset:" + (is_recent ? "1" : "-1") +
+               "\r\nrepl_backlog_active:" + (is_recent && has_synced_ ? "1" : "0") + "\r\n";
     }
 
     [[nodiscard]] static Answer client(const Session& session, Words words) {
@@ -340,6 +357,8 @@ class Server {
     Instant crowded_until_{0};
     Instant other_password_until_{0};
     std::uint32_t login_epoch_ = 1;
+    Instant started_{0};
+    bool has_synced_ = false;
 };
 
 }  // namespace redlock::sim::deep

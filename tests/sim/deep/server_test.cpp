@@ -154,6 +154,21 @@ TEST(ServerAgainstRedis, what_info_says_has_the_same_fields) {
     }
 }
 
+TEST(ServerAgainstRedis, a_promotion_leaves_the_same_trace) {
+    Pair both;
+    auto client = both.connect();
+    const auto expect = [&](const char* line) {
+        EXPECT_NE(client.query({"INFO", "replication"}).text.find(line), std::string::npos) << line;
+        EXPECT_NE(both.modelled({"INFO", "replication"}).find(line), std::string::npos) << line;
+    };
+    expect("\nsecond_repl_offset:-1\r");
+    client.query({"REPLICAOF", "127.0.0.1", std::to_string(test::free_port())});
+    client.query({"REPLICAOF", "NO", "ONE"});
+    both.node.demote(++both.now);
+    expect("\nsecond_repl_offset:1\r");
+    expect("\nrepl_backlog_active:0\r");
+}
+
 TEST(ServerAgainstRedis, who_has_not_logged_in_is_refused_alike) {
     for (const std::string user : {"", "worker"}) {
         test::ServerOptions options;

@@ -129,9 +129,12 @@ class Transport : private HasMachine, public hiredis::BasicTransport<System> {
     }
 
    private:
-    /// As many requests as the backlog allows, as many releases again, and what heals a script.
+    /// As many requests as the backlog allows, as many releases again, and what heals a script. With a
+    /// quarantine, INFO follows each request that is not a release.
     void count_request(std::size_t node) {
-        const auto most = static_cast<std::int64_t>(3 * machine.network.plan().options.backlog);
+        const Options& options = machine.network.plan().options;
+        const auto most =
+            static_cast<std::int64_t>((detail::needs_run_id(options) ? 4U : 3U) * options.backlog);
         if (++machine.in_flight[node] <= most) return;
         machine.network.report(Property::in_bounds, "node " + std::to_string(node) + " is sent more than " +
                                                         std::to_string(most) + " requests unanswered");
