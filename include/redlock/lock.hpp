@@ -96,7 +96,7 @@ class BasicLock {
     /// Triggered when the right to act ends other than by unlock(): the validity is over, by a local timer
     /// that needs no network, or a quorum says that the lock is not ours. Callbacks run on a thread of the
     /// library with none of its locks held; they may block and may call anything, the same Redlock too. A
-    /// slow one delays the other callbacks of this Lock, no renewal, and other Locks' by 10 ms at most: those
+    /// slow one delays the other callbacks of this Lock, no renewal, and other Locks' by about 10 ms: those
     /// of different Locks may run concurrently. They must not throw. No destructor of ours waits for one that
     /// runs; that of its std::stop_callback does. Starts the background thread if it does not run yet; throws
     /// std::system_error if it cannot. After the machine was suspended it comes within a second of the

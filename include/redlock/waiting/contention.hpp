@@ -190,6 +190,12 @@ class Contention {
         const Hold before = lease->begin_release(began);
         if (before == Hold::lost) tell_loss(*lease, began, engine_.options());
         const auto room = co_await engine_.enter_as_holder(call, std::nullopt);
+        if (room.verdict() ==
+            Verdict::timed_out) {  // the client is closing: do not build thousands of rounds
+            Result<void> unsent = Failure{errc::unknown};
+            if (before == Hold::held) tell_release(*lease, began, ReleasedEvent::Way::unlocked, unsent);
+            co_return unsent;
+        }
         bool has_notified = false;
         // It has a name, since g++ 12 destroys some temporaries of a co_await twice.
         const auto then = [this, lease] { local_queues_.end_hold(*lease); };
