@@ -55,6 +55,7 @@ inline void warm_up(Redlock& locks) {
 
 [[nodiscard]] inline std::vector<Vote> votes_of(const std::vector<NodeReport>& nodes) {
     std::vector<Vote> votes;
+    votes.reserve(nodes.size());
     for (const NodeReport& node : nodes) votes.push_back(node.vote);
     return votes;
 }
