@@ -132,6 +132,11 @@ class Failure {
         holder_remaining_ = left;
     }
 
+    /// For errc::contended: true if the votes were split, so that no holder was seen on a quorum of the
+    /// nodes. The resource may be free, and another attempt may get it.
+    [[nodiscard]] bool is_split() const noexcept { return is_split_; }
+    void set_split(bool is_split) noexcept { is_split_ = is_split; }
+
     /// Adds a detail to each node's report that has none.
     void add_details(const std::vector<std::string>& words);
 
@@ -147,6 +152,7 @@ class Failure {
 
    private:
     errc code_;
+    bool is_split_ = false;
     std::uint32_t attempts_ = 0;
     std::optional<std::chrono::milliseconds> holder_remaining_;
     std::string what_;

@@ -69,6 +69,7 @@ class Bytes {
     Bytes bytes{input};
     Plan plan = sim::plan_of(bytes.number(8), sim::Broken::none, sim::Depth::streams);
     plan.faults.clear();
+    plan.ends_with_race = false;
     plan.operation_count = 1;  // so that many are tried
     plan.wiring.piece_max = std::max<std::size_t>(plan.wiring.piece_max, 1024);
     constexpr std::size_t faults_max = 32;

@@ -65,6 +65,8 @@ class SimClient final : private detail::Upcalls<SimClock::time_point>,
         }
         if (plan_.hoards && index_ == 0) start(hoard(Random{plan_.seed, 290}));
     }
+    /// Makes one attempt at the time of the race, and keeps the lock.
+    void start_racing() { start(race()); }
     /// After the faults have stopped: acquires the lock within the time that this may take.
     void start_proving_progress(milliseconds bound) { start(prove_progress(bound)); }
     /// Acquires the lock that the others wait for, and releases it.
@@ -278,6 +280,16 @@ class SimClient final : private detail::Upcalls<SimClock::time_point>,
         co_await engine_.sleep_until(engine_.now() + hold, nullptr);
         if (is_over_) co_return false;
         for (SimLeasePtr& lease : held) start(release(std::move(lease)));
+        co_return true;
+    }
+
+    Task<bool> race() {
+        const TimePoint start = engine_.now() + *plan_.race_at;
+        if (plan_.race_at->count() > 0) co_await engine_.connections_until(start, nullptr);
+        co_await engine_.sleep_until(start, nullptr);
+        const LockOptions how{.ttl = plan_.ttl};
+        kept_ = co_await acquire(red(), how, {});
+        if (kept_) abandoned_.push_back(kept_->token.str());
         co_return true;
     }
 

@@ -91,6 +91,7 @@ struct Request {
     const std::string state = state_of(request.resource, node, names);
     const std::string left = std::to_string(node.redis().store().pttl(request.resource)) + " ms";
     const std::string who = ShortNames::client(client);
+    if (request.name == "probe") return state;
     if (request.name == "delist") return "takes " + who + " out of the queue";
     if (request.name == "enlist") {
         if (!is_yes) return "queues nobody: " + state;
@@ -118,6 +119,7 @@ struct Request {
     const bool is_yes = verdict > 0;
     if (verdict == -1) return "absent";
     if (request.name == "acquire" && is_yes) return "granted, counter " + names.fence(reply.elements[1]);
+    if (request.name == "probe") return is_yes ? "free" : "taken";
     if (request.name == "extend") return is_yes ? "extended" : "denied";
     if (request.name == "put back") return is_yes ? "put back" : "denied";
     if (request.name == "commit") return is_yes ? "committed" : "denied";

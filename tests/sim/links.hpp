@@ -16,8 +16,9 @@
 namespace redlock::sim {
 
 struct Link {
-    explicit Link(Random stream) : random{stream} {}
+    Link(Random stream, Instant one_way) : random{stream}, distance{one_way} {}
     Random random;
+    Instant distance;
     Instant blocked_until{0};
     Instant slow_until{0};
     Instant mute_until{0};  ///< notices are lost
@@ -29,7 +30,7 @@ class Links {
    public:
     Links(const Plan& plan, const Instant& now) : plan_{plan}, now_{now} {
         for (std::uint32_t i = 0; i < Plan::clients_max * Plan::nodes_max; ++i) {
-            links_.emplace_back(Random{plan.seed, 1000 + i});
+            links_.emplace_back(Random{plan.seed, 1000 + i}, plan.distances[i]);
         }
     }
 
@@ -38,7 +39,8 @@ class Links {
     }
 
     [[nodiscard]] Instant draw_delay(Link& link) {
-        Instant delay = plan_.delay / 2 + link.random.between(Instant{0}, Instant{plan_.delay});
+        Instant delay =
+            link.distance + plan_.delay / 2 + link.random.between(Instant{0}, Instant{plan_.delay});
         if (!is_calm_ && link.random.chance(plan_.tail_percent)) {
             delay += link.random.spread(Instant{1'000'000}, plan_.tail_max);
         }

@@ -300,8 +300,11 @@ class ModelRedis {
         for (std::size_t i = 0; i < scope.resources.size(); ++i) {
             if (!exists(scope.resources[i])) continue;
             const auto place = static_cast<std::int64_t>(i) + 1;
-            return {ModelReply::Kind::array, 0, {}, {0, place, store_.pttl(scope.resources[i])}};
+            const Entry& entry = *store_.find(scope.resources[i]);
+            const std::int64_t holder = digest_of(ModelStore::is_string(entry) ? entry.value : "");
+            return {ModelReply::Kind::array, 0, {}, {0, place, store_.pttl(scope.resources[i]), holder}};
         }
+        if (scope.arguments.empty()) return {ModelReply::Kind::array, 0, {}, {1}};  // a probe
         store_.before_write();
         const bool is_fenced = !scope.companions.empty();
         ModelReply reply =

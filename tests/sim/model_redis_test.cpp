@@ -92,7 +92,7 @@ class RequestSource {
             case 4: return bytes(detail::hold_command(Kind::extend, claim, token, ttl, fence_ttl, fences));
             case 5: return bytes(detail::hold_command(Kind::put_back, claim, token, ttl, fence_ttl, fences));
             case 6: return bytes(detail::adopt_command(claim, token, fence_ttl, fences));
-            default: return plain(ttl);
+            default: return random_.one_in(4) ? bytes(detail::probe_command(claim)) : plain(ttl);
         }
     }
 

@@ -145,6 +145,8 @@ class SimNode {
     const auto is = [&](const detail::Script& script) {
         return words[1] == script.text || words[1] == detail::sha1_of(script);
     };
+    const bool has_only_keys = words.size() > 2 && std::ssize(words) == 3 + ModelStore::number(words[2]);
+    if (is(detail::acquire_script) && has_only_keys) return "probe";
     if (is(detail::acquire_script) || is(detail::fenced_acquire_script)) return "acquire";
     if (is(detail::commit_script)) return "commit";
     if (is(detail::adopt_script)) return "adopt";

@@ -28,6 +28,7 @@ enum class Property : char {
     in_bounds = 'k',     ///< what waits to be written is bounded
     reason_told = 'm',   ///< where a node says why it ends a connection, that is the reason
     nothing_owed = 'l',  ///< no work is left for keys that cannot exist any more
+    one_wins = 'n',      ///< of simultaneous attempts for a free resource, exactly one succeeds
     running = 'r',       ///< the simulation comes to its end
 };
 

@@ -9,6 +9,8 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
+#include <optional>
+#include <span>
 #include <string_view>
 #include <vector>
 
@@ -165,7 +167,8 @@ struct Wiring {
 
 struct Plan {
     static constexpr std::uint32_t nodes_max = 7;
-    static constexpr std::uint32_t clients_max = 4;
+    static constexpr std::uint32_t clients_max = 7;
+    static constexpr std::uint32_t working_clients_max = 4;  ///< only a race has more
     static constexpr milliseconds hoard_ttl = std::chrono::minutes{5};
 
     std::uint64_t seed = 0;
@@ -191,9 +194,12 @@ struct Plan {
     bool awaits = false;                           ///< most calls are asynchronous ones
     bool hoards = false;                           ///< one holds more locks than requests may be unanswered
     bool is_hot = false;                           ///< the workers of a client pass one lock on to each other
-    bool decides = false;           ///< RetryPolicy::decide gives the delays, and may take long
-    bool holds_to_the_end = false;  ///< every lease lasts ttl_max and is held until it is over
-    bool hides_run_ids = false;     ///< INFO is forbidden: connections cannot end their predecessors
+    bool decides = false;            ///< RetryPolicy::decide gives the delays, and may take long
+    bool holds_to_the_end = false;   ///< every lease lasts ttl_max and is held until it is over
+    bool hides_run_ids = false;      ///< INFO is forbidden: connections cannot end their predecessors
+    bool ends_with_race = false;     ///< a race follows, in a world of its own
+    std::optional<Instant> race_at;  ///< if set, this plan is a race: all clients make one attempt then
+    std::array<Instant, std::size_t{clients_max} * nodes_max> distances{};  ///< by link; added to `delay`
     Depth depth = Depth::messages;
     Wiring wiring;
     std::vector<Fault> faults;
@@ -247,6 +253,7 @@ class Planner {
     Planner(std::uint64_t seed, Broken broken) : random_{seed, 0} {
         plan_.seed = seed;
         plan_.broken = broken;
+        plan_.ends_with_race = broken == Broken::none;
     }
 
     [[nodiscard]] Plan draw() {
@@ -263,14 +270,19 @@ class Planner {
     using Kind = Fault::Kind;
     static constexpr std::int64_t steepest_slew_ppm = 100'000;
 
+    template <class T>
+    [[nodiscard]] static std::span<T> working(std::array<T, Plan::clients_max>& by_client) {
+        return {by_client.data(), Plan::working_clients_max};
+    }
+
     void draw_size() {
         constexpr std::array<std::uint32_t, 8> node_counts{5, 5, 5, 5, 3, 3, 4, 7};
         plan_.node_count = random_.one_in(20) ? 1 : node_counts[random_.below(node_counts.size())];
         plan_.client_count = random_.chance(80) ? 3 : random_.chance(50) ? 2 : 4;
-        for (auto& count : plan_.worker_count) count = random_.chance(85) ? 1 : 2;
+        for (auto& count : working(plan_.worker_count)) count = random_.chance(85) ? 1 : 2;
         plan_.operation_count = static_cast<std::uint32_t>(random_.between(1, 3));
         plan_.options.notify = random_.chance(80);
-        for (bool& is_silent : plan_.calls_nobody) is_silent = random_.one_in(12);
+        for (bool& is_silent : working(plan_.calls_nobody)) is_silent = random_.one_in(12);
         plan_.loads_scripts = random_.chance(70);
         constexpr std::uint64_t every = 8;  // by the seed itself, so that the others stay as they are
         plan_.hands_over = plan_.broken == Broken::none && plan_.seed % every == 0;
@@ -280,7 +292,8 @@ class Planner {
         plan_.is_hot = plan_.seed % every >= every - 2;
         if (!plan_.is_hot) return;
         plan_.decides = plan_.seed % (2 * every) == every - 2;
-        for (auto& count : plan_.worker_count) count = static_cast<std::uint32_t>(random_.between(1, 4));
+        for (auto& count : working(plan_.worker_count))
+            count = static_cast<std::uint32_t>(random_.between(1, 4));
         plan_.operation_count = 8;
     }
 
@@ -318,10 +331,10 @@ class Planner {
         const std::int64_t bound = is_wild ? 100'000 : random_.chance(50) ? 5000 : 0;
         for (auto& ppm : plan_.node_ppm) ppm = draw_drift(bound);
         const bool is_true = random_.chance(50);
-        for (auto& ppm : plan_.client_ppm) ppm = is_true && !is_wild ? 0 : draw_drift(bound);
+        for (auto& ppm : working(plan_.client_ppm)) ppm = is_true && !is_wild ? 0 : draw_drift(bound);
         if (is_true) return;
         constexpr std::int64_t ten_days_us = 864'000'000'000;
-        for (auto& skew : plan_.wall_skew_us) {
+        for (auto& skew : working(plan_.wall_skew_us)) {
             skew = random_.spread(std::int64_t{1}, ten_days_us) * (random_.chance(50) ? 1 : -1);
         }
     }
@@ -329,7 +342,7 @@ class Planner {
     /// As far as a kernel slews, which is more than any permitted drift: the other reading compensates.
     void draw_slews() {
         if (!random_.one_in(4)) return;
-        for (auto& ppm : plan_.slew_ppm) ppm = draw_drift(steepest_slew_ppm);
+        for (auto& ppm : working(plan_.slew_ppm)) ppm = draw_drift(steepest_slew_ppm);
     }
 
     /// Nodes forget a lease as soon as it is there, and their quarantine is as long as the lease, while the
@@ -339,7 +352,7 @@ class Planner {
         if (options.restart_quarantine.value_or(milliseconds{0}).count() == 0 || random_.chance(50)) return;
         plan_.holds_to_the_end = true;
         if (random_.chance(50)) plan_.faults.clear();
-        for (auto& ppm : plan_.slew_ppm) ppm = draw_drift(steepest_slew_ppm);
+        for (auto& ppm : working(plan_.slew_ppm)) ppm = draw_drift(steepest_slew_ppm);
         options.retry.base = std::max(milliseconds{1}, plan_.ttl_max / 64);
         options.retry.cap = 2 * options.retry.base;
         for (std::uint32_t node = 0; node < plan_.node_count; ++node) {
@@ -433,7 +446,7 @@ class Planner {
         std::uint64_t nodes = random_.next();
         std::uint64_t links = random_.chance(30) ? random_.next() : 0;
         if (random_.chance(50)) clients = ~std::uint64_t{0};
-        for (std::uint32_t c = 0; c < Plan::clients_max; ++c) {
+        for (std::uint32_t c = 0; c < Plan::working_clients_max; ++c) {
             for (std::uint32_t n = 0; n < Plan::nodes_max; ++n) {
                 const bool is_in = ((clients >> c) & (nodes >> n) & 1U) != 0;
                 if (is_in) links |= std::uint64_t{1} << (c * Plan::nodes_max + n);

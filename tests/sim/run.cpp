@@ -9,6 +9,7 @@
 
 #include "sim/deep/planner.hpp"
 #include "sim/plan.hpp"
+#include "sim/race.hpp"
 #include "sim/transport.hpp"
 #include "sim/world.hpp"
 
@@ -20,8 +21,11 @@ Plan plan_of(std::uint64_t seed, Broken broken, Depth depth) {
 }
 
 Outcome run(const Plan& plan, bool is_told) {
-    if (plan.depth == Depth::streams) return run_on_streams(plan, is_told);
-    return World<MessageFloor>{plan, is_told}.run();
+    Outcome outcome = plan.depth == Depth::streams ? run_on_streams(plan, is_told)
+                                                   : World<MessageFloor>{plan, is_told}.run();
+    if (outcome.violation || !plan.ends_with_race) return outcome;
+    Outcome race = run(race_of(plan.seed, plan.depth), is_told);
+    return race.violation ? race : outcome;
 }
 
 Totals run_many(Seeds seeds, Broken broken, Depth depth) {

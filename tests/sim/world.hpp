@@ -42,6 +42,21 @@ class World {
     World& operator=(const World&) = delete;
 
     Outcome run() {
+        plan_.race_at ? race() : work();
+        outcome_.violation = history_.violation();
+        outcome_.acquired = history_.acquired_count();
+        outcome_.overlaps = history_.overlap_count();
+        outcome_.fence_failures = history_.fence_failure_count();
+        outcome_.lasted = now_;
+        outcome_.timeline = timeline_.text();
+        for (Client& client : clients_) client.end();
+        return std::move(outcome_);
+    }
+
+   private:
+    // ---- phases ------------------------------------------------------------------------------------
+
+    void work() {
         for (std::uint32_t i = 0; i < plan_.faults.size(); ++i) {
             queue_.add(plan_.faults[i].at, Event::Kind::fault, i);
         }
@@ -56,18 +71,18 @@ class World {
         if (!history_.violation()) check_orphans();
         if (!history_.violation() && plan_.is_calm()) check_calls();
         if (!history_.violation()) check_nothing_owed();
-        outcome_.violation = history_.violation();
-        outcome_.acquired = history_.acquired_count();
-        outcome_.overlaps = history_.overlap_count();
-        outcome_.fence_failures = history_.fence_failure_count();
-        outcome_.lasted = now_;
-        outcome_.timeline = timeline_.text();
-        for (Client& client : clients_) client.end();
-        return std::move(outcome_);
     }
 
-   private:
-    // ---- phases ------------------------------------------------------------------------------------
+    void race() {
+        for (Client& client : clients_) client.start_racing();
+        live_with_faults();
+        const auto winners = std::count_if(clients_.begin(), clients_.end(),
+                                           [](const Client& client) { return client.is_holding(); });
+        if (winners != 1)
+            history_.report(Property::one_wins, std::to_string(winners) + " clients won the race");
+        if (!history_.violation()) settle();
+        if (!history_.violation()) check_orphans();
+    }
 
     [[nodiscard]] bool are_all_done() const {
         return std::all_of(clients_.begin(), clients_.end(),

@@ -18,6 +18,14 @@
 
 namespace redlock::test {
 
+namespace {
+
+std::int64_t digest_of(const std::string& token) {
+    return static_cast<std::int64_t>(std::hash<std::string>{}(token) >> 16U);
+}
+
+}  // namespace
+
 Request words_of(std::string_view bytes) {
     const auto number = [&bytes] {
         const std::size_t end = bytes.find("\r\n");
@@ -34,7 +42,7 @@ Request words_of(std::string_view bytes) {
     return words;
 }
 
-std::string kind_of(const Request& request) {
+static std::string script_of(const Request& request) {
     if (request.at(0) == "SET") return "acquire";
     if (request.at(0) != "EVALSHA" && request.at(0) != "EVAL") return request.at(0);
     const std::pair<const detail::Script*, const char*> known[] = {
@@ -49,6 +57,12 @@ std::string kind_of(const Request& request) {
         if (request.at(1) == sha1 || request.at(1) == script->text) return name;
     }
     return "an unknown script";
+}
+
+std::string kind_of(const Request& request) {
+    const std::string name = script_of(request);
+    const bool is_script = name == "acquire" && request.at(0) != "SET";
+    return is_script && request.size() == 3 + std::stoul(request.at(2)) ? "probe" : name;
 }
 
 std::string token_of(const Request& request) {
@@ -101,19 +115,19 @@ ScriptedReply MemoryNode::execute(const Request& request, Time now) {
         return reply;
     }
     if (request[0] == "SCRIPT") {
-        scripts_.insert(kind_of({"EVAL", request.at(2)}));
+        scripts_.insert(script_of({"EVAL", request.at(2)}));
         return ScriptedReply::ok();
     }
     if (!request[0].starts_with("EVAL")) return ScriptedReply::error("ERR unknown command");
-    if (request[0] == "EVALSHA" && !scripts_.contains(kind_of(request))) {
+    if (request[0] == "EVALSHA" && !scripts_.contains(script_of(request))) {
         return ScriptedReply::error("NOSCRIPT No matching script.");
     }
-    scripts_.insert(kind_of(request));
+    scripts_.insert(script_of(request));
     Call call;
     const std::size_t key_count = std::stoul(request.at(2));
     call.keys = std::span{request}.subspan(3, key_count);
     call.args = std::span{request}.subspan(3 + key_count);
-    const std::string kind = kind_of(request);
+    const std::string kind = script_of(request);
     call.is_exact = kind == "extend" && call.args.back() == "exactly";
     call.is_above = kind == "commit" && call.args.back() == "above";
     if (call.is_exact || call.is_above) call.args = call.args.first(call.args.size() - 1);
@@ -141,8 +155,10 @@ ScriptedReply MemoryNode::plain_set(const Request& request, Time now) {
 ScriptedReply MemoryNode::acquire(const Call& call, Time now) {
     for (std::size_t i = 0; i < call.count; ++i) {
         if (!get(call.keys[i], now)) continue;
-        return ScriptedReply::list({0, static_cast<std::int64_t>(i + 1), pttl(call.keys[i], now)});
+        return ScriptedReply::list({0, static_cast<std::int64_t>(i + 1), pttl(call.keys[i], now),
+                                    digest_of(*get(call.keys[i], now))});
     }
+    if (call.args.empty()) return ScriptedReply::list({1});
     std::vector<std::int64_t> reply{1};
     if (call.is_fenced && !count_on(call, 2, reply, now)) return foreign();
     for (std::size_t i = 0; i < call.count; ++i) {
@@ -169,8 +185,7 @@ ScriptedReply MemoryNode::enlist(const Request& request, Time now) {
         holders += *holder;
     }
     if (holders.empty()) return ScriptedReply::number(0);
-    const auto digest = static_cast<std::int64_t>(std::hash<std::string>{}(holders) >> 16U);
-    return ScriptedReply::list({1, longest, rank, digest});
+    return ScriptedReply::list({1, longest, rank, digest_of(holders)});
 }
 
 ScriptedReply MemoryNode::delist(const Request& request) {

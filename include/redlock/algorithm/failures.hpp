@@ -31,9 +31,11 @@ namespace redlock::inline v0_3::detail {
     std::string what = describe(claim);
     std::int64_t remaining_ms = -1;  // no node has said
     bool is_endless = false;
+    std::size_t pending = 0;
     for (std::size_t i = 0; i < nodes.size(); ++i) {
         const Ballot& ballot = ballots[i];
-        if (ballot.vote != Vote::denied || ballot.values.size() != 2) continue;
+        if (ballot.vote == Vote::pending) ++pending;
+        if (ballot.vote != Vote::denied || ballot.values.size() < 2) continue;
         if (ballot.values[1] < 0) {  // as PTTL says it
             is_endless = true;
             nodes[i].detail = "the key there has no ttl: it stays until somebody deletes it";
@@ -46,6 +48,8 @@ namespace redlock::inline v0_3::detail {
     }
     Failure failure{reason, std::move(what), std::move(nodes)};
     failure.set_attempts(1);
+    failure.set_split(reason == errc::contended &&
+                      denials_for_one(ballots) + pending < quorum_of(ballots.size()));
     if (remaining_ms >= 0 && !is_endless) {
         failure.set_holder_remaining(std::chrono::milliseconds{remaining_ms});
     }

@@ -6,6 +6,8 @@
 // and points in time, and knows nothing of sockets, threads or real clocks.
 #pragma once
 
+#include <algorithm>
+#include <array>
 #include <chrono>
 #include <cstdint>
 #include <optional>
@@ -18,6 +20,7 @@
 #include "redlock/algorithm/lease_events.hpp"
 #include "redlock/algorithm/retry.hpp"
 #include "redlock/algorithm/round_factory.hpp"
+#include "redlock/algorithm/tie_break.hpp"
 #include "redlock/algorithm/told.hpp"
 #include "redlock/engine/detached.hpp"
 #include "redlock/engine/engine.hpp"
@@ -51,11 +54,13 @@ class Protocol {
         if (!room.is_in()) co_return not_admitted(*claim, room.verdict());
         const TimePoint now = engine_.now();
         Timing timing{now + engine_.options().node_timeout, now + engine_.options().connect_timeout};
-        co_return co_await acquire(std::move(claim), {ttl}, timing, call);
+        const Attempt attempt{.ttl = ttl, .is_last = true};
+        co_return co_await acquire(std::move(claim), attempt, timing, call);
     }
 
-    /// One attempt. [8]–[14]
-    Task<Result<LeasePtr>> acquire(ClaimPtr claim, Attempt attempt, Timing& timing, Call* call) {
+    /// One attempt. [8]–[14] A tie-break passes `denied`, which receives the round if it fails.
+    Task<Result<LeasePtr>> acquire(ClaimPtr claim, Attempt attempt, Timing& timing, Call* call,
+                                   RoundPtr* denied = nullptr) {
         const Options& options = engine_.options();
         const Token token = rounds_.fresh_token();
         RoundPtr round = rounds_.acquire(*claim, token, attempt, timing);
@@ -94,7 +99,13 @@ class Protocol {
         }
         // [14] [18] at once, on all nodes, those included that failed or did not answer
         engine_.post(rounds_.release(*claim, token, round->keys, engine_.now()));
-        co_return failed_attempt(reason_of(*last, verdict), *claim, *last);
+        const errc reason = reason_of(*last, verdict);
+        if (denied != nullptr) {
+            *denied = last;
+        } else if (attempt.is_last && reason == errc::contended && !names_holder(last->ballots)) {
+            co_return co_await break_tie(std::move(claim), attempt, std::move(last), call);
+        }
+        co_return failed_attempt(reason, *claim, *last);
     }
 
     /// Adds time to a lease, if and only if a quorum still holds it for us [25] [26], and after the
@@ -175,7 +186,59 @@ class Protocol {
         engine_.post(rounds_.release(*lease.claim, lease.token, lease.keys, engine_.now()));
     }
 
+    /// A random number from 0 to 1.
+    [[nodiscard]] double draw_fraction() const {
+        std::array<unsigned char, 4> bytes{};
+        engine_.transport().random(bytes);
+        double fraction = 0;
+        for (const unsigned char byte : bytes) fraction = (fraction + byte) / 256;
+        return fraction;
+    }
+
    private:
+    /// Goes on after a round that was denied and named no holder: until we have the lock, a quorum names one
+    /// holder, or the round's deadline has passed (R39).
+    Task<Result<LeasePtr>> break_tie(ClaimPtr claim, Attempt attempt, RoundPtr round, Call* call) {
+        using Step = TieBreak::Step;
+        const TimePoint began = round->started;
+        Timing timing{round->deadline, began};
+        Failure failure = failed_attempt(errc::contended, *claim, *round);
+        TieBreak tie{engine_.size()};
+        attempt.by_script = true;
+        while (!names_holder(round->ballots)) {
+            tie.note(round->ballots);
+            // The same lead for all resources, since lists of resources may overlap.
+            const auto lead = engine_.lead_for({}, tie.blocked());
+            const bool was_probe = round->command.kind() == Command::Kind::probe;
+            const Step step = lead ? tie.next(round->ballots[*lead].vote, was_probe) : Step::back_off;
+            if (step == Step::back_off) {
+                const auto pause = tie_break_pause(engine_.now() - began, draw_fraction());
+                const TimePoint until = first_of(engine_.now() + pause, timing.latest);
+                const Verdict verdict = co_await engine_.sleep_until(until, call);
+                if (verdict == Verdict::cancelled) co_return failed_attempt(errc::cancelled, *claim, *round);
+            }
+            if ((engine_.now() - timing.latest).count() >= 0) break;
+            if (step == Step::probe || step == Step::back_off) {
+                round = rounds_.probe(*claim, timing.latest);
+                co_await engine_.verdict_of(round, call);
+            } else {
+                attempt.lead = step == Step::ask_lead ? lead : std::nullopt;
+                Result<LeasePtr> result = co_await acquire(claim, attempt, timing, call, &round);
+                if (result) co_return result;
+            }
+            const errc reason = reason_of(*round, round->verdict);
+            if (reason == errc::cancelled) co_return failed_attempt(reason, *claim, *round);
+            // A round that was cut short says less than the one before.
+            if (reason == errc::unreachable || (engine_.now() - timing.latest).count() >= 0) break;
+            if (round->verdict == Verdict::carried) {  // a quorum is free
+                failure.set_split(true);
+            } else if (round->tally.pending() == 0 || names_holder(round->ballots)) {
+                failure = failed_attempt(reason, *claim, *round);
+            }
+        }
+        co_return failure;
+    }
+
     /// Why an attempt failed.
     [[nodiscard]] static errc reason_of(const Round<TimePoint>& round, Verdict verdict) noexcept {
         if (verdict == Verdict::carried) return errc::too_slow;

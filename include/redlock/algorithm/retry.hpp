@@ -74,8 +74,17 @@ struct TimeBudget {
     return std::clamp(*delay, std::chrono::milliseconds{0}, ages);
 }
 
+/// The pause of a tie-break that has taken `elapsed` so far. It grows with that time, so a long node_timeout
+/// costs few probes.
+[[nodiscard]] inline std::chrono::nanoseconds tie_break_pause(std::chrono::nanoseconds elapsed,
+                                                              double fraction) {
+    constexpr std::chrono::nanoseconds least = std::chrono::microseconds{50};
+    const auto share = static_cast<double>(elapsed.count()) * (1 + 3 * fraction) / 16;
+    return least + std::chrono::nanoseconds{static_cast<std::int64_t>(share)};
+}
+
 /// Whether some nodes granted an attempt and others denied it.
-[[nodiscard]] inline bool is_split(const std::vector<NodeReport>& nodes) noexcept {
+[[nodiscard]] inline bool has_mixed_votes(const std::vector<NodeReport>& nodes) noexcept {
     bool is_granted = false;
     bool is_denied = false;
     for (const NodeReport& node : nodes) {

@@ -31,6 +31,8 @@ struct Attempt {
     std::optional<std::size_t> lead{};  ///< the node that is asked first, and the others when it has granted
     /// Fencing numbers: one for the holder, and one for each to whom the lease may be passed on.
     std::int64_t numbers = 1;
+    bool is_last = false;    ///< no attempt follows, so this one resolves a split vote itself
+    bool by_script = false;  ///< see acquire_command()
 };
 
 /// When an attempt must be over, and how long it took.
@@ -88,12 +90,19 @@ class RoundFactory {
                                  proposal == wall_us ? renewed_since(wall_us) : FenceRequest::never};
         const auto limit =
             std::min<std::chrono::nanoseconds>(options.node_timeout, validity_of(ttl, {}, options));
-        RoundPtr round = engine_.make_round(acquire_command(claim, token, ttl, fence), started,
-                                            first_of(started + limit, timing.latest));
+        RoundPtr round = engine_.make_round(acquire_command(claim, token, ttl, fence, attempt.by_script),
+                                            started, first_of(started + limit, timing.latest));
         round->lead = attempt.lead;
+        round->wants_holder = attempt.is_last;
         ask_to_keep(*round, ttl);
         round->keys = new_records();
         if (started < timing.connect_by) round->unconnected = Unconnected::is_put_off;
+        return round;
+    }
+
+    [[nodiscard]] RoundPtr probe(const Claim& claim, TimePoint deadline) const {
+        RoundPtr round = engine_.make_round(probe_command(claim), engine_.now(), deadline);
+        round->wants_holder = true;
         return round;
     }
 

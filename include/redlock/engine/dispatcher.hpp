@@ -283,6 +283,10 @@ class Dispatcher final : private TransportEvents, private RequestEvents<typename
     /// Decides a round as soon as it can be.
     void conclude(Round<TimePoint>& round) {
         if (round.wants_all && round.tally.pending() > 0) return;
+        if (round.wants_holder && round.tally.pending() > 0 && may_be_split(round)) {
+            if (awaits_only_hung_nodes(round)) decide(round, Verdict::timed_out);
+            return;
+        }
         switch (round.tally.decision()) {
             case Tally::Decision::carried: return decide(round, Verdict::carried);
             case Tally::Decision::impossible:
@@ -290,6 +294,27 @@ class Dispatcher final : private TransportEvents, private RequestEvents<typename
                 return decide(round, Verdict::impossible);
             case Tally::Decision::open: return;
         }
+    }
+
+    [[nodiscard]] static bool may_be_split(const Round<TimePoint>& round) noexcept {
+        if (round.tally.decision() == Tally::Decision::carried) return false;
+        return round.tally.reason() == errc::contended &&
+               denials_for_one(round.ballots) < round.tally.quorum();
+    }
+
+    /// Whether a quorum has voted, and the other nodes were hung before the round began. Waiting for them
+    /// would leave no time for a tie-break.
+    [[nodiscard]] bool awaits_only_hung_nodes(const Round<TimePoint>& round) {
+        if (round.tally.granted() + round.tally.denied() < round.tally.quorum()) return false;
+        for (std::size_t i = 0; i < round.ballots.size(); ++i) {
+            if (round.ballots[i].vote != Vote::pending) continue;
+            const auto& requests = node(i).is_up ? node(i).in_flight : node(i).waiting;
+            const Round<TimePoint>* oldest = requests.oldest_for_lease();
+            const bool is_overdue =
+                oldest != nullptr && round.started - oldest->started >= options_.node_timeout;
+            if (!is_overdue && (node(i).is_up || transport_.is_promising(i))) return false;
+        }
+        return true;
     }
 
     // ---- what the transport reports ----------------------------------------------------------------

@@ -42,7 +42,7 @@ struct CommandTraits {
 };
 
 /// One row per kind, in their order.
-inline constexpr std::array<CommandTraits, 12> command_traits{{
+inline constexpr std::array<CommandTraits, 13> command_traits{{
     {.kind = Command::Kind::acquire, .makes_keys = true, .gives_fencing_tokens = true, .checks_role = true},
     {.kind = Command::Kind::adopt, .gives_fencing_tokens = true, .checks_role = true},
     {.kind = Command::Kind::commit},
@@ -55,6 +55,7 @@ inline constexpr std::array<CommandTraits, 12> command_traits{{
     {.kind = Command::Kind::load},
     {.kind = Command::Kind::time, .checks_role = true},
     {.kind = Command::Kind::question, .may_be_refused = true},
+    {.kind = Command::Kind::probe},
 }};
 
 static_assert([] {
@@ -78,7 +79,34 @@ struct Ballot {
     std::chrono::microseconds clock_jumped{0};
     std::string text;
     Numbers values;
+
+    /// A digest of the token that denied an acquire or a probe. The plain SET does not say.
+    [[nodiscard]] std::optional<std::int64_t> holder() const noexcept {
+        if (vote != Vote::denied || values.size() != 3) return std::nullopt;
+        return values[2];
+    }
 };
+
+/// The most denials in favour of one holder. Denials that name nobody count as one holder's.
+[[nodiscard]] inline std::size_t denials_for_one(const std::vector<Ballot>& ballots) noexcept {
+    std::size_t most = 0;
+    for (const Ballot& one : ballots) {
+        std::size_t same = 0;
+        for (const Ballot& other : ballots) {
+            if (other.vote == Vote::denied && other.holder() == one.holder()) ++same;
+        }
+        most = std::max(most, same);
+    }
+    return most;
+}
+
+/// Whether a quorum names one holder.
+[[nodiscard]] inline bool names_holder(const std::vector<Ballot>& ballots) noexcept {
+    for (const Ballot& ballot : ballots) {
+        if (ballot.holder()) return denials_for_one(ballots) >= quorum_of(ballots.size());
+    }
+    return false;
+}
 
 /// What the nodes said, apart from the round: a lease keeps this and nothing else of it.
 struct Votes final : Counted {
@@ -114,6 +142,7 @@ struct Round final : Suspended<TimePoint> {
     std::optional<std::size_t> lead;  ///< the node to ask before the others; none: all at once
     bool wants_all = false;           ///< decided only when every node has voted, or by the deadline
     bool wants_no = false;            ///< where no quorum can say yes, it waits for a quorum's no (R11)
+    bool wants_holder = false;  ///< if it is denied, it waits until it can tell a holder from a split (R39)
     Ref<KeyRecords<TimePoint>> keys;  ///< the keys that it makes, prolongs or deletes
     /// What the lease was granted by, where this prolongs it: a yes does not count of a node whose clock has
     /// jumped since by more than the drift (R35).

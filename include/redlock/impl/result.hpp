@@ -29,6 +29,7 @@ REDLOCK_INLINE void Failure::add_details(const std::vector<std::string>& words) 
 REDLOCK_INLINE std::string Failure::message() const {
     std::string text{to_string(code_)};
     if (!what_.empty()) text.append(": ").append(what_);
+    if (is_split_) text.append(", split vote: no holder has a quorum");
     if (attempts_ > 1) text.append(detail::joined({", after ", attempts_, " attempts"}));
     const char* separator = " [";
     for (const NodeReport& node : nodes_) {

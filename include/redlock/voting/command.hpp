@@ -34,7 +34,8 @@ class Command {
         delist,
         load,
         time,
-        question
+        question,
+        probe
     };
 
     Command(Kind kind, std::string bytes) : kind_{kind}, bytes_{std::move(bytes)} {}
@@ -125,11 +126,13 @@ struct FenceRequest {
     std::int64_t renewed_since = never;
 };
 
-/// SET resource token NX PX ttl, or the script that does as much and more.
+/// SET resource token NX PX ttl, or the script that does as much and more. Only a script's denial names the
+/// holder; `by_script` asks for one even if the SET would do.
 [[nodiscard]] inline Command acquire_command(const Claim& claim, const Token& token,
-                                             std::chrono::milliseconds ttl, const FenceRequest& fence = {}) {
+                                             std::chrono::milliseconds ttl, const FenceRequest& fence = {},
+                                             bool by_script = false) {
     constexpr auto kind = Command::Kind::acquire;
-    if (!claim.is_fenced() && claim.resources.size() == 1) {
+    if (!claim.is_fenced() && claim.resources.size() == 1 && !by_script) {
         RequestWriter writer{6};
         writer.arg("SET").arg(claim.resources.front()).arg(token.str()).arg("NX").arg("PX").arg(ttl);
         return {kind, std::move(writer).take()};
@@ -145,6 +148,12 @@ struct FenceRequest {
     for (const std::int64_t proposal : fence.proposals) writer.arg(proposal);
     writer.arg(fence.numbers).arg(fence.renewed_since);
     return {kind, fenced_acquire_script, std::move(writer).take(), tail};
+}
+
+/// Asks whether the resources are free, and who holds them if not.
+[[nodiscard]] inline Command probe_command(const Claim& claim) {
+    auto [writer, tail] = begin_script(acquire_script, claim.resources, {}, 0);
+    return {Command::Kind::probe, acquire_script, std::move(writer).take(), tail};
 }
 
 [[nodiscard]] inline Command adopt_command(const Claim& claim, const Token& token,

@@ -33,11 +33,11 @@ struct Reply {
 struct Answer {
     Vote vote = Vote::refused;
     std::string text;
-    /// Of an acquire or adopt, granted: the fencing values; denied: index from 1, PTTL in ms. Of an extend
-    /// that had no need to: PTTL in ms. Of a peek per resource: PTTL in ms, counter, -1 where it is not ours
-    /// (and in `text` the digests, 8 digits each). Of a release: one, if it has notified a waiter. Of a
-    /// waiter that enters the queue: the holder's PTTL in ms, its rank, and a digest of the holder's token.
-    /// Of TIME: microseconds since 1970.
+    /// Of an acquire or adopt, granted: the fencing values; denied: index from 1, PTTL in ms, and of an
+    /// acquire or probe a digest of the holder's token. Of an extend that had no need to: PTTL in ms. Of a
+    /// peek per resource: PTTL in ms, counter, -1 where it is not ours (and in `text` the digests, 8 digits
+    /// each). Of a release: one, if it has notified a waiter. Of a waiter that enters the queue: the holder's
+    /// PTTL in ms, its rank, and a digest of the holder's token. Of TIME: microseconds since 1970.
     Numbers values;
 };
 
@@ -111,7 +111,7 @@ struct Answer {
         }
         if (verdict == 1) answer.vote = Vote::granted;
         constexpr std::int64_t no_such_key = -2;  // as PTTL says it; an acquire is denied by what is there
-        if (verdict == 0 && answer.values.size() == 2) {
+        if (verdict == 0 && (answer.values.size() == 2 || answer.values.size() == 3)) {
             answer.vote = answer.values[1] == no_such_key ? Vote::absent : Vote::denied;
         }
     }
@@ -156,7 +156,9 @@ struct Answer {
 /// Only an explicit yes is a yes; an error is a refusal with the node's own text.
 [[nodiscard]] inline Answer read_reply(Command::Kind kind, const Reply& reply) {
     if (reply.kind == Reply::Kind::error) return {Vote::refused, std::string{reply.text}, {}};
-    if (kind == Command::Kind::acquire || kind == Command::Kind::adopt) return read_acquire_reply(reply);
+    if (kind == Command::Kind::acquire || kind == Command::Kind::adopt || kind == Command::Kind::probe) {
+        return read_acquire_reply(reply);
+    }
     if (kind == Command::Kind::peek) return read_peek_reply(reply);
     if (kind == Command::Kind::time) return read_time_reply(reply);
     if (kind == Command::Kind::question) return read_question_reply(reply);

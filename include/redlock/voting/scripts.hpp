@@ -44,6 +44,14 @@ local function ask(...)
   return redis.call(...)
 end)";
 
+/// The reply to an acquire whose resource `i` is held: {0, i, its PTTL, a digest of the holder's token}.
+inline constexpr std::string_view denial = R"(
+local function denial(i)
+  local token = redis.pcall('GET', KEYS[i])
+  local digest = redis.sha1hex(type(token) == 'string' and token or '')
+  return {0, i, redis.call('PTTL', KEYS[i]), tonumber(string.sub(digest, 1, 12), 16)}
+end)";
+
 /// A counter, and its PTTL: 0 and -2 where there is none; nothing where it is not in our form. What has no
 /// ttl is given none.
 inline constexpr std::string_view counters = R"(
@@ -126,13 +134,16 @@ end)";
 // In every script KEYS are the resources, then (with fencing) their counters in the same order, and
 // ARGV[1] is the token. Each is one atomic step on its node, for all its resources or for none.
 
-/// ARGV: token, ttl. Grants all the resources or names the first that is held: {0, index, its PTTL}.
-inline constexpr Script acquire_script{0, R"(
+/// ARGV: token, ttl. Grants all the resources or names the first that is held. Without ARGV it is a probe,
+/// which gives the same reply and sets nothing.
+inline constexpr std::string_view acquire_text = R"(
 for i = 1, #KEYS do
-  if redis.call('EXISTS', KEYS[i]) == 1 then return {0, i, redis.call('PTTL', KEYS[i])} end
+  if redis.call('EXISTS', KEYS[i]) == 1 then return denial(i) end
 end
+if #ARGV == 0 then return {1} end
 for i = 1, #KEYS do redis.call('SET', KEYS[i], ARGV[1], 'NX', 'PX', ARGV[2]) end
-return {1})"};
+return {1})";
+inline constexpr Script acquire_script{0, Joined<lua::denial, acquire_text>::text};
 
 /// The usual case of the next one, in a third less time: one resource, whose counter is below the proposal,
 /// and above ARGV[6], so that its ttl was renewed of late.
@@ -141,9 +152,7 @@ if #KEYS == 2 then
   local text, proposal = redis.pcall('GET', KEYS[2]), tonumber(ARGV[4])
   local counter = type(text) == 'string' and string.find(text, '^%d+$') and tonumber(text)
   if counter and counter >= tonumber(ARGV[6]) and counter + ARGV[5] <= proposal then
-    if not redis.call('SET', KEYS[1], ARGV[1], 'NX', 'PX', ARGV[2]) then
-      return {0, 1, redis.call('PTTL', KEYS[1])}
-    end
+    if not redis.call('SET', KEYS[1], ARGV[1], 'NX', 'PX', ARGV[2]) then return denial(1) end
     if not redis.pcall('SET', KEYS[2], ARGV[4], 'KEEPTTL').err then return {1, proposal} end
     redis.call('DEL', KEYS[1])  -- the rest can do without KEEPTTL, which Redis 5 does not know
   end
@@ -155,7 +164,7 @@ end)";
 inline constexpr std::string_view fenced_acquire_text = R"(
 local k = #KEYS / 2
 for i = 1, k do
-  if redis.call('EXISTS', KEYS[i]) == 1 then return {0, i, redis.call('PTTL', KEYS[i])} end
+  if redis.call('EXISTS', KEYS[i]) == 1 then return denial(i) end
 end
 local values, lefts = next_values(k, 3, tonumber(ARGV[4 + k]))
 if not values then return foreign(lefts) end
@@ -165,7 +174,8 @@ for i = 1, k do
 end
 return {1, unpack(values)})";
 inline constexpr Script fenced_acquire_script{
-    1, Joined<usual_acquire_text, lua::ask, lua::counters, lua::next_values, fenced_acquire_text>::text};
+    1, Joined<lua::denial, usual_acquire_text, lua::ask, lua::counters, lua::next_values,
+              fenced_acquire_text>::text};
 
 /// ARGV: token, fence_ttl, a proposal per resource. As an acquire, for what is held already by this token:
 /// whoever adopts it gets a fencing value of its own, above that of the holder before.

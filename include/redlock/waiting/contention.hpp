@@ -3,7 +3,6 @@
 #pragma once
 
 #include <algorithm>
-#include <array>
 #include <atomic>
 #include <chrono>
 #include <cstddef>
@@ -257,7 +256,8 @@ class Contention {
             const TimePoint started = engine_.now();
             if (waiter.failure && budget.is_over(started)) co_return false;
             Timing timing{budget.end(), budget.connect_by()};
-            const Attempt attempt{waiter.how.ttl, waiter.lead, local_queues_.numbers_for(waiter)};
+            const Attempt attempt{waiter.how.ttl, waiter.lead, local_queues_.numbers_for(waiter),
+                                  is_last_attempt(waiter)};
             Result<LeasePtr> result = co_await protocol_.acquire(waiter.claim, attempt, timing, waiter.call);
             room.reset();
             node_queue_.delist(waiter);
@@ -319,7 +319,7 @@ class Contention {
             co_await engine_.on_caller(waiter.call,
                                        [&] { delay = decided_delay(retry, failure, waiter.attempts); });
         } else {
-            delay = delay_after(waiter.attempts, retry, waiter.round, draw_fraction());
+            delay = delay_after(waiter.attempts, retry, waiter.round, protocol_.draw_fraction());
         }
         if (!delay) co_return false;
         const auto next = waiter.budget.next_attempt(*delay, waiter.round, engine_.now());
@@ -339,6 +339,12 @@ class Contention {
         if (co_await local_queues_.pause(waiter, next) != Verdict::cancelled) co_return true;
         waiter.failure = cancelled(*waiter.claim, waiter.attempts, waiter.failure->nodes());
         co_return false;
+    }
+
+    /// Whether the policy allows no attempt after this one, or the wait is shorter than one attempt may be.
+    [[nodiscard]] bool is_last_attempt(const WaiterType& waiter) const {
+        if (waiter.attempts + 1 == engine_.options().retry.max_attempts) return true;
+        return waiter.attempts == 0 && waiter.budget.wait <= waiter.budget.node_timeout;
     }
 
     /// After an attempt that failed. False: no other may follow.
@@ -374,7 +380,7 @@ class Contention {
         if (lead && nodes[*lead].vote == Vote::timeout) waiter.silent_leads[*lead] = true;
         const bool was_silent = lead && waiter.silent_leads[*lead];
         waiter.lead.reset();
-        if (!is_split(nodes) && !was_silent) return;
+        if (!has_mixed_votes(nodes) && !was_silent) return;
         waiter.lead = engine_.lead_for(waiter.claim->resources.front(), waiter.silent_leads);
     }
 
@@ -415,15 +421,6 @@ class Contention {
         } catch (const std::bad_alloc&) {  // its keys end by the ttl
             static_cast<void>(lease->begin_release(engine_.now()));
         }
-    }
-
-    /// A random number from 0 to 1.
-    [[nodiscard]] double draw_fraction() const {
-        std::array<unsigned char, 4> bytes{};
-        engine_.transport().random(bytes);
-        double fraction = 0;
-        for (const unsigned char byte : bytes) fraction = (fraction + byte) / 256;
-        return fraction;
     }
 
     [[nodiscard]] static Failure cancelled(const Claim& claim, std::uint32_t attempts,

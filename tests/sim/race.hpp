@@ -1,0 +1,60 @@
+// SPDX-License-Identifier: Apache-2.0
+// The plan of a race: clients at different distances from the nodes make one attempt each, at the same
+// moment.
+#pragma once
+
+#include <algorithm>
+#include <array>
+#include <chrono>
+#include <cstdint>
+
+#include "sim/plan.hpp"
+#include "sim/random.hpp"
+
+namespace redlock::sim {
+
+/// A race has to be decided within this many round trips to the farthest node.
+inline constexpr int race_round_trips = 12;
+
+/// Draws one-way distances from 0.1 to 30 ms. Returns their upper bound.
+inline Instant draw_distances(Plan& plan, Random& random) {
+    constexpr Instant nearest = std::chrono::microseconds{100};
+    const Instant farthest = random.spread(nearest, Instant{milliseconds{30}});
+    const std::uint64_t layout = random.below(3);
+    for (std::uint32_t c = 0; c < plan.client_count; ++c) {
+        for (std::uint32_t n = 0; n < plan.node_count; ++n) {
+            const bool is_same_site = n % plan.client_count == c % plan.node_count;
+            const std::array<Instant, 3> choices{is_same_site ? nearest : farthest,
+                                                 random.spread(nearest, farthest),
+                                                 random.between(nearest, farthest)};
+            plan.distances[c * Plan::nodes_max + n] = choices[layout];
+        }
+    }
+    return farthest;
+}
+
+[[nodiscard]] inline Plan race_of(std::uint64_t seed, Depth depth) {
+    Random random{seed, 4000};
+    Plan plan;
+    plan.seed = seed;
+    plan.depth = depth;
+    plan.node_count = static_cast<std::uint32_t>(random.between(2, Plan::nodes_max));
+    plan.client_count = static_cast<std::uint32_t>(random.between(2, Plan::clients_max));
+    plan.wiring.nodes.resize(plan.node_count);
+    const Instant farthest = draw_distances(plan, random);
+    plan.delay = farthest / 16;  // the jitter
+    plan.options.node_timeout =
+        std::chrono::ceil<milliseconds>(race_round_trips * 2 * (farthest + plan.delay));
+    plan.options.fencing = random.chance(70);
+    plan.ttl = plan.ttl_max = std::chrono::minutes{1};
+    plan.loads_scripts = true;
+    plan.awaits = random.one_in(4);
+    if (random.chance(50)) {
+        for (auto& skew : plan.wall_skew_us) skew = random.between(-1'000'000, 1'000'000);
+    }
+    // Half of the races begin without connections, as cron jobs do.
+    plan.race_at = random.chance(50) ? Instant{0} : Instant{std::chrono::seconds{2}};
+    return plan;
+}
+
+}  // namespace redlock::sim
