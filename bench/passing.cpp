@@ -137,9 +137,55 @@ void measure(benchmark::State& state, std::size_t threads, Path path) {
     }
 }
 
+// Eight busy threads, and a client that tries every 5 ms and notifies nobody.
+void measure_beside_poller(benchmark::State& state, const std::string& name, const Options& options) {
+    const auto uris = Environment::instance().uris(Path::unix_socket, node_count);
+    const std::string resource = Environment::fresh_resource();
+    Redlock locks{uris, options};
+    const auto busy = [&] {
+        return race(
+                   8, [&] { return locks.lock(resource, {.ttl = 10s, .wait = forever}).value(); },
+                   [](Lock& lock) { lock.unlock(); })
+            .per_s;
+    };
+    state.counters[name + "_alone_per_s"] = busy();
+    double tries = 0;
+    double wins = 0;
+    {
+        const std::jthread poller{[&](const std::stop_token& stop) {
+            Options silent;
+            silent.notify = false;
+            Redlock other{uris, silent};
+            while (!stop.stop_requested()) {
+                std::this_thread::sleep_for(5ms);
+                const auto lock = other.try_lock(resource, 10s);
+                ++tries;
+                if (lock) ++wins;
+            }
+        }};
+        state.counters[name + "_per_s"] = busy();
+    }
+    state.counters[name + "_won"] = wins / tries;
+}
+
+void measure_poll_share(benchmark::State& state) {
+    while (state.KeepRunning()) {
+        Options options;
+        measure_beside_poller(state, "gaps", options);
+        options.poll_share = 0;
+        measure_beside_poller(state, "no_gaps", options);
+        options.pass_limit = 0ms;
+        measure_beside_poller(state, "no_passing", options);
+    }
+}
+
 }  // namespace
 
 void register_passing() {
+    add_benchmark("passing/poller", measure_poll_share)
+        ->Iterations(1)
+        ->Repetitions(5)
+        ->Unit(benchmark::kMillisecond);
     for (const auto path : {Path::unix_socket, Path::delayed}) {
         for (const std::size_t threads : {2U, 8U, 64U}) {
             const auto name = std::string{"passing/"} + name_of(path) + "/T" + std::to_string(threads);

@@ -290,6 +290,14 @@ def print_passing(results):
     head = ["", "in memory/s", "passing/s", "ratio", "asking nodes/s", "one alone/s", "× alone", "wait p50 µs", "p99"]
     table("Threads of one process, one resource, nothing to do under the lock, N=5, fenced", head, rows)
 
+    columns = (("won", ".3f"), ("per_s", ".0f"), ("alone_per_s", ".0f"))
+    rows = [
+        [what, *(show(results.median("passing/poller", f"{name}_{c}"), form) for c, form in columns)]
+        for what, name in (("defaults", "gaps"), ("poll_share 0", "no_gaps"), ("and pass_limit 0", "no_passing"))
+    ]
+    head = ["", "share of tries won", "busy locks/s", "without the poller"]
+    table("A client that tries every 5 ms beside eight busy threads, N=5, unix sockets, fenced", head, rows)
+
     columns = (("per_s", ".0f"), ("fewest_share", ".2f"), ("wait_p50_us", ".0f"), ("wait_max_us", ".0f"))
     rows = [
         [what, *(show(results.median("contention/crowds", f"{name}_{c}"), form) for c, form in columns)]

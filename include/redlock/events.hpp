@@ -27,7 +27,8 @@ struct ResourceEvent : Event {
     std::span<const std::string> resources{};  ///< valid until the observer returns
 };
 
-/// One attempt to acquire: one round, and seldom a second for the fencing token.
+/// One attempt to acquire: one round, and seldom a second for the fencing token. After a split vote, each
+/// further request for the lock is an event of its own.
 struct AttemptEvent : ResourceEvent {
     std::optional<errc> failure{};      ///< none: a quorum has granted
     std::vector<NodeReport> nodes{};    ///< as far as they had voted when that was decided

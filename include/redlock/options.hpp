@@ -196,6 +196,11 @@ struct Options {
     /// <redlock/events.hpp>, and log_to() of <redlock/observer.hpp>. Null: nobody is, which costs nothing.
     std::shared_ptr<Observer> observer{};
 
+    /// The share of time for which this Redlock leaves a resource free if its own calls would keep it busy
+    /// without a gap. Clients that poll, by try_lock() or another library, succeed in about that share of
+    /// their attempts; the calls here lose as much throughput. 0 to 0.5; 0: no gaps.
+    double poll_share = 0.125;
+
     /// The same object for all: a temporary in every caller's frame makes g++ 12 warn at -O3.
     [[nodiscard]] static const Options& defaults();
 

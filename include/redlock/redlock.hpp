@@ -153,7 +153,8 @@ class BasicRedlock {
     /// releases are queued, it sends them for as long as a quorum confirms them, up to 20 node_timeouts more.
     ~BasicRedlock();
 
-    /// One attempt: one round trip, whatever the number of nodes.
+    /// One attempt: one round trip, whatever the number of nodes. If several clients ask at the same moment
+    /// and the votes split, it goes on within node_timeout, and one of them wins.
     [[nodiscard]] Result<lock_type> try_lock(const Resources& resources, std::chrono::milliseconds ttl);
 
     /// Attempts until one succeeds, `wait` is over or a stop is requested. Between attempts it waits for the

@@ -124,7 +124,8 @@ class Failure {
     void set_attempts(std::uint32_t attempts) noexcept { attempts_ = attempts; }
 
     /// The longest time any holder has left, as the nodes that denied reported it. None when no node said, as
-    /// with fencing off, and when the key on one of them has no ttl, which that node's report says.
+    /// after a wait with fencing off, and when the key on one of them has no ttl, which that node's report
+    /// says.
     [[nodiscard]] std::optional<std::chrono::milliseconds> holder_remaining() const noexcept {
         return holder_remaining_;
     }

@@ -37,6 +37,19 @@ ends_with() {
     [[ $status -eq $1 ]] || fail "it ended with $status, not $1: $(cat -- "$directory"/*.out)"
 }
 
+# --- a split vote is no holder --------------------------------------------------------------------------
+
+# split_votes <name> <milliseconds>
+split_votes() {
+    for node in 1 2; do redis-cli -s "$directory/node$node.sock" set "$1" "contender$node" px "$2" >/dev/null; done
+}
+split_votes split/1 1200
+expect 0 '^ran$' run -n -E 0 split/1 echo ran
+split_votes split/2 600000
+expect 125 'split vote' run -n -E 0 --ttl 500ms split/2 true
+expect 1 'split vote' run -w 100ms split/2 true
+at_nodes del split/2 >/dev/null
+
 # --- another has the lock -------------------------------------------------------------------------------
 
 start holder.out run --ttl 3s orders/1 sh -c "echo \$\$ >'$directory/job'; exec sleep 1000"

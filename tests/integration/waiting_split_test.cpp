@@ -2,6 +2,7 @@
 // Split votes: contenders that each have a minority resolve the split by asking the same node first.
 #include <gtest/gtest.h>
 
+#include <latch>
 #include <thread>
 
 #include "integration/waiting_parts.hpp"
@@ -30,7 +31,9 @@ std::vector<std::uint64_t> sets_of(Cluster& cluster, Redlock& locks) {
 TEST(WaitingSplit, after_a_split_vote_one_node_is_asked_first_and_its_no_is_enough) {
     Cluster cluster{4};
     Options options = polling();
-    options.retry.max_attempts = 6;
+    options.retry.decide = [](std::uint32_t attempts, const Failure&) {
+        return attempts < 6 ? std::optional{1ms} : std::nullopt;
+    };
     auto locks = connect_to(cluster, options);
     std::size_t led = 0;
     for (int i = 0; i < 20; ++i) {  // by the hash of the name, a node that denies leads half of them
@@ -104,6 +107,60 @@ TEST(WaitingSplit, a_first_node_that_hangs_or_is_dead_falls_to_the_next) {
         }
     }
 }
+
+// `count` clients, each beside one of `count` nodes, try once at the same moment. Returns how many of the
+// races had exactly one winner.
+int races_with_one_winner(std::size_t count, std::chrono::microseconds distance, bool fencing, int races) {
+    Cluster cluster{count};
+    const DelayProxy far{cluster.uris(), distance};
+    Options options = patient();
+    options.fencing = fencing;
+    std::vector<Redlock> clients;
+    for (std::size_t i = 0; i < count; ++i) {
+        auto uris = far.uris();
+        uris[i] = cluster.uris()[i];
+        clients.emplace_back(uris, options);
+    }
+    int good = 0;
+    for (int race = 0; race < races; ++race) {
+        std::latch start{std::ssize(clients)};
+        std::latch end{std::ssize(clients)};
+        std::atomic<int> winners{0};
+        std::vector<std::thread> threads;
+        for (Redlock& client : clients) {
+            threads.emplace_back([&, locks = &client] {
+                start.arrive_and_wait();
+                const auto lock = locks->try_lock("race " + std::to_string(race), 1min);
+                if (lock) ++winners;
+                EXPECT_TRUE(lock || (lock.error() == errc::contended && !lock.error().is_split()))
+                    << lock.error().message();
+                end.arrive_and_wait();
+            });
+        }
+        for (auto& thread : threads) thread.join();
+        good += winners == 1 ? 1 : 0;
+    }
+    return good;
+}
+
+TEST(Race, R39_exactly_one_of_simultaneous_attempts_wins) {
+    for (const std::size_t count : {3U, 4U, 7U}) {
+        for (const bool fencing : {true, false}) {
+            EXPECT_EQ(races_with_one_winner(count, 2ms, fencing, 10), 10) << count << " " << fencing;
+        }
+    }
+}
+
+class RaceLong : public testing::TestWithParam<std::size_t> {};
+
+TEST_P(RaceLong, R39_exactly_one_wins_in_1000_of_1000) {
+    for (const auto distance : {100us, 1000us, 30'000us}) {
+        const int fenced = races_with_one_winner(GetParam(), distance, true, 500);
+        EXPECT_EQ(fenced + races_with_one_winner(GetParam(), distance, false, 500), 1000) << distance.count();
+    }
+}
+
+INSTANTIATE_TEST_SUITE_P(Clients, RaceLong, testing::Values(3, 5, 7));
 
 }  // namespace
 }  // namespace redlock::test

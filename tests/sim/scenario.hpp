@@ -31,6 +31,7 @@ class Scenario {
         std::uint32_t nodes = 3;
         milliseconds quarantine{0};
         bool notify = true;
+        milliseconds node_timeout = Options{}.node_timeout;
     };
 
     /// `about`: what it shows, in a few lines, with a line's end before the first and after the last.
@@ -106,6 +107,7 @@ class Scenario {
         Plan plan;
         plan.options.restart_quarantine = setup.quarantine;
         plan.options.notify = setup.notify;
+        plan.options.node_timeout = setup.node_timeout;
         plan.node_count = setup.nodes;
         plan.client_count = setup.clients;
         plan.loads_scripts = true;

@@ -94,6 +94,21 @@ both ask the same one, so one of them gets all. (Notices are off here: fewer lin
     return scenario.run_until(30ms);
 }
 
+inline std::string tie_break() {
+    Scenario scenario{
+        R"(
+A tie-break. A and B try once at the same moment, and each gets two of four nodes. No holder has a quorum, so
+both release and go on. The one that had the lead asks all nodes again; the other only probes, until it
+sees a holder.
+)",
+        {.clients = 2, .nodes = 4, .notify = false}};
+    for (const std::uint32_t node : {n3, n4}) scenario.timeline().set_delay({a, node}, 2ms);
+    for (const std::uint32_t node : {n1, n2}) scenario.timeline().set_delay({b, node}, 2ms);
+    scenario.start(0ms, a, try_once);
+    scenario.start(0ms, b, try_once);
+    return scenario.run_until(30ms);
+}
+
 inline std::string late_set() {
     Scenario scenario{
         R"(
@@ -159,7 +174,7 @@ A restart in quarantine. A holds by n1 and n2. Then n1 restarts and has forgotte
 B a second holder. With restart_quarantine = 1000 ms a node that has restarted does not vote in acquires
 for as long as a lock that it may have forgotten can last. It still takes releases.
 )",
-        {.clients = 2, .quarantine = 1000ms}};
+        {.clients = 2, .quarantine = 1000ms, .node_timeout = 8ms}};
     scenario.timeline().set_delay({b, n2}, 2ms);
     scenario.at(0ms, "nothing gets through from A to n3", [&] {
         scenario.network().links().block(std::uint64_t{1} << n3, Scenario::instant_of(250ms));
@@ -174,6 +189,8 @@ for as long as a lock that it may have forgotten can last. It still takes releas
     scenario.at(250ms, "A gets through to n3 again", {});
     scenario.comment(
         104ms, "n1 is not asked, though it is up: B counts the quarantine from 102 on, by its own clock.");
+    scenario.comment(108ms,
+                     "B sees no holder on a quorum, so it probes until its node_timeout of 8 ms ends.");
     scenario.comment(251ms, "The SET of A had been on its way to n3 since 0.");
     scenario.comment(1204ms, "The quarantine is over since 1102: n1 votes again.");
     return scenario.run_until(1250ms);
@@ -345,6 +362,7 @@ inline constexpr std::array all{
     NamedScenario{"commit_round", commit_round},
     NamedScenario{"late_set", late_set},
     NamedScenario{"split_vote", split_vote},
+    NamedScenario{"tie_break", tie_break},
     NamedScenario{"waiter_notified", waiter_notified},
     NamedScenario{"holder_dies", holder_dies},
     NamedScenario{"renewal_over_hung_node", renewal_over_hung_node},

@@ -35,7 +35,7 @@ TEST(Latency, who_answered_has_one_and_nobody_else) {
 
 TEST(Latency, a_connection_that_ends_is_no_answer) {
     World world{3};
-    auto locks = connected_to(world);
+    auto locks = connected_to(world, Options{});
     for (const std::size_t i : {0U, 2U}) world.put(i, "name", "another");
     world[0]->round_trip = 5ms;
     world[1]->round_trip = 40ms;
@@ -47,8 +47,8 @@ TEST(Latency, a_connection_that_ends_is_no_answer) {
     EXPECT_EQ(nodes[0].latency, 5ms);
     EXPECT_EQ(nodes[1].vote, Vote::unreachable);
     EXPECT_EQ(nodes[1].latency, 0ms);
-    EXPECT_EQ(nodes[2].vote, Vote::pending);
-    EXPECT_EQ(nodes[2].latency, 0ms);
+    EXPECT_EQ(nodes[2].vote, Vote::denied);
+    EXPECT_EQ(nodes[2].latency, 10ms);
 }
 
 // The second round of a fenced attempt asks only some of the nodes again.

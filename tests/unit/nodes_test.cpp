@@ -651,7 +651,7 @@ TEST(Errors, what_a_holder_has_left_is_none_where_no_node_says_it) {
     World world{3};
     auto locks = connected_to(world);  // the plain SET, whose denial is nil
     for (std::size_t i = 0; i < 3; ++i) world.put(i, "name", "another", 7s);
-    const auto lock = locks.try_lock("name", 10s);
+    const auto lock = locks.lock("name", {.wait = 100ms});
     ASSERT_FALSE(lock);
     EXPECT_FALSE(lock.error().holder_remaining());
     World silent{3};

@@ -70,6 +70,8 @@ TEST(Options, a_bad_duration_is_named_with_its_field_value_and_range) {
 TEST(Options, a_bad_number_is_named_too) {
     constexpr double nan = std::numeric_limits<double>::quiet_NaN();
     const std::vector<Case> cases = {
+        {[](Options& o) { o.poll_share = 0.51; }, "Options::poll_share", "0.51"},
+        {[](Options& o) { o.poll_share = nan; }, "Options::poll_share", "nan"},
         {[](Options& o) { o.drift_factor = -0.01; }, "Options::drift_factor", "-0.01"},
         {[](Options& o) { o.drift_factor = 0.51; }, "Options::drift_factor", "0.51"},
         {[](Options& o) { o.drift_factor = nan; }, "Options::drift_factor", "nan"},

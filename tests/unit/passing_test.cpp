@@ -19,6 +19,7 @@ using Waiting = HandDriven::StartedPtr<Result<LeasePtr>>;
 Options with_numbers() {
     Options options = plain_options();
     options.fencing = true;
+    options.poll_share = 0;
     return options;
 }
 
@@ -276,6 +277,7 @@ TEST(PassLimit, R38_ends_the_passing_that_long_after_the_nodes_were_asked) {
         World world{3};
         Options options = plain_options();
         options.pass_limit = limit;
+        options.poll_share = 0;
         HandDriven client{world, options};
         LeasePtr held = client.lock("name", patient());
         ASSERT_TRUE(held);
@@ -298,6 +300,67 @@ TEST(PassLimit, R38_ends_the_passing_that_long_after_the_nodes_were_asked) {
             ASSERT_TRUE(held);
         }
     }
+}
+
+// Calls that always wait for each other hold the lock for 10 ms each. Returns the share of time in which it
+// is free.
+double free_share(const Options& options) {
+    World world{3};
+    HandDriven client{world, options};
+    LeasePtr held = client.lock("name", patient());
+    const auto began = world.clock.now();
+    std::chrono::duration<double> free{0};
+    for (int turn = 0; held && turn < 96; ++turn) {
+        const auto next = client.start_lock("name", patient());
+        client.pass(10ms);
+        const auto unlock = client.start_unlock(held);
+        while (!next->is_done || !unlock->is_done) {
+            client.pass(1ms);
+            if (world.count_holding("name") == 0) free += 1ms;
+        }
+        held = got(next);
+    }
+    EXPECT_TRUE(held);
+    return free / (world.clock.now() - began);
+}
+
+TEST(PollShare, R40_a_busy_process_leaves_the_resource_free_for_that_share_of_the_time) {
+    for (const auto limit : {0ms, 50ms}) {
+        for (const double share : {0.0, Options{}.poll_share, 0.2}) {
+            Options options = plain_options();
+            options.pass_limit = limit;
+            options.poll_share = share;
+            EXPECT_NEAR(free_share(options), share, 0.03) << limit.count();
+        }
+    }
+}
+
+TEST(PollShare, R40_short_gaps_add_up_and_none_is_longer_than_50_ms) {
+    detail::LocalQueue<ManualClock::time_point> queue;
+    queue.busy = 4ms;
+    EXPECT_EQ(queue.take_gap(Options{}), 0ms);
+    queue.busy += 4ms;
+    EXPECT_GT(queue.take_gap(Options{}), 1ms);
+    queue.busy += 1h;
+    EXPECT_EQ(queue.take_gap(Options{}), 50ms);
+}
+
+TEST(PollShare, R40_a_gap_does_not_use_up_a_wait) {
+    World world{3};
+    HandDriven client{world};
+    const LeasePtr first = client.lock("name", patient());
+    const auto second = client.start_lock("name", patient());
+    client.pass(1ms);
+    const auto passing = client.start_unlock(first);
+    client.pass(1s);
+    const LeasePtr held = got(second);
+    ASSERT_TRUE(held && held->was_passed_on());
+    const auto next = client.start_lock("name", {.ttl = 10s, .wait = 20ms});
+    client.pass(1ms);
+    const auto unlock = client.start_unlock(held);
+    client.pass(19ms);
+    EXPECT_TRUE(got(next));
+    client.pass(100ms);
 }
 
 }  // namespace

@@ -79,7 +79,7 @@ TEST(Vote, of_lists_that_no_script_of_ours_returns) {
         {number(2)},
         {number(0)},
         {number(0), number(1)},
-        {number(0), number(1), number(2), number(3)},
+        {number(0), number(1), number(2), number(3), number(4)},
         {text("1")},
         {number(1), text("7")},
         {number(1), nil},

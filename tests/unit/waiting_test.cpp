@@ -239,6 +239,7 @@ TEST(Waiting, R8_after_sixteen_in_a_row_those_who_wait_elsewhere_come_first) {
     }
     Options options = with_calls();
     options.pass_limit = 0ms;
+    options.poll_share = 0;
     HandDriven client{world, options};
     auto held = client.lock("name", {});
     ASSERT_TRUE(held);

@@ -11,8 +11,10 @@
 #include <future>
 #include <iostream>
 #include <optional>
+#include <random>
 #include <stop_token>
 #include <string>
+#include <thread>
 #include <utility>
 
 #include <redlock/redlock.hpp>
@@ -54,6 +56,18 @@ redlock::LockOptions lock_options(const RunSettings& how, const std::stop_token&
     return options;
 }
 
+/// A split vote does not mean that another has the lock. So a call that may not wait goes on until somebody
+/// has it, for as long as the keys of a crashed contender last.
+redlock::Result<redlock::Lock> lock_or_see_holder(redlock::Redlock& locks, const std::string& name,
+                                                  const redlock::LockOptions& options) {
+    const auto end = Clock::now() + std::min<std::chrono::milliseconds>(options.ttl, 1min) + 1s;
+    for (;;) {
+        auto lock = locks.lock(name, options);
+        if (lock || !lock.error().is_split() || options.wait != 0ms || Clock::now() >= end) return lock;
+        std::this_thread::sleep_for(1ms * (std::random_device{}() % 100));
+    }
+}
+
 /// Whoever waits without a word should know that it may be in vain.
 void say_what_is_down(redlock::Redlock& locks) {
     const auto nodes = locks.nodes();
@@ -74,7 +88,7 @@ redlock::Result<redlock::Lock> acquire(redlock::Redlock& locks, const RunSetting
     std::stop_source stop;
     const Bell bell;
     auto lock = std::async(std::launch::async, [&] {
-        auto result = locks.lock(how.name, lock_options(how, stop.get_token()));
+        auto result = lock_or_see_holder(locks, how.name, lock_options(how, stop.get_token()));
         bell.ring();
         return result;
     });
@@ -147,8 +161,11 @@ int run(const Settings& settings, const RunSettings& how) {
     const Signals signals;
     auto lock = acquire(locks, how, signals);
     if (!lock) {
-        const bool is_conflict = lock.error() == redlock::errc::contended;
-        if (!is_conflict || settings.verbosity > 0) say(lock.error().message());
+        // The last attempt of a wait may fall between two holders.
+        const bool is_split = lock.error().is_split();
+        const bool has_waited = !how.is_impatient && how.wait_s != 0;
+        const bool is_conflict = lock.error() == redlock::errc::contended && (!is_split || has_waited);
+        if (!is_conflict || is_split || settings.verbosity > 0) say(lock.error().message());
         return is_conflict ? how.conflict_status : failed;
     }
     int status = 0;

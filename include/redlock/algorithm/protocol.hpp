@@ -102,7 +102,8 @@ class Protocol {
         const errc reason = reason_of(*last, verdict);
         if (denied != nullptr) {
             *denied = last;
-        } else if (attempt.is_last && reason == errc::contended && !names_holder(last->ballots)) {
+        } else if (attempt.is_last && last == round && reason == errc::contended &&
+                   !names_holder(last->ballots)) {
             co_return co_await break_tie(std::move(claim), attempt, std::move(last), call);
         }
         co_return failed_attempt(reason, *claim, *last);

@@ -55,7 +55,7 @@ inline constexpr std::array<CommandTraits, 13> command_traits{{
     {.kind = Command::Kind::load},
     {.kind = Command::Kind::time, .checks_role = true},
     {.kind = Command::Kind::question, .may_be_refused = true},
-    {.kind = Command::Kind::probe},
+    {.kind = Command::Kind::probe, .gives_fencing_tokens = true},
 }};
 
 static_assert([] {

@@ -68,6 +68,9 @@ REDLOCK_INLINE void Options::validate() const {
     detail::check_range("Options::fence_ttl", fence_ttl, 1s, 87'600h);
     detail::check_range("Options::restart_quarantine", restart_quarantine.value_or(0ms), 0ms, 8'760h);
     detail::check_range("Options::pass_limit", pass_limit, 0ms, 1min);
+    if (!(poll_share >= 0.0 && poll_share <= 0.5)) {
+        detail::bad_option("Options::poll_share", std::to_string(poll_share), "from 0 to 0.5");
+    }
     detail::check_range("Options::connect_timeout", connect_timeout, 1ms, 1h);
     detail::check_range("Options::reconnect_min", reconnect_min, 1ms, 1h);
     detail::check_range("Options::reconnect_max", reconnect_max, reconnect_min, 1h,

@@ -240,6 +240,7 @@ class Contention {
                 co_await engine_.next_turn(waiter.call);  // behind a release that has just begun
             if (verdict != Verdict::cancelled && local_queues_.has_to_yield(waiter)) {
                 co_await yield_to_remote(waiter);
+                co_await leave_gap(waiter);
                 verdict = co_await engine_.next_turn(waiter.call);
             }
             if (verdict == Verdict::cancelled) {
@@ -306,6 +307,16 @@ class Contention {
                 has_entered || !local_queues_.has_rivals(waiter) || (engine_.now() - latest()).count() >= 0;
         }
         co_await local_queues_.pause(waiter, waiter.next_attempt);
+    }
+
+    /// Leaves the resources free for a while: clients that poll are in no queue (R40).
+    Task<void> leave_gap(WaiterType& waiter) {
+        const TimePoint now = engine_.now();
+        const auto gap = std::min(local_queues_.take_gap(waiter), -(now - waiter.last_start()) / 2);
+        if (gap.count() <= 0) co_return;
+        // The client that takes the gap may notify nobody.
+        if (!local_queues_.has_rivals(waiter)) local_queues_.note_polled(waiter, now + gap + first_interval);
+        co_await engine_.sleep_until(now + gap, waiter.call);
     }
 
     /// Sets when the next attempt begins by the retry policy. False: there is none.

@@ -37,6 +37,7 @@ struct LocalQueue {
     std::chrono::nanoseconds round{0};  ///< how long the nodes took to answer then; 0: there were none
     bool must_yield = false;            ///< before its next attempt, to these
     unsigned handovers = 0;             ///< by a release, from one of them to the next
+    std::chrono::nanoseconds busy{0};   ///< how long they have held the resources since the last gap
 
     // What outlives the waiters; see LocalQueues::remember.
     bool is_remembered = false;
@@ -77,6 +78,18 @@ struct LocalQueue {
                                    const Options& options) const noexcept {
         constexpr std::int64_t turns = 16;
         return since_grant < options.pass_limit && (!has_rivals || passes < turns * count);
+    }
+
+    /// How long to leave the resources free now, for clients that poll (R40).
+    [[nodiscard]] std::chrono::nanoseconds take_gap(const Options& options) noexcept {
+        constexpr std::chrono::nanoseconds shortest = std::chrono::milliseconds{1};  // timers are no finer
+        constexpr std::chrono::nanoseconds longest = std::chrono::milliseconds{50};
+        const double ratio = options.poll_share / (1 - options.poll_share);
+        const std::chrono::nanoseconds gap{
+            static_cast<std::int64_t>(static_cast<double>(busy.count()) * ratio)};
+        if (gap < shortest) return {};
+        busy = {};
+        return std::min(gap, longest);
     }
 
     /// Each of its next waiters takes a number. Twice as many as were of use, since it takes a microsecond at

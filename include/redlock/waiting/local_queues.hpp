@@ -150,6 +150,11 @@ class LocalQueues {
         return std::exchange(waiter.queue->must_yield, false);
     }
 
+    [[nodiscard]] std::chrono::nanoseconds take_gap(WaiterType& waiter) {
+        const Lock lock{mutex_};
+        return waiter.queue->take_gap(engine_.options());
+    }
+
     /// While its user decides whether it goes on, which may take long and may want the same resources, other
     /// waiters come before it.
     void step_aside(WaiterType& waiter) {
@@ -209,6 +214,7 @@ class LocalQueues {
         // Whether this release notifies one of them is not known before its reply.
         if (first == nullptr && queue->has_rivals) put_rivals_first(*queue);
         if (erase_if_unused(*queue) || first == nullptr) return;
+        queue->busy += engine_.now() - lease.granted_at;
         queue->must_yield = lease.was_passed_on() || ++queue->handovers % handovers_max == 0;
         wake(*first, lock);
     }
@@ -274,7 +280,7 @@ class LocalQueues {
     /// Waiters do not rely on notices for a while.
     void note_polled(WaiterType& waiter, TimePoint until) {
         const Lock lock{mutex_};
-        waiter.queue->polled_until = until;
+        waiter.queue->polled_until = std::max(until, waiter.queue->polled_until.value_or(until));
         remember(*waiter.queue, until);
     }
     [[nodiscard]] bool is_polled(const WaiterType& waiter) const {
