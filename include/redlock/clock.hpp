@@ -118,6 +118,19 @@ template <class Rep, class Period>
     return std::chrono::ceil<std::chrono::nanoseconds>(std::min<Wide>(wide, ages));
 }
 
+/// A parameter that takes any duration without overflow. Overloads would make the function's address
+/// ambiguous.
+struct AnyDuration {
+    AnyDuration() = default;
+    template <class Rep, class Period>
+    // NOLINTNEXTLINE(google-explicit-constructor): it stands for a duration
+    AnyDuration(std::chrono::duration<Rep, Period> time) noexcept : value{clamped(time)} {}
+    template <std::convertible_to<std::chrono::nanoseconds> Time>
+    AnyDuration(Time time) : value{clamped<std::int64_t, std::nano>(time)} {}  // NOLINT(google-explicit-*)
+
+    std::chrono::nanoseconds value{0};
+};
+
 /// Whether time passes by itself. Of any other clock only the transport knows how to wait.
 template <class C>
 inline constexpr bool is_real_time = std::derived_from<C, LeaseClock>;

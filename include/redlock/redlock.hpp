@@ -227,11 +227,7 @@ class BasicRedlock {
     /// does the I/O: what was locked ends by its ttl then, and lost() tells it in time.
     void run(const std::stop_token& stop);
     /// The same, for that long at most. Takes any duration, `forever` too.
-    void run_for(std::chrono::nanoseconds time);
-    template <class Rep, class Period>
-    void run_for(std::chrono::duration<Rep, Period> time) {
-        run_for(detail::clamped(time));
-    }
+    void run_for(detail::AnyDuration time);
 
     /// For an event loop: does all that can be done now, resumes the coroutines whose calls have ended, and
     /// never waits.

@@ -57,7 +57,7 @@ struct Node {
     template <class Clock>
     void doubt(const Round<TimePoint>& round, Answer& answer, const Clock& our_clock) const {
         const bool has_no_key = round.command.kind() == Command::Kind::peek && answer.text.empty();
-        if (answer.vote != Vote::granted || !(has_no_key || round.traits().gives_fencing_tokens)) return;
+        if (answer.vote != Vote::granted || !(has_no_key || round.traits().obeys_quarantine)) return;
         const auto objection = eligibility.objection(our_clock);
         if (!objection) return;
         answer.vote = Vote::quarantined;

@@ -246,7 +246,7 @@ class Requests {
             return events_.on_no_answer(i, round, {Vote::unreachable, "it was never sent"});
         }
         if (node.is_duplicate) return fail(i, round, same_server);
-        if (traits.gives_fencing_tokens) {
+        if (traits.obeys_quarantine) {
             const auto objection = node.eligibility.objection(clock_);
             if (objection) {
                 const std::string text = objection->text();

@@ -30,7 +30,7 @@ struct CommandTraits {
     /// It may make the keys of a lease: it is not sent any more once their release is on the way.
     bool makes_keys = false;
     /// A node that may have forgotten earlier locks must not run it (R25).
-    bool gives_fencing_tokens = false;
+    bool obeys_quarantine = false;
     /// It deletes the keys of a lease: it stays pending until the node confirms it.
     bool is_release = false;
     /// It does no harm however late it runs.
@@ -43,8 +43,8 @@ struct CommandTraits {
 
 /// One row per kind, in their order.
 inline constexpr std::array<CommandTraits, 13> command_traits{{
-    {.kind = Command::Kind::acquire, .makes_keys = true, .gives_fencing_tokens = true, .checks_role = true},
-    {.kind = Command::Kind::adopt, .gives_fencing_tokens = true, .checks_role = true},
+    {.kind = Command::Kind::acquire, .makes_keys = true, .obeys_quarantine = true, .checks_role = true},
+    {.kind = Command::Kind::adopt, .obeys_quarantine = true, .checks_role = true},
     {.kind = Command::Kind::commit},
     {.kind = Command::Kind::extend},
     {.kind = Command::Kind::put_back, .makes_keys = true},
@@ -55,7 +55,7 @@ inline constexpr std::array<CommandTraits, 13> command_traits{{
     {.kind = Command::Kind::load},
     {.kind = Command::Kind::time, .checks_role = true},
     {.kind = Command::Kind::question, .may_be_refused = true},
-    {.kind = Command::Kind::probe, .gives_fencing_tokens = true},
+    {.kind = Command::Kind::probe, .obeys_quarantine = true},
 }};
 
 static_assert([] {

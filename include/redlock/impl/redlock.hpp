@@ -195,9 +195,9 @@ void BasicRedlock<Transport, Clock>::run(const std::stop_token& stop) {
 }
 
 template <class Transport, class Clock>
-void BasicRedlock<Transport, Clock>::run_for(std::chrono::nanoseconds time) {
+void BasicRedlock<Transport, Clock>::run_for(detail::AnyDuration time) {
     const auto client = client_;
-    if (client) client->run({}, client->now() + detail::clamped(time));
+    if (client) client->run({}, client->now() + time.value);
 }
 
 template <class Transport, class Clock>
