@@ -29,13 +29,8 @@ option(REDLOCK_INSTALL "Make install rules and a CMake package of redlock" ${PRO
 
 # --- What a user of the library gets: C++20, hiredis, threads, one include directory --------------
 
-# Our Find module is put on the module path for this one call only.
-set(redlock_saved_module_path "${CMAKE_MODULE_PATH}")
-list(PREPEND CMAKE_MODULE_PATH "${CMAKE_CURRENT_SOURCE_DIR}/cmake")
-find_package(hiredis REQUIRED)
-set(CMAKE_MODULE_PATH "${redlock_saved_module_path}")
-unset(redlock_saved_module_path)
-
+include(cmake/RedlockHiredis.cmake)
+redlock_find_hiredis(REQUIRED)
 find_package(Threads REQUIRED)
 
 include(GNUInstallDirs)
@@ -93,6 +88,10 @@ if(REDLOCK_BUILD_MODULE)
     message(FATAL_ERROR "REDLOCK_BUILD_MODULE needs REDLOCK_BUILD_COMPILED")
   endif()
   include(cmake/RedlockModule.cmake)
+  redlock_add_module("${PROJECT_SOURCE_DIR}/src" module_error)
+  if(module_error)
+    message(FATAL_ERROR "${module_error}")
+  endif()
 endif()
 
 if(REDLOCK_INSTALL)

@@ -3,7 +3,8 @@
 # included as <hiredis/hiredis.h>. In this order:
 #
 #   1. a target the project already has (hiredis::hiredis, or hiredis from add_subdirectory);
-#   2. the CMake config file of hiredis 1.x (also from vcpkg or Conan);
+#   2. the CMake config file of hiredis 1.x (also from vcpkg or Conan), unless hiredis_LIBRARY or
+#      hiredis_INCLUDE_DIR is set;
 #   3. the header and the library, with hints from pkg-config where it is there. Debian 12 and Ubuntu
 #      22.04 ship hiredis 0.14.1, whose HiredisConfig.cmake defines no target, so they end here.
 #
@@ -13,7 +14,7 @@ if(TARGET hiredis AND NOT TARGET hiredis::hiredis)
   add_library(hiredis::hiredis ALIAS hiredis)
 endif()
 
-if(NOT TARGET hiredis::hiredis)
+if(NOT TARGET hiredis::hiredis AND NOT hiredis_LIBRARY AND NOT hiredis_INCLUDE_DIR)
   find_package(hiredis CONFIG QUIET)
 endif()
 
@@ -30,16 +31,32 @@ if(PKG_CONFIG_FOUND)
   pkg_check_modules(redlock_pc_hiredis QUIET hiredis)
 endif()
 
+# Two versions may be installed, so look for the headers and the library in the same prefix first.
+if(hiredis_INCLUDE_DIR)
+  find_library(
+    hiredis_LIBRARY
+    NAMES hiredis
+    PATHS "${hiredis_INCLUDE_DIR}/.."
+    PATH_SUFFIXES "lib/${CMAKE_LIBRARY_ARCHITECTURE}" lib64 lib
+    NO_DEFAULT_PATH)
+endif()
+find_library(
+  hiredis_LIBRARY
+  NAMES hiredis
+  HINTS ${redlock_pc_hiredis_LIBDIR} ${redlock_pc_hiredis_LIBRARY_DIRS})
+if(hiredis_LIBRARY MATCHES "^(.*)/lib(64|/${CMAKE_LIBRARY_ARCHITECTURE})?/[^/]*$")
+  find_path(
+    hiredis_INCLUDE_DIR
+    NAMES hiredis/hiredis.h
+    PATHS "${CMAKE_MATCH_1}/include"
+    NO_DEFAULT_PATH)
+endif()
 find_path(
   hiredis_INCLUDE_DIR
   NAMES hiredis/hiredis.h
   # A hiredis.pc says .../include/hiredis, while the library is included as <hiredis/hiredis.h>.
   HINTS ${redlock_pc_hiredis_INCLUDEDIR} ${redlock_pc_hiredis_INCLUDE_DIRS}
         "${redlock_pc_hiredis_INCLUDEDIR}/..")
-find_library(
-  hiredis_LIBRARY
-  NAMES hiredis
-  HINTS ${redlock_pc_hiredis_LIBDIR} ${redlock_pc_hiredis_LIBRARY_DIRS})
 mark_as_advanced(hiredis_INCLUDE_DIR hiredis_LIBRARY)
 
 set(hiredis_VERSION "")

@@ -31,7 +31,12 @@ export(
   NAMESPACE redlock::
   FILE "${PROJECT_BINARY_DIR}/redlock-targets.cmake")
 
+# redlock-config.cmake expects these files in its own directory.
+set(redlock_package_files cmake/Findhiredis.cmake cmake/RedlockAsio.cmake cmake/RedlockHiredis.cmake
+                          cmake/RedlockPrometheus.cmake)
+
 if(TARGET redlock_compiled)
+  list(APPEND redlock_package_files cmake/RedlockModule.cmake src/redlock.cppm)
   install(
     TARGETS redlock_compiled
     EXPORT redlock-compiled-targets
@@ -56,21 +61,20 @@ configure_package_config_file(
   "${PROJECT_SOURCE_DIR}/cmake/redlock-config.cmake.in"
   "${PROJECT_BINARY_DIR}/redlock-config.cmake"
   INSTALL_DESTINATION "${REDLOCK_INSTALL_CMAKEDIR}"
+  PATH_VARS CMAKE_INSTALL_LIBDIR
   NO_SET_AND_CHECK_MACRO)
-# In 0.x every minor version may break what the one before it promised.
+# A program written against a release works with every later one.
 write_basic_package_version_file(
   "${PROJECT_BINARY_DIR}/redlock-config-version.cmake"
-  COMPATIBILITY SameMinorVersion ${redlock_arch})
+  COMPATIBILITY SameMajorVersion ${redlock_arch})
 install(
   FILES "${PROJECT_BINARY_DIR}/redlock-config.cmake"
         "${PROJECT_BINARY_DIR}/redlock-config-version.cmake"
-        "${PROJECT_SOURCE_DIR}/cmake/Findhiredis.cmake"
-        "${PROJECT_SOURCE_DIR}/cmake/RedlockAsio.cmake"
-        "${PROJECT_SOURCE_DIR}/cmake/RedlockPrometheus.cmake"
+        ${redlock_package_files}
   DESTINATION "${REDLOCK_INSTALL_CMAKEDIR}"
   COMPONENT redlock-dev)
-foreach(file IN ITEMS Findhiredis RedlockAsio RedlockPrometheus)
-  configure_file("${PROJECT_SOURCE_DIR}/cmake/${file}.cmake" "${PROJECT_BINARY_DIR}/${file}.cmake" COPYONLY)
+foreach(file IN LISTS redlock_package_files)
+  configure_file("${file}" "${PROJECT_BINARY_DIR}" COPYONLY)
 endforeach()
 
 install(
@@ -92,13 +96,12 @@ else()
   set(redlock_pc_includedir "\${prefix}/${CMAKE_INSTALL_INCLUDEDIR}")
   set(redlock_pc_libdir "\${prefix}/${CMAKE_INSTALL_LIBDIR}")
 endif()
-configure_file("${PROJECT_SOURCE_DIR}/cmake/redlock.pc.in" "${PROJECT_BINARY_DIR}/redlock.pc" @ONLY)
-configure_file("${PROJECT_SOURCE_DIR}/cmake/redlock-tls.pc.in" "${PROJECT_BINARY_DIR}/redlock-tls.pc" @ONLY)
-install(
-  FILES "${PROJECT_BINARY_DIR}/redlock.pc" "${PROJECT_BINARY_DIR}/redlock-tls.pc"
-  DESTINATION "${REDLOCK_INSTALL_PKGCONFIGDIR}"
-  COMPONENT redlock-dev)
+set(redlock_pc_modules redlock)
+if(TARGET redlock::tls)
+  list(APPEND redlock_pc_modules redlock-tls)
+endif()
 if(TARGET redlock_compiled)
+  list(APPEND redlock_pc_modules redlock-compiled)
   get_target_property(redlock_compiled_type redlock_compiled TYPE)
   # What a static library needs is linked by its user, what a shared one needs is not.
   if(redlock_compiled_type STREQUAL "STATIC_LIBRARY")
@@ -106,10 +109,11 @@ if(TARGET redlock_compiled)
   else()
     set(redlock_pc_requires "Requires.private: hiredis")
   endif()
-  configure_file("${PROJECT_SOURCE_DIR}/cmake/redlock-compiled.pc.in" "${PROJECT_BINARY_DIR}/redlock-compiled.pc"
-                 @ONLY)
+endif()
+foreach(name IN LISTS redlock_pc_modules)
+  configure_file("${PROJECT_SOURCE_DIR}/cmake/${name}.pc.in" "${PROJECT_BINARY_DIR}/${name}.pc" @ONLY)
   install(
-    FILES "${PROJECT_BINARY_DIR}/redlock-compiled.pc"
+    FILES "${PROJECT_BINARY_DIR}/${name}.pc"
     DESTINATION "${REDLOCK_INSTALL_PKGCONFIGDIR}"
     COMPONENT redlock-dev)
-endif()
+endforeach()

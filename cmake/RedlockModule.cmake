@@ -1,13 +1,68 @@
 # SPDX-License-Identifier: Apache-2.0
-# The target redlock::module, for `import redlock;`: it needs CMake 3.28, and a compiler that can build modules.
+# The target redlock::module, for `import redlock;`. A compiler imports only a module that it compiled itself, in the
+# same dialect. So the user's project compiles the interface, even if redlock is installed.
+cmake_policy(VERSION 3.22)
 
-if(CMAKE_VERSION VERSION_LESS 3.28)
-  message(FATAL_ERROR "REDLOCK_BUILD_MODULE needs CMake 3.28, and this is ${CMAKE_VERSION}; src/redlock.cppm can be "
-                      "compiled without it")
-endif()
-add_library(redlock_module)
-add_library(redlock::module ALIAS redlock_module)
-target_sources(redlock_module PUBLIC FILE_SET CXX_MODULES BASE_DIRS "${PROJECT_SOURCE_DIR}/src" FILES
-                                     "${PROJECT_SOURCE_DIR}/src/redlock.cppm")
-target_link_libraries(redlock_module PUBLIC redlock_compiled)
-set_target_properties(redlock_module PROPERTIES CXX_EXTENSIONS OFF CXX_SCAN_FOR_MODULES ON)
+# redlock_add_module(<directory of redlock.cppm> <variable>): the variable gets the reason if there can be no module.
+function(redlock_add_module directory error)
+  set(${error} "" PARENT_SCOPE)
+  if(CMAKE_VERSION VERSION_LESS 3.28
+     OR NOT CMAKE_GENERATOR MATCHES "Ninja"
+     OR NOT CMAKE_CXX_SCANDEP_SOURCE)
+    string(CONCAT reason "redlock::module needs CMake 3.28, Ninja and a compiler with modules; this is CMake "
+                  "${CMAKE_VERSION}, ${CMAKE_GENERATOR} and ${CMAKE_CXX_COMPILER_ID} ${CMAKE_CXX_COMPILER_VERSION}")
+    set(${error} "${reason}" PARENT_SCOPE)
+  elseif(NOT TARGET redlock::module)
+    add_library(redlock_module STATIC EXCLUDE_FROM_ALL)
+    target_sources(redlock_module PUBLIC FILE_SET CXX_MODULES BASE_DIRS "${directory}" FILES "${directory}/redlock.cppm")
+    target_link_libraries(redlock_module PUBLIC redlock::compiled)
+    set_target_properties(redlock_module PROPERTIES CXX_SCAN_FOR_MODULES ON POSITION_INDEPENDENT_CODE ON)
+    # Unlike an alias, an imported target lets users export a library that links it.
+    add_library(redlock::module INTERFACE IMPORTED GLOBAL)
+    target_link_libraries(redlock::module INTERFACE redlock_module)
+    cmake_language(DEFER DIRECTORY "${CMAKE_SOURCE_DIR}" CALL redlock_match_module_dialect)
+  endif()
+endfunction()
+
+# Lists the targets of a directory and its subdirectories.
+function(redlock_list_targets directory result)
+  get_property(targets DIRECTORY "${directory}" PROPERTY BUILDSYSTEM_TARGETS)
+  get_property(children DIRECTORY "${directory}" PROPERTY SUBDIRECTORIES)
+  foreach(child IN LISTS children)
+    redlock_list_targets("${child}" more)
+    list(APPEND targets ${more})
+  endforeach()
+  set(${result} "${targets}" PARENT_SCOPE)
+endfunction()
+
+# Gives the module the standard and the extensions of the first target that links it, directly or through interface
+# libraries.
+function(redlock_match_module_dialect)
+  redlock_list_targets("${CMAKE_SOURCE_DIR}" targets)
+  foreach(target IN LISTS targets)
+    get_property(pending TARGET ${target} PROPERTY LINK_LIBRARIES)
+    get_property(features TARGET ${target} PROPERTY COMPILE_FEATURES)
+    set(linked "")
+    while(pending)
+      list(POP_FRONT pending library)
+      if(TARGET "${library}" AND NOT library IN_LIST linked)
+        list(APPEND linked "${library}")
+        get_property(more TARGET ${library} PROPERTY INTERFACE_COMPILE_FEATURES)
+        list(APPEND features ${more})
+        get_property(type TARGET ${library} PROPERTY TYPE)
+        if(type STREQUAL "INTERFACE_LIBRARY")
+          get_property(more TARGET ${library} PROPERTY INTERFACE_LINK_LIBRARIES)
+          list(APPEND pending ${more})
+        endif()
+      endif()
+    endwhile()
+    if("redlock_module" IN_LIST linked)
+      set_property(TARGET redlock_module PROPERTY COMPILE_FEATURES ${features})
+      foreach(property IN ITEMS CXX_STANDARD CXX_EXTENSIONS)
+        get_property(value TARGET ${target} PROPERTY ${property})
+        set_property(TARGET redlock_module PROPERTY ${property} ${value})
+      endforeach()
+      return()
+    endif()
+  endforeach()
+endfunction()

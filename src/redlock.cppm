@@ -21,6 +21,7 @@ export namespace redlock {
 using redlock::BasicLock;
 using redlock::BasicMutex;
 using redlock::BasicRedlock;
+using redlock::Clock;
 using redlock::Handoff;
 using redlock::LeaseClock;
 using redlock::Lock;
@@ -57,13 +58,17 @@ using redlock::CheckReport;
 using redlock::Finding;
 using redlock::Inspection;
 using redlock::NodeStatus;
+using redlock::operator<<;
 using redlock::Severity;
 
 // fencing
+using redlock::fence_prologue;
 using redlock::FenceGuard;
 using redlock::fenced_command;
 using redlock::fenced_eval;
+using redlock::fenced_script;
 using redlock::fencing_token_max;
+using redlock::LuaScript;
 using redlock::postgres_fence;
 using redlock::postgres_fence_table;
 
@@ -97,6 +102,7 @@ using redlock::WaitingEvent;
 using redlock::Async;
 using redlock::AsyncOptions;
 using redlock::Executor;
+using redlock::spawn;
 using redlock::sync_wait;
 using redlock::Task;
 

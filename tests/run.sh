@@ -53,7 +53,7 @@ declare -A needs=(
     [fuzz]='build test sanitize'
     [bare]='root'
     [matrix]='root'
-    [packages]='build packages'
+    [packages]='build packages lintian'
     [tsan]='build run test headers servers'
     [long]='build run test headers servers main root'
     [main]='build run test headers servers main'
@@ -135,7 +135,7 @@ leg_bare() { tests/roots/bare.sh 13 examples tests packages; }
 
 leg_matrix() { tests/matrix/run.sh "$jobs"; }
 
-leg_packages() { tests/packages/make.sh; }
+leg_packages() { tests/packages/make.sh shared; }
 
 leg_asan_ubsan() {
     # clang++ compiles them in a third of the time.

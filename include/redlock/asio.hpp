@@ -66,6 +66,9 @@ namespace net = ::asio;
 
 namespace detail {
 
+/// Names redlock::Redlock even if REDLOCK_0_1_NAMES makes that a template.
+using Blocking = redlock::BasicRedlock<hiredis::Transport, LeaseClock>;
+
 /// Polls a Redlock in the event loop, while asynchronous calls are under way.
 class Pump : public std::enable_shared_from_this<Pump> {
    public:
@@ -85,7 +88,7 @@ class Pump : public std::enable_shared_from_this<Pump> {
         std::shared_ptr<Pump> pump_;
     };
 
-    Pump(const net::any_io_executor& executor, std::shared_ptr<redlock::Redlock> locks)
+    Pump(const net::any_io_executor& executor, std::shared_ptr<Blocking> locks)
         : strand_{executor},
           locks_{std::move(locks)},
           descriptor_{strand_, ::fcntl(locks_->native_handle(), F_DUPFD_CLOEXEC, 0)} {
@@ -96,7 +99,7 @@ class Pump : public std::enable_shared_from_this<Pump> {
 
     /// Gives up the Redlock: another thread may still be polling it. Thread-safe.
     void close() {
-        const std::shared_ptr<redlock::Redlock> last = take_locks();
+        const std::shared_ptr<Blocking> last = take_locks();
         net::post(strand_, [self = shared_from_this()] { self->descriptor_.cancel(); });
     }
 
@@ -135,11 +138,11 @@ class Pump : public std::enable_shared_from_this<Pump> {
         net::post(strand_, [self = shared_from_this()] { self->stop_if_idle(); });
     }
 
-    [[nodiscard]] std::shared_ptr<redlock::Redlock> locks() const {
+    [[nodiscard]] std::shared_ptr<Blocking> locks() const {
         const std::lock_guard lock{mutex_};
         return locks_;
     }
-    [[nodiscard]] std::shared_ptr<redlock::Redlock> take_locks() noexcept {
+    [[nodiscard]] std::shared_ptr<Blocking> take_locks() noexcept {
         const std::lock_guard lock{mutex_};
         return std::exchange(locks_, nullptr);
     }
@@ -153,7 +156,7 @@ class Pump : public std::enable_shared_from_this<Pump> {
     }
 
     void on_loop_destroyed() noexcept {
-        if (const auto last = take_locks()) const redlock::Redlock ended{std::move(*last)};
+        if (const auto last = take_locks()) const Blocking ended{std::move(*last)};
     }
 
     /// The event loop may end now: what is left to do is done without it.
@@ -165,7 +168,7 @@ class Pump : public std::enable_shared_from_this<Pump> {
 
     Strand strand_;
     mutable std::mutex mutex_;
-    std::shared_ptr<redlock::Redlock> locks_;  ///< null: closed
+    std::shared_ptr<Blocking> locks_;  ///< null: closed
     Descriptor descriptor_;
     std::atomic<std::size_t> works_{0};
     bool is_waiting_ = false;
@@ -302,7 +305,7 @@ class BasicRedlock {
     explicit BasicRedlock(const Executor& executor, const Endpoints& nodes,
                           const Options& options = Options::defaults())
         : executor_{executor},
-          locks_{std::make_shared<redlock::Redlock>(nodes, options)},
+          locks_{std::make_shared<detail::Blocking>(nodes, options)},
           pump_{std::make_shared<detail::Pump>(executor, locks_)} {}
     template <class Context>
     requires std::convertible_to<Context&, net::execution_context&>
@@ -329,7 +332,9 @@ class BasicRedlock {
     [[nodiscard]] const Executor& get_executor() const noexcept { return executor_; }
 
     /// For all that blocks, as inspect() and check(). Its own asynchronous calls are not driven by this.
-    [[nodiscard]] redlock::Redlock& blocking() noexcept { return *locks_; }
+    [[nodiscard]] redlock::BasicRedlock<hiredis::Transport, LeaseClock>& blocking() noexcept {
+        return *locks_;
+    }
 
     /// As those of redlock::Redlock, completed by an Asio token: `void(Result<Lock>)`.
     template <class Token = DefaultToken>
@@ -401,7 +406,7 @@ class BasicRedlock {
     }
 
     Executor executor_;
-    std::shared_ptr<redlock::Redlock> locks_;
+    std::shared_ptr<detail::Blocking> locks_;
     std::shared_ptr<detail::Pump> pump_;
 };
 

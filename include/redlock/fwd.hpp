@@ -39,10 +39,20 @@ class BasicLock;
 template <class Transport, class Clock>
 class BasicMutex;
 
+#ifndef REDLOCK_0_1_NAMES
 /// On hiredis, by the clock that counts suspended time.
 using Redlock = BasicRedlock<hiredis::Transport, LeaseClock>;
-using Lock = BasicLock<hiredis::Transport, LeaseClock>;
 using Mutex = BasicMutex<hiredis::Transport, LeaseClock>;
+#else
+/// Programs written for 0.1 spell these `Redlock<>` and `Mutex<>`; see docs/migration.md.
+template <class Transport = hiredis::Transport, class Clock = LeaseClock>
+class Redlock;
+template <class Transport = hiredis::Transport, class Clock = LeaseClock>
+class Mutex;
+#endif
+
+/// The lock that a Redlock returns.
+using Lock = BasicLock<hiredis::Transport, LeaseClock>;
 
 namespace detail {
 template <class Transport, class Clock>

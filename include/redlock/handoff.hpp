@@ -37,6 +37,9 @@ struct Handoff {
 
     /// Throws std::invalid_argument when str() did not write the text.
     [[nodiscard]] static Handoff parse(std::string_view text);
+
+    /// The name that 0.1 has for fencing_token_max.
+    static constexpr std::uint64_t largest_fence = fencing_token_max;
 };
 
 }  // namespace redlock::inline v0_3

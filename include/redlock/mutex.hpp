@@ -119,6 +119,16 @@ class BasicMutex {
     std::optional<lock_type> lock_;  ///< of the thread that is within
 };
 
+#ifdef REDLOCK_0_1_NAMES
+template <class Transport, class Clock>
+class Mutex : public BasicMutex<Transport, Clock> {
+   public:
+    using BasicMutex<Transport, Clock>::BasicMutex;
+};
+template <class Transport, class Clock>
+Mutex(BasicRedlock<Transport, Clock>&, Resources, LockOptions = {}) -> Mutex<Transport, Clock>;
+#endif
+
 }  // namespace redlock::inline v0_3
 
 #ifdef REDLOCK_COMPILED

@@ -242,6 +242,23 @@ struct AsyncOptions {
 
 }  // namespace redlock::inline v0_3
 
+// std::function takes a derived class for an ordinary callable, so its copy of an empty Member would not be
+// empty. The standard has no hook for that, and plain std::function members bring back the bugs of g++ 12. So
+// we specialize the test that libstdc++ uses, in the releases that are known to have it.
+#if defined(_GLIBCXX_RELEASE) && _GLIBCXX_RELEASE <= 15
+#define REDLOCK_COPY_KEEPS_EMPTY(option)                                                     \
+    template <>                                                                              \
+    template <>                                                                              \
+    inline bool std::_Function_base::_Base_manager<decltype(option)>::_M_not_empty_function( \
+        const decltype(option)& function) noexcept(noexcept(_M_not_empty_function(0))) {     \
+        return static_cast<bool>(function);                                                  \
+    }
+REDLOCK_COPY_KEEPS_EMPTY(redlock::RetryPolicy::decide)
+REDLOCK_COPY_KEEPS_EMPTY(redlock::Options::credentials)
+REDLOCK_COPY_KEEPS_EMPTY(redlock::AsyncOptions::executor)
+#undef REDLOCK_COPY_KEEPS_EMPTY
+#endif
+
 #ifndef REDLOCK_COMPILED
 #include "redlock/impl/options.hpp"
 #endif

@@ -119,8 +119,8 @@ class BasicRedlock {
 
     /// Redlock{{"redis://a", "redis://b"}}, Redlock{"redis://a,redis://b"} or any range of URIs. Throws
     /// std::invalid_argument for what can never work: no nodes, the same node twice, a bad URI, an option
-    /// out of its range; std::system_error where the process has no file descriptor left. Connects to nothing
-    /// yet, and never blocks.
+    /// out of its range; std::system_error where the process has no file descriptor left; std::logic_error if
+    /// the headers of hiredis do not match its library. Connects to nothing yet, and never blocks.
     explicit BasicRedlock(const Endpoints& nodes, const Options& options = Options::defaults());
 
     /// For Redlock({"redis://a", "redis://b"}), which without this would copy a Redlock made of that list.
@@ -252,6 +252,20 @@ class BasicRedlock {
 
 template <class Transport>
 BasicRedlock(std::unique_ptr<Transport>, const Options& = {}) -> BasicRedlock<Transport, LeaseClock>;
+
+#ifdef REDLOCK_0_1_NAMES
+// This is a class because clang++ before 19 deduces no arguments for an alias template.
+template <class Transport, class Clock>
+class Redlock : public BasicRedlock<Transport, Clock> {
+   public:
+    using BasicRedlock<Transport, Clock>::BasicRedlock;
+};
+Redlock(const Endpoints&, const Options& = {})->Redlock<>;
+template <detail::NodesLike... More>
+Redlock(const Endpoints&, const More&...) -> Redlock<>;
+template <class Transport, class Clock = LeaseClock>
+Redlock(std::unique_ptr<Transport>, const Options& = {}, Clock = {}) -> Redlock<Transport, Clock>;
+#endif
 
 }  // namespace redlock::inline v0_3
 

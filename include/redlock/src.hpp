@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// The compiled library, for one source file of a program that sets REDLOCK_COMPILED for all others: what the
-// faces declare is defined here, and compiled for hiredis once. It is the file's first include.
+// The compiled library: include this first in one source file, and define REDLOCK_COMPILED for all other
+// files or for the whole program. It defines what the public headers declare.
 #pragma once
 
 #ifdef REDLOCK_INLINE
@@ -13,6 +13,9 @@
 #include "redlock/mutex.hpp"
 #include "redlock/observer.hpp"
 #include "redlock/redlock.hpp"
+
+// With REDLOCK_COMPILED no header includes its definitions. custom.hpp includes all but this one.
+#include "redlock/impl/observer.hpp"
 
 template class redlock::BasicRedlock<redlock::hiredis::Transport, redlock::LeaseClock>;
 template class redlock::BasicLock<redlock::hiredis::Transport, redlock::LeaseClock>;

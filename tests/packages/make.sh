@@ -1,9 +1,13 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: Apache-2.0
 # Makes the Debian packages, in build/packages; and runs what vcpkg and Conan would run, with stand-ins for both.
+#
+#   tests/packages/make.sh           the default packages, optimised
+#   tests/packages/make.sh shared    with the shared library, not optimised; checks them with lintian and CMake
 set -euo pipefail
 
 cd -- "$(dirname -- "${BASH_SOURCE[0]}")/../.."
+project=$PWD/tests/consumer/project
 out=$PWD/build/packages
 rm -rf -- "$out"
 mkdir -p -- "$out"
@@ -17,14 +21,37 @@ printf 'vcpkg and Conan ...\n'
 cmake "-DOUT=$out/vcpkg" -P tests/packages/vcpkg.cmake >"$out/vcpkg.log" 2>&1 || fail "$(tail -n 20 "$out/vcpkg.log")"
 python3 -B tests/packages/conan_test.py
 
+options=(-DCMAKE_BUILD_TYPE=Release)
+count=2
+if [[ ${1:-} == shared ]]; then
+    options=(-DREDLOCK_BUILD_COMPILED=ON -DBUILD_SHARED_LIBS=ON)
+    count=3
+fi
+
 printf 'making the packages ...\n'
 {
-    cmake -S . -B "$out/tree" -G Ninja -DCMAKE_BUILD_TYPE=Release -DREDLOCK_BUILD_TESTS=OFF -DREDLOCK_BUILD_BENCH=OFF \
+    cmake -S . -B "$out/tree" -G Ninja "${options[@]}" -DREDLOCK_BUILD_TESTS=OFF -DREDLOCK_BUILD_BENCH=OFF \
         -DREDLOCK_BUILD_EXAMPLES=OFF -DREDLOCK_BUILD_TOOLS=ON -DCMAKE_INSTALL_PREFIX=/usr
     cmake --build "$out/tree"
     cd -- "$out" && cpack -G DEB --config "$out/tree/CPackConfig.cmake"
 } >"$out/build.log" 2>&1 || fail "$(tail -n 20 "$out/build.log")"
 rm -rf -- "$out/_CPack_Packages"
 packages=("$out"/*.deb)
-[[ ${#packages[@]} -eq 2 ]] || fail "there are ${#packages[@]} packages, not 2"
+[[ ${#packages[@]} -eq $count ]] || fail "there are ${#packages[@]} packages, not $count"
+[[ ${1:-} == shared ]] || exit 0
 
+printf 'checking them ...\n'
+# CPack always calls ldconfig from scripts; Debian prefers a trigger.
+lintian --allow-root --fail-on error,warning --suppress-tags maintscript-calls-ldconfig "${packages[@]}" ||
+    fail 'lintian objects, see above'
+library=$(dpkg-deb --field libredlock*.deb Package)
+[[ $(dpkg-deb --field redlock-dev*.deb Depends) == *"$library (= "* ]] || fail "redlock-dev does not depend on $library"
+
+# finds <target>: whether a user's project gets it from the packages that are unpacked.
+finds() {
+    cmake -S "$project" -B user -G Ninja -DREDLOCK_FROM=find_package -DREDLOCK_LINK="$1" -DCMAKE_PREFIX_PATH="$out/root/usr" >/dev/null
+}
+dpkg-deb --extract redlock-dev*.deb root
+finds redlock::redlock || fail 'header-only users need the shared library'
+dpkg-deb --extract libredlock*.deb root
+finds redlock::compiled || fail 'the shared library is not found'

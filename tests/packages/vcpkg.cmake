@@ -68,7 +68,15 @@ function(vcpkg_cmake_config_fixup)
   endforeach()
 endfunction()
 
+# Theirs fails if a .pc file requires a package that the port does not depend on.
 function(vcpkg_fixup_pkgconfig)
+  file(GLOB files "${CURRENT_PACKAGES_DIR}/lib/pkgconfig/*.pc")
+  foreach(file IN LISTS files)
+    file(STRINGS "${file}" openssl REGEX "^Requires.*libssl")
+    if(openssl AND NOT "tls" IN_LIST FEATURES)
+      message(FATAL_ERROR "${file} requires OpenSSL without the feature tls")
+    endif()
+  endforeach()
 endfunction()
 
 function(vcpkg_install_copyright)

@@ -147,5 +147,20 @@ TEST(Options, what_is_empty_is_assigned_as_such_also_to_decide) {
     EXPECT_TRUE(RetryPolicy{.decide = gives_up}.decide);
 }
 
+TEST(Options, a_copy_of_an_empty_function_is_empty) {
+    using Decide = std::function<std::optional<std::chrono::milliseconds>(std::uint32_t, const Failure&)>;
+    const Options options;
+    EXPECT_FALSE(Decide{options.retry.decide});
+    EXPECT_FALSE(CredentialsFunction{options.credentials});
+    AsyncOptions async;
+    Executor copy = async.executor;
+    EXPECT_FALSE(copy);
+    async.executor = [](const std::function<void()>&) {};
+    copy = async.executor;
+    EXPECT_TRUE(copy);
+    copy = AsyncOptions{}.executor;
+    EXPECT_FALSE(copy);
+}
+
 }  // namespace
 }  // namespace redlock

@@ -1,17 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
-// hiredis itself, without a word from the compiler about it.
+// The C API of hiredis: an owner for its replies, and a check of its version.
 #pragma once
 
+#include <cstddef>
+#include <cstring>
 #include <memory>
+#include <stdexcept>
+#include <string>
 
-#if defined(__GNUC__)
-#pragma GCC diagnostic push
-#pragma GCC diagnostic ignored "-Wpedantic"
-#endif
-#include <hiredis/hiredis.h>
-#if defined(__GNUC__)
-#pragma GCC diagnostic pop
-#endif
+#include "redlock/hiredis/upstream.hpp"
+#include "redlock/version.hpp"
 
 namespace redlock::inline v0_3::hiredis {
 
@@ -22,3 +20,26 @@ struct FreeReply {
 using ReplyPtr = std::unique_ptr<redisReply, FreeReply>;
 
 }  // namespace redlock::inline v0_3::hiredis
+
+namespace redlock::inline v0_3::detail {
+
+/// Throws std::logic_error if the headers are hiredis 0.x and the library is 1.x, or the reverse. Their
+/// structs differ, so the first reply would corrupt the heap. hiredis has no function that returns its
+/// version, but in a new reader the field after `maxbuf` is zero in 0.x and a positive limit in 1.x.
+inline void check_hiredis_version() {
+#if HIREDIS_MAJOR <= 1
+    redisReader* reader = redisReaderCreate();
+    if (reader == nullptr) return;  // out of memory, which the connections report
+    long long limit = 0;
+    const char* bytes = reinterpret_cast<const char*>(reader);
+    std::memcpy(&limit, bytes + offsetof(redisReader, maxbuf) + sizeof reader->maxbuf, sizeof limit);
+    redisReaderFree(reader);
+    const int linked_major = limit == 0 ? 0 : 1;
+    if (linked_major == HIREDIS_MAJOR) return;
+    throw std::logic_error{"redlock: compiled with the headers of hiredis " + std::to_string(HIREDIS_MAJOR) +
+                           ".x but linked with hiredis " + std::to_string(linked_major) +
+                           ".x; point the include path and the library path at the same hiredis"};
+#endif
+}
+
+}  // namespace redlock::inline v0_3::detail

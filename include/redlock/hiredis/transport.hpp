@@ -19,6 +19,7 @@
 
 #include "redlock/endpoint.hpp"
 #include "redlock/engine/transport.hpp"
+#include "redlock/hiredis/api.hpp"
 #include "redlock/hiredis/connection.hpp"
 #include "redlock/hiredis/operating_system.hpp"
 #include "redlock/hiredis/system.hpp"
@@ -33,6 +34,7 @@ class BasicTransport {
    public:
     BasicTransport(std::vector<Endpoint> nodes, Options options, System system = {})
         : system_{std::move(system)}, options_{with_one_callable(std::move(options))} {
+        detail::check_hiredis_version();
         for (Endpoint& node : nodes) {
             check(node);
             connections_.push_back(std::make_unique<Node>(system_, std::move(node), options_, wake_up_));
