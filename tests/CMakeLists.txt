@@ -2,7 +2,7 @@
 # Every suite is a folder of *_test.cpp and *_parts.cpp: a new file is picked up by itself. The suites use the compiled library
 # where there is one; what is header-only is tested by header/ and consumer/.
 #
-# Labels: unit, sim, integration, tls, async, asio, metrics, memory, fuzz, model, header, consumer, command, mutants, chaos, examples,
+# Labels: unit, sim, integration, tls, async, asio, metrics, memory, fuzz, model, header, consumer, compat, command, mutants, chaos, examples,
 # bench; and long for what takes minutes. A test suite whose name ends in "Long" (TEST(RandomSchedulesLong, ...)) gets the label long
 # instead of its folder's, the variable REDLOCK_LONG=1 in its environment, and an hour; the test presets leave
 # it out.
@@ -120,6 +120,7 @@ add_subdirectory(sim)
 add_subdirectory(fuzz)
 add_subdirectory(header)
 add_subdirectory(consumer)
+add_subdirectory(compat)
 add_subdirectory(command)
 add_subdirectory(docs)
 add_subdirectory(mutants)

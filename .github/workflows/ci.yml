@@ -35,7 +35,13 @@ jobs:
     container: ${{ matrix.container }}
     timeout-minutes: 90
     steps:
+      # Without git the checkout is a tarball, which has no history.
+      - if: matrix.container
+        run: |
+          apt-get update -q
+          apt-get install -q -y --no-install-recommends ca-certificates git
+          git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - uses: actions/checkout@v4
         with:
-          fetch-depth: 0 # which tests clang-tidy reads depends on their age
+          fetch-depth: 0 # tests/compat builds earlier releases, and clang-tidy reads only newer tests
       - run: .ci/run

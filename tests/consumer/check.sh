@@ -7,9 +7,9 @@
 #   REDLOCK_LINK        the target that is used: redlock::redlock, which is the default, or redlock::compiled
 #   SHARED              compiled_install and pkg_config only: OFF or ON, the kind of the compiled library
 #   CXX, CMAKE          the compiler and the cmake to use; and CMAKE_GENERATOR, which cmake reads itself
-#   STANDARDS           pkg_config only: the -std of main.cpp and, after a comma, that of other.cpp
+#   STANDARDS           pkg_config only: the -std of the frozen program and, after a comma, that of other.cpp
 #   REDLOCK_HIREDIS_1   hiredis_target only, and optional: the prefix of a real hiredis 1.x to use
-#   REDIS_SERVER        mixed only, and optional: the program of the node
+#   REDIS_SERVER        optional: the program of the node
 set -euo pipefail
 
 case_name=$1
@@ -22,6 +22,7 @@ link=${REDLOCK_LINK:-redlock::redlock}
 minor_version=$(sed -n 's/^#define REDLOCK_VERSION "\([0-9]*[.][0-9]*\)[.].*/\1/p' "$source_dir/include/redlock/version.hpp")
 # What another project sets that wants the library among its sources, or a packager; all else is the default.
 library_alone=(-DREDLOCK_BUILD_TESTS=OFF -DREDLOCK_BUILD_BENCH=OFF -DREDLOCK_BUILD_EXAMPLES=OFF)
+frozen=$source_dir/tests/compat/release_0_2.cpp
 strict=(-Wall -Wextra -Wpedantic -Wconversion -Wshadow -Werror)
 
 rm -rf -- "$scratch"
@@ -86,19 +87,24 @@ is_usable() {
     [[ -z $needed ]] || "$CXX" -E -x c++ - <<<"#include <$needed>" >/dev/null 2>&1
 }
 
-# run_with_node <program>: with the URI of a node of its own, which ends with it.
-run_with_node() {
-    local directory node status=0
-    directory=$(mktemp -d /tmp/redlock.XXXXXX) # a socket's path must be short
-    timeout 120 "${REDIS_SERVER:-redis-server}" --port 0 --unixsocket "$directory/node" --dir "$directory" --save '' \
-        >"$directory/log" 2>&1 &
-    node=$!
-    "$1" "unix://$directory/node" || status=$?
-    kill "$node" 2>/dev/null || status=$?
-    wait "$node" || true
-    [[ $status -eq 0 ]] || cat -- "$directory/log"
-    rm -rf -- "$directory"
-    return "$status"
+# run_with_node <program>: passes it the URI of a node of its own.
+run_with_node() { "$here/../compat/with_node.sh" "$1"; }
+
+# expect_mismatch_detected <program>: preloads a hiredis whose readers look like those of the other major version.
+expect_mismatch_detected() {
+    local output
+    "$CXX" -shared -fPIC -x c++ - -o "$scratch/other_hiredis.so" <<'END'
+#include <hiredis/hiredis.h>
+alignas(redisReader) static char memory[4096];
+redisReader* redisReaderCreate() {
+    auto* reader = reinterpret_cast<redisReader*>(memory);
+    (&reader->maxbuf)[1] = HIREDIS_MAJOR == 0 ? 0xffffffff : 0;
+    return reader;
+}
+void redisReaderFree(redisReader*) {}
+END
+    output=$(ulimit -c 0 && LD_LIBRARY_PATH=$scratch LD_PRELOAD=other_hiredis.so "$1" 2>&1) && fail 'it runs with another hiredis'
+    grep -q 'headers of hiredis [01].x but linked with hiredis [01].x' <<<"$output" || fail "another reason: $output"
 }
 
 # expect_refused <version>: find_package(redlock <version>) fails, and because of the version.
@@ -176,6 +182,7 @@ fetch_content)
 find_package)
     build_and_run -DREDLOCK_FROM=find_package -DCMAKE_PREFIX_PATH="$REDLOCK_PREFIX" \
         -DREDLOCK_WANTED="$minor_version" -DCMAKE_CXX_STANDARD=23
+    expect_mismatch_detected "$scratch/build/consumer"
     ;;
 tls)
     # With either library; and by pkg-config where that is there.
@@ -212,13 +219,36 @@ wrong_component)
         -DREDLOCK_COMPONENTS=tsl 2>&1); then
         fail 'there is a component tsl'
     fi
-    grep -q "no component 'tsl'; there are asio, boost_asio, compiled, prometheus and tls" <<<"$(tr '\n' ' ' <<<"$output" | tr -s ' ')" ||
+    grep -q "no component 'tsl'; there are asio, boost_asio, compiled, module, prometheus and tls" <<<"$(tr '\n' ' ' <<<"$output" | tr -s ' ')" ||
         fail "another reason: $output"
     ;;
 wrong_version)
     expect_refused 9
     expect_refused "0.$((${minor_version#0.} + 1))"
-    expect_refused "0.$((${minor_version#0.} - 1)).9"
+    for earlier in 0.1 0.2 0.2.0; do
+        configure -DREDLOCK_FROM=find_package -DCMAKE_PREFIX_PATH="$REDLOCK_PREFIX" -DREDLOCK_WANTED=$earlier
+    done
+    ;;
+two_hiredis)
+    # The compiler must take the headers of the hiredis that is linked. The stand-in is a marked copy of the system's.
+    own=$scratch/own
+    system=$(dirname -- "$(hiredis_headers "$source_dir/include/redlock/hiredis/api.hpp" | sed -n 1p)")
+    mkdir -p -- "$own"/{include,lib}
+    cp -R -- "$system" "$own/include"
+    touch -- "$own/lib/libhiredis.so"
+    echo '#define OWN_HIREDIS true' >>"$own/include/hiredis/hiredis.h"
+    printf '#include <hiredis/hiredis.h>\nstatic_assert(OWN_HIREDIS);\n' >"$own/user.cpp"
+    for way in LAYOUT=subproject LAYOUT=installed_1_0 "hiredis_LIBRARY=$own/lib/libhiredis.so" "hiredis_INCLUDE_DIR=$own/include"; do
+        "$cmake" -S "$here/two_hiredis" -B "$scratch/build" -DCMAKE_PREFIX_PATH="$REDLOCK_PREFIX" -DOWN="$own" \
+            -ULAYOUT '-Uhiredis_*' "-D$way"
+        "$cmake" --build "$scratch/build" || fail "the system's headers are used with $way"
+    done
+    grep -qxF "hiredis_LIBRARY:FILEPATH=$own/lib/libhiredis.so" "$scratch/build/CMakeCache.txt" || fail "the system's library is used"
+    if [[ ! -e $system/sockcompat.h ]]; then
+        # This is the only directory that hiredis.pc of 1.0 names.
+        found=$(hiredis_headers "$source_dir/include/redlock/hiredis/api.hpp" "-I$own/include/hiredis")
+        [[ $found == */own/include/hiredis/hiredis.h* ]] || fail "with pkg-config's flags it reads $found"
+    fi
     ;;
 hiredis_target)
     # hiredis 1.x brings a CMake package with the target hiredis::hiredis: that one is taken.
@@ -253,6 +283,7 @@ compiled_install)
     if grep -rlF -e "$source_dir" -e "$scratch" -- "$REDLOCK_PREFIX"; then
         fail "the installed files above name the build's directories"
     fi
+    [[ $SHARED == OFF ]] || readelf -d "$REDLOCK_PREFIX"/lib*/libredlock.so | grep -F "soname: [libredlock.so.$minor_version]"
     ;;
 module)
     # import redlock; by CMake where it is new enough, else by hand.
@@ -261,7 +292,12 @@ module)
         "$cmake" -G Ninja -S "$here/module" -B "$scratch/build" -DREDLOCK_SOURCE="$source_dir" \
             -DCMAKE_CXX_COMPILER_LAUNCHER=
         "$cmake" --build "$scratch/build" --target consumer_module
-        "$scratch/build/consumer_module"
+        run_with_node "$scratch/build/consumer_module"
+        "$cmake" --install "$scratch/build" --prefix "$scratch/prefix" >/dev/null
+        "$cmake" -G Ninja -S "$here/module" -B "$scratch/user" -DCMAKE_PREFIX_PATH="$(realpath -- "$scratch/prefix")" \
+            -DCMAKE_CXX_COMPILER_LAUNCHER=
+        "$cmake" --build "$scratch/user"
+        "$scratch/user/consumer_module"
         exit
     fi
     cd -- "$scratch"
@@ -288,12 +324,14 @@ mixed)
 by_hand)
     # Without CMake: the macro for the whole program, and one more source file.
     printf '#include <redlock/src.hpp>\n' >"$scratch/redlock.cpp"
-    for source in "$scratch/redlock.cpp" "$here"/project/{main,other}.cpp; do
+    headers() { "$CXX" -std=c++20 "-I$source_dir/include" "$@" -MM "$scratch/redlock.cpp" | grep -o '[^ ]*[.]hpp' | sort -u; }
+    diff <(headers) <(headers -DREDLOCK_COMPILED) || fail 'with REDLOCK_COMPILED src.hpp lacks the definitions above'
+    for source in "$scratch/redlock.cpp" "$frozen"; do
         "$CXX" -std=c++20 "${strict[@]}" -DREDLOCK_COMPILED "-I$source_dir/include" -c "$source" \
             -o "$scratch/$(basename -- "$source").o"
     done
     "$CXX" "$scratch"/*.o -lhiredis -pthread -o "$scratch/consumer"
-    "$scratch/consumer"
+    run_with_node "$scratch/consumer"
     ;;
 no_hiredis)
     # What users of the compiled library include needs no hiredis to be installed.
@@ -323,10 +361,10 @@ pkg_config)
     eval "flags=($(pkg-config --cflags "$package")) libraries=($(pkg-config "${static[@]}" --libs "$package"))"
     [[ $link != redlock::compiled || " ${flags[*]} " == *' -DREDLOCK_COMPILED '* ]] || fail "no macro: ${flags[*]}"
     compile=(${CMAKE_CXX_COMPILER_LAUNCHER:+"$CMAKE_CXX_COMPILER_LAUNCHER"} "$CXX" "${strict[@]}")
-    "${compile[@]}" "-std=${STANDARDS%%,*}" "${flags[@]}" -c "$here/project/main.cpp" -o "$scratch/main.o"
+    "${compile[@]}" "-std=${STANDARDS%%,*}" "${flags[@]}" -c "$frozen" -o "$scratch/main.o"
     "${compile[@]}" "-std=${STANDARDS##*,}" "${flags[@]}" -c "$here/project/other.cpp" -o "$scratch/other.o"
     "$CXX" "$scratch/main.o" "$scratch/other.o" "${libraries[@]}" -o "$scratch/consumer"
-    LD_LIBRARY_PATH=$(dirname -- "$config"):${LD_LIBRARY_PATH:-} "$scratch/consumer"
+    LD_LIBRARY_PATH=$(dirname -- "$config"):${LD_LIBRARY_PATH:-} run_with_node "$scratch/consumer"
     ;;
 misuse)
     # Each of these must not compile, for the reason in its first line; with RIGHT it does.

@@ -1,11 +1,20 @@
 # SPDX-License-Identifier: Apache-2.0
-# A project that imports the library. REDLOCK_SOURCE is the library's.
+# A project that imports the library: from REDLOCK_SOURCE with the compiler's default extensions, or installed and in
+# a dialect that only the program's target has.
 cmake_minimum_required(VERSION 3.28)
 project(consumer_module LANGUAGES CXX)
-set(CMAKE_CXX_STANDARD 20)
-set(CMAKE_CXX_EXTENSIONS OFF)
-set(REDLOCK_BUILD_COMPILED ON)
-set(REDLOCK_BUILD_MODULE ON)
-add_subdirectory("${REDLOCK_SOURCE}" redlock)
-add_executable(consumer_module main.cpp)
+
+if(REDLOCK_SOURCE)
+  set(REDLOCK_BUILD_COMPILED ON)
+  set(REDLOCK_BUILD_MODULE ON)
+  set(REDLOCK_INSTALL ON)
+  add_subdirectory("${REDLOCK_SOURCE}" redlock)
+  add_executable(consumer_module ../../compat/release_0_2.cpp)
+  target_compile_definitions(consumer_module PRIVATE IMPORT_REDLOCK)
+else()
+  find_package(redlock REQUIRED)
+  add_executable(consumer_module main.cpp)
+  target_compile_features(consumer_module PRIVATE cxx_std_23)
+  set_target_properties(consumer_module PROPERTIES CXX_EXTENSIONS OFF)
+endif()
 target_link_libraries(consumer_module PRIVATE redlock::module)

@@ -2,6 +2,7 @@
 // A program that imports the library, and includes nothing of it.
 #include <chrono>
 #include <cstdio>
+#include <functional>
 #include <stdexcept>
 
 import redlock;
@@ -11,6 +12,7 @@ int main() {
     redlock::Redlock locks{{"redis://127.0.0.1:1", "redis://127.0.0.1:2", "redis://127.0.0.1:3"}};
     const auto lock = locks.try_lock("orders/42", 10s);
     if (lock || lock.error() != redlock::errc::unreachable) return 1;
+    if (redlock::Executor{redlock::AsyncOptions{}.executor}) return 1;
     try {
         const redlock::Redlock none{"http://127.0.0.1"};
         return 1;

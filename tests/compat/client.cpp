@@ -1,0 +1,69 @@
+// SPDX-License-Identifier: Apache-2.0
+// A client that fleet_test.py controls: it reads one command per line and answers with one line.
+// It must compile with the headers of every release.
+//
+//   client NODES [migrated] [never_polls]
+#include <chrono>
+#include <iostream>
+#include <string>
+
+#include <redlock/fencing.hpp>
+#include <redlock/redlock.hpp>
+
+namespace {
+
+using namespace std::chrono_literals;
+
+/// Prints the words in hexadecimal, because a script has several lines.
+void print_command(const std::vector<std::string>& words) {
+    for (const std::string& word : words) {
+        for (const char letter : word) std::cout << std::hex << letter / 16 << letter % 16 << std::dec;
+        std::cout << ' ';
+    }
+}
+
+void run(auto& locks, redlock::Lock& lock, const std::string& command, const std::string& argument) {
+    const auto keep = [&](redlock::Result<redlock::Lock> result) {
+        lock = std::move(result).value();
+        std::cout << lock.fencing_token();
+    };
+    if (command == "try") keep(locks.try_lock(argument, 10min));
+    if (command == "wait") keep(locks.lock(argument, {.ttl = 10min, .wait = 5min}));
+    if (command == "adopt") keep(locks.adopt(redlock::Handoff::parse(argument), 10min));
+    if (command == "extend") lock.extend(10min).value();
+    if (command == "unlock") lock.unlock().value();
+    if (command == "detach") std::cout << lock.detach().str();
+    if (command == "inspect") std::cout << to_string(locks.inspect(argument).value().state);
+    if (command == "fenced")
+        print_command(redlock::fenced_command("fence", std::stoull(argument), {"SET", "data", argument}));
+}
+
+}  // namespace
+
+int main(int argc, char** argv) {
+    redlock::Options options{.node_timeout = 20s, .connect_timeout = 20s};
+    for (int i = 2; i < argc; ++i) {
+        const std::string flag = argv[i];
+        if (flag == "never_polls") {
+            options.retry.cap = 1min;
+            // 0.1 has to retry until it has subscribed. Once it is queued, it sleeps for four times the cap.
+            if (std::string{REDLOCK_VERSION} != "0.1.0")
+                options.retry.decide = [](auto, const auto&) { return 1h; };
+        }
+        if (flag == "migrated") {
+            options.fence_suffix = "fence";
+            options.queue_suffix = "queue";
+        }
+    }
+    redlock::Redlock locks{std::string{argv[1]}, options};
+    redlock::Lock lock;
+    for (std::string command, argument;
+         std::getline(std::cin, command, ' ') && std::getline(std::cin, argument);) {
+        try {
+            run(locks, lock, command, argument);
+        } catch (const redlock::Error& error) {
+            std::cout << error.what();
+        }
+        std::cout << std::endl;
+    }
+}
