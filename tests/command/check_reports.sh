@@ -75,6 +75,8 @@ REDLOCK_PASSWORD=$secret expect 1 '' --nodes "$nodes" run b sh -c 'env | grep -q
 expect 3 'needs a password' --nodes "$nodes" --user alice check
 expect 3 'cannot be read' --nodes "$nodes" --password-file "$directory/none" check
 expect 3 'cannot be read' --nodes-file "$directory/none" check
+expect 3 'file: there is no such file$' --nodes "$nodes" --password-file $secret check
+expect 3 'file: there is no such file$' --nodes-file "redis://:$secret@127.0.0.1:1" check
 REDLOCK_NODES=$plain expect 3 'a time is from 0' --node-timeout -5s check
 
 # A pipe serves every login, and the job gets the rest of it.

@@ -6,6 +6,7 @@
 
 #include <algorithm>
 #include <array>
+#include <cerrno>
 #include <cstdlib>
 #include <exception>
 #include <fstream>
@@ -28,10 +29,21 @@ std::string from_environment(const char* name) {
     return value != nullptr ? value : "";
 }
 
+/// People give the secret itself in place of its file. So the value is shown only if it or its folder exists.
+std::runtime_error unreadable(const std::string& option, const std::string& path) {
+    const auto is_known = [](const std::string& name) {
+        struct stat status {};
+        return ::stat(name.c_str(), &status) == 0 || errno == EACCES;
+    };
+    const bool is_path = is_known(path) || is_known(path.substr(0, path.rfind('/')));
+    return std::runtime_error{option +
+                              (is_path ? ": '" + path + "' cannot be read" : ": there is no such file")};
+}
+
 /// Lines with URIs; empty ones, and those that begin with '#', say nothing.
 std::string nodes_in(const std::string& path) {
     std::ifstream file{path};
-    if (!file) throw std::runtime_error{"--nodes-file: '" + path + "' cannot be read"};
+    if (!file) throw unreadable("--nodes-file", path);
     std::string nodes;
     for (std::string line; std::getline(file, line);) {
         line.erase(0, line.find_first_not_of(" \t"));
@@ -78,7 +90,7 @@ std::string password_in(const std::string& path) {
     std::string line;
     for (char letter = 0; line.size() < read_max && file.get(letter) && letter != '\n';)
         line.push_back(letter);
-    if (!file && !file.eof()) throw std::runtime_error{"--password-file: '" + path + "' cannot be read"};
+    if (!file && !file.eof()) throw unreadable("--password-file", path);
     line.erase(line.find_last_not_of('\r') + 1);
     return line;
 }
