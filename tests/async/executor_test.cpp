@@ -102,6 +102,27 @@ TEST(AsyncExecutor, R18_its_only_thread_may_destroy_the_redlock) {
     EXPECT_TRUE(started.is_done());
 }
 
+TEST(AsyncExecutor, R18_work_that_it_waits_for_may_destroy_the_redlock) {
+    Cluster cluster{1};
+    Options options = brisk();
+    options.io_thread = true;
+    std::optional<Redlock> locks{connect_to(cluster, options)};
+    std::atomic<bool> has_returned{false};
+    const AsyncOptions blocking{[&](std::function<void()> work) {
+        std::thread{std::move(work)}.join();
+        has_returned = true;
+    }};
+    const auto work = [&]() -> Task<> {
+        static_cast<void>(co_await locks->async_try_lock("name", 60s, blocking));
+        locks.reset();
+    };
+    cluster[0].pause();  // so that the coroutine suspends
+    spawn(work());
+    cluster[0].resume();
+    ASSERT_TRUE(becomes_true(has_returned));
+    EXPECT_FALSE(locks);
+}
+
 // Only the thread that renews drives here, so it is the one that finds the call finished.
 TEST(AsyncExecutor, R15_one_that_blocks_delays_no_renewal) {
     Cluster cluster{1};

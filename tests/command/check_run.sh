@@ -144,6 +144,20 @@ kill -KILL "$wrapper"
 await 'the job outlives redlock' has_ended "$(cat "$directory/orphan")"
 expect 0 '' run -w 20s orders/1 true
 
+# --- a promoted node is in quarantine for each new process ----------------------------------------------
+
+start_servers master promoted
+at_master() { redis-cli -s "$directory/master.sock" "$@"; }
+at_promoted() { redis-cli -s "$directory/promoted.sock" "$@"; }
+listens() { port=$((20000 + RANDOM % 10000)) && [[ $(at_master config set port "$port") == OK ]]; }
+is_synced() { [[ $(at_promoted info replication) == *master_link_status:up* ]]; }
+at_master config set bind 127.0.0.1 repl-diskless-sync-delay 0 >/dev/null
+await 'the master finds no port' listens
+at_promoted replicaof 127.0.0.1 "$port" >/dev/null
+await 'the replica does not sync' is_synced
+at_promoted replicaof no one >/dev/null
+expect 0 '^ran$' --nodes "unix://$directory/promoted.sock" --quarantine 1s run -n orders/3 echo ran
+
 # --- nodes: hung, killed, all gone ----------------------------------------------------------------------
 
 kill -STOP "${pids[0]}"

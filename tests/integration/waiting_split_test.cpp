@@ -31,17 +31,21 @@ std::vector<std::uint64_t> sets_of(Cluster& cluster, Redlock& locks) {
 TEST(WaitingSplit, after_a_split_vote_one_node_is_asked_first_and_its_no_is_enough) {
     Cluster cluster{4};
     Options options = polling();
-    options.retry.decide = [](std::uint32_t attempts, const Failure&) {
+    std::string name;
+    std::size_t first = 0;
+    options.retry.decide = [&](std::uint32_t attempts, const Failure&) {
+        // Only after the first attempt, which would break the tie by itself.
+        for (std::size_t n = first; attempts == 1 && n < first + 2; ++n) cluster[n].query({"DEL", name});
         return attempts < 6 ? std::optional{1ms} : std::nullopt;
     };
     auto locks = connect_to(cluster, options);
     std::size_t led = 0;
     for (int i = 0; i < 20; ++i) {  // by the hash of the name, a node that denies leads half of them
-        const std::string name = "name " + std::to_string(i);
+        name = "name " + std::to_string(i);
         // A split is seen where a grant comes before the second no: now of the nodes that answer first, now
         // of the others.
-        const std::size_t first = i % 2 == 0 ? 0 : 2;
-        for (std::size_t n = first; n < first + 2; ++n) cluster[n].query({"SET", name, "theirs"});
+        first = i % 2 == 0 ? 0 : 2;
+        for (RedisServer& node : cluster) node.query({"SET", name, "theirs"});
         const auto before = sets_of(cluster, locks);
         ASSERT_FALSE(got(locks.lock(name, {.ttl = 1h, .wait = 60s})));
         auto sent = sets_of(cluster, locks);

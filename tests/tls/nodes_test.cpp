@@ -400,6 +400,8 @@ TEST_F(TlsNodes, R22_a_certificate_in_a_directory_may_be_empty_for_a_moment) {
     write_file(file, ca_.certificate());
     const auto shared = openssl_tls({.ca_directory = path("")});
     EXPECT_EQ(reason(server.tls_uri(), over_tls(shared)), "");
+    write_file(file, ca_.certificate().substr(0, 200));
+    EXPECT_EQ(reason(server.tls_uri(), over_tls(shared)), "");
     write_file(file, "");
     EXPECT_EQ(reason(server.tls_uri(), over_tls(shared)), "");
 }

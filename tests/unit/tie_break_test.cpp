@@ -6,6 +6,8 @@
 
 #include <chrono>
 #include <cstddef>
+#include <cstdint>
+#include <optional>
 #include <stop_token>
 #include <string>
 
@@ -114,6 +116,34 @@ TEST(TieBreak, R39_the_only_attempt_of_a_call_that_waits_breaks_the_tie_too) {
         split_votes(world, 10ms);
         EXPECT_TRUE(got(locks.lock("name", {.wait = is_limited ? 1000ms : 1ms}))) << is_limited;
     }
+}
+
+TEST(TieBreak, R39_a_policy_that_gives_up_at_once_breaks_the_tie_too) {
+    World world{3};
+    Options options = plain_options();
+    options.retry.decide = [](std::uint32_t, const Failure&) { return std::nullopt; };
+    auto locks = connected_to(world, options);
+    split_votes(world, 10ms);
+    EXPECT_TRUE(got(locks.lock("name", {.wait = 1s})));
+}
+
+TEST(TieBreak, R39_a_key_that_stays_beside_a_dead_node_is_a_holder) {
+    World world{3};
+    auto locks = connected_to(world);
+    world.put(0, "name", "holder");
+    world.refuse(1);
+    const auto lock = locks.try_lock("name", 10s);
+    ASSERT_EQ(lock.error(), errc::contended);
+    EXPECT_FALSE(lock.error().is_split());
+}
+
+TEST(TieBreak, R39_mixed_votes_on_the_plain_set_are_a_split_if_no_time_is_left) {
+    World world{3};
+    auto locks = connected_to(world);
+    split_votes(world, 10s);
+    for (const std::size_t i : {0U, 1U}) world[i]->round_trip = 30ms;
+    const auto lock = locks.try_lock("name", 10s);
+    EXPECT_TRUE(lock.error().is_split());
 }
 
 TEST(TieBreak, a_stop_ends_it) {

@@ -56,14 +56,28 @@ redlock::LockOptions lock_options(const RunSettings& how, const std::stop_token&
     return options;
 }
 
+/// Whether a node sits out a quarantine that starts with each new process. The next run would fare no better.
+bool has_promoted_node(const redlock::Failure& failure) {
+    return std::any_of(failure.nodes().begin(), failure.nodes().end(), [](const redlock::NodeReport& node) {
+        return node.vote == redlock::Vote::quarantined &&
+               node.detail.find("was a replica") != std::string::npos;
+    });
+}
+
 /// A split vote does not mean that another has the lock. So a call that may not wait goes on until somebody
 /// has it, for as long as the keys of a crashed contender last.
 redlock::Result<redlock::Lock> lock_or_see_holder(redlock::Redlock& locks, const std::string& name,
                                                   const redlock::LockOptions& options) {
-    const auto end = Clock::now() + std::min<std::chrono::milliseconds>(options.ttl, 1min) + 1s;
+    const auto patience = std::min<std::chrono::milliseconds>(options.ttl, 1min) + 1s;
+    auto end = Clock::now() + patience;
     for (;;) {
         auto lock = locks.lock(name, options);
-        if (lock || !lock.error().is_split() || options.wait != 0ms || Clock::now() >= end) return lock;
+        if (lock || options.wait != 0ms) return lock;
+        if (lock.error() == redlock::errc::unreachable && has_promoted_node(lock.error())) {
+            end = Clock::now() + patience;
+        } else if (!lock.error().is_split() || Clock::now() >= end) {
+            return lock;
+        }
         std::this_thread::sleep_for(1ms * (std::random_device{}() % 100));
     }
 }

@@ -204,6 +204,7 @@ class Protocol {
         const TimePoint began = round->started;
         Timing timing{round->deadline, began};
         Failure failure = failed_attempt(errc::contended, *claim, *round);
+        if (round->tally.granted() > 0) failure.set_split(true);  // the plain SET has named no holder
         TieBreak tie{engine_.size()};
         attempt.by_script = true;
         while (!names_holder(round->ballots)) {
@@ -237,6 +238,7 @@ class Protocol {
                 failure = failed_attempt(reason, *claim, *round);
             }
         }
+        if (tie.suggests_holder()) failure.set_split(false);
         co_return failure;
     }
 

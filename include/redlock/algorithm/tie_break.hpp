@@ -42,6 +42,19 @@ class TieBreak {
     /// left over from a client that crashed.
     [[nodiscard]] const std::vector<bool>& blocked() const noexcept { return blocked_; }
 
+    /// Whether a key that stays would have a quorum with the nodes that cannot vote. Contenders release their
+    /// keys, so this one is probably the holder's.
+    [[nodiscard]] bool suggests_holder() const noexcept {
+        for (const std::optional<std::int64_t>& holder : holders_) {
+            std::size_t nodes = 0;
+            for (std::size_t i = 0; i < holders_.size(); ++i) {
+                if (blocked_[i] && (!holders_[i] || holders_[i] == holder)) ++nodes;
+            }
+            if (holder && nodes >= quorum_of(holders_.size())) return true;
+        }
+        return false;
+    }
+
     /// `lead`: the lead's vote in the last round.
     [[nodiscard]] Step next(Vote lead, bool was_probe) const noexcept {
         std::size_t usable = 0;

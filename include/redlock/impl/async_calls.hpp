@@ -9,6 +9,7 @@
 #include <memory>
 #include <optional>
 #include <stop_token>
+#include <thread>
 #include <utility>
 
 #include "redlock/engine/call.hpp"
@@ -29,8 +30,9 @@ class AsyncCalls {
     /// While this thread runs a resumed coroutine, or is inside an executor.
     class Resumed {
        public:
-        explicit Resumed(AsyncCalls& calls) noexcept
-            : calls_{calls}, outer_{std::exchange(innermost(), this)} {
+        /// `posters`: see Posted.
+        explicit Resumed(AsyncCalls& calls, const std::atomic<std::size_t>* posters = nullptr) noexcept
+            : calls_{calls}, outer_{std::exchange(innermost(), this)}, posters_{posters} {
             ++calls.unsettled_;
             ++calls.resumed_;
         }
@@ -40,6 +42,15 @@ class AsyncCalls {
             innermost() = outer_;
             --calls_.resumed_;
             --calls_.unsettled_;
+        }
+
+        /// How many on other threads are still posting the work that this thread runs. They may wait for it.
+        [[nodiscard]] static std::size_t posting_here(const AsyncCalls& calls) noexcept {
+            std::size_t count = 0;
+            for (const Resumed* each = innermost(); each != nullptr; each = each->outer_) {
+                if (&each->calls_ == &calls && each->posters_ != nullptr) count += *each->posters_;
+            }
+            return count;
         }
 
         /// How many of these calls go on within this function, on this thread.
@@ -59,6 +70,7 @@ class AsyncCalls {
 
         AsyncCalls& calls_;
         const Resumed* outer_;
+        const std::atomic<std::size_t>* const posters_;
     };
 
     explicit AsyncCalls(Engine<Transport, Clock>& engine) : engine_{engine} {}
@@ -80,7 +92,9 @@ class AsyncCalls {
     [[nodiscard]] Executor tracked(Executor executor) {
         return [this, executor = std::move(executor)](std::function<void()> work) {
             const Resumed inside{*this};
-            executor([posted = std::make_shared<Posted>(*this, std::move(work))] { posted->run(); });
+            const auto posted = std::make_shared<Posted>(*this, std::move(work));
+            executor([posted] { posted->run(); });
+            posted->on_posted();
         };
     }
 
@@ -115,7 +129,8 @@ class AsyncCalls {
     ///
     /// The destructor also waits for the coroutines, since they may use what ends after the Redlock: without
     /// a limit for those that run on other threads, and with the limit above for those that an executor has
-    /// queued, as it may need this thread. Nobody else does, or two coroutines would wait for each other.
+    /// queued, or whose executor is still posting this work, as it may need this thread. Nobody else does, or
+    /// two coroutines would wait for each other.
     void end(bool waits_for_coroutines) noexcept {
         thread_local const AsyncCalls* ending = nullptr;
         if (ending == this) return;  // a coroutine that goes on within this has begun another call
@@ -130,7 +145,8 @@ class AsyncCalls {
             if (std::exchange(left, now_left) != now_left) {
                 until = engine_.now() + engine_.options().node_timeout;
             }
-            const bool may_give_up = !waits_for_coroutines || resumed_ <= here;
+            const std::size_t resumed = resumed_;  // first: a poster leaves this count last
+            const bool may_give_up = !waits_for_coroutines || resumed <= here + Resumed::posting_here(*this);
             if (may_give_up && (engine_.now() - until).count() >= 0) break;
             TaskWaiter::run_one_of(this);
             drive(engine_.now() + std::chrono::milliseconds{1}, true);
@@ -143,7 +159,8 @@ class AsyncCalls {
     /// Work that an executor has: counted until it runs or is dropped.
     class Posted {
        public:
-        Posted(AsyncCalls& calls, std::function<void()> work) : calls_{calls}, work_{std::move(work)} {
+        Posted(AsyncCalls& calls, std::function<void()> work)
+            : calls_{calls}, work_{std::move(work)}, posters_{Resumed::here(calls)} {
             ++calls.unsettled_;
         }
         Posted(const Posted&) = delete;
@@ -152,11 +169,13 @@ class AsyncCalls {
             if (is_queued_) --calls_.unsettled_;
         }
 
+        void on_posted() noexcept { posters_ = 0; }
+
         void run() {
             if (!is_queued_.exchange(false)) return;
             // Taken out, so that an executor that keeps finished work does not keep the client.
             const std::function<void()> work = std::exchange(work_, {});
-            const Resumed resumed{calls_};
+            const Resumed resumed{calls_, poster_ == std::this_thread::get_id() ? nullptr : &posters_};
             --calls_.unsettled_;
             work();
         }
@@ -164,6 +183,8 @@ class AsyncCalls {
        private:
         AsyncCalls& calls_;
         std::function<void()> work_;
+        const std::thread::id poster_ = std::this_thread::get_id();
+        std::atomic<std::size_t> posters_;  ///< the Resumed of that thread, until the executor returns
         std::atomic<bool> is_queued_{true};
     };
 

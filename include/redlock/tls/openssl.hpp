@@ -11,6 +11,7 @@
 #endif
 #include <openssl/bio.h>
 #include <openssl/err.h>
+#include <openssl/pem.h>
 #include <openssl/ssl.h>
 #include <openssl/x509.h>
 #include <openssl/x509v3.h>
@@ -31,6 +32,7 @@ struct FreeOpenssl {
     void operator()(SSL* ssl) const noexcept { SSL_free(ssl); }
     void operator()(SSL_SESSION* session) const noexcept { SSL_SESSION_free(session); }
     void operator()(BIO* bio) const noexcept { BIO_free(bio); }
+    void operator()(X509* certificate) const noexcept { X509_free(certificate); }
 };
 template <class T>
 using OpensslPtr = std::unique_ptr<T, FreeOpenssl>;

@@ -66,6 +66,13 @@ struct FileState {
            name.find_first_not_of("0123456789", 9) == std::string_view::npos;
 }
 
+[[nodiscard]] inline bool has_whole_certificate(const std::string& file) {
+    const OpensslErrors errors;
+    const OpensslPtr<BIO> bio{BIO_new_file(file.c_str(), "r")};
+    char no_passphrase = 0;  // or OpenSSL would ask at the terminal
+    return bio && OpensslPtr<X509>{PEM_read_bio_X509_AUX(bio.get(), nullptr, nullptr, &no_passphrase)};
+}
+
 /// Of all that a context is made of. A certificate in a directory may be written over in place, which the
 /// state of the directory does not show.
 struct FileStates {
@@ -77,14 +84,13 @@ struct FileStates {
     /// Whether a file of trusted certificates was truncated since `before`. OpenSSL accepts that silently in
     /// a directory and in the system's store.
     [[nodiscard]] bool has_truncated_ca(const FileStates& before) const {
-        const auto is_truncated = [](const FileState& now, const FileState& then) {
-            return now != FileState{} && now.size == 0 && then.size > 0;
-        };
         for (const auto& [path, state] : certificates) {
             const auto old = before.certificates.find(path);
-            if (old != before.certificates.end() && is_truncated(state, old->second)) return true;
+            if (old == before.certificates.end() || state.size >= old->second.size) continue;
+            std::error_code gone;
+            if (std::filesystem::is_regular_file(path, gone) && !has_whole_certificate(path)) return true;
         }
-        return is_truncated(files[0], before.files[0]);
+        return files[0] != FileState{} && files[0].size == 0 && before.files[0].size > 0;
     }
 
     void add_certificates(const std::string& directory) {

@@ -128,7 +128,7 @@ class OpensslTls final : public Tls {
         try {
             auto fresh = OpensslContext::read(options_);
             if (context && fresh->files.has_truncated_ca(context->files)) {
-                error = "a file of trusted certificates is empty";
+                error = "a file of trusted certificates is empty or incomplete";
                 return context;
             }
             context = std::move(fresh);

@@ -352,10 +352,12 @@ class Contention {
         co_return false;
     }
 
-    /// Whether the policy allows no attempt after this one, or the wait is shorter than one attempt may be.
+    /// Whether the policy may allow no attempt after this one, or the wait is shorter than one attempt may
+    /// be.
     [[nodiscard]] bool is_last_attempt(const WaiterType& waiter) const {
-        if (waiter.attempts + 1 == engine_.options().retry.max_attempts) return true;
-        return waiter.attempts == 0 && waiter.budget.wait <= waiter.budget.node_timeout;
+        const RetryPolicy& retry = engine_.options().retry;
+        if (waiter.attempts + 1 == retry.max_attempts) return true;
+        return waiter.attempts == 0 && (retry.decide || waiter.budget.wait <= waiter.budget.node_timeout);
     }
 
     /// After an attempt that failed. False: no other may follow.

@@ -56,6 +56,7 @@ class LocalQueues {
         QueueType& queue = queue_of(*waiter.claim);
         queue.insert_behind(queue.last, waiter);
         waiter.queue = &queue;
+        if (queue.first == &waiter && queue.busy.count() > 0 && !is_held(queue)) queue.busy = {};
         if (!queue.yield_until || queue.first != &waiter) return;
         queue.must_yield = (engine_.now() - *queue.yield_until).count() < 0;
         queue.yield_until.reset();
@@ -355,6 +356,10 @@ class LocalQueues {
 
     // All with the mutex held.
 
+    [[nodiscard]] bool is_held(const QueueType& queue) const {
+        return queue.held && queue.held->remaining(engine_.now()).count() > 0;
+    }
+
     /// Whether the waiter has a lease, or is the one to contend. Else it looks again at `looks_at`.
     [[nodiscard]] bool has_turn(WaiterType& waiter) {
         waiter.awaits_turn = false;
@@ -389,8 +394,7 @@ class LocalQueues {
     void call_first(QueueType& queue, Lock& lock) {
         WaiterType* const first = queue.first;
         if (first == nullptr || !first->awaits_turn) return;
-        const bool is_held = queue.held && queue.held->remaining(engine_.now()).count() > 0;
-        if (is_held && (first->looks_at - queue.held->valid_until()).count() <= 0) return;
+        if (is_held(queue) && (first->looks_at - queue.held->valid_until()).count() <= 0) return;
         wake(*first, lock);
     }
 
