@@ -74,6 +74,7 @@ if(REDLOCK_BUILD_COMPILED)
     redlock_compiled
     PROPERTIES EXPORT_NAME compiled
                OUTPUT_NAME redlock
+               DEFINE_SYMBOL "" # unused; without it ccache shares one object between static and shared
                VERSION "${PROJECT_VERSION}"
                SOVERSION "${PROJECT_VERSION_MAJOR}.${PROJECT_VERSION_MINOR}"
                CXX_EXTENSIONS OFF

@@ -135,7 +135,8 @@ leg_bare() { tests/roots/bare.sh 13 examples tests packages; }
 
 leg_matrix() { tests/matrix/run.sh "$jobs"; }
 
-leg_packages() { tests/packages/make.sh shared; }
+# The part bare makes the default packages, with g++ and optimised.
+leg_packages() { CXX=clang++ tests/packages/make.sh shared; }
 
 leg_asan_ubsan() {
     # clang++ compiles them in a third of the time.

@@ -38,10 +38,14 @@ printf 'making the packages ...\n'
 rm -rf -- "$out/_CPack_Packages"
 packages=("$out"/*.deb)
 [[ ${#packages[@]} -eq $count ]] || fail "there are ${#packages[@]} packages, not $count"
+for package in "${packages[@]}"; do
+    [[ $package != *_all.deb || $(dpkg-deb --contents "$package") != */lib/*-linux-* ]] ||
+        fail "$package is for all architectures but has the directory of one"
+done
 [[ ${1:-} == shared ]] || exit 0
 
 printf 'checking them ...\n'
-# CPack always calls ldconfig from scripts; Debian prefers a trigger.
+# CPack always calls ldconfig from scripts; Debian wants the trigger alone.
 lintian --allow-root --fail-on error,warning --suppress-tags maintscript-calls-ldconfig "${packages[@]}" ||
     fail 'lintian objects, see above'
 library=$(dpkg-deb --field libredlock*.deb Package)
