@@ -24,7 +24,8 @@ class Relay {
     /// those of the process that held it first enter the queues when it has to let others come first: until
     /// its subscriptions are there they try by the retry policy.
     void take(bool was_first_holder) {
-        // The first holder has kept it for long, so its process may leave one gap for clients that poll (R40).
+        // The first holder has kept it for long, so its process may leave one gap for clients that poll
+        // (R40).
         const std::chrono::milliseconds gap{was_first_holder ? 50 : 0};
         ++turns_;
         const std::chrono::nanoseconds took = now_ - free_since_;

@@ -146,6 +146,15 @@ TEST(TieBreak, R39_mixed_votes_on_the_plain_set_are_a_split_if_no_time_is_left) 
     EXPECT_TRUE(lock.error().is_split());
 }
 
+TEST(TieBreak, a_wait_that_ends_in_a_split_vote_says_so) {
+    World world{3};
+    auto locks = connected_to(world, with_fencing(true));
+    split_votes(world, 10s);
+    world.put(2, "name", "a third");
+    const auto lock = locks.lock("name", {.wait = 300ms});
+    EXPECT_TRUE(lock.error().is_split());
+}
+
 TEST(TieBreak, a_stop_ends_it) {
     World world{3};
     auto locks = connected_to(world);

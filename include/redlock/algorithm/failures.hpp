@@ -24,6 +24,19 @@ namespace redlock::inline v0_3::detail {
 /// Names the first resources of a claim, and says how many more there are.
 [[nodiscard]] inline std::string describe(const Claim& claim) { return in_quotes(claim.resources); }
 
+/// Whether no holder has a quorum of the votes. If all votes so far favour one, the pending ones count for
+/// it.
+[[nodiscard]] inline bool is_split(const std::vector<Ballot>& ballots) noexcept {
+    std::size_t pending = 0;
+    std::size_t cast = 0;
+    for (const Ballot& ballot : ballots) {
+        if (ballot.vote == Vote::pending) ++pending;
+        if (ballot.vote == Vote::granted || ballot.vote == Vote::denied) ++cast;
+    }
+    const std::size_t most = denials_for_one(ballots);
+    return most + (most == cast ? pending : 0) < quorum_of(ballots.size());
+}
+
 /// The failure of an attempt: says which resource another holds, and for how long.
 [[nodiscard]] inline Failure attempt_failure(errc reason, const Claim& claim,
                                              const std::vector<Ballot>& ballots,
@@ -31,10 +44,8 @@ namespace redlock::inline v0_3::detail {
     std::string what = describe(claim);
     std::int64_t remaining_ms = -1;  // no node has said
     bool is_endless = false;
-    std::size_t pending = 0;
     for (std::size_t i = 0; i < nodes.size(); ++i) {
         const Ballot& ballot = ballots[i];
-        if (ballot.vote == Vote::pending) ++pending;
         if (ballot.vote != Vote::denied || ballot.values.size() < 2) continue;
         if (ballot.values[1] < 0) {  // as PTTL says it
             is_endless = true;
@@ -48,8 +59,7 @@ namespace redlock::inline v0_3::detail {
     }
     Failure failure{reason, std::move(what), std::move(nodes)};
     failure.set_attempts(1);
-    failure.set_split(reason == errc::contended &&
-                      denials_for_one(ballots) + pending < quorum_of(ballots.size()));
+    failure.set_split(reason == errc::contended && is_split(ballots));
     if (remaining_ms >= 0 && !is_endless) {
         failure.set_holder_remaining(std::chrono::milliseconds{remaining_ms});
     }
