@@ -53,7 +53,6 @@ using redlock::to_string;
 using redlock::Vote;
 
 // looking at nodes
-using redlock::CertificateDates;
 using redlock::CheckReport;
 using redlock::Finding;
 using redlock::Inspection;

@@ -47,6 +47,7 @@ expect_report 'lost updates' --break quorum --break fence
 expect_report 'has ended by itself, by signal 6' --break crash
 
 printf 'redlock_chaos, interrupted\n'
+: >"$directory/output" # or grep may read that of the last run
 "$program" --seconds 60 >"$directory/output" 2>&1 &
 child=$!
 deadline=$((SECONDS + 30))
