@@ -111,8 +111,10 @@ Outcome in_memory(std::size_t threads) {
         [&](bool) { lock.unlock(); });
 }
 
-Outcome by_redlock(std::size_t threads, Path path, std::chrono::milliseconds pass_limit) {
+Outcome by_redlock(std::size_t threads, Path path, std::chrono::milliseconds pass_limit,
+                   double poll_share = Options{}.poll_share) {
     Options options;
+    options.poll_share = poll_share;
     options.pass_limit = pass_limit;
     Redlock locks{Environment::instance().uris(path, node_count), options};
     const std::string resource = Environment::fresh_resource();
@@ -125,6 +127,7 @@ void measure(benchmark::State& state, std::size_t threads, Path path) {
     while (state.KeepRunning()) {
         const Outcome memory = in_memory(threads);
         const Outcome passing = by_redlock(threads, path, Options{}.pass_limit);
+        const Outcome no_gaps = by_redlock(threads, path, Options{}.pass_limit, 0);
         const Outcome asking = by_redlock(threads, path, 0ms);
         const Outcome alone = by_redlock(1, path, 0ms);
         auto& counters = state.counters;
@@ -132,6 +135,8 @@ void measure(benchmark::State& state, std::size_t threads, Path path) {
         counters["passing_per_s"] = passing.per_s;
         counters["passing_p50_us"] = passing.p50_us;
         counters["passing_p99_us"] = passing.p99_us;
+        counters["no_gaps_p50_us"] = no_gaps.p50_us;
+        counters["no_gaps_p99_us"] = no_gaps.p99_us;
         counters["asking_per_s"] = asking.per_s;
         counters["alone_per_s"] = alone.per_s;
     }

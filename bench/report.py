@@ -330,8 +330,9 @@ def targets_of_passing(results):
     for threads in (8, 64):
         name = f"passing/unix/T{threads}"
         yield f"{threads} threads, one resource: × a lock in memory", results.median(name, "passing_per_s/in_memory_per_s"), 0.40, False
-    tail = results.median("passing/unix/T64", "passing_p99_us/passing_p50_us")
-    yield "64 threads, one resource: p99 of the wait ÷ median", tail, 4.0, True
+    # The fairness of the queue. With gaps for pollers, the p99 is the length of a gap.
+    tail = results.median("passing/unix/T64", "no_gaps_p99_us/no_gaps_p50_us")
+    yield "64 threads, one resource, poll_share 0: p99 of the wait ÷ median", tail, 4.0, True
     far = results.median("passing/delayed/T64", "passing_per_s/alone_per_s")
     yield "64 threads, one resource, 0.8 ms each way: × one thread", far, 100, False
     crowds = "contention/crowds"
