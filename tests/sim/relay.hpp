@@ -24,12 +24,11 @@ class Relay {
     /// those of the process that held it first enter the queues when it has to let others come first: until
     /// its subscriptions are there they try by the retry policy.
     void take(bool was_first_holder) {
-        // The first holder has kept it for long, so its process may leave one gap for clients that poll
-        // (R40).
-        const std::chrono::milliseconds gap{was_first_holder ? 50 : 0};
         ++turns_;
         const std::chrono::nanoseconds took = now_ - free_since_;
-        if (took <= bound_ + gap + (was_first_holder ? interval_ : std::chrono::nanoseconds{0})) return;
+        const auto excess = took - bound_ - (was_first_holder ? interval_ : std::chrono::nanoseconds{0});
+        if (excess.count() > 0) gap_left_ -= excess;
+        if (gap_left_.count() >= 0) return;
         history_.report(Property::progress, "who waited was not called: it took " +
                                                 std::to_string(took.count()) + " ns, for messages of " +
                                                 std::to_string(bound_.count() / delays_max) + " ns each");
@@ -44,6 +43,8 @@ class Relay {
     History& history_;
     std::chrono::nanoseconds bound_;
     std::chrono::nanoseconds interval_;  ///< the longest between two attempts
+    /// The first holder keeps the lock for long, so its process may leave one gap for pollers (R40).
+    std::chrono::nanoseconds gap_left_ = std::chrono::milliseconds{50};
     Instant free_since_{0};
     std::size_t turns_ = 0;
 };

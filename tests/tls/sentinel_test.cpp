@@ -82,8 +82,10 @@ TEST_F(TlsSentinels, one_that_is_far_away_is_asked_again_on_the_same_connection)
 }
 
 TEST_F(TlsSentinels, what_is_wrong_with_tls_is_the_reason) {
-    FakeSentinel plain{{.port = 1}};
-    const Finding without = finding("rediss+sentinel://" + plain.place() + "/main", tls(), 300ms);
+    // It parses nothing: the random bytes of a handshake may contain a line end.
+    const FakeNode plain{FakeNode::Behaviour{}, Family::tcp};
+    const Finding without =
+        finding("rediss+sentinel://127.0.0.1:" + std::to_string(plain.port()) + "/main", tls(), 300ms);
     EXPECT_EQ(without.code, Finding::Code::tls_failed);
     EXPECT_THAT(without.what, HasSubstr("no sentinel"));
     EXPECT_THAT(without.what, HasSubstr("a plain server?"));
