@@ -161,7 +161,7 @@ TEST(TieBreak, a_stop_ends_it) {
     split_votes(world, 10s);
     std::stop_source stop;
     world[0]->says = [&](const Request& request) -> std::optional<ScriptedReply> {
-        if (kind_of(request) == "probe") stop.request_stop();
+        if (kind_of(request) == "probe") world.before_telling = [&] { stop.request_stop(); };
         return std::nullopt;
     };
     const auto lock = locks.lock("name", {.stop = stop.get_token()});
