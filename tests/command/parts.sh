@@ -6,7 +6,7 @@
 # shellcheck source=examples/check_parts.sh
 source "$(dirname -- "${BASH_SOURCE[0]}")/../../examples/check_parts.sh"
 
-redlock=$1
+redlock=$(realpath -- "$1")
 start_servers node1 node2 node3
 export REDLOCK_NODES=unix://$directory/node1.sock,unix://$directory/node2.sock,unix://$directory/node3.sock
 

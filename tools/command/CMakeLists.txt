@@ -1,8 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 # The program `redlock`, with its manual page and its completions: the component tools. It has the library in it.
 
-set(sources main.cpp settings.cpp run.cpp job.cpp reports.cpp watch.cpp)
+file(GLOB_RECURSE sources CONFIGURE_DEPENDS main.cpp reports/*.cpp run/*.cpp settings/*.cpp)
 add_executable(redlock_command ${sources})
+target_include_directories(redlock_command PRIVATE "${CMAKE_CURRENT_SOURCE_DIR}")
 set_source_files_properties(${sources} PROPERTIES COMPILE_DEFINITIONS REDLOCK_COMPILED)
 target_link_libraries(redlock_command PRIVATE redlock::redlock CLI11::CLI11 redlock_development)
 if(TARGET redlock_compiled)

@@ -42,6 +42,9 @@ struct Settings {
 /// throws has a password.
 [[nodiscard]] redlock::Redlock connect(const Settings& settings);
 
+/// Replaces the names of the library's options with the command's flags.
+[[nodiscard]] std::string in_our_words(std::string text);
+
 /// Writes a line about redlock itself to standard error.
 void say(const std::string& text);
 /// The texts of the library say that they are of redlock already.

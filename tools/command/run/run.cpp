@@ -19,9 +19,9 @@
 
 #include <redlock/redlock.hpp>
 
-#include "commands.hpp"
-#include "job.hpp"
-#include "signals.hpp"
+#include "run/job.hpp"
+#include "run/run.hpp"
+#include "run/signals.hpp"
 
 namespace command {
 namespace {

@@ -15,8 +15,8 @@
 
 #include <redlock/redlock.hpp>
 
-#include "commands.hpp"
-#include "table.hpp"
+#include "reports/reports.hpp"
+#include "reports/table.hpp"
 
 namespace command {
 namespace {

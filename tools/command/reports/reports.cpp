@@ -13,27 +13,12 @@
 
 #include <redlock/redlock.hpp>
 
-#include "commands.hpp"
-#include "table.hpp"
+#include "reports/reports.hpp"
+#include "reports/table.hpp"
 
 namespace command {
 
 namespace {
-
-/// What the library calls an option has another name here.
-std::string in_our_words(std::string text) {
-    constexpr std::array<std::pair<std::string_view, std::string_view>, 4> names{
-        {{"Options::restart_quarantine", "--quarantine"},
-         {"restart_quarantine", "--quarantine"},
-         {"Options::credentials", "--password-file"},
-         {"TlsOptions::ca_file", "--ca"}}};
-    for (const auto& [theirs, ours] : names) {
-        for (std::size_t at = text.find(theirs); at != std::string::npos; at = text.find(theirs, at)) {
-            text.replace(at, theirs.size(), ours);
-        }
-    }
-    return text;
-}
 
 /// Of a node that answered: whether it has the lock. Else why not.
 std::string answer_of(const redlock::Inspection::Node& node) {

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "settings.hpp"
+#include "settings/settings.hpp"
 
 #include <sys/stat.h>
 #include <unistd.h>
@@ -143,6 +143,20 @@ void add_tls(redlock::Options& options, const Settings& settings, const std::str
 }
 
 }  // namespace
+
+std::string in_our_words(std::string text) {
+    constexpr std::array<std::pair<std::string_view, std::string_view>, 4> names{
+        {{"Options::restart_quarantine", "--quarantine"},
+         {"restart_quarantine", "--quarantine"},
+         {"Options::credentials", "--password-file"},
+         {"TlsOptions::ca_file", "--ca"}}};
+    for (const auto& [theirs, ours] : names) {
+        for (std::size_t at = text.find(theirs); at != std::string::npos; at = text.find(theirs, at)) {
+            text.replace(at, theirs.size(), ours);
+        }
+    }
+    return text;
+}
 
 void say_error(const std::exception& error) {
     const std::string text = error.what();

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "job.hpp"
+#include "run/job.hpp"
 
 #include <signal.h>
 #include <sys/prctl.h>
@@ -14,7 +14,7 @@
 #include <system_error>
 #include <utility>
 
-#include "settings.hpp"
+#include "settings/settings.hpp"
 
 extern "C" char** environ;  // NOLINT(readability-redundant-declaration)
 

@@ -8,7 +8,7 @@
 #include <string>
 #include <vector>
 
-#include "signals.hpp"
+#include "run/signals.hpp"
 
 namespace command {
 

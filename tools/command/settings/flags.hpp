@@ -1,0 +1,66 @@
+// SPDX-License-Identifier: Apache-2.0
+// The flags that all subcommands share.
+#pragma once
+
+#include <map>
+#include <string>
+#include <vector>
+
+#include <CLI/CLI.hpp>
+
+#include "settings/settings.hpp"
+
+namespace command {
+
+/// "500ms", "10s", "1m", "2h"; a number alone is seconds, as with flock(1).
+inline const CLI::Validator time_in_seconds =
+    CLI::AsNumberWithUnit{std::map<std::string, double>{{"ms", 0.001}, {"s", 1}, {"m", 60}, {"h", 3600}}}
+        .description("");
+
+/// The parser takes "[a,b]" for a list of two words. So such a word gets a mark, which is taken off
+/// afterwards.
+inline constexpr char mark = '\x01';
+
+inline std::vector<std::string> marked(int argc, char** argv) {
+    std::vector<std::string> words;
+    for (int i = argc - 1; i > 0; --i) {  // as the parser wants them
+        const std::string word = argv[i];
+        words.push_back(word.starts_with('[') && word.ends_with(']') ? mark + word : word);
+    }
+    return words;
+}
+
+inline std::vector<std::string> unmarked(std::vector<std::string> words) {
+    for (std::string& word : words) {
+        if (word.starts_with(mark)) word.erase(0, 1);
+    }
+    return words;
+}
+
+inline void add_settings(CLI::App& app, Settings& all) {
+    app.add_option("--nodes", all.nodes, "URIs with commas between them; or the variable REDLOCK_NODES")
+        ->type_name("URI,URI,...");
+    app.add_option("--nodes-file", all.nodes_file, "a file with the URIs of the nodes")->type_name("FILE");
+    app.add_option("--user", all.user, "log in as this user; or REDLOCK_USER")->type_name("NAME");
+    app.add_option("--password-file", all.password_file,
+                   "its first line is the password; or REDLOCK_PASSWORD")
+        ->type_name("FILE");
+    app.add_option("--node-timeout", all.node_timeout_s, "how long a node may take to answer (500ms)")
+        ->transform(time_in_seconds)
+        ->type_name("TIME");
+    app.add_option("--quarantine", all.quarantine_s,
+                   "a node that restarted less than this ago does not vote; needed for redis+sentinel://")
+        ->transform(time_in_seconds)
+        ->type_name("TIME");
+    app.add_option("--ca", all.ca, "the CAs that sign the nodes' certificates, for rediss://")
+        ->type_name("FILE");
+    auto* cert = app.add_option("--cert", all.cert, "our certificate")->type_name("FILE");
+    auto* key = app.add_option("--key", all.key, "its key")->type_name("FILE");
+    cert->needs(key);
+    key->needs(cert);
+    app.add_option("--server-name", all.server_name, "the name in the nodes' certificates")
+        ->type_name("NAME");
+    app.add_flag("-v,--verbose", all.verbosity, "say what happens; twice: each attempt too");
+}
+
+}  // namespace command
