@@ -66,7 +66,7 @@ void refuse_passwords(const std::string& nodes) {
     }
 }
 
-std::string nodes_of(const Settings& settings) {
+std::string uris_of(const Settings& settings) {
     if (!settings.nodes.empty()) {
         refuse_passwords(settings.nodes);
         return settings.nodes;
@@ -101,8 +101,7 @@ bool is_regular_file(const std::string& path) {
 }
 
 /// A regular password file is read for each login, so that it can be rotated. A pipe can be read only once.
-redlock::CredentialsFunction credentials_of(const Settings& settings, const std::string& nodes) {
-    const redlock::Endpoints all = std::string_view{nodes};
+redlock::CredentialsFunction credentials_of(const Settings& settings, const redlock::Endpoints& all) {
     const bool has_passwords = std::any_of(all.list().begin(), all.list().end(),
                                            [](const auto& node) { return !node.password().empty(); });
     if (has_passwords && !(settings.password_file.empty() && settings.user.empty())) {
@@ -125,9 +124,10 @@ redlock::CredentialsFunction credentials_of(const Settings& settings, const std:
     return [user, password](const redlock::Endpoint&) { return redlock::Credentials{user, password}; };
 }
 
-void add_tls(redlock::Options& options, const Settings& settings, const std::string& nodes) {
+void add_tls(redlock::Options& options, const Settings& settings, const redlock::Endpoints& nodes) {
+    const bool uses_tls = std::ranges::any_of(nodes.list(), &redlock::Endpoint::uses_tls);
 #ifdef REDLOCK_COMMAND_TLS
-    if (nodes.find("rediss") == std::string::npos) {
+    if (!uses_tls) {
         if (settings.ca.empty() && settings.cert.empty() && settings.server_name.empty()) return;
         throw std::invalid_argument{"--ca, --cert and --server-name are for nodes with rediss://"};
     }
@@ -137,7 +137,7 @@ void add_tls(redlock::Options& options, const Settings& settings, const std::str
                                         .server_name = settings.server_name});
 #else
     static_cast<void>(options);
-    if (nodes.find("rediss") == std::string::npos && settings.ca.empty()) return;
+    if (!uses_tls && settings.ca.empty()) return;
     throw std::invalid_argument{"this redlock was built without OpenSSL, and knows no TLS"};
 #endif
 }
@@ -183,9 +183,12 @@ std::string owner_of_this_process() {
     return host + ":" + std::to_string(::getpid());
 }
 
-redlock::Redlock connect(const Settings& settings) {
-    const std::string nodes = nodes_of(settings);
+redlock::Endpoints nodes_of(const Settings& settings) { return uris_of(settings); }
+
+redlock::Options options_of(const Settings& settings, const redlock::Endpoints& nodes) {
     redlock::Options options;
+    options.fence_suffix = settings.fence_suffix;
+    options.queue_suffix = settings.queue_suffix;
     options.node_timeout = milliseconds_of(settings.node_timeout_s);
     if (settings.quarantine_s >= 0) options.restart_quarantine = milliseconds_of(settings.quarantine_s);
     options.client_name = "redlock-command";
@@ -201,7 +204,12 @@ redlock::Redlock connect(const Settings& settings) {
                 say(std::string{text});  // LogObserver::on_not_acquired(); run() says it itself
         },
         least);
-    return redlock::Redlock{std::string_view{nodes}, options};
+    return options;
+}
+
+redlock::Redlock connect(const Settings& settings) {
+    const redlock::Endpoints nodes = nodes_of(settings);
+    return redlock::Redlock{nodes, options_of(settings, nodes)};
 }
 
 }  // namespace command

@@ -6,6 +6,7 @@
 #include <exception>
 #include <string>
 
+#include <redlock/endpoint.hpp>
 #include <redlock/options.hpp>
 #include <redlock/redlock.hpp>
 
@@ -30,12 +31,18 @@ struct Settings {
     double node_timeout_s = 0.5;
     double quarantine_s = -1;  ///< below 0: not set
     int verbosity = 0;
+    std::string fence_suffix = redlock::Options::defaults().fence_suffix;
+    std::string queue_suffix = redlock::Options::defaults().queue_suffix;
 };
 
 [[nodiscard]] std::chrono::milliseconds milliseconds_of(double seconds);
 
 /// Who holds a lock: "host:process id".
 [[nodiscard]] std::string owner_of_this_process();
+
+/// The two halves of connect(). They start no thread. Call each once, because a file may be a pipe.
+[[nodiscard]] redlock::Endpoints nodes_of(const Settings& settings);
+[[nodiscard]] redlock::Options options_of(const Settings& settings, const redlock::Endpoints& nodes);
 
 /// A Redlock on the nodes. What its observer says goes to standard error: errors, and more with --verbose.
 /// Throws std::invalid_argument or std::runtime_error where the settings cannot be used; no text that it
