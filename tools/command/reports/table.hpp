@@ -10,7 +10,7 @@
 #include <utility>
 #include <vector>
 
-#include <redlock/inspect.hpp>
+#include "reports/holder.hpp"
 
 namespace command {
 
@@ -44,25 +44,5 @@ class Table {
     std::vector<Row> rows_;
     std::vector<std::size_t> widths_;
 };
-
-/// "12.3 s".
-[[nodiscard]] inline std::string seconds(std::chrono::milliseconds time) {
-    if (time < std::chrono::milliseconds{0} || time == redlock::forever) return "no end";
-    const std::int64_t tenths = time.count() / 100;
-    return std::to_string(tenths / 10) + "." + std::to_string(tenths % 10) + " s";
-}
-
-/// Who it is, where it says that.
-[[nodiscard]] inline std::string holder_of(const std::string& digest, const std::string& owner) {
-    return owner.empty() ? digest : owner;
-}
-
-[[nodiscard]] inline std::string summary_of(const redlock::Inspection& seen) {
-    using State = redlock::Inspection::State;
-    if (seen.state == State::held) {
-        return "held by " + holder_of(seen.holder, seen.owner) + ", for " + seconds(seen.remaining) + " more";
-    }
-    return seen.state == State::available ? "available" : "undecided: no quorum of the nodes agrees";
-}
 
 }  // namespace command

@@ -1,0 +1,81 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "reports/holder.hpp"
+
+#include <algorithm>
+#include <array>
+#include <cstdint>
+#include <ctime>
+#include <map>
+
+#include <redlock/text/printable.hpp>
+
+namespace command {
+
+using namespace std::chrono_literals;
+using redlock::Inspection;
+using redlock::detail::joined;
+
+WallTime wall_now() {
+    return std::chrono::floor<std::chrono::microseconds>(std::chrono::system_clock::now());
+}
+
+std::string local_time(WallTime time, const char* format) {
+    const std::time_t whole = time.time_since_epoch() / 1s;
+    std::tm parts{};
+    ::localtime_r(&whole, &parts);
+    std::array<char, 32> text{};
+    return {text.data(), std::strftime(text.data(), text.size(), format, &parts)};
+}
+
+std::string seconds(std::chrono::milliseconds time) {
+    if (time < 0ms || time == redlock::forever) return "no end";
+    return joined({time / 1s, ".", time / 100ms % 10, " s"});
+}
+
+std::string age_of(WallTime time) {
+    const auto age = std::max(wall_now() - time, 0us);
+    const auto two_digits = [](std::int64_t number) { return joined({number / 10, number % 10}); };
+    if (age < 1min) return joined({age / 1s, "s"});
+    if (age < 1h) return joined({age / 1min, "m", two_digits(age / 1s % 60), "s"});
+    if (age < 24h) return joined({age / 1h, "h", two_digits(age / 1min % 60), "m"});
+    return joined({age / 24h, "d", two_digits(age / 1h % 24), "h"});
+}
+
+std::string holder_of(const std::string& digest, const std::string& owner) {
+    return redlock::detail::printable(owner.empty() ? digest : owner);
+}
+
+std::size_t votes_for(const Inspection& seen, const std::string& digest) {
+    const auto has_it = [&](const auto& node) { return !digest.empty() && node.holder == digest; };
+    return static_cast<std::size_t>(std::count_if(seen.nodes.begin(), seen.nodes.end(), has_it));
+}
+
+// An acquire sets the counter to its wall clock in microseconds, and renewals keep that value. Only a token
+// with an owner and a ttl is known to come from this library. Beside any other key the counter may be stale.
+std::optional<WallTime> held_since(const Inspection& seen) {
+    if (seen.owner.empty() || seen.remaining == redlock::forever) return std::nullopt;
+    constexpr WallTime earliest{1'600'000'000s};  // a smaller counter was not set from a working clock
+    constexpr auto clock_skew = 2s;
+    std::map<std::uint64_t, std::size_t> votes;
+    for (const auto& node : seen.nodes) {
+        if (node.holder != seen.holder || ++votes[node.fence] <= seen.nodes.size() / 2) continue;
+        const WallTime time{std::chrono::microseconds{node.fence}};
+        if (time >= earliest && time <= wall_now() + clock_skew) return time;
+    }
+    return std::nullopt;
+}
+
+std::string summary_of(const Inspection& seen) {
+    if (seen.state == Inspection::State::available) return "available";
+    if (seen.state == Inspection::State::undecided) return "undecided: no quorum of the nodes agrees";
+    std::string text = "held by " + holder_of(seen.holder, seen.owner);
+    if (seen.remaining == redlock::forever) return text + ", but the key has no ttl and will never expire";
+    text += ", for " + seconds(seen.remaining) + " more";
+    if (const auto since = held_since(seen)) {
+        const bool is_today = local_time(*since, "%F") == local_time(wall_now(), "%F");
+        text += ", since " + local_time(*since, is_today ? "%T" : "%F %T") + " (" + age_of(*since) + " ago)";
+    }
+    return text;
+}
+
+}  // namespace command

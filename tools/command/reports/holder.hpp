@@ -1,0 +1,40 @@
+// SPDX-License-Identifier: Apache-2.0
+// Describes who holds a lock, since when, and for how much longer.
+#pragma once
+
+#include <chrono>
+#include <cstddef>
+#include <optional>
+#include <string>
+
+#include <redlock/inspect.hpp>
+
+namespace command {
+
+/// Microseconds, because the largest fencing counters do not fit into the system clock's nanoseconds.
+using WallTime = std::chrono::sys_time<std::chrono::microseconds>;
+
+[[nodiscard]] WallTime wall_now();
+
+/// Formats a time in the local time zone, as strftime() does.
+[[nodiscard]] std::string local_time(WallTime time, const char* format);
+
+/// "12.3 s", or "no end" for a key without a ttl.
+[[nodiscard]] std::string seconds(std::chrono::milliseconds time);
+
+/// The time since then: "7s", "5m12s", "3h05m", "2d04h".
+[[nodiscard]] std::string age_of(WallTime time);
+
+/// The owner if the token names one, otherwise the token's digest.
+[[nodiscard]] std::string holder_of(const std::string& digest, const std::string& owner);
+
+/// Counts the nodes that have the token with this digest.
+[[nodiscard]] std::size_t votes_for(const redlock::Inspection& seen, const std::string& digest);
+
+/// When the holder acquired the lock, by its own clock. Empty if the fencing counters do not show that.
+[[nodiscard]] std::optional<WallTime> held_since(const redlock::Inspection& seen);
+
+/// One printable line: "held by app1:4711, for 29.6 s more, since 03:00:02 (5m12s ago)".
+[[nodiscard]] std::string summary_of(const redlock::Inspection& seen);
+
+}  // namespace command
