@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: Apache-2.0
-# redlock run: exit statuses, signals, and what becomes of the job when the lock is lost or redlock dies.
+# redlock run: its command line and its exit statuses.
+# shellcheck disable=SC2016  # the jobs expand their own variables
 set -euo pipefail
 
 # shellcheck source=tests/command/parts.sh
@@ -8,161 +9,79 @@ source "$(dirname -- "${BASH_SOURCE[0]}")/parts.sh"
 
 # --- exit statuses --------------------------------------------------------------------------------------
 
-# shellcheck disable=SC2016  # for the job to expand
 expect 0 'name=orders/1 token=[1-9][0-9]+$' run orders/1 -- sh -c 'echo "name=$REDLOCK_NAME token=$REDLOCK_FENCING_TOKEN"'
 expect 7 '' run orders/1 sh -c 'exit 7'
 expect 0 '^\[0-9\],\[a,b\],\[\],--,-x,$' run orders/1 -- sh -c 'printf "%s," "$@"' sh '[0-9]' '[a,b]' '[]' -- -x
-# shellcheck disable=SC2016
 expect 0 '^orders/2$' run orders/1 "$redlock" run orders/2 sh -c 'echo "$REDLOCK_NAME"; test "$(env | grep -c ^REDLOCK_NAME=)" = 1'
 expect 0 'ended' run orders/1 sh -c "trap '' CHLD; '$redlock' run orders/2 echo ended"
 expect 143 '' run orders/1 sh -c 'kill -TERM $$'
 expect 127 'there is no such command' run orders/1 no-such-command
 expect 126 'cannot be run' run orders/1 /etc/passwd
 expect 125 'COMMAND is required' run orders/1
-expect 125 'options stand before the NAME' run orders/1 --ttl 5s -- true
+expect 125 'options go before the NAME' run orders/1 --ttl 5s -- true
 expect 125 'the ttl is 1 ms' run --ttl 1ms orders/1 true
 expect 0 '' run orders/1 -- test -- = --
 
-# start <log> <argument>...: sets `wrapper`.
-start() {
-    local log=$1
-    shift
-    "$redlock" "$@" >"$directory/$log" 2>&1 </dev/null &
-    wrapper=$!
-    pids+=("$wrapper")
-}
-ends_with() {
-    local status=0
-    wait "$wrapper" || status=$?
-    [[ $status -eq $1 ]] || fail "it ended with $status, not $1: $(cat -- "$directory"/*.out)"
-}
+printf '#!/bin/sh\r\ntrue\r\n' >"$directory/dos.sh"
+chmod +x "$directory/dos.sh"
+expect 127 'interpreter is missing' run orders/1 "$directory/dos.sh"
 
-# --- a split vote is no holder --------------------------------------------------------------------------
+# The job gets the caller's descriptors, and no others.
+[[ $("$redlock" run a ls /proc/self/fd) == "$(ls /proc/self/fd)" ]] || fail 'the job has other descriptors'
+"$redlock" -vv run a sh -c '! test -e /proc/$$/fd/2' <&- >&- 2>&- || fail 'closed descriptors break the run'
 
-# split_votes <name> <milliseconds>
-split_votes() {
-    for node in 1 2; do redis-cli -s "$directory/node$node.sock" set "$1" "contender$node" px "$2" >/dev/null; done
-}
-split_votes split/1 1200
-expect 0 '^ran$' run -n -E 0 split/1 echo ran
-split_votes split/2 600000
-expect 125 'split vote' run -n -E 0 --ttl 500ms split/2 true
-expect 1 'split vote' run -w 100ms split/2 true
-at_nodes del split/2 >/dev/null
+# --- -c, beside flock -----------------------------------------------------------------------------------
 
-# --- another has the lock -------------------------------------------------------------------------------
-
-start holder.out run --ttl 3s orders/1 sh -c "echo \$\$ >'$directory/job'; exec sleep 1000"
-await 'the job does not run' grep -q . "$directory/job"
-expect 1 '' run -n orders/1 true
-expect 1 '' run -w 200ms orders/1 true
-expect 0 '' run -n -E 0 orders/1 false
-expect 42 'contended' -v run --nonblock --conflict-exit-code 42 orders/1 true
-
-# A signal ends the wait as it would end any program.
-holder=$wrapper
-start waiter.out -vv run orders/1 true
-await 'it does not wait' grep -q "waits for 'orders/1'" "$directory/waiter.out"
-kill -TERM "$wrapper"
-ends_with 143
-
-# A signal that was ignored at the start, as under nohup, stays ignored. Lower numbers are delivered first.
-(
-    trap '' HUP INT USR1
-    exec "$redlock" -vv run orders/1 true
-) >"$directory/nohup.out" 2>&1 &
-wrapper=$!
-pids+=("$wrapper")
-await 'it does not wait' grep -q "waits for 'orders/1'" "$directory/nohup.out"
-for signal in HUP INT USR1 TERM; do kill -"$signal" "$wrapper"; done
-ends_with 143
-
-# --- signals are passed on ------------------------------------------------------------------------------
-
-wrapper=$holder
-kill -TERM "$wrapper"
-ends_with 143
-await 'the job outlives a SIGTERM' has_ended "$(cat "$directory/job")"
-start signals.out run orders/1 bash -c "trap 'exit 5' USR1; echo ready; while :; do sleep 0.05; done"
-await 'the job does not run' grep -q ready "$directory/signals.out"
-kill -USR1 "$wrapper"
-ends_with 5
-is_held orders/1 && fail 'the lock outlives the job'
-
-# It is the job that is stopped, and the lock is renewed meanwhile.
-start stopped.out run --ttl 2s orders/1 sh -c "echo \$\$ >'$directory/stopped'; exec sleep 1000"
-await 'the job does not run' grep -q . "$directory/stopped"
-kill -TSTP "$wrapper"
-await 'the job is not stopped' grep -q '^State:.T' "/proc/$(cat "$directory/stopped")/status"
-grep -q '^State:.T' "/proc/$wrapper/status" && fail 'redlock is stopped'
-kill -CONT "$wrapper"
-await 'the job does not go on' grep -q '^State:.S' "/proc/$(cat "$directory/stopped")/status"
-kill -TERM "$wrapper"
-ends_with 143
-
-# --- the lock is lost -----------------------------------------------------------------------------------
-
-# The whole group is ended, those too that do not want to be.
-start lost.out run --ttl 2s --kill-after 300ms orders/1 \
-    bash -c "trap '' TERM; (exec sleep 1000) & echo \$! >'$directory/child'; echo ready; wait; sleep 1000"
-await 'the job does not run' grep -q ready "$directory/lost.out"
-at_nodes del orders/1 >/dev/null
-ends_with 124
-grep -q "the lock 'orders/1' is lost" "$directory/lost.out" || fail 'it does not say that the lock was lost'
-await 'a child of the job outlives the lock' has_ended "$(cat "$directory/child")"
-
-# A job that ends well all the same has not succeeded.
-start clean.out run --ttl 2s orders/1 bash -c "trap 'exit 0' TERM; echo ready; while :; do sleep 0.05; done"
-await 'the job does not run' grep -q ready "$directory/clean.out"
-at_nodes del orders/1 >/dev/null
-ends_with 124
-
-# Without CAP_KILL, root may not signal another user's process: the situation of a user whose job runs under sudo.
-unprivileged=(setpriv --bounding-set -kill --inh-caps -kill)
-if [[ $EUID -eq 0 ]] && "${unprivileged[@]}" setpriv --reuid 65534 true 2>/dev/null; then
-    # shellcheck disable=SC2016  # for the job to expand
-    for launch in 'exec "$@"' '"$@" & wait'; do
-        : >"$directory/other"
-        "${unprivileged[@]}" "$redlock" run --ttl 2s --kill-after 100ms orders/1 sh -c "$launch" sh \
-            setpriv --reuid 65534 sh -c 'echo $$; exec sleep 100' >"$directory/other" 2>"$directory/other.out" </dev/null &
-        wrapper=$!
-        pids+=("$wrapper")
-        await 'the job does not run' grep -q . "$directory/other"
-        pids+=("$(cat "$directory/other")")
-        at_nodes del orders/1 >/dev/null
-        await "$launch: it does not say that the job survives" grep -q 'cannot end the command' "$directory/other.out"
-        kill -KILL "${pids[-1]}"
-        ends_with 124
+cd "$directory"
+line='echo "$0" | tr a-z A-Z; exit 3'
+for shell in /bin/bash /bin/sh ''; do
+    for flag in -c --command; do
+        SHELL=$shell expect 3 "^$(SHELL=$shell flock -x a "$flag" "$line")\$" run -x a "$flag" "$line"
     done
-fi
+done
+export SHELL=/bin/sh
+expect 0 '^before$' run -c 'echo before' a
+expect 0 '' run a -c '[ a,b = a,b ]'
+expect 0 '' run -c '[ a,b = a,b ]' a
+expect 125 'one quoted shell line' run a -c echo two words
+expect 125 'needs an argument' run a -c
+expect 127 'put -c before it' run a 'echo hello'
 
-# --- redlock dies ---------------------------------------------------------------------------------------
+# --- several names --------------------------------------------------------------------------------------
 
-start killed.out run --ttl 2s orders/1 sh -c "echo \$\$ >'$directory/orphan'; exec sleep 1000"
-await 'the job does not run' grep -q . "$directory/orphan"
-kill -KILL "$wrapper"
-await 'the job outlives redlock' has_ended "$(cat "$directory/orphan")"
-expect 0 '' run -w 20s orders/1 true
+at_nodes set '{b}:redlock-fence' 8000000000000000 px 100000 >/dev/null
+expect 0 '^a b \[c,d\] 8000000000000001$' run --also b a --also '[c,d]' \
+    -c 'echo "$REDLOCK_NAME $REDLOCK_NAME_2 $REDLOCK_NAME_3 $REDLOCK_FENCING_TOKEN_2"'
+expect 0 '^b: held' run a --also=b -- "$redlock" inspect b
+expect 0 '^none$' run a --also b "$redlock" run c -c 'echo "${REDLOCK_FENCING_TOKEN_2-none}"'
+at_nodes set b other px 100000 >/dev/null
+expect 1 "another client holds 'b'" -v run -n a --also b true
+expect 0 '' run -n a true
+expect 127 'write --also second-name' run a second-name -- true
 
-# --- a promoted node is in quarantine for each new process ----------------------------------------------
+# --- --hold ---------------------------------------------------------------------------------------------
 
-start_servers master promoted
-at_master() { redis-cli -s "$directory/master.sock" "$@"; }
-at_promoted() { redis-cli -s "$directory/promoted.sock" "$@"; }
-listens() { port=$((20000 + RANDOM % 10000)) && [[ $(at_master config set port "$port") == OK ]]; }
-is_synced() { [[ $(at_promoted info replication) == *master_link_status:up* ]]; }
-at_master config set bind 127.0.0.1 repl-diskless-sync-delay 0 >/dev/null
-await 'the master finds no port' listens
-at_promoted replicaof 127.0.0.1 "$port" >/dev/null
-await 'the replica does not sync' is_synced
-at_promoted replicaof no one >/dev/null
-expect 0 '^ran$' --nodes "unix://$directory/promoted.sock" --quarantine 1s run -n orders/3 echo ran
+# expires_in <name> <least ms> <most ms>
+expires_in() {
+    local left
+    left=$(at_nodes pttl "$1" | sort -n | sed -n 2p)
+    ((left >= $2 && left <= $3)) || fail "$1 expires in $left ms"
+}
+expect 7 '' run --hold 10m long --also long/2 -c 'exit 7'
+expires_in long 580000 600000
+expires_in long/2 580000 600000
+expect 1 '' run -n long true
+expect 0 '' run --ttl 10m --hold 20s short sleep 0.5
+expires_in short 1 19500
+expect 0 '' run --hold 100ms over sleep 0.2
+expect 0 '' run -n over true
 
-# --- nodes: hung, killed, all gone ----------------------------------------------------------------------
-
-kill -STOP "${pids[0]}"
-expect 0 'still works' run -w 10s orders/2 echo still works
-kill -KILL "${pids[1]}"
-expect 125 'unreachable' run -n orders/2 true
-expect 125 'too few nodes can vote' run -w 3s orders/2 true
-kill -CONT "${pids[0]}"
+# A waiter gets the lock when the time is over, not when the original ttl is.
+begin=$(date +%s%3N)
+start hold.out run --ttl 10m --hold 1s next -c 'echo ready; until test -e go; do sleep 0.02; done'
+says hold.out ready
+start next.out -v run next date +began=%s%3N
+says next.out "waiting for 'next'"
+touch go
+ends_with 0
+(($(sed -n 's/^began=//p' next.out) - begin >= 1000)) || fail 'the waiter got the lock early'

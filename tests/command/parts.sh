@@ -26,4 +26,37 @@ at_nodes() {
 }
 
 is_held() { "$redlock" inspect "$1" | grep -q "^$1: held"; }
-has_ended() { ! kill -0 "$1" 2>/dev/null; }
+has_ended() { ! kill -0 "$1" 2>/dev/null || has_state "$1" Z; }
+has_state() { grep -q "^State:.$2" "/proc/$1/status"; }
+
+# launch <log> <command>...: runs it in the background, and sets `wrapper`.
+launch() {
+    local log=$directory/$1
+    shift
+    : >"$log"
+    "$@" >"$log" 2>&1 </dev/null &
+    wrapper=$!
+    pids+=("$wrapper")
+}
+# start <log> <argument>...: launches redlock.
+start() { launch "$1" "$redlock" "${@:2}"; }
+# says <log> <pattern>: waits for that output.
+says() { await "$1 does not say '$2'" grep -qE -e "$2" "$directory/$1"; }
+# ends_with <status>: waits for `wrapper`.
+ends_with() {
+    local status=0
+    await "it does not end with $1" has_ended "$wrapper"
+    wait "$wrapper" || status=$?
+    [[ $status -eq $1 ]] || fail "it ended with $status, not $1: $(tail -- "$directory"/*.out)"
+}
+
+# run_cases <function>...: runs each, or those that $CASES names.
+run_cases() {
+    local case
+    for case in ${CASES:-"$@"}; do
+        echo "--- $case"
+        before_case
+        "$case"
+    done
+}
+before_case() { :; }

@@ -2,7 +2,12 @@
 // The command line of redlock run.
 #pragma once
 
+#include <chrono>
+#include <cstdlib>
 #include <functional>
+#include <stdexcept>
+#include <string>
+#include <vector>
 
 #include <CLI/CLI.hpp>
 
@@ -11,39 +16,71 @@
 
 namespace command {
 
-/// What stands behind the NAME. The parser leaves a "--" there.
-inline std::vector<std::string> job_of(std::vector<std::string> words) {
-    if (words.front() == "--") words.erase(words.begin());
-    if (words.empty()) throw std::invalid_argument{"there is no command behind --"};
-    if (words.front().starts_with('-')) {
-        throw std::invalid_argument{"'" + words.front() + "' is no command; options stand before the NAME"};
+/// The parser stops at the NAME, and leaves the rest in `how.job`. As in flock(1), -c may follow the name,
+/// and so may --also. A bare second name cannot: `run a git checkout -- file` runs git.
+inline void parse_after_name(RunSettings& how, std::vector<std::string> shell_lines) {
+    std::vector<std::string>& words = how.job;
+    const auto shift = [&] {
+        std::string first = std::move(words.front());
+        words.erase(words.begin());
+        return first;
+    };
+    while (!words.empty() && words.front().starts_with('-')) {
+        const std::string word = shift();
+        if (word == "--") break;
+        const std::string flag = word.substr(0, word.find('='));
+        if (flag != "--also" && flag != "-c" && flag != "--command") {
+            throw std::invalid_argument{"'" + flag + "' is not a command; options go before the NAME"};
+        }
+        if (flag == word && words.empty()) throw std::invalid_argument{flag + " needs an argument"};
+        (flag == "--also" ? how.names : shell_lines)
+            .push_back(flag == word ? shift() : word.substr(flag.size() + 1));
     }
-    return words;
+    if (shell_lines.empty()) {
+        if (words.empty()) throw std::invalid_argument{"a COMMAND is required, or -c and a shell line"};
+        return;
+    }
+    if (shell_lines.size() > 1 || !words.empty()) {
+        throw std::invalid_argument{"-c takes one quoted shell line, and no other COMMAND"};
+    }
+    const char* shell = std::getenv("SHELL");
+    words = {shell != nullptr && *shell != '\0' ? shell : "/bin/sh", "-c", shell_lines.front()};
 }
 
 inline void add_run(CLI::App& app, Settings& settings, RunSettings& how, std::function<int()>& chosen) {
     CLI::App* run = app.add_subcommand("run", "run a command while a lock is held");
-    run->add_option("NAME", how.name, "of the lock")->required();
-    run->add_option("COMMAND", how.job, "and its arguments, behind --")->required();
+    const auto add_time = [run](const char* flag, std::chrono::milliseconds& time, const char* help) {
+        run->add_option_function<double>(
+               flag, [&time](double seconds) { time = milliseconds_of(seconds); }, help)
+            ->transform(time_in_seconds)
+            ->type_name("TIME");
+    };
+    const auto* name = run->add_option("NAME", "the lock")->required();
+    run->add_option("COMMAND", how.job, "the command and its arguments, after --");
     run->positionals_at_end();
-    run->add_option("--ttl", how.ttl_s, "how soon others get the lock when this machine dies (30s)")
-        ->transform(time_in_seconds)
-        ->type_name("TIME");
-    run->add_option("-w,--wait,--timeout", how.wait_s, "wait no longer than this (as long as it takes)")
-        ->transform(time_in_seconds)
-        ->check(CLI::NonNegativeNumber)
-        ->type_name("TIME");
-    run->add_flag("-n,--nonblock", how.is_impatient, "do not wait");
+    const auto* line = run->add_option("-c,--command", "run this line with $SHELL")->type_name("LINE");
+    run->add_option("--also", how.names, "take this lock too, all or none; may be repeated")
+        ->allow_extra_args(false)
+        ->type_name("NAME");
+    const auto* nonblock = run->add_flag("-n,--nonblock,--nb", "give up if another client holds the lock");
+    add_time("-w,--wait,--timeout", how.wait, "wait no longer than this (no limit)");
     run->add_option("-E,--conflict-exit-code", how.conflict_status,
-                    "the exit status where another has the lock (1)")
+                    "the exit status if another client holds the lock (1)")
         ->check(CLI::Range(0, 255))
         ->type_name("NUMBER");
-    run->add_option("--kill-after", how.kill_after_s, "when the lock is lost: from SIGTERM to SIGKILL (5s)")
-        ->transform(time_in_seconds)
-        ->type_name("TIME");
-    run->callback([&] {
-        how.name = unmarked({how.name}).front();
-        how.job = job_of(unmarked(std::move(how.job)));
+    run->add_flag("-x,--exclusive", "the default, as in flock");
+    add_time("--hold", how.hold, "keep the lock at least this long, even if the command ends sooner");
+    add_time("--ttl", how.ttl, "how soon others get the lock if this machine dies (30s)");
+    add_time("--kill-after", how.kill_after, "the time from SIGTERM to SIGKILL if the lock is lost (5s)");
+    run->add_option("--metrics-file", how.metrics_file, "record the run in this textfile for node_exporter")
+        ->type_name("FILE");
+    run->callback([&, name, line, nonblock] {
+        if (how.hold > std::chrono::days{365}) throw std::invalid_argument{"--hold is at most a year"};
+        if (nonblock->count() > 0 && nonblock->as<bool>()) how.wait = {};
+        how.names.insert(how.names.begin(), name->results().front());
+        how.names = unmarked(std::move(how.names));
+        how.job = unmarked(std::move(how.job));
+        parse_after_name(how, unmarked(line->results()));
         chosen = [&] { return command::run(settings, how); };
     });
 }

@@ -1,22 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "run/job.hpp"
 
-#include <signal.h>
 #include <sys/prctl.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <cerrno>
-#include <cstddef>
-#include <cstring>
 #include <string_view>
-#include <system_error>
-#include <utility>
 
 #include "settings/settings.hpp"
-
-extern "C" char** environ;  // NOLINT(readability-redundant-declaration)
 
 namespace command {
 namespace {
@@ -29,95 +22,95 @@ std::vector<char*> pointers_to(std::vector<std::string>& words) {
     return pointers;
 }
 
-/// All but the password, and what is there already: redlock may run within a job of redlock.
-void add_environment(std::vector<std::string>& variables) {
-    const std::size_t own = variables.size();
-    for (char** variable = environ; *variable != nullptr; ++variable) {
-        const std::string_view text{*variable};
-        const std::string_view name = text.substr(0, text.find('=') + 1);
-        const auto is_same = [&](const std::string& other) { return other.starts_with(name); };
-        const auto end = variables.begin() + static_cast<std::ptrdiff_t>(own);
-        if (name == "REDLOCK_PASSWORD=" || std::any_of(variables.begin(), end, is_same)) continue;
-        variables.emplace_back(text);
+/// The job gets neither the password nor the names and tokens of an outer redlock run.
+bool is_inherited(std::string_view variable) {
+    std::string_view name = variable.substr(0, variable.find('='));
+    if (name == "REDLOCK_PASSWORD") return false;
+    const auto separator = name.find_last_not_of("0123456789");
+    if (separator != std::string_view::npos && name[separator] == '_') name = name.substr(0, separator);
+    return name != "REDLOCK_NAME" && name != "REDLOCK_FENCING_TOKEN";
+}
+
+std::optional<Process> signal_each(const std::vector<Process>& processes, int signal) {
+    std::optional<Process> forbidden;
+    for (const Process& process : processes) {
+        const bool is_forbidden = ::kill(process.pid, signal) != 0 && errno == EPERM;
+        if (is_forbidden && !process.is_zombie && !forbidden) forbidden = process;
     }
-}
-
-void write_error(const char* text) noexcept {
-    [[maybe_unused]] const auto written = ::write(STDERR_FILENO, text, std::strlen(text));
-}
-
-/// In the forked child of a program with threads, which may call very little.
-[[noreturn]] void become(char* const* words, char* const* environment) noexcept {
-    ::execvpe(words[0], words, environment);
-    const int error = errno;
-    write_error("redlock: ");
-    write_error(words[0]);
-    write_error(error == ENOENT ? ": there is no such command\n" : ": it cannot be run\n");
-    ::_exit(error == ENOENT ? not_found : cannot_execute);
+    return forbidden;
 }
 
 }  // namespace
 
-Job::Job(const std::vector<std::string>& words, std::vector<std::string> variables, const Signals& signals) {
-    std::vector<std::string> copy = words;
-    add_environment(variables);
-    const std::vector<char*> arguments = pointers_to(copy);
+Job::Job(std::vector<std::string> words, std::vector<std::string> variables, const Signals& signals) {
+    for (char** variable = environ; *variable != nullptr; ++variable) {
+        if (is_inherited(*variable)) variables.emplace_back(*variable);
+    }
+    const std::vector<char*> arguments = pointers_to(words);
     const std::vector<char*> environment = pointers_to(variables);
-    const bool has_terminal = ::tcgetpgrp(STDIN_FILENO) == ::getpgrp();
-    if (has_terminal) terminal_ = STDIN_FILENO;
-    const pid_t parent = ::getpid();
-    pid_ = ::fork();
-    if (pid_ < 0) throw std::system_error{errno, std::generic_category(), "fork"};
+    ::prctl(PR_SET_CHILD_SUBREAPER, 1);
+    pid_ = channel_.fork();  // NOLINT(cppcoreguidelines-prefer-member-initializer): needs the above
     if (pid_ == 0) {
+        // The parent has threads, so only async-signal-safe calls are allowed here.
         ::prctl(PR_SET_PDEATHSIG, SIGKILL);
-        if (::getppid() != parent) ::_exit(failed);  // it had ended before that
-        ::setpgid(0, 0);
-        pid_ = ::getpid();
-        give_terminal();
+        if (!channel_.child.read<bool>()) ::_exit(failed);
         signals.restore();
-        become(arguments.data(), environment.data());
+        ::execvpe(arguments[0], arguments.data(), environment.data());
+        const int error = errno;
+        channel_.child.write(error);
+        ::_exit(error == ENOENT ? not_found : cannot_execute);
     }
-    ::setpgid(pid_, pid_);  // whoever comes first
-    give_terminal();
+    // A new group is not enough. The kernel hangs up a stopped job whose shell has died only if none of its
+    // processes has a parent in another group of the session.
+    ::setsid();
+    channel_.parent.write(true);  // from now on the command may stop its group
 }
 
-Job::~Job() { take_terminal(); }
-
-void Job::give_terminal() const noexcept {
-    if (terminal_ >= 0) ::tcsetpgrp(terminal_, pid_);
-}
-void Job::take_terminal() const noexcept {
-    if (terminal_ >= 0) ::tcsetpgrp(terminal_, ::getpgrp());
-}
-
-void Job::send(int signal) const noexcept { ::kill(-pid_, signal); }
-
-bool Job::has_rest() const noexcept {
-    // As the first process of a container this one inherits those that the job leaves.
-    while (::waitpid(-pid_, nullptr, WNOHANG) > 0) {
-    }
-    return ::kill(-pid_, 0) == 0 || errno == EPERM;
-}
-
-bool Job::is_out_of_reach() const noexcept {
-    const auto is_forbidden = [](pid_t target) { return ::kill(target, 0) != 0 && errno == EPERM; };
-    return is_forbidden(-pid_) || (!status_ && is_forbidden(pid_));
-}
-
-std::optional<int> Job::poll() {
+void Job::reap() noexcept {
     int status = 0;
-    while (!status_ && ::waitpid(pid_, &status, WNOHANG | WUNTRACED) == pid_) {
+    for (pid_t pid = 0; (pid = ::waitpid(-1, &status, WNOHANG | WUNTRACED)) > 0;) {
+        if (pid != pid_ || exit_) continue;
         if (WIFSTOPPED(status)) {
-            if (terminal_ < 0) continue;  // whoever stopped it lets it go on
-            take_terminal();
-            ::raise(SIGSTOP);
-            give_terminal();
-            send(SIGCONT);
+            was_stopped_ = true;
         } else {
-            status_ = WIFSIGNALED(status) ? 128 + WTERMSIG(status) : WEXITSTATUS(status);
+            exit_ = WIFSIGNALED(status) ? Exit::by_signal(WTERMSIG(status)) : Exit{WEXITSTATUS(status)};
+            exec_error_ = channel_.parent.read<int>().value_or(0);
         }
     }
-    return status_;
+}
+
+std::vector<Process> Job::processes() const {
+    std::vector<Process> all = descendants();
+    const auto is_command = [this](const Process& process) { return process.pid == pid_; };
+    if (!exit_ && std::none_of(all.begin(), all.end(), is_command)) {
+        all.push_back({.pid = pid_, .group = ::getpgid(pid_)});  // /proc does not show it
+    }
+    return all;
+}
+
+bool Job::is_foreground(const Process& process) const noexcept {
+    return process.group == callers_group_ || process.group == pid_;
+}
+
+std::optional<Process> Job::forward(int signal, bool went_to_group) const {
+    std::vector<Process> targets = processes();
+    std::erase_if(targets, [&](const Process& process) {
+        return !is_foreground(process) || (went_to_group && process.group == callers_group_);
+    });
+    return signal_each(targets, signal);
+}
+
+std::optional<Process> Job::find_handling(int signal) const {
+    for (const Process& process : processes()) {
+        if (is_foreground(process) && !process.is_zombie && !process.ignores(signal)) return process;
+    }
+    return std::nullopt;
+}
+
+std::optional<Process> Job::signal_all(int signal) const {
+    const std::vector<Process> all = processes();
+    if (all.empty() && signal == SIGKILL && has_children()) kill_unlisted_children();
+    return signal_each(all, signal);
 }
 
 }  // namespace command

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// A command that runs in a process group of its own, so that it can be ended with all that it has started.
+// The job: the user's command and all its descendants.
 #pragma once
 
 #include <sys/types.h>
@@ -8,41 +8,45 @@
 #include <string>
 #include <vector>
 
+#include "run/processes.hpp"
 #include "run/signals.hpp"
 
 namespace command {
 
 class Job {
    public:
-    /// `variables`: "NAME=value", added to the environment. From the main thread, which must not end before
-    /// the job: the kernel kills the job when it does, as after a kill -9. Where this process has the
-    /// terminal, the job gets it.
-    Job(const std::vector<std::string>& words, std::vector<std::string> variables, const Signals& signals);
-    Job(const Job&) = delete;
-    Job& operator=(const Job&) = delete;
-    /// Takes the terminal back.
-    ~Job();
+    /// Starts the command in the current process group, and moves this process to a new session.
+    /// `variables` are "NAME=value". Call it from the main thread: the command dies with the calling thread.
+    Job(std::vector<std::string> words, std::vector<std::string> variables, const Signals& signals);
 
-    /// To the whole group.
-    void send(int signal) const noexcept;
+    /// Reaps the command and the job's orphans. Updates the three values below.
+    void reap() noexcept;
+    /// How the command ended; empty while it runs. Its descendants may outlive it.
+    [[nodiscard]] const std::optional<Exit>& exit() const noexcept { return exit_; }
+    [[nodiscard]] bool was_stopped() const noexcept { return was_stopped_; }
+    /// The errno if the command could not be started, or 0.
+    [[nodiscard]] int exec_error() const noexcept { return exec_error_; }
 
-    /// The exit status, or 128 and the signal that ended it; none: it runs. Where it was stopped from the
-    /// terminal (Ctrl-Z) this process stops too, and both go on together.
-    [[nodiscard]] std::optional<int> poll();
+    /// Signals the job's processes in the caller's and in the command's process group, so daemons are spared.
+    /// Skips the caller's group if that has the signal already. Returns a process that we may not signal.
+    std::optional<Process> forward(int signal, bool went_to_group) const;
+    /// Returns a process that forward() reaches and that does not ignore the signal.
+    [[nodiscard]] std::optional<Process> find_handling(int signal) const;
 
-    /// Whether any process of the group is left.
-    [[nodiscard]] bool has_rest() const noexcept;
-
-    /// Whether we may not signal the command, or any of what is left of its group: it runs as another user.
-    [[nodiscard]] bool is_out_of_reach() const noexcept;
+    /// Signals every process of the job, whatever its group, session or user. Returns one that we may not
+    /// signal.
+    std::optional<Process> signal_all(int signal) const;
 
    private:
-    void give_terminal() const noexcept;
-    void take_terminal() const noexcept;
+    [[nodiscard]] std::vector<Process> processes() const;
+    [[nodiscard]] bool is_foreground(const Process& process) const noexcept;
 
-    int terminal_ = -1;  ///< negative: this process does not have it
-    pid_t pid_ = -1;     ///< and the name of its group
-    std::optional<int> status_;
+    pid_t callers_group_ = ::getpgrp();
+    Channel channel_ = Channel::open();
+    int exec_error_ = 0;
+    pid_t pid_ = -1;
+    std::optional<Exit> exit_;
+    bool was_stopped_ = false;
 };
 
 }  // namespace command

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-// redlock run.
+// redlock run: runs a job while a lock is held.
 #pragma once
 
+#include <chrono>
 #include <string>
 #include <vector>
 
@@ -10,16 +11,25 @@
 namespace command {
 
 struct RunSettings {
-    std::string name{};
+    std::vector<std::string> names{};
     std::vector<std::string> job{};
-    double ttl_s = 30;
-    double wait_s = -1;  ///< below 0: as long as it takes
-    bool is_impatient = false;
+    std::chrono::milliseconds ttl{30'000};
+    std::chrono::milliseconds wait = redlock::forever;
+    std::chrono::milliseconds hold{0};
+    std::chrono::milliseconds kill_after{5'000};
     int conflict_status = 1;
-    double kill_after_s = 5;
+    std::string metrics_file{};
+
+    /// "'a', 'b'"
+    [[nodiscard]] std::string quoted_names() const {
+        std::string text;
+        for (const std::string& name : names)
+            text.append(text.empty() ? "'" : ", '").append(name).append("'");
+        return text;
+    }
 };
 
-/// Runs a job while the lock is held.
+/// Returns the exit status. If a signal killed the job, this process dies of the same signal.
 [[nodiscard]] int run(const Settings& settings, const RunSettings& how);
 
 }  // namespace command

@@ -1,0 +1,97 @@
+#!/usr/bin/env bash
+# SPDX-License-Identifier: Apache-2.0
+# Signals that redlock run receives, and signals that its job dies of.
+# shellcheck disable=SC2016  # the jobs expand their own variables
+set -euo pipefail
+
+# shellcheck source=tests/command/parts.sh
+source "$(dirname -- "${BASH_SOURCE[0]}")/parts.sh"
+cd "$directory"
+
+ignored_signals_stay_ignored() {
+    local show=(grep -E '^Sig(Ign|Blk)' /proc/self/status)
+    [[ $(trap '' HUP INT TSTP && "$redlock" run a "${show[@]}") == "$(trap '' HUP INT TSTP && flock a "${show[@]}")" ]] ||
+        fail 'the job ignores or blocks other signals than under flock'
+    launch nohup.out nohup "$redlock" run a sh -c 'echo ready; exec sleep 100'
+    says nohup.out ready
+    for signal in HUP INT TERM; do kill -"$signal" "$wrapper"; done
+    ends_with 143
+}
+
+# A shell's $? does not tell a signal from an exit status.
+caller_sees_the_signal() {
+    local pair seen
+    for pair in '-15:kill -TERM $$' '-9:kill -KILL $$' '-11:ulimit -c 0; kill -SEGV $$' '-13:kill -PIPE $$' '143:exit 143'; do
+        seen=$(python3 -c 'import subprocess, sys; print(subprocess.call(sys.argv[1:]))' "$redlock" run -n a sh -c "${pair#*:}")
+        [[ $seen == "${pair%%:*}" ]] || fail "the caller sees $seen, not $pair"
+    done
+}
+
+# The job lists the sender of each SIGUSR1, and SIGTERM ends it. Both take the same way, in order.
+each_signal_arrives_once() {
+    cat >count.py <<'END'
+import os, signal, sys
+both = {signal.SIGUSR1, signal.SIGTERM}
+signal.pthread_sigmask(signal.SIG_BLOCK, both)
+if sys.argv[1] == "own-group":
+    os.setpgid(0, 0)
+print("ready", flush=True)
+while (got := signal.sigwaitinfo(both)).si_signo == signal.SIGUSR1:
+    print("got it from", got.si_pid, flush=True)
+END
+    local group target
+    for group in same-group own-group; do
+        for target in '' -; do
+            launch count.out setsid "$redlock" run a python3 count.py $group
+            says count.out ready
+            kill -USR1 -- "$target$wrapper"
+            says count.out 'got it'
+            kill -TERM "$wrapper"
+            ends_with 0
+            [[ $(grep -c 'got it' count.out) -eq 1 ]] || fail "$group, kill ${target}PID: $(cat count.out)"
+        done
+    done
+}
+
+children_clean_up_under_the_lock() {
+    cat >clean.sh <<END
+trap 'sleep 0.3; "$redlock" inspect a; exit' TERM
+echo ready
+while :; do sleep 0.05; done
+END
+    start clean.out run --kill-after 1m a sh -c 'sh clean.sh; true'
+    says clean.out ready
+    kill -TERM "$wrapper"
+    ends_with 143
+    says clean.out '^a: held'
+    expect 0 '' run -n a true
+}
+
+stop_and_continue_reach_the_job() {
+    set -m # the kernel does not stop an orphaned process group
+    start stop.out run a sh -c 'echo $$ >job; echo ready; exec sleep 100'
+    set +m
+    says stop.out ready
+    kill -TSTP "$wrapper"
+    await 'the job is not stopped' has_state "$(<job)" T
+    says stop.out "stopped; the lock 'a' stays held"
+    kill -CONT "$wrapper"
+    await 'the job does not continue' has_state "$(<job)" S
+    kill -TERM "$wrapper"
+    ends_with 143
+}
+
+sigstop_does_not_stop_the_renewal() {
+    start frozen.out run --ttl 1s a sh -c 'echo ready; exec sleep 100'
+    says frozen.out ready
+    pkill -STOP -P "$wrapper" lock-keeper || true
+    expect 1 '' run -w 1.5s a true
+    kill -STOP "$wrapper"
+    expect 1 '' run -w 1.5s a true
+    kill -CONT "$wrapper"
+    kill -TERM "$wrapper"
+    ends_with 143
+}
+
+run_cases ignored_signals_stay_ignored caller_sees_the_signal each_signal_arrives_once children_clean_up_under_the_lock \
+    stop_and_continue_reach_the_job sigstop_does_not_stop_the_renewal

@@ -1,0 +1,187 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "run/acquire.hpp"
+
+#include <algorithm>
+#include <cstddef>
+#include <future>
+#include <map>
+#include <random>
+#include <stop_token>
+#include <string>
+#include <string_view>
+#include <thread>
+#include <utility>
+
+#include "reports/holder.hpp"
+#include "run/processes.hpp"
+
+namespace command {
+namespace {
+
+using namespace std::chrono_literals;
+using redlock::errc;
+using LockResult = redlock::Result<redlock::Lock>;
+
+std::size_t count_nodes(const redlock::Failure& failure, redlock::Vote vote, std::string_view detail) {
+    const auto matches = [&](const redlock::NodeReport& node) {
+        return node.vote == vote && node.detail.find(detail) != std::string::npos;
+    };
+    return static_cast<std::size_t>(std::count_if(failure.nodes().begin(), failure.nodes().end(), matches));
+}
+
+/// Whether so many nodes deny our user a right that the others are no majority.
+bool lacks_right(const redlock::Failure& failure) {
+    // Inside a script, Redis 7.0 and 7.2 each have their own words for NOPERM.
+    std::size_t count = 0;
+    for (const char* text : {"NOPERM", "The user executing the script", "ACL failure"}) {
+        count += count_nodes(failure, redlock::Vote::refused, text);
+    }
+    return count > 0 && 2 * count >= failure.nodes().size();
+}
+
+/// A split vote does not mean that another client has the lock. So we retry until somebody has it, for as
+/// long as the keys of a crashed contender last.
+LockResult lock_or_see_holder(redlock::Redlock& locks, const redlock::Resources& names,
+                              const redlock::LockOptions& options) {
+    const auto patience = std::min<std::chrono::milliseconds>(options.ttl, 1min) + 1s;
+    auto end = Clock::now() + patience;
+    for (;;) {
+        auto lock = locks.lock(names, options);
+        if (lock) return lock;
+        // A promoted node's quarantine starts with each new process. The next run would fare no better.
+        if (lock.error() == errc::unreachable &&
+            count_nodes(lock.error(), redlock::Vote::quarantined, "was a replica") > 0) {
+            end = Clock::now() + patience;
+        } else if (!lock.error().is_split() || Clock::now() >= end) {
+            return lock;
+        }
+        std::this_thread::sleep_for(1ms * (std::random_device{}() % 100));
+    }
+}
+
+/// Reports the first attempt that finds no majority, and then gives the nodes a minute.
+LockResult wait_for_lock(redlock::Redlock& locks, const redlock::Resources& names,
+                         redlock::LockOptions options, Notices& notices) {
+    const auto start = Clock::now();
+    options.wait_unreachable = 0ms;
+    auto lock = locks.lock(names, options);
+    if (lock || lock.error() != errc::unreachable || lacks_right(lock.error())) return lock;
+    if (options.wait != redlock::forever) {
+        options.wait -= std::chrono::ceil<std::chrono::milliseconds>(Clock::now() - start);
+        if (options.wait <= 0ms) return lock;
+    }
+    notices.add("waiting, but too few nodes can vote: " + lock.error().message());
+    options.wait_unreachable = 1min;
+    return locks.lock(names, options);
+}
+
+LockResult lock(redlock::Redlock& locks, const RunSettings& how, const std::stop_token& stop,
+                Notices& notices) {
+    const redlock::LockOptions options{
+        .ttl = how.ttl, .wait = how.wait, .renew = true, .renew_limit = redlock::forever, .stop = stop};
+    if (how.wait == 0ms) return lock_or_see_holder(locks, how.names, options);
+    return wait_for_lock(locks, how.names, options, notices);
+}
+
+/// An owner is "host:pid".
+bool is_outer_run(const std::string& owner, const std::string& ours) {
+    const std::string host = ours.substr(0, ours.rfind(':') + 1);
+    const std::vector<pid_t> all = ancestors();
+    return owner != ours && std::any_of(all.begin(), all.end(),
+                                        [&](pid_t pid) { return owner == host + std::to_string(pid); });
+}
+
+/// Names each holder of our locks once.
+struct HolderReporter {
+    redlock::Redlock& locks;
+    Notices& notices;
+    bool is_verbose;
+    std::map<std::string, std::string> reported{};
+
+    /// Returns whether the lock has a holder.
+    bool report(const std::string& lead, const std::string& name) {
+        const auto seen = locks.inspect(name);
+        if (!seen || seen->state != redlock::Inspection::State::held) return false;
+        if (seen->owner == locks.options().owner) return false;  // the wait has just succeeded
+        if (std::exchange(reported[name], seen->holder) == seen->holder) return true;
+        const std::string text = lead + " '" + name + "': " + summary_of(*seen);
+        if (is_outer_run(seen->owner, locks.options().owner)) {
+            notices.add(text + "; that is an outer redlock run: if it waits for this one, they deadlock");
+        } else if (seen->remaining == redlock::forever) {
+            notices.add(text + "; see redlock break");
+        } else if (is_verbose) {
+            notices.add(text);
+        }
+        return true;
+    }
+};
+
+/// Gives pending signals their default action, except that a fatal one is returned.
+std::optional<int> fatal_signal(const Front& front) {
+    while (const auto signal = front.signals.take()) {
+        const int number = static_cast<int>(signal->ssi_signo);
+        if (number != SIGTSTP && number != SIGCONT) return number;
+        if (number == SIGTSTP && !front.went_to_group(*signal)) {
+            ::raise(SIGTSTP);
+            deliver_pending(SIGTSTP);
+        }
+    }
+    return front.is_dead() ? std::optional{SIGKILL} : std::nullopt;
+}
+
+NoLock explain(const redlock::Failure& failure, const RunSettings& how, HolderReporter& holders) {
+    Notices& notices = holders.notices;
+    if (failure == errc::contended && !failure.is_split()) {
+        holders.reported.clear();
+        const std::string lead = "another client holds";
+        const auto deadline = Clock::now() + 1s;  // a hung node delays each look
+        const auto report = [&](const std::string& name) {
+            return Clock::now() < deadline && holders.report(lead, name);
+        };
+        if (std::count_if(how.names.begin(), how.names.end(), report) == 0 && holders.is_verbose) {
+            notices.add(lead + " " + how.quoted_names());
+        }
+        return {Exit{how.conflict_status}, true};
+    }
+    if (lacks_right(failure)) {
+        notices.add("the user lacks a right (redlock check " + how.names.front() +
+                    " lists all): " + failure.message());
+    } else {
+        notices.add((failure == errc::unreachable || failure.is_split() ? "no majority: " : "") +
+                    failure.message());
+    }
+    // The last attempt of a wait may fall between two holders.
+    if (failure.is_split() && how.wait != 0ms) return {Exit{how.conflict_status}, true};
+    return {Exit{failed}};
+}
+
+}  // namespace
+
+std::variant<redlock::Lock, NoLock> acquire(redlock::Redlock& locks, const RunSettings& how, bool is_verbose,
+                                            const Front& front, Notices& notices) {
+    std::packaged_task<LockResult(const std::stop_token&)> task{
+        [&](const std::stop_token& stop) { return lock(locks, how, stop, notices); }};
+    std::future<LockResult> pending = task.get_future();
+    const std::jthread waiter{[&](const std::stop_token& stop) {
+        task(stop);
+        Signals::wake();
+    }};
+
+    HolderReporter holders{locks, notices, is_verbose};
+    auto look_at = how.wait == 0ms ? never : Clock::now() + 100ms;
+    for (std::size_t next = 0;; front.signals.wait(look_at)) {
+        if (const auto signal = fatal_signal(front)) return NoLock{Exit::by_signal(*signal)};
+        if (pending.wait_for(0s) == std::future_status::ready) break;
+        if (Clock::now() < look_at) continue;
+        holders.report("waiting for", how.names[next]);
+        next = (next + 1) % how.names.size();
+        if (next == 0) look_at = Clock::now() + 2s;
+    }
+
+    LockResult result = pending.get();
+    if (!result) return explain(result.error(), how, holders);
+    if (!result->owns_lock()) return acquire(locks, how, is_verbose, front, notices);  // we were stopped
+    return std::move(*result);
+}
+
+}  // namespace command

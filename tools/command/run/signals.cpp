@@ -1,0 +1,71 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "run/signals.hpp"
+
+#include <poll.h>
+#include <sys/prctl.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <cstdint>
+
+namespace command {
+namespace {
+
+int block_and_open(sigset_t& before) noexcept {
+    ::signal(SIGCHLD, SIG_DFL);  // if it is ignored, the kernel discards exit statuses
+    sigset_t ours = set_of(SIGCHLD);
+    ::sigaddset(&ours, SIGCONT);
+    for (const int signal : {SIGHUP, SIGINT, SIGQUIT, SIGTERM, SIGUSR1, SIGUSR2, SIGALRM, SIGTSTP}) {
+        // The kernel queues a blocked signal even if it is ignored, as SIGHUP is under nohup.
+        struct sigaction action {};
+        ::sigaction(signal, nullptr, &action);
+        if (action.sa_handler != SIG_IGN) ::sigaddset(&ours, signal);
+    }
+    sigset_t blocked = ours;
+    // A message that cannot be written must not end the job.
+    for (const int signal : {SIGPIPE, SIGXFSZ}) ::sigaddset(&blocked, signal);
+    ::sigprocmask(SIG_BLOCK, &blocked, &before);
+    return ::signalfd(-1, &ours, SFD_CLOEXEC | SFD_NONBLOCK);
+}
+
+}  // namespace
+
+Signals::Signals() : fd_{block_and_open(before_)} {}
+
+void Signals::wait(Clock::time_point deadline) const noexcept {
+    const auto left = std::chrono::ceil<std::chrono::milliseconds>(deadline - Clock::now());
+    pollfd readable{fd_.get(), POLLIN, 0};
+    ::poll(&readable, 1, static_cast<int>(std::clamp<std::int64_t>(left.count(), 0, 3'600'000)));
+}
+
+void Signals::wake() noexcept { ::kill(::getpid(), SIGCHLD); }
+
+std::optional<signalfd_siginfo> Signals::take() const noexcept {
+    for (;;) {
+        const auto signal = fd_.read<signalfd_siginfo>();
+        if (!signal || signal->ssi_signo != SIGCHLD) return signal;
+    }
+}
+
+sigset_t set_of(int signal) noexcept {
+    sigset_t set{};
+    ::sigemptyset(&set);
+    ::sigaddset(&set, signal);
+    return set;
+}
+
+void deliver_pending(int signal) noexcept {
+    const sigset_t one = set_of(signal);
+    ::pthread_sigmask(SIG_UNBLOCK, &one, nullptr);
+    ::pthread_sigmask(SIG_BLOCK, &one, nullptr);
+}
+
+void die_of(int signal) noexcept {
+    ::prctl(PR_SET_DUMPABLE, 0);  // our core would overwrite the job's
+    ::signal(signal, SIG_DFL);
+    ::raise(signal);
+    deliver_pending(signal);
+    ::_exit(128 + signal);  // the first process of a container cannot signal itself
+}
+
+}  // namespace command

@@ -1,0 +1,145 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "run/supervisor.hpp"
+
+#include <algorithm>
+#include <cstddef>
+#include <system_error>
+#include <utility>
+#include <vector>
+
+namespace command {
+namespace {
+
+using namespace std::chrono_literals;
+
+std::vector<std::string> variables_for(const redlock::Lock& lock, const std::vector<std::string>& names) {
+    std::vector<std::string> variables;
+    for (std::size_t i = 0; i < names.size(); ++i) {
+        const std::string suffix = i == 0 ? "=" : "_" + std::to_string(i + 1) + "=";
+        variables.push_back("REDLOCK_NAME" + suffix + names[i]);
+        variables.push_back("REDLOCK_FENCING_TOKEN" + suffix + std::to_string(lock.fencing_token(names[i])));
+    }
+    return variables;
+}
+
+std::string exec_failure(const std::vector<std::string>& words, int error) {
+    const std::string& program = words.front();
+    if (error != ENOENT) return program + ": it cannot be run: " + std::generic_category().message(error);
+    if (program.find('/') != std::string::npos && ::access(program.c_str(), F_OK) == 0) {
+        return program + ": its interpreter is missing; check the #! line and its line ending";
+    }
+    std::string text = program + ": there is no such command";
+    if (std::any_of(words.begin(), words.end(),
+                    [](const auto& word) { return word == "--" || word == "-c"; })) {
+        text += "; if it is a second lock, write --also " + program;
+    } else if (program.find(' ') != std::string::npos) {
+        text += "; if it is a shell line, put -c before it";
+    }
+    return text;
+}
+
+std::string no_permission(const Process& process) { return "no permission to signal " + process.label(); }
+
+std::string cannot_end(const std::string& why) {
+    return "cannot end the command (" + why + "); it still runs";
+}
+
+}  // namespace
+
+Supervisor::Supervisor(const redlock::Lock& lock, const RunSettings& how, const Front& front,
+                       Notices& notices)
+    : lock_{lock},
+      how_{how},
+      front_{front},
+      notices_{notices},
+      job_{how.job, variables_for(lock, how.names), front.signals} {}
+
+std::optional<Exit> Supervisor::wait() try {
+    await_command();
+    if (job_.exit()) await_cleanup(job_.exit()->signal);
+    if (front_.is_dead()) end_without_front();
+    if (lock_.owns_lock()) return job_.exit();
+    end_without_lock();
+    return std::nullopt;
+} catch (...) {
+    job_.signal_all(SIGKILL);  // the exception will release the lock
+    throw;
+}
+
+void Supervisor::step(Clock::time_point deadline) {
+    front_.signals.wait(deadline);
+    while (const auto signal = front_.signals.take()) {
+        const int number = static_cast<int>(signal->ssi_signo);
+        if (number == SIGCONT && front_.is_dead()) continue;  // it only reports that death
+        const auto forbidden = job_.forward(number, front_.went_to_group(*signal));
+        if (forbidden && number != SIGCONT) notices_.add(no_permission(*forbidden));
+    }
+    job_.reap();
+}
+
+void Supervisor::await_command() {
+    bool has_warned = false;
+    while (may_run() && !job_.exit()) {
+        if (job_.was_stopped() && !std::exchange(has_warned, true)) {
+            notices_.add("the command is stopped; the lock " + how_.quoted_names() + " stays held");
+        }
+        step();
+    }
+    if (job_.exec_error() != 0) notices_.add(exec_failure(how_.job, job_.exec_error()));
+}
+
+/// A shell dies of SIGTERM at once, while the program that it started may still roll back its work.
+void Supervisor::await_cleanup(int signal) {
+    if (signal != SIGHUP && signal != SIGINT && signal != SIGQUIT && signal != SIGTERM) return;
+    const auto deadline = Clock::now() + how_.kill_after;
+    while (may_run()) {
+        const auto busy = job_.find_handling(signal);
+        if (!busy) return;
+        if (Clock::now() >= deadline) {
+            return notices_.add(busy->label() + " outlives the command, and continues without the lock");
+        }
+        step(Clock::now() + 100ms);
+    }
+}
+
+void Supervisor::end_without_front() {
+    const auto why = kill_job();
+    if (!why) return;
+    notices_.add("killed, but " + cannot_end(*why) + ", and keeps the lock");
+    while (has_children() && lock_.owns_lock()) step();
+}
+
+void Supervisor::end_without_lock() {
+    const std::string lost = "the lock " + how_.quoted_names() + " is lost: ";
+    if (!has_children()) return notices_.add(lost + "the command may have finished without it");
+
+    const auto forbidden = job_.signal_all(SIGTERM);
+    job_.signal_all(SIGCONT);
+    notices_.add(lost + (forbidden ? cannot_end(no_permission(*forbidden)) + ", without the lock"
+                                   : "ending the command"));
+    const auto deadline = Clock::now() + how_.kill_after;
+    while (has_children() && !front_.is_dead() && Clock::now() < deadline) step(deadline);
+
+    const auto why = kill_job();
+    if (why && !forbidden) notices_.add(cannot_end(*why) + ", without the lock");
+    while (!job_.exit()) {
+        step(Clock::now() + 1s);
+        job_.signal_all(SIGKILL);
+    }
+    if ((why || forbidden) && !has_children()) notices_.add("the command has ended");
+}
+
+std::optional<std::string> Supervisor::kill_job() {
+    // A process may fork while we read /proc, so one pass is not enough.
+    const auto deadline = Clock::now() + 1s;
+    for (int pass = 1; has_children(); ++pass) {
+        const auto forbidden = job_.signal_all(SIGKILL);
+        step(Clock::now() + 20ms);
+        if (has_children() && pass >= 5 && Clock::now() >= deadline) {
+            return forbidden ? no_permission(*forbidden) : "it survives SIGKILL";
+        }
+    }
+    return std::nullopt;
+}
+
+}  // namespace command

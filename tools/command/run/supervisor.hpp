@@ -1,0 +1,45 @@
+// SPDX-License-Identifier: Apache-2.0
+// Lets a job run while its lock is held, and no longer.
+#pragma once
+
+#include <optional>
+#include <string>
+
+#include <redlock/lock.hpp>
+
+#include "run/front.hpp"
+#include "run/job.hpp"
+#include "run/notices.hpp"
+#include "run/run.hpp"
+
+namespace command {
+
+class Supervisor {
+   public:
+    /// Starts the job.
+    Supervisor(const redlock::Lock& lock, const RunSettings& how, const Front& front, Notices& notices);
+
+    /// Waits for the job. Returns how the command ended, or nothing if the lock was lost.
+    [[nodiscard]] std::optional<Exit> wait();
+
+   private:
+    /// Waits for one event, forwards signals and reaps children.
+    void step(Clock::time_point deadline = never);
+    [[nodiscard]] bool may_run() const { return lock_.owns_lock() && !front_.is_dead(); }
+
+    void await_command();
+    void await_cleanup(int signal);
+    void end_without_front();
+    void end_without_lock();
+    /// Kills the job. Returns why a part of it survived.
+    [[nodiscard]] std::optional<std::string> kill_job();
+
+    const redlock::Lock& lock_;
+    const RunSettings& how_;
+    const Front& front_;
+    Notices& notices_;
+    const std::stop_callback<void (*)()> on_lost_{lock_.lost(), Signals::wake};
+    Job job_;
+};
+
+}  // namespace command
