@@ -57,7 +57,9 @@ services:
     profiles: [metrics]
     ports: ["127.0.0.1:9090:9090"]
     extra_hosts: ["host.docker.internal:host-gateway"]
-    volumes: ["./examples/metrics/prometheus.yml:/etc/prometheus/prometheus.yml:ro"]
+    volumes:
+      - ./examples/metrics/prometheus.yml:/etc/prometheus/prometheus.yml:ro
+      - ./examples/metrics/rules.yml:/etc/prometheus/rules.yml:ro
   grafana:
     image: grafana/grafana:12.1.1
     profiles: [metrics]

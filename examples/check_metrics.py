@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""Lets a real Prometheus watch examples/metrics, and sees every query of the dashboard return data.
+"""Lets a real Prometheus watch examples/metrics. Every query of the dashboard must return data, and so must
+every library series in the alerting rules.
 
   check_metrics.py PROGRAM
 
@@ -10,6 +11,7 @@ Ends with 77 where there is no prometheus. $REDIS_SERVER chooses another server.
 import json
 import os
 import pathlib
+import re
 import shutil
 import socket
 import subprocess
@@ -45,6 +47,9 @@ def queries():
     for panel in dashboard["panels"]:
         for target in panel["targets"]:
             yield panel["title"], target["expr"].replace("$__rate_interval", "5s").replace("[1h]", "[10s]")
+    rules = (HERE / "metrics" / "rules.yml").read_text(encoding="utf-8")
+    for selector in sorted(set(re.findall(r"redlock_(?!run)\w+(?:\{.*?\})?", rules))):
+        yield "rules.yml", selector.replace("!=", "=")  # an excluded label value must exist too
 
 
 def values_of(prometheus, expression):
@@ -87,6 +92,10 @@ def check(program, directory, processes, log):
     metrics = fetch(f"http://127.0.0.1:{target}/metrics")
     if 'resource="orders"' not in metrics or 'resource="orders/' in metrics:
         sys.exit("FAILED: the label resource is not what the example gives")
+    document = (HERE.parent / "docs" / "metrics.md").read_text(encoding="utf-8")
+    differing = set(re.findall(r"redlock_(?!run)\w+", document)) ^ set(re.findall(r"# TYPE (redlock_\w+)", metrics))
+    if differing:
+        sys.exit(f"FAILED: docs/metrics.md and the program disagree on {sorted(differing)}")
     print(f"{len(list(queries()))} queries have data")
 
 

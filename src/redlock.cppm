@@ -95,6 +95,7 @@ using redlock::QuarantinedEvent;
 using redlock::ReleasedEvent;
 using redlock::RenewalLateEvent;
 using redlock::ResourceEvent;
+using redlock::StatusEvent;
 using redlock::WaitingEvent;
 
 // coroutines

@@ -126,6 +126,23 @@ struct MissedEvent : Event {
     std::size_t count = 0;
 };
 
+/// The present state of a Redlock, for gauges. It is correct even if other events were missed.
+struct StatusEvent : Event {
+    /// What the Redlock last learned about a node. It sends no requests for this.
+    struct Node {
+        std::string endpoint{};  ///< its URI, without user and password
+        bool is_up = false;      ///< as reported by on_node_up() and on_node_down()
+        /// The node is in quarantine if this is later than `at`. It is max() if the end is unknown.
+        std::chrono::steady_clock::time_point quarantined_until{};
+        /// The node's wall clock minus the local one. Empty until the node gives its time, and reset when it
+        /// goes down.
+        std::optional<std::chrono::microseconds> clock_offset{};
+        std::chrono::steady_clock::time_point clock_read_at{};  ///< when the offset was measured
+    };
+    std::vector<Node> nodes{};                     ///< omits nodes whose first connect is still in progress
+    std::chrono::microseconds oldest_lock_age{0};  ///< 0 if no lock is held
+};
+
 /// Base of what watches one Redlock or several: see Options::observer. Each function is for one kind of event
 /// and does nothing unless it is overridden.
 ///
@@ -167,6 +184,11 @@ class Observer {
     virtual void on_missed(const MissedEvent& /*event*/) {}
     /// The last event of a Redlock: it and its locks are gone.
     virtual void on_closed(const Event& /*event*/) {}
+
+    /// Return true to receive on_status(). The constructor of a Redlock calls this once.
+    [[nodiscard]] virtual bool wants_status() const noexcept { return false; }
+    /// Called once a second from the first event on, even if nothing happens, and after on_missed().
+    virtual void on_status(const StatusEvent& /*event*/) {}
 };
 
 }  // namespace redlock::inline v0_3

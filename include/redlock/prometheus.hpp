@@ -3,6 +3,7 @@
 // redlock::prometheus.
 #pragma once
 
+#include <algorithm>
 #include <chrono>
 #include <cstddef>
 #include <functional>
@@ -10,6 +11,7 @@
 #include <map>
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <set>
 #include <stdexcept>
 #include <string>
@@ -24,6 +26,7 @@
 
 #include "redlock/events.hpp"
 #include "redlock/text/printable.hpp"
+#include "redlock/version.hpp"
 
 namespace redlock::inline v0_3 {
 
@@ -55,9 +58,13 @@ struct PrometheusOptions {
 ///   | redlock_renewals_late_total       | counter   | –                                        |
 ///   | redlock_losses_total              | counter   | reason: expired, revoked, renew_limit    |
 ///   | redlock_waiting, redlock_held     | gauge     | –                                        |
+///   | redlock_oldest_lock_age_seconds   | gauge     | –                                        |
+///   | redlock_build_info                | gauge     | version                                  |
 ///   | redlock_node_votes_total          | counter   | node, vote                               |
 ///   | redlock_node_latency_seconds      | histogram | node                                     |
 ///   | redlock_node_up                   | gauge     | node                                     |
+///   | redlock_node_quarantined          | gauge     | node                                     |
+///   | redlock_node_clock_offset_seconds | gauge     | node                                     |
 ///   | redlock_node_clock_jumps_total    | counter   | node                                     |
 ///   | redlock_events_missed_total       | counter   | –                                        |
 ///
@@ -70,6 +77,9 @@ class PrometheusObserver final : public Observer {
                                 PrometheusOptions options = {})
         : registry_{checked(registry)}, options_{std::move(options)} {
         prepare(options_.resource_label ? Labels{{"resource", ""}} : Labels{});
+        gauges("redlock_build_info", "Always 1; the label is the version of the library", {"version"})
+            .Add({{"version", REDLOCK_VERSION}})
+            .Set(1);
     }
 
     /// Counts the event.
@@ -128,10 +138,7 @@ class PrometheusObserver final : public Observer {
     void on_node_up(const NodeEvent& event) override { note_node(event, true); }
     void on_node_down(const NodeEvent& event) override { note_node(event, false); }
     void on_node_quarantined(const QuarantinedEvent& event) override {
-        note_node(event, false);
-        if (event.remaining.count() <= 0) return;
-        const std::lock_guard lock{mutex_};
-        redlocks_[event.redlock].quarantine_ends[event.endpoint] = event.at + event.remaining;
+        note_node(event, true, event.remaining.count() > 0 ? event.at + event.remaining : Instant::max());
     }
     void on_clock_jumped(const ClockJumpedEvent& event) override {
         clock_jumps_.Add({{"node", event.endpoint}}).Increment();
@@ -145,10 +152,24 @@ class PrometheusObserver final : public Observer {
         const auto nodes = std::exchange(redlocks_[event.redlock].nodes, {});
         redlocks_.erase(event.redlock);
         update_gauges();
-        for (const auto& [endpoint, is_up] : nodes) update_node(endpoint);
+        for (const auto& [endpoint, node] : nodes) update_node(endpoint);
+    }
+
+    /// The status keeps the gauges current while there are no events.
+    [[nodiscard]] bool wants_status() const noexcept override { return true; }
+    void on_status(const StatusEvent& event) override {
+        for (const Node& node : event.nodes) add_node(event, node.endpoint);
+        const std::lock_guard lock{mutex_};
+        Redlock& redlock = redlocks_[event.redlock];
+        redlock.oldest_lock_age = event.oldest_lock_age;
+        for (const Node& node : event.nodes) redlock.nodes[node.endpoint] = node;
+        advance(redlock, event);
+        for (const Node& node : event.nodes) update_node(node.endpoint);
     }
 
    private:
+    using Instant = std::chrono::steady_clock::time_point;
+    using Node = StatusEvent::Node;
     using Labels = ::prometheus::Labels;
     using Names = std::initializer_list<const char*>;
     template <class Metric>
@@ -161,8 +182,9 @@ class PrometheusObserver final : public Observer {
     struct Redlock {
         std::size_t waiting = 0;
         std::size_t held = 0;
-        std::map<std::string, bool> nodes{};  ///< whether each is up
-        std::map<std::string, std::chrono::steady_clock::time_point> quarantine_ends{};
+        std::chrono::microseconds oldest_lock_age{0};
+        Instant at{};
+        std::map<std::string, Node> nodes{};
     };
 
     [[nodiscard]] static std::shared_ptr<::prometheus::Registry> checked(
@@ -272,7 +294,7 @@ class PrometheusObserver final : public Observer {
     /// The same for a node that this Redlock names for the first time.
     void add_node(const Event& event, const std::string& endpoint) {
         const std::lock_guard lock{mutex_};
-        if (!redlocks_[event.redlock].nodes.try_emplace(endpoint, false).second) return;
+        if (!redlocks_[event.redlock].nodes.try_emplace(endpoint).second) return;
         const Labels labels{{"node", endpoint}};
         for (const Vote vote : {Vote::granted, Vote::denied, Vote::timeout, Vote::unreachable, Vote::refused,
                                 Vote::quarantined}) {
@@ -292,46 +314,70 @@ class PrometheusObserver final : public Observer {
 
     void note_gauges(const Event& event) {
         const std::lock_guard lock{mutex_};
-        Redlock& redlock = redlocks_[event.redlock];
-        redlock.waiting = event.waiting;
-        redlock.held = event.held;
-        update_gauges();
-        for (const auto& [endpoint, end] : redlock.quarantine_ends) {
-            if (event.at >= end && !std::exchange(redlock.nodes[endpoint], true)) update_node(endpoint);
-        }
+        advance(redlocks_[event.redlock], event);
     }
-    void note_node(const NodeEvent& event, bool is_up) {
+    void note_node(const NodeEvent& event, bool is_up, Instant quarantined_until = {}) {
         add_node(event, event.endpoint);
         const std::lock_guard lock{mutex_};
-        redlocks_[event.redlock].quarantine_ends.erase(event.endpoint);
-        redlocks_[event.redlock].nodes[event.endpoint] = is_up;
+        Node& node = redlocks_[event.redlock].nodes[event.endpoint];
+        node.is_up = is_up;
+        node.quarantined_until = quarantined_until;
         update_node(event.endpoint);
     }
 
-    // With the mutex held.
+    // The functions below need the mutex.
+    void advance(Redlock& redlock, const Event& event) {
+        redlock.waiting = event.waiting;
+        redlock.held = event.held;
+        if (event.held == 0) redlock.oldest_lock_age = {};
+        update_gauges();
+        const Instant before = std::exchange(redlock.at, event.at);
+        for (const auto& [endpoint, node] : redlock.nodes) {
+            if (before < node.quarantined_until && node.quarantined_until <= event.at) update_node(endpoint);
+        }
+    }
     void update_gauges() {
         std::size_t waiting = 0;
         std::size_t held = 0;
+        std::chrono::microseconds age{0};
         for (const auto& [id, redlock] : redlocks_) {
             waiting += redlock.waiting;
             held += redlock.held;
+            age = std::max(age, redlock.oldest_lock_age);
         }
         waiting_.Set(static_cast<double>(waiting));
         held_.Set(static_cast<double>(held));
+        oldest_lock_age_.Set(std::chrono::duration<double>{age}.count());
     }
-    /// A node is up if it votes for any Redlock. One that none uses any more has no series.
+    /// A node is up, or in quarantine, if it is so for any Redlock. The newest clock offset counts. A node
+    /// that no Redlock uses has no gauges.
     void update_node(const std::string& endpoint) {
-        bool is_known = false;
-        bool is_up = false;
+        std::optional<bool> is_up;
+        std::optional<bool> is_quarantined;
+        std::optional<double> offset_s;
+        Instant read_at{};
         for (const auto& [id, redlock] : redlocks_) {
-            const auto node = redlock.nodes.find(endpoint);
-            if (node == redlock.nodes.end()) continue;
-            is_known = true;
-            is_up = is_up || node->second;
+            const auto found = redlock.nodes.find(endpoint);
+            if (found == redlock.nodes.end()) continue;
+            const Node& node = found->second;
+            const bool may_vote = node.quarantined_until <= redlock.at;
+            is_up = is_up.value_or(false) || (node.is_up && may_vote);
+            is_quarantined = is_quarantined.value_or(false) || !may_vote;
+            if (!node.clock_offset || node.clock_read_at < read_at) continue;
+            offset_s = std::chrono::duration<double>{*node.clock_offset}.count();
+            read_at = node.clock_read_at;
         }
-        ::prometheus::Gauge& gauge = node_up_.Add({{"node", endpoint}});
-        gauge.Set(is_up ? 1 : 0);
-        if (!is_known) node_up_.Remove(&gauge);
+        const Labels labels{{"node", endpoint}};
+        set_or_remove(node_up_, labels, is_up);
+        set_or_remove(node_quarantined_, labels, is_quarantined);
+        set_or_remove(clock_offset_, labels, offset_s);
+    }
+    static void set_or_remove(Gauges& family, const Labels& labels, std::optional<double> value) {
+        if (value) {
+            family.Add(labels, *value).Set(*value);
+        } else if (family.Has(labels)) {
+            family.Remove(&family.Add(labels));
+        }
     }
 
     const std::shared_ptr<::prometheus::Registry> registry_;
@@ -354,12 +400,19 @@ class PrometheusObserver final : public Observer {
         counters("redlock_losses_total", "Locks that were lost while they were held", {"resource", "reason"});
     ::prometheus::Gauge& waiting_ = gauges("redlock_waiting", "Calls that wait for a lock").Add({});
     ::prometheus::Gauge& held_ = gauges("redlock_held", "Locks that are held").Add({});
+    ::prometheus::Gauge& oldest_lock_age_ =
+        gauges("redlock_oldest_lock_age_seconds", "How long the oldest lock has been held; 0 if none is held")
+            .Add({});
     Counters& votes_ = counters("redlock_node_votes_total", "Votes of a node on attempts", {"node", "vote"});
     Histograms& latency_seconds_ = histograms("redlock_node_latency_seconds",
                                               "Time until a node had answered an attempt", {"node", "le"});
     Gauges& node_up_ =
         gauges("redlock_node_up", "1: a node votes; 0: it is unreachable, hangs, refuses or is in quarantine",
                {"node"});
+    Gauges& node_quarantined_ =
+        gauges("redlock_node_quarantined", "1 while a node is in quarantine", {"node"});
+    Gauges& clock_offset_ =
+        gauges("redlock_node_clock_offset_seconds", "A node's wall clock minus the local one", {"node"});
     Counters& clock_jumps_ =
         counters("redlock_node_clock_jumps_total", "Jumps of a node's wall clock", {"node"});
     ::prometheus::Counter& missed_ =

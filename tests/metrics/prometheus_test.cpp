@@ -179,6 +179,34 @@ TEST_F(Metrics, an_event_counts_if_resource_label_throws) {
     EXPECT_TRUE(has(R"(redlock_losses_total{reason="expired",resource=""} 1)"));
 }
 
+TEST_F(Metrics, name_the_version_of_the_library) {
+    const PrometheusObserver observer{registry, {.labels = {{"version", "7"}}}};
+    EXPECT_TRUE(has("redlock_build_info{client_version=\"7\",version=\"" REDLOCK_VERSION "\"} 1")) << text();
+}
+
+TEST_F(Metrics, combine_the_status_of_several_redlocks) {
+    PrometheusObserver observer{registry};
+    auto first = of<StatusEvent>(&one, 1);
+    first.oldest_lock_age = 9s;
+    first.nodes = {{"a", true, first.at + 1s, -2s, first.at + 2s}};
+    auto second = of<StatusEvent>(&two, 1);
+    second.oldest_lock_age = 4s;
+    second.nodes = {{"a", true, {}, 5s, second.at + 1s}};
+    observer.on_status(first);
+    observer.on_status(second);
+    EXPECT_TRUE(has("redlock_oldest_lock_age_seconds 9")) << text();
+    EXPECT_TRUE(has(R"(redlock_node_quarantined{node="a"} 1)"));
+    EXPECT_TRUE(has(R"(redlock_node_clock_offset_seconds{node="a"} -2)"));
+    observer.on_closed(first);
+    EXPECT_TRUE(has("redlock_oldest_lock_age_seconds 4")) << text();
+    EXPECT_TRUE(has(R"(redlock_node_quarantined{node="a"} 0)"));
+    EXPECT_TRUE(has(R"(redlock_node_clock_offset_seconds{node="a"} 5)"));
+    observer.on_closed(second);
+    EXPECT_TRUE(has("redlock_oldest_lock_age_seconds 0")) << text();
+    EXPECT_EQ(text().find("redlock_node_quarantined{"), std::string::npos);
+    EXPECT_EQ(text().find("redlock_node_clock_offset_seconds{"), std::string::npos);
+}
+
 TEST_F(Metrics, need_a_registry) { EXPECT_THROW(PrometheusObserver{nullptr}, std::invalid_argument); }
 
 }  // namespace

@@ -93,7 +93,7 @@ class Lease : public TimerEntry<TimePoint> {
           acquired_at{acquired},
           events{std::move(observed)},
           valid_until_{until} {
-        if (events) events->add_held(1);
+        if (events) held_entry_ = events->add_held();
     }
 
     /// What the holder before has passed on, see pass_on().
@@ -109,7 +109,7 @@ class Lease : public TimerEntry<TimePoint> {
           events{before.events},
           valid_until_{before.valid_until_},
           last_extension_{before.last_extension_} {
-        if (events) events->add_held(1);
+        if (events) held_entry_ = events->add_held();
     }
     Lease(const Lease&) = delete;
     Lease& operator=(const Lease&) = delete;
@@ -338,7 +338,7 @@ class Lease : public TimerEntry<TimePoint> {
    private:
     // The next four with the mutex held, or where nobody else has it.
     void set_hold(Hold next) noexcept {
-        if (events && hold_ == Hold::held) events->add_held(-1);
+        if (events && hold_ == Hold::held) events->remove_held(held_entry_);
         hold_ = next;
     }
 
@@ -368,6 +368,7 @@ class Lease : public TimerEntry<TimePoint> {
     }
 
     mutable std::mutex mutex_;
+    EventQueue::HeldEntry held_entry_{};
     Hold hold_ = Hold::held;
     TimePoint valid_until_;
     bool was_shortened_ = false;

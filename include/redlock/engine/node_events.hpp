@@ -2,6 +2,7 @@
 // What the observer is told of nodes.
 #pragma once
 
+#include <algorithm>
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
@@ -35,6 +36,7 @@ class NodeEvents {
             told_[i].server = eligibility.server();
             told_[i].quarantine.reset();
             told_[i].failed_at.reset();
+            update_status(i, true);
             queue_->tell(&Observer::on_node_up, [&] { return event_of<NodeEvent>(i); });
         }
         tell_quarantine(i, eligibility);
@@ -46,6 +48,11 @@ class NodeEvents {
         told_[i].quarantine = eligibility.quarantines();
         const auto objection = eligibility.objection(clock_);
         if (!objection) return;
+        queue_->update_node(i, [&](StatusEvent::Node& node) {
+            node.quarantined_until = objection->left.count() > 0
+                                         ? std::chrono::steady_clock::now() + objection->left
+                                         : EventQueue::Instant::max();
+        });
         queue_->tell(&Observer::on_node_quarantined, [&] {
             auto event = event_of<QuarantinedEvent>(i, objection->text());
             event.remaining = std::chrono::ceil<std::chrono::milliseconds>(objection->left);
@@ -58,6 +65,7 @@ class NodeEvents {
         if (queue_ == nullptr || (!told_[i].server && told_[i].fault == why)) return;
         told_[i].server.reset();
         told_[i].fault = why;
+        update_status(i, false);
         queue_->tell(&Observer::on_node_down, [&] { return event_of<NodeEvent>(i, told_[i].fault); });
     }
 
@@ -88,6 +96,22 @@ class NodeEvents {
         tell_failing(i, now, "it does not answer within node_timeout");
     }
 
+    /// Estimates the clock offset from a reply to TIME. The node read its clock between `sent` and now. That
+    /// can be minutes if the node hung or nobody read the reply, so a late reply changes the estimate only as
+    /// far as it proves it wrong.
+    void note_time(std::size_t i, std::int64_t node_us, TimePoint sent) {
+        if (queue_ == nullptr) return;
+        using std::chrono::microseconds;
+        constexpr std::chrono::milliseconds prompt{20};
+        const microseconds least{node_us - clock_.wall_us()};
+        const microseconds took = std::max(in_us(clock_.now() - sent), microseconds{0});
+        queue_->update_node(i, [&](StatusEvent::Node& node) {
+            const microseconds before = node.clock_offset.value_or(microseconds{0});
+            node.clock_offset = took <= prompt ? least + took / 2 : std::clamp(before, least, least + took);
+            node.clock_read_at = std::chrono::steady_clock::now() - took;
+        });
+    }
+
     void tell_jump(std::size_t i, const ClockJump<TimePoint>& jump) {
         if (queue_ == nullptr) return;
         queue_->tell(&Observer::on_clock_jumped, [&] {
@@ -106,11 +130,21 @@ class NodeEvents {
         std::optional<std::uint64_t> quarantine{};
     };
 
+    void update_status(std::size_t i, bool is_up) {
+        queue_->update_node(i, [&](StatusEvent::Node& node) {
+            node.endpoint = transport_.endpoint(i);
+            node.is_up = is_up;
+            node.quarantined_until = {};
+            if (!is_up) node.clock_offset.reset();
+        });
+    }
+
     void tell_failing(std::size_t i, TimePoint at, std::string_view why) {
         const bool was_up = !told_[i].failed_at;
         told_[i].failed_at = at;
-        if (was_up)
-            queue_->tell(&Observer::on_node_down, [&] { return event_of<NodeEvent>(i, std::string{why}); });
+        if (!was_up) return;
+        update_status(i, false);
+        queue_->tell(&Observer::on_node_down, [&] { return event_of<NodeEvent>(i, std::string{why}); });
     }
 
     template <class E>

@@ -419,6 +419,7 @@ class Requests {
         auto& watch = nodes_[i].clock;
         if (answer.vote == Vote::granted) {
             const auto jump = watch.on_time(answer.values.front(), round.started, clock_.now(), options_);
+            node_events_.note_time(i, answer.values.front(), round.started);
             if (jump) node_events_.tell_jump(i, *jump);
         } else {
             watch.on_refused(reply.kind != Reply::Kind::error || forbids(reply, {"time", "TIME"}));

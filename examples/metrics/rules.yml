@@ -1,0 +1,130 @@
+# SPDX-License-Identifier: Apache-2.0
+# Alerting rules for Prometheus: list this file under rule_files. They work for any number of nodes.
+# Adjust the three limits marked "Adjust" to your locks and jobs.
+groups:
+  - name: redlock-library
+    rules:
+      - alert: RedlockLockLost
+        expr: increase(redlock_losses_total{reason!="renew_limit"}[5m]) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} lost a lock while using it ({{ $labels.reason }})"
+          description: Two holders may have worked at the same time. Check the nodes and the ttl.
+
+      - alert: RedlockRenewalLate
+        expr: increase(redlock_renewals_late_total[5m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} nearly lost a lock"
+          description: Renewals failed until less than a third of the validity was left.
+
+      - alert: RedlockCallsFailing
+        expr: increase(redlock_calls_total{outcome="unreachable"}[5m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} failed to get a lock because too few nodes voted"
+          description: Run `redlock check` on that machine.
+
+      - alert: RedlockNoQuorum
+        expr: avg without (node) (redlock_node_up) <= 0.5
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "No majority of the nodes votes for {{ $labels.instance }}"
+          description: It cannot get any lock. Run `redlock check` on that machine.
+
+      # One or two nodes never have a spare, so this fires only if a node is down.
+      - alert: RedlockQuorumAtRisk
+        expr: |
+          sum without (node) (redlock_node_up) == floor(count without (node) (redlock_node_up) / 2) + 1
+          and min without (node) (redlock_node_up) == 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} loses its quorum if one more node fails"
+          description: Do not restart another node until the missing ones vote again.
+
+      - alert: RedlockNodeDown
+        expr: count by (node) (redlock_node_up == 0 unless redlock_node_quarantined == 1)
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.node }} is down for {{ $value }} client(s)"
+          description: The node is unreachable, hangs or refuses requests. `redlock check` shows the cause.
+
+      - alert: RedlockNodeQuarantined
+        expr: max by (node) (redlock_node_quarantined) == 1
+        for: 30m  # Adjust: longer than restart_quarantine.
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.node }} stays in quarantine"
+          description: The node keeps restarting, or the client is not permitted to run INFO.
+
+      - alert: RedlockClockJumped
+        expr: max by (node) (increase(redlock_node_clock_jumps_total[1h])) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "The clock of {{ $labels.node }} jumped"
+          description: A jump forward makes locks expire early. Configure NTP to slew the clock.
+
+      - alert: RedlockClockOffset
+        expr: abs(redlock_node_clock_offset_seconds) > 1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The clocks of {{ $labels.node }} and {{ $labels.instance }} differ by {{ $value | humanizeDuration }}"
+          description: Check NTP on both. If this fires for every node, the client's clock is wrong.
+
+      - alert: RedlockLockHeldTooLong
+        expr: redlock_oldest_lock_age_seconds > 3600  # Adjust, and exclude programs that elect a leader.
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has held a lock for {{ $value | humanizeDuration }}"
+          description: The holder may hang while its lock is still being renewed.
+
+      - alert: RedlockEventsMissed
+        expr: increase(redlock_events_missed_total[5m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "The observer of {{ $labels.instance }} dropped events"
+          description: Its counters are too low, so other alerts may not fire. Check whether resource_label is slow.
+
+  # `by (file, resource)` combines the machines that take turns at a job. Add your own label to each such list
+  # if this Prometheus watches the same job in several environments.
+  - name: redlock-run
+    rules:
+      - alert: RedlockJobFailed
+        expr: |
+          max by (file, resource) (redlock_run_last_failure_timestamp_seconds)
+          > max by (file, resource) (redlock_run_last_success_timestamp_seconds)
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The last run of {{ $labels.resource }} ({{ $labels.file }}) failed"
+          description: The alert ends when the job succeeds on any machine.
+
+      - alert: RedlockJobLockLost
+        expr: increase(redlock_runs_total{outcome="lock_lost"}[1h]) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "A job on {{ $labels.instance }} lost the lock {{ $labels.resource }}"
+          description: The job was interrupted, and another machine may have run it at the same time.
+
+      - alert: RedlockJobCannotStart
+        expr: increase(redlock_runs_total{outcome="error"}[1h]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} could not start the job of {{ $labels.resource }}"
+          description: Its settings are wrong or too few nodes voted. Run `redlock check` on that machine.
+
+      # Adjust both occurrences of 26 hours, which suit a daily job. A new job gets that long to succeed.
+      - alert: RedlockJobOverdue
+        expr: |
+          time() - max by (file, resource) (redlock_run_last_success_timestamp_seconds) > 26 * 3600
+          and on (file, resource)
+          (redlock_run_last_success_timestamp_seconds > 0 or redlock_run_last_success_timestamp_seconds offset 26h)
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The job of {{ $labels.resource }} ({{ $labels.file }}) is overdue"
+          description: It fails, hangs, was killed, never gets its lock, or is no longer started.

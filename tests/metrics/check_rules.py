@@ -1,0 +1,91 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: Apache-2.0
+"""Runs examples/metrics/rules.yml through `promtool test rules`. Exits with 77 if there is no promtool.
+
+Each case lists all alerts that fire, so it also shows that the others stay quiet. examples/check_metrics.py and
+tests/command/check_textfile.sh check that the product exports the series that the rules use.
+"""
+
+import json
+import pathlib
+import re
+import shutil
+import subprocess
+import sys
+import tempfile
+
+RULES = pathlib.Path(__file__).resolve().parents[2] / "examples" / "metrics" / "rules.yml"
+# Series have one sample a minute.
+ZERO, ONE, STEP = "0x120", "1x120", "0x5 1x120"
+DAY = 24 * 60
+
+
+def nodes(up, total, instance="a"):
+    return {f'node_up{{instance="{instance}",node="{i}"}}': ONE if i < up else ZERO for i in range(total)}
+
+
+def last(what, instance, values, file="f"):
+    return {f'run_last_{what}_timestamp_seconds{{instance="{instance}",file="{file}",resource="r"}}': values}
+
+
+# The input series, and the alerts that fire at given minutes.
+CASES = [
+    ({'losses_total{reason="expired"}': STEP}, {4: "", 7: "LockLost", 15: ""}),
+    ({'losses_total{reason="renew_limit"}': STEP}, {7: ""}),
+    ({"renewals_late_total": STEP}, {4: "", 7: "RenewalLate", 15: ""}),
+    ({'calls_total{outcome="unreachable"}': STEP}, {4: "", 7: "CallsFailing", 15: ""}),
+    ({'calls_total{outcome="contended"}': STEP}, {7: ""}),
+    *((nodes(total, total), {6: ""}) for total in (1, 2, 3, 5)),
+    *((nodes(*size), {4: "", 6: "NodeDown"}) for size in ((4, 5), (5, 7))),
+    *((nodes(*size), {4: "", 6: "NodeDown QuorumAtRisk"}) for size in ((2, 3), (3, 4), (3, 5), (4, 7))),
+    *((nodes(*size), {1: "", 6: "NodeDown NoQuorum"}) for size in ((0, 1), (1, 2), (1, 3), (2, 4), (2, 5), (3, 7))),
+    (nodes(1, 3) | nodes(3, 3, "b"), {3: "NoQuorum"}),
+    (nodes(4, 5) | {'node_quarantined{instance="a",node="4"}': ONE}, {29: "", 31: "NodeQuarantined"}),
+    (nodes(4, 5) | {'node_quarantined{instance="a",node="4"}': ZERO}, {31: "NodeDown"}),
+    ({"node_clock_jumps_total": STEP}, {4: "", 7: "ClockJumped", 70: ""}),
+    ({"node_clock_offset_seconds": "0.9x19 2x19 0 -2x19"}, {19: "", 25: "", 35: "ClockOffset", 55: "ClockOffset"}),
+    ({"oldest_lock_age_seconds": "0+60x65 0x5"}, {59: "", 61: "LockHeldTooLong", 67: ""}),
+    ({"events_missed_total": STEP}, {4: "", 7: "EventsMissed", 15: ""}),
+    (last("failure", "a", ZERO) | last("success", "a", ZERO), {10: ""}),
+    # A success on another machine ends the alert. A success of another job with the same lock does not.
+    (last("failure", "a", ONE) | last("success", "a", ZERO) | last("success", "b", "0x19 1200x9")
+     | last("success", "a", "2x30", "other"), {10: "JobFailed", 21: ""}),
+    ({'runs_total{outcome="lock_lost"}': STEP}, {4: "", 7: "JobLockLost", 70: ""}),
+    ({'runs_total{outcome="error"}': STEP}, {4: "", 7: "JobCannotStart", 70: ""}),
+    ({'runs_total{outcome="contended"}': STEP, 'runs_total{outcome="succeeded"}': STEP}, {7: ""}),
+    # The series is new to Prometheus, but its last success is old.
+    (last("success", "a", f"_x{DAY} 1x200"), {DAY + 110: "", DAY + 130: "JobOverdue"}),
+    (last("success", "a", "1x1600") | last("success", "b", "0+60x1600"), {DAY + 130: ""}),
+    # A job that has never succeeded is first seen after an hour.
+    (last("success", "a", "_x60 0x1600"), {DAY + 170: "", DAY + 190: "JobOverdue"}),
+]
+
+
+def as_test(series, firing):
+    return {
+        "name": str(series),
+        "interval": "1m",
+        "input_series": [{"series": "redlock_" + name, "values": values} for name, values in series.items()],
+        "promql_expr_test": [{
+            "expr": 'group by (alertname) (ALERTS{alertstate="firing"})',
+            "eval_time": f"{minute}m",
+            "exp_samples": [{"labels": f'{{alertname="Redlock{name}"}}', "value": 1} for name in names.split()],
+        } for minute, names in firing.items()],
+    }
+
+
+def main():
+    tested = {name for _, firing in CASES for names in firing.values() for name in names.split()}
+    untested = set(re.findall(r"- alert: (?:Redlock)?(\w+)", RULES.read_text(encoding="utf-8"))) - tested
+    if untested:
+        sys.exit(f"FAILED: no case fires {sorted(untested)}")
+    if not shutil.which("promtool"):
+        sys.exit(77)
+    with tempfile.NamedTemporaryFile("w", suffix=".yml") as file:
+        json.dump({"rule_files": [str(RULES)], "tests": [as_test(*case) for case in CASES]}, file)
+        file.flush()
+        sys.exit(subprocess.call(["promtool", "test", "rules", file.name]))
+
+
+if __name__ == "__main__":
+    main()
