@@ -5,16 +5,44 @@ set -euo pipefail
 
 # shellcheck source=tests/command/parts.sh
 source "$(dirname -- "${BASH_SOURCE[0]}")/parts.sh"
+# shellcheck source=tests/command/reports.sh
+source "$(dirname -- "${BASH_SOURCE[0]}")/reports.sh"
 
 # --- check ----------------------------------------------------------------------------------------------
 
-expect 1 'warning not_durable' check
+# verdict <status> <first line> <argument>...: the text and the JSON agree.
+verdict() {
+    local status=$1 line=$2
+    shift 2
+    expect_json "$status" "re.fullmatch('$line', j['status'] + ': ' + j['summary'])
+        and {'fit', 'worst', 'nodes', 'findings', 'has_quorum', 'voters', 'quorum'} < set(j)" check --json "$@"
+    expect_output "$status" check "$@"
+    [[ $(head -n 1 "$directory/out") =~ ^$line$ ]] || fail "the first line is not '$line': $(cat "$directory/out")"
+}
+
+verdict 1 'WARNING: 3 of 3 nodes can vote; found not_durable'
+said 'warning not_durable'
 expect 1 '"fit":false' check --json orders/42
-at_nodes config set appendonly yes >/dev/null
-at_nodes config set appendfsync always >/dev/null
-expect 0 'nothing found' check
-expect 2 ' s more' --quarantine 1h check
-expect 2 'error unreachable' --nodes "$REDLOCK_NODES,unix://$directory/none.sock,unix://$directory/no.sock" check
+everywhere config set appendonly yes appendfsync always
+verdict 0 'OK: 3 of 3 nodes can vote'
+said 'nothing found'
+verdict 2 'CRITICAL: 0 of 3 nodes can vote, but a lock needs 2' --quarantine 1h
+said ' s more'
+verdict 1 'WARNING: 3 of 5 nodes can vote' --nodes "$REDLOCK_NODES,$two_dead"
+said 'error unreachable'
+expect_json 1 "(j['has_quorum'], j['voters'], j['quorum']) == (True, 3, 3)" --nodes "$REDLOCK_NODES,$two_dead" check --json
+expect_json 2 "(j['has_quorum'], j['voters'], j['quorum']) == (False, 1, 2)" --nodes "$no_quorum" check --json
+on 1 config set maxmemory 100mb maxmemory-policy allkeys-lru
+verdict 2 'CRITICAL: 3 of 3 nodes can vote; found evicts'
+on 1 config set maxmemory 0 min-replicas-to-write 1
+verdict 1 'WARNING: 2 of 3 nodes can vote'
+on 1 config set min-replicas-to-write 0
+verdict 3 'UNKNOWN: .*no nodes.*' --nodes-file /dev/null
+verdict 3 'UNKNOWN: --node-timeout.*' --node-timeout soon
+verdict 3 'UNKNOWN: --nodes.*' --nodes
+verdict 3 'UNKNOWN: the option --password was not expected; see --help' --password=hunter2
+expect_output 3 check '--a|b'
+said '^UNKNOWN: [^|]+$'
 expect 3 'has 70000 bytes' check "$(printf 'x%.0s' {1..70000})"
 expect 3 'ca_file|built without OpenSSL' --nodes rediss://127.0.0.1:1 --ca "$directory/none.pem" check
 
@@ -30,6 +58,28 @@ expect 0 "held +$holder" inspect a
 expect 0 "a held by $holder" watch --count 1 a
 grep -q 'node1.sock up$' "$directory/out" || fail 'watch does not say that a node is up'
 
+expect_json 0 "j['state'] == 'available' and j['holder'] is None" inspect --json free
+expect_json 1 "j['owner'] == '$holder' and 0 < j['remaining_ms'] <= 30000 and j['votes'] >= 2
+    and j['since_us'] in [node['fencing_counter'] for node in j['nodes']]" inspect --json a
+expect_json 2 "j['state'] == 'undecided' and j['nodes'][1]['answer'] == 'unreachable'" --nodes "$no_quorum" inspect --json a
+expect 1 '^a: undecided' --nodes "$no_quorum" inspect a
+expect_json 125 "'NAME' in j['error']" inspect --json
+
+# "Since" comes from the fencing counter, but only if that belongs to the holder.
+plant old app1:4711
+everywhere set '{old}:redlock-fence' "$((EPOCHSECONDS - 3 * 3600 - 300))000000"
+expect 0 '^old: held by app1:4711, for [0-9.]+ s more, since [0-9: -]+ \(3h05m ago\)$' inspect old
+everywhere set old another-clients-token ex 600
+expect 0 '^old: held by [0-9a-f]{8}, for [0-9.]+ s more$' inspect old
+plant old app1:4711
+for counter in 7 9007199254740990; do
+    everywhere set '{old}:redlock-fence' $counter
+    expect 0 ' s more$' inspect old
+done
+everywhere persist old
+expect 0 '^old: held by app1:4711, but the key has no ttl' inspect old
+expect_json 1 "j['remaining_ms'] is None" inspect --json old
+
 # The names of two pods may differ only in their last character.
 pod=$(printf 'p%.0s' {1..62})1
 if unshare --uts hostname "$pod" 2>/dev/null; then
@@ -37,6 +87,50 @@ if unshare --uts hostname "$pod" 2>/dev/null; then
     unshare --uts sh -c 'hostname "$1" && "$2" run pod "$2" inspect pod' sh "$pod" "$redlock" >"$directory/out"
     grep -q "held by $pod:" "$directory/out" || fail "the host name is cut: $(cat "$directory/out")"
 fi
+
+# Names, owners and a server's errors stay text. expect_output checks that.
+odd=$'a\e[31m\e]0;title\a\xc2\x9b\xe2\x80\xae\xf3\xa0\x80\x81\xff"\\'
+plant "$odd" "$odd"
+python3 -c '
+import os, socket, sys
+server = socket.socket(socket.AF_UNIX)
+server.bind(sys.argv[1] + ".new")
+server.listen()
+os.rename(sys.argv[1] + ".new", sys.argv[1])
+clients = []
+while True:
+    clients.append(server.accept()[0])
+    clients[-1].recv(65536)
+    clients[-1].send(b"-DENIED " + os.fsencode(sys.argv[2]) + b"\r\n")' "$directory/odd.sock" "$odd" &
+pids+=("$!")
+await 'the mock does not listen' test -S "$directory/odd.sock"
+(
+    REDLOCK_NODES+=,unix://$directory/odd.sock
+    expect_json 1 "j['name'].startswith('a\x1b[31m\x1b]0;title\a\x9b\u202e\U000e0001' + r'\xff')" inspect --json "$odd"
+    expect_json 1 "'DENIED' in str(j)" check --json
+    expect_json 0 "'DENIED' in j['nodes'][3]['error']" list --json
+    expect_json 3 "'title' in j['summary']" check --json "--$odd"
+    escapes() {
+        expect_output "$@"
+        said 'DENIED a\\x1b\[31m'
+    }
+    escapes 1 check "$odd"
+    escapes 0 inspect "$odd"
+    escapes 0 watch --count 1 "$odd"
+    escapes 0 list
+    escapes 0 break --yes "$odd"
+    is_plain_text "$directory/node1.log"
+)
+
+# Columns count cells, not bytes, in any locale.
+combined=$'Ju\xcc\x88rgen'
+on 1 set wide "Jürgen:$random"
+on 2 set wide "東京:$random"
+on 3 set wide "$combined:$random"
+for locale in C C.UTF-8; do
+    LC_ALL=$locale expect 1 'HOLDER  LEFT' inspect wide
+    for cell in 'Jürgen' '東京  ' "$combined"; do said "held    $cell  no end"; done
+done
 
 # Without a terminal: a line for each change, and no more.
 "$redlock" watch --interval 50ms a >"$directory/watch.out" 2>&1 &

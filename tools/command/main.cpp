@@ -1,24 +1,56 @@
 // SPDX-License-Identifier: Apache-2.0
 // redlock: locks for shells, cron jobs and operators. See redlock.1.
+#include <unistd.h>
+
+#include <algorithm>
 #include <exception>
 #include <functional>
 #include <iostream>
-#include <map>
-#include <stdexcept>
 #include <string>
-#include <utility>
+#include <string_view>
 #include <vector>
 
 #include <CLI/CLI.hpp>
 
+#include <redlock/text/printable.hpp>
 #include <redlock/version.hpp>
 
-#include "reports/reports.hpp"
+#include "reports/flags.hpp"
+#include "reports/json.hpp"
 #include "run/flags.hpp"
 #include "settings/flags.hpp"
 
 namespace command {
 namespace {
+
+/// Names an unknown flag, but never a value, which may be a password.
+std::string unexpected_argument(const CLI::App& app) {
+    for (const std::string& word : app.remaining(true)) {
+        if (!word.starts_with('-') || word == "--") continue;
+        return "the option " + word.substr(0, word.starts_with("--") ? word.find('=') : 2);
+    }
+    return "an extra argument";
+}
+
+/// Reports an error in the form that the subcommand promises, and returns the exit status. It looks at the
+/// words of the command line too, because the parser may have stopped early.
+int fail(const CLI::App& app, const std::vector<std::string>& words, std::string reason) {
+    const auto has = [&](const char* word) { return std::ranges::find(words, word) != words.end(); };
+    const auto is = [&](const char* name) {
+        return app.get_subcommands().empty() ? has(name) : app.got_subcommand(name);
+    };
+    constexpr std::string_view prefix = "redlock: ";
+    if (reason.starts_with(prefix)) reason.erase(0, prefix.size());
+    int status = failed;
+    if (is("check")) {
+        status = check_unknown(reason, has("--json"));
+        if (::isatty(STDOUT_FILENO) == 1) return status;  // a person need not read it twice
+    } else if (has("--json") && (is("inspect") || is("list"))) {
+        std::cout << json::object({{"error", json::text(reason)}}) << '\n';
+    }
+    say(redlock::detail::printable(reason));
+    return status;
+}
 
 int parse_and_do(int argc, char** argv) {
     CLI::App app{"Locks over independent Redis nodes, by the Redlock algorithm"};
@@ -33,37 +65,24 @@ int parse_and_do(int argc, char** argv) {
     RunSettings run;
     add_run(app, settings, run, chosen);
 
-    std::string name;
-    bool is_json = false;
-    CLI::App* check = app.add_subcommand("check", "whether the nodes are fit for locks, and what to set");
-    check->add_option("NAME", name, "of a lock: whether its keys may be used");
-    check->add_flag("--json", is_json, "for programs");
-    check->callback(
-        [&] { chosen = [&] { return command::check(settings, unmarked({name}).front(), is_json); }; });
+    ReportSettings reports;
+    add_reports(app, settings, reports, chosen);
 
-    CLI::App* inspect = app.add_subcommand("inspect", "who holds a lock, and what each node says");
-    inspect->add_option("NAME", name, "of the lock")->required();
-    inspect->callback([&] { chosen = [&] { return command::inspect(settings, unmarked({name}).front()); }; });
-
-    WatchSettings watch_settings;
-    CLI::App* watch = app.add_subcommand("watch", "a live table of nodes and locks");
-    watch->add_option("NAME", watch_settings.names, "of locks");
-    watch->add_option("--interval", watch_settings.interval_s, "between two looks (1s)")
-        ->transform(time_in_seconds)
-        ->type_name("TIME");
-    watch->add_option("--count", watch_settings.count, "end after so many looks")->type_name("NUMBER");
-    watch->callback([&] {
-        watch_settings.names = unmarked(std::move(watch_settings.names));
-        chosen = [&] { return command::watch(settings, watch_settings); };
-    });
-
+    const std::vector<std::string> words{argv, argv + argc};
     try {
         app.parse(marked(argc, argv));
+        const int status = chosen();
+        const bool is_cut = app.got_subcommand("list") && !std::cout.flush();
+        return is_cut ? fail(app, words, "the list could not be written") : status;
+    } catch (const CLI::Success& request) {  // --help or --version
+        return app.exit(request);
+    } catch (const CLI::ExtrasError&) {
+        return fail(app, words, unexpected_argument(app) + " was not expected; see --help");
     } catch (const CLI::ParseError& error) {
-        if (app.exit(error) == 0) return 0;
-        return check->parsed() ? 3 : command::failed;  // as monitoring plugins say it
+        return fail(app, words, std::string{error.what()} + "; see --help");
+    } catch (const std::exception& error) {
+        return fail(app, words, in_our_words(error.what()));
     }
-    return chosen();
 }
 
 }  // namespace

@@ -9,6 +9,9 @@
 
 #include <redlock/text/printable.hpp>
 
+#include "reports/table.hpp"
+#include "settings/settings.hpp"
+
 namespace command {
 
 using namespace std::chrono_literals;
@@ -50,6 +53,21 @@ std::size_t votes_for(const Inspection& seen, const std::string& digest) {
     return static_cast<std::size_t>(std::count_if(seen.nodes.begin(), seen.nodes.end(), has_it));
 }
 
+std::string votes_of(const Inspection& seen) {
+    return joined({votes_for(seen, seen.holder), " of ", seen.nodes.size()});
+}
+
+std::string time_left(const Inspection& seen) { return seen.holder.empty() ? "" : seconds(seen.remaining); }
+
+bool has_keys(const Inspection& seen) {
+    return std::ranges::any_of(seen.nodes, [](const auto& node) { return !node.holder.empty(); });
+}
+
+std::string answer_of(const Inspection::Node& node) {
+    if (node.report.vote != redlock::Vote::granted) return std::string{to_string(node.report.vote)};
+    return node.holder.empty() ? "free" : "held";
+}
+
 // An acquire sets the counter to its wall clock in microseconds, and renewals keep that value. Only a token
 // with an owner and a ttl is known to come from this library. Beside any other key the counter may be stale.
 std::optional<WallTime> held_since(const Inspection& seen) {
@@ -76,6 +94,16 @@ std::string summary_of(const Inspection& seen) {
         text += ", since " + local_time(*since, is_today ? "%T" : "%F %T") + " (" + age_of(*since) + " ago)";
     }
     return text;
+}
+
+std::string description_of(const std::string& name, const Inspection& seen) {
+    Table table{{"NODE", "ANSWER", "HOLDER", "LEFT", "FENCING COUNTER", ""}};
+    for (const auto& node : seen.nodes) {
+        table.add({node.report.endpoint, answer_of(node), holder_of(node.holder, node.owner),
+                   node.holder.empty() ? "" : seconds(node.ttl),
+                   node.fence == 0 ? "" : std::to_string(node.fence), in_our_words(node.report.detail)});
+    }
+    return joined({redlock::detail::printable(name), ": ", summary_of(seen), "\n", table.text()});
 }
 
 }  // namespace command

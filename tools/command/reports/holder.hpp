@@ -31,10 +31,23 @@ using WallTime = std::chrono::sys_time<std::chrono::microseconds>;
 /// Counts the nodes that have the token with this digest.
 [[nodiscard]] std::size_t votes_for(const redlock::Inspection& seen, const std::string& digest);
 
+/// The holder's votes, "3 of 5", and its time left, which is empty if nobody holds the lock.
+[[nodiscard]] std::string votes_of(const redlock::Inspection& seen);
+[[nodiscard]] std::string time_left(const redlock::Inspection& seen);
+
+/// True if any node has a key, even if nobody has a quorum.
+[[nodiscard]] bool has_keys(const redlock::Inspection& seen);
+
+/// "held", "free", or the reason why the node has no vote.
+[[nodiscard]] std::string answer_of(const redlock::Inspection::Node& node);
+
 /// When the holder acquired the lock, by its own clock. Empty if the fencing counters do not show that.
 [[nodiscard]] std::optional<WallTime> held_since(const redlock::Inspection& seen);
 
 /// One printable line: "held by app1:4711, for 29.6 s more, since 03:00:02 (5m12s ago)".
 [[nodiscard]] std::string summary_of(const redlock::Inspection& seen);
+
+/// The name and the summary, then a table with a row for each node.
+[[nodiscard]] std::string description_of(const std::string& name, const redlock::Inspection& seen);
 
 }  // namespace command

@@ -1,44 +1,37 @@
 // SPDX-License-Identifier: Apache-2.0
-// Text in columns, and what is said in them.
+// Lays out UTF-8 text in the columns of a terminal, whatever the locale is.
 #pragma once
 
-#include <algorithm>
-#include <chrono>
 #include <cstddef>
-#include <cstdint>
 #include <string>
-#include <utility>
+#include <string_view>
 #include <vector>
 
-#include "reports/holder.hpp"
-
 namespace command {
+
+using Lines = std::vector<std::string>;
+
+/// Counts the terminal cells that printable text takes.
+[[nodiscard]] std::size_t width_of(std::string_view text);
+
+/// Replaces the end with an ellipsis if the text is wider than `width`.
+[[nodiscard]] std::string clipped(std::string_view text, std::size_t width);
 
 class Table {
    public:
     using Row = std::vector<std::string>;
 
-    explicit Table(Row head) { add(std::move(head)); }
+    /// A last column without a title is for remarks, and gets only the room that the others leave.
+    explicit Table(Row head);
 
-    void add(Row row) {
-        widths_.resize(std::max(widths_.size(), row.size()));
-        for (std::size_t i = 0; i < row.size(); ++i) widths_[i] = std::max(widths_[i], row[i].size());
-        rows_.push_back(std::move(row));
-    }
+    /// Escapes control characters and invalid UTF-8.
+    void add(Row row);
 
-    /// A line for each row, without blanks at its end.
-    [[nodiscard]] std::string text() const {
-        std::string all;
-        for (const Row& row : rows_) {
-            std::string line;
-            for (std::size_t i = 0; i < row.size(); ++i) {
-                line.append(row[i]).append(widths_[i] + 2 - row[i].size(), ' ');
-            }
-            line.erase(line.find_last_not_of(' ') + 1);
-            all.append(line).append("\n");
-        }
-        return all;
-    }
+    /// All rows in full, each with a newline.
+    [[nodiscard]] std::string text() const;
+
+    /// Fits the rows into `width` by cutting the middle out of the widest cells.
+    [[nodiscard]] Lines lines(std::size_t width) const;
 
    private:
     std::vector<Row> rows_;

@@ -1,121 +1,190 @@
 // SPDX-License-Identifier: Apache-2.0
-// redlock watch: a table on a terminal that is drawn anew, or a line for each change.
-#include <unistd.h>
-
+// redlock watch: a live table on a terminal, or a line for each change.
 #include <algorithm>
-#include <array>
-#include <chrono>
 #include <cstddef>
-#include <ctime>
 #include <iostream>
 #include <map>
+#include <optional>
+#include <span>
 #include <string>
 #include <thread>
+#include <utility>
 #include <vector>
 
-#include <redlock/redlock.hpp>
+#include <redlock/text/printable.hpp>
+#include <redlock/text/times.hpp>
 
+#include "reports/holder.hpp"
+#include "reports/nodes.hpp"
 #include "reports/reports.hpp"
+#include "reports/screen.hpp"
 #include "reports/table.hpp"
 
 namespace command {
 namespace {
 
-std::string time_of_day() {
-    const std::time_t now = std::time(nullptr);
-    std::tm parts{};
-    ::localtime_r(&now, &parts);
-    std::array<char, 16> text{};
-    return {text.data(), std::strftime(text.data(), text.size(), "%H:%M:%S", &parts)};
-}
-
-std::string in_ms(std::chrono::microseconds latency) {
-    if (latency.count() == 0) return "";
-    const auto hundredths = latency.count() / 10;
-    const std::string fraction = std::to_string(hundredths % 100);
-    return std::to_string(hundredths / 100) + "." + (fraction.size() < 2 ? "0" : "") + fraction + " ms";
-}
+using redlock::Inspection;
+using redlock::NodeStatus;
+using redlock::detail::joined;
+using NamedLock = std::pair<std::string, Inspection>;
 
 /// What the nodes said at one time.
 struct View {
-    std::vector<redlock::NodeStatus> nodes{};
-    std::vector<redlock::Inspection> locks{};
+    std::vector<NodeStatus> nodes{};
+    std::vector<NamedLock> locks{};
+    std::string time{};
 };
 
-View look(redlock::Redlock& locks, const std::vector<std::string>& names) {
-    View view{locks.nodes(), {}};
-    for (const std::string& name : names) view.locks.push_back(locks.inspect(name).value());
+View look(Nodes& nodes, const std::vector<std::string>& names) {
+    View view{nodes.refresh()};
+    for (Inspection& seen : nodes.inspect(names))
+        view.locks.emplace_back(names[view.locks.size()], std::move(seen));
+    view.time = local_time(wall_now(), "%T");
     return view;
 }
 
-/// On how many nodes the holder has the lock.
-std::string votes_of(const redlock::Inspection& seen) {
-    const auto has_it = [&](const auto& node) { return !seen.holder.empty() && node.holder == seen.holder; };
-    const auto count = std::count_if(seen.nodes.begin(), seen.nodes.end(), has_it);
-    return std::to_string(count) + " of " + std::to_string(seen.nodes.size());
+Lines node_lines(const std::vector<NodeStatus>& nodes, std::size_t width, std::size_t height) {
+    if (nodes.size() >= height) {
+        const auto up = std::ranges::count(nodes, NodeStatus::State::up, &NodeStatus::state);
+        return {joined({nodes.size(), " nodes not shown (", up, " up)"})};
+    }
+    Table table{{"NODE", "STATE", "ROLE", "LATENCY", "UNANSWERED", ""}};
+    for (const auto& node : nodes) {
+        table.add({node.endpoint, std::string{to_string(node.state)},
+                   node.role == NodeStatus::Role::unknown ? "" : std::string{to_string(node.role)},
+                   node.latency.count() == 0 ? "" : redlock::detail::in_ms(node.latency),
+                   std::to_string(node.unanswered), node.detail});
+    }
+    return table.lines(width);
 }
 
-std::string table_of(const View& view, const std::vector<std::string>& names) {
-    Table nodes{{"NODE", "STATE", "ROLE", "LATENCY", "UNANSWERED", ""}};
-    for (const auto& node : view.nodes) {
-        nodes.add({node.endpoint, std::string{to_string(node.state)},
-                   node.role == redlock::NodeStatus::Role::unknown ? "" : std::string{to_string(node.role)},
-                   in_ms(node.latency), std::to_string(node.unanswered), node.detail});
+// Locks that do not fit into one table go into several, side by side. A narrow table has fewer columns.
+constexpr std::size_t width_for_votes = 56;
+constexpr std::size_t width_for_time = 36;
+constexpr std::size_t least_width = 24;
+constexpr std::size_t gutter = 3;
+
+Lines lock_table(std::span<const NamedLock> locks, std::size_t width) {
+    Table::Row head{"LOCK", "HOLDER"};
+    if (width >= width_for_votes) head = {"LOCK", "STATE", "HOLDER", "VOTES"};
+    if (width >= width_for_time) head.emplace_back("LEFT");
+    Table table{head};
+    for (const auto& [name, seen] : locks) {
+        const std::string state{to_string(seen.state)};
+        const std::string holder = holder_of(seen.holder, seen.owner);
+        if (width >= width_for_votes) {
+            table.add({name, state, holder, votes_of(seen), time_left(seen)});
+        } else {
+            table.add({name, holder.empty() ? state : holder, time_left(seen)});
+        }
     }
-    std::string text = nodes.text();
-    if (names.empty()) return text;
-    Table locks{{"LOCK", "STATE", "HOLDER", "VOTES", "LEFT"}};
-    for (std::size_t i = 0; i < names.size(); ++i) {
-        const auto& seen = view.locks[i];
-        const bool is_held = seen.state == redlock::Inspection::State::held;
-        locks.add({names[i], std::string{to_string(seen.state)}, holder_of(seen.holder, seen.owner),
-                   votes_of(seen), is_held ? seconds(seen.remaining) : ""});
-    }
-    return text.append("\n").append(locks.text());
+    return table.lines(width);
 }
 
-/// One short text for each thing, which changes when something has happened to it.
-std::map<std::string, std::string> states_of(const View& view, const std::vector<std::string>& names) {
+/// Leaves out available locks first. Returns a line that counts what it left out.
+std::string keep_only(std::vector<NamedLock>& locks, std::size_t count) {
+    std::vector<NamedLock> kept;
+    std::string left_out;
+    for (const auto state :
+         {Inspection::State::held, Inspection::State::undecided, Inspection::State::available}) {
+        for (const NamedLock& lock : locks) {
+            if (lock.second.state == state) kept.push_back(lock);
+        }
+        if (kept.size() <= count) continue;
+        left_out += joined({left_out.empty() ? "" : ", ", kept.size() - count, " ", to_string(state)});
+        kept.resize(count);
+    }
+    locks = std::move(kept);
+    return "locks not shown: " + left_out;
+}
+
+/// Adds the locks to a frame that has at least one row left.
+void add_locks(Lines& frame, std::vector<NamedLock> locks, std::size_t width, std::size_t height) {
+    const auto divide_up = [](std::size_t total, std::size_t part) { return (total + part - 1) / part; };
+    const std::size_t most_tables = std::max<std::size_t>(1, (width + gutter) / (least_width + gutter));
+    std::size_t rows = height - frame.size() - 1;  // below the head
+    std::string footer;
+    if (locks.size() > rows * most_tables) {
+        rows -= std::min<std::size_t>(rows, 1);
+        footer = keep_only(locks, rows * most_tables);
+    }
+    if (rows > 0) {
+        const std::size_t tables = divide_up(locks.size(), rows);
+        const std::size_t length = divide_up(locks.size(), tables);
+        const std::size_t table_width = (width + gutter) / tables - gutter;
+        if (table_width < width_for_votes) {
+            frame.front() +=
+                table_width < width_for_time ? "   no room for VOTES, LEFT" : "   no room for VOTES";
+        }
+        if (length < rows) frame.emplace_back();
+        const std::size_t top = frame.size();
+        frame.resize(top + 1 + length);
+        for (std::size_t first = 0; first < locks.size(); first += length) {
+            const Lines lines =
+                lock_table({&locks[first], std::min(length, locks.size() - first)}, table_width);
+            const std::size_t indent = first / length * (table_width + gutter);
+            for (std::size_t i = 0; i < lines.size(); ++i) {
+                frame[top + i].append(indent - width_of(frame[top + i]), ' ').append(lines[i]);
+            }
+        }
+    }
+    if (!footer.empty()) frame.push_back(footer);
+}
+
+Lines frame_of(const View& view, const std::string& title, std::size_t width, std::size_t height) {
+    if (height < 3) return {"the terminal is too small"};
+    const std::size_t for_locks = view.locks.empty() ? 0 : std::min(view.locks.size() + 1, height / 2);
+    Lines frame = node_lines(view.nodes, width, height - 1 - for_locks);
+    frame.insert(frame.begin(), view.time + title);
+    if (!view.locks.empty()) add_locks(frame, view.locks, width, height);
+    return frame;
+}
+
+/// One short text for each node and lock. It leaves out times, so it changes only if something has happened.
+std::map<std::string, std::string> states_of(const View& view) {
     std::map<std::string, std::string> states;
     for (const auto& node : view.nodes) {
-        const std::string detail = node.detail.empty() ? "" : ": " + node.detail;
-        states[node.endpoint] = std::string{to_string(node.state)} + detail;
-        // How long it still lasts is no news.
-        if (node.state == redlock::NodeStatus::State::quarantined) states[node.endpoint] = "quarantined";
+        const bool has_reason = !node.detail.empty() && node.state != NodeStatus::State::quarantined;
+        states[node.endpoint] = joined({to_string(node.state), has_reason ? ": " + node.detail : ""});
     }
-    for (std::size_t i = 0; i < names.size(); ++i) {
-        const auto& seen = view.locks[i];
-        const bool is_held = seen.state == redlock::Inspection::State::held;
-        states[names[i]] = is_held ? "held by " + holder_of(seen.holder, seen.owner) : summary_of(seen);
+    for (const auto& [name, seen] : view.locks) {
+        states[name] =
+            seen.holder.empty() ? summary_of(seen) : "held by " + holder_of(seen.holder, seen.owner);
     }
     return states;
+}
+
+void print_changes(const View& view, std::map<std::string, std::string>& known) {
+    for (const auto& [thing, state] : states_of(view)) {
+        if (std::exchange(known[thing], state) == state) continue;
+        std::cout << redlock::detail::printable(joined({view.time, " ", thing, " ", state})) << '\n'
+                  << std::flush;
+    }
 }
 
 }  // namespace
 
 int watch(const Settings& settings, const WatchSettings& how) {
-    const bool has_terminal = ::isatty(STDOUT_FILENO) == 1;
-    redlock::Redlock locks = connect(settings);
-    std::map<std::string, std::string> before;
+    for (const std::string& name : how.names) validate_name(name);
     const auto interval = milliseconds_of(how.interval_s);
-    for (unsigned round = 1;; ++round) {
-        const View view = look(locks, how.names);
-        if (has_terminal) {
-            // From the top left corner; what was below is cleared.
-            std::cout << "\x1b[H\x1b[2J" << time_of_day() << "   every " << seconds(interval)
-                      << "   Ctrl-C ends it\n\n"
-                      << table_of(view, how.names) << std::flush;
-        } else {
-            for (const auto& [thing, state] : states_of(view, how.names)) {
-                if (std::string& known = before[thing]; known != state) {
-                    std::cout << time_of_day() << ' ' << thing << ' ' << state << '\n' << std::flush;
-                    known = state;
-                }
-            }
+    const std::string title = "   every " + seconds(interval) + "   Ctrl-C ends it";
+    Nodes nodes{settings};
+    std::optional<Screen> screen;
+    if (Screen::is_available()) screen.emplace();
+    std::map<std::string, std::string> known;
+    for (unsigned round = 1; std::cout; ++round) {
+        const View view = look(nodes, how.names);
+        const auto layout = [&](std::size_t width, std::size_t height) {
+            return frame_of(view, title, width, height);
+        };
+        if (!screen) print_changes(view, known);
+        if (round == how.count) {
+            if (screen) Screen::print(layout);
+            break;
         }
-        if (!std::cout || round == how.count) return 0;
-        std::this_thread::sleep_for(interval);
+        screen ? screen->show(layout, interval) : std::this_thread::sleep_for(interval);
     }
+    return 0;
 }
 
 }  // namespace command

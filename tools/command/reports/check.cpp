@@ -1,0 +1,103 @@
+// SPDX-License-Identifier: Apache-2.0
+// redlock check: the library's findings, with a verdict for monitoring systems.
+#include <algorithm>
+#include <array>
+#include <cstddef>
+#include <iostream>
+#include <set>
+#include <string>
+#include <string_view>
+
+#include <redlock/redlock.hpp>
+#include <redlock/text/printable.hpp>
+#include <redlock/voting/quorum.hpp>
+
+#include "reports/json.hpp"
+#include "reports/reports.hpp"
+
+namespace command {
+namespace {
+
+using redlock::Finding;
+using redlock::Severity;
+using redlock::detail::joined;
+
+/// The exit statuses of Nagios plugins.
+enum Status : unsigned char { ok, warning, critical, unknown };
+constexpr std::array<std::string_view, 4> status_names{"OK", "WARNING", "CRITICAL", "UNKNOWN"};
+
+/// A node with this error still votes, and may grant a lock twice. Every other error costs only its vote.
+bool endangers_exclusion(const Finding& finding) { return finding.code == Finding::Code::evicts; }
+
+bool costs_vote(const Finding& finding) {
+    if (finding.code == Finding::Code::quarantined) return true;
+    return finding.severity == Severity::error && !endangers_exclusion(finding);
+}
+
+std::size_t voters_in(const redlock::CheckReport& report) {
+    std::set<std::size_t> without_vote;
+    for (const Finding& finding : report.findings) {
+        if (finding.node && costs_vote(finding)) without_vote.insert(*finding.node);
+    }
+    return report.nodes.size() - without_vote.size();
+}
+
+/// Names the findings that the number of voters does not show.
+std::string other_findings(const redlock::CheckReport& report) {
+    std::set<std::string_view> codes;
+    for (const Finding& finding : report.findings) {
+        if (finding.severity != Severity::note && !costs_vote(finding)) codes.insert(to_string(finding.code));
+    }
+    std::string text;
+    for (const std::string_view code : codes) text.append(text.empty() ? "; found " : ", ").append(code);
+    return text;
+}
+
+std::string first_line(Status status, const std::string& summary) {
+    std::string line = joined({status_names.at(status), ": "});
+    for (const char byte : redlock::detail::printable(summary)) {
+        line.append(byte == '|' ? "\\x7c" : std::string{byte});  // Nagios reads performance data after a bar
+    }
+    return line + "\n";
+}
+
+std::string verdict_json(Status status, const std::string& summary, std::size_t voters, std::size_t quorum) {
+    const bool is_known = status != unknown;
+    return json::object({{"status", json::text(status_names.at(status))},
+                         {"summary", json::text(summary)},
+                         {"has_quorum", json::boolean(is_known && voters >= quorum)},
+                         {"voters", is_known ? std::to_string(voters) : "null"},
+                         {"quorum", is_known ? std::to_string(quorum) : "null"}});
+}
+
+}  // namespace
+
+int check(const Settings& settings, const std::string& name, bool is_json) {
+    auto locks = connect(settings);
+    auto report = locks.check(name).value();
+    for (Finding& finding : report.findings) {
+        for (std::string* text : {&finding.what, &finding.why, &finding.remedy}) *text = in_our_words(*text);
+    }
+    const std::size_t voters = voters_in(report);
+    const std::size_t quorum = redlock::detail::quorum_of(report.nodes.size());
+    Status status = report.is_fit() && voters == report.nodes.size() ? ok : warning;
+    if (voters < quorum || std::ranges::any_of(report.findings, endangers_exclusion)) status = critical;
+    const std::string summary =
+        joined({voters, " of ", report.nodes.size(), " nodes can vote",
+                voters < quorum ? joined({", but a lock needs ", quorum}) : "", other_findings(report)});
+    if (is_json) {
+        std::cout << json::merged(to_json(report), verdict_json(status, summary, voters, quorum)) << '\n';
+    } else {
+        std::cout << first_line(status, summary) << report;
+    }
+    return status;
+}
+
+int check_unknown(const std::string& reason, bool is_json) {
+    constexpr const char* no_report = R"({"fit":false,"worst":null,"nodes":[],"findings":[]})";
+    std::cout << (is_json ? json::merged(no_report, verdict_json(unknown, reason, 0, 0)) + "\n"
+                          : first_line(unknown, reason));
+    return unknown;
+}
+
+}  // namespace command

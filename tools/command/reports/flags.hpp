@@ -1,0 +1,69 @@
+// SPDX-License-Identifier: Apache-2.0
+// The flags of the subcommands for operators.
+#pragma once
+
+#include <functional>
+#include <string>
+#include <utility>
+
+#include <CLI/CLI.hpp>
+
+#include "reports/reports.hpp"
+#include "settings/flags.hpp"
+
+namespace command {
+
+struct ReportSettings {
+    std::string name{};
+    std::string pattern = "*";
+    bool is_json = false;
+    bool wants_all = false;
+    bool is_confirmed = false;
+    bool is_forced = false;
+    WatchSettings watch{};
+};
+
+/// Parsing sets `chosen` if the command line names one of these subcommands.
+inline void add_reports(CLI::App& app, const Settings& settings, ReportSettings& how,
+                        std::function<int()>& chosen) {
+    const auto add = [&](const char* name, const char* description, const std::function<int()>& action) {
+        return app.add_subcommand(name, description)->callback([&how, &chosen, action] {
+            how.name = unmarked({how.name}).front();
+            how.pattern = unmarked({how.pattern}).front();
+            how.watch.names = unmarked(std::move(how.watch.names));
+            chosen = action;
+        });
+    };
+
+    CLI::App* sub = add("check", "check that the nodes are fit for locks, and say what to set",
+                        [&] { return check(settings, how.name, how.is_json); });
+    sub->add_option("NAME", how.name, "also check the rights to this lock's keys");
+    sub->add_flag("--json", how.is_json, "print one JSON object");
+
+    sub = add("list", "show what is locked, by whom, and for how long",
+              [&] { return list(settings, how.pattern, how.wants_all, how.is_json); });
+    sub->add_option("PATTERN", how.pattern, "only names that match, such as 'orders/*'");
+    sub->add_flag("--all", how.wants_all, "also show leftover keys, and what may be other clients' locks");
+    sub->add_flag("--json", how.is_json, "print one JSON object");
+
+    sub = add("inspect", "show who holds a lock, and what each node says",
+              [&] { return inspect(settings, how.name, how.is_json); });
+    sub->add_option("NAME", how.name, "the lock")->required();
+    sub->add_flag("--json", how.is_json,
+                  "print one JSON object; exit with 0 if free, 1 if held, 2 if undecided");
+
+    sub = add("watch", "show a live table of nodes and locks", [&] { return watch(settings, how.watch); });
+    sub->add_option("NAME", how.watch.names, "the locks");
+    sub->add_option("--interval", how.watch.interval_s, "the time between updates (1s)")
+        ->transform(time_in_seconds)
+        ->type_name("TIME");
+    sub->add_option("--count", how.watch.count, "exit after this many updates")->type_name("NUMBER");
+
+    sub = add("break", "take a lock from its holder",
+              [&] { return break_lock(settings, how.name, how.is_confirmed, how.is_forced); });
+    sub->add_option("NAME", how.name, "the lock")->required();
+    sub->add_flag("-y,--yes", how.is_confirmed, "do not ask");
+    sub->add_flag("--force", how.is_forced, "also delete a short string that is not a token of this library");
+}
+
+}  // namespace command

@@ -1,0 +1,157 @@
+// SPDX-License-Identifier: Apache-2.0
+// The only file of the command that uses the library's engine. This keeps list and break out of the headers.
+#include "reports/nodes.hpp"
+
+#include <algorithm>
+#include <stdexcept>
+#include <utility>
+
+#include <redlock/custom.hpp>
+
+namespace command {
+namespace {
+
+namespace detail = redlock::detail;
+using redlock::Vote;
+using Client = detail::Client<redlock::hiredis::Transport, redlock::LeaseClock>;
+using Engine = Client::EngineType;
+using Rounds = std::vector<Engine::RoundPtr>;
+using Ballots = std::vector<detail::Ballot>;
+
+Engine::RoundPtr round_of(Engine& engine, detail::Command command) {
+    const auto now = engine.now();
+    auto round = engine.make_round(std::move(command), now, now + engine.options().node_timeout);
+    round->wants_all = true;
+    return round;
+}
+
+/// Fails the node's part of all rounds that it has not answered.
+void give_up(const Rounds& rounds, std::size_t node, const std::string& reason) {
+    for (const auto& round : rounds) {
+        if (round->ballots[node].vote != Vote::pending) continue;
+        round->settle(node, Vote::unreachable);
+        round->ballots[node].text = reason;
+    }
+}
+
+/// A node answers in order, so the reply to this request follows its replies to the rounds.
+Engine::RoundPtr barrier_after(Engine& engine, const Rounds& rounds) {
+    auto barrier = round_of(engine, detail::question_command(Nodes::Request{"TIME"}));
+    for (std::size_t i = 0; i < engine.size(); ++i) {
+        const auto is_open = [i](const auto& round) { return round->ballots[i].vote == Vote::pending; };
+        if (std::none_of(rounds.begin(), rounds.end(), is_open)) barrier->settle(i, Vote::granted);
+    }
+    return barrier;
+}
+
+/// Sends all rounds at once. Returns copies of their ballots, which late replies cannot change.
+redlock::Task<std::vector<Ballots>> pipeline(Engine& engine, const Rounds& rounds,
+                                             std::vector<std::string>& left_out) {
+    co_await engine.next_turn(nullptr);
+    for (std::size_t i = 0; i < engine.size(); ++i) {
+        if (!left_out[i].empty()) give_up(rounds, i, left_out[i]);
+    }
+    for (const auto& round : rounds) engine.post(round);
+    // A script that a node did not know is sent again, after the first barrier.
+    for (int pass = 0; pass < 2; ++pass) {
+        const auto barrier = barrier_after(engine, rounds);
+        co_await engine.verdict_of(barrier, nullptr);
+        for (std::size_t i = 0; i < engine.size(); ++i) {
+            const detail::Ballot& ballot = barrier->ballots[i];
+            if (ballot.vote == Vote::granted || ballot.vote == Vote::refused) continue;
+            left_out[i] = ballot.text.empty() ? "it does not answer" : ballot.text;
+            give_up(rounds, i, left_out[i]);
+        }
+    }
+    std::vector<Ballots> all;
+    for (const auto& round : rounds) all.push_back(round->ballots);
+    co_return all;
+}
+
+redlock::Task<bool> disconnect(Engine& engine) {
+    co_await engine.next_turn(nullptr);
+    for (std::size_t i = 0; i < engine.size(); ++i) engine.transport().drop(i, {});
+    co_return true;
+}
+
+std::vector<redlock::NodeReport> reports_of(Engine& engine, const Ballots& ballots) {
+    std::vector<redlock::NodeReport> reports;
+    for (const detail::Ballot& ballot : ballots) {
+        reports.push_back({std::string{engine.transport().endpoint(reports.size())}, ballot.vote, ballot.text,
+                           ballot.latency});
+    }
+    return reports;
+}
+
+}  // namespace
+
+Nodes::Nodes(const Settings& settings) {
+    const redlock::Endpoints nodes = nodes_of(settings);
+    const redlock::Options options = options_of(settings, nodes);
+    auto transport =
+        std::make_unique<redlock::hiredis::Transport>(detail::validated(nodes.list(), options), options);
+    client_ = Client::make(std::move(transport), {}, options);
+    left_out_.resize(nodes.list().size());
+}
+
+// We hold no locks, so the client need not wait for a hung node once more.
+Nodes::~Nodes() { static_cast<void>(client_->engine().run(disconnect(client_->engine()))); }
+
+std::size_t Nodes::quorum() const noexcept { return detail::quorum_of(size()); }
+
+std::vector<redlock::NodeStatus> Nodes::refresh() {
+    using State = redlock::NodeStatus::State;
+    std::vector<redlock::NodeStatus> statuses = client_->statuses();
+    for (std::size_t i = 0; i < size(); ++i) {
+        const bool answers = statuses[i].state == State::up || statuses[i].state == State::quarantined;
+        statuses[i].detail = in_our_words(statuses[i].detail);
+        left_out_[i] = answers ? "" : statuses[i].detail;
+    }
+    return statuses;
+}
+
+std::vector<redlock::Inspection> Nodes::inspect(const std::vector<std::string>& names) {
+    constexpr std::size_t batch_names = 100;
+    constexpr std::size_t batch_bytes = 256'000;
+    Engine& engine = client_->engine();
+    std::vector<redlock::Inspection> all;
+    for (auto name = names.begin(); name != names.end();) {
+        Rounds rounds;
+        for (std::size_t bytes = 0; name != names.end() && rounds.size() < batch_names && bytes < batch_bytes;
+             ++name) {
+            const std::string counter = detail::fence_key(*name, engine.options().fence_suffix);
+            rounds.push_back(round_of(engine, detail::peek_command({&*name, 1}, {&counter, 1})));
+            bytes += name->size();
+        }
+        for (const Ballots& ballots : engine.run(pipeline(engine, rounds, left_out_))) {
+            all.push_back(detail::inspection_of(reports_of(engine, ballots), ballots, engine.options()));
+        }
+    }
+    return all;
+}
+
+std::vector<redlock::NodeReport> Nodes::ask(const std::vector<Request>& requests) {
+    Engine& engine = client_->engine();
+    Rounds rounds;
+    for (std::size_t node = 0; node < size(); ++node) {
+        rounds.push_back(round_of(engine, detail::question_command(requests[node])));
+        for (std::size_t i = 0; i < size(); ++i) {
+            if (i != node || requests[node].empty()) rounds.back()->settle(i, Vote::granted);
+        }
+    }
+    Ballots answers;
+    for (Ballots& ballots : engine.run(pipeline(engine, rounds, left_out_))) {
+        answers.push_back(std::move(ballots[answers.size()]));
+    }
+    return reports_of(engine, answers);
+}
+
+void validate_name(const std::string& name) {
+    if (const auto bad = detail::check_names({name})) throw std::invalid_argument{bad->message()};
+}
+
+void say_failure(const redlock::NodeReport& node, const std::string& consequence) {
+    say(detail::printable(node.endpoint + " " + consequence + ": " + node.detail));
+}
+
+}  // namespace command

@@ -1,0 +1,50 @@
+// SPDX-License-Identifier: Apache-2.0
+// Sends batches of requests to the nodes over the library's connections.
+#pragma once
+
+#include <cstddef>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include <redlock/redlock.hpp>
+
+#include "settings/settings.hpp"
+
+namespace command {
+
+/// A node that fails to answer is left out until the next refresh(), so it costs one timeout in all.
+class Nodes {
+   public:
+    using Request = std::vector<std::string>;
+
+    explicit Nodes(const Settings& settings);
+    Nodes(const Nodes&) = delete;
+    Nodes& operator=(const Nodes&) = delete;
+    ~Nodes();
+
+    [[nodiscard]] std::size_t size() const noexcept { return left_out_.size(); }
+    [[nodiscard]] std::size_t quorum() const noexcept;
+
+    /// Connects, and finds out which nodes answer. Call it first.
+    std::vector<redlock::NodeStatus> refresh();
+
+    /// Like Redlock::inspect() for each name.
+    [[nodiscard]] std::vector<redlock::Inspection> inspect(const std::vector<std::string>& names);
+
+    /// Sends each node its own request; an empty one gets an empty reply. If a report's vote is `granted`,
+    /// its detail is the reply. Otherwise it is the reason for the failure.
+    [[nodiscard]] std::vector<redlock::NodeReport> ask(const std::vector<Request>& requests);
+
+   private:
+    std::shared_ptr<redlock::detail::Client<redlock::hiredis::Transport, redlock::LeaseClock>> client_;
+    std::vector<std::string> left_out_;  ///< the reason for each node; empty if the node answers
+};
+
+/// Throws std::invalid_argument if no lock can have this name.
+void validate_name(const std::string& name);
+
+/// Writes a line about a node's failure to standard error.
+void say_failure(const redlock::NodeReport& node, const std::string& consequence);
+
+}  // namespace command
