@@ -31,14 +31,16 @@ grep -qE "[0-9:.]{12} # redlock break: .+ \(sudo by alice\) at [^ ]+ took 'job' 
     fail 'the break is not logged'
 expect 1 "no node that answered has 'job'" break --yes job
 
-# A key that a late renewal puts back is deleted again.
+# A key that a late renewal puts back is deleted again. Another holder's key stays, and so does an adopted one.
 plant late app1:1
 "$redlock" --node-timeout 2s break --yes late >/dev/null &
 breaker=$!
 await 'the key stays' has_copies 0 late
 on 1 set late "app1:1:$random" ex 600
+on 2 set late "app2:2:$random" ex 600
+on 3 mset late "app1:1:$random" '{late}:redlock-fence' 7
 wait "$breaker"
-is_gone late
+[[ $(at_nodes exists late | xargs) == '0 1 1' ]] || fail 'the second pass deletes the wrong keys'
 
 # The first waiter is notified, and its lock survives the second pass.
 plant queue app1:1

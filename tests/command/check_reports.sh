@@ -44,7 +44,7 @@ verdict 3 'UNKNOWN: the option --password was not expected; see --help' --passwo
 expect_output 3 check '--a|b'
 said '^UNKNOWN: [^|]+$'
 expect 3 'has 70000 bytes' check "$(printf 'x%.0s' {1..70000})"
-expect 3 'ca_file|built without OpenSSL' --nodes rediss://127.0.0.1:1 --ca "$directory/none.pem" check
+expect 3 '--ca is|built without OpenSSL' --nodes rediss://127.0.0.1:1 --ca "$directory/none.pem" check
 
 # --- inspect and watch ----------------------------------------------------------------------------------
 
