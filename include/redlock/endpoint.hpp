@@ -48,6 +48,8 @@ class UriParser;
 /// values behind the '?' at the sentinels. In this form a comma, a '/', a '?', a '#' or an '&' in a secret is
 /// written %XX.
 ///
+/// The scheme may be in any case, and may have `valkey` in place of `redis`, as in valkeys://.
+///
 /// Without a user the password is the default user's; a user without a password is refused. User, password
 /// and path may hold %XX escapes, and must where they have a blank, a control character or `://`; a user or a
 /// password of TCP also where it has a '#' or a '?'. Converts from any string, and throws

@@ -11,7 +11,8 @@ for node in 1 2; do redis-cli -s "$directory/node$node.sock" config set requirep
 nodes=unix://$directory/node1.sock,unix://$directory/node2.sock
 plain=$REDLOCK_NODES
 unset REDLOCK_NODES
-expect 3 'no nodes: name them' check
+unset REDLOCK_NODES_FILE
+[[ -e /etc/redlock ]] || expect 3 'no nodes: name them' check
 expect 3 'ps\(1\) shows to everybody' --nodes "unix://:$secret@$directory/node1.sock" check
 grep -q $secret "$directory/out" && fail 'the password is shown'
 printf '# the nodes\nunix://:%s@%s/node1.sock\n\n  unix://:%s@%s/node2.sock\n' $secret "$directory" $secret "$directory" \
@@ -38,7 +39,7 @@ REDLOCK_NODES=$plain expect 3 'a time is from 0' --node-timeout -5s check
 expect 0 '^b: available' --nodes "$nodes" --password-file <(echo $secret) inspect b
 rest=$(printf '%s\nrest\n' $secret | "$redlock" --nodes "$nodes" --password-file /dev/stdin run -w 10 b cat)
 [[ $rest == rest ]] || fail "the job read '$rest'"
-expect 2 'more than 16384 bytes' --nodes "$nodes" --password-file /dev/zero check
+expect 3 'more than 16384 bytes' --nodes "$nodes" --password-file /dev/zero check
 
 # A signal ends the wait for a password.
 mkfifo "$directory/fifo"
@@ -63,4 +64,68 @@ pids+=("$!")
 await 'it does not run' grep -q "acquired 'c'" "$directory/secret.out"
 tr '\0' ' ' <"/proc/$!/cmdline" | grep -q $secret && fail 'ps shows the password'
 grep -q $secret "$directory/secret.out" && fail 'the log shows the password'
-exit 0
+
+# --- passwords as people save them ----------------------------------------------------------------------
+export REDLOCK_NODES=unix://$directory/node3.sock
+file=$directory/password
+admin() { redis-cli -s "$directory/node3.sock" --no-auth-warning --user admin --pass admin "$@"; }
+redis-cli -s "$directory/node3.sock" acl setuser admin on '>admin' '~*' '&*' +@all >/dev/null
+require() { admin config set requirepass "$1" >/dev/null; }
+logs_in() { expect 0 '^b: available' "$@" inspect b; }
+
+require $secret
+for form in "$secret\n" "\xef\xbb\xbf$secret\r\n" "\"$secret\"\n" "'$secret'" " $secret " "REDLOCK_PASSWORD=$secret" \
+    "# secrets\nOTHER=1\nexport REDLOCK_PASSWORD=\"$secret\" # new\nMORE=2\n" "$secret\nREDLOCK_PASSWORD=old\n"; do
+    printf -v text %b "$form"
+    printf %s "$text" >"$file"
+    logs_in --password-file "$file"
+    REDLOCK_PASSWORD=$text logs_in
+done
+[[ -z $(admin acl log) ]] || fail "a wrong password was sent: $(admin acl log)"
+for user in $'admin\n' '"admin"' $'\xef\xbb\xbfadmin\r\n' REDLOCK_USER=admin; do
+    REDLOCK_USER=$user REDLOCK_PASSWORD=admin logs_in
+done
+printf 'REDLOCK_NODES=%s\nREDLOCK_USER=admin\nREDLOCK_PASSWORD=admin\n' "$REDLOCK_NODES" >"$file"
+logs_in --nodes-file "$file" --password-file "$file"
+require 'a"b\c #d'
+logs_in --password-file <(printf '%s\n' 'REDLOCK_PASSWORD="a\"b\\c #d"')
+require 'ü上🔑'
+for encoding in UTF-16LE UTF-16BE; do
+    printf '\xef\xbb\xbfü上🔑\r\n' | iconv -f UTF-8 -t $encoding >"$file"
+    logs_in --password-file "$file"
+    rest=$(echo rest | cat "$file" - | "$redlock" --password-file /dev/stdin run -w 10 d od -An -c | tr -d ' ')
+    [[ $rest == 'rest\n' ]] || fail "the job read '$rest'"
+done
+
+# The same characters may really belong to the password.
+for text in "\"$secret\"" "$secret " "REDLOCK_PASSWORD=$secret" $'\xef\xbb\xbf'$secret $'\xff\xfeabc' $'a\rb' '#a=b' ' '; do
+    require "$text"
+    printf '%s\n' "$text" >"$file"
+    logs_in --password-file "$file"
+    REDLOCK_PASSWORD=$text logs_in
+done
+require $secret$'\n'
+REDLOCK_PASSWORD=$secret$'\n' logs_in
+
+# explains <status> <pattern> <content of the file>
+explains() {
+    printf %b "$3" >"$file"
+    expect "$1" "--password-file: '$file', line $2" --password-file "$file" check
+    if grep -q $secret "$directory/out"; then fail 'the password is shown'; fi
+}
+require another
+explains 2 '1: .*quotes or spaces' "'$secret'"
+explains 2 '1: the line is empty' "\n$secret"
+explains 2 '1: .*alone on this line' "Password\n$secret"
+explains 2 '1: the whole line' "REDIS_PASSWORD=$secret"
+explains 2 '2: REDLOCK_PASSWORD is empty' 'A=1\nREDLOCK_PASSWORD='
+explains 2 '2: .*not expanded' "A=$secret\nREDLOCK_PASSWORD=\$A"
+explains 3 '2: .*set twice' "REDLOCK_PASSWORD=$secret\nREDLOCK_PASSWORD=b"
+explains 3 '1: .*not text' "$secret\0"
+expect 3 'Is a directory' --password-file "$directory" check
+expect 2 'or --user and --password-file' check
+
+# A hung node neither blocks the others nor looks like a wrong password.
+kill -STOP "${pids[2]}"
+REDLOCK_PASSWORD=$secret$'\n' expect 0 '^ran$' --nodes "$plain" run -n e echo ran
+REDLOCK_PASSWORD=$secret$'\n' expect 2 no_answer --connect-timeout 500ms check

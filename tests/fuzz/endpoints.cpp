@@ -12,6 +12,7 @@
 
 #include "fuzz/fuzz.hpp"
 #include "redlock/endpoint.hpp"
+#include "redlock/text/shown_uri.hpp"
 
 namespace redlock::test {
 namespace {
@@ -100,8 +101,11 @@ void must_be_stable(const Endpoint& node) {
 /// Whether a comma behind this belongs to its URI: it is between sentinels.
 [[nodiscard]] bool is_among_sentinels(std::string_view item) {
     item.remove_prefix(std::min(item.find_first_not_of(' '), item.size()));
-    for (const std::string_view scheme : {"redis+sentinel://", "rediss+sentinel://"}) {
-        if (item.starts_with(scheme)) return item.find('/', scheme.size()) == std::string_view::npos;
+    std::string lower{item.substr(0, 20)};
+    detail::to_lower(lower);
+    for (const std::string_view scheme :
+         {"redis+sentinel://", "rediss+sentinel://", "valkey+sentinel://", "valkeys+sentinel://"}) {
+        if (lower.starts_with(scheme)) return item.find('/', scheme.size()) == std::string_view::npos;
     }
     return false;
 }

@@ -97,13 +97,24 @@ TEST(Endpoint, edges_of_ports_and_databases_and_paths) {
     EXPECT_EQ(Endpoint{"unix:///" + std::string(106, 'a')}.path().size(), 107U);
 }
 
+TEST(Endpoint, a_scheme_may_be_in_any_case_and_name_valkey) {
+    EXPECT_EQ(Endpoint{"REDIS://:Secret@h"}.password(), "Secret");
+    EXPECT_EQ(Endpoint{"Unix:///Run/a"}.display(), "unix:///Run/a");
+    EXPECT_EQ(Endpoint{"valkey://h/2"}.display(), "redis://h:6379/2");
+    EXPECT_TRUE(Endpoint{"VALKEYS://h"}.uses_tls());
+    const Endpoints nodes = "REDISS+Sentinel://a:1,b:2/Main, valkey+sentinel://c:3,d:4/m";
+    ASSERT_EQ(nodes.list().size(), 2U);
+    EXPECT_EQ(nodes.list()[0].display(), "rediss+sentinel://a:1,b:2/Main");
+    EXPECT_EQ(nodes.list()[1].display(), "redis+sentinel://c:3,d:4/m");
+    EXPECT_TRUE(Endpoint{"valkey://h"}.same_server("redis://h"));
+}
+
 TEST(Endpoint, every_malformed_uri_is_named_and_explained) {
     const std::vector<std::pair<std::string, std::string>> bad = {
         {"", "begin with"},
         {"localhost", "begin with"},
         {"localhost:6379", "begin with"},
         {"http://localhost", "begin with"},
-        {"REDIS://localhost", "begin with"},
         {"redis:/localhost", "begin with"},
         {"redis//localhost", "begin with"},
         {" redis://localhost", "begin with"},
@@ -117,10 +128,9 @@ TEST(Endpoint, every_malformed_uri_is_named_and_explained) {
         {"redis-sentinel://s1/orders", "begin with redis+sentinel://"},
         {"sentinel://s1/orders", "begin with redis+sentinel://"},
         {"tls://h", "begin with rediss://"},
-        {"valkeys://h", "begin with rediss://"},
-        {"VALKEY://h", "begin with redis://"},
+        {"redis+tls://h", "begin with rediss://"},
+        {"TCP://h", "begin with redis://"},
         {"tcp://h:1", "begin with redis://"},
-        {"Unix:///a", "begin with unix://"},
         {"redis://:pa#ss@h", "a '#' in a user or a password is written %23"},
         {"redis://:pa?ss@h", "a '?' %3F"},
         {"redis+sentinel://:pa#ss@s1/orders", "a '#' in a user or a password is written %23"},
@@ -245,7 +255,7 @@ TEST(Endpoint, what_is_certainly_a_host_is_shown_so_that_one_finds_the_uri) {
         {"redis://localhost:x", "'redis://localhost'"},
         {"redis://10.0.0.1:x", "'redis://10.0.0.1'"},
         {"redis://[2001:db8::1]:x", "'redis://[2001:db8::1]'"},
-        {"REDIS://h", "'REDIS://h'"},
+        {"REDIS://h/x", "'REDIS://h'"},
         {"tls://h", "'tls://h'"},
         {"redis-sentinel://s1/orders", "'redis-sentinel://s1'"},
         {"unix:///run/a.sock?x", "'unix:///run/a.sock'"},

@@ -116,8 +116,6 @@ TEST(SentinelEndpoint, every_malformed_uri_is_explained) {
         {"redis+sentinel://s1/m&sentinel_password=x", "behind a '?'"},
         {"redis+sentinel://s1/m,redis://b", "'://'"},
         {"sentinel://s1/m", "begin with"},
-        {"REDIS+SENTINEL://s1/m", "begin with redis+sentinel://"},
-        {"Rediss+Sentinel://s1/m", "begin with rediss+sentinel://"},
         {"rediss+sentinel://s1", "name of the master is missing"},
     };
     for (const auto& [uri, reason] : bad) {

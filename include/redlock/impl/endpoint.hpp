@@ -20,6 +20,14 @@ namespace redlock::inline v0_3 {
 
 namespace detail {
 
+/// Returns what precedes "://", in lower case and with "redis" for "valkey"; empty if there is no "://".
+[[nodiscard]] inline std::string scheme_of(std::string_view uri) {
+    const std::size_t end = uri.find("://");
+    std::string scheme{uri.substr(0, end == std::string_view::npos ? 0 : end)};
+    to_lower(scheme);
+    return scheme.starts_with("valkey") ? joined({"redis", std::string_view{scheme}.substr(6)}) : scheme;
+}
+
 /// Reads a URI into an Endpoint, or throws.
 class UriParser {
    public:
@@ -27,29 +35,25 @@ class UriParser {
 
     void parse(std::string_view uri) {
         if (uri.find('\0') != std::string_view::npos) fail(uri, "it contains a NUL byte");
-        std::string_view rest = uri;
-        const auto drop = [&rest](std::string_view prefix) {
-            if (!rest.starts_with(prefix)) return false;
-            rest.remove_prefix(prefix.size());
-            return true;
-        };
-        if (drop("redis://")) {
+        const std::string scheme = scheme_of(uri);
+        const std::string_view rest = uri.substr(scheme.empty() ? 0 : uri.find("://") + 3);
+        if (scheme == "redis") {
             check_letters(uri, rest);
             parse_tcp(uri, rest);
-        } else if (drop("unix://")) {
+        } else if (scheme == "unix") {
             check_letters(uri, rest);
             parse_unix(uri, rest);
-        } else if (drop("rediss://")) {
+        } else if (scheme == "rediss") {
             endpoint_.scheme_ = Endpoint::Scheme::tls;
             endpoint_.uses_tls_ = true;
             check_letters(uri, rest);
             parse_tcp(uri, rest);
-        } else if (drop("redis+sentinel://") || drop("rediss+sentinel://")) {
-            endpoint_.uses_tls_ = uri.starts_with("rediss");
+        } else if (scheme == "redis+sentinel" || scheme == "rediss+sentinel") {
+            endpoint_.uses_tls_ = scheme.starts_with("rediss");
             check_letters(uri, rest);
             parse_sentinel(uri, rest);
         } else {
-            fail_scheme(uri);
+            fail_scheme(uri, scheme);
         }
         const std::size_t longest =
             std::max({endpoint_.user_.size(), endpoint_.password_.size(), endpoint_.sentinel_user_.size(),
@@ -58,20 +62,16 @@ class UriParser {
     }
 
    private:
-    [[noreturn]] static void fail_scheme(std::string_view uri) {
+    [[noreturn]] static void fail_scheme(std::string_view uri, std::string_view scheme) {
         const std::size_t end = uri.find("://");
-        std::string scheme{uri.substr(0, end == std::string_view::npos ? 0 : end)};
-        to_lower(scheme);
         // What other clients call them.
         struct Name {
             std::string_view theirs;
             std::string_view ours;
         };
         for (const Name& name :
-             {Name{"tls", "rediss"}, Name{"valkeys", "rediss"}, Name{"tcp", "redis"}, Name{"valkey", "redis"},
-              Name{"sentinel", "redis+sentinel"}, Name{"redis-sentinel", "redis+sentinel"},
-              Name{"redis", "redis"}, Name{"rediss", "rediss"}, Name{"unix", "unix"},
-              Name{"redis+sentinel", "redis+sentinel"}, Name{"rediss+sentinel", "rediss+sentinel"}}) {
+             {Name{"tls", "rediss"}, Name{"redis+tls", "rediss"}, Name{"tcp", "redis"},
+              Name{"sentinel", "redis+sentinel"}, Name{"redis-sentinel", "redis+sentinel"}}) {
             if (scheme == name.theirs) fail(uri, joined({"it must begin with ", name.ours, "://"}));
         }
         const std::string example =
@@ -361,11 +361,11 @@ namespace detail {
 
 /// Where the first URI of a list ends: at a comma, which between …+sentinel:// and the next '/' belongs
 /// to the URI. A '/' of another URI shows that the name of the master is missing.
-[[nodiscard]] inline std::size_t end_of_first(std::string_view uris) noexcept {
+[[nodiscard]] inline std::size_t end_of_first(std::string_view uris) {
     constexpr auto none = std::string_view::npos;
     const std::size_t first = std::min(uris.find_first_not_of(' '), uris.size());
     const std::size_t colon = uris.find("://", first);
-    const std::string_view scheme = uris.substr(first, colon == none ? 0 : colon - first);
+    const std::string scheme = scheme_of(uris.substr(first, uris.find(',') - first));
     if (scheme != "redis+sentinel" && scheme != "rediss+sentinel") return uris.find(',');
     const std::size_t slash = uris.find('/', colon + 3);
     if (slash == none) return none;

@@ -64,7 +64,8 @@ class ShownUri {
         to_lower(lower);
         for (const std::string_view known :
              {"redis", "rediss", "unix", "redis+sentinel", "rediss+sentinel", "valkey", "valkeys", "http",
-              "https", "tcp", "tls", "sentinel", "redis-sentinel"}) {
+              "https", "tcp", "tls", "sentinel", "redis-sentinel", "redis+tls", "valkey+sentinel",
+              "valkeys+sentinel"}) {
             if (lower == known) return joined({scheme, "://"});
         }
         return "***://";

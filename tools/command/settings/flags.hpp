@@ -2,20 +2,33 @@
 // The flags that all subcommands share.
 #pragma once
 
-#include <map>
+#include <iomanip>
+#include <sstream>
 #include <string>
 #include <vector>
 
 #include <CLI/CLI.hpp>
 
+#include <redlock/text/printable.hpp>
+
 #include "settings/settings.hpp"
 
 namespace command {
 
-/// "500ms", "10s", "1m", "2h"; a number alone is seconds, as with flock(1).
-inline const CLI::Validator time_in_seconds =
-    CLI::AsNumberWithUnit{std::map<std::string, double>{{"ms", 0.001}, {"s", 1}, {"m", 60}, {"h", 3600}}}
-        .description("");
+/// Turns a time into a number of seconds; see seconds_in().
+inline const CLI::Validator time_in_seconds{
+    [](std::string& text) -> std::string {
+        const auto seconds = seconds_in(text);
+        if (!seconds) {
+            return redlock::detail::printable(redlock::detail::in_quotes(text)) +
+                   " is not a time; write it like 500ms, 1.5s, 1m30s, 2h or 1d";
+        }
+        std::ostringstream number;
+        number << std::setprecision(15) << *seconds;
+        text = number.str();
+        return {};
+    },
+    ""};
 
 /// The parser takes "[a,b]" for a list of two words. So such a word gets a mark, which is taken off
 /// afterwards.
@@ -40,12 +53,18 @@ inline std::vector<std::string> unmarked(std::vector<std::string> words) {
 inline void add_settings(CLI::App& app, Settings& all) {
     app.add_option("--nodes", all.nodes, "URIs with commas between them; or the variable REDLOCK_NODES")
         ->type_name("URI,URI,...");
-    app.add_option("--nodes-file", all.nodes_file, "a file with the URIs of the nodes")->type_name("FILE");
+    app.add_option("--nodes-file", all.nodes_file,
+                   "a file with the URIs; or REDLOCK_NODES_FILE (/etc/redlock/nodes)")
+        ->type_name("FILE");
     app.add_option("--user", all.user, "log in as this user; or REDLOCK_USER")->type_name("NAME");
     app.add_option("--password-file", all.password_file,
                    "its first line is the password; or REDLOCK_PASSWORD")
         ->type_name("FILE");
     app.add_option("--node-timeout", all.node_timeout_s, "how long a node may take to answer (500ms)")
+        ->transform(time_in_seconds)
+        ->type_name("TIME");
+    app.add_option("--connect-timeout", all.connect_timeout_s,
+                   "how long connecting and logging in may take (1s)")
         ->transform(time_in_seconds)
         ->type_name("TIME");
     app.add_option("--quarantine", all.quarantine_s,
@@ -64,6 +83,13 @@ inline void add_settings(CLI::App& app, Settings& all) {
         ->type_name("WORD");
     app.add_option("--queue-suffix", all.queue_suffix, "ends the key of a queue of waiters (redlock-queue)")
         ->type_name("WORD");
+    for (CLI::Option* option : app.get_options()) {
+        if (option->get_expected_min() > 0)
+            option->transform([](const std::string& word) { return unmarked({word}).front(); });
+    }
+    app.failure_message([](const CLI::App*, const CLI::Error& error) {
+        return redlock::detail::printable(error.what()) + "\nRun with --help for more information.\n";
+    });
     app.add_flag("-v,--verbose", all.verbosity, "say what happens; twice: each attempt too");
 }
 

@@ -4,7 +4,9 @@
 
 #include <chrono>
 #include <exception>
+#include <optional>
 #include <string>
+#include <string_view>
 
 #include <redlock/endpoint.hpp>
 #include <redlock/options.hpp>
@@ -33,9 +35,14 @@ struct Settings {
     int verbosity = 0;
     std::string fence_suffix = redlock::Options::defaults().fence_suffix;
     std::string queue_suffix = redlock::Options::defaults().queue_suffix;
+    double connect_timeout_s = 1;
 };
 
-[[nodiscard]] std::chrono::milliseconds milliseconds_of(double seconds);
+/// Reads "500ms", "90sec", "1m30s" or "1d". A number alone means seconds, as with flock(1).
+[[nodiscard]] std::optional<double> seconds_in(std::string_view time);
+
+/// Throws std::invalid_argument, which names the flag, if the time is negative or more than ten years.
+[[nodiscard]] std::chrono::milliseconds milliseconds_of(double seconds, std::string_view flag = {});
 
 /// Who holds a lock: "host:process id".
 [[nodiscard]] std::string owner_of_this_process();
@@ -49,12 +56,16 @@ struct Settings {
 /// throws has a password.
 [[nodiscard]] redlock::Redlock connect(const Settings& settings);
 
-/// Replaces the names of the library's options with the command's flags.
-[[nodiscard]] std::string in_our_words(std::string text);
+/// Replaces the names of the library's options with the command's flags. Leaves URIs and text in single
+/// quotes unchanged, so put names and paths in quotes.
+[[nodiscard]] std::string in_our_words(std::string_view text);
 
-/// Writes a line about redlock itself to standard error.
+/// Returns what() without the library's prefix "redlock: ".
+[[nodiscard]] std::string message_of(const std::exception& error);
+
+/// These write one line to standard error, in one write. They apply in_our_words() and escape control
+/// characters, including newlines.
 void say(const std::string& text);
-/// The texts of the library say that they are of redlock already.
 void say_error(const std::exception& error);
 
 }  // namespace command

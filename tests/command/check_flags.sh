@@ -1,0 +1,66 @@
+#!/usr/bin/env bash
+# SPDX-License-Identifier: Apache-2.0
+# Times and key suffixes; messages name flags and leave the text of users alone.
+set -euo pipefail
+
+# shellcheck source=tests/command/parts.sh
+source "$(dirname -- "${BASH_SOURCE[0]}")/parts.sh"
+
+# The message about a time that is too long shows how it was read.
+for time in 90 +90 9e1 0x5a 90s '90 S' ' 90sec ' 1.5m .025h 90000ms 90_000ms 1m30s '1 minute 30 seconds' 1m29s1000ms; do
+    expect 125 '^redlock: --node-timeout is 90000 ms' --node-timeout "$time" inspect x
+done
+for pair in 30min=1800000 h=3600000 1d=86400000 1w1d1h1m1s1ms=694861001; do
+    expect 125 "is ${pair#*=} ms" --node-timeout "${pair%=*}" inspect x
+done
+for time in 1h30 1,5s 1:30 1s1m 1m-5s '1 2' 1month nan inf; do
+    expect 125 "--ttl: '$time' is not a time" run --ttl "$time" x true
+done
+expect 0 '^86[34][0-9]{5}$' --nodes "${REDLOCK_NODES%%,*}" --quarantine -1 run --ttl 1d -w 1m30s --kill-after 90sec x \
+    redis-cli -s "$directory/node1.sock" pttl x
+expect 0 '' watch --interval 1sec --count 1
+expect 125 '--quarantine: a time is from 0' --quarantine 9999d inspect x
+
+expect 0 '' --fence-suffix fence --queue-suffix queue run old true
+[[ $(at_nodes keys '{old}*' | sort -u | xargs) == '{old}:fence' ]] || fail "the counter is $(at_nodes keys '{old}*')"
+at_nodes set old other >/dev/null
+"$redlock" --fence-suffix fence --queue-suffix queue run old true &
+pids+=("$!")
+is_queued() { [[ $(at_nodes exists '{old}:queue') == *1* ]]; }
+await 'the waiter does not use --queue-suffix' is_queued
+kill "$!"
+
+expect 125 "--queue-suffix is 'a', .* --fence-suffix" --fence-suffix a --queue-suffix a inspect x
+expect 125 '--connect-timeout is 0 ms' --connect-timeout 0 inspect x
+expect 125 '--quarantine is ' --quarantine 400d inspect x
+expect 125 "--ca is '$directory/node_timeout'|without OpenSSL" --nodes VALKEYS://a.invalid --ca "$directory/node_timeout" inspect x
+for name in node_timeout Options::tls "it's Options::tls" 東京; do
+    expect 0 "acquired '$name'" -vv run "$name" true
+done
+expect 2 "$directory/Options::tls/restart_quarantine" --nodes "unix://$directory/Options::tls/restart_quarantine" check
+expect 125 'ü\\x1b\[31m\\x0ab' --nodes-file "$directory/ü"$'\e[31m\nb' inspect x
+expect 125 '\\x1b' inspect x $'\e[31m'
+kill -STOP "${pids[0]}"
+expect 2 'raise --connect-timeout and --node-timeout' --nodes "${REDLOCK_NODES%%,*}" --connect-timeout 50ms check
+
+# Many findings are hard to provoke. So each option in the library's texts must be part of a replaced phrase.
+python3 - "$(dirname -- "${BASH_SOURCE[0]}")/../.." <<'END'
+import pathlib, re, sys
+
+def strings(path):
+    code = re.sub(r'(?m)^\s*(//|#).*', '', path.read_text('utf-8'))
+    return re.findall(r'"((?:[^"\\\n]|\\.)*)"', re.sub(r'"\s*\n\s*"', '', code))
+
+root = pathlib.Path(sys.argv[1])
+library = root / 'include/redlock'
+phrases = [s for s in strings(root / 'tools/command/settings/messages.cpp') if re.search(r'::|_|\w\(', s)]
+fields = re.findall(r'(?m)^    [\w:<>]+ ([a-z]+_\w+)(?:\{| =)', (library / 'options.hpp').read_text('utf-8'))
+assert 'node_timeout' in fields
+option = re.compile(r'Options::(?!min_version)\w|\bcheck\(|\b(' + '|'.join(fields) + r')\b')
+for pattern in 'algorithm/*', 'engine/*', 'waiting/*', 'tls/*':
+    for path in library.glob(pattern):
+        for text in strings(path):
+            for phrase in phrases:
+                text = text.replace(phrase, '')
+            assert not option.search(text), f'{path}: the command has no words for: {text}'
+END

@@ -1,0 +1,323 @@
+// SPDX-License-Identifier: Apache-2.0
+// Finds and reads the list of nodes.
+#include <unistd.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <optional>
+#include <stdexcept>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include <redlock/text/shown_uri.hpp>
+
+#include "settings/input.hpp"
+#include "settings/settings.hpp"
+
+namespace command {
+namespace {
+
+constexpr std::size_t nodes_max = 1000;
+constexpr std::string_view digits = "0123456789";
+
+bool contains(std::string_view text, std::string_view part) { return text.find(part) != npos; }
+
+std::string lower_case(std::string_view text) {
+    std::string lower{text};
+    redlock::detail::to_lower(lower);
+    return lower;
+}
+
+std::string_view first_word(std::string_view text) { return text.substr(0, text.find_first_of(" \t\n")); }
+
+bool is_number(std::string_view text) { return !text.empty() && text.find_first_not_of(digits) == npos; }
+
+/// Accepts host:port, localhost and IPv4 addresses. Any other lone word could be a heading.
+bool is_address(std::string_view word) {
+    if (word.find_first_of("/@=") != npos) return false;
+    const std::size_t colon = word.rfind(':');
+    if (colon != word.find(':') && !word.starts_with('[')) return false;
+    if (colon != npos) return is_number(word.substr(colon + 1)) && !is_number(word.substr(0, colon));
+    return word == "localhost" ||
+           (std::ranges::count(word, '.') == 3 && word.find_first_not_of(".0123456789") == npos);
+}
+
+bool starts_with_ipv6(std::string_view text) {
+    const std::size_t end = text.find_first_not_of(":.0123456789abcdefABCDEF", 1);
+    return text.starts_with('[') && end != npos && text.substr(end).starts_with("]:");
+}
+
+bool is_bullet(std::string_view word) {
+    return word == "-" || word == "*" || (word.ends_with('.') && is_number(word.substr(0, word.size() - 1)));
+}
+
+/// Removes `nodes:`, `"nodes":` or `nodes =` from the front. Other keys may list other servers.
+bool take_key(std::string_view& text) {
+    std::string_view rest = text;
+    auto name = take_quoted(rest);
+    if (!name) {
+        name = rest.substr(0, rest.find_first_of(":= \t\n"));
+        rest.remove_prefix(name->size());
+    }
+    const std::string key = lower_case(*name);
+    if (key != "nodes" && key != "redlock" && key != "redlock_nodes") return false;
+    rest = trimmed_front(rest);
+    if (!rest.starts_with(':') && !rest.starts_with('=')) return false;
+    if (rest.starts_with(':') && is_number(rest.substr(1, 1))) return false;  // a host with its port
+    text = rest.substr(1);
+    return true;
+}
+
+/// Returns the unquoted URI at the front. A password may contain semicolons, quotes and brackets.
+std::string_view first_uri(std::string_view text, bool is_in_brackets) {
+    std::string_view uri = text.substr(0, text.find_first_of(", \t\n"));
+    const std::size_t slashes = uri.find("://");
+    if (slashes != npos && lower_case(uri.substr(0, slashes)).ends_with("+sentinel")) {
+        std::size_t name = text.find_first_of("/#", slashes + 3);
+        while (name != npos && text[name] == '#') name = text.find_first_of("/#", text.find('\n', name));
+        if (name != npos && text[name - 1] != ':') uri = text.substr(0, text.find_first_of(", \t\n", name));
+    }
+    if (slashes == npos) {
+        if (!contains(uri, "@")) uri = uri.substr(0, uri.find(';'));
+    } else if (const std::size_t next = uri.find("://", slashes + 3); next != npos) {
+        uri = uri.substr(0, uri.rfind(';', next));
+    }
+    uri = trimmed(uri);
+    while (uri.ends_with(';') || (is_in_brackets && uri.ends_with('}'))) uri.remove_suffix(1);
+    const std::string_view host = uri.substr(uri.rfind('@') + 1);
+    if (is_in_brackets && host.ends_with(']') &&
+        std::ranges::count(host, ']') > std::ranges::count(host, '[')) {
+        uri.remove_suffix(1);
+    }
+    return uri;
+}
+
+/// The sentinels of one URI may be on several lines, with comment lines between them.
+std::string on_one_line(std::string_view uri) {
+    std::string joined;
+    while (!uri.empty()) {
+        const std::string_view line = first_line(uri);
+        uri = trimmed_front(uri.substr(line.size()));
+        if (line.starts_with('#')) continue;
+        if (!joined.empty() && !joined.ends_with(',')) joined.push_back(',');
+        joined.append(trimmed(line));
+    }
+    return joined;
+}
+
+/// Clients that disagree about the nodes can hold a lock at the same time. So this skips only punctuation and
+/// comments, and refuses every other word that is not a node.
+class NodesParser {
+   public:
+    explicit NodesParser(const Input& input) : input_{input} {}
+
+    [[nodiscard]] redlock::Endpoints parse() && {
+        const std::string_view text = input_.text;
+        if (const std::size_t nul = text.find('\0'); nul != npos) {
+            throw input_.error(text.substr(nul), "this is not text in UTF-8 or UTF-16");
+        }
+        const auto value = input_.variable("REDLOCK_NODES");
+        if (value && !value->starts_with('\'') && contains(value->substr(0, value->rfind(" #")), "$")) {
+            throw input_.error(*value, "variables are not expanded; write a literal '$' as %24");
+        }
+        read_list(value.value_or(text), false);
+        if (nodes_.empty()) throw std::invalid_argument{input_.source + " names no nodes"};
+        return nodes_;
+    }
+
+   private:
+    // NOLINTNEXTLINE(misc-no-recursion): quotes of one kind do not nest
+    void read_list(std::string_view rest, bool has_escapes) {
+        std::vector<std::string_view> brackets;
+        bool follows_node = false;
+        for (rest = trimmed_front(rest); !rest.empty(); rest = trimmed_front(rest)) {
+            const std::string_view start = rest;
+            if (take_comment(rest) || take_bracket(rest, brackets) || take_layout(rest)) continue;
+            if (rest.starts_with(',') || rest.starts_with(';')) {
+                take_separator(rest, follows_node);
+                follows_node = false;
+                continue;
+            }
+            if (const auto inside = take_quoted(rest)) {
+                if (trimmed(*inside).empty()) throw input_.error(start, empty_entry);
+                if (trimmed_front(rest).starts_with(':')) throw input_.error(start, other_key);
+                read_list(*inside, start.starts_with('"'));
+            } else {
+                take_node(rest, !brackets.empty(), has_escapes);
+            }
+            follows_node = true;
+        }
+        if (!brackets.empty())
+            throw input_.error(brackets.back(), "a bracket is not closed; is the list cut off?");
+    }
+
+    [[nodiscard]] std::string_view before(std::string_view rest) const {
+        return {input_.text.data(), rest.data()};
+    }
+
+    [[nodiscard]] bool starts_line(std::string_view rest) const {
+        const std::size_t last = before(rest).find_last_not_of(" \t");
+        return last == npos || input_.text[last] == '\n';
+    }
+
+    bool take_comment(std::string_view& rest) const {
+        if (!rest.starts_with('#') && !rest.starts_with("//") &&
+            !(rest.starts_with(';') && starts_line(rest)))
+            return false;
+        const std::string_view comment = first_line(rest);
+        const std::string_view word = first_word(comment);
+        if (comment.starts_with("//") && word != "//" && !contains(word, "://")) return false;
+        if (contains(comment, has_schemes_.value_or(true) ? "://" : ":")) {
+            // In "a, #b, c", or in a file whose lines a shell has joined, the comment would swallow nodes.
+            const bool may_hide =
+                !starts_line(rest) && (contains(comment, ",") || !contains(input_.text, "\n"));
+            if (may_hide || comment.starts_with(';')) {
+                throw input_.error(
+                    rest, "a comment may hide a node; put it on a line of its own that begins with #");
+            }
+        }
+        rest.remove_prefix(comment.size());
+        return true;
+    }
+
+    bool take_bracket(std::string_view& rest, std::vector<std::string_view>& open) const {
+        if (rest.starts_with('{') || (rest.starts_with('[') && !starts_with_ipv6(rest))) {
+            if (!nodes_.empty()) throw input_.error(rest, "a second list begins; put all nodes in one");
+            if (open.size() >= 8) throw input_.error(rest, "the brackets are nested too deeply");
+            open.push_back(rest);
+        } else if (rest.starts_with(']') || rest.starts_with('}')) {
+            if (open.empty() || open.back().starts_with('[') != rest.starts_with(']')) {
+                throw input_.error(rest, "a closing bracket has no opening one");
+            }
+            open.pop_back();
+        } else {
+            return false;
+        }
+        rest.remove_prefix(1);
+        return true;
+    }
+
+    /// Skips the list's key, a bullet, a line continuation or the start of a YAML document.
+    bool take_layout(std::string_view& rest) const {
+        if (nodes_.empty() && take_key(rest)) return true;
+        const std::string_view word = first_word(rest.substr(0, 8));
+        if (is_bullet(word) && starts_line(rest)) {
+            if (trimmed(first_line(rest)) == word) throw input_.error(rest, empty_entry);
+        } else if (!rest.starts_with("\\\n") && !(word == "---" && nodes_.empty())) {
+            return false;
+        }
+        rest.remove_prefix(word.size());
+        return true;
+    }
+
+    /// Spare commas may end a line. Elsewhere they suggest a variable that was empty.
+    void take_separator(std::string_view& rest, bool follows_node) const {
+        const std::size_t end = std::min(rest.find_first_not_of(",; \t"), rest.size());
+        const bool ends_line = end == rest.size() || rest[end] == '\n';
+        if (!ends_line && !follows_node) throw input_.error(rest, empty_entry);
+        rest.remove_prefix(ends_line ? end : 1);
+    }
+
+    void take_node(std::string_view& rest, bool is_in_brackets, bool has_escapes) {
+        const std::string_view start = rest;
+        const std::string_view word = first_uri(rest, is_in_brackets);
+        rest.remove_prefix(word.size());
+        std::string uri;
+        for (const char character : on_one_line(word)) {
+            if (has_escapes && character == '/' && uri.ends_with('\\')) uri.pop_back();
+            uri.push_back(character);
+        }
+        if (has_escapes && contains(uri, "\\"))
+            throw input_.error(start, "write %XX in place of a backslash escape");
+        refuse_other_text(start, uri);
+        const std::string_view line = first_line(rest);
+        if (contains(line.substr(0, std::min({line.find("://"), line.find("# "), line.find("// ")})), "@")) {
+            throw input_.error(start, "in a user or password, write a comma as %2C and a space as %20");
+        }
+        add(start, uri);
+    }
+
+    /// Never shows the word, which may be a password.
+    void refuse_other_text(std::string_view start, std::string_view word) const {
+        if (word.starts_with('"') || word.starts_with('\''))
+            throw input_.error(start, "a quote is not closed");
+        if (std::string_view rest = start; take_assignment(rest) || word.find(':') + 1 == word.size()) {
+            throw input_.error(start, other_key);
+        }
+        if (contains(word, "://") || is_address(word)) return;
+        if (contains(word, "：")) throw input_.error(start, "replace the full-width colon with ':'");
+        throw input_.error(
+            start,
+            "expected a URI such as redis://host:6379 or unix:///run/redis.sock; begin a comment with #");
+    }
+
+    void add(std::string_view start, const std::string& uri) {
+        if (nodes_.size() == nodes_max) throw input_.error(start, "there are more than 1000 nodes");
+        const bool has_scheme = !is_address(uri);
+        // In rediss://a:1,b:2 the second node would silently go without TLS.
+        if (has_schemes_.value_or(has_scheme) != has_scheme) {
+            throw input_.error(start, "only some nodes have a scheme such as redis://; give each node one");
+        }
+        has_schemes_ = has_scheme;
+        try {
+            nodes_.emplace_back(has_scheme ? uri : "redis://" + uri);
+        } catch (const std::invalid_argument& error) {
+            throw input_.error(start, message_of(error));
+        }
+        const redlock::Endpoint& node = nodes_.back();
+        if (std::ranges::count_if(nodes_, [&](const auto& other) { return other.same_server(node); }) > 1) {
+            throw input_.error(start, "the node " + node.display() + " is there twice");
+        }
+    }
+
+    static constexpr const char* empty_entry = "the list has an empty entry; is a node missing?";
+    static constexpr const char* other_key =
+        "unexpected key; list only the URIs, or put them all under one key, 'nodes' or REDLOCK_NODES";
+
+    const Input& input_;
+    std::vector<redlock::Endpoint> nodes_;
+    std::optional<bool> has_schemes_;
+};
+
+redlock::Endpoints nodes_in(const std::string& source, const std::string& bytes) {
+    if (bytes.size() > file_size_max) throw std::invalid_argument{source + " is larger than 1 MiB"};
+    const Input input{source, decoded(bytes)};
+    return NodesParser{input}.parse();
+}
+
+redlock::Endpoints nodes_in_file(const std::string& source, const std::string& path) {
+    return nodes_in(source + ": '" + path + "'", read_file(source, path));
+}
+
+/// Everybody on the machine sees the command lines of all processes.
+redlock::Endpoints nodes_in_flag(const std::string& text) {
+    redlock::Endpoints nodes = nodes_in("--nodes", text);
+    for (const redlock::Endpoint& node : nodes.list()) {
+        if (node.password().empty()) continue;
+        throw std::invalid_argument{"--nodes: the URI of " + node.display() +
+                                    " has a password, which ps(1) shows to everybody; use --password-file, "
+                                    "--nodes-file, or the variables REDLOCK_PASSWORD or REDLOCK_NODES"};
+    }
+    return nodes;
+}
+
+}  // namespace
+
+redlock::Endpoints nodes_of(const Settings& settings) {
+    if (!settings.nodes.empty()) return nodes_in_flag(settings.nodes);
+    if (!settings.nodes_file.empty()) return nodes_in_file("--nodes-file", settings.nodes_file);
+    if (const std::string text = from_environment("REDLOCK_NODES"); !text.empty())
+        return nodes_in("REDLOCK_NODES", text);
+    if (const std::string path = from_environment("REDLOCK_NODES_FILE"); !path.empty()) {
+        return nodes_in_file("REDLOCK_NODES_FILE", std::string{trimmed(path)});
+    }
+    const std::string path = "/etc/redlock/nodes";
+    if (::access(path.c_str(), F_OK) == 0 || errno != ENOENT)
+        return nodes_in_file("the default nodes file", path);
+    throw std::invalid_argument{
+        "no nodes: name them with --nodes, --nodes-file, REDLOCK_NODES or REDLOCK_NODES_FILE, or in " + path +
+        ", as in redis://10.0.0.1,redis://10.0.0.2,redis://10.0.0.3"};
+}
+
+}  // namespace command
