@@ -106,15 +106,16 @@ void merge(Samples& samples, const Path& path, const RunRecord& record) {
     if (record.outcome == Outcome::contended) return;
 
     const std::string start = in_seconds(record.started_at.time_since_epoch());
+    const std::string now = in_seconds(std::chrono::system_clock::now().time_since_epoch());
     if (record.outcome == Outcome::running) {
+        if (start < last_start && last_start <= now) return;  // the next holder has written its start first
         running = "1";
         last_start = start;
         gauge("last_wait_seconds") = in_seconds(record.waited);
         return;
     }
     if (last_start == start) running = "0";  // otherwise the value belongs to another run
-    (record.outcome == Outcome::succeeded ? last_success : last_failure) =
-        in_seconds(std::chrono::system_clock::now().time_since_epoch());
+    (record.outcome == Outcome::succeeded ? last_success : last_failure) = now;
     gauge("last_exit_status") = std::to_string(record.exit_status);
     if (record.outcome != Outcome::error) gauge("last_duration_seconds") = in_seconds(record.ran);
 }
