@@ -39,7 +39,7 @@ for name in node_timeout Options::tls "it's Options::tls" 東京; do
 done
 expect 2 "$directory/Options::tls/restart_quarantine" --nodes "unix://$directory/Options::tls/restart_quarantine" check
 expect 125 'ü\\x1b\[31m\\x0ab' --nodes-file "$directory/ü"$'\e[31m\nb' inspect x
-expect 125 '\\x1b' inspect x $'\e[31m'
+expect 125 '\\x1b' --node-timeout $'\e[31m' inspect x
 kill -STOP "${pids[0]}"
 expect 2 'raise --connect-timeout and --node-timeout' --nodes "${REDLOCK_NODES%%,*}" --connect-timeout 50ms check
 

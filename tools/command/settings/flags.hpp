@@ -87,9 +87,6 @@ inline void add_settings(CLI::App& app, Settings& all) {
         if (option->get_expected_min() > 0)
             option->transform([](const std::string& word) { return unmarked({word}).front(); });
     }
-    app.failure_message([](const CLI::App*, const CLI::Error& error) {
-        return redlock::detail::printable(error.what()) + "\nRun with --help for more information.\n";
-    });
     app.add_flag("-v,--verbose", all.verbosity, "say what happens; twice: each attempt too");
 }
 
