@@ -155,5 +155,7 @@ shared=(ctrl_c_ends_a_script ctrl_c_ends_a_script_whose_job_exits_cleanly ctrl_c
 before_case() { name=t$((++number))x; }
 number=0
 open_terminal idle # keeps the tmux server alive
-tool=flock run_cases "${shared[@]}"
-tool='./redlock run --ttl 1s' run_cases "${shared[@]}" ctrl_c_reaches_a_job_in_its_own_group loss_ends_a_stopped_job
+tool=flock
+run_cases "${shared[@]}"
+tool='./redlock run --ttl 1s'
+run_cases "${shared[@]}" ctrl_c_reaches_a_job_in_its_own_group loss_ends_a_stopped_job

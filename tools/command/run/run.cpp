@@ -77,7 +77,7 @@ Exit lock_and_run(redlock::Redlock& locks, const RunSettings& how, bool is_verbo
     record.started_at = std::chrono::system_clock::now();
     record.outcome = Outcome::running;
     Supervisor supervisor{lock, how, front, notices};
-    // A slow disk must not delay the supervisor.
+    // A slow disk must not delay the supervisor. If no thread can be started, wait() writes.
     const auto written = std::async([&, record] { write_metrics(how, record, notices); });
     const std::optional<Exit> exit = supervisor.wait();
     record.ran = Clock::now() - acquired_at;
