@@ -65,6 +65,13 @@ END
     ends_with 143
     says clean.out '^a: held'
     expect 0 '' run -n a true
+
+    start group.out run --kill-after 100ms a sh -c 'timeout 20 sh -c "echo \$\$ >job; echo ready; exec sleep 20"; true'
+    says group.out ready
+    pids+=("$(<job)")
+    kill -TERM "$wrapper"
+    ends_with 143
+    says group.out 'continues without the lock'
 }
 
 stop_and_continue_reach_the_job() {
@@ -77,6 +84,8 @@ stop_and_continue_reach_the_job() {
     says stop.out "stopped; the lock 'a' stays held"
     kill -CONT "$wrapper"
     await 'the job does not continue' has_state "$(<job)" S
+    kill -STOP "$(<job)"
+    await 'the job is not stopped' has_state "$(<job)" T
     kill -TERM "$wrapper"
     ends_with 143
 }

@@ -108,3 +108,9 @@ kill -KILL "${pids[1]}"
 expect 125 'no majority: unreachable' run -n orders/2 true
 expect 125 'too few nodes can vote' run -w 2s orders/2 true
 kill -CONT "${pids[0]}"
+
+# One stray key beside a dead node is not a holder.
+redis-cli -s node1.sock set stray value >/dev/null
+expect 125 'no majority' run -n -E 0 --ttl 500ms stray true
+start stray.out run stray true
+says stray.out "no majority for 'stray'.* no ttl"

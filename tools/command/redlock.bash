@@ -8,30 +8,33 @@ _redlock() {
     for ((i = 1; i < COMP_CWORD; ++i)); do
         word=${COMP_WORDS[i]}
         case $word in
-        run | check | inspect | watch)
+        run | check | list | inspect | watch | break)
             subcommand=$word
             break
             ;;
         esac
     done
     case $previous in
-    --nodes-file | --password-file | --ca | --cert | --key)
+    --nodes-file | --password-file | --ca | --cert | --key | --metrics-file)
         mapfile -t COMPREPLY < <(compgen -f -- "$current")
         return
         ;;
-    --nodes | --user | --node-timeout | --quarantine | --server-name | --ttl | -w | --wait | -E | --kill-after | --interval | --count)
+    --nodes | --user | --node-timeout | --quarantine | --server-name | --ttl | -w | --wait | -E | --kill-after | --interval | --count | \
+        --connect-timeout | --fence-suffix | --queue-suffix | --hold | --also | --timeout | --conflict-exit-code | -c | --command)
         return
         ;;
     esac
     options='--nodes --nodes-file --user --password-file --node-timeout --quarantine --ca --cert --key --server-name --verbose --help'
+    options+=' --connect-timeout --fence-suffix --queue-suffix'
     case $subcommand in
     run)
         # Behind the name of the lock: a command, and its arguments.
         for ((++i; i < COMP_CWORD; ++i)); do
             case ${COMP_WORDS[i]} in
-            -n | --nonblock | -v | --verbose) ;;
+            -n | --nonblock | --nb | -x | --exclusive | -v | -vv | --verbose) ;;
             -*) ((++i)) ;;
             *)
+                while [[ ${COMP_WORDS[i + 1]} == --also ]] && ((i + 2 < COMP_CWORD)); do ((i += 2)); done
                 [[ ${COMP_WORDS[i + 1]} != -- ]] || ((++i))
                 if ((i + 1 == COMP_CWORD)); then
                     mapfile -t COMPREPLY < <(compgen -c -- "$current")
@@ -42,12 +45,13 @@ _redlock() {
                 ;;
             esac
         done
-        options+=' --ttl --wait --nonblock --conflict-exit-code --kill-after'
+        options+=' --ttl --wait --nonblock --conflict-exit-code --kill-after --hold --also --command --exclusive --metrics-file'
         ;;
-    check) options+=' --json' ;;
+    check | inspect) options+=' --json' ;;
     watch) options+=' --interval --count' ;;
-    inspect) ;;
-    *) options+=' --version run check inspect watch' ;;
+    list) options+=' --all --json' ;;
+    break) options+=' --yes --force' ;;
+    *) options+=' --version run check list inspect watch break' ;;
     esac
     mapfile -t COMPREPLY < <(compgen -W "$options" -- "$current")
 }

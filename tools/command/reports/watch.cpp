@@ -166,7 +166,7 @@ void print_changes(const View& view, std::map<std::string, std::string>& known) 
 
 int watch(const Settings& settings, const WatchSettings& how) {
     for (const std::string& name : how.names) validate_name(name);
-    const auto interval = milliseconds_of(how.interval_s);
+    const auto interval = milliseconds_of(how.interval_s, "--interval");
     const std::string title = "   every " + seconds(interval) + "   Ctrl-C ends it";
     Nodes nodes{settings};
     std::optional<Screen> screen;

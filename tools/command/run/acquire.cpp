@@ -39,6 +39,20 @@ bool lacks_right(const redlock::Failure& failure) {
     return count > 0 && 2 * count >= failure.nodes().size();
 }
 
+/// The library assumes a holder if the nodes that did not answer could complete its quorum.
+bool is_holder_unconfirmed(redlock::Redlock& locks, const redlock::Resources& names,
+                           const redlock::Failure& failure) {
+    if (failure != errc::contended || failure.is_split()) return false;
+    if (2 * count_nodes(failure, redlock::Vote::denied, "") > failure.nodes().size()) return false;
+    bool is_undecided = false;
+    for (const std::string& name : names.names()) {
+        const auto state = locks.inspect(name).value().state;
+        if (state == redlock::Inspection::State::held) return false;
+        is_undecided = is_undecided || state == redlock::Inspection::State::undecided;
+    }
+    return is_undecided;
+}
+
 /// A split vote does not mean that another client has the lock. So we retry until somebody has it, for as
 /// long as the keys of a crashed contender last.
 LockResult lock_or_see_holder(redlock::Redlock& locks, const redlock::Resources& names,
@@ -48,12 +62,14 @@ LockResult lock_or_see_holder(redlock::Redlock& locks, const redlock::Resources&
     for (;;) {
         auto lock = locks.lock(names, options);
         if (lock) return lock;
+        redlock::Failure failure = lock.error();
+        if (is_holder_unconfirmed(locks, names, failure)) failure.set_split(true);
         // A promoted node's quarantine starts with each new process. The next run would fare no better.
-        if (lock.error() == errc::unreachable &&
-            count_nodes(lock.error(), redlock::Vote::quarantined, "was a replica") > 0) {
+        if (failure == errc::unreachable &&
+            count_nodes(failure, redlock::Vote::quarantined, "was a replica") > 0) {
             end = Clock::now() + patience;
-        } else if (!lock.error().is_split() || Clock::now() >= end) {
-            return lock;
+        } else if (!failure.is_split() || Clock::now() >= end) {
+            return failure;
         }
         std::this_thread::sleep_for(1ms * (std::random_device{}() % 100));
     }
@@ -98,9 +114,26 @@ struct HolderReporter {
     bool is_verbose;
     std::map<std::string, std::string> reported{};
 
-    /// Returns whether the lock has a holder.
+    bool report_minority(const std::string& name, const redlock::Inspection& seen) {
+        std::string keys;
+        bool lacks_ttl = false;
+        for (const auto& node : seen.nodes) {
+            if (node.holder.empty() || node.owner == locks.options().owner) continue;
+            keys += "; " + node.report.endpoint + " has a key of " + holder_of(node.holder, node.owner);
+            if (node.ttl < 0ms) keys += " with no ttl";
+            lacks_ttl = lacks_ttl || node.ttl < 0ms;
+        }
+        if (keys.empty()) return false;
+        if (std::exchange(reported[name], keys) != keys && (is_verbose || lacks_ttl)) {
+            notices.add("no majority for '" + name + "'" + keys);
+        }
+        return true;
+    }
+
+    /// Returns whether it found another client's key.
     bool report(const std::string& lead, const std::string& name) {
         const auto seen = locks.inspect(name);
+        if (seen && seen->state == redlock::Inspection::State::undecided) return report_minority(name, *seen);
         if (!seen || seen->state != redlock::Inspection::State::held) return false;
         if (seen->owner == locks.options().owner) return false;  // the wait has just succeeded
         if (std::exchange(reported[name], seen->holder) == seen->holder) return true;

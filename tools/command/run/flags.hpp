@@ -32,7 +32,8 @@ inline void parse_after_name(RunSettings& how, std::vector<std::string> shell_li
         if (flag != "--also" && flag != "-c" && flag != "--command") {
             throw std::invalid_argument{"'" + flag + "' is not a command; options go before the NAME"};
         }
-        if (flag == word && words.empty()) throw std::invalid_argument{flag + " needs an argument"};
+        if (flag == word && (words.empty() || words.front() == "--"))
+            throw std::invalid_argument{flag + " needs an argument"};
         (flag == "--also" ? how.names : shell_lines)
             .push_back(flag == word ? shift() : word.substr(flag.size() + 1));
     }
@@ -51,31 +52,33 @@ inline void add_run(CLI::App& app, Settings& settings, RunSettings& how, std::fu
     CLI::App* run = app.add_subcommand("run", "run a command while a lock is held");
     const auto add_time = [run](const char* flag, std::chrono::milliseconds& time, const char* help) {
         run->add_option_function<double>(
-               flag, [&time](double seconds) { time = milliseconds_of(seconds); }, help)
+               flag, [&time, flag](double seconds) { time = milliseconds_of(seconds, flag); }, help)
             ->transform(time_in_seconds)
             ->type_name("TIME");
     };
-    const auto* name = run->add_option("NAME", "the lock")->required();
+    const auto* name = run->add_option("NAME")->description("the lock")->required();
     run->add_option("COMMAND", how.job, "the command and its arguments, after --");
     run->positionals_at_end();
-    const auto* line = run->add_option("-c,--command", "run this line with $SHELL")->type_name("LINE");
+    const auto* line =
+        run->add_option("-c,--command")->description("run this line with $SHELL")->type_name("LINE");
     run->add_option("--also", how.names, "take this lock too, all or none; may be repeated")
         ->allow_extra_args(false)
         ->type_name("NAME");
-    const auto* nonblock = run->add_flag("-n,--nonblock,--nb", "give up if another client holds the lock");
+    const auto* nonblock =
+        run->add_flag("-n,--nonblock,--nb")->description("give up if another client holds the lock");
     add_time("-w,--wait,--timeout", how.wait, "wait no longer than this (no limit)");
     run->add_option("-E,--conflict-exit-code", how.conflict_status,
                     "the exit status if another client holds the lock (1)")
         ->check(CLI::Range(0, 255))
         ->type_name("NUMBER");
-    run->add_flag("-x,--exclusive", "the default, as in flock");
+    run->add_flag("-x,--exclusive")->description("the default, as in flock");
     add_time("--hold", how.hold, "keep the lock at least this long, even if the command ends sooner");
     add_time("--ttl", how.ttl, "how soon others get the lock if this machine dies (30s)");
     add_time("--kill-after", how.kill_after, "the time from SIGTERM to SIGKILL if the lock is lost (5s)");
     run->add_option("--metrics-file", how.metrics_file, "record the run in this textfile for node_exporter")
         ->type_name("FILE");
     run->callback([&, name, line, nonblock] {
-        if (how.hold > std::chrono::days{365}) throw std::invalid_argument{"--hold is at most a year"};
+        if (how.hold > std::chrono::days{364}) throw std::invalid_argument{"--hold is at most 52 weeks"};
         if (nonblock->count() > 0 && nonblock->as<bool>()) how.wait = {};
         how.names.insert(how.names.begin(), name->results().front());
         how.names = unmarked(std::move(how.names));

@@ -102,7 +102,8 @@ std::optional<Process> Job::forward(int signal, bool went_to_group) const {
 
 std::optional<Process> Job::find_handling(int signal) const {
     for (const Process& process : processes()) {
-        if (is_foreground(process) && !process.is_zombie && !process.ignores(signal)) return process;
+        const bool is_daemon = !is_foreground(process) && ::getsid(process.pid) != callers_session_;
+        if (!is_daemon && !process.is_zombie && !process.ignores(signal)) return process;
     }
     return std::nullopt;
 }

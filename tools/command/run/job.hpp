@@ -30,7 +30,7 @@ class Job {
     /// Signals the job's processes in the caller's and in the command's process group, so daemons are spared.
     /// Skips the caller's group if that has the signal already. Returns a process that we may not signal.
     std::optional<Process> forward(int signal, bool went_to_group) const;
-    /// Returns a process that forward() reaches and that does not ignore the signal.
+    /// Returns a process that is not a daemon and does not ignore the signal.
     [[nodiscard]] std::optional<Process> find_handling(int signal) const;
 
     /// Signals every process of the job, whatever its group, session or user. Returns one that we may not
@@ -41,6 +41,7 @@ class Job {
     [[nodiscard]] std::vector<Process> processes() const;
     [[nodiscard]] bool is_foreground(const Process& process) const noexcept;
 
+    pid_t callers_session_ = ::getsid(0);
     pid_t callers_group_ = ::getpgrp();
     Channel channel_ = Channel::open();
     int exec_error_ = 0;

@@ -46,9 +46,10 @@ void release(redlock::Redlock& locks, redlock::Lock& lock, Clock::time_point ear
         }
         return;
     }
-    // Adopting our own lock ends the renewal, which would undo the new ttl. Only extend() can shorten a ttl.
+    // Adopting our own lock ends the renewal, which would undo the new ttl. Only extend() shortens
+    // the keys' ttl, and only if it asks for less than the adoption did.
     const auto ttl = [&] { return std::max(rest(), 250ms); };  // outlasts a round trip
-    auto held = locks.adopt(lock.detach(), ttl());
+    auto held = locks.adopt(lock.detach(), ttl() + 1s);
     if (!held) return notices.add("--hold is not confirmed: " + held.error().message());
     static_cast<void>(held->extend(ttl()));  // if this fails, the lock only lasts longer
     static_cast<void>(held->detach());
@@ -83,8 +84,8 @@ Exit lock_and_run(redlock::Redlock& locks, const RunSettings& how, bool is_verbo
     record.ran = Clock::now() - acquired_at;
     release(locks, lock, acquired_at + how.hold, notices);
     written.wait();
-    if (!exit) return finish(Outcome::lock_lost, {lock_lost});
-    return finish(exit->status == 0 ? Outcome::succeeded : Outcome::failed, *exit);
+    if (!exit) return finish(Outcome::lost, {lock_lost});
+    return finish(exit->status == 0 ? Outcome::succeeded : Outcome::job_failed, *exit);
 }
 
 }  // namespace

@@ -38,6 +38,10 @@ std::string exec_failure(const std::vector<std::string>& words, int error) {
     return text;
 }
 
+bool asks_to_end(int signal) {
+    return signal == SIGHUP || signal == SIGINT || signal == SIGQUIT || signal == SIGTERM;
+}
+
 std::string no_permission(const Process& process) { return "no permission to signal " + process.label(); }
 
 std::string cannot_end(const std::string& why) {
@@ -71,7 +75,12 @@ void Supervisor::step(Clock::time_point deadline) {
     while (const auto signal = front_.signals.take()) {
         const int number = static_cast<int>(signal->ssi_signo);
         if (number == SIGCONT && front_.is_dead()) continue;  // it only reports that death
-        const auto forbidden = job_.forward(number, front_.went_to_group(*signal));
+        bool has_arrived = front_.went_to_group(*signal);
+        // The group's SIGCONT may have overtaken the SIGTSTP that we forwarded.
+        if (number == SIGTSTP && !has_arrived) has_stopped_job_ = true;
+        if (number == SIGCONT && std::exchange(has_stopped_job_, false)) has_arrived = false;
+        const auto forbidden = job_.forward(number, has_arrived);
+        if (asks_to_end(number) && job_.was_stopped()) job_.forward(SIGCONT, false);
         if (forbidden && number != SIGCONT) notices_.add(no_permission(*forbidden));
     }
     job_.reap();
@@ -90,7 +99,11 @@ void Supervisor::await_command() {
 
 /// A shell dies of SIGTERM at once, while the program that it started may still roll back its work.
 void Supervisor::await_cleanup(int signal) {
-    if (signal != SIGHUP && signal != SIGINT && signal != SIGQUIT && signal != SIGTERM) return;
+    if (signal == SIGKILL) {  // if it went to the whole group, the front is about to die too
+        const auto deadline = Clock::now() + 1s;
+        while (may_run() && has_children() && Clock::now() < deadline) step(deadline);
+    }
+    if (!asks_to_end(signal)) return;
     const auto deadline = Clock::now() + how_.kill_after;
     while (may_run()) {
         const auto busy = job_.find_handling(signal);

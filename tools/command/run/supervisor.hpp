@@ -40,6 +40,7 @@ class Supervisor {
     Notices& notices_;
     const std::stop_callback<void (*)()> on_lost_{lock_.lost(), Signals::wake};
     Job job_;
+    bool has_stopped_job_ = false;
 };
 
 }  // namespace command

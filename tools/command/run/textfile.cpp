@@ -54,8 +54,8 @@ constexpr std::array<std::pair<const char*, const char*>, 8> families{{
 
 constexpr std::array<std::pair<Outcome, const char*>, 5> final_outcomes{{
     {Outcome::succeeded, "succeeded"},
-    {Outcome::failed, "failed"},
-    {Outcome::lock_lost, "lock_lost"},
+    {Outcome::job_failed, "failed"},
+    {Outcome::lost, "lock_lost"},
     {Outcome::contended, "contended"},
     {Outcome::error, "error"},
 }};

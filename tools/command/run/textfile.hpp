@@ -10,7 +10,7 @@ namespace command {
 
 /// The state of one `redlock run`.
 struct RunRecord {
-    enum class Outcome { running, succeeded, failed, lock_lost, contended, error };
+    enum class Outcome { running, succeeded, job_failed, lost, contended, error };
 
     std::vector<std::string> names{};
     Outcome outcome = Outcome::error;
