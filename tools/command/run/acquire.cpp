@@ -103,8 +103,8 @@ LockResult lock(redlock::Redlock& locks, const RunSettings& how, const std::stop
 bool is_outer_run(const std::string& owner, const std::string& ours) {
     const std::string host = ours.substr(0, ours.rfind(':') + 1);
     const std::vector<pid_t> all = ancestors();
-    return owner != ours && std::any_of(all.begin(), all.end(),
-                                        [&](pid_t pid) { return owner == host + std::to_string(pid); });
+    return std::any_of(all.begin(), all.end(),
+                       [&](pid_t pid) { return owner == host + std::to_string(pid); });
 }
 
 /// Names each holder of our locks once.
