@@ -27,7 +27,7 @@ wait "$holder" || status=$?
 [[ $status -eq 124 ]] || fail "the holder exits with $status"
 is_gone job
 [[ $(at_nodes get '{job}:redlock-fence') == "$counters" ]] || fail 'the fencing counter has changed'
-grep -qE "[0-9:.]{12} # redlock break: .+ \(sudo by alice\) at [^ ]+ took 'job' from [^ ]+:$holder$" "$directory"/node?.log ||
+grep -qE "[0-9:.]{12} # (<lua> )?redlock break: .+ \(sudo by alice\) at [^ ]+ took 'job' from [^ ]+:$holder$" "$directory"/node?.log ||
     fail 'the break is not logged'
 expect 1 "no node that answered has 'job'" break --yes job
 

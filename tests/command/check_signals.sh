@@ -28,8 +28,7 @@ caller_sees_the_signal() {
 }
 
 # The job lists the sender of each SIGUSR1, and SIGTERM ends it. Both take the same way, in order.
-each_signal_arrives_once() {
-    cat >count.py <<'END'
+cat >count.py <<'END'
 import os, signal, sys
 both = {signal.SIGUSR1, signal.SIGTERM}
 signal.pthread_sigmask(signal.SIG_BLOCK, both)
@@ -39,6 +38,8 @@ print("ready", flush=True)
 while (got := signal.sigwaitinfo(both)).si_signo == signal.SIGUSR1:
     print("got it from", got.si_pid, flush=True)
 END
+
+each_signal_arrives_once() {
     local group target
     for group in same-group own-group; do
         for target in '' -; do
@@ -65,13 +66,85 @@ END
     ends_with 143
     says clean.out '^a: held'
     expect 0 '' run -n a true
+}
 
-    start group.out run --kill-after 100ms a sh -c 'timeout 20 sh -c "echo \$\$ >job; echo ready; exec sleep 20"; true'
-    says group.out ready
+slow_cleanup_keeps_the_lock() {
+    cat >slow.sh <<'END'
+trap 'until test -e clean; do sleep 0.05; done; exit' TERM
+echo $$ >job; echo ready
+while :; do sleep 0.05; done
+END
+    start slow.out run --kill-after 100ms a sh -c 'sh slow.sh; true'
+    says slow.out ready
     pids+=("$(<job)")
     kill -TERM "$wrapper"
+    says slow.out 'outlives the command'
+    expect 1 '' run -w 300ms a true
+    touch clean
     ends_with 143
-    says group.out 'continues without the lock'
+}
+
+# timeout(1) moves to a process group of its own.
+signal_reaches_other_groups() {
+    start group.out run a sh -c 'setsid sh -c "sleep 100 & echo \$! >daemon"
+        timeout 100 sh -c "echo \$\$ >job; echo ready; exec sleep 100"; true'
+    says group.out ready
+    pids+=("$(<job)" "$(<daemon)")
+    kill -TERM "$wrapper"
+    ends_with 143
+    has_ended "$(<job)" || fail 'a process continues without the lock'
+    has_state "$(<daemon)" S || fail 'the daemon got the signal'
+}
+
+# The job prints each signal. A direct SIGUSR2 follows the earlier signals, so it marks the end of a step.
+burst_hides_no_later_signal() {
+    python3 - "$redlock" <<'END'
+import os, signal, subprocess, sys, time
+job = """
+import signal
+both = {signal.SIGUSR1, signal.SIGUSR2}
+signal.pthread_sigmask(signal.SIG_BLOCK, both)
+print("SIGUSR2", flush=True)
+while True:
+    print(signal.Signals(signal.sigwait(both)).name, flush=True)
+"""
+run = subprocess.Popen([sys.argv[1], "run", "a", "python3", "-c", job], stdout=subprocess.PIPE, start_new_session=True)
+
+def received():
+    os.kill(run.pid, signal.SIGUSR2)
+    lines = []
+    while (line := run.stdout.readline()) not in (b"SIGUSR2\n", b""):
+        lines.append(line)
+    return lines
+
+try:
+    run.stdout.readline()
+    for count in range(2, 42):
+        for _ in range(count):
+            os.killpg(run.pid, signal.SIGUSR1)
+            time.sleep(0)
+        received()
+        os.kill(run.pid, signal.SIGUSR1)
+        assert received(), f"a signal was lost after a burst of {count}"
+finally:
+    run.terminate()
+    run.wait()
+END
+}
+
+# systemd and an outer run signal every process, the keeper too.
+signal_to_every_process_arrives_once() {
+    launch count.out "$redlock" run a python3 count.py same-group
+    says count.out ready
+    local keeper
+    keeper=$(pgrep -P "$wrapper" lock-keeper)
+    pkill -USR1 -P "$keeper"
+    says count.out 'got it'
+    kill -USR1 "$(pgrep -P "$wrapper" lock-witness)" "$keeper" "$wrapper"
+    kill -TERM "$wrapper"
+    ends_with 0
+    [[ $(grep -c 'got it' count.out) -eq 1 ]] || fail "$(cat count.out)"
+    expect 143 '' run a sh -c 'kill $PPID; exec sleep 10'
 }
 
 stop_and_continue_reach_the_job() {
@@ -103,4 +176,5 @@ sigstop_does_not_stop_the_renewal() {
 }
 
 run_cases ignored_signals_stay_ignored caller_sees_the_signal each_signal_arrives_once children_clean_up_under_the_lock \
+    slow_cleanup_keeps_the_lock signal_reaches_other_groups burst_hides_no_later_signal signal_to_every_process_arrives_once \
     stop_and_continue_reach_the_job sigstop_does_not_stop_the_renewal

@@ -31,6 +31,7 @@ namespace redlock::inline v0_3::detail {
 inline void examine_certificate(const std::optional<CertificateDates>& dates, std::optional<std::size_t> node,
                                 const std::string& endpoint, std::vector<Finding>& findings) {
     if (!dates) return;
+    // OpenSSL judges certificates by the system clock, whatever Clock the Redlock has.
     const auto left =
         dates->not_after - std::chrono::floor<std::chrono::seconds>(std::chrono::system_clock::now());
     if (left > std::chrono::days{14}) return;

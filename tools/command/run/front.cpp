@@ -5,6 +5,7 @@
 #include <sys/prctl.h>
 #include <sys/wait.h>
 
+#include <algorithm>
 #include <stdexcept>
 #include <string>
 #include <thread>
@@ -72,7 +73,8 @@ bool forward(const signalfd_siginfo& signal, pid_t keeper, const Witness& witnes
     } else if (went_to_group) {
         const sigset_t duplicate = set_of(number);  // as from timeout(1)
         const timespec at_once{};
-        ::sigtimedwait(&duplicate, nullptr, &at_once);
+        // If the witness kept its copy, the next direct signal would look like one to the group.
+        if (::sigtimedwait(&duplicate, nullptr, &at_once) > 0) static_cast<void>(witness.saw(signal));
     }
     return went_to_group;
 }
@@ -108,6 +110,11 @@ std::string kill_orphaned_job(const std::vector<Process>& bystanders) {
 }
 
 }  // namespace
+
+bool Front::will_forward(const signalfd_siginfo& signal) const {
+    const auto sender = static_cast<pid_t>(signal.ssi_pid);
+    return sender != pid && !is_dead() && std::ranges::count(ancestors(), sender) > 0;
+}
 
 Exit run_keeper(const std::function<Exit(const Front&)>& keep) {
     reserve_standard_descriptors();

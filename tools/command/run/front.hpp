@@ -28,6 +28,9 @@ struct Front {
     [[nodiscard]] bool went_to_group(const signalfd_siginfo& signal) const noexcept {
         return signal.ssi_code == SI_QUEUE && static_cast<pid_t>(signal.ssi_pid) == pid;
     }
+
+    /// Whether the front has this signal too. systemd and an outer run signal all their descendants.
+    [[nodiscard]] bool will_forward(const signalfd_siginfo& signal) const;
 };
 
 /// Runs `keep` in a new keeper, forwards signals to it, and returns its result. Call it before the first

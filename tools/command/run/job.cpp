@@ -92,6 +92,10 @@ bool Job::is_foreground(const Process& process) const noexcept {
     return process.group == callers_group_ || process.group == pid_;
 }
 
+bool Job::is_daemon(const Process& process) const noexcept {
+    return !is_foreground(process) && ::getsid(process.pid) != callers_session_;
+}
+
 std::optional<Process> Job::forward(int signal, bool went_to_group) const {
     std::vector<Process> targets = processes();
     std::erase_if(targets, [&](const Process& process) {
@@ -100,10 +104,17 @@ std::optional<Process> Job::forward(int signal, bool went_to_group) const {
     return signal_each(targets, signal);
 }
 
+void Job::forward_to_other_groups(int signal) const {
+    std::vector<Process> targets = processes();
+    std::erase_if(targets,
+                  [&](const Process& process) { return is_foreground(process) || is_daemon(process); });
+    signal_each(targets, signal);
+    signal_each(targets, SIGCONT);  // a read from the terminal may have stopped them
+}
+
 std::optional<Process> Job::find_handling(int signal) const {
     for (const Process& process : processes()) {
-        const bool is_daemon = !is_foreground(process) && ::getsid(process.pid) != callers_session_;
-        if (!is_daemon && !process.is_zombie && !process.ignores(signal)) return process;
+        if (!is_daemon(process) && !process.is_zombie && !process.ignores(signal)) return process;
     }
     return std::nullopt;
 }

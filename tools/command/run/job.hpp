@@ -30,6 +30,8 @@ class Job {
     /// Signals the job's processes in the caller's and in the command's process group, so daemons are spared.
     /// Skips the caller's group if that has the signal already. Returns a process that we may not signal.
     std::optional<Process> forward(int signal, bool went_to_group) const;
+    /// Signals the processes that forward() spares, except daemons. timeout(1) starts such a group.
+    void forward_to_other_groups(int signal) const;
     /// Returns a process that is not a daemon and does not ignore the signal.
     [[nodiscard]] std::optional<Process> find_handling(int signal) const;
 
@@ -40,6 +42,7 @@ class Job {
    private:
     [[nodiscard]] std::vector<Process> processes() const;
     [[nodiscard]] bool is_foreground(const Process& process) const noexcept;
+    [[nodiscard]] bool is_daemon(const Process& process) const noexcept;
 
     pid_t callers_session_ = ::getsid(0);
     pid_t callers_group_ = ::getpgrp();

@@ -75,6 +75,8 @@ void Supervisor::step(Clock::time_point deadline) {
     while (const auto signal = front_.signals.take()) {
         const int number = static_cast<int>(signal->ssi_signo);
         if (number == SIGCONT && front_.is_dead()) continue;  // it only reports that death
+        if (front_.will_forward(*signal)) continue;
+        if (asks_to_end(number)) end_request_ = number;
         bool has_arrived = front_.went_to_group(*signal);
         // The group's SIGCONT may have overtaken the SIGTSTP that we forwarded.
         if (number == SIGTSTP && !has_arrived) has_stopped_job_ = true;
@@ -104,12 +106,14 @@ void Supervisor::await_cleanup(int signal) {
         while (may_run() && has_children() && Clock::now() < deadline) step(deadline);
     }
     if (!asks_to_end(signal)) return;
-    const auto deadline = Clock::now() + how_.kill_after;
+    auto warn_at = Clock::now() + 1s;
     while (may_run()) {
+        if (end_request_ != 0) job_.forward_to_other_groups(std::exchange(end_request_, 0));
         const auto busy = job_.find_handling(signal);
         if (!busy) return;
-        if (Clock::now() >= deadline) {
-            return notices_.add(busy->label() + " outlives the command, and continues without the lock");
+        if (Clock::now() >= warn_at) {
+            notices_.add(busy->label() + " outlives the command; the lock stays held until it exits");
+            warn_at = never;
         }
         step(Clock::now() + 100ms);
     }

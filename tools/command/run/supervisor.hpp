@@ -41,6 +41,7 @@ class Supervisor {
     const std::stop_callback<void (*)()> on_lost_{lock_.lost(), Signals::wake};
     Job job_;
     bool has_stopped_job_ = false;
+    int end_request_ = 0;  ///< a signal that the job's other process groups have not received yet
 };
 
 }  // namespace command
