@@ -6,6 +6,23 @@ set -euo pipefail
 # shellcheck source=tests/command/parts.sh
 source "$(dirname -- "${BASH_SOURCE[0]}")/parts.sh"
 
+# Common slips get a hint, which never repeats a value.
+for words in '' 'lsit' '-n hunter true'; do
+    # shellcheck disable=SC2086  # several words
+    expect 125 '^redlock: expected a subcommand: run, check, list, inspect, watch, break; see --help$' $words
+done
+echo "$REDLOCK_NODES" >"$directory/nodes"
+expect 125 'use --nodes-file' --nodes "$directory/nodes" list
+REDLOCK_NODES=$directory/nodes expect 125 'use REDLOCK_NODES_FILE' list
+expect 2 "set: .*unixsocket" --nodes "unix://$directory/none.sock" check
+for subcommand in inspect 'watch --count 1'; do
+    # shellcheck disable=SC2086
+    expect 0 'only redlock list takes patterns' -v $subcommand 'a*'
+done
+expect 0 'end in .prom' -v run --metrics-file "$directory/job.txt" a true
+expect 0 "acquired 'a'" -v run a true
+expect 0 "unlocked 'a'" -v run a true
+
 # The message about a time that is too long shows how it was read.
 for time in 90 +90 9e1 0x5a 90s '90 S' ' 90sec ' 1.5m .025h 90000ms 90_000ms 1m30s '1 minute 30 seconds' 1m29s1000ms; do
     expect 125 '^redlock: --node-timeout is 90000 ms' --node-timeout "$time" inspect x

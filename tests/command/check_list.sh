@@ -55,6 +55,7 @@ as_user expect 125 'lacks the right to the key \{orders/1\}:redlock-fence' list 
 
 expect 0 'none.sock was left out' --nodes "$REDLOCK_NODES,$two_dead" list
 expect_json 125 "not j['complete']" --nodes "$no_quorum" list --json
+expect 125 '^orders/1 +undecided +1 of 3' --nodes "$no_quorum" list
 
 # fill <count> <length of a name>
 fill() {

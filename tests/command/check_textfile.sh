@@ -129,6 +129,7 @@ refuses . 'it is not a regular file'
 refuses link 'it is a symbolic link'
 refuses huge '.*4 MiB'
 refuses missing/job.prom '.*No such file'
+[[ $(grep -c 'no metrics' "$directory/out") -eq 1 ]] || fail 'the error is repeated'
 [[ -p pipe && -L link && ! -s empty ]] || fail 'replaced a pipe or a link'
 {
     flock 3

@@ -32,6 +32,13 @@ std::string unexpected_argument(const CLI::App& app) {
     return "an extra argument";
 }
 
+std::string missing_subcommand(const CLI::App& app) {
+    std::string names;
+    for (const CLI::App* one : app.get_subcommands({}))
+        names += (names.empty() ? "" : ", ") + one->get_name();
+    return "expected a subcommand: " + names;
+}
+
 /// Reports an error in the form that the subcommand promises, and returns the exit status. It looks at the
 /// words of the command line too, because the parser may have stopped early.
 int fail(const CLI::App& app, const std::vector<std::string>& words, std::string reason) {
@@ -79,7 +86,8 @@ int parse_and_do(int argc, char** argv) {
     } catch (const CLI::ExtrasError&) {
         return fail(app, words, unexpected_argument(app) + " was not expected; see --help");
     } catch (const CLI::ParseError& error) {
-        return fail(app, words, std::string{error.what()} + "; see --help");
+        const bool lacks_subcommand = error.get_name() == "RequiredError" && app.get_subcommands().empty();
+        return fail(app, words, (lacks_subcommand ? missing_subcommand(app) : error.what()) + "; see --help");
     } catch (const std::exception& error) {
         return fail(app, words, in_our_words(error.what()));
     }

@@ -106,6 +106,10 @@ class NodeExamination {
                         "see whether the server hangs or runs slow commands (SLOWLOG GET), or whether the "
                         "network drops what is sent; then raise connect_timeout and node_timeout");
         }
+        if (facts_.endpoint.starts_with("unix:")) {
+            return lost(Code::unreachable,
+                        "start the server, or correct the URI or the server's unixsocket and unixsocketperm");
+        }
         lost(Code::unreachable,
              "start the server, or correct the URI, the server's bind and protected-mode, or the firewall");
     }

@@ -2,6 +2,7 @@
 // The flags of the subcommands for operators.
 #pragma once
 
+#include <algorithm>
 #include <functional>
 #include <string>
 #include <utility>
@@ -23,14 +24,22 @@ struct ReportSettings {
     WatchSettings watch{};
 };
 
+inline void warn_of_pattern(const ReportSettings& how) {
+    const auto has_star = [](const std::string& name) { return name.find('*') != std::string::npos; };
+    if (has_star(how.name) || std::ranges::any_of(how.watch.names, has_star)) {
+        say("the * is part of the name; only redlock list takes patterns");
+    }
+}
+
 /// Parsing sets `chosen` if the command line names one of these subcommands.
 inline void add_reports(CLI::App& app, const Settings& settings, ReportSettings& how,
                         std::function<int()>& chosen) {
     const auto add = [&](const char* name, const char* description, const std::function<int()>& action) {
-        return app.add_subcommand(name, description)->callback([&how, &chosen, action] {
+        return app.add_subcommand(name, description)->callback([&settings, &how, &chosen, action] {
             how.name = unmarked({how.name}).front();
             how.pattern = unmarked({how.pattern}).front();
             how.watch.names = unmarked(std::move(how.watch.names));
+            if (settings.is_verbose()) warn_of_pattern(how);
             chosen = action;
         });
     };

@@ -54,7 +54,9 @@ std::size_t votes_for(const Inspection& seen, const std::string& digest) {
 }
 
 std::string votes_of(const Inspection& seen) {
-    return joined({votes_for(seen, seen.holder), " of ", seen.nodes.size()});
+    std::size_t most = 0;
+    for (const auto& node : seen.nodes) most = std::max(most, votes_for(seen, node.holder));
+    return joined({most, " of ", seen.nodes.size()});
 }
 
 std::string time_left(const Inspection& seen) { return seen.holder.empty() ? "" : seconds(seen.remaining); }

@@ -31,8 +31,10 @@ using WallTime = std::chrono::sys_time<std::chrono::microseconds>;
 /// Counts the nodes that have the token with this digest.
 [[nodiscard]] std::size_t votes_for(const redlock::Inspection& seen, const std::string& digest);
 
-/// The holder's votes, "3 of 5", and its time left, which is empty if nobody holds the lock.
+/// The most votes that one token has: "3 of 5".
 [[nodiscard]] std::string votes_of(const redlock::Inspection& seen);
+
+/// Empty if nobody holds the lock.
 [[nodiscard]] std::string time_left(const redlock::Inspection& seen);
 
 /// True if any node has a key, even if nobody has a quorum.

@@ -19,8 +19,10 @@ class Notices {
         if (last_.valid()) last_.wait();
     }
 
+    /// Skips a message that repeats the previous one.
     void add(const std::string& text) {
         const std::scoped_lock lock{mutex_};
+        if (std::exchange(last_text_, text) == text) return;
         last_ = std::async([text, previous = last_]() mutable {
             if (previous.valid()) std::exchange(previous, {}).wait();
             say(text);
@@ -29,6 +31,7 @@ class Notices {
 
    private:
     std::mutex mutex_;
+    std::string last_text_;
     std::shared_future<void> last_;
 };
 

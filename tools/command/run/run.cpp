@@ -96,7 +96,10 @@ int run(const Settings& settings, const RunSettings& how) {
         // These may wait for a pipe, so they come before any signal is blocked.
         const redlock::Endpoints nodes = nodes_of(settings);
         const redlock::Options options = options_of(settings, nodes);
-        const bool is_verbose = settings.verbosity > 0 || ::isatty(STDERR_FILENO) == 1;
+        const bool is_verbose = settings.is_verbose();
+        if (is_verbose && !how.metrics_file.empty() && !how.metrics_file.ends_with(".prom")) {
+            say("--metrics-file: node_exporter reads only files whose names end in .prom");
+        }
         const Exit exit = run_keeper([&](const Front& front) {
             try {
                 redlock::Redlock locks{nodes, options};

@@ -290,9 +290,17 @@ redlock::Endpoints nodes_in_file(const std::string& source, const std::string& p
     return nodes_in(source + ": '" + path + "'", read_file(source, path));
 }
 
+redlock::Endpoints nodes_in_value(const std::string& source, const std::string& text,
+                                  const char* file_source) try {
+    return nodes_in(source, text);
+} catch (const std::invalid_argument&) {
+    if (!is_regular_file(text)) throw;
+    throw std::invalid_argument{source + " takes URIs; for a file, use " + file_source};
+}
+
 /// Everybody on the machine sees the command lines of all processes.
 redlock::Endpoints nodes_in_flag(const std::string& text) {
-    redlock::Endpoints nodes = nodes_in("--nodes", text);
+    redlock::Endpoints nodes = nodes_in_value("--nodes", text, "--nodes-file");
     for (const redlock::Endpoint& node : nodes.list()) {
         if (node.password().empty()) continue;
         throw std::invalid_argument{"--nodes: the URI of " + node.display() +
@@ -308,7 +316,7 @@ redlock::Endpoints nodes_of(const Settings& settings) {
     if (!settings.nodes.empty()) return nodes_in_flag(settings.nodes);
     if (!settings.nodes_file.empty()) return nodes_in_file("--nodes-file", settings.nodes_file);
     if (const std::string text = from_environment("REDLOCK_NODES"); !text.empty())
-        return nodes_in("REDLOCK_NODES", text);
+        return nodes_in_value("REDLOCK_NODES", text, "REDLOCK_NODES_FILE");
     if (const std::string path = from_environment("REDLOCK_NODES_FILE"); !path.empty()) {
         return nodes_in_file("REDLOCK_NODES_FILE", std::string{trimmed(path)});
     }

@@ -47,16 +47,20 @@ std::shared_ptr<redlock::Observer> log_of(const Settings& settings, std::string 
                                                   : Level::debug;
     return redlock::log_to(
         [least, hint = std::move(hint)](Level level, std::string_view text) mutable {
+            if (text.starts_with("acquired") || text.starts_with("unlocked"))
+                level = std::max(level, Level::info);
             // run() itself says why it got no lock.
             if (level >= least && !text.starts_with("got no lock")) say(std::string{text});
             if (level == Level::warning && !hint.empty() && is_refused_login(text)) {
                 say("a node refused the login: " + std::exchange(hint, {}));
             }
         },
-        std::min(least, Level::warning));
+        settings.verbosity == 0 ? Level::warning : Level::debug);
 }
 
 }  // namespace
+
+bool Settings::is_verbose() const { return verbosity > 0 || ::isatty(STDERR_FILENO) == 1; }
 
 std::string owner_of_this_process() {
     std::array<char, 256> name{};

@@ -36,6 +36,9 @@ struct Settings {
     std::string fence_suffix = redlock::Options::defaults().fence_suffix;
     std::string queue_suffix = redlock::Options::defaults().queue_suffix;
     double connect_timeout_s = 1;
+
+    /// Whether a person reads standard error. Hints need that, because cron mails all output.
+    [[nodiscard]] bool is_verbose() const;
 };
 
 /// Reads "500ms", "90sec", "1m30s" or "1d". A number alone means seconds, as with flock(1).
