@@ -103,19 +103,26 @@ groups:
           summary: "The last run of {{ $labels.resource }} ({{ $labels.file }}) failed"
           description: The alert ends when the job succeeds on any machine.
 
+      # increase() misses a job's first run, which creates the series at 1.
       - alert: RedlockJobLockLost
-        expr: increase(redlock_runs_total{outcome="lock_lost"}[1h]) > 0
+        expr: |
+          increase(redlock_runs_total{outcome="lock_lost"}[1h]) > 0
+          or (redlock_runs_total{outcome="lock_lost"} > 0 unless redlock_runs_total offset 1h)
+          and ignoring (outcome) time() - redlock_run_last_failure_timestamp_seconds < 3600
         labels: {severity: critical}
         annotations:
           summary: "A job on {{ $labels.instance }} lost the lock {{ $labels.resource }}"
           description: The job was interrupted, and another machine may have run it at the same time.
 
       - alert: RedlockJobCannotStart
-        expr: increase(redlock_runs_total{outcome="error"}[1h]) > 0
+        expr: |
+          increase(redlock_runs_total{outcome="error"}[1h]) > 0
+          or (redlock_runs_total{outcome="error"} > 0 unless redlock_runs_total offset 1h)
+          and ignoring (outcome) time() - redlock_run_last_failure_timestamp_seconds < 3600
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} could not start the job of {{ $labels.resource }}"
-          description: Its settings are wrong or too few nodes voted. Run `redlock check` on that machine.
+          description: Its settings are wrong, too few nodes voted, or a signal ended the wait. Run `redlock check` on that machine.
 
       # Adjust both occurrences of 26 hours, which suit a daily job. A new job gets that long to succeed.
       - alert: RedlockJobOverdue

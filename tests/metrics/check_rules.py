@@ -20,6 +20,11 @@ ZERO, ONE, STEP = "0x120", "1x120", "0x5 1x120"
 DAY = 24 * 60
 
 
+def first_run(outcome, scraped_from):
+    return {f'runs_total{{outcome="{outcome}"}}': f"_x{scraped_from} 1x120",
+            "run_last_failure_timestamp_seconds": f"_x{scraped_from} 300x120"}
+
+
 def nodes(up, total, instance="a"):
     return {f'node_up{{instance="{instance}",node="{i}"}}': ONE if i < up else ZERO for i in range(total)}
 
@@ -52,6 +57,10 @@ CASES = [
      | last("success", "a", "2x30", "other"), {10: "JobFailed", 21: ""}),
     ({'runs_total{outcome="lock_lost"}': STEP}, {4: "", 7: "JobLockLost", 70: ""}),
     ({'runs_total{outcome="error"}': STEP}, {4: "", 7: "JobCannotStart", 70: ""}),
+    # The first run creates the series at 1. An old failure in a new series does not count.
+    (first_run("error", 5), {4: "", 7: "JobCannotStart", 70: ""}),
+    (first_run("lock_lost", 5), {4: "", 7: "JobLockLost", 70: ""}),
+    (first_run("lock_lost", 80), {82: ""}),
     ({'runs_total{outcome="contended"}': STEP, 'runs_total{outcome="succeeded"}': STEP}, {7: ""}),
     # The series is new to Prometheus, but its last success is old.
     (last("success", "a", f"_x{DAY} 1x200"), {DAY + 110: "", DAY + 130: "JobOverdue"}),
