@@ -69,6 +69,13 @@ TEST_F(InspectTest, Two_holders_have_two_digests) {
     EXPECT_NE(inspect().holder, digest);
 }
 
+// Hashing all of a large value would block the node.
+TEST_F(InspectTest, Only_the_start_of_a_large_value_is_hashed) {
+    for (std::size_t i = 0; i < 5; ++i) set(i, std::string(2000, 'x') + std::to_string(i));
+    EXPECT_EQ(inspect().state, State::held);
+    EXPECT_FALSE(nodes.locks.try_lock("name", 10s).error().is_split());
+}
+
 TEST_F(InspectTest, Asking_changes_nothing_and_takes_no_lock) {
     set(0, "their-token");
     const auto before = cluster()[0].pttl("name").value();

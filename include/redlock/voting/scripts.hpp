@@ -45,10 +45,11 @@ local function ask(...)
 end)";
 
 /// The reply to an acquire whose resource `i` is held: {0, i, its PTTL, a digest of the holder's token}.
+/// All digests cover at most 1024 bytes, because hashing a large foreign value would block the node.
 inline constexpr std::string_view denial = R"(
 local function denial(i)
   local token = redis.pcall('GET', KEYS[i])
-  local digest = redis.sha1hex(type(token) == 'string' and token or '')
+  local digest = redis.sha1hex(type(token) == 'string' and string.sub(token, 1, 1024) or '')
   return {0, i, redis.call('PTTL', KEYS[i]), tonumber(string.sub(digest, 1, 12), 16)}
 end)";
 
@@ -311,7 +312,7 @@ for i = 1, k do
     local rank = redis.pcall('ZRANK', KEYS[k + i], ARGV[1])
     if type(rank) == 'number' then last = math.max(last, rank) end
     local holder = redis.pcall('GET', KEYS[i])
-    if type(holder) == 'string' then holders = holders .. holder end
+    if type(holder) == 'string' then holders = holders .. string.sub(holder, 1, 1024) end
   end
 end
 return {1, longest, last, tonumber(string.sub(redis.sha1hex(holders), 1, 12), 16)})";
@@ -339,6 +340,7 @@ local k = #KEYS / 2
 local reply = {}
 for i = 1, k do
   local token = redis.call('GET', KEYS[i])
+  token = token and string.sub(token, 1, 1024)
   local name, random = string.match(token or '', '^(%S+):(%x+)$')
   name = random and #random == 40 and ' ' .. name or ''
   reply[#reply + 1] = token and string.sub(redis.sha1hex(token), 1, 8) .. name or ''
