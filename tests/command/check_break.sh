@@ -62,11 +62,16 @@ on 2 set split "app2:2:$random" ex 600
 on 3 hset split field private
 expect 0 'from app1:1 and app2:2: deleted on 2 of 3' break --yes split
 [[ $(ask 3 hget split field) == private ]] || fail 'data was deleted'
+plant mixed app1:1
+on 3 set mixed private
+expect 0 'from app1:1: deleted on 2 of 3' break --yes mixed
+[[ $(ask 3 get mixed) == private ]] || fail 'a short string was deleted'
 
 # Data stays. Only a short string can be another client's lock.
 everywhere hset hash field private
 everywhere setrange large 200 private
-for name in hash large '{job}:redlock-fence'; do
+everywhere mset '{old}:fence' 7 '{a}b::fence' 7
+for name in hash large '{job}:redlock-fence' '{old}:fence' '{a}b::fence'; do
     expect 1 'not a lock' break --yes --force "$name"
     stays "$name"
 done

@@ -143,11 +143,13 @@ bool user_agrees(const std::string& name, const Inspection& seen) {
     return answer == "y" || answer == "yes";
 }
 
-Nodes::Request deletion_of(const std::string& name, const Inspection& seen, const Settings& settings,
-                           bool is_forced) {
+Nodes::Request deletion_of(const std::string& name, const Inspection& seen, const Replies& kinds,
+                           const Settings& settings, bool is_forced) {
     namespace lua = detail::lua;
     std::string digests;
-    for (const auto& node : seen.nodes) digests.append(node.holder).append(" ");
+    for (std::size_t i = 0; i < kinds.size(); ++i) {
+        if (is_forced || kinds[i].detail != "foreign") digests.append(seen.nodes[i].holder).append(" ");
+    }
     auto request = request_of(joined({lua::ask, lua::counters, lua::waiters, lua::notify_next, delete_key}),
                               name, settings);
     request.insert(request.end(), {detail::queue_key(name, settings.queue_suffix), is_forced ? "force" : "",
@@ -199,7 +201,8 @@ int break_lock(const Settings& settings, const std::string& name, bool is_confir
     const Inspection seen = nodes.inspect({name}).front();
     std::cout << description_of(name, seen);
     if (!has_keys(seen)) return leave_alone("no node that answered has " + quoted_name(name));
-    if (!is_forced && (any_is(kinds, "foreign") || may_be_cached_digest(seen))) {
+    const bool is_foreign = any_is(kinds, "foreign") && count_of(kinds, "lock") < nodes.quorum();
+    if (!is_forced && (is_foreign || may_be_cached_digest(seen))) {
         return leave_alone(quoted_name(name) +
                            " may be data, or another client's lock; --force deletes it anyway");
     }
@@ -216,8 +219,8 @@ int break_lock(const Settings& settings, const std::string& name, bool is_confir
         }
     }
     const auto pause = milliseconds_of(std::min(settings.node_timeout_s, 2.0));
-    return report(sweep(nodes, deletion_of(name, seen, settings, is_forced), pause), nodes.quorum(), name,
-                  seen);
+    return report(sweep(nodes, deletion_of(name, seen, kinds, settings, is_forced), pause), nodes.quorum(),
+                  name, seen);
 }
 
 }  // namespace command
