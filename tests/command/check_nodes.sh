@@ -17,7 +17,7 @@ finds_all() {
 }
 
 forms=(
-    "$a\n$b\n$c\n" "$a, $b,$c,\n" "$a;$b;$c;" "$a $b\t$c" "$a,,\n,\n$b,\n$c" "$a\r$b\r$c"
+    "$a\n$b\n$c\n" "$a, $b,$c,\n" "$a;$b;$c;" "$a $b\t$c" "$a,\n$b,\n$c" "$a\r$b\r$c"
     "\xef\xbb\xbf# nodes\r\n$a\r\n$b\r\n$c\r\n" "$a\xc2\xa0\n\xe2\x80\x9c$b\xe2\x80\x9d\n'$c'"
     "; one\n// two\n#$a.old\n$a # Bob's, ask bob@example\n$b # was $b.old\n$c"
     "\"$a,$b,$c\"" "[$a,$b,$c]" "[\"$a\",\n \"$b\", \"${c//\//\\/}\"]" "{\"nodes\":[\"$a\",\"$b\",\"$c\"]}"
@@ -32,6 +32,8 @@ for form in "${forms[@]}"; do
     finds_all --nodes "$text"
     REDLOCK_NODES=$text finds_all
 done
+finds_all --nodes-file <(printf %b "$a,,\n,\n$b,\n$c") # as 0.2 does
+REDLOCK_NODES=$a,, expect 125 'empty entry' inspect x
 finds_all "--nodes=[$a,$b,$c]"
 for encoding in UTF-16LE UTF-16BE; do
     for bom in '' '\xef\xbb\xbf'; do
@@ -62,6 +64,12 @@ refuses 2 'expected NAME=value' "REDLOCK_NODES=$a,\n$b"
 refuses 1 'not expanded' "REDLOCK_NODES=$a,\$MORE"
 refuses 1 'may hide a node' "$a, #$b, $c\n"
 refuses 1 'may hide a node' "$a # rack 1 $b $c"
+refuses 1 'may hide a node' "$a;#$b;$c\n"
+refuses 1 'may hide a node' "$a #$b $c\n"
+refuses 1 'may hide a node' "REDLOCK_NODES=\"$a #$b $c\"\n"
+refuses 1 'may hide a node' 'a:1 #b:1 c:1\n'
+refuses 1 'empty entry' "REDLOCK_NODES=$a,,\n"
+refuses 1 'password goes before' "$a;password=hunter"
 refuses 2 'may hide a node' "$a\n;$b"
 refuses 1 'expected a URI' "$a\track1"
 refuses 1 'expected a URI' 'hunter\n'

@@ -26,6 +26,7 @@ grep -q wrong-one "$directory/out" && fail 'the password is shown'
 printf '%s\r\n' $secret >"$directory/password"
 expect 0 '^b: available' --nodes "$nodes" --password-file "$directory/password" inspect b
 REDLOCK_PASSWORD=unused expect 0 '^b: available' --nodes-file "$directory/nodes" inspect b
+REDLOCK_PASSWORD=$secret REDLOCK_NODES=${nodes/:\/\//://:$secret@} expect 2 'REDLOCK_PASSWORD is ignored' check
 expect 3 'have passwords already' --nodes-file "$directory/nodes" --password-file "$directory/password" check
 REDLOCK_PASSWORD=$secret expect 1 '' --nodes "$nodes" run b sh -c 'env | grep -q REDLOCK_PASSWORD'
 expect 3 'needs a password' --nodes "$nodes" --user alice check

@@ -143,7 +143,9 @@ std::string add_credentials(redlock::Options& options, const Settings& settings,
                             const redlock::Endpoints& nodes) {
     const std::string& path = settings.password_file;
     if (std::ranges::any_of(nodes.list(), [](const auto& node) { return !node.password().empty(); })) {
-        if (path.empty() && settings.user.empty()) return {};
+        if (path.empty() && settings.user.empty()) {
+            return bytes_of(path).empty() ? "" : "REDLOCK_PASSWORD is ignored, because a URI has a password";
+        }
         throw std::invalid_argument{
             "--user and --password-file: the URIs of the nodes have passwords already"};
     }

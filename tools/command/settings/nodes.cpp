@@ -110,7 +110,7 @@ std::string on_one_line(std::string_view uri) {
 /// comments, and refuses every other word that is not a node.
 class NodesParser {
    public:
-    explicit NodesParser(const Input& input) : input_{input} {}
+    NodesParser(const Input& input, bool is_file) : input_{input}, allows_spare_commas_{is_file} {}
 
     [[nodiscard]] redlock::Endpoints parse() && {
         const std::string_view text = input_.text;
@@ -121,6 +121,7 @@ class NodesParser {
         if (value && !value->starts_with('\'') && contains(value->substr(0, value->rfind(" #")), "$")) {
             throw input_.error(*value, "variables are not expanded; write a literal '$' as %24");
         }
+        if (value) allows_spare_commas_ = false;
         read_list(value.value_or(text), false);
         if (nodes_.empty()) throw std::invalid_argument{input_.source + " names no nodes"};
         return nodes_;
@@ -168,10 +169,12 @@ class NodesParser {
         const std::string_view comment = first_line(rest);
         const std::string_view word = first_word(comment);
         if (comment.starts_with("//") && word != "//" && !contains(word, "://")) return false;
-        if (contains(comment, has_schemes_.value_or(true) ? "://" : ":")) {
+        const std::string_view sign_of_node = has_schemes_.value_or(true) ? "://" : ":";
+        if (contains(comment, sign_of_node)) {
+            const bool is_list =
+                contains(comment, ",") || comment.find(sign_of_node) != comment.rfind(sign_of_node);
             // In "a, #b, c", or in a file whose lines a shell has joined, the comment would swallow nodes.
-            const bool may_hide =
-                !starts_line(rest) && (contains(comment, ",") || !contains(input_.text, "\n"));
+            const bool may_hide = !starts_line(rest) && (is_list || !contains(input_.text, "\n"));
             if (may_hide || comment.starts_with(';')) {
                 throw input_.error(
                     rest, "a comment may hide a node; put it on a line of its own that begins with #");
@@ -211,12 +214,13 @@ class NodesParser {
         return true;
     }
 
-    /// Spare commas may end a line. Elsewhere they suggest a variable that was empty.
+    /// Spare commas may end a line of a plain file, as in 0.2. Elsewhere they suggest a variable that was
+    /// empty.
     void take_separator(std::string_view& rest, bool follows_node) const {
         const std::size_t end = std::min(rest.find_first_not_of(",; \t"), rest.size());
-        const bool ends_line = end == rest.size() || rest[end] == '\n';
-        if (!ends_line && !follows_node) throw input_.error(rest, empty_entry);
-        rest.remove_prefix(ends_line ? end : 1);
+        const bool is_spare = allows_spare_commas_ && (end == rest.size() || rest[end] == '\n');
+        if (!is_spare && !follows_node) throw input_.error(rest, empty_entry);
+        rest.remove_prefix(is_spare ? end : 1);
     }
 
     void take_node(std::string_view& rest, bool is_in_brackets, bool has_escapes) {
@@ -266,6 +270,10 @@ class NodesParser {
             throw input_.error(start, message_of(error));
         }
         const redlock::Endpoint& node = nodes_.back();
+        if (contains(node.display(), ";password=") || contains(node.display(), "&password=")) {
+            throw input_.error(start,
+                               "the password goes before the path, as in unix://:PASSWORD@/run/redis.sock");
+        }
         if (std::ranges::count_if(nodes_, [&](const auto& other) { return other.same_server(node); }) > 1) {
             throw input_.error(start, "the node " + node.display() + " is there twice");
         }
@@ -276,23 +284,24 @@ class NodesParser {
         "unexpected key; list only the URIs, or put them all under one key, 'nodes' or REDLOCK_NODES";
 
     const Input& input_;
+    bool allows_spare_commas_;
     std::vector<redlock::Endpoint> nodes_;
     std::optional<bool> has_schemes_;
 };
 
-redlock::Endpoints nodes_in(const std::string& source, const std::string& bytes) {
+redlock::Endpoints nodes_in(const std::string& source, const std::string& bytes, bool is_file) {
     if (bytes.size() > file_size_max) throw std::invalid_argument{source + " is larger than 1 MiB"};
     const Input input{source, decoded(bytes)};
-    return NodesParser{input}.parse();
+    return NodesParser{input, is_file}.parse();
 }
 
 redlock::Endpoints nodes_in_file(const std::string& source, const std::string& path) {
-    return nodes_in(source + ": '" + path + "'", read_file(source, path));
+    return nodes_in(source + ": '" + path + "'", read_file(source, path), true);
 }
 
 redlock::Endpoints nodes_in_value(const std::string& source, const std::string& text,
                                   const char* file_source) try {
-    return nodes_in(source, text);
+    return nodes_in(source, text, false);
 } catch (const std::invalid_argument&) {
     if (!is_regular_file(text)) throw;
     throw std::invalid_argument{source + " takes URIs; for a file, use " + file_source};
