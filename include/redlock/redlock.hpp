@@ -187,7 +187,8 @@ class BasicRedlock {
 
     /// The health of each node now, in the order of the configuration: each is asked for its time. Waits for
     /// every node that is connected, at most node_timeout. Empty when moved-from, and in a forked child. What
-    /// happens between two calls is for an Options::observer.
+    /// happens between two calls is for an Options::observer. It does not ask a connected node for its role
+    /// again; check() does.
     [[nodiscard]] std::vector<NodeStatus> nodes();
 
     /// What it was made with; the defaults when moved-from.

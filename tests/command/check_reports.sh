@@ -36,7 +36,12 @@ on 1 config set maxmemory 100mb maxmemory-policy allkeys-lru
 verdict 2 'CRITICAL: 3 of 3 nodes can vote; found evicts'
 on 1 config set maxmemory 0 min-replicas-to-write 1
 verdict 1 'WARNING: 2 of 3 nodes can vote'
-on 1 config set min-replicas-to-write 0
+everywhere acl setuser locks on '>secret' '~orders/*' '~{orders/*' '&*' +@all
+as_user verdict 1 'WARNING: 2 of 3 nodes can vote; give a NAME to test writes'
+on 1 config set min-replicas-to-write 0 maxmemory-policy noeviction maxmemory 1
+as_user verdict 1 'WARNING: 2 of 3 nodes can vote; found memory_nearly_full; give a NAME to test writes'
+on 1 config set maxmemory 0
+as_user verdict 0 'OK: 3 of 3 nodes can vote; give a NAME to test writes'
 verdict 3 'UNKNOWN: .*no nodes.*' --nodes-file /dev/null
 verdict 3 'UNKNOWN: --node-timeout.*' --node-timeout soon
 verdict 3 'UNKNOWN: --nodes.*' --nodes
@@ -47,6 +52,24 @@ expect 3 'has 70000 bytes' check "$(printf 'x%.0s' {1..70000})"
 expect 3 '--ca is|built without OpenSSL' --nodes rediss://127.0.0.1:1 --ca "$directory/none.pem" check
 
 # --- inspect and watch ----------------------------------------------------------------------------------
+
+for words in 'check' 'inspect --json a' 'watch a'; do
+    # shellcheck disable=SC2086  # several words
+    if "$redlock" $words >/dev/full 2>"$directory/out"; then fail "$words succeeds without its output"; fi
+    said 'could not be written'
+done
+
+# A socket must not take the number of a closed descriptor.
+everywhere config resetstat
+"$redlock" -v watch --count 3 --interval 50ms a <&- >&- 2>&- || fail 'closed descriptors break watch'
+[[ $(at_nodes info errorstats) != *errorstat_ERR* ]] || fail 'messages went to a node'
+
+start roles.out watch --interval 50ms
+says roles.out 'node1.sock up'
+on 1 replicaof 127.0.0.1 0
+says roles.out 'node1.sock down: it is a replica'
+on 1 replicaof no one
+kill "$wrapper"
 
 expect 0 '^a: available' inspect a
 "$redlock" run a sh -c "echo >'$directory/running'; exec sleep 1000" &

@@ -71,6 +71,9 @@ kill -STOP "${pids[4]}"
 timeout 20 "$redlock" --nodes "$five" watch --count 1 orders/{01..99} >"$directory/out" || fail 'a hung node slows watch down'
 said 'orders/30 held by'
 
+type_in one "$redlock watch --count 1"
+await 'it does not say how to see locks' shows one 'give their names'
+
 # The live table: a node is hung, and killed, while somebody looks.
 type_in one "clear; $redlock watch --interval 100ms a"
 await 'there is no table' shows one 'node1.sock +up +master'

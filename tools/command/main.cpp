@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // redlock: locks for shells, cron jobs and operators. See redlock.1.
+#include <fcntl.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -22,6 +23,13 @@
 
 namespace command {
 namespace {
+
+/// If the caller closed standard error, our next socket would get its number, and with it our messages.
+void reserve_standard_descriptors() noexcept {
+    for (int fd = 0; fd <= STDERR_FILENO; ++fd) {
+        if (::fcntl(fd, F_GETFD) < 0) ::open("/dev/null", O_RDWR | O_CLOEXEC);
+    }
+}
 
 /// Names an unknown flag, but never a value, which may be a password.
 std::string unexpected_argument(const CLI::App& app) {
@@ -79,8 +87,9 @@ int parse_and_do(int argc, char** argv) {
     try {
         app.parse(marked(argc, argv));
         const int status = chosen();
-        const bool is_cut = app.got_subcommand("list") && !std::cout.flush();
-        return is_cut ? fail(app, words, "the list could not be written") : status;
+        const bool is_cut =
+            !app.got_subcommand("break") && !std::cout.flush();  // a break has happened anyway
+        return is_cut ? fail(app, words, "the output could not be written") : status;
     } catch (const CLI::Success& request) {  // --help or --version
         return app.exit(request);
     } catch (const CLI::ExtrasError&) {
@@ -97,6 +106,7 @@ int parse_and_do(int argc, char** argv) {
 }  // namespace command
 
 int main(int argc, char** argv) {
+    command::reserve_standard_descriptors();
     try {
         return command::parse_and_do(argc, argv);
     } catch (const std::exception& error) {

@@ -170,8 +170,23 @@ class NodeExamination {
         if (!is_cluster()) examine_writes();
     }
 
+    /// The reasons to refuse writes that INFO shows.
+    [[nodiscard]] std::string_view refusal_in_info() const {
+        const std::string_view memory = facts_.memory.text;
+        const auto bytes = [memory](std::string_view field) {
+            std::uint64_t number = 0;
+            return read_number(info_field(memory, field), number) ? number : 0;
+        };
+        if (info_field(memory, "maxmemory_policy") == "noeviction" && bytes("maxmemory") > 0 &&
+            bytes("used_memory") > bytes("maxmemory") + bytes("mem_not_counted_for_evict")) {
+            return "it uses more memory than maxmemory";
+        }
+        const bool lacks_replicas = info_field(facts_.replication.text, "min_slaves_good_slaves") == "0";
+        return lacks_replicas ? "it has fewer replicas than min-replicas-to-write" : "";
+    }
+
     void examine_writes() {
-        const std::string_view refusal = facts_.write_refusal;
+        const std::string_view refusal = facts_.is_write_unknown ? refusal_in_info() : facts_.write_refusal;
         constexpr std::string_view why = "it gives no locks while it refuses writes";
         if (facts_.is_write_unknown) {
             found(Severity::note, Code::writes_unknown,
@@ -182,7 +197,7 @@ class NodeExamination {
         if (refusal.empty()) return;
         if (refusal.starts_with("READONLY")) return found_replica();  // where INFO may not be asked
         if (is_of_cluster(refusal)) return found_cluster();
-        found(Severity::error, Code::writes_refused, facts_.write_refusal, why,
+        found(Severity::error, Code::writes_refused, std::string{refusal}, why,
               "remove the reason that it gives; see also the server's log");
     }
 

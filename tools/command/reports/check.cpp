@@ -50,6 +50,9 @@ std::string other_findings(const redlock::CheckReport& report) {
     }
     std::string text;
     for (const std::string_view code : codes) text.append(text.empty() ? "; found " : ", ").append(code);
+    if (std::ranges::count(report.findings, Finding::Code::writes_unknown, &Finding::code) > 0) {
+        text.append("; give a NAME to test writes");
+    }
     return text;
 }
 

@@ -107,6 +107,14 @@ std::vector<redlock::NodeStatus> Nodes::refresh() {
         statuses[i].detail = in_our_words(statuses[i].detail);
         left_out_[i] = answers ? "" : statuses[i].detail;
     }
+    // A master that becomes a replica keeps its connections.
+    const auto roles = ask({size(), Request{"INFO", "replication"}});
+    for (std::size_t i = 0; i < size(); ++i) {
+        if (roles[i].vote != Vote::granted || detail::is_master(roles[i].detail)) continue;
+        statuses[i].state = State::down;
+        statuses[i].role = redlock::NodeStatus::Role::replica;
+        statuses[i].detail = left_out_[i] = detail::not_a_master.text;
+    }
     return statuses;
 }
 

@@ -137,6 +137,7 @@ Lines frame_of(const View& view, const std::string& title, std::size_t width, st
     Lines frame = node_lines(view.nodes, width, height - 1 - for_locks);
     frame.insert(frame.begin(), view.time + title);
     if (!view.locks.empty()) add_locks(frame, view.locks, width, height);
+    if (view.locks.empty()) frame.emplace_back("To see locks, give their names. redlock list finds them.");
     return frame;
 }
 

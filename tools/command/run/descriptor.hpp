@@ -2,7 +2,6 @@
 // File descriptors that close themselves.
 #pragma once
 
-#include <fcntl.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -65,12 +64,5 @@ struct Channel {
         return pid;
     }
 };
-
-/// If the caller closed standard error, our next socket would get its number, and with it our messages.
-inline void reserve_standard_descriptors() noexcept {
-    for (int fd = 0; fd <= STDERR_FILENO; ++fd) {
-        if (::fcntl(fd, F_GETFD) < 0) ::open("/dev/null", O_RDWR | O_CLOEXEC);
-    }
-}
 
 }  // namespace command

@@ -117,7 +117,6 @@ bool Front::will_forward(const signalfd_siginfo& signal) const {
 }
 
 Exit run_keeper(const std::function<Exit(const Front&)>& keep) {
-    reserve_standard_descriptors();
     const std::vector<Process> bystanders = descendants();  // as after `logger & exec redlock run`
     const Signals signals;
     const Front front{::getpid(), signals};
