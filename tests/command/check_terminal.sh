@@ -150,6 +150,23 @@ loss_ends_a_stopped_job() {
     see '^status 124'
 }
 
+loss_repairs_the_terminal() {
+    echo 'trap "" TERM; echo ready; stty raw -echo; touch raw; exec sleep 100' >raw.sh
+    local job
+    for job in 'sh raw.sh' 'bash --norc -ic "sh raw.sh; true"'; do
+        before_case
+        rm -f raw after
+        echo "stty -g >before; $tool --kill-after 100ms $name $job; stty -g >after" >script.sh
+        begin 'sh script.sh'
+        await 'the job does not run' test -e raw
+        at_nodes del "$name" >/dev/null
+        await 'the script does not continue' test -s after
+        cmp before after || fail "$job: the terminal stays raw"
+        see '^redlock: lost'
+        see '^redlock: the lock'
+    done
+}
+
 shared=(ctrl_c_ends_a_script ctrl_c_ends_a_script_whose_job_exits_cleanly ctrl_c_ends_a_loop ctrl_z_keeps_the_lock pager_works
     job_asks_while_input_is_a_file background_then_fg stopped_job_ends_with_its_shell no_shell_on_the_terminal ctrl_z_while_waiting)
 before_case() { name=t$((++number))x; }
@@ -158,4 +175,4 @@ open_terminal idle # keeps the tmux server alive
 tool=flock
 run_cases "${shared[@]}"
 tool='./redlock run --ttl 1s'
-run_cases "${shared[@]}" ctrl_c_reaches_a_job_in_its_own_group loss_ends_a_stopped_job
+run_cases "${shared[@]}" ctrl_c_reaches_a_job_in_its_own_group loss_ends_a_stopped_job loss_repairs_the_terminal

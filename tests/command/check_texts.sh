@@ -23,7 +23,7 @@ if command -v mandoc >/dev/null; then
     problems=$(mandoc -T lint -W warning "$tools/redlock.1") || fail "$problems"
 fi
 
-# complete <word>...: what a shell offers for the last word.
+# complete_words <word>...: what a shell offers for the last word. bash splits words at : and =.
 complete_words() {
     bash -c '
         source "$1"; shift
@@ -34,3 +34,6 @@ complete_words() {
 [[ $(complete_words redlock insp) == inspect ]] || fail 'inspect is not completed'
 [[ $(complete_words redlock run --kill) == --kill-after ]] || fail 'an option is not completed'
 [[ $'\n'$(complete_words redlock run --ttl 5s a -- tru)$'\n' == *$'\n'true$'\n'* ]] || fail 'a command is not completed'
+[[ $(complete_words redlock run --ttl = 5s a : b -- redis-cl) == *redis-cli* ]] || fail 'a colon in the name confuses it'
+[[ $(complete_words redlock --nodes-file = /dev/nul) == /dev/null ]] || fail 'a file after = is not completed'
+[[ $(complete_words redlock run a --al) == --also ]] || fail '--also is not completed after the name'

@@ -3,10 +3,20 @@
 # Completions for redlock(1).
 
 _redlock() {
-    local current=${COMP_WORDS[COMP_CWORD]} previous=${COMP_WORDS[COMP_CWORD - 1]} word subcommand='' i options
+    local current=${COMP_WORDS[COMP_CWORD]#=} words=() last previous word subcommand='' i options
     COMPREPLY=()
-    for ((i = 1; i < COMP_CWORD; ++i)); do
-        word=${COMP_WORDS[i]}
+    # bash splits words at : and =. Keep the first part of each, and treat --flag=value as two words.
+    for ((i = 0; i < COMP_CWORD; ++i)); do
+        case ${COMP_WORDS[i]} in
+        =) [[ ${COMP_WORDS[i - 1]} == --* ]] || ((++i)) ;;
+        : | ::) ((++i)) ;;
+        *) words+=("${COMP_WORDS[i]}") ;;
+        esac
+    done
+    [[ $i -eq $COMP_CWORD && $current != : ]] || return 0
+    last=${#words[@]} previous=${words[-1]}
+    for ((i = 1; i < last; ++i)); do
+        word=${words[i]}
         case $word in
         run | check | list | inspect | watch | break)
             subcommand=$word
@@ -29,14 +39,16 @@ _redlock() {
     case $subcommand in
     run)
         # Behind the name of the lock: a command, and its arguments.
-        for ((++i; i < COMP_CWORD; ++i)); do
-            case ${COMP_WORDS[i]} in
-            -n | --nonblock | --nb | -x | --exclusive | -v | -vv | --verbose) ;;
+        for ((++i; i < last; ++i)); do
+            case ${words[i]} in
+            -n | --nonblock | --nb | -x | -e | --exclusive | -o | --close | -v | -vv | --verbose) ;;
             -*) ((++i)) ;;
             *)
-                while [[ ${COMP_WORDS[i + 1]} == --also ]] && ((i + 2 < COMP_CWORD)); do ((i += 2)); done
-                [[ ${COMP_WORDS[i + 1]} != -- ]] || ((++i))
-                if ((i + 1 == COMP_CWORD)); then
+                while [[ ${words[i + 1]} == --also ]] && ((i + 2 < last)); do ((i += 2)); done
+                [[ ${words[i + 1]} != -- ]] || ((++i))
+                if ((i + 1 == last)) && [[ $current == -* && $previous != -- ]]; then
+                    mapfile -t COMPREPLY < <(compgen -W '--also --command' -- "$current")
+                elif ((i + 1 == last)); then
                     mapfile -t COMPREPLY < <(compgen -c -- "$current")
                 else
                     mapfile -t COMPREPLY < <(compgen -f -- "$current")
@@ -45,7 +57,7 @@ _redlock() {
                 ;;
             esac
         done
-        options+=' --ttl --wait --nonblock --conflict-exit-code --kill-after --hold --also --command --exclusive --metrics-file'
+        options+=' --ttl --wait --nonblock --conflict-exit-code --kill-after --hold --also --command --exclusive --close --metrics-file'
         ;;
     check | inspect) options+=' --json' ;;
     watch) options+=' --interval --count' ;;

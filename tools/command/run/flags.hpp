@@ -71,7 +71,11 @@ inline void add_run(CLI::App& app, Settings& settings, RunSettings& how, std::fu
                     "the exit status if another client holds the lock (1)")
         ->check(CLI::Range(0, 255))
         ->type_name("NUMBER");
-    run->add_flag("-x,--exclusive")->description("the default, as in flock");
+    run->add_flag("-x,-e,--exclusive")->description("the default, as in flock");
+    run->add_flag("-o,--close")->description("the default: background processes do not keep the lock");
+    run->add_flag_callback("-s,--shared",
+                           [] { throw std::invalid_argument{"-s: redlock has no shared locks"}; })
+        ->group("");
     add_time("--hold", how.hold, "keep the lock at least this long, even if the command ends sooner");
     add_time("--ttl", how.ttl, "how soon others get the lock if this machine dies (30s)");
     add_time("--kill-after", how.kill_after, "the time from SIGTERM to SIGKILL if the lock is lost (5s)");

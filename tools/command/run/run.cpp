@@ -11,6 +11,7 @@
 #include "run/acquire.hpp"
 #include "run/front.hpp"
 #include "run/supervisor.hpp"
+#include "run/terminal.hpp"
 #include "run/textfile.hpp"
 
 namespace command {
@@ -18,6 +19,16 @@ namespace {
 
 using namespace std::chrono_literals;
 using Outcome = RunRecord::Outcome;
+
+void warn_of_slips(const RunSettings& how, const redlock::Options& options) {
+    if (!how.metrics_file.empty() && !how.metrics_file.ends_with(".prom")) {
+        say("--metrics-file: node_exporter reads only files whose names end in .prom");
+    }
+    const auto quarantine = options.restart_quarantine.value_or(0ms);
+    if (quarantine > 0ms && quarantine < std::max(how.ttl, how.hold)) {
+        say("--quarantine is shorter than --ttl or --hold, so a restarted node may grant a held lock");
+    }
+}
 
 /// A failure here does not change the exit status.
 void write_metrics(const RunSettings& how, const RunRecord& record, Notices& notices) try {
@@ -97,9 +108,8 @@ int run(const Settings& settings, const RunSettings& how) {
         const redlock::Endpoints nodes = nodes_of(settings);
         const redlock::Options options = options_of(settings, nodes);
         const bool is_verbose = settings.is_verbose();
-        if (is_verbose && !how.metrics_file.empty() && !how.metrics_file.ends_with(".prom")) {
-            say("--metrics-file: node_exporter reads only files whose names end in .prom");
-        }
+        if (is_verbose) warn_of_slips(how, options);
+        const SavedTerminal terminal;
         const Exit exit = run_keeper([&](const Front& front) {
             try {
                 redlock::Redlock locks{nodes, options};
@@ -109,6 +119,7 @@ int run(const Settings& settings, const RunSettings& how) {
             }
         });
         if (exit.signal != 0) die_of(exit.signal);
+        if (exit.status == lock_lost) terminal.restore();
         return exit.status;
     } catch (const std::exception& error) {
         return report_error(error, how, record).status;

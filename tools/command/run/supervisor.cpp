@@ -7,6 +7,8 @@
 #include <utility>
 #include <vector>
 
+#include <redlock/text/printable.hpp>
+
 namespace command {
 namespace {
 
@@ -15,7 +17,7 @@ using namespace std::chrono_literals;
 std::vector<std::string> variables_for(const redlock::Lock& lock, const std::vector<std::string>& names) {
     std::vector<std::string> variables;
     for (std::size_t i = 0; i < names.size(); ++i) {
-        const std::string suffix = i == 0 ? "=" : "_" + std::to_string(i + 1) + "=";
+        const std::string suffix = i == 0 ? "=" : redlock::detail::joined({"_", i + 1, "="});
         variables.push_back("REDLOCK_NAME" + suffix + names[i]);
         variables.push_back("REDLOCK_FENCING_TOKEN" + suffix + std::to_string(lock.fencing_token(names[i])));
     }

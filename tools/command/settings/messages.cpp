@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Writes the command's messages, with its flags in place of the library's options.
+#include <termios.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -63,6 +64,12 @@ std::size_t length_to_keep(std::string_view text) {
     return std::clamp<std::size_t>(text.find_first_of(" \n\"("), 1, text.size());
 }
 
+/// A job such as sudo or ssh may have switched the terminal's newline translation off.
+const char* line_end() {
+    termios modes{};
+    return ::tcgetattr(STDERR_FILENO, &modes) == 0 && (modes.c_oflag & OPOST) == 0 ? "\r\n" : "\n";
+}
+
 }  // namespace
 
 std::string in_our_words(std::string_view text) {
@@ -88,7 +95,7 @@ std::string message_of(const std::exception& error) {
 void say_error(const std::exception& error) { say(message_of(error)); }
 
 void say(const std::string& text) {
-    const std::string line = "redlock: " + in_our_words(redlock::detail::printable(text)) + "\n";
+    const std::string line = "redlock: " + in_our_words(redlock::detail::printable(text)) + line_end();
     for (std::string_view rest = line; !rest.empty();) {
         const ssize_t written = ::write(STDERR_FILENO, rest.data(), rest.size());
         if (written < 0 && errno == EINTR) continue;
