@@ -70,18 +70,45 @@ END
 
 slow_cleanup_keeps_the_lock() {
     cat >slow.sh <<'END'
-trap 'until test -e clean; do sleep 0.05; done; exit' TERM
+trap 'trap "" TERM; until test -e clean; do sleep 0.05; done; exit' TERM
 echo $$ >job; echo ready
 while :; do sleep 0.05; done
 END
-    start slow.out run --kill-after 100ms a sh -c 'sh slow.sh; true'
-    says slow.out ready
-    pids+=("$(<job)")
+    interrupt() {
+        start slow.out run --kill-after 100ms a sh -c "$1"
+        says slow.out ready
+        pids+=("$(<job)")
+        kill -TERM "$wrapper"
+        says slow.out 'outlives the command'
+        expect 1 '' run -w 300ms a true
+    }
+    interrupt 'timeout 100 sh slow.sh; true'
     kill -TERM "$wrapper"
-    says slow.out 'outlives the command'
-    expect 1 '' run -w 300ms a true
-    touch clean
     ends_with 143
+    has_ended "$(<job)" || fail 'a second signal does not kill the job'
+
+    interrupt 'trap "exit 2" TERM; sh slow.sh & wait' # as make does
+    touch clean
+    ends_with 2
+}
+
+background_does_not_keep_the_lock() {
+    expect 143 'continues without the lock' run --kill-after 100ms a sh -c 'sleep 30 & echo $! >job; kill $$'
+    pids+=("$(<job)")
+
+    start stopped.out run a sh -c 'sh -c "echo \$\$ >job; echo ready; kill -STOP \$\$" & wait'
+    says stopped.out ready
+    await 'the child is not stopped' has_state "$(<job)" T
+    kill -TERM "$wrapper"
+    ends_with 143
+
+    echo 'echo $$ >job; echo ready; while :; do env --default-signal sleep 3; done' >spinner.sh
+    launch spinner.out env --default-signal "$redlock" run a \
+        sh -c 'trap "sleep 0.3; trap - INT; kill -INT $$" INT; sh spinner.sh & wait'
+    says spinner.out ready
+    pids+=("$(<job)")
+    kill -INT "$wrapper"
+    ends_with 130
 }
 
 # timeout(1) moves to a process group of its own.
@@ -177,4 +204,4 @@ sigstop_does_not_stop_the_renewal() {
 
 run_cases ignored_signals_stay_ignored caller_sees_the_signal each_signal_arrives_once children_clean_up_under_the_lock \
     slow_cleanup_keeps_the_lock signal_reaches_other_groups burst_hides_no_later_signal signal_to_every_process_arrives_once \
-    stop_and_continue_reach_the_job sigstop_does_not_stop_the_renewal
+    background_does_not_keep_the_lock stop_and_continue_reach_the_job sigstop_does_not_stop_the_renewal

@@ -165,6 +165,8 @@ loss_repairs_the_terminal() {
         see '^redlock: lost'
         see '^redlock: the lock'
     done
+    enter "$tool $name sh -c 'stty tostop; exit 124'; stty -a" # timeout(1) exits with 124 too
+    see '(^| )tostop '
 }
 
 shared=(ctrl_c_ends_a_script ctrl_c_ends_a_script_whose_job_exits_cleanly ctrl_c_ends_a_loop ctrl_z_keeps_the_lock pager_works

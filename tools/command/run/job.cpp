@@ -40,6 +40,13 @@ std::optional<Process> signal_each(const std::vector<Process>& processes, int si
     return forbidden;
 }
 
+/// nohup ignores SIGHUP, and a script's & ignores SIGINT and SIGQUIT. Any other ignored signal may only
+/// protect a cleanup.
+bool is_meant_to_survive(const Process& process, int signal) {
+    if (signal == SIGHUP) return process.ignores(SIGHUP);
+    return signal != SIGTERM && process.ignores(SIGINT) && process.ignores(SIGQUIT);
+}
+
 }  // namespace
 
 Job::Job(std::vector<std::string> words, std::vector<std::string> variables, const Signals& signals) {
@@ -104,17 +111,28 @@ std::optional<Process> Job::forward(int signal, bool went_to_group) const {
     return signal_each(targets, signal);
 }
 
-void Job::forward_to_other_groups(int signal) const {
+void Job::forward_to_other_groups(int signal) {
     std::vector<Process> targets = processes();
-    std::erase_if(targets,
-                  [&](const Process& process) { return is_foreground(process) || is_daemon(process); });
+    std::erase_if(targets, [&](const Process& process) {
+        return process.parent != ::getpid() || is_foreground(process) || is_daemon(process) ||
+               signalled_groups_.contains(process.group);
+    });
+    for (const Process& process : targets) signalled_groups_.insert(process.group);
     signal_each(targets, signal);
     signal_each(targets, SIGCONT);  // a read from the terminal may have stopped them
 }
 
 std::optional<Process> Job::find_handling(int signal) const {
+    std::set<pid_t> survivors;
     for (const Process& process : processes()) {
-        if (!is_daemon(process) && !process.is_zombie && !process.ignores(signal)) return process;
+        // timeout(1) ignores a signal once it has passed it on.
+        const bool survives =
+            is_meant_to_survive(process, signal) && !signalled_groups_.contains(process.group);
+        if (survives || survivors.contains(process.parent)) {
+            survivors.insert(process.pid);
+        } else if (!is_daemon(process) && !process.is_zombie) {
+            return process;
+        }
     }
     return std::nullopt;
 }

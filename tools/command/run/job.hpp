@@ -5,6 +5,7 @@
 #include <sys/types.h>
 
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -30,9 +31,10 @@ class Job {
     /// Signals the job's processes in the caller's and in the command's process group, so daemons are spared.
     /// Skips the caller's group if that has the signal already. Returns a process that we may not signal.
     std::optional<Process> forward(int signal, bool went_to_group) const;
-    /// Signals the processes that forward() spares, except daemons. timeout(1) starts such a group.
-    void forward_to_other_groups(int signal) const;
-    /// Returns a process that is not a daemon and does not ignore the signal.
+    /// Signals the orphans that forward() spares, except daemons. Each group gets the signal once, and only
+    /// at its top, because timeout(1) passes it on.
+    void forward_to_other_groups(int signal);
+    /// Returns a process that the signal should end: not a daemon, and not protected by nohup or &.
     [[nodiscard]] std::optional<Process> find_handling(int signal) const;
 
     /// Signals every process of the job, whatever its group, session or user. Returns one that we may not
@@ -50,6 +52,7 @@ class Job {
     int exec_error_ = 0;
     pid_t pid_ = -1;
     std::optional<Exit> exit_;
+    std::set<pid_t> signalled_groups_;
     bool was_stopped_ = false;
 };
 

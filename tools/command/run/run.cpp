@@ -95,7 +95,7 @@ Exit lock_and_run(redlock::Redlock& locks, const RunSettings& how, bool is_verbo
     record.ran = Clock::now() - acquired_at;
     release(locks, lock, acquired_at + how.hold, notices);
     written.wait();
-    if (!exit) return finish(Outcome::lost, {lock_lost});
+    if (!exit) return finish(Outcome::lost, {.status = lock_lost, .has_lost_lock = true});
     return finish(exit->status == 0 ? Outcome::succeeded : Outcome::job_failed, *exit);
 }
 
@@ -119,7 +119,7 @@ int run(const Settings& settings, const RunSettings& how) {
             }
         });
         if (exit.signal != 0) die_of(exit.signal);
-        if (exit.status == lock_lost) terminal.restore();
+        if (exit.has_lost_lock) terminal.restore();
         return exit.status;
     } catch (const std::exception& error) {
         return report_error(error, how, record).status;

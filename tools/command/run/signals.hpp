@@ -19,6 +19,7 @@ inline constexpr Clock::time_point never = Clock::time_point::max();
 struct Exit {
     int status = 0;  ///< as a shell reports it
     int signal = 0;  ///< the signal that killed the process, or 0
+    bool has_lost_lock = false;
 
     [[nodiscard]] static Exit by_signal(int signal) noexcept { return {128 + signal, signal}; }
 };

@@ -107,18 +107,38 @@ void Supervisor::await_cleanup(int signal) {
         const auto deadline = Clock::now() + 1s;
         while (may_run() && has_children() && Clock::now() < deadline) step(deadline);
     }
+    // make answers SIGTERM with an exit status. After SIGINT or SIGHUP, that may be an ordinary end.
+    if (end_request_ == SIGTERM || (end_request_ != 0 && asks_to_end(signal))) return await_requested_end();
     if (!asks_to_end(signal)) return;
-    auto warn_at = Clock::now() + 1s;
-    while (may_run()) {
-        if (end_request_ != 0) job_.forward_to_other_groups(std::exchange(end_request_, 0));
-        const auto busy = job_.find_handling(signal);
-        if (!busy) return;
-        if (Clock::now() >= warn_at) {
-            notices_.add(busy->label() + " outlives the command; the lock stays held until it exits");
-            warn_at = never;
-        }
-        step(Clock::now() + 100ms);
+    // Perhaps only the command got the signal, so the others may never exit.
+    if (const auto busy = await_handlers(signal, how_.kill_after)) {
+        notices_.add(busy->label() + " outlives the command, and continues without the lock");
     }
+}
+
+void Supervisor::await_requested_end() {
+    const int signal = end_request_;
+    job_.forward(SIGCONT, false);
+    const auto warn_at = Clock::now() + 1s;
+    for (bool has_warned = false;;) {
+        job_.forward_to_other_groups(signal);
+        const auto busy = await_handlers(signal, 100ms);
+        if (!busy) return;
+        if (std::exchange(end_request_, 0) != 0 && has_warned) {
+            if (const auto why = kill_job()) notices_.add(cannot_end(*why) + ", and keeps the lock");
+        } else if (Clock::now() >= warn_at && !std::exchange(has_warned, true)) {
+            notices_.add(busy->label() +
+                         " outlives the command, and keeps the lock; a second signal kills the job");
+        }
+    }
+}
+
+std::optional<Process> Supervisor::await_handlers(int signal, std::chrono::milliseconds time) {
+    for (const auto deadline = Clock::now() + time; may_run(); step(Clock::now() + 100ms)) {
+        auto busy = job_.find_handling(signal);
+        if (!busy || Clock::now() >= deadline) return busy;
+    }
+    return std::nullopt;
 }
 
 void Supervisor::end_without_front() {

@@ -29,6 +29,9 @@ class Supervisor {
 
     void await_command();
     void await_cleanup(int signal);
+    void await_requested_end();
+    /// Waits for the processes that react to the signal. Returns one that still runs after that time.
+    [[nodiscard]] std::optional<Process> await_handlers(int signal, std::chrono::milliseconds time);
     void end_without_front();
     void end_without_lock();
     /// Kills the job. Returns why a part of it survived.
@@ -41,7 +44,7 @@ class Supervisor {
     const std::stop_callback<void (*)()> on_lost_{lock_.lost(), Signals::wake};
     Job job_;
     bool has_stopped_job_ = false;
-    int end_request_ = 0;  ///< a signal that the job's other process groups have not received yet
+    int end_request_ = 0;  ///< the last signal that asked us to end, or 0
 };
 
 }  // namespace command
