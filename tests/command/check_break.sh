@@ -86,6 +86,8 @@ expect 1 'may be data' break --yes etag
 stays etag 1
 expect 0 '^Took' break --yes --force setting
 is_gone setting
+everywhere set '{user}:lock' 1766663260123
+expect 0 '^Took' break --yes --force '{user}:lock'
 
 # Nodes out of reach, and missing rights.
 plant orders/1 app1:1

@@ -20,6 +20,7 @@ forms=(
     "$a\n$b\n$c\n" "$a, $b,$c,\n" "$a;$b;$c;" "$a $b\t$c" "$a,\n$b,\n$c" "$a\r$b\r$c"
     "\xef\xbb\xbf# nodes\r\n$a\r\n$b\r\n$c\r\n" "$a\xc2\xa0\n\xe2\x80\x9c$b\xe2\x80\x9d\n'$c'"
     "; one\n// two\n#$a.old\n$a # Bob's, ask bob@example\n$b # was $b.old\n$c"
+    "$a # see https://wiki/a and https://wiki/b\n$b\n$c"
     "\"$a,$b,$c\"" "[$a,$b,$c]" "[\"$a\",\n \"$b\", \"${c//\//\\/}\"]" "{\"nodes\":[\"$a\",\"$b\",\"$c\"]}"
     "---\nredlock:\n  nodes:\n    - $a\n    - '$b'\n    - $c\n" "nodes = ['$a', '$b', '$c']" "1. $a\n2. $b\n3. $c"
     "REDLOCK_NODES=$a,$b,\\\\\n$c" "REDLOCK_NODES='[\"$a\",\"$b\",\"$c\"]'" "${a/unix/UNIX},$b,$c"

@@ -70,6 +70,10 @@ on 1 replicaof 127.0.0.1 0
 says roles.out 'node1.sock down: it is a replica'
 on 1 replicaof no one
 kill "$wrapper"
+everywhere acl setuser locks -info
+everywhere config resetstat
+as_user expect 0 '' watch --count 20 --interval 1ms
+[[ $(ask 1 info errorstats) != *NOPERM:count=[0-9][0-9]* ]] || fail 'watch repeats a refused INFO'
 
 expect 0 '^a: available' inspect a
 "$redlock" run a sh -c "echo >'$directory/running'; exec sleep 1000" &

@@ -27,13 +27,17 @@ fi
 complete_words() {
     bash -c '
         source "$1"; shift
-        COMP_WORDS=("$@"); COMP_CWORD=$(($# - 1))
+        COMP_LINE=$*
+        read -ra COMP_WORDS < <(sed "s/[:=]/ & /g" <<<"$COMP_LINE")
+        COMP_CWORD=$((${#COMP_WORDS[@]} - 1))
         _redlock
         printf "%s\n" "${COMPREPLY[@]}"' complete "$tools/redlock.bash" "$@"
 }
 [[ $(complete_words redlock insp) == inspect ]] || fail 'inspect is not completed'
 [[ $(complete_words redlock run --kill) == --kill-after ]] || fail 'an option is not completed'
 [[ $'\n'$(complete_words redlock run --ttl 5s a -- tru)$'\n' == *$'\n'true$'\n'* ]] || fail 'a command is not completed'
-[[ $(complete_words redlock run --ttl = 5s a : b -- redis-cl) == *redis-cli* ]] || fail 'a colon in the name confuses it'
-[[ $(complete_words redlock --nodes-file = /dev/nul) == /dev/null ]] || fail 'a file after = is not completed'
+[[ $(complete_words redlock run --ttl=5s a:b -- redis-cl) == *redis-cli* ]] || fail 'a colon in the name confuses it'
+[[ $(complete_words redlock --nodes-file=/dev/nul) == /dev/null ]] || fail 'a file after = is not completed'
 [[ $(complete_words redlock run a --al) == --also ]] || fail '--also is not completed after the name'
+[[ $(complete_words redlock run a dd if=/dev/nul) == /dev/null ]] || fail "the command's file is not completed"
+[[ $(complete_words redlock list a: --js) == --json ]] || fail 'a final colon confuses it'

@@ -3,18 +3,15 @@
 # Completions for redlock(1).
 
 _redlock() {
-    local current=${COMP_WORDS[COMP_CWORD]#=} words=() last previous word subcommand='' i options
+    local current=${COMP_WORDS[COMP_CWORD]#=} line=" $COMP_LINE" words=() last previous word subcommand='' i options
     COMPREPLY=()
-    # bash splits words at : and =. Keep the first part of each, and treat --flag=value as two words.
-    for ((i = 0; i < COMP_CWORD; ++i)); do
-        case ${COMP_WORDS[i]} in
-        =) [[ ${COMP_WORDS[i - 1]} == --* ]] || ((++i)) ;;
-        : | ::) ((++i)) ;;
-        *) words+=("${COMP_WORDS[i]}") ;;
-        esac
+    # bash splits words at : and =. Keep the first part of each, but treat --flag=value as two words.
+    for word in "${COMP_WORDS[@]:0:COMP_CWORD+1}"; do
+        if [[ $line == [[:space:]]* || ($word == = && ${words[*]: -1} == --*) ]]; then words+=("$word"); fi
+        line=${line#*"$word"}
     done
-    [[ $i -eq $COMP_CWORD && $current != : ]] || return 0
-    last=${#words[@]} previous=${words[-1]}
+    last=$((${#words[@]} - 1))
+    previous=${words[last - 1]}
     for ((i = 1; i < last; ++i)); do
         word=${words[i]}
         case $word in

@@ -16,7 +16,7 @@ namespace command {
 ///   free     there is no key
 ///   lock     a token of this library. It could be a stored SHA-1, so it needs a ttl, a counter or a pid too.
 ///   foreign  a short string that could be the token of another Redlock client
-///   data     anything else, including what may be a fencing counter with any suffix
+///   data     anything else, including fencing counters of both data formats
 inline constexpr std::string_view lock_functions = R"(
 local function says(reply, pattern)
   return type(reply) == 'table' and reply.err and string.find(reply.err, pattern)
@@ -46,7 +46,9 @@ local function kind_of(key, counter, suffix)
   local value = call('GET', key)
   if value == false then return 'free' end
   if not value or #value > 128 then return 'data' end
-  if #value <= 16 and string.find(value, '^%d+$') and string.find(key, '^[^{]*{[^}]*}.*:') then return 'data' end
+  if string.find(value, '^%d+$') and (string.find(key, '[}:]:fence$') or string.find(key, ':redlock%-fence$')) then
+    return 'data'
+  end
   local random = string.match(value, '^%x+$') or string.match(value, '^%S+:(%x+)$')
   local is_ours = random and #random == 40 and
     (call('PTTL', key) >= 0 or string.find(value, ':%d+:%x+$') or call('EXISTS', counter) == 1)

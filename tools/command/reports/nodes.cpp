@@ -92,6 +92,7 @@ Nodes::Nodes(const Settings& settings) {
         std::make_unique<redlock::hiredis::Transport>(detail::validated(nodes.list(), options), options);
     client_ = Client::make(std::move(transport), {}, options);
     left_out_.resize(nodes.list().size());
+    role_requests_.assign(size(), Request{"INFO", "replication"});
 }
 
 // We hold no locks, so the client need not wait for a hung node once more.
@@ -108,8 +109,9 @@ std::vector<redlock::NodeStatus> Nodes::refresh() {
         left_out_[i] = answers ? "" : statuses[i].detail;
     }
     // A master that becomes a replica keeps its connections.
-    const auto roles = ask({size(), Request{"INFO", "replication"}});
+    const auto roles = ask(role_requests_);
     for (std::size_t i = 0; i < size(); ++i) {
+        if (detail::denial_of(roles[i].detail) != detail::Denial::none) role_requests_[i].clear();
         if (roles[i].vote != Vote::granted || detail::is_master(roles[i].detail)) continue;
         statuses[i].state = State::down;
         statuses[i].role = redlock::NodeStatus::Role::replica;

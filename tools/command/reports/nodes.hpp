@@ -38,7 +38,8 @@ class Nodes {
 
    private:
     std::shared_ptr<redlock::detail::Client<redlock::hiredis::Transport, redlock::LeaseClock>> client_;
-    std::vector<std::string> left_out_;  ///< the reason for each node; empty if the node answers
+    std::vector<Request> role_requests_;  ///< empty for a node that has denied it
+    std::vector<std::string> left_out_;   ///< the reason for each node; empty if the node answers
 };
 
 /// Throws std::invalid_argument if no lock can have this name.

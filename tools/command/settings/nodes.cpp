@@ -43,6 +43,17 @@ bool is_address(std::string_view word) {
            (std::ranges::count(word, '.') == 3 && word.find_first_not_of(".0123456789") == npos);
 }
 
+/// Counts the words of a comment that look like nodes.
+std::size_t count_nodes(std::string_view comment) {
+    std::size_t count = 0;
+    while (!comment.empty()) {
+        const std::string_view word = comment.substr(0, comment.find_first_of("#; \t"));
+        if (is_address(word) || (contains(word, "://") && !word.starts_with("http"))) ++count;
+        comment.remove_prefix(std::min(word.size() + 1, comment.size()));
+    }
+    return count;
+}
+
 bool starts_with_ipv6(std::string_view text) {
     const std::size_t end = text.find_first_not_of(":.0123456789abcdefABCDEF", 1);
     return text.starts_with('[') && end != npos && text.substr(end).starts_with("]:");
@@ -169,10 +180,8 @@ class NodesParser {
         const std::string_view comment = first_line(rest);
         const std::string_view word = first_word(comment);
         if (comment.starts_with("//") && word != "//" && !contains(word, "://")) return false;
-        const std::string_view sign_of_node = has_schemes_.value_or(true) ? "://" : ":";
-        if (contains(comment, sign_of_node)) {
-            const bool is_list =
-                contains(comment, ",") || comment.find(sign_of_node) != comment.rfind(sign_of_node);
+        if (contains(comment, has_schemes_.value_or(true) ? "://" : ":")) {
+            const bool is_list = contains(comment, ",") || count_nodes(comment) > 1;
             // In "a, #b, c", or in a file whose lines a shell has joined, the comment would swallow nodes.
             const bool may_hide = !starts_line(rest) && (is_list || !contains(input_.text, "\n"));
             if (may_hide || comment.starts_with(';')) {
