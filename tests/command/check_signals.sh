@@ -70,12 +70,12 @@ END
 
 slow_cleanup_keeps_the_lock() {
     cat >slow.sh <<'END'
-trap 'trap "" TERM; until test -e clean; do sleep 0.05; done; exit' TERM
+trap 'trap "" HUP TERM; until test -e clean; do sleep 0.05; done; exit' TERM
 echo $$ >job; echo ready
 while :; do sleep 0.05; done
 END
     interrupt() {
-        start slow.out run --kill-after 100ms a sh -c "$1"
+        launch slow.out env --default-signal "$redlock" run --ttl 3s --kill-after 100ms a sh -c "$1"
         says slow.out ready
         pids+=("$(<job)")
         kill -TERM "$wrapper"
@@ -86,6 +86,13 @@ END
     kill -TERM "$wrapper"
     ends_with 143
     has_ended "$(<job)" || fail 'a second signal does not kill the job'
+
+    interrupt 'sh slow.sh; true'
+    kill -HUP "$wrapper" # the terminal closes
+    expect 1 '' run -w 1s a true
+    at_nodes del a >/dev/null
+    ends_with 124
+    has_ended "$(<job)" || fail 'a cleanup outlives the lock'
 
     interrupt 'trap "exit 2" TERM; sh slow.sh & wait' # as make does
     touch clean

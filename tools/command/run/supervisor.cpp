@@ -124,7 +124,8 @@ void Supervisor::await_requested_end() {
         job_.forward_to_other_groups(signal);
         const auto busy = await_handlers(signal, 100ms);
         if (!busy) return;
-        if (std::exchange(end_request_, 0) != 0 && has_warned) {
+        const int request = std::exchange(end_request_, 0);
+        if (has_warned && request != 0 && request != SIGHUP) {  // a closed terminal is no order to kill
             if (const auto why = kill_job()) notices_.add(cannot_end(*why) + ", and keeps the lock");
         } else if (Clock::now() >= warn_at && !std::exchange(has_warned, true)) {
             notices_.add(busy->label() +
