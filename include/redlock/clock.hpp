@@ -88,8 +88,8 @@ class LeaseClock {
 #endif
     }
 
-    /// The wall clock in microseconds since 1970. It is used only as the proposal of a fencing token, for
-    /// which any other number would be as correct.
+    /// The wall clock in microseconds since 1970. It proposes fencing tokens, orders waiters, and serves
+    /// reports of clock offsets and certificates. It never measures a lease (R27).
     [[nodiscard]] static std::int64_t wall_us() noexcept {
         return std::chrono::duration_cast<std::chrono::microseconds>(read(CLOCK_REALTIME)).count();
     }

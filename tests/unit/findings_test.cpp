@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // What follows from what the nodes said: the findings that real servers do not give at will, and the texts.
-#include "redlock/algorithm/findings.hpp"
+#include "redlock/algorithm/report.hpp"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -35,7 +35,7 @@ detail::NodeFacts good_node() {
 
 class Findings : public ::testing::Test {
    protected:
-    CheckReport report() const { return detail::report_of(nodes, {}, options); }
+    CheckReport report() const { return detail::report_of(nodes, {}, options, 0); }
     // The only finding.
     Finding only() const {
         const CheckReport all = report();
@@ -54,6 +54,15 @@ TEST_F(Findings, There_are_none_where_nothing_is_wrong) {
     nodes[0].server.text += "valkey_version:8.1.0\r\n";
     EXPECT_EQ(report().nodes[0].product, "Valkey");
     EXPECT_EQ(report().nodes[0].version, "8.1.0");
+}
+
+TEST_F(Findings, A_certificate_expires_by_the_clock_of_the_survey) {
+    nodes[0].certificate = {{}, std::chrono::sys_seconds{std::chrono::days{10}}};
+    const auto findings =
+        detail::report_of(nodes, {}, options, std::chrono::microseconds{std::chrono::days{3}}.count())
+            .findings;
+    ASSERT_EQ(findings.size(), 1U);
+    EXPECT_EQ(findings[0].what, "its certificate chain expires in 7 days");
 }
 
 TEST_F(Findings, A_node_that_answers_late_is_slow) {
@@ -230,7 +239,7 @@ TEST_F(Findings, A_command_that_the_server_does_not_know_is_not_granted) {
                                                  {"eval", detail::Need::more, {}, "two"},
                                                  {"publish", detail::Need::more, {}, "three"}};
     nodes[0].rights = {detail::Denial::command, detail::Denial::unknown_command, detail::Denial::none};
-    const auto findings = detail::report_of(nodes, probes, options).findings;
+    const auto findings = detail::report_of(nodes, probes, options, 0).findings;
     ASSERT_EQ(findings.size(), 1U);
     EXPECT_EQ(findings[0].severity, Severity::warning);
     EXPECT_EQ(findings[0].what, "the user has no rights to evalsha; it does not know eval");

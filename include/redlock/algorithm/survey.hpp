@@ -10,7 +10,7 @@
 #include <utility>
 #include <vector>
 
-#include "redlock/algorithm/findings.hpp"
+#include "redlock/algorithm/report.hpp"
 #include "redlock/algorithm/round_factory.hpp"
 #include "redlock/check.hpp"
 #include "redlock/engine/engine.hpp"
@@ -78,7 +78,7 @@ class Survey {
         co_await engine_.verdict_of(last_, nullptr);
         note_absent(last_);
         co_await engine_.verdict_of(late_connects(), nullptr);
-        co_return report_of(facts(), probes_, options());
+        co_return report_of(facts(), probes_, options(), wall_us_);
     }
 
    private:

@@ -28,12 +28,11 @@ namespace redlock::inline v0_3::detail {
 
 /// A node's certificate, or ours if there is no `node`. A short-lived certificate is always close to its
 /// expiry, so it is only a note until the last quarter of its life.
-inline void examine_certificate(const std::optional<CertificateDates>& dates, std::optional<std::size_t> node,
-                                const std::string& endpoint, std::vector<Finding>& findings) {
+inline void examine_certificate(const std::optional<CertificateDates>& dates, std::chrono::sys_seconds now,
+                                std::optional<std::size_t> node, const std::string& endpoint,
+                                std::vector<Finding>& findings) {
     if (!dates) return;
-    // OpenSSL judges certificates by the system clock, whatever Clock the Redlock has.
-    const auto left =
-        dates->not_after - std::chrono::floor<std::chrono::seconds>(std::chrono::system_clock::now());
+    const auto left = dates->not_after - now;
     if (left > std::chrono::days{14}) return;
     const auto life = dates->not_after - dates->not_before;
     const bool is_routine = life < std::chrono::days{4} && left > life / 4;
@@ -46,10 +45,10 @@ inline void examine_certificate(const std::optional<CertificateDates>& dates, st
 }
 
 inline void examine_own_tls(const std::vector<NodeFacts>& all, const Options& options,
-                            std::vector<Finding>& findings) {
+                            std::chrono::sys_seconds now, std::vector<Finding>& findings) {
     const auto uses_tls = [](const NodeFacts& facts) { return facts.endpoint.starts_with("rediss"); };
     if (!options.tls || std::none_of(all.begin(), all.end(), uses_tls)) return;
-    examine_certificate(options.tls->own_certificate(), std::nullopt, {}, findings);
+    examine_certificate(options.tls->own_certificate(), now, std::nullopt, {}, findings);
     std::string error = options.tls->reload_error();
     if (error.empty()) return;
     findings.push_back({Severity::warning,
