@@ -21,7 +21,7 @@
 #include <string_view>
 #include <vector>
 
-#include "redlock/voting/command.hpp"
+#include "redlock/core/command.hpp"
 #include "support/socket.hpp"
 
 namespace redlock::bench {

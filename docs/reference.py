@@ -108,6 +108,10 @@ def read_document(path, text):
     return lines
 
 
+def flattened(line):
+    return "namespace " + "::".join(re.findall(r"(?<!inline )namespace ([\w:]+)", line[0])) + " {"
+
+
 def main():
     path = pathlib.Path(sys.argv[1]).resolve()
     with open(path, encoding="utf-8") as source:
@@ -116,7 +120,9 @@ def main():
             return
         # doxygen cannot bear a specialisation in another namespace.
         header = re.sub(r"template <>\nstruct std::.*;\n", "\n\n", source.read())
-        header = re.sub(r"^namespace .*", lambda line: re.sub(r"::inline v\w+|inline ", "", line[0]), header, flags=re.MULTILINE)
+        # The reference leaves out inline namespaces: the line that opens several becomes `namespace a::b {`.
+        header = re.sub(r"^namespace redlock .*", flattened, header, flags=re.MULTILINE)
+        header = re.sub(r"^}+(?=  // namespace redlock)", "}", header, flags=re.MULTILINE)
     sys.stdout.writelines(read(header.splitlines(keepends=True)))
 
 

@@ -35,7 +35,7 @@ set_version() {
     old=$(version_of_header)
     sed -i -e "s/^\(#define REDLOCK_VERSION_MAJOR\) .*/\1 $major/" -e "s/^\(#define REDLOCK_VERSION_MINOR\) .*/\1 $minor/" \
         -e "s/^\(#define REDLOCK_VERSION_PATCH\) .*/\1 $patch/" -e "s/^\(#define REDLOCK_VERSION\) \".*/\1 \"$new\"/" "$header"
-    find include src -type f -exec sed -i "s/\binline v[0-9]*_[0-9]*\b/inline v${major}_$minor/" {} +
+    find include src -type f -exec sed -i "s/\(inline namespace v\)[0-9]*_[0-9]*/\1${major}_$minor/" {} +
     while IFS='|' read -r file before after; do
         [[ -f $file ]] || continue
         shown=$(shown_in "$file" "$new")

@@ -56,11 +56,12 @@
 
 #include "redlock/async.hpp"
 
+namespace redlock { inline namespace v0_3 { namespace asio {
 #ifdef REDLOCK_BOOST_ASIO
-namespace redlock::inline v0_3::asio::inline on_boost {
+inline namespace on_boost {
 namespace net = ::boost::asio;
 #else
-namespace redlock::inline v0_3::asio::inline on_standalone {
+inline namespace on_standalone {
 namespace net = ::asio;
 #endif
 
@@ -413,5 +414,5 @@ class BasicRedlock {
 // NOLINTEND(readability-identifier-naming)
 
 using Redlock = BasicRedlock<>;
-
-}  // namespace redlock::inline v0_3::asio
+}  // namespace on_boost, or on_standalone
+}}}  // namespace redlock::asio

@@ -8,14 +8,14 @@
 #include <exception>
 #include <utility>
 
+#include "redlock/async/async_call.hpp"
 #include "redlock/fwd.hpp"
 #include "redlock/redlock.hpp"
 #include "redlock/result.hpp"
-#include "redlock/system/async_call.hpp"
-#include "redlock/system/ref.hpp"
+#include "redlock/support/ref.hpp"
 #include "redlock/task.hpp"
 
-namespace redlock::inline v0_3 {
+namespace redlock { inline namespace v0_3 {
 
 namespace detail {
 
@@ -141,7 +141,7 @@ inline void spawn(Task<> task) {
     [](Task<> own) -> detail::Spawned { co_await std::move(own); }(std::move(task));
 }
 
-}  // namespace redlock::inline v0_3
+}}  // namespace redlock
 
 #ifndef REDLOCK_COMPILED
 #include "redlock/impl/async.hpp"

@@ -14,7 +14,7 @@
 
 #include "redlock/result.hpp"
 
-namespace redlock::inline v0_3 {
+namespace redlock { inline namespace v0_3 {
 
 /// How bad a finding is.
 enum class Severity : std::uint8_t {
@@ -148,7 +148,7 @@ std::basic_ostream<char, Traits>& operator<<(std::basic_ostream<char, Traits>& o
     return out << to_string(report);
 }
 
-}  // namespace redlock::inline v0_3
+}}  // namespace redlock
 
 #ifndef REDLOCK_COMPILED
 #include "redlock/impl/check.hpp"

@@ -13,7 +13,7 @@
 
 #include "redlock/version.hpp"
 
-namespace redlock::inline v0_3 {
+namespace redlock { inline namespace v0_3 {
 
 /// A clock gives now(). `later - earlier` is the elapsed time, rounded up where the clock cannot tell
 /// exactly, and negative where `later` is to come. So `now - end >= 0` means that the end may have come,
@@ -163,4 +163,4 @@ template <class TimePoint>
 
 }  // namespace detail
 
-}  // namespace redlock::inline v0_3
+}}  // namespace redlock

@@ -15,7 +15,7 @@
 #include "redlock/fwd.hpp"
 #include "redlock/version.hpp"
 
-namespace redlock::inline v0_3 {
+namespace redlock { inline namespace v0_3 {
 
 namespace detail {
 
@@ -205,7 +205,7 @@ concept NodesLike = StringLike<T> || RangeOf<T, Endpoint> || std::same_as<T, End
 
 }  // namespace detail
 
-}  // namespace redlock::inline v0_3
+}}  // namespace redlock
 
 #ifndef REDLOCK_COMPILED
 #include "redlock/impl/endpoint.hpp"

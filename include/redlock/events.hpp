@@ -12,7 +12,7 @@
 
 #include "redlock/result.hpp"
 
-namespace redlock::inline v0_3 {
+namespace redlock { inline namespace v0_3 {
 
 /// What all events say. They hold no password, no user and no Token; fencing tokens are no secret.
 struct Event {
@@ -191,4 +191,4 @@ class Observer {
     virtual void on_status(const StatusEvent& /*event*/) {}
 };
 
-}  // namespace redlock::inline v0_3
+}}  // namespace redlock

@@ -25,7 +25,7 @@
 #include "redlock/result.hpp"
 #include "redlock/token.hpp"
 
-namespace redlock::inline v0_3 {
+namespace redlock { inline namespace v0_3 {
 
 namespace detail {
 
@@ -365,4 +365,4 @@ inline constexpr std::string_view postgres_fence =
     "ON CONFLICT (resource) DO UPDATE SET token = EXCLUDED.token WHERE f.token <= EXCLUDED.token "
     "RETURNING f.token";
 
-}  // namespace redlock::inline v0_3
+}}  // namespace redlock

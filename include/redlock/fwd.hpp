@@ -4,7 +4,7 @@
 
 #include "redlock/version.hpp"
 
-namespace redlock::inline v0_3 {
+namespace redlock { inline namespace v0_3 {
 
 namespace hiredis {
 class Transport;
@@ -56,9 +56,9 @@ using Lock = BasicLock<hiredis::Transport, LeaseClock>;
 
 namespace detail {
 template <class Transport, class Clock>
-class Client;
+class RedlockImpl;
 template <class TimePoint>
 class Lease;
 }  // namespace detail
 
-}  // namespace redlock::inline v0_3
+}}  // namespace redlock

@@ -10,7 +10,7 @@
 
 #include "redlock/token.hpp"
 
-namespace redlock::inline v0_3 {
+namespace redlock { inline namespace v0_3 {
 
 /// Lock::detach() returns it and Redlock::adopt() takes it. Anyone who knows it can hold, extend and unlock:
 /// send it as you would send a password, and adopt it once. Two clients that adopt it both hold the lock,
@@ -42,7 +42,7 @@ struct Handoff {
     static constexpr std::uint64_t largest_fence = fencing_token_max;
 };
 
-}  // namespace redlock::inline v0_3
+}}  // namespace redlock
 
 #ifndef REDLOCK_COMPILED
 #include "redlock/impl/handoff.hpp"

@@ -11,7 +11,7 @@
 #include "redlock/options.hpp"
 #include "redlock/result.hpp"
 
-namespace redlock::inline v0_3 {
+namespace redlock { inline namespace v0_3 {
 
 /// The state of one resource when the nodes were asked. It may have changed since.
 struct Inspection {
@@ -51,4 +51,4 @@ struct Inspection {
     return "unspecified";
 }
 
-}  // namespace redlock::inline v0_3
+}}  // namespace redlock

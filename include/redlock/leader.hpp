@@ -23,7 +23,7 @@
 #include "redlock/result.hpp"
 #include "redlock/text/printable.hpp"
 
-namespace redlock::inline v0_3 {
+namespace redlock { inline namespace v0_3 {
 
 /// How long a candidate leads, and how soon a dead leader is replaced.
 struct LeaderOptions {
@@ -172,4 +172,4 @@ class BasicLeaderElection {
 
 using LeaderElection = BasicLeaderElection<hiredis::Transport, LeaseClock>;
 
-}  // namespace redlock::inline v0_3
+}}  // namespace redlock

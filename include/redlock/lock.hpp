@@ -16,10 +16,10 @@
 #include "redlock/handoff.hpp"
 #include "redlock/options.hpp"
 #include "redlock/result.hpp"
-#include "redlock/system/ref.hpp"
+#include "redlock/support/ref.hpp"
 #include "redlock/token.hpp"
 
-namespace redlock::inline v0_3 {
+namespace redlock { inline namespace v0_3 {
 
 namespace detail {
 template <class Transport, class Clock>
@@ -48,7 +48,7 @@ inline constexpr bool is_held_by_scope<BasicLock<Transport, Clock>> = true;
 /// Redlock it came from. In a forked child it owns nothing, and its calls fail with errc::invalid_argument.
 template <class Transport, class Clock>
 class BasicLock {
-    using ClientPtr = std::shared_ptr<detail::Client<Transport, Clock>>;
+    using ImplPtr = std::shared_ptr<detail::RedlockImpl<Transport, Clock>>;
     using LeasePtr = detail::Ref<detail::Lease<typename Clock::time_point>>;
 
    public:
@@ -57,7 +57,7 @@ class BasicLock {
 
     /// Owns nothing; the other one is for the library.
     BasicLock() noexcept;
-    BasicLock(ClientPtr client, LeasePtr lease) noexcept;
+    BasicLock(ImplPtr client, LeasePtr lease) noexcept;
     BasicLock(BasicLock&&) noexcept;
     BasicLock& operator=(BasicLock&& other) noexcept;
     BasicLock(const BasicLock&) = delete;
@@ -143,11 +143,11 @@ class BasicLock {
     friend bool detail::is_driven_by<Transport, Clock>(const BasicLock&,
                                                        const BasicRedlock<Transport, Clock>&) noexcept;
 
-    ClientPtr client_;
+    ImplPtr impl_;
     LeasePtr lease_;
 };
 
-}  // namespace redlock::inline v0_3
+}}  // namespace redlock
 
 #ifdef REDLOCK_COMPILED
 extern template class redlock::BasicLock<redlock::hiredis::Transport, redlock::LeaseClock>;

@@ -15,7 +15,7 @@
 #include "redlock/redlock.hpp"
 #include "redlock/result.hpp"
 
-namespace redlock::inline v0_3 {
+namespace redlock { inline namespace v0_3 {
 
 namespace detail {
 
@@ -129,7 +129,7 @@ template <class Transport, class Clock>
 Mutex(BasicRedlock<Transport, Clock>&, Resources, LockOptions = {}) -> Mutex<Transport, Clock>;
 #endif
 
-}  // namespace redlock::inline v0_3
+}}  // namespace redlock
 
 #ifdef REDLOCK_COMPILED
 extern template class redlock::BasicMutex<redlock::hiredis::Transport, redlock::LeaseClock>;

@@ -10,7 +10,7 @@
 
 #include "redlock/version.hpp"
 
-namespace redlock::inline v0_3 {
+namespace redlock { inline namespace v0_3 {
 
 /// One node, as Redlock::nodes() found it.
 struct NodeStatus {
@@ -53,4 +53,4 @@ struct NodeStatus {
     return "unspecified";
 }
 
-}  // namespace redlock::inline v0_3
+}}  // namespace redlock

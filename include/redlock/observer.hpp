@@ -9,7 +9,7 @@
 
 #include "redlock/events.hpp"
 
-namespace redlock::inline v0_3 {
+namespace redlock { inline namespace v0_3 {
 
 /// How much a line of the log matters.
 enum class Level : std::uint8_t {
@@ -39,7 +39,7 @@ enum class Level : std::uint8_t {
 [[nodiscard]] std::shared_ptr<Observer> log_to(std::function<void(Level level, std::string_view text)> log,
                                                Level least = Level::debug);
 
-}  // namespace redlock::inline v0_3
+}}  // namespace redlock
 
 #ifndef REDLOCK_COMPILED
 #include "redlock/impl/observer.hpp"

@@ -15,7 +15,7 @@
 #include "redlock/fwd.hpp"
 #include "redlock/result.hpp"
 
-namespace redlock::inline v0_3 {
+namespace redlock { inline namespace v0_3 {
 
 /// As LockOptions::wait: until the lock is got or a stop is requested.
 inline constexpr std::chrono::milliseconds forever = std::chrono::milliseconds::max();
@@ -240,7 +240,7 @@ struct AsyncOptions {
     detail::Member<Executor> executor{};
 };
 
-}  // namespace redlock::inline v0_3
+}}  // namespace redlock
 
 // std::function takes a derived class for an ordinary callable, so its copy of an empty Member would not be
 // empty. The standard has no hook for that, and plain std::function members bring back the bugs of g++ 12. So

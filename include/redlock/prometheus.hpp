@@ -28,12 +28,12 @@
 #include "redlock/text/printable.hpp"
 #include "redlock/version.hpp"
 
-namespace redlock::inline v0_3 {
+namespace redlock { inline namespace v0_3 {
 
 /// What the metrics are labelled with. A value that is not UTF-8 is written with hex escapes.
 struct PrometheusOptions {
     /// On every metric, as {"service", "billing"}. If a metric has a label of the same name, such as `node`,
-    /// yours gets the prefix `client_` on that metric.
+    /// yours gets the prefix `impl_` on that metric.
     ::prometheus::Labels labels{};
     /// Gives the label `resource` of what concerns locks. Each value is a time series of its own, for good:
     /// let it be one of few, as "orders" for "orders/42". Called by one thread at a time; if it throws, the
@@ -210,7 +210,7 @@ class PrometheusObserver final : public Observer {
         for (const char* taken : own) {
             std::string name = taken;
             if (!labels.contains(name) || (name == "resource" && !options_.resource_label)) continue;
-            while (labels.contains(name)) name = detail::joined({"client_", name});
+            while (labels.contains(name)) name = detail::joined({"impl_", name});
             labels.emplace(name, labels.at(taken));
             labels.erase(taken);
         }
@@ -423,4 +423,4 @@ class PrometheusObserver final : public Observer {
     std::set<std::string> resource_labels_;  ///< those whose series exist
 };
 
-}  // namespace redlock::inline v0_3
+}}  // namespace redlock

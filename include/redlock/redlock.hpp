@@ -24,14 +24,14 @@
 #include "redlock/result.hpp"
 #include "redlock/version.hpp"
 
-namespace redlock::inline v0_3 {
+namespace redlock { inline namespace v0_3 {
 
 namespace detail {
 /// For <redlock/asio.hpp>: whether this Redlock drives the calls of the Lock, or the Lock owns nothing.
 template <class Transport, class Clock>
 [[nodiscard]] bool is_driven_by(const BasicLock<Transport, Clock>& lock,
                                 const BasicRedlock<Transport, Clock>& locks) noexcept {
-    return !lock.client_ || lock.client_ == locks.client_;
+    return !lock.impl_ || lock.impl_ == locks.impl_;
 }
 }  // namespace detail
 
@@ -248,7 +248,7 @@ class BasicRedlock {
     friend class BasicMutex<Transport, Clock>;
     friend bool detail::is_driven_by<Transport, Clock>(const lock_type&, const BasicRedlock&) noexcept;
 
-    std::shared_ptr<detail::Client<Transport, Clock>> client_;
+    std::shared_ptr<detail::RedlockImpl<Transport, Clock>> impl_;
 };
 
 template <class Transport>
@@ -268,7 +268,7 @@ template <class Transport, class Clock = LeaseClock>
 Redlock(std::unique_ptr<Transport>, const Options& = {}, Clock = {}) -> Redlock<Transport, Clock>;
 #endif
 
-}  // namespace redlock::inline v0_3
+}}  // namespace redlock
 
 #ifdef REDLOCK_COMPILED
 extern template class redlock::BasicRedlock<redlock::hiredis::Transport, redlock::LeaseClock>;

@@ -16,7 +16,7 @@
 
 #include "redlock/version.hpp"
 
-namespace redlock::inline v0_3 {
+namespace redlock { inline namespace v0_3 {
 
 /// Why an operation did not succeed. The table in docs/guide.md has the same texts, and says what to do.
 enum class errc : std::uint8_t {
@@ -90,12 +90,12 @@ class ErrorCategory final : public std::error_category {
     return {static_cast<int>(code), error_category()};
 }
 
-}  // namespace redlock::inline v0_3
+}}  // namespace redlock
 
 template <>
 struct std::is_error_code_enum<redlock::errc> : std::true_type {};
 
-namespace redlock::inline v0_3 {
+namespace redlock { inline namespace v0_3 {
 
 /// One node's part in one round.
 struct NodeReport {
@@ -257,7 +257,7 @@ class Result<void> {
     std::optional<Failure> failure_;
 };
 
-}  // namespace redlock::inline v0_3
+}}  // namespace redlock
 
 #ifndef REDLOCK_COMPILED
 #include "redlock/impl/result.hpp"

@@ -11,7 +11,7 @@
 #include <optional>
 #include <utility>
 
-namespace redlock::inline v0_3 {
+namespace redlock { inline namespace v0_3 {
 
 template <class T = void>
 class Task;
@@ -135,4 +135,4 @@ class [[nodiscard]] Task<void> : public detail::TaskBase {
     Task(std::coroutine_handle<> handle, Promise& promise) noexcept : TaskBase{handle, promise} {}
 };
 
-}  // namespace redlock::inline v0_3
+}}  // namespace redlock

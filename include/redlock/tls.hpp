@@ -10,7 +10,7 @@
 #include "redlock/tls/session.hpp"
 #include "redlock/version.hpp"
 
-namespace redlock::inline v0_3 {
+namespace redlock { inline namespace v0_3 {
 
 /// What Options::tls is set to, so that nodes are reached whose URI begins with rediss:// or
 /// rediss+sentinel://.
@@ -36,4 +36,4 @@ namespace redlock::inline v0_3 {
     return std::make_shared<const detail::OpensslTls>(std::move(options));
 }
 
-}  // namespace redlock::inline v0_3
+}}  // namespace redlock

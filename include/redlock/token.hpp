@@ -12,7 +12,7 @@
 
 #include "redlock/version.hpp"
 
-namespace redlock::inline v0_3 {
+namespace redlock { inline namespace v0_3 {
 
 /// The largest fencing token there can be: numbers up to it are exact in Lua and JavaScript too.
 inline constexpr std::uint64_t fencing_token_max = (std::uint64_t{1} << 53U) - 1;
@@ -59,4 +59,4 @@ class Token {
     std::string text_;
 };
 
-}  // namespace redlock::inline v0_3
+}}  // namespace redlock

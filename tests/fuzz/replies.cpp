@@ -12,10 +12,10 @@
 
 #include "fuzz/fuzz.hpp"
 #include "fuzz/memory_in_use.hpp"
+#include "redlock/core/command.hpp"
+#include "redlock/core/reply.hpp"
 #include "redlock/hiredis/replies.hpp"
 #include "redlock/hiredis/reply_reader.hpp"
-#include "redlock/voting/command.hpp"
-#include "redlock/voting/reply.hpp"
 
 namespace redlock::test {
 namespace {

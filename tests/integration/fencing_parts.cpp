@@ -11,9 +11,9 @@
 #include <utility>
 #include <vector>
 
+#include "redlock/core/scripts.hpp"
 #include "redlock/custom.hpp"
 #include "redlock/hiredis/transport.hpp"
-#include "redlock/voting/scripts.hpp"
 
 namespace redlock::test {
 

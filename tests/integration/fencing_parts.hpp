@@ -14,8 +14,8 @@
 #include <string_view>
 #include <vector>
 
+#include "redlock/core/claim.hpp"
 #include "redlock/redlock.hpp"
-#include "redlock/voting/claim.hpp"
 #include "support/cluster.hpp"
 
 namespace redlock::test {

@@ -8,8 +8,8 @@
 #include <vector>
 
 #include "integration/fixture.hpp"
-#include "redlock/algorithm/protocol.hpp"
-#include "redlock/algorithm/round_factory.hpp"
+#include "redlock/core/algorithm.hpp"
+#include "redlock/core/round_factory.hpp"
 #include "redlock/engine/engine.hpp"
 #include "redlock/hiredis/transport.hpp"
 
@@ -19,8 +19,8 @@ namespace {
 namespace core = redlock::detail;
 
 using Engine = core::Engine<hiredis::Transport, LeaseClock>;
-using Protocol = core::Protocol<hiredis::Transport, LeaseClock>;
-using LeasePtr = Protocol::LeasePtr;
+using Algorithm = core::Algorithm<hiredis::Transport, LeaseClock>;
+using LeasePtr = Algorithm::LeasePtr;
 
 struct NoLeaseEvents final : core::LeaseEvents<LeaseClock::time_point> {
     void on_lease_shortened(core::Lease<LeaseClock::time_point>& /*lease*/) override {}
@@ -73,7 +73,7 @@ class Flight : public testing::Test {
     // Acquires `count` resources at once. Sets `bytes_each` to the heap memory that each used meanwhile.
     std::vector<LeasePtr> acquire(std::size_t count, std::size_t& bytes_each) {
         Flock<Result<LeasePtr>> flock{engine};
-        Protocol::Timing timing{engine.now() + 60s, engine.now()};
+        Algorithm::Timing timing{engine.now() + 60s, engine.now()};
         const auto before = heap_in_use();
         for (std::size_t i = 0; i < count; ++i) {
             auto claim = core::make_ref<core::Claim>();
@@ -96,9 +96,9 @@ class Flight : public testing::Test {
         Flock<Result<void>> flock{engine};
         bool has_called = false;
         for (const auto& lease : leases) {
-            const core::Hold before = lease->begin_release(engine.now());
+            const core::LeaseState before = lease->begin_release(engine.now());
             flock.add(protocol.release(
-                lease, before, &has_called, core::Unconnected::goes_out, nullptr, +[] {}));
+                lease, before, &has_called, core::IfUnconnected::send, nullptr, +[] {}));
         }
         const auto results = flock.run([] {});
         return static_cast<std::size_t>(
@@ -150,11 +150,11 @@ TEST_F(Flight, rounds_that_a_hung_node_still_owes_an_answer_do_not_keep_the_othe
 }
 
 // An attempt, and then what a waiter does after a split vote: it chooses the lead, and connects.
-Task<Result<LeasePtr>> attempt_and_look(Engine& engine, Protocol& protocol,
+Task<Result<LeasePtr>> attempt_and_look(Engine& engine, Algorithm& protocol,
                                         core::Ref<const core::Claim> claim) {
-    Protocol::Timing timing{engine.now() + 60s, engine.now()};
+    Algorithm::Timing timing{engine.now() + 60s, engine.now()};
     auto result = co_await protocol.acquire(claim, {60s}, timing, nullptr);
-    static_cast<void>(engine.lead_for(claim->resources.front(), std::vector<bool>(engine.size())));
+    static_cast<void>(engine.arbiter_for(claim->resources.front(), std::vector<bool>(engine.size())));
     co_return result;
 }
 

@@ -12,7 +12,7 @@
 #include <vector>
 
 #include "integration/fixture.hpp"
-#include "redlock/voting/command.hpp"
+#include "redlock/core/command.hpp"
 
 namespace redlock::test {
 

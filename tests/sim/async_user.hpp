@@ -14,39 +14,39 @@
 #include <utility>
 #include <vector>
 
-#include "redlock/algorithm/adoption.hpp"
-#include "redlock/algorithm/protocol.hpp"
-#include "redlock/impl/async_calls.hpp"
-#include "redlock/impl/call_work.hpp"
-#include "redlock/impl/client_call.hpp"
-#include "redlock/renewal/renewer.hpp"
+#include "redlock/async/async_calls.hpp"
+#include "redlock/async/call_work.hpp"
+#include "redlock/async/running_call.hpp"
+#include "redlock/core/adoption.hpp"
+#include "redlock/core/algorithm.hpp"
+#include "redlock/core/numbers.hpp"
+#include "redlock/core/renewer.hpp"
 #include "redlock/token.hpp"
-#include "redlock/voting/numbers.hpp"
-#include "redlock/waiting/contention.hpp"
+#include "redlock/waiting/waiting.hpp"
 #include "sim/clock.hpp"
 #include "sim/history.hpp"
 #include "sim/random.hpp"
 
 namespace redlock::sim {
 
-/// To ClientCall it is the client.
+/// To RunningCall it is the client.
 template <class Transport>
 class AsyncUser {
    public:
     using Engine = detail::Engine<Transport, SimClock>;
-    using Protocol = detail::Protocol<Transport, SimClock>;
+    using Algorithm = detail::Algorithm<Transport, SimClock>;
     using Adoption = detail::Adoption<Transport, SimClock>;
-    using Contention = detail::Contention<Transport, SimClock>;
+    using Waiting = detail::Waiting<Transport, SimClock>;
     using Renewer = detail::Renewer<Transport, SimClock>;
     using LeasePtr = SimLeasePtr;
     using TimePoint = SimClock::time_point;
 
-    AsyncUser(Engine& engine, Protocol& protocol, Adoption& adoption, Contention& contention,
-              Renewer& renewer, Random random)
+    AsyncUser(Engine& engine, Algorithm& protocol, Adoption& adoption, Waiting& contention, Renewer& renewer,
+              Random random)
         : engine_{engine},
-          protocol_{protocol},
+          algorithm_{protocol},
           adoption_{adoption},
-          contention_{contention},
+          waiting_{contention},
           renewer_{renewer},
           calls_{engine},
           random_{random} {}
@@ -154,7 +154,7 @@ class AsyncUser {
         calls_.close();
     }
 
-    // ---- what ClientCall asks of a client ----------------------------------------------------------
+    // ---- what RunningCall asks of a client ----------------------------------------------------------
 
     [[nodiscard]] Engine& engine() noexcept { return engine_; }
     [[nodiscard]] detail::AsyncCalls<Transport, SimClock>& calls() noexcept { return calls_; }
@@ -164,25 +164,25 @@ class AsyncUser {
     static void give_up(const std::shared_ptr<AsyncUser>& /*client*/) noexcept {}
     void end_calls() noexcept {}
 
-    void expect_asynchronous_calls() { contention_.expect_asynchronous_calls(); }
+    void expect_asynchronous_calls() { waiting_.expect_asynchronous_calls(); }
     [[nodiscard]] auto acquiring(detail::Ref<const detail::Claim> claim, const LockOptions& how,
                                  detail::Call* call) {
-        return contention_.acquire(std::move(claim), how, call);
+        return waiting_.acquire(std::move(claim), how, call);
     }
     [[nodiscard]] auto adopting(detail::Ref<const detail::Claim> claim, Token token, detail::Numbers fences,
                                 const LockOptions& how, detail::Call* call) {
         return adoption_.adopt(std::move(claim), std::move(token), std::move(fences), how.ttl, call);
     }
     [[nodiscard]] auto extending(const LeasePtr& lease, std::chrono::milliseconds ttl, detail::Call* call) {
-        return protocol_.extend(lease, ttl, call);
+        return algorithm_.extend(lease, ttl, call);
     }
     [[nodiscard]] auto releasing(const LeasePtr& lease, detail::Call* call) {
         renewer_.forget(*lease);
-        return contention_.release(lease, detail::Unconnected::takes_longer, call);
+        return waiting_.release(lease, detail::IfUnconnected::extend_deadline, call);
     }
     void hold(const LeasePtr& /*lease*/, const LockOptions& /*how*/) noexcept {}
     void release_later(const LeasePtr& lease) {
-        contention_.release_later(lease);
+        waiting_.release_later(lease);
         engine_.flush_inbox();
     }
 
@@ -195,7 +195,7 @@ class AsyncUser {
 
     template <class T, class Work>
     [[nodiscard]] detail::Ref<detail::AsyncCall<T>> make(Work work) {
-        using Call = detail::ClientCall<AsyncUser, T, Work>;
+        using Call = detail::RunningCall<AsyncUser, T, Work>;
         std::shared_ptr<AsyncUser> self{std::shared_ptr<void>{}, this};  // owns nothing
         AsyncOptions options;
         if (random_.chance(60)) options.executor = draw_executor();
@@ -223,9 +223,9 @@ class AsyncUser {
     }
 
     Engine& engine_;
-    Protocol& protocol_;
+    Algorithm& algorithm_;
     Adoption& adoption_;
-    Contention& contention_;
+    Waiting& waiting_;
     Renewer& renewer_;
     detail::AsyncCalls<Transport, SimClock> calls_;
     Random random_;

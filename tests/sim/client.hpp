@@ -15,11 +15,11 @@
 #include <utility>
 #include <vector>
 
-#include "redlock/algorithm/adoption.hpp"
-#include "redlock/algorithm/protocol.hpp"
-#include "redlock/algorithm/round_factory.hpp"
-#include "redlock/renewal/renewer.hpp"
-#include "redlock/waiting/contention.hpp"
+#include "redlock/core/adoption.hpp"
+#include "redlock/core/algorithm.hpp"
+#include "redlock/core/renewer.hpp"
+#include "redlock/core/round_factory.hpp"
+#include "redlock/waiting/waiting.hpp"
 #include "sim/async_user.hpp"
 #include "sim/handovers.hpp"
 #include "sim/history.hpp"
@@ -47,11 +47,11 @@ class SimClient final : private detail::Upcalls<SimClock::time_point>,
           time_{make_time()},
           engine_{std::make_unique<Transport>(network, index, time_), SimClock{time_}, plan_.options},
           rounds_{engine_},
-          protocol_{engine_, rounds_, *this},
+          algorithm_{engine_, rounds_, *this},
           adoption_{engine_, rounds_},
-          contention_{engine_, protocol_},
-          renewer_{engine_, protocol_, *this},
-          async_{engine_, protocol_, adoption_, contention_, renewer_, Random{plan_.seed, 400 + index}} {
+          waiting_{engine_, algorithm_},
+          renewer_{engine_, algorithm_, *this},
+          async_{engine_, algorithm_, adoption_, waiting_, renewer_, Random{plan_.seed, 400 + index}} {
         engine_.set_upcalls(this);
     }
     SimClient(const SimClient&) = delete;
@@ -412,7 +412,7 @@ class SimClient final : private detail::Upcalls<SimClock::time_point>,
             how.stop = calls_.back().stop.get_token();
             awaited = co_await async_.acquire(std::move(claim), how, endings.give_up_at);
         } else {
-            awaited = co_await contention_.acquire(std::move(claim), how, &call);
+            awaited = co_await waiting_.acquire(std::move(claim), how, &call);
         }
         engine_.finish(call);
         std::erase_if(calls_, [&](const ActiveCall& active) { return active.call == &call; });
@@ -445,10 +445,10 @@ class SimClient final : private detail::Upcalls<SimClock::time_point>,
     /// Stops holding it and sends the nodes nothing. From then on its keys may be left behind.
     Task<bool> hand_over(SimLeasePtr lease, Random& random) {
         std::optional<Blocked> blocked{std::in_place, blocked_};
-        const bool is_handed_on = co_await contention_.detach(lease);
+        const bool is_handed_on = co_await waiting_.detach(lease);
         blocked.reset();
         if (is_over_) co_return false;
-        if (lease->hold() == detail::Hold::held) co_return co_await release(lease);
+        if (lease->state() == detail::LeaseState::held) co_return co_await release(lease);
         renewer_.forget(*lease);
         if (!is_handed_on) co_return false;
         note("detaches ", lease->token.str().substr(0, 6));
@@ -498,7 +498,7 @@ class SimClient final : private detail::Upcalls<SimClock::time_point>,
         if (plan_.awaits) {
             awaited = co_await async_.extend(lease, ttl, async_.draw_give_up(plan_.options.node_timeout));
         } else {
-            awaited = co_await protocol_.extend(lease, ttl);
+            awaited = co_await algorithm_.extend(lease, ttl);
         }
         if (is_over_ || !awaited) co_return false;
         const Result<void>& result = *awaited;
@@ -507,7 +507,7 @@ class SimClient final : private detail::Upcalls<SimClock::time_point>,
         check_bound("extend", began, connected_timeout() + delayed() - delayed_before);
         if (result) history_.extended(*lease, began_true);
         const TimePoint asked_for = began + (ttl - detail::drift_of(ttl, plan_.options));
-        if (result && lease->hold() == detail::Hold::held && lease->valid_until() < asked_for) {
+        if (result && lease->state() == detail::LeaseState::held && lease->valid_until() < asked_for) {
             history_.report(Property::bounded, "an extension succeeded, and the lease lasts less than asked");
         }
         co_return result.has_value();
@@ -522,7 +522,7 @@ class SimClient final : private detail::Upcalls<SimClock::time_point>,
         if (plan_.awaits) {
             awaited = co_await async_.unlock(lease, async_.draw_give_up(plan_.options.node_timeout));
         } else {
-            awaited = co_await contention_.release(lease, detail::Unconnected::takes_longer);
+            awaited = co_await waiting_.release(lease, detail::IfUnconnected::extend_deadline);
         }
         if (is_over_ || !awaited) co_return false;
         const Result<void>& result = *awaited;
@@ -569,7 +569,7 @@ class SimClient final : private detail::Upcalls<SimClock::time_point>,
         };
         const bool is_over = since_both(engine_.now()).count() > 0;
         if (!told_at && is_over) history_.report(Property::told_of_loss, "lost() was never triggered");
-        if (!told_at || lease.hold() == detail::Hold::released) return;
+        if (!told_at || lease.state() == detail::LeaseState::released) return;
         constexpr std::chrono::nanoseconds slack = std::chrono::microseconds{1};
         if (since_both(*told_at) <= slack) return;
         history_.report(Property::told_of_loss, "lost() was triggered after the end of the validity");
@@ -627,15 +627,13 @@ class SimClient final : private detail::Upcalls<SimClock::time_point>,
 
     // ---- upcalls -----------------------------------------------------------------------------------
 
-    void on_notice(std::size_t node, std::string_view payload) override {
-        contention_.on_notice(node, payload);
-    }
-    void on_turn() override { contention_.on_turn(); }
+    void on_notice(std::size_t node, std::string_view payload) override { waiting_.on_notice(node, payload); }
+    void on_turn() override { waiting_.on_turn(); }
     void on_unfinished() noexcept override {}
     void on_reminder(TimePoint /*when*/) noexcept override {}
     void on_lease_shortened(SimLease& lease) override {
         renewer_.on_lease_shortened(lease);
-        contention_.on_lease_shortened(lease);
+        waiting_.on_lease_shortened(lease);
     }
     void on_due_changed() override {}
 
@@ -648,9 +646,9 @@ class SimClient final : private detail::Upcalls<SimClock::time_point>,
 
     Engine engine_;
     detail::RoundFactory<Transport, SimClock> rounds_;
-    detail::Protocol<Transport, SimClock> protocol_;
+    detail::Algorithm<Transport, SimClock> algorithm_;
     detail::Adoption<Transport, SimClock> adoption_;
-    detail::Contention<Transport, SimClock> contention_;
+    detail::Waiting<Transport, SimClock> waiting_;
     detail::Renewer<Transport, SimClock> renewer_;
     AsyncUser<Transport> async_;
 

@@ -9,8 +9,8 @@
 #include <utility>
 #include <vector>
 
+#include "redlock/core/numbers.hpp"
 #include "redlock/token.hpp"
-#include "redlock/voting/numbers.hpp"
 #include "sim/random.hpp"
 
 namespace redlock::sim {

@@ -10,7 +10,7 @@
 #include <utility>
 #include <vector>
 
-#include "redlock/algorithm/lease.hpp"
+#include "redlock/core/lease.hpp"
 #include "sim/clock.hpp"
 #include "sim/outcome.hpp"
 #include "sim/plan.hpp"
@@ -49,14 +49,14 @@ class History {
     /// After every step of a client: extensions move the end of a tenure.
     void look_at(std::uint32_t client) {
         for (Tenure& tenure : tenures_) {
-            if (tenure.client != client || tenure.lease->hold() != detail::Hold::held) continue;
+            if (tenure.client != client || tenure.lease->state() != detail::LeaseState::held) continue;
             const auto until = tenure.lease->valid_until();
             if (until == tenure.known_until) continue;
             const bool is_longer = tenure.known_until < until;
             tenure.known_until = until;
             if (is_longer) check_exclusion(tenure);
         }
-        std::erase_if(tenures_, [](const Tenure& t) { return t.lease->hold() != detail::Hold::held; });
+        std::erase_if(tenures_, [](const Tenure& t) { return t.lease->state() != detail::LeaseState::held; });
     }
 
     /// An extension that began at an instant was confirmed.
@@ -101,7 +101,8 @@ class History {
         SimClock::time_point known_until;
 
         [[nodiscard]] bool is_valid() const {
-            return lease->hold() == detail::Hold::held && lease->remaining(SimClock{*time}.now()).count() > 0;
+            return lease->state() == detail::LeaseState::held &&
+                   lease->remaining(SimClock{*time}.now()).count() > 0;
         }
     };
     struct Completion {
@@ -112,7 +113,7 @@ class History {
 
     void check_exclusion(const Tenure& tenure) {
         if (!tenure.is_valid()) {
-            if (tenure.lease->hold() == detail::Hold::held) {
+            if (tenure.lease->state() == detail::LeaseState::held) {
                 report(Property::exclusion, "a lease was given whose validity was over");
             }
             return;

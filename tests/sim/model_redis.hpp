@@ -17,8 +17,8 @@
 #include <utility>
 #include <vector>
 
-#include "redlock/voting/command.hpp"
-#include "redlock/voting/reply.hpp"
+#include "redlock/core/command.hpp"
+#include "redlock/core/reply.hpp"
 #include "sim/model_store.hpp"
 
 namespace redlock::sim {

@@ -13,7 +13,7 @@
 #include <utility>
 #include <vector>
 
-#include "redlock/voting/command.hpp"
+#include "redlock/core/command.hpp"
 #include "sim/model_redis.hpp"
 #include "sim/random.hpp"
 #include "support/redis_client.hpp"

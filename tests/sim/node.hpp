@@ -10,7 +10,7 @@
 #include <string_view>
 #include <vector>
 
-#include "redlock/engine/transport.hpp"
+#include "redlock/nodes/transport.hpp"
 #include "sim/clock.hpp"
 #include "sim/model_redis.hpp"
 #include "sim/plan.hpp"

@@ -16,12 +16,12 @@
 #include <string_view>
 #include <utility>
 
-#include "redlock/algorithm/lease_events.hpp"
-#include "redlock/algorithm/protocol.hpp"
-#include "redlock/algorithm/round_factory.hpp"
+#include "redlock/core/algorithm.hpp"
+#include "redlock/core/lease_events.hpp"
+#include "redlock/core/renewer.hpp"
+#include "redlock/core/round_factory.hpp"
 #include "redlock/engine/upcalls.hpp"
-#include "redlock/renewal/renewer.hpp"
-#include "redlock/waiting/contention.hpp"
+#include "redlock/waiting/waiting.hpp"
 #include "sim/history.hpp"
 #include "sim/network.hpp"
 #include "sim/timeline_writer.hpp"
@@ -43,9 +43,9 @@ class ScenarioClient final : private detail::Upcalls<SimClock::time_point>,
           engine_{std::make_unique<SimTransport>(network, index, time_), SimClock{time_},
                   network.plan().options},
           rounds_{engine_},
-          protocol_{engine_, rounds_, *this},
-          contention_{engine_, protocol_},
-          renewer_{engine_, protocol_, *this} {
+          algorithm_{engine_, rounds_, *this},
+          waiting_{engine_, algorithm_},
+          renewer_{engine_, algorithm_, *this} {
         engine_.set_upcalls(this);
     }
     ScenarioClient(const ScenarioClient&) = delete;
@@ -59,7 +59,7 @@ class ScenarioClient final : private detail::Upcalls<SimClock::time_point>,
         asked += std::to_string(how.ttl.count()) + " ms";
         if (!is_one_attempt) asked += ", waits up to " + std::to_string(how.wait.count()) + " ms";
         timeline_.note(index_, asked + (how.renew ? ", renewed" : ""));
-        auto result = co_await contention_.acquire(claim(), how, nullptr);
+        auto result = co_await waiting_.acquire(claim(), how, nullptr);
         if (!result) {
             timeline_.note(index_, "FAILS: " + votes_of(result.error()));
             co_return nullptr;
@@ -77,7 +77,7 @@ class ScenarioClient final : private detail::Upcalls<SimClock::time_point>,
     Task<bool> extend(SimLeasePtr lease, milliseconds ttl) {
         if (!lease) co_return false;
         timeline_.note(index_, "extend to " + std::to_string(ttl.count()) + " ms");
-        const auto result = co_await protocol_.extend(lease, ttl);
+        const auto result = co_await algorithm_.extend(lease, ttl);
         for (Watched& watched : watched_) {
             if (watched.lease == lease) watched.known_until = lease->valid_until();
         }
@@ -89,7 +89,7 @@ class ScenarioClient final : private detail::Upcalls<SimClock::time_point>,
         if (!lease) co_return false;
         timeline_.note(index_, "unlock");
         renewer_.forget(*lease);
-        const auto result = co_await contention_.release(lease, detail::Unconnected::takes_longer);
+        const auto result = co_await waiting_.release(lease, detail::IfUnconnected::extend_deadline);
         timeline_.note(index_, "unlock: " + ending_of(result, "released"));
         co_return result.has_value();
     }
@@ -172,7 +172,7 @@ class ScenarioClient final : private detail::Upcalls<SimClock::time_point>,
 
     void look_at(Watched& watched) {
         const auto until = watched.lease->valid_until();
-        if (watched.lease->hold() != detail::Hold::held || until == watched.known_until) return;
+        if (watched.lease->state() != detail::LeaseState::held || until == watched.known_until) return;
         watched.known_until = until;
         timeline_.note(index_, "valid until " + end_of(*watched.lease));
     }
@@ -205,15 +205,13 @@ class ScenarioClient final : private detail::Upcalls<SimClock::time_point>,
 
     // ---- upcalls -----------------------------------------------------------------------------------
 
-    void on_notice(std::size_t node, std::string_view payload) override {
-        contention_.on_notice(node, payload);
-    }
-    void on_turn() override { contention_.on_turn(); }
+    void on_notice(std::size_t node, std::string_view payload) override { waiting_.on_notice(node, payload); }
+    void on_turn() override { waiting_.on_turn(); }
     void on_unfinished() noexcept override {}
     void on_reminder(SimClock::time_point /*when*/) noexcept override {}
     void on_lease_shortened(SimLease& lease) override {
         renewer_.on_lease_shortened(lease);
-        contention_.on_lease_shortened(lease);
+        waiting_.on_lease_shortened(lease);
     }
     void on_due_changed() override {}
 
@@ -224,8 +222,8 @@ class ScenarioClient final : private detail::Upcalls<SimClock::time_point>,
 
     detail::Engine<SimTransport, SimClock> engine_;
     detail::RoundFactory<SimTransport, SimClock> rounds_;
-    detail::Protocol<SimTransport, SimClock> protocol_;
-    detail::Contention<SimTransport, SimClock> contention_;
+    detail::Algorithm<SimTransport, SimClock> algorithm_;
+    detail::Waiting<SimTransport, SimClock> waiting_;
     detail::Renewer<SimTransport, SimClock> renewer_;
 
     std::deque<Worker> workers_;

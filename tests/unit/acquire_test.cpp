@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "redlock/voting/quorum.hpp"
+#include "redlock/core/quorum.hpp"
 #include "unit/scripted_world.hpp"
 
 namespace redlock::test {

@@ -4,7 +4,7 @@
 
 #include <string>
 
-#include "redlock/voting/claim.hpp"
+#include "redlock/core/claim.hpp"
 #include "unit/scripted_world.hpp"
 
 namespace redlock::test {

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // R35: a jump of a node's wall clock is noticed by TIME, and the node does not count in extensions of leases
 // from before it.
-#include "redlock/engine/clock_watch.hpp"
+#include "redlock/nodes/clock_watch.hpp"
 
 #include <gtest/gtest.h>
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // The thread that tells an observer: what the observer may do, and what it cannot harm. R32.
-#include "redlock/engine/event_queue.hpp"
+#include "redlock/observe/event_queue.hpp"
 
 #include <gtest/gtest.h>
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // What follows from what the nodes said: the findings that real servers do not give at will, and the texts.
-#include "redlock/algorithm/report.hpp"
+#include "redlock/check/report.hpp"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

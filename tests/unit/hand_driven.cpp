@@ -9,7 +9,7 @@
 #include <utility>
 #include <vector>
 
-#include "redlock/voting/claim.hpp"
+#include "redlock/core/claim.hpp"
 
 namespace redlock::test {
 
@@ -24,9 +24,9 @@ HandDriven::HandDriven(World& world, const Options& options)
     : world_{world},
       engine_{std::make_unique<ScriptedTransport>(world), world.clock, options},
       rounds_{engine_},
-      protocol_{engine_, rounds_, *this},
-      contention_{engine_, protocol_},
-      renewer_{engine_, protocol_, *this} {
+      algorithm_{engine_, rounds_, *this},
+      waiting_{engine_, algorithm_},
+      renewer_{engine_, algorithm_, *this} {
     engine_.set_upcalls(this);
     warm_up();
 }
@@ -57,7 +57,7 @@ HandDriven::StartedPtr<Result<HandDriven::LeasePtr>> HandDriven::start_lock_all(
         if (engine_.options().fencing) claim->counters.push_back(detail::fence_key(name));
         if (engine_.options().notify) claim->queues.push_back(detail::queue_key(name));
     }
-    return start(contention_.acquire(std::move(claim), std::move(how), nullptr));
+    return start(waiting_.acquire(std::move(claim), std::move(how), nullptr));
 }
 
 HandDriven::LeasePtr HandDriven::lock(const std::string& name, LockOptions how) {
@@ -68,15 +68,15 @@ HandDriven::LeasePtr HandDriven::lock(const std::string& name, LockOptions how) 
 
 HandDriven::StartedPtr<Result<void>> HandDriven::start_extend(const LeasePtr& lease,
                                                               std::chrono::milliseconds ttl) {
-    return start(protocol_.extend(lease, ttl));
+    return start(algorithm_.extend(lease, ttl));
 }
 
 HandDriven::StartedPtr<Result<void>> HandDriven::start_unlock(const LeasePtr& lease, detail::Call* call) {
-    return start(contention_.release(lease, detail::Unconnected::takes_longer, call));
+    return start(waiting_.release(lease, detail::IfUnconnected::extend_deadline, call));
 }
 
 HandDriven::StartedPtr<bool> HandDriven::start_detach(const LeasePtr& lease) {
-    return start(contention_.detach(lease));
+    return start(waiting_.detach(lease));
 }
 
 void HandDriven::keep(const LeasePtr& lease) { renewer_.watch(lease); }
@@ -93,15 +93,13 @@ void HandDriven::warm_up() {
     world_.forget_handed();
 }
 
-void HandDriven::on_notice(std::size_t node, std::string_view payload) {
-    contention_.on_notice(node, payload);
-}
+void HandDriven::on_notice(std::size_t node, std::string_view payload) { waiting_.on_notice(node, payload); }
 
-void HandDriven::on_turn() { contention_.on_turn(); }
+void HandDriven::on_turn() { waiting_.on_turn(); }
 
 void HandDriven::on_lease_shortened(detail::Lease<TimePoint>& lease) {
     renewer_.on_lease_shortened(lease);
-    contention_.on_lease_shortened(lease);
+    waiting_.on_lease_shortened(lease);
 }
 
 }  // namespace redlock::test

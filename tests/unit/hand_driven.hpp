@@ -10,10 +10,10 @@
 #include <utility>
 #include <vector>
 
-#include "redlock/algorithm/protocol.hpp"
-#include "redlock/algorithm/round_factory.hpp"
-#include "redlock/renewal/renewer.hpp"
-#include "redlock/waiting/contention.hpp"
+#include "redlock/core/algorithm.hpp"
+#include "redlock/core/renewer.hpp"
+#include "redlock/core/round_factory.hpp"
+#include "redlock/waiting/waiting.hpp"
 #include "unit/scripted_world.hpp"
 
 namespace redlock::test {
@@ -22,8 +22,8 @@ class HandDriven final : private detail::Upcalls<ManualClock::time_point>,
                          private detail::LeaseEvents<ManualClock::time_point> {
    public:
     using Engine = detail::Engine<ScriptedTransport, ManualClock>;
-    using Protocol = detail::Protocol<ScriptedTransport, ManualClock>;
-    using LeasePtr = Protocol::LeasePtr;
+    using Algorithm = detail::Algorithm<ScriptedTransport, ManualClock>;
+    using LeasePtr = Algorithm::LeasePtr;
     using TimePoint = ManualClock::time_point;
 
     // A call that is running; must not outlive the client.
@@ -74,8 +74,8 @@ class HandDriven final : private detail::Upcalls<ManualClock::time_point>,
     World& world_;
     Engine engine_;
     detail::RoundFactory<ScriptedTransport, ManualClock> rounds_;
-    Protocol protocol_;
-    detail::Contention<ScriptedTransport, ManualClock> contention_;
+    Algorithm algorithm_;
+    detail::Waiting<ScriptedTransport, ManualClock> waiting_;
     detail::Renewer<ScriptedTransport, ManualClock> renewer_;
 };
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Until when our keys may exist on a node, and the pending releases for them, rule R34.
-#include "redlock/engine/key_records.hpp"
+#include "redlock/core/key_records.hpp"
 
 #include <gtest/gtest.h>
 
@@ -11,7 +11,7 @@
 #include <utility>
 #include <vector>
 
-#include "redlock/engine/pending_releases.hpp"
+#include "redlock/nodes/pending_releases.hpp"
 #include "unit/hand_driven.hpp"
 
 namespace redlock::test {

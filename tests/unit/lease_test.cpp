@@ -5,14 +5,14 @@
 #include <memory>
 #include <string>
 
-#include "redlock/algorithm/lease.hpp"
+#include "redlock/core/lease.hpp"
 #include "unit/scripted_world.hpp"
 
 namespace redlock::test {
 namespace {
 
 using detail::ExtensionStart;
-using detail::Hold;
+using detail::LeaseState;
 using Time = ManualClock::time_point;
 using Lease = detail::Lease<Time>;
 using Extension = detail::Extension<Time>;
@@ -197,7 +197,7 @@ TEST(Lease, R13_after_a_release_has_begun_nothing_extends) {
     const auto lease = lease_until(10s);
     auto under_way = extension_by(20s, 5s);
     ASSERT_EQ(begin(*lease, under_way, 5s), ExtensionStart::begun);
-    EXPECT_EQ(lease->begin_release(at(6s)), Hold::held);
+    EXPECT_EQ(lease->begin_release(at(6s)), LeaseState::held);
     EXPECT_FALSE(lease->end_extension(under_way, true, at(6s)));
     EXPECT_EQ(lease->next_extension(), nullptr);
     auto later = extension_by(20s, 7s);
@@ -208,11 +208,11 @@ TEST(Lease, R13_after_a_release_has_begun_nothing_extends) {
 
 TEST(Lease, only_the_first_release_sees_it_held) {
     const auto lease = lease_until(10s);
-    EXPECT_EQ(lease->begin_release(at(5s)), Hold::held);
-    EXPECT_EQ(lease->begin_release(at(5s)), Hold::released);
+    EXPECT_EQ(lease->begin_release(at(5s)), LeaseState::held);
+    EXPECT_EQ(lease->begin_release(at(5s)), LeaseState::released);
     const auto expired = lease_until(10s);
-    EXPECT_EQ(expired->begin_release(at(10s)), Hold::lost);
-    EXPECT_EQ(expired->begin_release(at(10s)), Hold::released);
+    EXPECT_EQ(expired->begin_release(at(10s)), LeaseState::lost);
+    EXPECT_EQ(expired->begin_release(at(10s)), LeaseState::released);
 }
 
 TEST(Lease, lost_stays_lost_and_nothing_extends_it) {
@@ -227,7 +227,7 @@ TEST(Lease, lost_stays_lost_and_nothing_extends_it) {
     EXPECT_TRUE(token.stop_requested());
     auto extension = extension_by(20s, 2s);
     EXPECT_EQ(begin(*lease, extension, 2s), ExtensionStart::over);
-    EXPECT_EQ(lease->begin_release(at(3s)), Hold::lost);
+    EXPECT_EQ(lease->begin_release(at(3s)), LeaseState::lost);
 }
 
 TEST(Lease, lost_asked_for_after_the_loss_is_triggered_already) {
@@ -239,11 +239,11 @@ TEST(Lease, lost_asked_for_after_the_loss_is_triggered_already) {
 
 TEST(Lease, a_callback_of_lost_may_look_at_the_lease) {
     const auto lease = lease_until(10s);
-    Hold seen = Hold::held;
-    const std::stop_callback callback{lease->lost_token(), [&] { seen = lease->hold(); }};
+    LeaseState seen = LeaseState::held;
+    const std::stop_callback callback{lease->lost_token(), [&] { seen = lease->state(); }};
     lease->lose(at(10s));
     lease->tell_lost();
-    EXPECT_EQ(seen, Hold::lost);
+    EXPECT_EQ(seen, LeaseState::lost);
 }
 
 // Found by the simulator: an extension gained time by the clock that ran ahead, and lost time by the other.

@@ -14,7 +14,7 @@
 #include <utility>
 #include <vector>
 
-#include "redlock/voting/scripts.hpp"
+#include "redlock/core/scripts.hpp"
 
 namespace redlock::test {
 

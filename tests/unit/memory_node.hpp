@@ -16,8 +16,8 @@
 #include <utility>
 #include <vector>
 
-#include "redlock/engine/transport.hpp"
-#include "redlock/voting/command.hpp"
+#include "redlock/core/command.hpp"
+#include "redlock/nodes/transport.hpp"
 
 namespace redlock::test {
 

@@ -6,7 +6,7 @@
 #include <utility>
 #include <vector>
 
-#include "redlock/voting/claim.hpp"
+#include "redlock/core/claim.hpp"
 #include "unit/hand_driven.hpp"
 
 namespace redlock::test {
@@ -281,9 +281,9 @@ TEST(Quarantine, R25_is_over_when_it_is_by_both_clocks) {
     const LeaseClock::time_point began{100s, 50s};
     detail::Eligibility<LeaseClock::time_point> eligibility;
     eligibility.on_up({.run_id = "a server"}, 10s, began);
-    EXPECT_TRUE(eligibility.objection(Readings{{110s, 59s}}));
-    EXPECT_TRUE(eligibility.objection(Readings{{109s, 60s}}));
-    EXPECT_FALSE(eligibility.objection(Readings{{110s, 60s}}));
+    EXPECT_TRUE(eligibility.quarantine(Readings{{110s, 59s}}));
+    EXPECT_TRUE(eligibility.quarantine(Readings{{109s, 60s}}));
+    EXPECT_FALSE(eligibility.quarantine(Readings{{110s, 60s}}));
 }
 
 // The clock of a server was set back since it started, or far forward.

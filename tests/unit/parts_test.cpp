@@ -14,9 +14,9 @@
 #include <vector>
 
 #include "redlock/clock.hpp"
-#include "redlock/engine/timers.hpp"
+#include "redlock/support/timers.hpp"
+#include "redlock/text/sha1.hpp"
 #include "redlock/token.hpp"
-#include "redlock/voting/sha1.hpp"
 
 namespace redlock {
 namespace {

@@ -84,8 +84,8 @@ TEST_F(Passing, R38_the_next_waiter_has_the_lock_at_once_and_no_node_is_asked) {
     EXPECT_EQ(passed->token, held->token);
     EXPECT_EQ(passed->fencing_token(0), held->fencing_token(0) + 1);
     EXPECT_EQ(passed->valid_until(), held->valid_until());
-    EXPECT_EQ(held->hold(), detail::Hold::released);
-    EXPECT_EQ(passed->hold(), detail::Hold::held);
+    EXPECT_EQ(held->state(), detail::LeaseState::released);
+    EXPECT_EQ(passed->state(), detail::LeaseState::held);
 }
 
 TEST_F(Passing, R38_goes_by_the_order_of_arrival) {

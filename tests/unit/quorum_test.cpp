@@ -4,7 +4,7 @@
 
 #include <vector>
 
-#include "redlock/voting/quorum.hpp"
+#include "redlock/core/quorum.hpp"
 
 namespace redlock::detail {
 namespace {
@@ -41,17 +41,17 @@ TEST(Tally, is_open_while_it_can_go_either_way) {
 }
 
 TEST(Tally, is_carried_as_soon_as_a_quorum_granted) {
-    EXPECT_EQ(tally_of(1, {Vote::granted}).decision(), Decision::carried);
-    EXPECT_EQ(tally_of(5, {Vote::granted, Vote::granted, Vote::granted}).decision(), Decision::carried);
-    EXPECT_EQ(tally_of(3, {Vote::denied, Vote::granted, Vote::granted}).decision(), Decision::carried);
+    EXPECT_EQ(tally_of(1, {Vote::granted}).decision(), Decision::success);
+    EXPECT_EQ(tally_of(5, {Vote::granted, Vote::granted, Vote::granted}).decision(), Decision::success);
+    EXPECT_EQ(tally_of(3, {Vote::denied, Vote::granted, Vote::granted}).decision(), Decision::success);
 }
 
 TEST(Tally, is_impossible_as_soon_as_a_quorum_can_not_grant_any_more) {
     for (const Vote vote :
          {Vote::denied, Vote::absent, Vote::timeout, Vote::unreachable, Vote::refused, Vote::quarantined}) {
-        EXPECT_EQ(tally_of(1, {vote}).decision(), Decision::impossible);
-        EXPECT_EQ(tally_of(5, {vote, vote, vote}).decision(), Decision::impossible);
-        EXPECT_EQ(tally_of(4, {vote, vote}).decision(), Decision::impossible);
+        EXPECT_EQ(tally_of(1, {vote}).decision(), Decision::no_quorum);
+        EXPECT_EQ(tally_of(5, {vote, vote, vote}).decision(), Decision::no_quorum);
+        EXPECT_EQ(tally_of(4, {vote, vote}).decision(), Decision::no_quorum);
         EXPECT_EQ(tally_of(4, {vote}).decision(), Decision::open);
     }
 }

@@ -5,8 +5,8 @@
 #include <string>
 #include <vector>
 
-#include "redlock/voting/command.hpp"
-#include "redlock/voting/reply.hpp"
+#include "redlock/core/command.hpp"
+#include "redlock/core/reply.hpp"
 
 namespace redlock::detail {
 namespace {

@@ -22,8 +22,8 @@
 #include <utility>
 #include <vector>
 
-#include "redlock/engine/transport.hpp"
 #include "redlock/mutex.hpp"
+#include "redlock/nodes/transport.hpp"
 #include "redlock/redlock.hpp"
 #include "support/got.hpp"
 #include "unit/memory_node.hpp"

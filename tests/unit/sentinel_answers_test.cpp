@@ -7,7 +7,7 @@
 #include <optional>
 #include <string>
 
-#include "redlock/hiredis/sentinel_answers.hpp"
+#include "redlock/hiredis/sentinel/answers.hpp"
 
 namespace redlock::test {
 namespace {

@@ -7,7 +7,7 @@
 #include <string>
 
 #include "redlock/clock.hpp"
-#include "redlock/engine/eligibility.hpp"
+#include "redlock/nodes/eligibility.hpp"
 
 namespace redlock {
 namespace {
@@ -34,7 +34,7 @@ struct Met {
         info.uptime = uptime;
         eligibility.on_up(info, quarantine, clock.now());
     }
-    [[nodiscard]] bool votes() const { return !eligibility.objection(clock); }
+    [[nodiscard]] bool votes() const { return !eligibility.quarantine(clock); }
     [[nodiscard]] bool votes_in(std::chrono::nanoseconds time) {
         clock.time += time;
         return votes();
@@ -46,7 +46,7 @@ TEST(SentinelQuarantine, R25_a_new_master_sits_out_the_whole_time_however_long_i
     node.meet("a", "x", 1h);
     ASSERT_TRUE(node.votes());
     node.meet("b", "y", 1h);
-    const auto objection = node.eligibility.objection(node.clock);
+    const auto objection = node.eligibility.quarantine(node.clock);
     ASSERT_TRUE(objection);
     EXPECT_EQ(objection->text(),
               "it became the master or restarted, and may have forgotten locks, for 10.0 s more");

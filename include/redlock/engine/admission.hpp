@@ -8,11 +8,11 @@
 #include <deque>
 #include <utility>
 
-#include "redlock/engine/suspended.hpp"
+#include "redlock/core/suspended.hpp"
 #include "redlock/options.hpp"
-#include "redlock/system/ref.hpp"
+#include "redlock/support/ref.hpp"
 
-namespace redlock::inline v0_3::detail {
+namespace redlock { inline namespace v0_3 { namespace detail {
 
 /// Thousands of calls may begin at once. What is more than keeps the nodes busy would only wait there, beyond
 /// its deadline; so it waits here, where no time counts yet. Only the driver uses it.
@@ -80,4 +80,4 @@ class Admission {
     std::deque<SuspendedPtr> others_;
 };
 
-}  // namespace redlock::inline v0_3::detail
+}}}  // namespace redlock::detail

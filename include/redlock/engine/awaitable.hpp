@@ -8,11 +8,11 @@
 #include <optional>
 #include <utility>
 
+#include "redlock/core/round.hpp"
 #include "redlock/engine/call.hpp"
-#include "redlock/engine/round.hpp"
-#include "redlock/system/ref.hpp"
+#include "redlock/support/ref.hpp"
 
-namespace redlock::inline v0_3::detail {
+namespace redlock { inline namespace v0_3 { namespace detail {
 
 // Each await_suspend() that lets another thread resume the coroutine is gnu::noinline. clang++ before 17 may
 // keep local variables of what it inlines into a coroutine in its frame, which that thread may destroy
@@ -56,7 +56,7 @@ class Admitted {
     }
 
     /// Else the call was cancelled, or its time was over before there was room.
-    [[nodiscard]] bool is_in() const noexcept { return verdict_ == Verdict::carried; }
+    [[nodiscard]] bool is_in() const noexcept { return verdict_ == Verdict::success; }
     [[nodiscard]] Verdict verdict() const noexcept { return verdict_; }
 
    private:
@@ -88,7 +88,7 @@ struct Entering {
         Awaitable<Loop>{loop, suspended}.await_suspend(continuation);
     }
     [[nodiscard]] Admitted<Loop> await_resume() const {
-        return {needs_room() ? &loop : nullptr, suspended ? suspended->verdict : Verdict::carried};
+        return {needs_room() ? &loop : nullptr, suspended ? suspended->verdict : Verdict::success};
     }
 };
 
@@ -158,4 +158,4 @@ class OnCaller final : private Callback {
     std::exception_ptr error_;
 };
 
-}  // namespace redlock::inline v0_3::detail
+}}}  // namespace redlock::detail

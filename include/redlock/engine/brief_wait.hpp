@@ -8,7 +8,7 @@
 
 #include "redlock/version.hpp"
 
-namespace redlock::inline v0_3::detail {
+namespace redlock { inline namespace v0_3 { namespace detail {
 
 /// Beside threads that compute, a yield gives away a whole time slice of theirs. Then it is not tried for a
 /// while. Thread-safe.
@@ -41,4 +41,4 @@ class BriefWait {
     std::atomic<Clock::duration> busy_until_{Clock::duration{0}};
 };
 
-}  // namespace redlock::inline v0_3::detail
+}}}  // namespace redlock::detail

@@ -7,9 +7,9 @@
 #include "redlock/engine/callbacks.hpp"
 #include "redlock/engine/parking_lot.hpp"
 #include "redlock/options.hpp"
-#include "redlock/system/ref.hpp"
+#include "redlock/support/ref.hpp"
 
-namespace redlock::inline v0_3::detail {
+namespace redlock { inline namespace v0_3 { namespace detail {
 
 struct SuspendedBase;
 
@@ -65,4 +65,4 @@ class ParkedCalls {
     Call* last_ = nullptr;
 };
 
-}  // namespace redlock::inline v0_3::detail
+}}}  // namespace redlock::detail

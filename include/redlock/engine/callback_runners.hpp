@@ -10,7 +10,7 @@
 #include "redlock/engine/driver_election.hpp"
 #include "redlock/engine/outer_loop.hpp"
 
-namespace redlock::inline v0_3::detail {
+namespace redlock { inline namespace v0_3 { namespace detail {
 
 /// Runs them in order. The engine's mutex guards it, and is not held while a callback runs.
 template <class Transport>
@@ -89,4 +89,4 @@ class CallbackRunners {
     std::size_t busy_runners_ = 0;  ///< of them, those that are in a callback
 };
 
-}  // namespace redlock::inline v0_3::detail
+}}}  // namespace redlock::detail

@@ -9,7 +9,7 @@
 
 #include "redlock/options.hpp"
 
-namespace redlock::inline v0_3::detail {
+namespace redlock { inline namespace v0_3 { namespace detail {
 
 /// The thread that runs it drives nothing meanwhile.
 struct Callback {
@@ -54,4 +54,4 @@ void run_by(const std::shared_ptr<const Executor>& executor, Work work) noexcept
     }
 }
 
-}  // namespace redlock::inline v0_3::detail
+}}}  // namespace redlock::detail

@@ -9,7 +9,7 @@
 #include "redlock/engine/call.hpp"
 #include "redlock/task.hpp"
 
-namespace redlock::inline v0_3::detail {
+namespace redlock { inline namespace v0_3 { namespace detail {
 
 /// Ends itself when the task has ended.
 template <class T>
@@ -35,4 +35,4 @@ class Detached final : private TaskDone {
     std::optional<Task<T>> task_;
 };
 
-}  // namespace redlock::inline v0_3::detail
+}}}  // namespace redlock::detail

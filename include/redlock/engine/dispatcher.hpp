@@ -15,22 +15,22 @@
 #include <vector>
 
 #include "redlock/clock.hpp"
+#include "redlock/core/numbers.hpp"
+#include "redlock/core/quorum.hpp"
+#include "redlock/core/round.hpp"
+#include "redlock/core/suspended.hpp"
 #include "redlock/engine/admission.hpp"
 #include "redlock/engine/call.hpp"
-#include "redlock/engine/event_queue.hpp"
-#include "redlock/engine/requests.hpp"
-#include "redlock/engine/round.hpp"
-#include "redlock/engine/suspended.hpp"
-#include "redlock/engine/timers.hpp"
-#include "redlock/engine/transport.hpp"
 #include "redlock/engine/upcalls.hpp"
 #include "redlock/events.hpp"
+#include "redlock/nodes/node.hpp"
+#include "redlock/nodes/transport.hpp"
+#include "redlock/observe/event_queue.hpp"
 #include "redlock/options.hpp"
-#include "redlock/system/ref.hpp"
-#include "redlock/voting/numbers.hpp"
-#include "redlock/voting/quorum.hpp"
+#include "redlock/support/ref.hpp"
+#include "redlock/support/timers.hpp"
 
-namespace redlock::inline v0_3::detail {
+namespace redlock { inline namespace v0_3 { namespace detail {
 
 /// Told when the driver begins to wait in the transport, and when it is back, before anything is reported.
 struct DriverEvents {
@@ -79,7 +79,7 @@ class Dispatcher final : private TransportEvents, private RequestEvents<typename
 
     /// Where others have left room for them.
     void admit_waiting() {
-        while (const SuspendedPtr admitted = admission_.next()) decide(*admitted, Verdict::carried);
+        while (const SuspendedPtr admitted = admission_.next()) decide(*admitted, Verdict::success);
     }
 
     [[nodiscard]] Admission<TimePoint>& admission() noexcept { return admission_; }
@@ -119,7 +119,7 @@ class Dispatcher final : private TransportEvents, private RequestEvents<typename
             if (suspended->call->cancelled) return decide(*suspended, Verdict::cancelled);
         }
         const bool is_due = suspended->kind == SuspendedBase::Kind::turn || suspended->was_resumed;
-        if (is_due) return decide(*suspended, Verdict::carried);
+        if (is_due) return decide(*suspended, Verdict::success);
         if (suspended->continuation && suspended->is_timed) timers_.add(suspended);
         if (suspended->kind == SuspendedBase::Kind::admission ||
             suspended->kind == SuspendedBase::Kind::admission_of_holder) {
@@ -152,7 +152,7 @@ class Dispatcher final : private TransportEvents, private RequestEvents<typename
         auto& suspended = static_cast<Suspended<TimePoint>&>(base);
         if (suspended.decided) return;
         timers_.remove(suspended);
-        if (suspended.kind == SuspendedBase::Kind::round && verdict == Verdict::carried) ++rounds_carried_;
+        if (suspended.kind == SuspendedBase::Kind::round && verdict == Verdict::success) ++rounds_carried_;
         suspended.decided = true;
         suspended.verdict = verdict;
         if (suspended.call != nullptr) suspended.call->current = nullptr;
@@ -168,15 +168,15 @@ class Dispatcher final : private TransportEvents, private RequestEvents<typename
     }
 
     /// See Nodes.
-    [[nodiscard]] std::optional<std::size_t> lead_for(std::string_view resource,
-                                                      const std::vector<bool>& avoid) {
-        return requests_.nodes().lead_for(resource, avoid, clock_);
+    [[nodiscard]] std::optional<std::size_t> arbiter_for(std::string_view resource,
+                                                         const std::vector<bool>& avoid) {
+        return requests_.nodes().arbiter_for(resource, avoid, clock_);
     }
     [[nodiscard]] bool lacks_connections() { return requests_.nodes().lacks_connections(); }
     [[nodiscard]] const Node<TimePoint>& node(std::size_t i) { return requests_.nodes()[i]; }
     /// Why a node does not vote in acquires; nothing: it does.
-    [[nodiscard]] std::optional<Objection> objection_of(std::size_t i) {
-        return node(i).eligibility.objection(clock_);
+    [[nodiscard]] std::optional<Quarantine> quarantine_at(std::size_t i) {
+        return node(i).eligibility.quarantine(clock_);
     }
 
    private:
@@ -193,7 +193,7 @@ class Dispatcher final : private TransportEvents, private RequestEvents<typename
     // ---- connections -------------------------------------------------------------------------------
 
     void await_connections(SuspendedPtr suspended) {
-        if (!lacks_connections()) return decide(*suspended, Verdict::carried);
+        if (!lacks_connections()) return decide(*suspended, Verdict::success);
         awaiting_connections_.push_back(std::move(suspended));
     }
 
@@ -201,19 +201,19 @@ class Dispatcher final : private TransportEvents, private RequestEvents<typename
         if (awaiting_connections_.empty() || lacks_connections()) return;
         std::vector<SuspendedPtr> ready;
         ready.swap(awaiting_connections_);
-        for (const SuspendedPtr& suspended : ready) decide(*suspended, Verdict::carried);
+        for (const SuspendedPtr& suspended : ready) decide(*suspended, Verdict::success);
     }
 
     // ---- rounds ------------------------------------------------------------------------------------
 
     void start(const RoundPtr& round) {
         if (round->traits().is_release && round->keys) round->keys->is_unwanted = true;
-        if (round->unconnected != Unconnected::goes_out && lacks_connections()) {
-            if (round->unconnected == Unconnected::is_put_off) return decide(*round, Verdict::put_off);
+        if (round->if_unconnected != IfUnconnected::send && lacks_connections()) {
+            if (round->if_unconnected == IfUnconnected::defer) return decide(*round, Verdict::deferred);
             round->deadline = round->deadline + options_.connect_timeout;
             timers_.update(*round);
         }
-        if (round->lead) return requests_.offer(*round->lead, round);
+        if (round->arbiter) return requests_.offer(*round->arbiter, round);
         offer_to_all(round);
     }
 
@@ -225,9 +225,9 @@ class Dispatcher final : private TransportEvents, private RequestEvents<typename
     }
 
     /// The node that was asked first has voted. The others are asked next, unless it said no.
-    void follow_lead(const RoundPtr& round, Vote vote) {
-        round->lead.reset();
-        if (vote == Vote::denied) return decide(*round, Verdict::impossible);
+    void follow_arbiter(const RoundPtr& round, Vote vote) {
+        round->arbiter.reset();
+        if (vote == Vote::denied) return decide(*round, Verdict::no_quorum);
         offer_to_all(round);
     }
 
@@ -255,7 +255,7 @@ class Dispatcher final : private TransportEvents, private RequestEvents<typename
         if (event_queue_ != nullptr && round->decided) tell_late_vote(i, *round, before);
         if (round->decided || !is_first) return;
         round->tally.count(vote);
-        if (round->lead) return follow_lead(round, vote);
+        if (round->arbiter) return follow_arbiter(round, vote);
         conclude(*round);
     }
 
@@ -288,16 +288,16 @@ class Dispatcher final : private TransportEvents, private RequestEvents<typename
             return;
         }
         switch (round.tally.decision()) {
-            case Tally::Decision::carried: return decide(round, Verdict::carried);
-            case Tally::Decision::impossible:
+            case Tally::Decision::success: return decide(round, Verdict::success);
+            case Tally::Decision::no_quorum:
                 if (round.wants_no && round.tally.may_be_denied()) return;
-                return decide(round, Verdict::impossible);
+                return decide(round, Verdict::no_quorum);
             case Tally::Decision::open: return;
         }
     }
 
     [[nodiscard]] static bool may_be_split(const Round<TimePoint>& round) noexcept {
-        if (round.tally.decision() == Tally::Decision::carried) return false;
+        if (round.tally.decision() == Tally::Decision::success) return false;
         return round.tally.reason() == errc::contended &&
                denials_for_one(round.ballots) < round.tally.quorum();
     }
@@ -349,4 +349,4 @@ class Dispatcher final : private TransportEvents, private RequestEvents<typename
     TimePoint turn_began_{};  ///< read once for the latencies of a turn; decisions read the clock themselves
 };
 
-}  // namespace redlock::inline v0_3::detail
+}}}  // namespace redlock::detail

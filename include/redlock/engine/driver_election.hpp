@@ -13,7 +13,7 @@
 #include "redlock/engine/call.hpp"
 #include "redlock/engine/parking_lot.hpp"
 
-namespace redlock::inline v0_3::detail {
+namespace redlock { inline namespace v0_3 { namespace detail {
 
 /// The engine's mutex is held in all calls but those that say otherwise.
 class DriverElection {
@@ -129,4 +129,4 @@ class DriverElection {
     std::vector<ParkingSpot*> to_unpark_;  ///< the driver's
 };
 
-}  // namespace redlock::inline v0_3::detail
+}}}  // namespace redlock::detail

@@ -17,14 +17,14 @@
 #include <utility>
 #include <vector>
 
+#include "redlock/core/round.hpp"
 #include "redlock/engine/awaitable.hpp"
 #include "redlock/engine/call.hpp"
 #include "redlock/engine/event_loop.hpp"
-#include "redlock/engine/round.hpp"
-#include "redlock/system/ref.hpp"
+#include "redlock/support/ref.hpp"
 #include "redlock/task.hpp"
 
-namespace redlock::inline v0_3::detail {
+namespace redlock { inline namespace v0_3 { namespace detail {
 
 template <class Transport, class Clock>
 class Engine final : public EventLoop<Transport, Clock> {
@@ -106,17 +106,17 @@ class Engine final : public EventLoop<Transport, Clock> {
 
     /// The next six in a driver's turn only.
     [[nodiscard]] bool lacks_connections() { return dispatcher().lacks_connections(); }
-    void resume(Suspended<TimePoint>& suspended) { dispatcher().decide(suspended, Verdict::carried); }
+    void resume(Suspended<TimePoint>& suspended) { dispatcher().decide(suspended, Verdict::success); }
     void resume_by(Suspended<TimePoint>& suspended, TimePoint deadline) {
         dispatcher().resume_by(suspended, deadline);
     }
     [[nodiscard]] const Node<TimePoint>& node(std::size_t i) { return dispatcher().node(i); }
-    [[nodiscard]] std::optional<Objection> objection_of(std::size_t i) {
-        return dispatcher().objection_of(i);
+    [[nodiscard]] std::optional<Quarantine> quarantine_at(std::size_t i) {
+        return dispatcher().quarantine_at(i);
     }
-    [[nodiscard]] std::optional<std::size_t> lead_for(std::string_view resource,
-                                                      const std::vector<bool>& avoid) {
-        return dispatcher().lead_for(resource, avoid);
+    [[nodiscard]] std::optional<std::size_t> arbiter_for(std::string_view resource,
+                                                         const std::vector<bool>& avoid) {
+        return dispatcher().arbiter_for(resource, avoid);
     }
 
     /// Has a turn made at that time, also where nobody calls.
@@ -164,4 +164,4 @@ class Engine final : public EventLoop<Transport, Clock> {
     }
 };
 
-}  // namespace redlock::inline v0_3::detail
+}}}  // namespace redlock::detail

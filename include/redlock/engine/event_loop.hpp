@@ -16,20 +16,20 @@
 #include <vector>
 
 #include "redlock/clock.hpp"
+#include "redlock/core/round.hpp"
 #include "redlock/engine/call.hpp"
 #include "redlock/engine/callback_runners.hpp"
 #include "redlock/engine/callbacks.hpp"
 #include "redlock/engine/dispatcher.hpp"
 #include "redlock/engine/driver_election.hpp"
-#include "redlock/engine/event_queue.hpp"
 #include "redlock/engine/inbox.hpp"
 #include "redlock/engine/outer_loop.hpp"
-#include "redlock/engine/round.hpp"
 #include "redlock/engine/upcalls.hpp"
+#include "redlock/observe/event_queue.hpp"
 #include "redlock/options.hpp"
-#include "redlock/system/ref.hpp"
+#include "redlock/support/ref.hpp"
 
-namespace redlock::inline v0_3::detail {
+namespace redlock { inline namespace v0_3 { namespace detail {
 
 template <class Transport, class Clock>
 class EventLoop : private DriverEvents {
@@ -310,7 +310,7 @@ class EventLoop : private DriverEvents {
             for (const SuspendedPtr& suspended : cancelling_) {
                 dispatcher_.decide(*suspended, Verdict::cancelled);
             }
-            for (const SuspendedPtr& suspended : resuming_) dispatcher_.decide(*suspended, Verdict::carried);
+            for (const SuspendedPtr& suspended : resuming_) dispatcher_.decide(*suspended, Verdict::success);
             for (SuspendedPtr& suspended : starting_) dispatcher_.begin(std::move(suspended));
             cancelling_.clear();
             resuming_.clear();
@@ -493,4 +493,4 @@ class EventLoop : private DriverEvents {
     bool must_wake_driver_ = false;  ///< it is in the transport's poll, and does not know yet of a change
 };
 
-}  // namespace redlock::inline v0_3::detail
+}}}  // namespace redlock::detail

@@ -7,11 +7,11 @@
 #include <utility>
 #include <vector>
 
+#include "redlock/core/suspended.hpp"
 #include "redlock/engine/call.hpp"
-#include "redlock/engine/suspended.hpp"
-#include "redlock/system/ref.hpp"
+#include "redlock/support/ref.hpp"
 
-namespace redlock::inline v0_3::detail {
+namespace redlock { inline namespace v0_3 { namespace detail {
 
 /// The engine's mutex guards it.
 template <class TimePoint>
@@ -69,4 +69,4 @@ class Inbox {
     std::vector<Call*> cancelled_;
 };
 
-}  // namespace redlock::inline v0_3::detail
+}}}  // namespace redlock::detail

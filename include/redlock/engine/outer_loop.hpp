@@ -6,9 +6,9 @@
 #include <optional>
 #include <utility>
 
-#include "redlock/engine/transport.hpp"
+#include "redlock/nodes/transport.hpp"
 
-namespace redlock::inline v0_3::detail {
+namespace redlock { inline namespace v0_3 { namespace detail {
 
 /// The engine's mutex guards all but acknowledge(). Of a transport without a descriptor it only notes who
 /// polls.
@@ -60,4 +60,4 @@ class OuterLoop {
     std::optional<std::chrono::steady_clock::time_point> next_turn_;
 };
 
-}  // namespace redlock::inline v0_3::detail
+}}}  // namespace redlock::detail

@@ -6,7 +6,7 @@
 #include <forward_list>
 #include <utility>
 
-namespace redlock::inline v0_3::detail {
+namespace redlock { inline namespace v0_3 { namespace detail {
 
 /// Whether the thread is unparked is a flag of its Call, under the engine's mutex; so this may be notified
 /// late.
@@ -30,4 +30,4 @@ class ParkingLot {
     ParkingSpot* free_ = nullptr;
 };
 
-}  // namespace redlock::inline v0_3::detail
+}}}  // namespace redlock::detail

@@ -5,7 +5,7 @@
 #include <cstddef>
 #include <string_view>
 
-namespace redlock::inline v0_3::detail {
+namespace redlock { inline namespace v0_3 { namespace detail {
 
 /// Told with no lock held.
 template <class TimePoint>
@@ -25,4 +25,4 @@ struct Upcalls {
     ~Upcalls() = default;
 };
 
-}  // namespace redlock::inline v0_3::detail
+}}}  // namespace redlock::detail

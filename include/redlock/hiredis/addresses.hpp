@@ -13,7 +13,7 @@
 #include "redlock/hiredis/system.hpp"
 #include "redlock/text/ip_address.hpp"
 
-namespace redlock::inline v0_3::hiredis {
+namespace redlock { inline namespace v0_3 { namespace hiredis {
 
 /// A name is looked up anew for every connect, and one connect tries all its addresses (R22): first the one
 /// that worked last time, last those that were of no use, in turn. While the look-up fails, only the one that
@@ -107,4 +107,4 @@ class Addresses {
     std::vector<std::string> useless_;  ///< the last that proved so is the last
 };
 
-}  // namespace redlock::inline v0_3::hiredis
+}}}  // namespace redlock::hiredis

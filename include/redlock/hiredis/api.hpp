@@ -11,7 +11,7 @@
 #include "redlock/hiredis/upstream.hpp"
 #include "redlock/version.hpp"
 
-namespace redlock::inline v0_3::hiredis {
+namespace redlock { inline namespace v0_3 { namespace hiredis {
 
 /// Frees what redisCommand() returns.
 struct FreeReply {
@@ -19,9 +19,9 @@ struct FreeReply {
 };
 using ReplyPtr = std::unique_ptr<redisReply, FreeReply>;
 
-}  // namespace redlock::inline v0_3::hiredis
+}}}  // namespace redlock::hiredis
 
-namespace redlock::inline v0_3::detail {
+namespace redlock { inline namespace v0_3 { namespace detail {
 
 /// Throws std::logic_error if the headers are hiredis 0.x and the library is 1.x, or the reverse. Their
 /// structs differ, so the first reply would corrupt the heap. hiredis has no function that returns its
@@ -42,4 +42,4 @@ inline void check_hiredis_version() {
 #endif
 }
 
-}  // namespace redlock::inline v0_3::detail
+}}}  // namespace redlock::detail

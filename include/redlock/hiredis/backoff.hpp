@@ -6,7 +6,7 @@
 #include <chrono>
 #include <cstdint>
 
-namespace redlock::inline v0_3::hiredis {
+namespace redlock { inline namespace v0_3 { namespace hiredis {
 
 /// The delay before the next try doubles with each failure, with jitter, until a request was answered (R22).
 class Backoff {
@@ -62,4 +62,4 @@ class Backoff {
     TimePoint until_{};
 };
 
-}  // namespace redlock::inline v0_3::hiredis
+}}}  // namespace redlock::hiredis

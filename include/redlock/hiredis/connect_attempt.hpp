@@ -15,22 +15,22 @@
 #include <vector>
 
 #include "redlock/endpoint.hpp"
-#include "redlock/engine/transport.hpp"
 #include "redlock/hiredis/addresses.hpp"
 #include "redlock/hiredis/credentials.hpp"
 #include "redlock/hiredis/login.hpp"
 #include "redlock/hiredis/reason.hpp"
 #include "redlock/hiredis/refusals.hpp"
 #include "redlock/hiredis/reply_reader.hpp"
-#include "redlock/hiredis/sentinels.hpp"
+#include "redlock/hiredis/sentinel/sentinels.hpp"
 #include "redlock/hiredis/stream.hpp"
 #include "redlock/hiredis/system.hpp"
 #include "redlock/hiredis/tls_stream.hpp"
+#include "redlock/nodes/transport.hpp"
 #include "redlock/options.hpp"
 #include "redlock/text/printable.hpp"
 #include "redlock/text/tls_faults.hpp"
 
-namespace redlock::inline v0_3::hiredis {
+namespace redlock { inline namespace v0_3 { namespace hiredis {
 
 /// What both connections of a node remember of it: the one for requests and the subscription.
 template <class System>
@@ -436,4 +436,4 @@ class ConnectAttempt {
     std::optional<Reason> reason_;
 };
 
-}  // namespace redlock::inline v0_3::hiredis
+}}}  // namespace redlock::hiredis

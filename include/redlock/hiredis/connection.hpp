@@ -15,23 +15,23 @@
 #include <utility>
 #include <vector>
 
+#include "redlock/core/command.hpp"
 #include "redlock/endpoint.hpp"
-#include "redlock/engine/eligibility.hpp"
-#include "redlock/engine/transport.hpp"
 #include "redlock/hiredis/backoff.hpp"
 #include "redlock/hiredis/connect_attempt.hpp"
-#include "redlock/hiredis/master_watch.hpp"
 #include "redlock/hiredis/reason.hpp"
 #include "redlock/hiredis/replies.hpp"
 #include "redlock/hiredis/reply_reader.hpp"
+#include "redlock/hiredis/sentinel/master_watch.hpp"
 #include "redlock/hiredis/stream.hpp"
 #include "redlock/hiredis/system.hpp"
 #include "redlock/hiredis/traffic.hpp"
+#include "redlock/nodes/eligibility.hpp"
+#include "redlock/nodes/transport.hpp"
 #include "redlock/options.hpp"
 #include "redlock/text/printable.hpp"
-#include "redlock/voting/command.hpp"
 
-namespace redlock::inline v0_3::hiredis {
+namespace redlock { inline namespace v0_3 { namespace hiredis {
 
 /// It has a stream that is in use, or an attempt to connect, or neither; or both, where the stream has been
 /// silent for so long that it may be dead. See detail::IsTransport for what the functions promise.
@@ -466,4 +466,4 @@ class Connection {
     bool is_held_ = false;              ///< the stream is used when a sentinel has confirmed it
 };
 
-}  // namespace redlock::inline v0_3::hiredis
+}}}  // namespace redlock::hiredis

@@ -16,11 +16,11 @@
 #include "redlock/hiredis/resolver.hpp"
 #include "redlock/hiredis/system.hpp"
 #include "redlock/options.hpp"
-#include "redlock/system/threads.hpp"
+#include "redlock/support/threads.hpp"
 #include "redlock/text/printable.hpp"
 #include "redlock/text/scrub.hpp"
 
-namespace redlock::inline v0_3::hiredis {
+namespace redlock { inline namespace v0_3 { namespace hiredis {
 
 /// What one call of Options::credentials has come to.
 struct CredentialsAnswer {
@@ -164,4 +164,4 @@ class CredentialsSource {
     KnownCredentials known_;
 };
 
-}  // namespace redlock::inline v0_3::hiredis
+}}}  // namespace redlock::hiredis

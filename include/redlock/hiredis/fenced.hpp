@@ -21,7 +21,7 @@
 #include "redlock/result.hpp"
 #include "redlock/text/scrub.hpp"
 
-namespace redlock::inline v0_3::hiredis {
+namespace redlock { inline namespace v0_3 { namespace hiredis {
 
 /// Keeps SIGPIPE from the application while a thread writes through hiredis, whose version 0.14 can raise it.
 class NoSigpipe {
@@ -51,9 +51,9 @@ class NoSigpipe {
     bool was_pending_ = false;
 };
 
-}  // namespace redlock::inline v0_3::hiredis
+}}}  // namespace redlock::hiredis
 
-namespace redlock::inline v0_3::detail {
+namespace redlock { inline namespace v0_3 { namespace detail {
 
 /// Nothing where the connection failed.
 [[nodiscard]] inline hiredis::ReplyPtr ask(redisContext& connection,
@@ -126,9 +126,9 @@ namespace redlock::inline v0_3::detail {
     return Failure{errc::unknown, scrubbed(words_of_node, secrets)};
 }
 
-}  // namespace redlock::inline v0_3::detail
+}}}  // namespace redlock::detail
 
-namespace redlock::inline v0_3::hiredis {
+namespace redlock { inline namespace v0_3 { namespace hiredis {
 
 /// Runs one command, such as {"SET", key, value}, unless the token is late; gives its reply. The key of the
 /// command is its first argument; `fence` is the key that remembers the largest token, on the same node.
@@ -171,4 +171,4 @@ namespace redlock::inline v0_3::hiredis {
                               std::move(secrets));
 }
 
-}  // namespace redlock::inline v0_3::hiredis
+}}}  // namespace redlock::hiredis

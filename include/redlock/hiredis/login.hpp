@@ -13,18 +13,18 @@
 #include <utility>
 #include <vector>
 
+#include "redlock/core/command.hpp"
 #include "redlock/endpoint.hpp"
-#include "redlock/engine/eligibility.hpp"
-#include "redlock/engine/transport.hpp"
 #include "redlock/hiredis/credentials.hpp"
 #include "redlock/hiredis/out_buffer.hpp"
 #include "redlock/hiredis/refusals.hpp"
 #include "redlock/hiredis/replies.hpp"
+#include "redlock/nodes/eligibility.hpp"
+#include "redlock/nodes/transport.hpp"
 #include "redlock/options.hpp"
 #include "redlock/text/info.hpp"
-#include "redlock/voting/command.hpp"
 
-namespace redlock::inline v0_3::hiredis {
+namespace redlock { inline namespace v0_3 { namespace hiredis {
 
 /// A connection as its server knows it: the id means that connection only in the same server process.
 struct Identity {
@@ -332,4 +332,4 @@ class Login {
     std::vector<Question> refused_;
 };
 
-}  // namespace redlock::inline v0_3::hiredis
+}}}  // namespace redlock::hiredis

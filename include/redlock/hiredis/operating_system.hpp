@@ -23,7 +23,7 @@
 #include "redlock/hiredis/socket.hpp"
 #include "redlock/hiredis/system.hpp"
 
-namespace redlock::inline v0_3::hiredis {
+namespace redlock { inline namespace v0_3 { namespace hiredis {
 
 /// See IsSystem.
 struct OperatingSystem {
@@ -70,4 +70,4 @@ struct OperatingSystem {
 
 static_assert(IsSystem<OperatingSystem>);
 
-}  // namespace redlock::inline v0_3::hiredis
+}}}  // namespace redlock::hiredis

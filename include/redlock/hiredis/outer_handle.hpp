@@ -21,7 +21,7 @@
 #include "redlock/hiredis/resolver.hpp"
 #include "redlock/hiredis/system.hpp"
 
-namespace redlock::inline v0_3::hiredis {
+namespace redlock { inline namespace v0_3 { namespace hiredis {
 
 /// An epoll instance. A socket must be forgotten before it is closed: a forked child may have a copy of it,
 /// and then the kernel would go on watching what nobody can remove any more.
@@ -140,4 +140,4 @@ class OuterHandleSlot {
     std::atomic<OuterHandle*> handle_{nullptr};
 };
 
-}  // namespace redlock::inline v0_3::hiredis
+}}}  // namespace redlock::hiredis

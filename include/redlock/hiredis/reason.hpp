@@ -4,11 +4,11 @@
 
 #include <string>
 
-#include "redlock/engine/transport.hpp"
+#include "redlock/nodes/transport.hpp"
 #include "redlock/result.hpp"
 #include "redlock/version.hpp"
 
-namespace redlock::inline v0_3::hiredis {
+namespace redlock { inline namespace v0_3 { namespace hiredis {
 
 /// Why something failed, as a vote, as text, and for check().
 struct Reason {
@@ -17,4 +17,4 @@ struct Reason {
     detail::Cause cause = detail::Cause::other;
 };
 
-}  // namespace redlock::inline v0_3::hiredis
+}}}  // namespace redlock::hiredis

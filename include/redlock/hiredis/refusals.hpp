@@ -14,7 +14,7 @@
 #include "redlock/hiredis/replies.hpp"
 #include "redlock/hiredis/system.hpp"
 
-namespace redlock::inline v0_3::hiredis {
+namespace redlock { inline namespace v0_3 { namespace hiredis {
 
 /// Whether an error is about rights or about what the server or a proxy can do at all. Other errors may pass,
 /// also those with the code ERR: too many clients, a proxy that does not reach its server.
@@ -71,4 +71,4 @@ class Refusals {
     std::string user_;
 };
 
-}  // namespace redlock::inline v0_3::hiredis
+}}}  // namespace redlock::hiredis

@@ -8,10 +8,10 @@
 #include <string_view>
 #include <vector>
 
-#include "redlock/engine/transport.hpp"
 #include "redlock/hiredis/api.hpp"
+#include "redlock/nodes/transport.hpp"
 
-namespace redlock::inline v0_3::hiredis {
+namespace redlock { inline namespace v0_3 { namespace hiredis {
 
 [[nodiscard]] inline std::string_view text_of(const redisReply& reply) noexcept {
     return reply.str == nullptr ? std::string_view{} : std::string_view{reply.str, reply.len};
@@ -70,4 +70,4 @@ namespace redlock::inline v0_3::hiredis {
     return plain;
 }
 
-}  // namespace redlock::inline v0_3::hiredis
+}}}  // namespace redlock::hiredis

@@ -17,7 +17,7 @@
 #include "redlock/hiredis/api.hpp"
 #include "redlock/version.hpp"
 
-namespace redlock::inline v0_3::hiredis {
+namespace redlock { inline namespace v0_3 { namespace hiredis {
 
 /// Makes the objects of one reply at a time, for the parser of hiredis, in memory that it uses again.
 class ReplyArena {
@@ -169,4 +169,4 @@ class ReplyReader {
     bool has_given_ = false;            ///< the last reply is still in the arena
 };
 
-}  // namespace redlock::inline v0_3::hiredis
+}}}  // namespace redlock::hiredis

@@ -22,12 +22,12 @@
 #include <utility>
 #include <vector>
 
-#include "redlock/system/fork.hpp"
-#include "redlock/system/threads.hpp"
+#include "redlock/support/fork.hpp"
+#include "redlock/support/threads.hpp"
 #include "redlock/text/printable.hpp"
 #include "redlock/version.hpp"
 
-namespace redlock::inline v0_3::hiredis {
+namespace redlock { inline namespace v0_3 { namespace hiredis {
 
 /// A file descriptor that becomes readable when wake() is called, from any thread.
 class WakeUp {
@@ -191,4 +191,4 @@ class Lookups {
     detail::ForkMark fork_mark_;
 };
 
-}  // namespace redlock::inline v0_3::hiredis
+}}}  // namespace redlock::hiredis

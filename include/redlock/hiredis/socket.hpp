@@ -20,7 +20,7 @@
 #include "redlock/hiredis/outer_handle.hpp"
 #include "redlock/hiredis/system.hpp"
 
-namespace redlock::inline v0_3::hiredis {
+namespace redlock { inline namespace v0_3 { namespace hiredis {
 
 /// A ByteStream. hiredis makes the connection; sending and receiving are done here, since its own functions
 /// raise SIGPIPE in version 0.14.
@@ -150,4 +150,4 @@ class Socket {
 
 static_assert(IsByteStream<Socket>);
 
-}  // namespace redlock::inline v0_3::hiredis
+}}}  // namespace redlock::hiredis

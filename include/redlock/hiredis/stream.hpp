@@ -20,7 +20,7 @@
 #include "redlock/text/printable.hpp"
 #include "redlock/text/tls_faults.hpp"
 
-namespace redlock::inline v0_3::hiredis {
+namespace redlock { inline namespace v0_3 { namespace hiredis {
 
 /// Bytes in pieces of any size become replies, by the parser of hiredis.
 template <class ByteStream>
@@ -123,4 +123,4 @@ class Stream {
     bool may_hold_more_ = false;
 };
 
-}  // namespace redlock::inline v0_3::hiredis
+}}}  // namespace redlock::hiredis

@@ -20,7 +20,7 @@
 #include "redlock/options.hpp"
 #include "redlock/version.hpp"
 
-namespace redlock::inline v0_3::hiredis {
+namespace redlock { inline namespace v0_3 { namespace hiredis {
 
 using SteadyTime = std::chrono::steady_clock::time_point;
 
@@ -80,4 +80,4 @@ concept IsSystem = requires(T& system, const T& view, const Place& place, const 
     view.random(bytes);
 };
 
-}  // namespace redlock::inline v0_3::hiredis
+}}}  // namespace redlock::hiredis

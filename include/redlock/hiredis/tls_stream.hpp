@@ -21,7 +21,7 @@
 #include "redlock/text/tls_faults.hpp"
 #include "redlock/tls/session.hpp"
 
-namespace redlock::inline v0_3::hiredis {
+namespace redlock { inline namespace v0_3 { namespace hiredis {
 
 /// For a new connection to `peer`, by its name; none where `node` is not reached over TLS. Where there should
 /// be one and cannot, `fault` says why: then nothing may be sent.
@@ -183,4 +183,4 @@ class TlsStream {
     std::string error_;
 };
 
-}  // namespace redlock::inline v0_3::hiredis
+}}}  // namespace redlock::hiredis

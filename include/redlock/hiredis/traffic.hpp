@@ -8,7 +8,7 @@
 
 #include "redlock/hiredis/system.hpp"
 
-namespace redlock::inline v0_3::hiredis {
+namespace redlock { inline namespace v0_3 { namespace hiredis {
 
 class Traffic {
    public:
@@ -53,4 +53,4 @@ class Traffic {
     std::size_t following_ = 0;   ///< of them, the first ones
 };
 
-}  // namespace redlock::inline v0_3::hiredis
+}}}  // namespace redlock::hiredis

@@ -18,15 +18,15 @@
 #include <vector>
 
 #include "redlock/endpoint.hpp"
-#include "redlock/engine/transport.hpp"
 #include "redlock/hiredis/api.hpp"
 #include "redlock/hiredis/connection.hpp"
 #include "redlock/hiredis/operating_system.hpp"
 #include "redlock/hiredis/system.hpp"
+#include "redlock/nodes/transport.hpp"
 #include "redlock/options.hpp"
 #include "redlock/text/printable.hpp"
 
-namespace redlock::inline v0_3::hiredis {
+namespace redlock { inline namespace v0_3 { namespace hiredis {
 
 /// One non-blocking connection per node. See detail::IsTransport for what each function promises.
 template <class System>
@@ -239,4 +239,4 @@ class Transport : public BasicTransport<OperatingSystem> {
 
 static_assert(detail::IsTransport<Transport>);
 
-}  // namespace redlock::inline v0_3::hiredis
+}}}  // namespace redlock::hiredis

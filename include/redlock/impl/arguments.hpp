@@ -12,14 +12,14 @@
 #include <utility>
 #include <vector>
 
+#include "redlock/core/claim.hpp"
 #include "redlock/options.hpp"
 #include "redlock/result.hpp"
-#include "redlock/system/ref.hpp"
+#include "redlock/support/ref.hpp"
 #include "redlock/text/printable.hpp"
 #include "redlock/token.hpp"
-#include "redlock/voting/claim.hpp"
 
-namespace redlock::inline v0_3::detail {
+namespace redlock { inline namespace v0_3 { namespace detail {
 
 [[nodiscard]] inline Failure invalid(std::string what) {
     return Failure{errc::invalid_argument, std::move(what)};
@@ -98,4 +98,4 @@ namespace redlock::inline v0_3::detail {
     return claim;
 }
 
-}  // namespace redlock::inline v0_3::detail
+}}}  // namespace redlock::detail

@@ -12,7 +12,7 @@
 #include "redlock/text/printable.hpp"
 #include "redlock/text/times.hpp"
 
-namespace redlock::inline v0_3::detail {
+namespace redlock { inline namespace v0_3 { namespace detail {
 
 /// As a string of JSON.
 [[nodiscard]] inline std::string json_of(std::string_view text) {
@@ -73,9 +73,9 @@ template <class List>
         .append("\n");
 }
 
-}  // namespace redlock::inline v0_3::detail
+}}}  // namespace redlock::detail
 
-namespace redlock::inline v0_3 {
+namespace redlock { inline namespace v0_3 {
 
 REDLOCK_INLINE std::string to_string(const CheckReport& report) {
     std::string text;
@@ -95,4 +95,4 @@ REDLOCK_INLINE std::string to_json(const CheckReport& report) {
                            detail::json_list(report.findings), "}"});
 }
 
-}  // namespace redlock::inline v0_3
+}}  // namespace redlock

@@ -16,7 +16,7 @@
 #include "redlock/text/printable.hpp"
 #include "redlock/text/shown_uri.hpp"
 
-namespace redlock::inline v0_3 {
+namespace redlock { inline namespace v0_3 {
 
 namespace detail {
 
@@ -415,4 +415,4 @@ REDLOCK_INLINE void Endpoints::check() const {
     }
 }
 
-}  // namespace redlock::inline v0_3
+}}  // namespace redlock

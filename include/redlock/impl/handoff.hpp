@@ -14,7 +14,7 @@
 #include "redlock/impl/inline.hpp"
 #include "redlock/text/printable.hpp"
 
-namespace redlock::inline v0_3 {
+namespace redlock { inline namespace v0_3 {
 
 namespace detail {
 
@@ -75,4 +75,4 @@ REDLOCK_INLINE Handoff Handoff::parse(std::string_view text) {
     return handoff;
 }
 
-}  // namespace redlock::inline v0_3
+}}  // namespace redlock

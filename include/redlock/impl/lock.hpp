@@ -15,11 +15,11 @@
 #include <utility>
 #include <vector>
 
-#include "redlock/algorithm/lease.hpp"
+#include "redlock/core/lease.hpp"
 #include "redlock/hiredis/transport.hpp"
-#include "redlock/impl/client.hpp"
+#include "redlock/impl/redlock_impl.hpp"
 
-namespace redlock::inline v0_3 {
+namespace redlock { inline namespace v0_3 {
 
 template <class Transport, class Clock>
 BasicLock<Transport, Clock>::BasicLock() noexcept = default;
@@ -28,20 +28,20 @@ template <class Transport, class Clock>
 BasicLock<Transport, Clock>::BasicLock(BasicLock&&) noexcept = default;
 
 template <class Transport, class Clock>
-BasicLock<Transport, Clock>::BasicLock(ClientPtr client, LeasePtr lease) noexcept
-    : client_{std::move(client)}, lease_{std::move(lease)} {}
+BasicLock<Transport, Clock>::BasicLock(ImplPtr client, LeasePtr lease) noexcept
+    : impl_{std::move(client)}, lease_{std::move(lease)} {}
 
 template <class Transport, class Clock>
 BasicLock<Transport, Clock>& BasicLock<Transport, Clock>::operator=(BasicLock&& other) noexcept {
     BasicLock taken{std::move(other)};  // first, so that nothing is unlocked when it is this one
-    client_.swap(taken.client_);
+    impl_.swap(taken.impl_);
     lease_.swap(taken.lease_);
     return *this;
 }
 
 template <class Transport, class Clock>
 BasicLock<Transport, Clock>::~BasicLock() {
-    if (lease_) detail::Client<Transport, Clock>::drop(std::move(client_), lease_);
+    if (lease_) detail::RedlockImpl<Transport, Clock>::drop(std::move(impl_), lease_);
 }
 
 template <class Transport, class Clock>
@@ -76,35 +76,35 @@ std::uint64_t BasicLock<Transport, Clock>::fencing_token(std::string_view resour
 
 template <class Transport, class Clock>
 std::chrono::nanoseconds BasicLock<Transport, Clock>::remaining() const noexcept {
-    if (!lease_ || client_->is_forked()) return std::chrono::nanoseconds{0};
-    return std::max(std::chrono::nanoseconds{0}, lease_->remaining(client_->now()));
+    if (!lease_ || impl_->is_forked()) return std::chrono::nanoseconds{0};
+    return std::max(std::chrono::nanoseconds{0}, lease_->remaining(impl_->now()));
 }
 
 template <class Transport, class Clock>
 typename Clock::time_point BasicLock<Transport, Clock>::expires_at() const noexcept {
-    return lease_ && !client_->is_forked() ? lease_->valid_until() : time_point{};
+    return lease_ && !impl_->is_forked() ? lease_->valid_until() : time_point{};
 }
 
 template <class Transport, class Clock>
 std::stop_token BasicLock<Transport, Clock>::lost() const {
-    if (!lease_ || client_->is_forked()) return {};
-    lease_->lose(client_->now());  // the first token of an expired lease is triggered from the start
+    if (!lease_ || impl_->is_forked()) return {};
+    lease_->lose(impl_->now());  // the first token of an expired lease is triggered from the start
     std::stop_token token = lease_->lost_token();
     // Also where it was lost between the two: then the renewer triggers lost().
-    if (!token.stop_requested() && lease_->hold() != detail::Hold::released) client_->keep(lease_);
+    if (!token.stop_requested() && lease_->state() != detail::LeaseState::released) impl_->keep(lease_);
     return token;
 }
 
 template <class Transport, class Clock>
 Result<void> BasicLock<Transport, Clock>::extend(std::chrono::milliseconds ttl) {
     if (!lease_) return Failure{errc::lost, "this Lock owns nothing"};
-    return client_->extend(lease_, ttl);
+    return impl_->extend(lease_, ttl);
 }
 
 template <class Transport, class Clock>
 Result<void> BasicLock<Transport, Clock>::unlock() noexcept try {
     if (!lease_) return Failure{errc::lost, "this Lock owns nothing"};
-    return client_->release(lease_);
+    return impl_->release(lease_);
 } catch (const std::bad_alloc&) {
     return detail::out_of_memory();
 }
@@ -113,9 +113,9 @@ template <class Transport, class Clock>
 Handoff BasicLock<Transport, Clock>::detach() {
     Handoff handoff;
     if (!lease_) return handoff;
-    if (!client_->detach(lease_)) return handoff;
+    if (!impl_->detach(lease_)) return handoff;
     // From here on no other thread extends or shortens it.
-    const std::chrono::nanoseconds left = -(client_->now() - lease_->valid_until());
+    const std::chrono::nanoseconds left = -(impl_->now() - lease_->valid_until());
     handoff.resources = lease_->claim->resources;
     handoff.token = lease_->token;
     if (!lease_->was_shortened()) {
@@ -128,7 +128,7 @@ Handoff BasicLock<Transport, Clock>::detach() {
 
 template <class Transport, class Clock>
 std::vector<NodeReport> BasicLock<Transport, Clock>::nodes() const {
-    return lease_ ? client_->reports(lease_) : std::vector<NodeReport>{};
+    return lease_ ? impl_->reports(lease_) : std::vector<NodeReport>{};
 }
 
-}  // namespace redlock::inline v0_3
+}}  // namespace redlock

@@ -14,10 +14,10 @@
 #include <utility>
 
 #include "redlock/impl/redlock.hpp"
-#include "redlock/system/fork.hpp"
+#include "redlock/support/fork.hpp"
 #include "redlock/text/printable.hpp"
 
-namespace redlock::inline v0_3 {
+namespace redlock { inline namespace v0_3 {
 
 namespace detail {
 
@@ -94,7 +94,7 @@ BasicMutex<Transport, Clock>::BasicMutex(BasicRedlock<Transport, Clock>& locks, 
       resources_{std::move(resources)},
       how_{std::move(how)},
       occupancy_{new detail::Occupancy} {
-    if (const auto bad = detail::check_call(locks_.client_, resources_.names(), how_)) {
+    if (const auto bad = detail::check_call(locks_.impl_, resources_.names(), how_)) {
         throw std::invalid_argument{"redlock: Mutex: " + bad->message()};
     }
 }
@@ -142,7 +142,7 @@ template <class Transport, class Clock>
 auto BasicMutex<Transport, Clock>::attempt_for(Nanoseconds left) -> Attempt {
     check();
     LockOptions how = how_;
-    const auto began = locks_.client_->now();
+    const auto began = locks_.impl_->now();
     const Result<void> result = enter(how, std::chrono::steady_clock::now() + left);
     if (result) {
         occupancy_->note(std::nullopt);
@@ -152,9 +152,9 @@ auto BasicMutex<Transport, Clock>::attempt_for(Nanoseconds left) -> Attempt {
     occupancy_->note(failure);
     if (failure == errc::invalid_argument) throw Error{failure};
     if (failure == errc::cancelled) return Attempt::gave_up;
-    const bool was_short = locks_.client_->now() - began < left;
+    const bool was_short = locks_.impl_->now() - began < left;
     // A wait may end before its time by what the user has set.
-    const RetryPolicy& retry = locks_.client_->options().retry;
+    const RetryPolicy& retry = locks_.impl_->options().retry;
     const bool may_give_up = retry.decide || retry.max_attempts != 0 || how_.wait_unreachable != forever;
     return was_short && may_give_up ? Attempt::gave_up : Attempt::had_no_time;
 }
@@ -162,7 +162,7 @@ auto BasicMutex<Transport, Clock>::attempt_for(Nanoseconds left) -> Attempt {
 /// Before it waits for a thread that a forked child does not have.
 template <class Transport, class Clock>
 void BasicMutex<Transport, Clock>::check() const {
-    if (auto bad = detail::check_call(locks_.client_, resources_.names(), how_)) throw Error{*std::move(bad)};
+    if (auto bad = detail::check_call(locks_.impl_, resources_.names(), how_)) throw Error{*std::move(bad)};
 }
 
 template <class Transport, class Clock>
@@ -177,4 +177,4 @@ void BasicMutex<Transport, Clock>::unlock() noexcept {
     occupancy_->give();
 }
 
-}  // namespace redlock::inline v0_3
+}}  // namespace redlock

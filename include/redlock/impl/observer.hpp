@@ -14,7 +14,7 @@
 #include "redlock/text/printable.hpp"
 #include "redlock/text/times.hpp"
 
-namespace redlock::inline v0_3 {
+namespace redlock { inline namespace v0_3 {
 
 namespace detail {
 
@@ -125,4 +125,4 @@ REDLOCK_INLINE std::shared_ptr<Observer> log_to(std::function<void(Level, std::s
     return std::make_shared<detail::LogObserver>(std::move(log), least);
 }
 
-}  // namespace redlock::inline v0_3
+}}  // namespace redlock

@@ -10,7 +10,7 @@
 #include "redlock/impl/inline.hpp"
 #include "redlock/text/printable.hpp"
 
-namespace redlock::inline v0_3 {
+namespace redlock { inline namespace v0_3 {
 
 namespace detail {
 
@@ -103,4 +103,4 @@ REDLOCK_INLINE void Options::validate() const {
     retry.validate();
 }
 
-}  // namespace redlock::inline v0_3
+}}  // namespace redlock

@@ -12,13 +12,13 @@
 #include <utility>
 #include <vector>
 
+#include "redlock/core/numbers.hpp"
 #include "redlock/impl/arguments.hpp"
-#include "redlock/impl/client.hpp"
 #include "redlock/impl/lock.hpp"
+#include "redlock/impl/redlock_impl.hpp"
 #include "redlock/text/printable.hpp"
-#include "redlock/voting/numbers.hpp"
 
-namespace redlock::inline v0_3::detail {
+namespace redlock { inline namespace v0_3 { namespace detail {
 
 [[nodiscard]] inline const Options& validated(const Options& options) {
     options.validate();
@@ -45,21 +45,21 @@ inline const std::vector<Endpoint>& validated(const std::vector<Endpoint>& nodes
 }
 
 template <class Transport, class Clock>
-using ClientPtr = std::shared_ptr<Client<Transport, Clock>>;
+using ImplPtr = std::shared_ptr<RedlockImpl<Transport, Clock>>;
 
 template <class Transport, class Clock>
-[[nodiscard]] std::optional<Failure> check_client(const ClientPtr<Transport, Clock>& client) {
+[[nodiscard]] std::optional<Failure> check_impl(const ImplPtr<Transport, Clock>& client) {
     if (!client) return invalid("this Redlock was moved from");
-    if (client->is_forked()) return Client<Transport, Clock>::after_fork();
+    if (client->is_forked()) return RedlockImpl<Transport, Clock>::after_fork();
     return std::nullopt;
 }
 
 /// Whether the call can never work.
 template <class Transport, class Clock>
-[[nodiscard]] std::optional<Failure> check_call(const ClientPtr<Transport, Clock>& client,
+[[nodiscard]] std::optional<Failure> check_call(const ImplPtr<Transport, Clock>& client,
                                                 const std::vector<std::string>& names,
                                                 const LockOptions& how) {
-    if (auto bad = check_client(client)) return bad;
+    if (auto bad = check_impl(client)) return bad;
     if (auto bad = check_names(names)) return bad;
     if (auto bad = check_lock_options(how)) return bad;
     return client->check_ttl(how.ttl);
@@ -67,14 +67,14 @@ template <class Transport, class Clock>
 
 template <class Transport, class Clock>
 [[nodiscard]] Result<BasicLock<Transport, Clock>> lock_of(
-    ClientPtr<Transport, Clock> client, Result<typename Client<Transport, Clock>::LeasePtr>&& lease) {
+    ImplPtr<Transport, Clock> client, Result<typename RedlockImpl<Transport, Clock>::LeasePtr>&& lease) {
     if (!lease) return std::move(lease).error();
     return BasicLock<Transport, Clock>{std::move(client), *std::move(lease)};
 }
 
 /// The fencing tokens that a call of adopt() goes on with, or why it can never work.
 template <class Transport, class Clock>
-[[nodiscard]] Result<Numbers> fences_to_adopt(const ClientPtr<Transport, Clock>& client,
+[[nodiscard]] Result<Numbers> fences_to_adopt(const ImplPtr<Transport, Clock>& client,
                                               const std::vector<std::string>& names, const Token& token,
                                               const LockOptions& how,
                                               const std::vector<std::uint64_t>& fencing_tokens) {
@@ -93,7 +93,7 @@ template <class Transport, class Clock>
 /// By value: the client lives for the length of the call, though its Redlock may be destroyed meanwhile.
 template <class Transport, class Clock>
 [[nodiscard]] Result<BasicLock<Transport, Clock>> adopt_from(
-    ClientPtr<Transport, Clock> client, const std::vector<std::string>& names, const Token& token,
+    ImplPtr<Transport, Clock> client, const std::vector<std::string>& names, const Token& token,
     const LockOptions& how, const std::vector<std::uint64_t>& fencing_tokens) {
     auto fences = fences_to_adopt(client, names, token, how, fencing_tokens);
     if (!fences) return std::move(fences).error();
@@ -101,9 +101,9 @@ template <class Transport, class Clock>
     return lock_of(std::move(client), std::move(lease));
 }
 
-}  // namespace redlock::inline v0_3::detail
+}}}  // namespace redlock::detail
 
-namespace redlock::inline v0_3 {
+namespace redlock { inline namespace v0_3 {
 
 template <class Transport, class Clock>
 BasicRedlock<Transport, Clock>::BasicRedlock(const Endpoints& nodes, const Options& options)
@@ -112,26 +112,26 @@ BasicRedlock<Transport, Clock>::BasicRedlock(const Endpoints& nodes, const Optio
 template <class Transport, class Clock>
 BasicRedlock<Transport, Clock>::BasicRedlock(std::unique_ptr<Transport> transport, const Options& options,
                                              Clock clock)
-    : client_{detail::Client<Transport, Clock>::make(std::move(transport), std::move(clock),
-                                                     detail::validated(options))} {}
+    : impl_{detail::RedlockImpl<Transport, Clock>::make(std::move(transport), std::move(clock),
+                                                        detail::validated(options))} {}
 
 template <class Transport, class Clock>
 BasicRedlock<Transport, Clock>& BasicRedlock<Transport, Clock>::operator=(BasicRedlock&& other) noexcept {
     BasicRedlock taken{std::move(other)};
-    client_.swap(taken.client_);
+    impl_.swap(taken.impl_);
     return *this;
 }
 
 template <class Transport, class Clock>
 BasicRedlock<Transport, Clock>::~BasicRedlock() {
-    if (client_) client_->close();
+    if (impl_) impl_->close();
 }
 
 template <class Transport, class Clock>
 auto BasicRedlock<Transport, Clock>::try_lock(const Resources& resources, std::chrono::milliseconds ttl)
     -> Result<lock_type> {
-    if (auto bad = detail::check_call(client_, resources.names(), {.ttl = ttl})) return *std::move(bad);
-    auto client = client_;  // for the length of the call, though this may be destroyed meanwhile
+    if (auto bad = detail::check_call(impl_, resources.names(), {.ttl = ttl})) return *std::move(bad);
+    auto client = impl_;  // for the length of the call, though this may be destroyed meanwhile
     auto lease = client->try_acquire(detail::claim_of(resources.names(), client->options()), ttl);
     return detail::lock_of(std::move(client), std::move(lease));
 }
@@ -139,8 +139,8 @@ auto BasicRedlock<Transport, Clock>::try_lock(const Resources& resources, std::c
 template <class Transport, class Clock>
 auto BasicRedlock<Transport, Clock>::lock(const Resources& resources, const LockOptions& how)
     -> Result<lock_type> {
-    if (auto bad = detail::check_call(client_, resources.names(), how)) return *std::move(bad);
-    auto client = client_;  // as above
+    if (auto bad = detail::check_call(impl_, resources.names(), how)) return *std::move(bad);
+    auto client = impl_;  // as above
     auto lease = client->acquire(detail::claim_of(resources.names(), client->options()), how);
     return detail::lock_of(std::move(client), std::move(lease));
 }
@@ -154,7 +154,7 @@ auto BasicRedlock<Transport, Clock>::adopt(const Handoff& handoff, std::chrono::
 template <class Transport, class Clock>
 auto BasicRedlock<Transport, Clock>::adopt(const Handoff& handoff, const LockOptions& how)
     -> Result<lock_type> {
-    return detail::adopt_from(client_, handoff.resources, handoff.token, how, handoff.fencing_tokens);
+    return detail::adopt_from(impl_, handoff.resources, handoff.token, how, handoff.fencing_tokens);
 }
 
 template <class Transport, class Clock>
@@ -166,70 +166,70 @@ auto BasicRedlock<Transport, Clock>::adopt(const Resources& resources, const Tok
 template <class Transport, class Clock>
 auto BasicRedlock<Transport, Clock>::adopt(const Resources& resources, const Token& token,
                                            const LockOptions& how) -> Result<lock_type> {
-    return detail::adopt_from(client_, resources.names(), token, how, {});
+    return detail::adopt_from(impl_, resources.names(), token, how, {});
 }
 
 template <class Transport, class Clock>
 Result<Inspection> BasicRedlock<Transport, Clock>::inspect(std::string_view resource) {
-    const auto client = client_;
-    if (auto bad = detail::check_client(client)) return *std::move(bad);
+    const auto client = impl_;
+    if (auto bad = detail::check_impl(client)) return *std::move(bad);
     if (auto bad = detail::check_names({std::string{resource}})) return *std::move(bad);
     return client->inspect(std::string{resource});
 }
 
 template <class Transport, class Clock>
 std::vector<NodeStatus> BasicRedlock<Transport, Clock>::nodes() {
-    const auto client = client_;
+    const auto client = impl_;
     return client ? client->statuses() : std::vector<NodeStatus>{};
 }
 
 template <class Transport, class Clock>
 const Options& BasicRedlock<Transport, Clock>::options() const noexcept {
-    return client_ ? client_->options() : Options::defaults();
+    return impl_ ? impl_->options() : Options::defaults();
 }
 
 template <class Transport, class Clock>
 void BasicRedlock<Transport, Clock>::run(const std::stop_token& stop) {
-    const auto client = client_;  // this may be destroyed meanwhile
+    const auto client = impl_;  // this may be destroyed meanwhile
     if (client) client->run(stop, std::nullopt);
 }
 
 template <class Transport, class Clock>
 void BasicRedlock<Transport, Clock>::run_for(detail::AnyDuration time) {
-    const auto client = client_;
+    const auto client = impl_;
     if (client) client->run({}, client->now() + time.value);
 }
 
 template <class Transport, class Clock>
 void BasicRedlock<Transport, Clock>::poll() {
-    const auto client = client_;
+    const auto client = impl_;
     if (client && !client->is_forked()) client->engine().poll();
 }
 
 template <class Transport, class Clock>
 void BasicRedlock<Transport, Clock>::end_polling() noexcept {
-    if (client_ && !client_->is_forked()) client_->engine().end_polling();
+    if (impl_ && !impl_->is_forked()) impl_->engine().end_polling();
 }
 
 template <class Transport, class Clock>
 int BasicRedlock<Transport, Clock>::native_handle() {
-    return client_ ? client_->native_handle() : -1;
+    return impl_ ? impl_->native_handle() : -1;
 }
 
 template <class Transport, class Clock>
 std::optional<std::chrono::steady_clock::time_point> BasicRedlock<Transport, Clock>::next_deadline() const {
-    if (!client_ || client_->is_forked()) return std::nullopt;
-    return client_->engine().next_deadline();
+    if (!impl_ || impl_->is_forked()) return std::nullopt;
+    return impl_->engine().next_deadline();
 }
 
 template <class Transport, class Clock>
 Result<CheckReport> BasicRedlock<Transport, Clock>::check(std::string_view resource) {
-    const auto client = client_;
-    if (auto bad = detail::check_client(client)) return *std::move(bad);
+    const auto client = impl_;
+    if (auto bad = detail::check_impl(client)) return *std::move(bad);
     if (!resource.empty()) {
         if (auto bad = detail::check_names({std::string{resource}})) return *std::move(bad);
     }
     return client->check(std::string{resource});
 }
 
-}  // namespace redlock::inline v0_3
+}}  // namespace redlock

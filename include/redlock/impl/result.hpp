@@ -12,7 +12,7 @@
 #include "redlock/impl/inline.hpp"
 #include "redlock/text/printable.hpp"
 
-namespace redlock::inline v0_3 {
+namespace redlock { inline namespace v0_3 {
 
 // Out of line, so that a program that hides its symbols has no category beside the compiled library's.
 REDLOCK_INLINE const std::error_category& error_category() noexcept {
@@ -44,4 +44,4 @@ REDLOCK_INLINE std::string Failure::message() const {
 REDLOCK_INLINE Error::Error(Failure failure)
     : std::system_error{failure.code()}, failure_{std::move(failure)}, text_{failure_.message()} {}
 
-}  // namespace redlock::inline v0_3
+}}  // namespace redlock

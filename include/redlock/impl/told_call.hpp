@@ -4,16 +4,16 @@
 
 #include <utility>
 
-#include "redlock/algorithm/lease.hpp"
-#include "redlock/algorithm/told.hpp"
-#include "redlock/engine/event_queue.hpp"
+#include "redlock/core/claim.hpp"
+#include "redlock/core/lease.hpp"
 #include "redlock/events.hpp"
+#include "redlock/observe/event_queue.hpp"
+#include "redlock/observe/reporter.hpp"
 #include "redlock/result.hpp"
-#include "redlock/system/ref.hpp"
+#include "redlock/support/ref.hpp"
 #include "redlock/task.hpp"
-#include "redlock/voting/claim.hpp"
 
-namespace redlock::inline v0_3::detail {
+namespace redlock { inline namespace v0_3 { namespace detail {
 
 /// Made when the call begins. Without an observer it does nothing. One that ends by an exception, or is
 /// destroyed, got no lock either.
@@ -83,4 +83,4 @@ Task<typename ToldCall<EngineType>::Acquired> told_call(const EngineType& engine
     co_return result;
 }
 
-}  // namespace redlock::inline v0_3::detail
+}}}  // namespace redlock::detail

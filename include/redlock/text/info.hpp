@@ -7,7 +7,7 @@
 
 #include "redlock/version.hpp"
 
-namespace redlock::inline v0_3::detail {
+namespace redlock { inline namespace v0_3 { namespace detail {
 
 /// The value of a line "name:value" of INFO; empty: there is none.
 [[nodiscard]] inline std::string_view info_field(std::string_view info, std::string_view name) noexcept {
@@ -39,4 +39,4 @@ namespace redlock::inline v0_3::detail {
     return offset.empty() || offset == "-1" ? std::string_view{} : info_field(info, "master_replid");
 }
 
-}  // namespace redlock::inline v0_3::detail
+}}}  // namespace redlock::detail

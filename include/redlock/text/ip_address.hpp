@@ -9,7 +9,7 @@
 
 #include "redlock/version.hpp"
 
-namespace redlock::inline v0_3::detail {
+namespace redlock { inline namespace v0_3 { namespace detail {
 
 /// Whether a text is an IPv4 or IPv6 address as inet_pton(3) reads it.
 [[nodiscard]] inline bool is_ip_address(const std::string& text) noexcept {
@@ -19,4 +19,4 @@ namespace redlock::inline v0_3::detail {
            ::inet_pton(AF_INET6, text.c_str(), address.data()) == 1;
 }
 
-}  // namespace redlock::inline v0_3::detail
+}}}  // namespace redlock::detail

@@ -11,7 +11,7 @@
 #include <string>
 #include <string_view>
 
-namespace redlock::inline v0_3::detail {
+namespace redlock { inline namespace v0_3 { namespace detail {
 
 /// The first `longest` bytes at most, cut between two characters where the text is UTF-8.
 [[nodiscard]] inline std::string_view cut_to(std::string_view text, std::size_t longest) noexcept {
@@ -165,4 +165,4 @@ struct Character {
     return plain;
 }
 
-}  // namespace redlock::inline v0_3::detail
+}}}  // namespace redlock::detail

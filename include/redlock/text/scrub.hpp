@@ -12,7 +12,7 @@
 
 #include "redlock/text/printable.hpp"
 
-namespace redlock::inline v0_3::detail {
+namespace redlock { inline namespace v0_3 { namespace detail {
 
 /// Finds a secret in a text in every form in which servers repeat an argument: as it is, with what is not
 /// printable replaced by one character, with escapes, and cut.
@@ -143,4 +143,4 @@ class EchoFinder {
     return std::string{cut_to(finder.masked(end), longest)};
 }
 
-}  // namespace redlock::inline v0_3::detail
+}}}  // namespace redlock::detail

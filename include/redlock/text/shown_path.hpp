@@ -11,7 +11,7 @@
 
 #include "redlock/text/printable.hpp"
 
-namespace redlock::inline v0_3::detail {
+namespace redlock { inline namespace v0_3 { namespace detail {
 
 /// The length of the leading components of `path` that exist.
 [[nodiscard]] inline std::size_t existing_length(const std::string& path) {
@@ -38,4 +38,4 @@ namespace redlock::inline v0_3::detail {
                    " bytes hidden: this may be a key instead of a name)"});
 }
 
-}  // namespace redlock::inline v0_3::detail
+}}}  // namespace redlock::detail

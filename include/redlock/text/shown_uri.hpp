@@ -9,7 +9,7 @@
 #include "redlock/text/printable.hpp"
 #include "redlock/version.hpp"
 
-namespace redlock::inline v0_3::detail {
+namespace redlock { inline namespace v0_3 { namespace detail {
 
 [[nodiscard]] inline bool is_of_a_host(char letter) noexcept {
     return (letter >= '0' && letter <= '9') || (letter >= 'A' && letter <= 'Z') ||
@@ -98,4 +98,4 @@ class ShownUri {
     std::string_view rest_;
 };
 
-}  // namespace redlock::inline v0_3::detail
+}}}  // namespace redlock::detail

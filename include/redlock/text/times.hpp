@@ -8,7 +8,7 @@
 
 #include "redlock/text/printable.hpp"
 
-namespace redlock::inline v0_3::detail {
+namespace redlock { inline namespace v0_3 { namespace detail {
 
 /// A difference of clocks: "+61.0 s", "-0.3 s", "+25 ms".
 [[nodiscard]] inline std::string signed_time(std::chrono::microseconds time) {
@@ -25,4 +25,4 @@ namespace redlock::inline v0_3::detail {
     return joined({hundredths / 100, ".", hundredths / 10 % 10, hundredths % 10, " ms"});
 }
 
-}  // namespace redlock::inline v0_3::detail
+}}}  // namespace redlock::detail

@@ -7,7 +7,7 @@
 #include "redlock/version.hpp"
 
 /// Texts, or parts of them.
-namespace redlock::inline v0_3::detail::tls_fault {
+namespace redlock { inline namespace v0_3 { namespace detail::tls_fault {
 
 inline constexpr std::string_view plain_server = "a plain server?";
 inline constexpr std::string_view plain_client = "it wants TLS: rediss://";
@@ -20,4 +20,4 @@ inline constexpr std::string_view unknown_ca = "TLS: its certificate is of no CA
 inline constexpr std::string_view wants_certificate = "TLS: it wants a certificate of ours";
 inline constexpr std::string_view refuses_certificate = "TLS: it refuses our certificate";
 
-}  // namespace redlock::inline v0_3::detail::tls_fault
+}}}  // namespace redlock::detail::tls_fault

@@ -36,7 +36,7 @@
 #include "redlock/tls/options.hpp"
 #include "redlock/tls/session.hpp"
 
-namespace redlock::inline v0_3::detail {
+namespace redlock { inline namespace v0_3 { namespace detail {
 
 /// Which file it is and in what state. A file that was replaced or written to has another.
 struct FileState {
@@ -341,4 +341,4 @@ struct OpensslContext {
     [[nodiscard]] static std::shared_ptr<OpensslContext> read(const TlsOptions& options);
 };
 
-}  // namespace redlock::inline v0_3::detail
+}}}  // namespace redlock::detail

@@ -20,7 +20,7 @@
 #include "redlock/tls/openssl_context.hpp"
 #include "redlock/tls/session.hpp"
 
-namespace redlock::inline v0_3::detail {
+namespace redlock { inline namespace v0_3 { namespace detail {
 
 /// Whom a certificate must be for: a DNS name, or an IP address.
 class PeerName {
@@ -280,4 +280,4 @@ inline std::shared_ptr<OpensslContext> OpensslContext::read(const TlsOptions& op
     return std::make_shared<OpensslContext>(std::move(files), std::move(ssl));
 }
 
-}  // namespace redlock::inline v0_3::detail
+}}}  // namespace redlock::detail

@@ -16,7 +16,7 @@
 #include <utility>
 
 #include "redlock/endpoint.hpp"
-#include "redlock/system/fork.hpp"
+#include "redlock/support/fork.hpp"
 #include "redlock/text/ip_address.hpp"
 #include "redlock/text/printable.hpp"
 #include "redlock/tls/openssl_context.hpp"
@@ -24,7 +24,7 @@
 #include "redlock/tls/options.hpp"
 #include "redlock/tls/session.hpp"
 
-namespace redlock::inline v0_3::detail {
+namespace redlock { inline namespace v0_3 { namespace detail {
 
 class OpensslTls final : public Tls {
    public:
@@ -157,4 +157,4 @@ class OpensslTls final : public Tls {
     mutable std::atomic<Made*> made_{nullptr};
 };
 
-}  // namespace redlock::inline v0_3::detail
+}}}  // namespace redlock::detail

@@ -7,7 +7,7 @@
 
 #include "redlock/version.hpp"
 
-namespace redlock::inline v0_3 {
+namespace redlock { inline namespace v0_3 {
 
 enum class TlsVersion : std::uint8_t { tls_1_2, tls_1_3 };
 
@@ -35,4 +35,4 @@ struct TlsOptions {
     TlsVersion min_version = TlsVersion::tls_1_2;
 };
 
-}  // namespace redlock::inline v0_3
+}}  // namespace redlock

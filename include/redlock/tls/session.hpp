@@ -13,7 +13,7 @@
 
 #include "redlock/version.hpp"
 
-namespace redlock::inline v0_3 {
+namespace redlock { inline namespace v0_3 {
 
 /// When a certificate is valid. For a chain, the dates of the certificate that expires first.
 struct CertificateDates {
@@ -82,4 +82,4 @@ class Tls {
     [[nodiscard]] virtual std::string reload_error() const { return {}; }
 };
 
-}  // namespace redlock::inline v0_3
+}}  // namespace redlock

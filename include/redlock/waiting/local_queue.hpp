@@ -11,12 +11,12 @@
 #include <utility>
 #include <vector>
 
-#include "redlock/algorithm/lease.hpp"
+#include "redlock/core/lease.hpp"
 #include "redlock/options.hpp"
-#include "redlock/system/ref.hpp"
+#include "redlock/support/ref.hpp"
 #include "redlock/waiting/waiter.hpp"
 
-namespace redlock::inline v0_3::detail {
+namespace redlock { inline namespace v0_3 { namespace detail {
 
 /// The waiters of this process for the same resources, and what is known of these resources.
 template <class TimePoint>
@@ -101,4 +101,4 @@ struct LocalQueue {
     }
 };
 
-}  // namespace redlock::inline v0_3::detail
+}}}  // namespace redlock::detail

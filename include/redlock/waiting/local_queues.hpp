@@ -16,21 +16,21 @@
 #include <utility>
 #include <vector>
 
-#include "redlock/algorithm/lease.hpp"
-#include "redlock/algorithm/retry.hpp"
-#include "redlock/algorithm/told.hpp"
+#include "redlock/core/claim.hpp"
+#include "redlock/core/lease.hpp"
+#include "redlock/core/round.hpp"
 #include "redlock/engine/brief_wait.hpp"
 #include "redlock/engine/parking_lot.hpp"
-#include "redlock/engine/round.hpp"
 #include "redlock/events.hpp"
+#include "redlock/observe/reporter.hpp"
 #include "redlock/options.hpp"
-#include "redlock/system/ref.hpp"
+#include "redlock/support/ref.hpp"
 #include "redlock/task.hpp"
-#include "redlock/voting/claim.hpp"
 #include "redlock/waiting/local_queue.hpp"
+#include "redlock/waiting/retry.hpp"
 #include "redlock/waiting/waiter.hpp"
 
-namespace redlock::inline v0_3::detail {
+namespace redlock { inline namespace v0_3 { namespace detail {
 
 /// Thread-safe, but where a function says that it is the driver's.
 template <class Engine>
@@ -134,7 +134,7 @@ class LocalQueues {
         const SuspendedPtr suspended = make_ref<Suspended<TimePoint>>(until);
         {
             const Lock lock{mutex_};
-            if (std::exchange(waiter.was_called, false)) co_return Verdict::carried;
+            if (std::exchange(waiter.was_called, false)) co_return Verdict::success;
             waiter.suspended = suspended;
         }
         const Verdict verdict = co_await engine_.suspend(suspended, waiter.call);
@@ -465,4 +465,4 @@ class LocalQueues {
     std::atomic<std::size_t> remembered_count_{0};
 };
 
-}  // namespace redlock::inline v0_3::detail
+}}}  // namespace redlock::detail

@@ -17,16 +17,16 @@
 #include <utility>
 #include <vector>
 
+#include "redlock/core/command.hpp"
+#include "redlock/core/quorum.hpp"
 #include "redlock/engine/engine.hpp"
 #include "redlock/events.hpp"
 #include "redlock/task.hpp"
 #include "redlock/token.hpp"
-#include "redlock/voting/command.hpp"
-#include "redlock/voting/quorum.hpp"
 #include "redlock/waiting/local_queues.hpp"
 #include "redlock/waiting/queue_report.hpp"
 
-namespace redlock::inline v0_3::detail {
+namespace redlock { inline namespace v0_3 { namespace detail {
 
 /// Only the driver uses it.
 template <class Transport, class Clock>
@@ -73,7 +73,7 @@ class NodeQueue {
         const auto round = enter(waiter);
         const Verdict verdict = co_await engine_.verdict_of(round, waiter.call);
         note_refusals(waiter, round->ballots);
-        if (verdict == Verdict::carried) {
+        if (verdict == Verdict::success) {
             waiter.attempts_at_once = 0;
             note_report(waiter, queue_report_of(round->ballots, round->tally.quorum(), longest_interval()));
             const TimePoint look = next_look(waiter, round->started);
@@ -215,4 +215,4 @@ class NodeQueue {
     TimePoint used_at_{};
 };
 
-}  // namespace redlock::inline v0_3::detail
+}}}  // namespace redlock::detail

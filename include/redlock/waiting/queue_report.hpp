@@ -11,10 +11,10 @@
 #include <system_error>
 #include <vector>
 
-#include "redlock/engine/round.hpp"
+#include "redlock/core/round.hpp"
 #include "redlock/result.hpp"
 
-namespace redlock::inline v0_3::detail {
+namespace redlock { inline namespace v0_3 { namespace detail {
 
 /// How late a timer may come.
 inline constexpr std::chrono::nanoseconds timer_lateness = std::chrono::milliseconds{1};
@@ -84,4 +84,4 @@ struct QueueReport {
     return error != std::errc{} || stop == end || *stop != ' ' ? 0 : number;
 }
 
-}  // namespace redlock::inline v0_3::detail
+}}}  // namespace redlock::detail

@@ -11,20 +11,20 @@
 #include <utility>
 #include <vector>
 
-#include "redlock/algorithm/lease.hpp"
-#include "redlock/algorithm/retry.hpp"
+#include "redlock/core/claim.hpp"
+#include "redlock/core/lease.hpp"
+#include "redlock/core/suspended.hpp"
 #include "redlock/engine/call.hpp"
-#include "redlock/engine/event_queue.hpp"
 #include "redlock/engine/parking_lot.hpp"
-#include "redlock/engine/suspended.hpp"
 #include "redlock/events.hpp"
+#include "redlock/observe/event_queue.hpp"
 #include "redlock/options.hpp"
 #include "redlock/result.hpp"
-#include "redlock/system/ref.hpp"
-#include "redlock/voting/claim.hpp"
+#include "redlock/support/ref.hpp"
 #include "redlock/waiting/queue_report.hpp"
+#include "redlock/waiting/retry.hpp"
 
-namespace redlock::inline v0_3::detail {
+namespace redlock { inline namespace v0_3 { namespace detail {
 
 /// How long a waiter that nobody notifies waits before it first looks again.
 inline constexpr std::chrono::nanoseconds first_interval = std::chrono::milliseconds{250};
@@ -69,12 +69,12 @@ struct Waiter {
     Ref<Suspended<TimePoint>> suspended{};  ///< what its coroutine was last suspended on, but for rounds
 
     // Its attempts.
-    std::uint32_t attempts = 0;         ///< that failed
-    std::optional<Failure> failure{};   ///< why it does not have the lock yet
-    std::chrono::nanoseconds round{0};  ///< how long a quorum took to answer last
-    TimePoint next_attempt{};           ///< when it begins at the latest
-    std::optional<std::size_t> lead{};  ///< the node that the next attempt asks first
-    std::vector<bool> silent_leads{};   ///< the nodes that did not answer when they were asked first
+    std::uint32_t attempts = 0;            ///< that failed
+    std::optional<Failure> failure{};      ///< why it does not have the lock yet
+    std::chrono::nanoseconds round{0};     ///< how long a quorum took to answer last
+    TimePoint next_attempt{};              ///< when it begins at the latest
+    std::optional<std::size_t> arbiter{};  ///< the node that the next attempt asks first
+    std::vector<bool> silent_arbiters{};   ///< the nodes that did not answer when they were asked first
 
     // In the queues of the nodes.
     std::int64_t since_us = 0;            ///< its place is by this time
@@ -115,4 +115,4 @@ struct Waiter {
     [[nodiscard]] TimePoint end() const { return budget.began + budget.wait; }
 };
 
-}  // namespace redlock::inline v0_3::detail
+}}}  // namespace redlock::detail

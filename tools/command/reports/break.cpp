@@ -17,9 +17,9 @@
 #include <thread>
 #include <vector>
 
+#include <redlock/core/claim.hpp>
+#include <redlock/core/scripts.hpp>
 #include <redlock/text/printable.hpp>
-#include <redlock/voting/claim.hpp>
-#include <redlock/voting/scripts.hpp>
 
 #include "reports/holder.hpp"
 #include "reports/lua.hpp"

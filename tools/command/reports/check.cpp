@@ -8,9 +8,9 @@
 #include <string>
 #include <string_view>
 
+#include <redlock/core/quorum.hpp>
 #include <redlock/redlock.hpp>
 #include <redlock/text/printable.hpp>
-#include <redlock/voting/quorum.hpp>
 
 #include "reports/json.hpp"
 #include "reports/reports.hpp"

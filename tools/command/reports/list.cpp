@@ -10,8 +10,8 @@
 #include <string_view>
 #include <vector>
 
+#include <redlock/core/claim.hpp>
 #include <redlock/text/printable.hpp>
-#include <redlock/voting/claim.hpp>
 
 #include "reports/holder.hpp"
 #include "reports/json.hpp"

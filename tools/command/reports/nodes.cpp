@@ -13,7 +13,7 @@ namespace {
 
 namespace detail = redlock::detail;
 using redlock::Vote;
-using Client = detail::Client<redlock::hiredis::Transport, redlock::LeaseClock>;
+using Client = detail::RedlockImpl<redlock::hiredis::Transport, redlock::LeaseClock>;
 using Engine = Client::EngineType;
 using Rounds = std::vector<Engine::RoundPtr>;
 using Ballots = std::vector<detail::Ballot>;

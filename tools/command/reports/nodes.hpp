@@ -37,7 +37,7 @@ class Nodes {
     [[nodiscard]] std::vector<redlock::NodeReport> ask(const std::vector<Request>& requests);
 
    private:
-    std::shared_ptr<redlock::detail::Client<redlock::hiredis::Transport, redlock::LeaseClock>> client_;
+    std::shared_ptr<redlock::detail::RedlockImpl<redlock::hiredis::Transport, redlock::LeaseClock>> client_;
     std::vector<Request> role_requests_;  ///< empty for a node that has denied it
     std::vector<std::string> left_out_;   ///< the reason for each node; empty if the node answers
 };

@@ -1,0 +1,110 @@
+// SPDX-License-Identifier: Apache-2.0
+// Whom of the sentinels of a node to believe.
+#pragma once
+
+#include <algorithm>
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <utility>
+#include <vector>
+
+#include "redlock/hiredis/sentinel/question.hpp"
+
+namespace redlock { inline namespace v0_3 { namespace hiredis {
+
+/// What the sentinels in a list answer to one question after another.
+///
+/// A majority of the list is heard, and the newest answer believed. One alone may be cut off from the others,
+/// with a master that is not theirs any more. Where fewer answer, they are believed too, unless they are
+/// behind what was believed before: then only if a majority of the list agrees on the older, or all of them
+/// answer, and nobody says the newer any more. They have lost their memory, or the one that was ahead was
+/// wrong.
+class SentinelAnswers {
+   public:
+    explicit SentinelAnswers(std::size_t sentinel_count) : sentinel_count_{sentinel_count} {}
+
+    /// A new question: forgets the answers, not what was believed.
+    void begin() noexcept {
+        answers_.clear();
+        is_newest_said_ = false;
+    }
+
+    /// A sentinel with two addresses may answer twice: the later answer counts.
+    void add(Master answer) {
+        std::erase_if(answers_, [&](const Master& other) { return other.sentinel == answer.sentinel; });
+        if (answer.epoch >= 0 && !is_behind(answer)) is_newest_said_ = true;
+        answers_.push_back(std::move(answer));
+    }
+
+    /// The master there was of no use.
+    void forget(const Place& place) {
+        std::erase_if(answers_, [&](const Master& answer) { return answer.place == place; });
+    }
+
+    [[nodiscard]] const std::vector<Master>& all() const noexcept { return answers_; }
+    /// Behind what was believed before.
+    [[nodiscard]] bool is_behind(const Master& answer) const noexcept {
+        return answer.epoch >= 0 && answer.epoch < newest_epoch_;
+    }
+
+    /// Whether there is no need to ask the others.
+    [[nodiscard]] bool is_settled() const {
+        if (!is_majority(answers_.size())) return false;
+        const Master& best_one = best();
+        return have_epochs() ? !is_behind(best_one) : is_majority(agreeing_with(best_one));
+    }
+
+    /// Nothing: none of them is believed.
+    [[nodiscard]] std::optional<Master> decide() {
+        if (answers_.empty() || !is_believed(best())) return std::nullopt;
+        Master master = best();
+        for (const Master& other : answers_) {
+            if (!agree(master, other)) continue;
+            master.epoch = std::max(master.epoch, other.epoch);
+            master.since = std::max(master.since, other.since);  // one that was restarted knows less
+            if (master.run_id.empty()) master.run_id = other.run_id;
+        }
+        if (master.epoch >= 0) newest_epoch_ = master.epoch;
+        return master;
+    }
+
+   private:
+    [[nodiscard]] static bool agree(const Master& one, const Master& other) {
+        const bool may_be_same = one.epoch == other.epoch || one.epoch < 0 || other.epoch < 0;
+        return one.place == other.place && may_be_same;
+    }
+    [[nodiscard]] std::size_t agreeing_with(const Master& one) const {
+        return static_cast<std::size_t>(std::count_if(
+            answers_.begin(), answers_.end(), [&](const Master& other) { return agree(one, other); }));
+    }
+    [[nodiscard]] bool is_majority(std::size_t count) const noexcept { return count > sentinel_count_ / 2; }
+
+    /// Where one does not tell its epoch it cannot be told which are cut off.
+    [[nodiscard]] bool have_epochs() const {
+        return std::all_of(answers_.begin(), answers_.end(),
+                           [](const Master& answer) { return answer.epoch >= 0; });
+    }
+
+    /// Of the newest answers that on which most agree. Only where there are answers.
+    [[nodiscard]] const Master& best() const {
+        const auto rank = [this, by_epoch = have_epochs()](const Master& one) {
+            return std::pair{by_epoch ? one.epoch : -1, agreeing_with(one)};
+        };
+        return *std::max_element(
+            answers_.begin(), answers_.end(),
+            [&](const Master& one, const Master& other) { return rank(one) < rank(other); });
+    }
+
+    [[nodiscard]] bool is_believed(const Master& master) const {
+        if (!is_behind(master)) return true;
+        return !is_newest_said_ && (is_majority(agreeing_with(master)) || answers_.size() >= sentinel_count_);
+    }
+
+    std::size_t sentinel_count_;
+    std::vector<Master> answers_;
+    bool is_newest_said_ = false;     ///< by one that is not behind, though its master be of no use
+    std::int64_t newest_epoch_ = -1;  ///< believed
+};
+
+}}}  // namespace redlock::hiredis

@@ -1,0 +1,97 @@
+// SPDX-License-Identifier: Apache-2.0
+// Whether the server that a node is connected to is still the master by the sentinels.
+#pragma once
+
+#include <poll.h>
+
+#include <algorithm>
+#include <chrono>
+#include <cstdint>
+#include <optional>
+
+#include "redlock/hiredis/sentinel/sentinels.hpp"
+#include "redlock/hiredis/system.hpp"
+
+namespace redlock { inline namespace v0_3 { namespace hiredis {
+
+/// Asks the sentinels again and again while there is a connection to the master. A master that is cut
+/// off from the sentinels goes on answering; nothing else tells that another has taken its place.
+template <class System>
+class MasterWatch {
+   public:
+    enum class Verdict : std::uint8_t { none, same, replaced };
+
+    MasterWatch(Sentinels<System>& sentinels, std::chrono::milliseconds connect_timeout)
+        : sentinels_{sentinels},
+          time_limit_{std::min<std::chrono::milliseconds>(connect_timeout, interval)} {}
+
+    /// There is a connection to the master that the sentinels have just named.
+    void begin(SteadyTime when) {
+        followed_ = *sentinels_.master();
+        confirm(when);
+    }
+
+    [[nodiscard]] const Master& followed() const noexcept { return followed_; }
+
+    /// Whether they were asked so long ago that they have to be asked again before the master is asked for a
+    /// vote. Where none of them answers, the master is not kept waiting for longer than one question lasts.
+    [[nodiscard]] bool is_stale(SteadyTime when) const noexcept { return when > fresh_until_; }
+
+    /// A question whose time was over before anybody looked says nothing of the sentinels: it is put anew.
+    void ask(SteadyTime when) {
+        if (!sentinels_.is_asking() || when > asks_until_) {
+            asks_until_ = when + time_limit_;
+            sentinels_.ask(asks_until_);
+        }
+        is_asked_ = true;
+    }
+
+    /// A connect asks them by itself.
+    void suspend() noexcept { is_asked_ = false; }
+
+    // ---- for poll ----------------------------------------------------------------------------------
+
+    void prepare(SteadyTime when) {
+        if (!is_asked_ && when >= ask_at_) ask(when);
+        sentinels_.flush();
+    }
+    [[nodiscard]] SteadyTime deadline() const noexcept {
+        return sentinels_.is_asking() ? sentinels_.deadline() : ask_at_;
+    }
+
+    [[nodiscard]] Verdict advance(short ready, SteadyTime when) {
+        sentinels_.advance(ready, when);
+        if (!is_asked_ || sentinels_.is_asking()) return Verdict::none;
+        const auto& master = sentinels_.master();
+        if (master && followed_.is_replaced_by(*master)) return Verdict::replaced;
+        if (master) {
+            confirm(when);
+        } else {
+            is_asked_ = false;
+            ask_at_ = when + interval;
+            fresh_until_ = ask_at_ + freshness;
+        }
+        return Verdict::same;
+    }
+
+   private:
+    static constexpr auto interval = std::chrono::seconds{1};
+    static constexpr auto freshness =
+        2 * interval;  // while driven, no answer is older: they have one interval
+
+    void confirm(SteadyTime when) {
+        is_asked_ = false;
+        ask_at_ = when + interval;
+        fresh_until_ = sentinels_.asked_at() + freshness;
+    }
+
+    Sentinels<System>& sentinels_;
+    std::chrono::milliseconds time_limit_;  ///< for all of them together
+    Master followed_;
+    SteadyTime ask_at_{};
+    SteadyTime asks_until_{};   ///< the question that is under way, or was the last
+    SteadyTime fresh_until_{};  ///< see is_stale()
+    bool is_asked_ = false;
+};
+
+}}}  // namespace redlock::hiredis

@@ -1,0 +1,404 @@
+// SPDX-License-Identifier: Apache-2.0
+// Asks the sentinels of a node where its master is. Never blocks.
+#pragma once
+
+#include <poll.h>
+
+#include <algorithm>
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <iterator>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "redlock/endpoint.hpp"
+#include "redlock/hiredis/addresses.hpp"
+#include "redlock/hiredis/reason.hpp"
+#include "redlock/hiredis/replies.hpp"
+#include "redlock/hiredis/reply_reader.hpp"
+#include "redlock/hiredis/sentinel/answers.hpp"
+#include "redlock/hiredis/sentinel/question.hpp"
+#include "redlock/hiredis/stream.hpp"
+#include "redlock/hiredis/system.hpp"
+#include "redlock/hiredis/tls_stream.hpp"
+#include "redlock/options.hpp"
+#include "redlock/text/printable.hpp"
+#include "redlock/text/tls_faults.hpp"
+
+namespace redlock { inline namespace v0_3 { namespace hiredis {
+
+/// Asks one sentinel after the other, until it is clear whom to believe; see SentinelAnswers.
+///
+/// Each time another is the first, so that all are heard. One that was of no use is the last for a minute.
+///
+/// Each has its share of the time, and a share is left for the connection to the master. All addresses of a
+/// sentinel's name are tried. Connections to sentinels that answered stay, for the next time; and so does,
+/// once, a new one where the answer is late: the sentinel may only be far away.
+template <class System>
+class Sentinels {
+   public:
+    using WakeUp = typename System::WakeUp;
+
+    Sentinels(System& system, const Endpoint& node, const Options& options,
+              const std::shared_ptr<WakeUp>& wake_up)
+        : system_{system},
+          node_{node},
+          options_{options},
+          question_{node},
+          answers_{node.sentinels().size()} {
+        sentinels_.reserve(node.sentinels().size());
+        for (const Endpoint::Sentinel& sentinel : node.sentinels()) {
+            order_.push_back(sentinels_.size());
+            sentinels_.push_back({Addresses<System>{system, Place{sentinel.host, sentinel.port}, wake_up}});
+        }
+        std::rotate(order_.begin(), std::prev(order_.end()), order_.end());  // ask() takes the next
+    }
+    Sentinels(const Sentinels&) = delete;
+    Sentinels& operator=(const Sentinels&) = delete;
+
+    void ask(SteadyTime until) {
+        cancel();
+        until_ = until;
+        left_ = order_.size();
+        std::rotate(order_.begin(), std::next(order_.begin()), order_.end());
+        std::stable_partition(order_.begin(), order_.end(), [this, when = now()](std::size_t i) {
+            return sentinels_[i].avoided_until <= when;
+        });
+        turn_to_next();
+        reasons_.clear();
+        answers_.begin();
+        begin_share();
+        begin();
+    }
+
+    /// The master was of no use: goes by what is said of others, and asks those that were not asked yet.
+    /// False: there is nothing more.
+    [[nodiscard]] bool ask_next() {
+        answers_.forget(master_->place);
+        master_.reset();
+        if (left_ > 0) {
+            begin_share();
+            begin();
+        } else {
+            decide();
+        }
+        return is_asking() || master_;
+    }
+
+    /// Ends the question, if there is one.
+    void cancel() {
+        if (!is_asking()) return;
+        stream().reset();
+        state_ = State::idle;
+    }
+
+    [[nodiscard]] bool is_asking() const noexcept {
+        return state_ == State::looking_up || state_ == State::connecting || state_ == State::asking;
+    }
+    /// The outcome; nothing: none of them is believed, see reason().
+    [[nodiscard]] const std::optional<Master>& master() const noexcept { return master_; }
+    [[nodiscard]] const Reason& reason() const noexcept { return reason_; }
+    /// When the first of those that answered was asked.
+    [[nodiscard]] SteadyTime asked_at() const noexcept { return asked_at_; }
+
+    // ---- for poll ----------------------------------------------------------------------------------
+
+    [[nodiscard]] pollfd interest() noexcept {
+        watched_ = serial_;
+        if (!stream() || (!is_asking() && current().late_replies > 0)) return {-1, 0, 0};
+        const bool wants_to_write = state_ == State::connecting || stream()->has_unwritten();
+        return {stream()->fd(), static_cast<short>(wants_to_write ? POLLIN | POLLOUT : POLLIN), 0};
+    }
+    /// Only while it is asking.
+    [[nodiscard]] SteadyTime deadline() const noexcept {
+        return stream() && stream()->is_broken() ? SteadyTime{} : share_until_;
+    }
+    void flush() {
+        if (state_ == State::asking) stream()->flush();
+    }
+    void abandon() const noexcept {
+        for (const Known& sentinel : sentinels_) {
+            if (sentinel.stream) sentinel.stream->abandon();
+        }
+    }
+
+    /// Goes as far as it can without waiting. `ready`: the events that poll() returned for the socket.
+    void advance(short ready, SteadyTime when) {
+        if (watched_ != serial_) ready = 0;
+        const bool is_readable = (ready & ~POLLOUT) != 0;
+        if (state_ == State::looking_up) {
+            take_addresses();
+        } else if (state_ == State::connecting && (ready & (POLLOUT | POLLERR | POLLHUP)) != 0) {
+            finish_connect();
+        } else if (state_ == State::asking && (is_readable || stream()->is_broken())) {
+            receive();
+        } else if (!is_asking() && stream() && is_readable && stream()->has_news()) {
+            stream().reset();  // it has ended, or says something that nobody asked for
+        }
+        if (is_asking() && when >= share_until_) be_late();
+    }
+
+   private:
+    enum class State : std::uint8_t { idle, looking_up, connecting, asking };
+    using Slot = std::optional<Stream<typename System::ByteStream>>;
+    struct Known {
+        Addresses<System> addresses;
+        Slot stream{};
+        std::size_t late_replies = 0;  ///< that are still to come there, to a question that was given up
+        SteadyTime avoided_until{};    ///< it was of no use
+    };
+
+    [[nodiscard]] SteadyTime now() const { return system_.now(); }
+    [[nodiscard]] Known& current() noexcept { return sentinels_[current_]; }
+    [[nodiscard]] Slot& stream() noexcept { return sentinels_[current_].stream; }
+    [[nodiscard]] const Slot& stream() const noexcept { return sentinels_[current_].stream; }
+    void turn_to_next() noexcept {
+        if (left_ > 0) current_ = order_[order_.size() - left_];
+        ++serial_;
+    }
+    [[nodiscard]] std::string name_of_current() const {
+        const Endpoint::Sentinel& sentinel = node_.sentinels()[current_];
+        return detail::joined({sentinel.host, ":", sentinel.port});
+    }
+
+    /// The next sentinel's; one more is for the master.
+    void begin_share() {
+        begin_part(until_, left_ + 1);
+        sentinel_until_ = share_until_;
+    }
+
+    /// One of so many parts of the time until then.
+    void begin_part(SteadyTime until, std::size_t parts) {
+        share_began_ = now();
+        const auto left = std::max(SteadyTime::duration::zero(), until - share_began_);
+        share_until_ = share_began_ + left / static_cast<std::int64_t>(parts);
+    }
+
+    void be_late() {
+        const Reason reason = reason_of_lateness();
+        const bool may_be_far = state_ == State::asking && !is_reused_ && current().addresses.left() == 0;
+        if (!may_be_far) return leave_address(reason);
+        note(reason);
+        current().late_replies = question_.unanswered();
+        leave();
+    }
+
+    [[nodiscard]] Reason reason_of_lateness() const {
+        const auto share = std::chrono::duration_cast<std::chrono::milliseconds>(share_until_ - share_began_);
+        if (state_ == State::asking && stream()->is_in_handshake())
+            return {Vote::timeout, no_handshake_within(share), detail::Cause::tls};
+        return {Vote::timeout, detail::joined({"no answer within ", share.count(), " ms"})};
+    }
+
+    // ---- connecting --------------------------------------------------------------------------------
+
+    void begin() {
+        if (!stream()) return look_up();
+        is_reused_ = true;
+        begin_part(sentinel_until_, current().addresses.left() + 1);
+        say(false);
+    }
+
+    void look_up() {
+        stream().reset();  // one that has ended would have poll() return at once
+        ++serial_;
+        state_ = State::looking_up;
+        is_reused_ = false;
+        connect_error_ = "no address";
+        current().addresses.begin();
+        if (!current().addresses.is_looking_up()) connect_next();
+    }
+
+    void take_addresses() {
+        std::string error;
+        if (!current().addresses.take(error)) return;
+        if (current().addresses.left() == 0) connect_error_ = detail::joined({"host name: ", error});
+        connect_next();
+    }
+
+    void connect_next() {
+        while (current().addresses.left() > 0) {
+            std::string fault;
+            auto session = begin_tls(node_, options_, current().addresses.place(), fault);
+            if (!fault.empty()) {
+                note({Vote::refused, std::move(fault), detail::Cause::tls});
+                return leave();
+            }
+            begin_part(sentinel_until_, current().addresses.left());
+            if (open(current().addresses.next(), std::move(session))) return;
+        }
+        leave_address({Vote::unreachable, std::exchange(connect_error_, {})});
+    }
+
+    [[nodiscard]] bool open(const Place& place, std::unique_ptr<TlsSession> session) {
+        ++serial_;
+        stream().emplace(TlsStream{system_.connect(place), std::move(session)});
+        current().late_replies = 0;
+        is_reused_ = false;
+        state_ = State::connecting;
+        if (stream()->error().empty()) return true;
+        connect_error_ = stream()->error();
+        return false;
+    }
+
+    void finish_connect() {
+        if (stream()->finish_connect()) return say(true);
+        connect_error_ = stream()->error();
+        connect_next();
+    }
+
+    // ---- asking ------------------------------------------------------------------------------------
+
+    void say(bool with_login) {
+        state_ = State::asking;
+        if (answers_.all().empty()) asked_at_ = now();
+        question_.say(stream()->out(), with_login);
+        stream()->flush();
+    }
+
+    void receive() {
+        do {
+            const Received::Kind received = stream()->receive();
+            if (received == Received::Kind::nothing) break;
+            if (received == Received::Kind::end) {
+                return on_end(node_.uses_tls() ? stream()->error() : stream()->error_of_plain());
+            }
+            if (!take_replies()) return;
+        } while (stream()->may_hold_more());
+        if (stream()->is_broken()) on_end("it closed the connection");
+    }
+
+    /// A sentinel that closes idle connections is asked on a new one.
+    void on_end(std::string text) {
+        if (is_reused_ && !question_.has_answers()) return look_up();
+        if (auto session = stream()->without_resumption()) {
+            const Place place{current().addresses.current(), current().addresses.place().port};
+            if (!open(place, std::move(session))) connect_next();
+            return;
+        }
+        if (stream()->is_refusal())
+            return leave_address({Vote::refused, std::move(text), detail::Cause::tls});
+        const bool is_of_tls = stream()->is_in_handshake();
+        leave_address(
+            {Vote::unreachable, std::move(text), is_of_tls ? detail::Cause::tls : detail::Cause::other});
+    }
+
+    /// False when the sentinel has answered or has been left.
+    [[nodiscard]] bool take_replies() {
+        using Outcome = SentinelQuestion::Outcome;
+        const redisReply* reply = nullptr;
+        for (;;) {
+            const ReplyReader::Next found = stream()->next(reply);
+            if (found == ReplyReader::Next::none) return true;
+            if (found == ReplyReader::Next::rubbish) return leave_address(reason_of_rubbish()), false;
+            if (current().late_replies > 0) {
+                --current().late_replies;
+                continue;
+            }
+            const Outcome outcome = question_.take(*reply);
+            if (outcome == Outcome::failed) return leave_address({Vote::refused, question_.text()}), false;
+            if (outcome == Outcome::answered) return on_answer(), false;
+        }
+    }
+
+    [[nodiscard]] Reason reason_of_rubbish() const {
+        if (!stream()->wants_tls()) return {Vote::refused, stream()->error()};
+        return {Vote::refused, std::string{detail::tls_fault::plain_client}, detail::Cause::tls};
+    }
+
+    void on_answer() {
+        Master answer = question_.master();
+        answer.sentinel = name_of_current();
+        const bool is_behind = answers_.is_behind(answer);
+        current().addresses.on_success();
+        current().avoided_until = {};
+        answers_.add(std::move(answer));
+        if (is_behind && current().addresses.left() > 0) return connect_next();  // it may be another one
+        leave();
+    }
+
+    // ---- one after the other -----------------------------------------------------------------------
+
+    void leave_address(const Reason& reason) {
+        note(reason);
+        stream().reset();
+        if (current().addresses.left() > 0) return connect_next();
+        leave();
+    }
+
+    void note(const Reason& reason) {
+        current().avoided_until = now() + std::chrono::minutes{1};
+        reasons_.push_back(
+            {reason.vote, detail::joined({name_of_current(), ": ", reason.text}), reason.cause});
+        are_unknown_ = (reasons_.size() == 1 || are_unknown_) && reason.text == SentinelQuestion::unknown;
+    }
+
+    void leave() {
+        state_ = State::idle;
+        --left_;
+        turn_to_next();
+        if (left_ == 0 || answers_.is_settled()) return decide();
+        begin_share();
+        begin();
+    }
+
+    void decide() {
+        master_ = answers_.decide();
+        if (!master_) give_up();
+    }
+
+    void give_up() {
+        for (const Master& answer : answers_.all()) {
+            reasons_.push_back(
+                {Vote::refused, detail::joined({answer.sentinel, ": it is behind another sentinel"})});
+            are_unknown_ = false;
+        }
+        reason_ = {Vote::unreachable, {}, detail::Cause::sentinels};
+        for (const Reason& reason : reasons_) {
+            if (reason.vote == Vote::timeout && reason_.vote == Vote::unreachable)
+                reason_.vote = Vote::timeout;
+            if (reason.vote == Vote::refused) reason_.vote = Vote::refused;
+            if (reason.cause == detail::Cause::tls) reason_.cause = detail::Cause::tls;
+            reason_.text.append(reason_.text.empty() ? "" : "; ").append(reason.text);
+        }
+        const bool has_answer = reason_.vote == Vote::refused;
+        const std::string name = detail::in_quotes(node_.master_name());
+        reason_.text = detail::joined({!has_answer    ? "no sentinel answers: "
+                                       : are_unknown_ ? "no sentinel knows a master named "
+                                                      : "no sentinel names the master ",
+                                       has_answer ? name : "", has_answer ? ": " : "", reason_.text});
+    }
+
+    System& system_;
+    const Endpoint& node_;
+    const Options& options_;
+    std::vector<Known> sentinels_;
+    std::vector<std::size_t> order_;  ///< in which they are asked
+    std::size_t current_ = 0;         ///< of sentinels_
+    std::size_t left_ = 0;            ///< to ask this time, the one that is being asked included
+    SteadyTime until_{};
+    SteadyTime sentinel_until_{};  ///< its share
+    SteadyTime share_began_{};     ///< of one address
+    SteadyTime share_until_{};
+    SteadyTime asked_at_{};
+
+    State state_ = State::idle;
+    SentinelQuestion question_;
+    bool is_reused_ = false;     ///< the stream is from an earlier question
+    std::uint64_t serial_ = 0;   ///< of the current stream
+    std::uint64_t watched_ = 0;  ///< the one that poll was asked about
+    std::string connect_error_;
+
+    std::optional<Master> master_;
+    SentinelAnswers answers_;
+    std::vector<Reason> reasons_;  ///< of each that was of no use
+    bool are_unknown_ = false;     ///< all of them know no such master
+    Reason reason_;
+};
+
+}}}  // namespace redlock::hiredis
