@@ -87,7 +87,7 @@ untyped_python='./bench/compare/clients.py
 ./bench/compile_cost/table_test.py
 ./bench/report.py
 ./bench/report_test.py
-./docs/architecture.py
+./docs/internals/architecture.py
 ./docs/reference.py
 ./docs/terminal.py
 ./examples/check_metrics.py

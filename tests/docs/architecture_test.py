@@ -1,17 +1,17 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""What docs/architecture.py makes of includes."""
+"""What docs/internals/architecture.py makes of includes."""
 
 import pathlib
 import sys
 import unittest
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "docs"))
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "docs" / "internals"))
 import architecture  # noqa: E402
 
 INCLUDES = {
-    "face.hpp": ["impl/face.hpp", "options.hpp"],
-    "impl/face.hpp": ["face.hpp", "upper/a.hpp"],
+    "public.hpp": ["impl/public.hpp", "options.hpp"],
+    "impl/public.hpp": ["public.hpp", "upper/a.hpp"],
     "upper/a.hpp": ["lower/b.hpp", "options.hpp"],
     "lower/b.hpp": ["options.hpp"],
     "options.hpp": [],
@@ -19,20 +19,20 @@ INCLUDES = {
 
 
 def arrows(includes):
-    return architecture.reduced(architecture.arrows_of(includes, architecture.rooms_of(includes)))
+    return architecture.reduced(architecture.arrows_of(includes, architecture.folders_of(includes)))
 
 
 class Architecture(unittest.TestCase):
-    def test_headers_in_no_folder_are_the_face_or_what_rooms_include(self):
-        rooms = architecture.rooms_of(INCLUDES)
-        self.assertEqual((rooms["face.hpp"], rooms["options.hpp"]), (architecture.FACE, architecture.TYPES))
+    def test_headers_in_no_folder_are_public_headers_or_what_folders_include(self):
+        folders = architecture.folders_of(INCLUDES)
+        self.assertEqual((folders["public.hpp"], folders["options.hpp"]), (architecture.PUBLIC, architecture.TYPES))
 
     def test_an_arrow_that_follows_from_others_is_left_out(self):
         self.assertEqual(arrows(INCLUDES), {
-            architecture.FACE: ["impl/"], "impl/": ["upper/"], "upper/": ["lower/"],
+            architecture.PUBLIC: ["impl/"], "impl/": ["upper/"], "upper/": ["lower/"],
             "lower/": [architecture.TYPES], architecture.TYPES: []})
 
-    def test_rooms_that_include_each_other_are_an_error(self):
+    def test_folders_that_include_each_other_are_an_error(self):
         with self.assertRaisesRegex(architecture.Wrong, "include each other: .*lower/"):
             arrows({**INCLUDES, "lower/b.hpp": ["upper/a.hpp"]})
 
@@ -40,7 +40,7 @@ class Architecture(unittest.TestCase):
         with self.assertRaisesRegex(architecture.Wrong, "which does not exist"):
             arrows({**INCLUDES, "lower/b.hpp": ["gone.hpp"]})
 
-    def test_the_picture_shows_new_rooms_and_arrows_but_no_headers(self):
+    def test_the_picture_shows_new_folders_and_arrows_but_no_headers(self):
         def drawn(includes):
             return architecture.draw(arrows(includes))
         self.assertEqual(drawn(INCLUDES), drawn({**INCLUDES, "lower/c.hpp": ["options.hpp"]}))

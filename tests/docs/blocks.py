@@ -44,7 +44,7 @@ def unit(path, line, marker, code):
 
 
 def blocks():
-    for path in [ROOT / "README.md", *sorted((ROOT / "docs").glob("*.md"))]:
+    for path in [ROOT / "README.md", *sorted((ROOT / "docs").rglob("*.md"))]:
         text = path.read_text(encoding="utf-8")
         for found in BLOCK.finditer(text):
             marker = found["marker"] or ""

@@ -1,11 +1,11 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""Do docs/rules.md and docs/architecture.md say what is there?
+"""Do docs/internals/rules.md and docs/internals/architecture.md say what is there?
 
   check.py [ROOT]    prints what is wrong, and fails where anything is
 
 A rule that a comment, a test, a mutant or a document names is defined. What a rule or a walk names exists, in whatever
-file: the function, the test, the mutant, which is one of that rule. Every room is in the table of rooms.
+file: the function, the test, the mutant, which is one of that rule. Every folder is in the table of folders.
 """
 
 import dataclasses
@@ -14,15 +14,15 @@ import pathlib
 import re
 import sys
 
-RULES = "docs/rules.md"
-ARCHITECTURE = "docs/architecture.md"
+RULES = "docs/internals/rules.md"
+ARCHITECTURE = "docs/internals/architecture.md"
 MUTANTS = "tests/mutants/mutants.list"
 HEADERS = "include/redlock/"
 
-FOLDERS = ("bench", "docs", "examples", "include", "src", "tests")
+SOURCES = ("bench", "docs", "examples", "include", "src", "tests")
 ENDINGS = {".cmake", ".cpp", ".hpp", ".list", ".md", ".py", ".sh", ".txt"}
 
-ROOMS_MAX = 6
+FOLDERS_MAX = 6
 GLOSSARY_MAX = 25
 
 NAMED_RULE = re.compile(r"(?<![A-Za-z0-9_])R(\d+)(?![A-Za-z0-9])")
@@ -34,7 +34,7 @@ QUOTED = re.compile(r"`([^`]+)`")
 
 def read_tree(root):
     """Every text of the project by its path."""
-    paths = [path for folder in FOLDERS for path in sorted((root / folder).rglob("*"))] + sorted(root.glob("*.md"))
+    paths = [path for folder in SOURCES for path in sorted((root / folder).rglob("*"))] + sorted(root.glob("*.md"))
     texts = {}
     for path in paths:
         if path.is_file() and path.suffix in ENDINGS:
@@ -171,8 +171,8 @@ def rows(text):
     return cells[2:]
 
 
-def room_of(path):
-    """The folder of a header; those that are in none are the face."""
+def folder_of(path):
+    """The folder of a header; those that are in none are the public headers."""
     folder, slash, _ = path.partition("/")
     return folder if slash else ""
 
@@ -185,23 +185,23 @@ def wrong_walk(texts, title, text):
     for reference in QUOTED.findall(text):
         if re.fullmatch(r"[\w:]+", reference):
             yield from (f"{title}: {problem}" for problem in missing_name(texts, reference))
-    rooms = {room_of(path) for step in steps for path in headers_with(texts, step)[:1]}
-    if len(rooms) > ROOMS_MAX:
-        yield f"{title}: it passes {len(rooms)} rooms, more than {ROOMS_MAX}"
+    folders = {folder_of(path) for step in steps for path in headers_with(texts, step)[:1]}
+    if len(folders) > FOLDERS_MAX:
+        yield f"{title}: it passes {len(folders)} folders, more than {FOLDERS_MAX}"
 
 
-def wrong_rooms(texts, text):
+def wrong_folders(texts, text):
     paths = [path.removeprefix(HEADERS) for path in texts if path.startswith(HEADERS)]
-    there = {room_of(path) + "/" for path in paths if room_of(path)}
+    there = {folder_of(path) + "/" for path in paths if folder_of(path)}
     told = {name.strip("`") for name in rows(text) if name.endswith("/`")}
-    yield from (f"the room {name} is not in the table" for name in sorted(there - told))
-    yield from (f"there is no room {name}" for name in sorted(told - there))
+    yield from (f"the folder {name} is not in the table" for name in sorted(there - told))
+    yield from (f"there is no folder {name}" for name in sorted(told - there))
 
 
 def wrong_architecture(texts):
     parts = sections(texts[ARCHITECTURE])
-    problems = list(wrong_rooms(texts, parts.get("Rooms", "")))
-    walks = {title: text for title, text in parts.items() if title.startswith("The way of ")}
+    problems = list(wrong_folders(texts, parts.get("Folders", "")))
+    walks = {title: text for title, text in parts.items() if title.startswith("What happens in ")}
     if len(walks) < 6:
         problems.append(f"only {len(walks)} walks")
     for title, text in walks.items():

@@ -48,7 +48,7 @@ class Notices(unittest.TestCase):
         self.notices(f"{owner}::gone is not in include/redlock/", check.RULES, f"{owner}::{name}", f"{owner}::gone")
 
     def test_nothing_where_code_was_moved(self):
-        path = check.HEADERS + "algorithm/round_factory.hpp"
+        path = check.HEADERS + "core/lease.hpp"
         moved = {other: text for other, text in TEXTS.items() if other != path}
         moved[check.HEADERS + "engine/elsewhere.hpp"] = TEXTS[path]
         self.assertEqual(check.problems_of(moved), [])
@@ -63,18 +63,18 @@ class Notices(unittest.TestCase):
         other = next(found for found, rule in check.read_mutants(TEXTS[check.MUTANTS]).items() if rule == "R2")
         self.notices(f"the mutant {other} is one of R2", check.RULES, f"`{name}`", f"`{other}`")
 
-    def test_a_room_that_is_not_in_the_table_and_one_that_is_there_alone(self):
+    def test_a_folder_that_is_not_in_the_table_and_one_that_is_there_alone(self):
         more = {**TEXTS, "include/redlock/attic/box.hpp": ""}
-        self.assertIn(f"{check.ARCHITECTURE}: the room attic/ is not in the table", check.problems_of(more))
-        self.notices("there is no room attic/", check.ARCHITECTURE, "| `engine/` |", "| `attic/` |")
+        self.assertIn(f"{check.ARCHITECTURE}: the folder attic/ is not in the table", check.problems_of(more))
+        self.notices("there is no folder attic/", check.ARCHITECTURE, "| `engine/` |", "| `attic/` |")
 
     def test_a_walk_through_what_is_not_there_or_through_too_much(self):
         self.notices("no_such_name is not in", check.ARCHITECTURE, "`BasicRedlock::try_lock`", "`no_such_name`")
         step = "1. `BasicRedlock::try_lock`"
-        others = ("Endpoint", "Contention", "Renewer", "Lease", "Dispatcher", "Script", "Connection", "Client")
+        others = ("Endpoint", "Waiting", "Renewer", "Lease", "Engine", "Node", "Connection", "RedlockImpl")
         long = "".join(f"{number}. `{name}`\n" for number, name in enumerate(others)) + step
-        self.notices("rooms, more than 6", check.ARCHITECTURE, step, long)
-        self.notices("only 5 walks", check.ARCHITECTURE, "## The way of a release", "## A release")
+        self.notices("folders, more than 6", check.ARCHITECTURE, step, long)
+        self.notices("only 5 walks", check.ARCHITECTURE, "## What happens in a release", "## A release")
 
     def test_a_glossary_that_is_too_long(self):
         more = {**TEXTS, check.ARCHITECTURE: TEXTS[check.ARCHITECTURE] + "| a | b |\n" * (check.GLOSSARY_MAX + 1)}

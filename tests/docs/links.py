@@ -24,7 +24,7 @@ def headings(path):
 
 
 def problems():
-    documents = [*ROOT.glob("*.md"), *(ROOT / "docs").glob("*.md"), *(ROOT / "tests").rglob("*.md")]
+    documents = [*ROOT.glob("*.md"), *(ROOT / "docs").rglob("*.md"), *(ROOT / "tests").rglob("*.md")]
     for path in documents:
         for target in LINK.findall(without_code(path.read_text(encoding="utf-8"))):
             if re.match(r"[a-z]+:", target):

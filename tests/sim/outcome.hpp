@@ -12,7 +12,7 @@
 
 namespace redlock::sim {
 
-/// The properties that are checked, by the letters of docs/correctness.md.
+/// The properties that are checked, by the letters of docs/internals/correctness.md.
 enum class Property : char {
     exclusion = 'a',     ///< no two leases of one resource are valid at once
     no_orphans = 'b',    ///< no key outlives its ttl, and none is left after a release or a failure

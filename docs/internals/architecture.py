@@ -1,13 +1,13 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""Draws docs/architecture.svg: the rooms of the library, and who includes whom, from the includes themselves.
+"""Draws architecture.svg, the graph of includes between the library's folders, from the #include lines.
 
-  architecture.py [ROOT]            writes the picture
-  architecture.py --check [ROOT]    fails where it is not the one in ROOT/docs
+  architecture.py [ROOT]            writes the picture to ROOT/docs/internals
+  architecture.py --check [ROOT]    fails if the picture there is out of date
 
-A room is a folder of include/redlock. The headers that are in no folder are two rooms: the vocabulary types, which
-other rooms include, and the face. impl/ has the definitions of both and includes what it defines: that is no arrow.
-An arrow that follows from others is left out. Rooms that include each other are an error.
+Each box is a folder of include/redlock. The headers at the top level form two more boxes: the vocabulary types, which
+the folders include, and the remaining public headers. impl/ holds the definitions for both, so it gets no arrow to the
+public headers that it defines. An arrow that follows from other arrows is omitted. A cycle of includes is an error.
 """
 
 import collections
@@ -16,7 +16,7 @@ import pathlib
 import re
 import sys
 
-FACE = "the face"
+PUBLIC = "public headers"
 TYPES = "vocabulary types"
 DEFINITIONS = "impl/"
 
@@ -29,7 +29,7 @@ class Wrong(Exception):
     """What makes this script fail, in words."""
 
 
-# ---- rooms -----------------------------------------------------------------------------------------------
+# ---- folders -----------------------------------------------------------------------------------------------
 
 
 def read_includes(root):
@@ -41,83 +41,83 @@ def read_includes(root):
     return includes
 
 
-def folder_of(header):
+def directory_of(header):
     return header.rpartition("/")[0].partition("/")[0] + "/" if "/" in header else ""
 
 
-def rooms_of(includes):
-    """The room of each header."""
+def folders_of(includes):
+    """The folder of each header."""
     types = set()
     fresh = {used for header, all_used in includes.items() for used in all_used
-             if folder_of(header) not in ("", DEFINITIONS) and not folder_of(used)}
+             if directory_of(header) not in ("", DEFINITIONS) and not directory_of(used)}
     while fresh:
         types |= fresh
-        fresh = {used for header in fresh for used in includes.get(header, []) if not folder_of(used)} - types
-    return {header: folder_of(header) or (TYPES if header in types else FACE) for header in includes}
+        fresh = {used for header in fresh for used in includes.get(header, []) if not directory_of(used)} - types
+    return {header: directory_of(header) or (TYPES if header in types else PUBLIC) for header in includes}
 
 
-def arrows_of(includes, rooms):
-    """For each room those that it includes."""
-    arrows = {room: set() for room in sorted(set(rooms.values()))}
+def arrows_of(includes, folders):
+    """For each folder those that it includes."""
+    arrows = {folder: set() for folder in sorted(set(folders.values()))}
     for header, all_used in includes.items():
         for used in all_used:
-            if used not in rooms:
+            if used not in folders:
                 raise Wrong(f"{header} includes {used}, which does not exist")
-            here, there = rooms[header], rooms[used]
-            if there == DEFINITIONS and not folder_of(header):
-                here = FACE
-            if here != there and (here, there) != (DEFINITIONS, FACE):
+            here, there = folders[header], folders[used]
+            if there == DEFINITIONS and not directory_of(header):
+                here = PUBLIC
+            if here != there and (here, there) != (DEFINITIONS, PUBLIC):
                 arrows[here].add(there)
     return arrows
 
 
-def all_below(arrows, room, path=()):
-    """Every room that one includes, also by way of others."""
-    if room in path:
-        raise Wrong("rooms that include each other: " + " -> ".join([*path[path.index(room):], room]))
-    below = set(arrows[room])
-    for other in arrows[room]:
-        below |= all_below(arrows, other, (*path, room))
+def all_below(arrows, folder, path=()):
+    """Every folder that one includes, also by way of others."""
+    if folder in path:
+        raise Wrong("folders that include each other: " + " -> ".join([*path[path.index(folder):], folder]))
+    below = set(arrows[folder])
+    for other in arrows[folder]:
+        below |= all_below(arrows, other, (*path, folder))
     return below
 
 
 def reduced(arrows):
     """Without the arrows that follow from others."""
-    below = {room: all_below(arrows, room) for room in arrows}
-    return {room: sorted(used - {far for near in used for far in below[near]}) for room, used in arrows.items()}
+    below = {folder: all_below(arrows, folder) for folder in arrows}
+    return {folder: sorted(used - {far for near in used for far in below[near]}) for folder, used in arrows.items()}
 
 
 # ---- places ----------------------------------------------------------------------------------------------
 
 
 def floors_of(arrows):
-    """Each room above all that it includes, and as low as that lets it be; the lowest is 0."""
+    """Each folder above all that it includes, and as low as that lets it be; the lowest is 0."""
     floors = {}
 
-    def floor_of(room):
-        if room not in floors:
-            floors[room] = max((floor_of(used) + 1 for used in arrows[room]), default=0)
-        return floors[room]
+    def floor_of(folder):
+        if folder not in floors:
+            floors[folder] = max((floor_of(used) + 1 for used in arrows[folder]), default=0)
+        return floors[folder]
 
-    for room in arrows:
-        floor_of(room)
+    for folder in arrows:
+        floor_of(folder)
     return floors
 
 
 def lines_of(arrows, floors):
     """Per arrow its points, a (floor, name) each: on the floors between, a place to pass through."""
     lines = []
-    for room, all_used in arrows.items():
+    for folder, all_used in arrows.items():
         for used in all_used:
-            between = [(floor, f"{room} {used}") for floor in range(floors[room] - 1, floors[used], -1)]
-            lines.append([(floors[room], room), *between, (floors[used], used)])
+            between = [(floor, f"{folder} {used}") for floor in range(floors[folder] - 1, floors[used], -1)]
+            lines.append([(floors[folder], folder), *between, (floors[used], used)])
     return lines
 
 
 def order_of(floors, lines):
     """The places of each floor from left to right, so that few lines cross."""
     rows = collections.defaultdict(list)
-    for place in sorted({(floor, room) for room, floor in floors.items()} | {p for line in lines for p in line}):
+    for place in sorted({(floor, folder) for folder, floor in floors.items()} | {p for line in lines for p in line}):
         rows[place[0]].append(place)
     neighbours = collections.defaultdict(list)
     for line in lines:
@@ -137,10 +137,10 @@ def order_of(floors, lines):
 # ---- picture ---------------------------------------------------------------------------------------------
 
 
-def draw_box(room, x, y):
+def draw_box(folder, x, y):
     yield (f'<rect x="{x - BOX_WIDTH / 2:.0f}" y="{y:.0f}" width="{BOX_WIDTH}" height="{BOX_HEIGHT}" rx="6" '
            'fill="#eef3fa" stroke="#3d5a80"/>')
-    yield f'<text x="{x:.0f}" y="{y + 19:.0f}">{html.escape(room)}</text>'
+    yield f'<text x="{x:.0f}" y="{y + 19:.0f}">{html.escape(folder)}</text>'
 
 
 def draw(arrows):
@@ -169,7 +169,7 @@ def draw(arrows):
 def picture(width, height, elements):
     return "\n".join([
         f'<svg xmlns="http://www.w3.org/2000/svg" width="{width}" height="{height}" viewBox="0 0 {width} {height}">',
-        "<!-- made by docs/architecture.py -->",
+        "<!-- made by docs/internals/architecture.py -->",
         "<style>text { font: bold 14px sans-serif; text-anchor: middle; fill: #222 }",
         ".arrow { fill: none; stroke: #3d5a80; stroke-width: 1.4; marker-end: url(#head) }</style>",
         '<defs><marker id="head" markerWidth="9" markerHeight="8" refX="8" refY="4" orient="auto">'
@@ -182,16 +182,16 @@ def main():
     arguments = sys.argv[1:]
     is_check = "--check" in arguments
     roots = [argument for argument in arguments if argument != "--check"]
-    root = pathlib.Path(roots[0]) if roots else pathlib.Path(__file__).resolve().parent.parent
-    file = root / "docs" / "architecture.svg"
+    root = pathlib.Path(roots[0]) if roots else pathlib.Path(__file__).resolve().parents[2]
+    file = root / "docs" / "internals" / "architecture.svg"
     try:
         includes = read_includes(root)
-        rooms = rooms_of(includes)
-        drawn = draw(reduced(arrows_of(includes, rooms)))
+        folders = folders_of(includes)
+        drawn = draw(reduced(arrows_of(includes, folders)))
         if not is_check:
             file.write_text(drawn, encoding="utf-8")
         elif not file.is_file() or file.read_text(encoding="utf-8") != drawn:
-            raise Wrong(f"{file} is not what the includes make it: run docs/architecture.py")
+            raise Wrong(f"{file} is not what the includes make it: run docs/internals/architecture.py")
     except Wrong as wrong:
         print(wrong)
         return 1
