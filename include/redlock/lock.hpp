@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Lock: owning a resource, for the length of a scope.
+// Lock: scoped ownership of a resource.
 #pragma once
 
 #include <chrono>
@@ -30,32 +30,32 @@ template <class Transport, class Clock>
 inline constexpr bool is_held_by_scope<BasicLock<Transport, Clock>> = true;
 }
 
-/// Owns one lease: unlocks at the end of its scope. Move-only.
+/// Owns one lease and unlocks it at the end of its scope. Move-only.
 ///
-/// What each call does in each state (`held` includes renewing; `expired`: the validity has ended):
+/// The table shows each call in each state. "Held" includes renewing; "expired" means the validity is over.
 ///
-///   |             | held                 | expired or lost | unlocked or moved-from |
-///   |-------------|----------------------|-----------------|------------------------|
-///   | owns_lock() | true                 | false           | false                  |
-///   | remaining() | > 0                  | 0               | 0                      |
-///   | lost()      | not triggered        | triggered       | as it was; none when moved-from |
-///   | extend()    | a round              | errc::lost      | errc::lost             |
-///   | unlock()    | a round              | releases, errc::lost | errc::lost        |
-///   | detach()    | the hand-over        | empty           | empty                  |
-///   | destructor  | releases             | releases        | nothing                |
+///   |             | held            | expired or lost      | unlocked or moved-from |
+///   |-------------|-----------------|----------------------|------------------------|
+///   | owns_lock() | true            | false                | false                  |
+///   | remaining() | > 0             | 0                    | 0                      |
+///   | lost()      | not triggered   | triggered            | unchanged; an empty token if moved-from |
+///   | extend()    | extends         | errc::lost           | errc::lost             |
+///   | unlock()    | releases        | releases, errc::lost | errc::lost             |
+///   | detach()    | the Handoff     | empty                | empty                  |
+///   | destructor  | releases        | releases             | nothing                |
 ///
-/// One Lock may be used by several threads at once, but for moving and destroying it. It may outlive the
-/// Redlock it came from. In a forked child it owns nothing, and its calls fail with errc::invalid_argument.
+/// Thread-safe, except for moving and destroying. A Lock may outlive its Redlock. In a forked child it owns
+/// nothing, and its calls fail with errc::invalid_argument.
 template <class Transport, class Clock>
 class BasicLock {
     using ImplPtr = std::shared_ptr<detail::RedlockImpl<Transport, Clock>>;
     using LeasePtr = detail::Ref<detail::Lease<typename Clock::time_point>>;
 
    public:
-    /// Of the clock that leases are measured in.
+    /// A time point on the lease clock.
     using time_point = typename Clock::time_point;
 
-    /// Owns nothing; the other one is for the library.
+    /// Creates a Lock that owns nothing. The two-argument constructor is internal.
     BasicLock() noexcept;
     BasicLock(ImplPtr client, LeasePtr lease) noexcept;
     BasicLock(BasicLock&&) noexcept;
@@ -63,80 +63,84 @@ class BasicLock {
     BasicLock(const BasicLock&) = delete;
     BasicLock& operator=(const BasicLock&) = delete;
 
-    /// Sends the release and returns: a scope costs one round trip. What this process asks of the nodes after
-    /// that comes behind it. Keys whose release is not confirmed, or not sent because memory ran out, end by
-    /// the ttl. Waits for another thread that is about to send it, and for nodes only while a quarter of
-    /// Options::backlog such releases is under way, or where this is the last owner of its Redlock: at most
-    /// node_timeout.
+    /// Sends the release without waiting for replies, so a scope costs one round trip. Later requests from
+    /// this process are sent after it. If the release is not confirmed, or memory runs out, the keys expire
+    /// with their ttl. Waits for another thread that is about to send the release. Waits for the nodes, at
+    /// most node_timeout, only if a quarter of Options::backlog such releases are in flight, or if this Lock
+    /// is the last to outlive its Redlock.
     ~BasicLock();
 
-    /// The resource; of several, the first. Empty when moved-from.
+    /// Returns the first resource, or all of them. Empty if moved-from.
     [[nodiscard]] std::string_view resource() const noexcept;
     [[nodiscard]] std::span<const std::string> resources() const noexcept;
 
-    /// The value that proves ownership on the nodes. Keep it out of logs: whoever knows it can unlock.
+    /// Returns the value that proves ownership on the nodes. Keep it out of logs: anyone who knows it can
+    /// unlock.
     [[nodiscard]] const Token& token() const noexcept;
 
-    /// The number that the guarded resource checks; of several resources, that of the first. 0: without
-    /// fencing.
+    /// Returns the first resource's fencing token, which the guarded resource checks. 0 if fencing is off.
     [[nodiscard]] std::uint64_t fencing_token() const noexcept;
-    /// The fencing token of one of the resources; 0: it is none of them, or without fencing.
+    /// Returns the fencing token of `resource`. 0 if it is not part of this lock or fencing is off.
     [[nodiscard]] std::uint64_t fencing_token(std::string_view resource) const noexcept;
 
-    /// Whether the lease is held and valid at this moment. Local: no I/O, never blocks.
+    /// Returns true if the lease is held and still valid. Does no I/O and never blocks.
     [[nodiscard]] bool owns_lock() const noexcept { return remaining().count() > 0; }
     [[nodiscard]] explicit operator bool() const noexcept { return owns_lock(); }
 
-    /// The time left of the validity; 0 when there is none. Local: no I/O, never blocks.
+    /// Returns the validity that is left, or 0. Does no I/O and never blocks.
     [[nodiscard]] std::chrono::nanoseconds remaining() const noexcept;
 
-    /// When the validity ends unless it is extended, on the clock that leases are measured in.
+    /// Returns when the validity ends unless it is extended, on the lease clock.
     [[nodiscard]] time_point expires_at() const noexcept;
 
-    /// Triggered when the right to act ends other than by unlock(): the validity is over, by a local timer
-    /// that needs no network, or a quorum says that the lock is not ours. Callbacks run on a thread of the
-    /// library with none of its locks held; they may block and may call anything, the same Redlock too. A
-    /// slow one delays the other callbacks of this Lock, no renewal, and other Locks' by about 10 ms: those
-    /// of different Locks may run concurrently. They must not throw. No destructor of ours waits for one that
-    /// runs; that of its std::stop_callback does. Starts the background thread if it does not run yet; throws
-    /// std::system_error if it cannot. After the machine was suspended it comes within a second of the
-    /// resume; owns_lock() and remaining() are right at once.
+    /// Returns a token that is stopped when the lock is lost: it expired, or a quorum no longer has it.
+    /// unlock() does not trigger it. Expiry is detected by a local timer, without the network. After a system
+    /// suspend the token fires within a second of the resume; owns_lock() and remaining() are correct at
+    /// once. Starts the background thread if necessary, and throws std::system_error if that fails.
+    ///
+    /// Callbacks run on a library thread with no library mutex held. They may block and may call anything,
+    /// including this Redlock, but must not throw. Callbacks of different Locks may run concurrently. A slow
+    /// callback delays the other callbacks of this Lock, and those of other Locks by about 10 ms, but never a
+    /// renewal. Only the destructor of its std::stop_callback waits for a running callback; ours do not.
     [[nodiscard]] std::stop_token lost() const;
 
-    /// Makes the lease last `ttl` from now, if a quorum still holds it for us; one round trip, blocks at
-    /// most node_timeout, and connect_timeout more where connections have to be made for it. Success means
-    /// that it lasts that long, whatever other threads and renewal asked for before: extensions of one lease
-    /// come one after another, and the last one counts. errc::lost: a quorum says no, or the validity had
-    /// ended. errc::unknown: it may or may not have happened, the old deadline stands (lowered, where the new
-    /// one is sooner); or another extension was under way all that time, and nothing was sent.
-    /// errc::invalid_argument: a ttl that leaves no validity. Throws std::bad_alloc where memory runs out; it
-    /// may or may not have happened then.
+    /// Extends the lock to `ttl` from now, provided that a quorum still has it. Takes one round trip and
+    /// blocks at most node_timeout, plus connect_timeout if it has to connect. Extensions of one lease,
+    /// including renewals, run one at a time, and the last one sets the deadline.
+    /// - errc::lost: a quorum no longer has the lock, or the validity had already ended.
+    /// - errc::unknown: the extension may or may not have happened, or was never sent because another one was
+    ///   in progress the whole time. The old deadline stands, or the new one if it was sent and is earlier.
+    /// - errc::invalid_argument: `ttl` is too short to leave any validity.
+    /// - Throws std::bad_alloc if memory runs out; the extension may or may not have happened.
     [[nodiscard]] Result<void> extend(std::chrono::milliseconds ttl);
 
-    /// Deletes the keys on all nodes, and returns when a quorum has answered; blocks at most node_timeout,
-    /// and connect_timeout more where connections have to be made for it, as Redlock says. errc::lost: it was
-    /// not ours any more. errc::unknown: no quorum confirmed it, or memory ran out before it was sent; the
-    /// keys that are left end by the ttl. In every case this Lock owns nothing afterwards. Where a lock() of
-    /// this Redlock waits for the same resources it may be passed the lock, without a message: that succeeds
-    /// at once.
+    /// Releases the lock on all nodes and returns once a quorum has answered. Blocks at most node_timeout,
+    /// plus connect_timeout if it has to connect. If a lock() of the same Redlock is waiting for the same
+    /// resources, the lock may be passed on instead, which succeeds at once and sends nothing. Afterwards
+    /// this Lock owns nothing, whatever the result.
+    /// - errc::lost: the lock had already been lost.
+    /// - errc::unknown: no quorum confirmed the release, or memory ran out before it was sent. Any remaining
+    ///   keys expire with their ttl.
     Result<void> unlock() noexcept;
 
-    /// As extend() and unlock(), for coroutines; they need <redlock/async.hpp>. The Lock may be destroyed
-    /// meanwhile. An unlock that is cancelled is sent all the same. Once the Redlock is destroyed they end
-    /// with errc::cancelled; extend() and unlock() still work.
+    /// Coroutine versions of extend() and unlock(); include <redlock/async.hpp>. The Lock may be destroyed
+    /// while they run. A cancelled unlock is still sent. Once the Redlock is destroyed they fail with
+    /// errc::cancelled, whereas extend() and unlock() keep working.
     [[nodiscard]] Async<Result<void>> async_extend(std::chrono::milliseconds ttl, AsyncOptions options = {});
     [[nodiscard]] Async<Result<void>> async_unlock(AsyncOptions options = {});
 
-    /// Gives up ownership without unlocking: the keys stay until the ttl ends, or until the client that
-    /// adopts the hand-over unlocks. No round trip; blocks shortly when other threads are driving. The result
-    /// is empty when this Lock owns nothing, or its validity is over; keys that may be left are then
-    /// released. An extension that made the lease shorter may reach some node late. After one, the result has
-    /// no fencing tokens, so that the adopting client takes new ones; where fencing is off it is empty, and
-    /// this Lock goes on holding.
+    /// Gives up ownership without unlocking, so that another client can adopt the lock. The keys stay until
+    /// they expire or the adopter unlocks. Needs no round trip; blocks briefly if another thread is running
+    /// the I/O. If this Lock owns nothing or has expired, the result is empty and any remaining keys are
+    /// released.
+    ///
+    /// An extension that shortened the lease may still reach a node late. After such an extension the result
+    /// has no fencing tokens, so the adopter takes new ones. If fencing is off, the result is empty instead
+    /// and this Lock keeps holding.
     Handoff detach();
 
-    /// The vote of each node on the acquisition, including late votes. Blocks shortly when other threads are
-    /// driving.
+    /// Returns each node's vote on the acquisition, including late votes. Blocks briefly if another thread is
+    /// running the I/O.
     [[nodiscard]] std::vector<NodeReport> nodes() const;
 
    private:

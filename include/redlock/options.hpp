@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// What can be set, each with its unit, default, range and meaning of zero.
+// All options, each with its unit, default, range and meaning of zero.
 #pragma once
 
 #include <chrono>
@@ -17,15 +17,14 @@
 
 namespace redlock { inline namespace v0_3 {
 
-/// As LockOptions::wait: until the lock is got or a stop is requested.
+/// Means "no limit". As LockOptions::wait: wait until the lock is acquired or a stop is requested.
 inline constexpr std::chrono::milliseconds forever = std::chrono::milliseconds::max();
 
 namespace detail {
 
-/// A T as a member of options, with what g++ 12 needs to get right where users write a brace list of them. At
-/// -O3 it would warn that an inlined destructor of a std::function uses uninitialised memory. And within a
-/// co_await expression it moves members bit by bit, and then destroys both copies: one that is not where it
-/// was constructed owns nothing.
+/// Wraps an option member to work around two g++ 12 bugs with brace-initialized options. At -O3 it warns that
+/// an inlined std::function destructor uses uninitialized memory. Inside a co_await expression it copies
+/// members bitwise and then destroys both copies, so a Member that has changed address must own nothing.
 template <class T>
 struct Member : T {
     using T::T;
@@ -42,7 +41,8 @@ struct Member : T {
         T::operator=(static_cast<T&&>(other));
         return *this;
     }
-    // A T, and an object that is not const, would be taken for something to be called: never empty.
+    // Without these, a T or a non-const Member would be wrapped as a callable, and the copy would never be
+    // empty.
     Member(const T& other) : T(other) {}                  // NOLINT(google-explicit-*)
     Member(T& other) : T(std::as_const(other)) {}         // NOLINT(google-explicit-*)
     Member(T&& other) noexcept : T(std::move(other)) {}   // NOLINT(google-explicit-*)
@@ -72,171 +72,174 @@ struct Member : T {
 
 }  // namespace detail
 
-/// By whom a node is logged in to.
+/// The user and password for logging in to a node. Each has at most 16,384 bytes and no NUL.
 struct Credentials {
-    std::string user{};      ///< empty: the default user. At most 16,384 bytes, none of them NUL
-    std::string password{};  ///< the same; empty: there is no log-in, and there may be no user either
+    std::string user{};      ///< empty: the default user
+    std::string password{};  ///< empty: do not log in; `user` must then be empty too
 };
 
 using CredentialsFunction = std::function<Credentials(const Endpoint& node)>;
 
-/// How long to wait between two attempts: the delay before attempt n + 1 is drawn evenly from zero to
-/// min(cap, base × multiplier^(n-1)), so that contenders spread out (exponential backoff, full jitter).
+/// Sets the delay between attempts: exponential backoff with full jitter, so that contenders spread out. The
+/// delay before attempt n + 1 is uniform between zero and min(cap, base × multiplier^(n-1)).
 struct RetryPolicy {
-    /// Bound of the first delay; raised to twice the last round where that took longer. 1 ms to 1 h.
+    /// Upper bound of the first delay; raised to twice the last round's duration if that is more. 1 ms to 1
+    /// h.
     std::chrono::milliseconds base{25};
-    /// Bound of every delay. From base to 1 h.
+    /// Upper bound of every delay. From `base` to 1 h.
     std::chrono::milliseconds cap{500};
     /// Growth of the bound from one attempt to the next. 1 (constant) to 100.
     double multiplier = 2.0;
-    /// Attempts in one call; 0: as many as fit into LockOptions::wait.
+    /// Maximum number of attempts per call. 0: as many as fit into LockOptions::wait.
     std::uint32_t max_attempts = 0;
-    /// Replaces all of the above. Takes the number of attempts made and the last failure, and returns the
-    /// delay before the next attempt (0 or less: at once), or nothing to give up. It is also called where the
-    /// waiter expects a notice; a notice, and the end of the holder's lease, cut the delay short. Called on
-    /// the thread that called lock(), or where the coroutine that awaits async_lock() goes on, with no lock
-    /// held; it may take its time, and may call the same Redlock,
-    /// for the same resource too. lock() throws what it throws. While it runs, other waiters of this process
-    /// for the resource go first.
-    /// Empty: as above.
+    /// If set, replaces the fields above. Receives the number of attempts so far and the last failure.
+    /// Returns the delay before the next attempt (0 or less: retry at once), or nothing to give up. It is
+    /// called even if the waiter expects a notice; a notice or the end of the holder's lease cuts the delay
+    /// short.
+    ///
+    /// Runs on the thread that called lock(), or wherever the coroutine that awaits async_lock() resumes,
+    /// with no mutex held. It may block, and may call the same Redlock, even for the same resource. While it
+    /// runs, other waiters in this process go first. Its exceptions propagate out of lock().
     detail::Member<
         std::function<std::optional<std::chrono::milliseconds>(std::uint32_t attempts, const Failure& last)>>
         decide{};
 
-    /// Throws std::invalid_argument that names the field, its value and what is allowed.
+    /// Checks all fields. Throws std::invalid_argument naming the field, its value and the allowed range.
     void validate() const;
 };
 
 /// The options of one Redlock and all its locks.
 struct Options {
-    /// The deadline of a round: a node that has not answered by then has not voted. Should be small compared
-    /// with the ttl and large compared with a round trip. 1 ms to 1 min.
+    /// How long a round waits for a node's vote. Should be much shorter than the ttl and much longer than a
+    /// round trip. 1 ms to 1 min.
     std::chrono::milliseconds node_timeout{50};
-    /// Part of the ttl given up for clocks that run at different speeds. 0.01 covers about 5,000 ppm on
-    /// each side (ntpd slews at 500 ppm; chrony's default maxslewrate of 83,333 ppm is beyond it). 0 to 0.5.
+    /// Fraction of the ttl subtracted from the validity to allow for clock drift. 0.01 covers about 5,000 ppm
+    /// on each side (ntpd slews at 500 ppm; chrony's default maxslewrate of 83,333 ppm exceeds it). 0 to 0.5.
     double drift_factor = 0.01;
-    /// Given up besides, since Redis counts the ttl in whole milliseconds. 0 to 1 min.
+    /// Fixed amount subtracted on top of drift_factor, since Redis counts whole milliseconds. 0 to 1 min.
     std::chrono::milliseconds drift_floor{2};
-    /// Fencing tokens: on unless switched off. Off, the plain SET NX PX is sent and the token is 0. All
-    /// clients of one resource that use tokens must have it on.
+    /// Issues fencing tokens. If off, acquiring sends a plain SET NX PX and the fencing token is 0. If a
+    /// resource relies on fencing tokens, all its clients must have this on.
     bool fencing = true;
-    /// How long a node remembers a resource's fencing counter after its last use; longer than the leases, or
-    /// it may forget one that is held. 1 s to 10 years.
+    /// How long a node keeps a resource's fencing counter after its last use. Must be longer than any lease,
+    /// or the counter may expire while the lock is held. 1 s to 10 years.
     std::chrono::milliseconds fence_ttl = std::chrono::hours{24};
-    /// What follows the name of a resource in the keys of its counter and of its queue, as in
-    /// `{name}:redlock-fence`. All clients of a resource must have the same. 1 to 64 printable characters but
-    /// for blanks and braces; two different ones. A value at these keys that is not in our form is left
-    /// unchanged: a node with such a counter refuses, a node with such a queue notifies nobody.
+    /// Key suffixes of a resource's fencing counter and queue, as in `{name}:redlock-fence`. They must differ
+    /// from each other and be the same for all clients of a resource. 1 to 64 printable characters, without
+    /// spaces or braces. Foreign values at these keys are left alone: a node with a foreign counter refuses
+    /// the lock, and a node with a foreign queue sends no notices.
     std::string fence_suffix = "redlock-fence";
     std::string queue_suffix = "redlock-queue";
-    /// A node that restarted or was a replica less than this ago does not vote in acquires, since it may have
-    /// forgotten; docs/operations.md has the limits. Set it to the longest ttl in use where nodes do not
-    /// fsync always. A node that does not permit INFO does not vote either. A new server reports its uptime
-    /// in whole seconds, so one second less is counted. Where this machine's clocks differ, as after suspend,
-    /// the slower one counts. 0, or not set: off. Up to 1 year. Of a redis+sentinel:// node also a new master
-    /// does not vote for so long: with such a node it has to be set, 0 too, and should be the longest ttl in
-    /// use and 5 s more; see docs/sentinel.md.
+    /// How long a node is barred from voting on acquisitions after it restarted or was a replica, since it
+    /// may have forgotten locks. Set it to the longest ttl in use unless the nodes run with `appendfsync
+    /// always`; docs/operations.md lists the limits. 0 or unset: off. Up to 1 year.
+    /// - A node that does not permit INFO never votes while this is on.
+    /// - Servers report their uptime in whole seconds, so one second is deducted.
+    /// - If this machine's clocks disagree, as after a suspend, the slower one counts.
+    /// - A redis+sentinel:// node requires an explicit value, even 0, which also applies to each new master.
+    ///   Use the longest ttl plus 5 s; see docs/sentinel.md.
     std::optional<std::chrono::milliseconds> restart_quarantine{};
-    /// A release notifies a waiter, which need not poll. Off, or where a node does not permit pub/sub,
-    /// waiters use `retry` alone. All clients of a resource should have the same.
+    /// Makes a release notify a waiter, so that waiters need not poll. If off, or if a node does not permit
+    /// pub/sub, waiters rely on `retry`. All clients of a resource should agree on this.
     bool notify = true;
-    /// For how long calls of this Redlock that wait for the same resources pass the lock on among themselves,
-    /// without a message to the nodes, before waiters of other processes have their turn. 0: it is released
-    /// each time. Up to 1 min.
+    /// How long waiters in this Redlock may pass a lock on among themselves, without contacting the nodes,
+    /// before other processes get a turn. 0: release it every time. Up to 1 min.
     std::chrono::milliseconds pass_limit{50};
-    /// Between attempts of one call.
+    /// The delays between the attempts of one call.
     RetryPolicy retry{};
-    /// How long a connection may take to be made and logged in; all addresses of a host name together. A call
-    /// that has to wait for its first connections waits no longer. 1 ms to 1 h.
+    /// Time allowed for connecting and logging in, over all addresses of a host name. Also limits how long a
+    /// call waits for its first connections. 1 ms to 1 h.
     std::chrono::milliseconds connect_timeout{1000};
-    /// Bounds of the delay before a node that could not be reached, or has not answered a request since, is
-    /// tried again (it doubles, with jitter). 1 ms to 1 h.
+    /// Bounds of the delay before reconnecting to a node. The delay doubles, with jitter, until the node
+    /// answers a request again. 1 ms to 1 h.
     std::chrono::milliseconds reconnect_min{10};
     std::chrono::milliseconds reconnect_max{2000};
-    /// Requests that may be unanswered at one node; past it the node votes `timeout` unasked. 16 to
+    /// Maximum unanswered requests per node. Beyond that, the node is skipped and votes `timeout`. 16 to
     /// 1,000,000.
     std::uint32_t backlog = 4096;
-    /// Asynchronous calls that may be under way at once; past that one fails at once, with errc::unreachable.
-    /// 1 to 100,000,000.
+    /// Maximum concurrent asynchronous calls. Further calls fail at once with errc::unreachable. 1 to
+    /// 100,000,000.
     std::uint32_t async_calls = 1'000'000;
-    /// A thread of the Redlock's own always drives, from its construction on: for programs whose waiting
-    /// threads may be stopped, starved or throttled, and for asynchronous calls without a run(). It costs a
-    /// blocking call that would find nobody else driving two context switches.
+    /// Runs all I/O on a dedicated thread, started by the constructor. Use it if waiting threads may be
+    /// stopped, starved or throttled, or to make asynchronous calls without run(). Adds two context switches
+    /// to a blocking call that would otherwise run the I/O itself.
     bool io_thread = false;
-    /// The name that CLIENT LIST shows. No blanks or control characters; empty: no name is set.
+    /// The name shown by CLIENT LIST, without spaces or control characters. Empty: set no name.
     std::string client_name = "redlock";
-    /// Who holds the locks, as in "app1:4711": inspect() shows it to all clients. It is at the front of each
-    /// token, in the value of the keys. Up to 1,024 printable ASCII characters without blanks; empty: nobody
-    /// is named. If it has more than 87, other clients see its first 64, a digest, and its last 8.
+    /// Identifies the holder, such as "app1:4711". It is stored at the start of each token, and inspect()
+    /// shows it to all clients. Up to 1,024 printable ASCII characters without spaces; empty: anonymous. If
+    /// it is longer than 87, other clients see the first 64 characters, a digest and the last 8.
     std::string owner{};
-    /// Whether a node is asked at each login who it is and what it permits (INFO, CLIENT, SCRIPT, EVALSHA and
-    /// EVAL of scripts that do nothing); what it refuses for good is asked again after 10 minutes. Off,
-    /// nothing is sent but AUTH and SELECT, for proxies that hang up on such questions. Then: two URIs of one
-    /// server have two votes, which breaks exclusion, so be sure that there are none; a replica is noticed by
-    /// its READONLY; `restart_quarantine` must be 0; and a connection that was lost is not ended at the
-    /// server: a request that it delays past the release may leave a key until its ttl, which nobody holds.
+    /// Queries each node's identity and permissions at login (INFO, CLIENT, SCRIPT, and EVALSHA and EVAL of
+    /// no-op scripts). A permanently refused query is repeated after 10 minutes. Turn this off for proxies
+    /// that disconnect on such commands. The login then sends only AUTH and SELECT, and:
+    /// - Two URIs for one server get two votes, which breaks mutual exclusion. Make sure there are none.
+    /// - A replica is detected only by its READONLY error.
+    /// - `restart_quarantine` must be 0.
+    /// - A lost connection is not killed on the server. If it delivers a request after the release, an
+    ///   unowned key may remain until its ttl expires.
     bool ask_nodes = true;
-    /// How rediss:// and rediss+sentinel:// nodes are reached: openssl_tls() of <redlock/tls.hpp>. Needed
-    /// where there is one; other nodes are reached without TLS, whatever it is.
+    /// TLS settings, from openssl_tls() in <redlock/tls.hpp>. Required for rediss:// and rediss+sentinel://
+    /// nodes, and ignored for all others.
     std::shared_ptr<const Tls> tls{};
-    /// Gives user and password for each log-in: for passwords that are rotated, and tokens that expire. Where
-    /// it is set no URI may have a password, but for the sentinels', which it does not replace: of a
-    /// redis+sentinel:// node it is for the master alone. Endpoint::display() names every node, while host()
-    /// is empty for unix:// and redis+sentinel://. It is called anew for each connect to a node, also for the
-    /// connection for notices, on a thread of its own: it may take its time, and must be thread-safe, since
-    /// those of several nodes run at once. Of one node at most one call runs at a time. One that takes longer
-    /// than connect_timeout costs the node that connect, and is not made a second time while it lasts; what
-    /// it gives is used by a connect that begins within 10 min. What it throws is the reason in the node's
-    /// report, with the text of the exception: keep secrets out of that. It may still run when the Redlock is
-    /// destroyed, so it must own what it uses. A connection that is logged in stays so, whatever becomes of
-    /// its password, until the server ends it. Empty: the URIs have the passwords.
+    /// Supplies the user and password for each login, for rotating passwords and expiring tokens. If set, the
+    /// URIs must not contain passwords, except for the sentinels': the function covers only the master of a
+    /// redis+sentinel:// node. Identify the node by Endpoint::display(), because host() is empty for unix://
+    /// and redis+sentinel://.
+    /// - It is called for every connect, including the connection for notices, on a separate thread. It may
+    ///   block. Calls for different nodes run concurrently; calls for one node never overlap.
+    /// - If it takes longer than connect_timeout, that connect fails. Its late result is used by a connect
+    ///   that starts within 10 min.
+    /// - If it throws, the exception's text appears in the node's report, so keep secrets out of it.
+    /// - It may still be running after the Redlock is destroyed, so it must own everything it uses.
+    /// - A connection stays logged in until the server closes it, even if the password changes.
     detail::Member<CredentialsFunction> credentials{};
 
-    /// Is told what happens: attempts, locks and their loss, nodes, clocks. See Observer in
-    /// <redlock/events.hpp>, and log_to() of <redlock/observer.hpp>. Null: nobody is, which costs nothing.
+    /// Receives events about attempts, locks, losses, nodes and clocks. See Observer in <redlock/events.hpp>
+    /// and log_to() in <redlock/observer.hpp>. Null: no events and no overhead.
     std::shared_ptr<Observer> observer{};
 
-    /// The share of time for which this Redlock leaves a resource free if its own calls would keep it busy
-    /// without a gap. Clients that poll, by try_lock() or another library, succeed in about that share of
-    /// their attempts; the calls here lose as much throughput. 0 to 0.5; 0: no gaps.
+    /// Fraction of the time that this Redlock leaves a resource free if its own calls would otherwise keep it
+    /// busy. Clients that poll, with try_lock() or another library, succeed in about that fraction of their
+    /// attempts, and this Redlock loses as much throughput. 0 to 0.5; 0: no gaps.
     double poll_share = 0.125;
 
-    /// The same object for all: a temporary in every caller's frame makes g++ 12 warn at -O3.
+    /// Returns the default options. They are shared because a temporary makes g++ 12 warn at -O3.
     [[nodiscard]] static const Options& defaults();
 
-    /// Throws std::invalid_argument that names the field, its value and what is allowed.
+    /// Checks all fields. Throws std::invalid_argument naming the field, its value and the allowed range.
     void validate() const;
 };
 
 /// The options of one call of lock().
 struct LockOptions {
-    /// The lease asked of the nodes. More than the drift, up to 1 year.
+    /// The lease duration to request. Must exceed the drift; up to 1 year.
     std::chrono::milliseconds ttl = std::chrono::seconds{10};
-    /// How long to go on trying; a last attempt is cut short at its end. 0: one attempt. Up to 10 years;
-    /// `forever`: until a stop is requested.
+    /// How long to keep trying; an attempt still in progress at that point is cut short. 0: try once. Up to
+    /// 10 years, or `forever` to wait until a stop is requested.
     std::chrono::milliseconds wait{0};
-    /// Extend the lease in the background until it is unlocked.
+    /// Extends the lease in the background until it is unlocked.
     bool renew = false;
-    /// The longest that renewal may make a lease last, counted from its acquisition; then lost() is
-    /// triggered and it runs out. At least the ttl; `forever`: no limit.
+    /// Maximum total lifetime of a renewed lease, counted from acquisition. After that, lost() fires and the
+    /// lease expires. At least `ttl`; `forever`: no limit.
     std::chrono::milliseconds renew_limit = std::chrono::hours{1};
     /// Ends the wait at once when a stop is requested.
     detail::Member<std::stop_token> stop{};
-    /// How much of the wait may pass while no quorum of the nodes answers, from the beginning of the first
-    /// attempt that none answers, which this does not cut short. 0: that attempt is the last. Up to 10 years;
-    /// `forever`: all of the wait.
+    /// Gives up early if no quorum has answered for this long, counted from the start of the first unanswered
+    /// attempt. That attempt is never cut short. 0: give up after it. Up to 10 years; `forever`: use all of
+    /// `wait`.
     std::chrono::milliseconds wait_unreachable = forever;
 };
 
-/// Has a piece of work run soon, on a thread of its choice, as `post` of an event loop does. Thread-safe.
+/// Runs `work` soon on a thread of its choice, like an event loop's `post`. Must be thread-safe.
 using Executor = std::function<void(std::function<void()> work)>;
 
-/// How an asynchronous call goes on, see <redlock/async.hpp>.
+/// The options of one asynchronous call; see <redlock/async.hpp>.
 struct AsyncOptions {
-    /// Where the awaiting coroutine is resumed. It is called on whichever thread drives, so it must not take
-    /// long; where it throws, the coroutine is resumed on that thread. A coroutine whose work it drops stays
-    /// suspended, and keeps its lock, until it is destroyed. Empty: on the thread that calls Redlock::run(),
-    /// run_for() or poll(), or on that of Options::io_thread.
+    /// Resumes the awaiting coroutine. It is called on the thread that runs the I/O, so it must be quick; if
+    /// it throws, the coroutine resumes on that thread. If it drops the work, the coroutine stays suspended
+    /// and keeps its lock until it is destroyed. Empty: resume on the thread that calls Redlock::run(),
+    /// run_for() or poll(), or on the Options::io_thread.
     detail::Member<Executor> executor{};
 };
 

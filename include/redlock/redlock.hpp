@@ -27,7 +27,7 @@
 namespace redlock { inline namespace v0_3 {
 
 namespace detail {
-/// For <redlock/asio.hpp>: whether this Redlock drives the calls of the Lock, or the Lock owns nothing.
+/// True if `lock` came from `locks` or is empty. Used by <redlock/asio.hpp>.
 template <class Transport, class Clock>
 [[nodiscard]] bool is_driven_by(const BasicLock<Transport, Clock>& lock,
                                 const BasicRedlock<Transport, Clock>& locks) noexcept {
@@ -35,10 +35,11 @@ template <class Transport, class Clock>
 }
 }  // namespace detail
 
-/// What to lock: one resource, or up to 1,024 taken together, all or none. A name has 1 to 65,536 bytes, all
-/// names of a lock at most 1 MiB. Converts from a string, a brace list of strings and any range of strings.
+/// Names what to lock: one resource, or up to 1,024 that are acquired together, all or none. A name has 1 to
+/// 65,536 bytes, and all names of a lock total at most 1 MiB. Converts from a string, a brace list of strings
+/// or any range of strings.
 class Resources {
-    /// A name in a brace list: unlike a std::string it cannot be made of two pointers.
+    /// An element of a brace list. A std::string would mistake {"a", "b"} for a pair of iterators.
     struct Name {
         template <detail::StringLike String>
         Name(const String& name) : text{name} {}  // NOLINT(google-explicit-constructor)
@@ -50,95 +51,87 @@ class Resources {
     template <detail::StringLike String>
     Resources(const String& name) : names_{std::string{std::string_view{name}}} {}  // NOLINT
 
-    /// Several, as {"a", "b"}.
+    /// Several resources, such as {"a", "b"}.
     Resources(std::initializer_list<Name> names) {
         for (const Name& name : names) names_.emplace_back(name.text);
     }
 
-    /// Several, of any range of strings.
+    /// Several resources, from any range of strings.
     template <detail::RangeOf<std::string_view> Range>
     Resources(const Range& names) {  // NOLINT(google-explicit-constructor)
         for (const auto& name : names) names_.emplace_back(std::string_view{name});
     }
 
-    /// Their names, in order.
+    /// Returns the names, in order.
     [[nodiscard]] const std::vector<std::string>& names() const noexcept { return names_; }
 
    private:
     std::vector<std::string> names_;
 };
 
-/// Mutual exclusion between processes over N independent Redis or Valkey masters.
+/// Provides mutual exclusion between processes over N independent Redis or Valkey masters.
 ///
-/// Thread-safe, but for moving and destroying it: one Redlock serves all threads of a process. It connects
-/// when it is first used, and a node that is down or hung costs its vote and no time as long as a quorum
-/// answers.
+/// Thread-safe, except for moving and destroying: one Redlock serves all threads of a process. It connects on
+/// first use. As long as a quorum answers, a node that is down or hung loses its vote but causes no delay.
 ///
-///   | call       | blocks at most                      | fails with invalid_argument, or |
+///   | call       | blocks at most                      | errors besides invalid_argument |
 ///   |------------|-------------------------------------|---------------------------------|
-///   | try_lock() | node_timeout                        | contended, unreachable,         |
-///   |            |                                     | too_slow                        |
-///   | lock()     | the larger of wait and node_timeout | the same, cancelled             |
-///   | adopt()    | node_timeout; twice that by the     | lost, unknown, too_slow         |
-///   |            | token alone                         |                                 |
+///   | try_lock() | node_timeout                        | contended, unreachable, too_slow |
+///   | lock()     | the larger of wait and node_timeout | the same, and cancelled         |
+///   | adopt()    | node_timeout; twice that by token   | lost, unknown, too_slow         |
 ///   | inspect()  | node_timeout                        | –                               |
 ///   | nodes()    | node_timeout                        | –                               |
-///   | check()    | connect_timeout and node_timeout    | –                               |
-///   | destructor | node_timeout; twice that with an    | –                               |
-///   |            | observer; see ~BasicRedlock()       |                                 |
-///   | async_…()  | never                               | as above; it takes as long, and |
-///   |            |                                     | longer where thousands wait for |
-///   |            |                                     | their turn (see docs/async.md)  |
+///   | check()    | connect_timeout + node_timeout      | –                               |
+///   | destructor | node_timeout; twice that with an observer; see ~BasicRedlock() | –    |
 ///
-/// A call that finds fewer than a quorum of the nodes connected first waits for connections that are being
-/// made to nodes of which no trouble is known: the first call of a process, or one after the nodes have
-/// closed idle connections. That takes at most connect_timeout, and in lock() at most `wait`; its time as
-/// above, and the validity, count from then. The destructor does not wait for that.
+/// The async_…() calls never block. They fail in the same ways and take as long, or longer if thousands are
+/// queued (see docs/async.md).
 ///
-///   | state                  | every call                        | destructor                  |
-///   |------------------------|-----------------------------------|-----------------------------|
-///   | no quorum to be had    | as above                          | as above                    |
-///   | moved from             | errc::invalid_argument            | nothing                     |
-///   | in a forked child      | errc::invalid_argument; touches   | closes the child's copies   |
-///   |                        | nothing: make another one there   | of the sockets              |
-///   | its Locks outlive it   | –                                 | nothing; the last Lock's is |
-///   |                        |                                   | as above                    |
+/// If fewer than a quorum of nodes are connected, a call first waits for connects in progress to nodes with
+/// no known problem. That happens on first use and after the nodes have closed idle connections. It takes at
+/// most connect_timeout, and in lock() at most `wait`. The limits above and the validity count from the end
+/// of that wait. The destructor does not wait for connects.
 ///
-/// I/O needs no thread of its own: a waiting thread does it for all (but see Options::io_thread). A thread
-/// that is stopped while it processes replies, or holds a mutex of the library, delays the others until it
-/// runs again. A thread that is cancelled (pthread_cancel) within a call ends the process.
+/// - A moved-from Redlock fails every call with errc::invalid_argument.
+/// - So does a Redlock in a forked child: create a new one there. Its calls touch nothing, and its destructor
+///   closes the child's copies of the sockets.
+/// - If Locks outlive their Redlock, the destructor of the last Lock does the final waiting instead.
 ///
-/// Time is measured on `Clock`; nodes are reached through `Transport`. Where memory runs out, a call throws
-/// std::bad_alloc, and keys that it was granted end by their ttl; Lock::unlock() and destructors give up
-/// instead. Where memory runs out while a thread writes to the nodes and reads from them, for its own call or
-/// for others, the process ends (std::terminate), since no other thread would do this I/O.
+/// There is no I/O thread unless you set Options::io_thread: one of the waiting threads runs the I/O for all.
+/// A thread that is stopped while it processes replies or holds a library mutex delays the others until it
+/// resumes. Cancelling a thread (pthread_cancel) inside a call terminates the process.
+///
+/// `Clock` measures time, and `Transport` reaches the nodes. If memory runs out, a call throws std::bad_alloc
+/// and leaves any granted keys to expire; Lock::unlock() and destructors give up instead of throwing. If it
+/// runs out while a thread runs the I/O, the process terminates (std::terminate), because no other thread
+/// would take over.
 template <class Transport, class Clock>
 class BasicRedlock {
    public:
     using lock_type = BasicLock<Transport, Clock>;
 
-    /// Redlock{{"redis://a", "redis://b"}}, Redlock{"redis://a,redis://b"} or any range of URIs. Throws
-    /// std::invalid_argument for what can never work: no nodes, the same node twice, a bad URI, an option
-    /// out of its range; std::system_error where the process has no file descriptor left; std::logic_error if
-    /// the headers of hiredis do not match its library. Connects to nothing yet, and never blocks.
+    /// Creates a client for `nodes`: Redlock{{"redis://a", "redis://b"}}, Redlock{"redis://a,redis://b"} or
+    /// any range of URIs. Does not connect yet, and never blocks. Throws:
+    /// - std::invalid_argument: no nodes, a duplicate node, a bad URI or an option out of range.
+    /// - std::system_error: the process is out of file descriptors.
+    /// - std::logic_error: the hiredis headers do not match the hiredis library.
     explicit BasicRedlock(const Endpoints& nodes, const Options& options = Options::defaults());
 
-    /// For Redlock({"redis://a", "redis://b"}), which without this would copy a Redlock made of that list.
-    /// The empty pack keeps it from being an initializer-list constructor, which overload resolution tries
-    /// first: the second brace list is always the options, and g++ 12 would take `{.client_name = "x"}` for a
-    /// URI.
+    /// Accepts Redlock({"redis://a", "redis://b"}), which would otherwise try to copy a temporary Redlock.
+    /// The empty pack stops this from being an initializer-list constructor. Overload resolution tries those
+    /// first, and g++ 12 would then read options such as `{.client_name = "x"}` as a URI.
     template <class... Nothing>
-    // NOLINTNEXTLINE(google-explicit-constructor): a list of URIs is not turned into a Redlock unasked
+    // NOLINTNEXTLINE(google-explicit-constructor): it is explicit
     requires(sizeof...(Nothing) == 0) explicit BasicRedlock(std::initializer_list<Endpoints::Item> nodes,
                                                             const Nothing&... /*unused*/)
         : BasicRedlock{Endpoints{nodes}, Options::defaults()} {}
 
-    /// Redlock{"redis://a", "redis://b"}: strings and ranges, all taken together.
+    /// Combines several strings or ranges into one list of nodes: Redlock{"redis://a", "redis://b"}.
     template <detail::NodesLike... More>
     requires(sizeof...(More) > 0) explicit BasicRedlock(const Endpoints& nodes, const More&... more)
         : BasicRedlock{Endpoints::all_of({nodes, Endpoints{more}...}), Options::defaults()} {}
 
-    /// With a transport of your own, as in tests.
+    /// Uses a custom transport, for example in tests.
     explicit BasicRedlock(std::unique_ptr<Transport> transport, const Options& options = Options::defaults(),
                           Clock clock = {});
 
@@ -146,70 +139,74 @@ class BasicRedlock {
     BasicRedlock& operator=(BasicRedlock&& other) noexcept;
     BasicRedlock(const BasicRedlock&) = delete;
     BasicRedlock& operator=(const BasicRedlock&) = delete;
-    /// Calls that have begun on other threads go on, but a lock() that waits ends with errc::cancelled, and
-    /// so do asynchronous calls. Waits until their coroutines have suspended again or ended, and until no
-    /// other thread is inside an executor. Work that an executor does not start within node_timeout stays
-    /// queued, and may run later. Its Locks stay. Does not wait for a callback of lost(). If thousands of
-    /// releases are queued, it sends them for as long as a quorum confirms them, up to 20 node_timeouts more.
+    /// Cancels asynchronous calls and waiting lock() calls with errc::cancelled. Other calls in progress on
+    /// other threads run to completion, and existing Locks stay valid.
+    ///
+    /// Waits until the cancelled coroutines have suspended again or finished, and until no other thread is
+    /// inside an executor. Work that an executor does not start within node_timeout stays queued and may run
+    /// later. Does not wait for lost() callbacks. If thousands of releases are queued, keeps sending them
+    /// while a quorum confirms them, for up to 20 more node_timeouts.
     ~BasicRedlock();
 
-    /// One attempt: one round trip, whatever the number of nodes. If several clients ask at the same moment
-    /// and the votes split, it goes on within node_timeout, and one of them wins.
+    /// Tries once to acquire the lock. Takes one round trip, however many nodes there are. If simultaneous
+    /// clients split the vote, the call continues within node_timeout and one of them wins.
     [[nodiscard]] Result<lock_type> try_lock(const Resources& resources, std::chrono::milliseconds ttl);
 
-    /// Attempts until one succeeds, `wait` is over or a stop is requested. Between attempts it waits for the
-    /// notice of a release, and otherwise by Options::retry. Throws what RetryPolicy::decide throws, which
-    /// may also take longer than `wait`; and with `renew` std::system_error where no thread can be had for
-    /// it.
+    /// Acquires the lock, retrying until `wait` has elapsed or a stop is requested. Between attempts it waits
+    /// for a release notice, or else for the delay that Options::retry sets. A slow RetryPolicy::decide can
+    /// make it overrun `wait`. Throws:
+    /// - whatever RetryPolicy::decide throws.
+    /// - std::system_error: `renew` is set and the renewal thread cannot be started.
     [[nodiscard]] Result<lock_type> lock(const Resources& resources, const LockOptions& how = {});
 
-    /// Goes on holding what another Lock, here or in another process, gave up by detach(): verifies at a
-    /// quorum that its token still holds, and makes the lease last `ttl` from now. One round trip, blocks at
-    /// most node_timeout. errc::lost: a quorum says that it is not held by that token; errc::unknown: too
-    /// few answered.
+    /// Takes over a lock that was given up with Lock::detach(), in this process or another. Verifies that a
+    /// quorum still has the token, and extends the lease to `ttl` from now. Takes one round trip and blocks
+    /// at most node_timeout.
+    /// - errc::lost: a quorum says that this token does not hold the lock.
+    /// - errc::unknown: too few nodes answered.
     [[nodiscard]] Result<lock_type> adopt(const Handoff& handoff, std::chrono::milliseconds ttl);
 
-    /// The same, and renews it where that is asked for: then it throws std::system_error where no thread can
-    /// be had for that. Of the options ttl, renew and renew_limit count.
+    /// Like the overload above, and also renews the lease if LockOptions::renew is set. Uses only ttl, renew
+    /// and renew_limit of `how`. Throws std::system_error if the renewal thread cannot be started.
     [[nodiscard]] Result<lock_type> adopt(const Handoff& handoff, const LockOptions& how);
 
-    /// The same with the token alone, as another Redlock client may have handed it over. Where fencing is
-    /// on it gets a fencing token of its own: at most three round trips in all, blocks at most two
-    /// node_timeouts.
+    /// Takes over a lock by its token alone, for example from another Redlock library. If fencing is on, the
+    /// lock gets a new fencing token. Takes at most three round trips and blocks at most two node_timeouts.
     [[nodiscard]] Result<lock_type> adopt(const Resources& resources, const Token& token,
                                           std::chrono::milliseconds ttl);
     [[nodiscard]] Result<lock_type> adopt(const Resources& resources, const Token& token,
                                           const LockOptions& how);
 
-    /// The current state of a resource on the nodes; takes no lock and changes nothing. Waits for every node
-    /// that is connected, at most node_timeout.
+    /// Returns the current state of a resource on the nodes. Takes no lock and changes nothing. Waits for
+    /// every connected node, at most node_timeout.
     [[nodiscard]] Result<Inspection> inspect(std::string_view resource);
 
-    /// The health of each node now, in the order of the configuration: each is asked for its time. Waits for
-    /// every node that is connected, at most node_timeout. Empty when moved-from, and in a forked child. What
-    /// happens between two calls is for an Options::observer. It does not ask a connected node for its role
-    /// again; check() does.
+    /// Returns the current health of each node, in configuration order. Sends TIME to every connected node
+    /// and waits at most node_timeout. Unlike check(), it does not query their roles again. To see what
+    /// happens between calls, use Options::observer. The result is empty if moved-from or in a forked child.
     [[nodiscard]] std::vector<NodeStatus> nodes();
 
-    /// What it was made with; the defaults when moved-from.
+    /// Returns the options given to the constructor, or the defaults if moved-from.
     [[nodiscard]] const Options& options() const noexcept;
 
-    /// Whether the nodes are set up as the library needs them: connections, roles, eviction, durability,
-    /// clocks, versions, rights, latencies. With the name of a resource the rights to its keys are checked
-    /// too. Takes no lock and changes nothing: it reads, and probes rights by requests that do nothing, at
-    /// keys and on a channel with random names; a right that is missing is an entry in the server's ACL LOG.
-    /// About thirty requests per node, all at once; blocks at most connect_timeout and node_timeout together,
-    /// and two round trips where all nodes answer. Thread-safe, beside all other calls. What is wrong is in
-    /// the report, see CheckReport::is_fit(): that the Result has a value says only that the nodes were
-    /// asked. It fails only with invalid_argument.
+    /// Checks that the nodes are set up correctly: connections, roles, eviction, durability, clocks,
+    /// versions, permissions and latencies. Given a `resource`, also checks the permissions on its keys.
+    /// Problems are listed in the report, so test CheckReport::is_fit(); the call itself fails only with
+    /// errc::invalid_argument.
+    ///
+    /// Takes no lock and changes nothing. It probes permissions with no-op requests on random key and channel
+    /// names, so each missing permission shows up in the server's ACL LOG. Pipelines about thirty requests
+    /// per node. Takes two round trips if all nodes answer, and blocks at most connect_timeout +
+    /// node_timeout. May run concurrently with any other call.
     [[nodiscard]] Result<CheckReport> check(std::string_view resource = {});
 
     // ---- asynchronous: these need <redlock/async.hpp>, which describes them ------------------------
 
-    /// As try_lock(), lock() and adopt(), for coroutines: `co_await locks.async_lock("a", how)`. The names
-    /// are copied. Where too many calls are under way (Options::async_calls) it fails with errc::unreachable,
-    /// and where the validity was over before the coroutine went on with errc::too_slow. The destructor of a
-    /// Lock from these never blocks. An adoption that is given up leaves the keys: it can be tried again.
+    /// Coroutine versions of try_lock(), lock() and adopt(): `co_await locks.async_lock("a", how)`. They copy
+    /// the names. The destructor of a Lock that they return never blocks. An abandoned adoption leaves the
+    /// keys in place, so you can retry it. Additional errors:
+    /// - errc::unreachable: too many calls are in progress (Options::async_calls).
+    /// - errc::too_slow: the validity ran out before the coroutine resumed.
     [[nodiscard]] Async<Result<lock_type>> async_try_lock(const Resources& resources,
                                                           std::chrono::milliseconds ttl,
                                                           AsyncOptions options = {});
@@ -220,28 +217,27 @@ class BasicRedlock {
     [[nodiscard]] Async<Result<lock_type>> async_adopt(const Resources& resources, const Token& token,
                                                        const LockOptions& how, AsyncOptions options = {});
 
-    // ---- driving asynchronous calls ----------------------------------------------------------------
+    // ---- running the I/O ---------------------------------------------------------------------------
 
-    /// Does the I/O, and resumes the coroutines whose calls have ended, until a stop is requested or the
-    /// Redlock is destroyed. Several threads may do that at once. Without any of run(), run_for(), poll(),
-    /// sync_wait() and Options::io_thread no coroutine goes on, unless it has an executor and a blocking call
-    /// does the I/O: what was locked ends by its ttl then, and lost() tells it in time.
+    /// Runs the I/O and resumes coroutines whose calls have finished, until a stop is requested or the
+    /// Redlock is destroyed. Several threads may call it at once. Coroutines need one of run(), run_for(),
+    /// poll(), sync_wait() or Options::io_thread. Otherwise they resume only if they have an executor and a
+    /// blocking call runs the I/O; their locks expire, and lost() still fires on time.
     void run(const std::stop_token& stop);
-    /// The same, for that long at most. Takes any duration, `forever` too.
+    /// Like run(), but returns after `time` at the latest. Accepts any duration, including `forever`.
     void run_for(detail::AnyDuration time);
 
-    /// For an event loop: does all that can be done now, resumes the coroutines whose calls have ended, and
-    /// never waits.
+    /// Does the I/O that is ready and resumes coroutines whose calls have finished. Never waits. Call it from
+    /// your event loop.
     void poll();
-    /// poll() will not be called any more, or not for a while: what is left to do is done without it.
+    /// Tells the library that you have stopped calling poll(), so that it finishes the remaining work itself.
     void end_polling() noexcept;
-    /// A file descriptor that is readable when poll() has something to do; the same always, whatever
-    /// reconnects. It belongs to the Redlock: wait for it, and do nothing else with it. Blocks shortly when
-    /// other threads are driving. Throws std::system_error where the process has no file descriptor left. -1:
-    /// the Transport has none.
+    /// Returns a file descriptor that is readable whenever poll() has work, or -1 if the Transport has none.
+    /// It stays the same across reconnects. The Redlock owns it: only wait on it. Blocks briefly if another
+    /// thread is running the I/O. Throws std::system_error if the process is out of file descriptors.
     [[nodiscard]] int native_handle();
-    /// When poll() is to be called at the latest, as of the end of the last one, for a loop that waits with
-    /// timers of its own; native_handle() is readable by then too. Nothing: there is no such time.
+    /// Returns the latest time for the next poll(), as computed by the previous one, or nothing if there is
+    /// no deadline. Meant for loops with their own timers; native_handle() also becomes readable by then.
     [[nodiscard]] std::optional<std::chrono::steady_clock::time_point> next_deadline() const;
 
    private:

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-// The result of an operation: a value, or a Failure with a report of each node.
+// The result of an operation: a value, or a Failure with a report from each node.
 //
-// Result<T> is a small type of our own so that it is the same whatever -std a translation unit uses.
+// Result<T> is our own type, not std::expected, so that it is the same under every -std flag.
 #pragma once
 
 #include <chrono>
@@ -18,7 +18,7 @@
 
 namespace redlock { inline namespace v0_3 {
 
-/// Why an operation did not succeed. The table in docs/guide.md has the same texts, and says what to do.
+/// The reason why an operation failed. The error table in the guide says what to do about each.
 enum class errc : std::uint8_t {
     contended = 1,     ///< another holds it, or the votes were split
     unreachable,       ///< too few nodes could vote: they are down, late or refuse
@@ -30,19 +30,19 @@ enum class errc : std::uint8_t {
     fenced,            ///< the guarded resource has seen a larger token
 };
 
-/// The answer of one node in one round, or why there is none.
+/// One node's answer in one round, or the reason why it gave none.
 enum class Vote : std::uint8_t {
-    pending,      ///< it has not answered yet
+    pending,      ///< no answer yet
     granted,      ///< yes
-    denied,       ///< no: the resource is held by another, or is not ours
-    absent,       ///< no: the key is not there (extend and release only)
-    timeout,      ///< it did not answer in time, or has so much unanswered that it was not asked
-    unreachable,  ///< there is no connection, or it ended before the answer came
-    refused,      ///< it answered with an error, with rubbish, or is no master
-    quarantined,  ///< it may have forgotten a lock: it restarted, was a replica, or does not say
+    denied,       ///< no: the key holds another client's token
+    absent,       ///< no: the key does not exist (extend and release only)
+    timeout,      ///< the node was too slow, or was skipped because its backlog is full
+    unreachable,  ///< there is no connection, or it closed before the answer arrived
+    refused,      ///< the node sent an error or a malformed reply, or is not a master
+    quarantined,  ///< the node may have forgotten locks: it restarted, was a replica, or does not permit INFO
 };
 
-/// Its name, as it is written in code.
+/// Returns the enumerator's name.
 [[nodiscard]] constexpr std::string_view to_string(errc code) noexcept {
     switch (code) {
         case errc::contended: return "contended";
@@ -83,7 +83,7 @@ class ErrorCategory final : public std::error_category {
 
 }  // namespace detail
 
-/// The category of every redlock::errc. Thread-safe.
+/// Returns the category of every redlock::errc. Thread-safe.
 [[nodiscard]] const std::error_category& error_category() noexcept;
 
 [[nodiscard]] inline std::error_code make_error_code(errc code) noexcept {
@@ -97,35 +97,34 @@ struct std::is_error_code_enum<redlock::errc> : std::true_type {};
 
 namespace redlock { inline namespace v0_3 {
 
-/// One node's part in one round.
+/// Describes how one node answered in one round.
 struct NodeReport {
     std::string endpoint;  ///< the URI, without its password
     Vote vote = Vote::pending;
-    std::string detail;  ///< the node's own text, or why there is none; may be empty
-    /// From the start of the round to the node's answer, which may be an error; 0: there is none, as for one
-    /// that is unreachable, late, or was not asked.
+    std::string detail;  ///< the node's message, or the reason why it did not answer; may be empty
+    /// Time from the start of the round to the node's answer, even an error. 0 if the node was unreachable,
+    /// late or not asked.
     std::chrono::microseconds latency{0};
 };
 
-/// Why an operation failed, as text for people and values for code.
+/// Explains why an operation failed, both as text and as values.
 class Failure {
    public:
     explicit Failure(errc code, std::string what = {}, std::vector<NodeReport> nodes = {})
         : code_{code}, what_{std::move(what)}, nodes_{std::move(nodes)} {}
 
-    /// What kind of failure it is.
+    /// Returns the kind of failure.
     [[nodiscard]] errc code() const noexcept { return code_; }
 
-    /// One report per node, in the order of the configuration; empty when no node was asked.
+    /// Returns one report per node, in configuration order. Empty if no node was asked.
     [[nodiscard]] const std::vector<NodeReport>& nodes() const noexcept { return nodes_; }
 
-    /// How many attempts were made before giving up; 0 when none was.
+    /// Returns how many attempts were made before giving up, which may be 0.
     [[nodiscard]] std::uint32_t attempts() const noexcept { return attempts_; }
     void set_attempts(std::uint32_t attempts) noexcept { attempts_ = attempts; }
 
-    /// The longest time any holder has left, as the nodes that denied reported it. None when no node said, as
-    /// after a wait with fencing off, and when the key on one of them has no ttl, which that node's report
-    /// says.
+    /// Returns the longest remaining ttl that a denying node reported. Empty if no node reported one, as
+    /// after a wait with fencing off, or if the key on some node has no ttl; that node's report then says so.
     [[nodiscard]] std::optional<std::chrono::milliseconds> holder_remaining() const noexcept {
         return holder_remaining_;
     }
@@ -138,17 +137,17 @@ class Failure {
     [[nodiscard]] bool is_split() const noexcept { return is_split_; }
     void set_split(bool is_split) noexcept { is_split_ = is_split; }
 
-    /// Adds a detail to each node's report that has none.
+    /// Sets the detail of each node report that has none yet.
     void add_details(const std::vector<std::string>& words);
 
-    /// One line of printable text: the code, what it was about, and what each node said.
+    /// Returns one printable line: the code, the context, and what each node said.
     [[nodiscard]] std::string message() const;
 
-    /// The code alone, in error_category().
-    // NOLINTNEXTLINE(google-explicit-constructor): it is an error code with more to say
+    /// Converts to the bare code, in error_category().
+    // NOLINTNEXTLINE(google-explicit-constructor): a Failure is an error code with details
     operator std::error_code() const noexcept { return make_error_code(code_); }
 
-    /// Whether that is its code.
+    /// Compares only the code.
     friend bool operator==(const Failure& failure, errc code) noexcept { return failure.code_ == code; }
 
    private:
@@ -165,7 +164,7 @@ class Error : public std::system_error {
    public:
     explicit Error(Failure failure);
 
-    /// The message of the failure; the failure; and its reports of the nodes.
+    /// Return the failure's message, the failure itself, and its node reports.
     [[nodiscard]] const char* what() const noexcept override { return text_.c_str(); }
     [[nodiscard]] const Failure& failure() const noexcept { return failure_; }
     [[nodiscard]] const std::vector<NodeReport>& nodes() const noexcept { return failure_.nodes(); }
@@ -177,20 +176,19 @@ class Error : public std::system_error {
 
 namespace detail {
 
-/// A type whose destructor releases something, such as a lock: useful only as a named variable.
+/// True for a RAII type such as Lock, which must be kept in a named variable.
 template <class T>
 inline constexpr bool is_held_by_scope = false;
 
-/// The Failure of a call that must not throw when memory has run out. Needs no memory itself.
+/// Returns the Failure that noexcept calls report if memory runs out. Does not allocate.
 [[nodiscard]] inline Failure out_of_memory() noexcept { return Failure{errc::unknown, "out of memory"}; }
 
 }  // namespace detail
 
-/// A T, or the Failure that stands in its place. Reading the one that is not there is undefined, except
-/// by value(), which throws.
+/// Holds either a T or a Failure. Accessing the wrong one is undefined behavior, except that value() throws.
 ///
-/// One that may hold a lock cannot be tested as a temporary: what follows `if (locks.try_lock("a", 5s))`
-/// would run without the lock. Name it: `if (auto lock = locks.try_lock("a", 5s))`.
+/// Testing a temporary that holds a lock does not compile, because the body of `if (locks.try_lock("a", 5s))`
+/// would run unlocked. Write `if (auto lock = locks.try_lock("a", 5s))`.
 template <class T>
 class Result {
    public:
@@ -199,25 +197,25 @@ class Result {
     // NOLINTNEXTLINE(google-explicit-constructor)
     Result(Failure failure) : failure_{std::move(failure)} {}
 
-    /// Whether there is a value.
+    /// Returns true if there is a value.
     [[nodiscard]] bool has_value() const& noexcept { return value_.has_value(); }
     [[nodiscard]] explicit operator bool() const& noexcept { return has_value(); }
     bool has_value() const&& requires(detail::is_held_by_scope<T>) = delete;          // give it a name
     explicit operator bool() const&& requires(detail::is_held_by_scope<T>) = delete;  // give it a name
 
-    /// The value, which must be there.
+    /// Returns the value. Precondition: has_value().
     [[nodiscard]] T& operator*() & noexcept { return *value_; }
     [[nodiscard]] const T& operator*() const& noexcept { return *value_; }
     [[nodiscard]] T&& operator*() && noexcept { return *std::move(value_); }
     [[nodiscard]] T* operator->() noexcept { return &**this; }
     [[nodiscard]] const T* operator->() const noexcept { return &**this; }
 
-    /// The value. Throws redlock::Error with the failure's detail when there is none.
+    /// Returns the value, or throws the failure as a redlock::Error.
     [[nodiscard]] T& value() & { return check(), **this; }
     [[nodiscard]] const T& value() const& { return check(), **this; }
     [[nodiscard]] T&& value() && { return check(), *std::move(*this); }
 
-    /// Why there is none, which must be so.
+    /// Returns the failure. Precondition: !has_value().
     [[nodiscard]] Failure& error() & noexcept { return *failure_; }
     [[nodiscard]] const Failure& error() const& noexcept { return *failure_; }
     [[nodiscard]] Failure&& error() && noexcept { return *std::move(failure_); }
@@ -228,7 +226,7 @@ class Result {
     }
 
     std::optional<T> value_;
-    std::optional<Failure> failure_;  ///< one of the two
+    std::optional<Failure> failure_;  ///< set if and only if value_ is empty
 };
 
 /// Success, or a Failure.
@@ -239,16 +237,16 @@ class Result<void> {
     // NOLINTNEXTLINE(google-explicit-constructor)
     Result(Failure failure) : failure_{std::move(failure)} {}
 
-    /// Whether it succeeded.
+    /// Returns true on success.
     [[nodiscard]] bool has_value() const noexcept { return !failure_.has_value(); }
     [[nodiscard]] explicit operator bool() const noexcept { return has_value(); }
 
-    /// Throws redlock::Error with the failure's detail unless it succeeded.
+    /// Throws the failure, if any, as a redlock::Error.
     void value() const {
         if (!has_value()) throw Error{error()};
     }
 
-    /// Why it did not, which must be so.
+    /// Returns the failure. Precondition: !has_value().
     [[nodiscard]] Failure& error() & noexcept { return *failure_; }
     [[nodiscard]] const Failure& error() const& noexcept { return *failure_; }
     [[nodiscard]] Failure&& error() && noexcept { return *std::move(failure_); }
