@@ -2,7 +2,7 @@
 # One program per file: examples/tour.cpp becomes the target example_tour and the program tour.
 file(GLOB sources CONFIGURE_DEPENDS "*.cpp")
 
-# Those that need what is not installed are left out.
+# Skip the examples whose dependencies are not installed.
 find_path(REDLOCK_LIBUV_INCLUDE uv.h)
 find_library(REDLOCK_LIBUV_LIBRARY uv)
 mark_as_advanced(REDLOCK_LIBUV_INCLUDE REDLOCK_LIBUV_LIBRARY)
@@ -35,7 +35,7 @@ if(TARGET example_metrics)
   target_link_libraries(example_metrics PRIVATE redlock::prometheus prometheus-cpp::pull)
 endif()
 
-redlock_use_libpq(example_fencing) # without it, the example is about Redis alone
+redlock_use_libpq(example_fencing) # without libpq, the example uses only Redis
 
 if(REDLOCK_BUILD_TESTS)
   add_test(NAME readme COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/check_readme.sh")

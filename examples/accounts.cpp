@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-// A TCP server on Asio, one thread, any number of instances:  accounts URI,URI,... PORT
+// A single-threaded TCP server on Asio; run any number of instances:  accounts URI,URI,... PORT
 //
-// Each line is a request, "ACCOUNT AMOUNT": booked while the account is locked, so that no two instances book
-// on one account at a time; thousands of connections may wait meanwhile. Try it:  printf 'alice 5\nbob 7\n' |
-// nc localhost PORT
+// Each line is a request, "ACCOUNT AMOUNT". The server books it while it holds the account's lock, so no two
+// instances book on one account at a time. Thousands of connections can wait meanwhile.
+// Try it:  printf 'alice 5\nbob 7\n' | nc localhost PORT
 
 #include <asio/awaitable.hpp>
 #include <asio/buffer.hpp>
@@ -34,14 +34,14 @@ using asio::use_awaitable;
 using asio::ip::tcp;
 using namespace std::chrono_literals;
 
-/// Stands for the database that the instances share.
+/// Stands in for the database that the instances share.
 std::map<std::string, long> balances;
 
 // [book]
 asio::awaitable<std::string> book(redlock::asio::Redlock& locks, std::string account, long amount) {
     auto lock = co_await locks.async_lock("account/" + account, {.ttl = 10s, .wait = 5s}, use_awaitable);
     if (!lock) co_return "busy: " + lock.error().message();
-    balances[account] += amount;  // with lock->fencing_token(), where the database checks it
+    balances[account] += amount;  // pass lock->fencing_token() if the database checks it
     co_return account + " has " + std::to_string(balances[account]);
 }
 // [book end]
@@ -61,7 +61,7 @@ asio::awaitable<void> serve(redlock::asio::Redlock& locks, tcp::socket client) {
             answer += '\n';
             co_await asio::async_write(client, asio::buffer(answer), use_awaitable);
         }
-    } catch (const std::system_error&) {  // the client has ended the connection
+    } catch (const std::system_error&) {  // the client closed the connection
     }
 }
 

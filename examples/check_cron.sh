@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: Apache-2.0
 # Checks how examples/cron handles its jobs and signals:  check_cron.sh PROGRAM
-# Starts a redis-server of its own; $REDIS_SERVER chooses another program.
+# Starts its own redis-server; set $REDIS_SERVER to use another binary.
 set -euo pipefail
 
 # shellcheck source=examples/check_parts.sh
@@ -9,11 +9,11 @@ source "$(dirname -- "${BASH_SOURCE[0]}")/check_parts.sh"
 
 program=$1
 has_failed_twice() { [[ $(grep -c 'the job failed: ended with status 3' "$directory/failing.log") -ge 2 ]]; }
-# Whether SIGINT is no longer caught.
+# Succeeds if the program has stopped catching SIGINT.
 is_by_default() { ((16#$(sed -n 's/^SigCgt:[[:space:]]*//p' "/proc/$cron/status") & 1 << 1)) && return 1 || return 0; }
 has_ended() { ! kill -0 "$1" 2>/dev/null; }
 
-# start <name> <job>: sets `cron`; its output is in <name>.log.
+# start <name> <job>: starts the program, sets `cron` to its pid and sends its output to <name>.log.
 start() {
     "$program" "unix://$directory/node.sock" "$1" "$2" >"$directory/$1.log" 2>&1 &
     cron=$!

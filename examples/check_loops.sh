@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: Apache-2.0
-# Runs the examples that use the event loop of somebody else:  check_loops.sh PROGRAM...
-# Starts three redis-servers of its own; $REDIS_SERVER chooses another program.
+# Runs the examples that plug into an external event loop:  check_loops.sh PROGRAM...
+# Starts three redis-servers; set $REDIS_SERVER to use another binary.
 set -euo pipefail
 
 # shellcheck source=examples/check_parts.sh
@@ -16,7 +16,7 @@ expect() {
     grep -q "$2" "$directory/output.log" || fail "$(basename -- "$1") does not say '$2'"
 }
 
-# book <request>...: sends the lines to the server of the example accounts, and prints what it answers.
+# book <request>...: sends the lines to the accounts example and prints its replies.
 book() {
     local port connection answer
     port=$(sed -n 's/^listening on port //p' "$directory/accounts.log")

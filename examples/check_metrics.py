@@ -1,11 +1,11 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""Lets a real Prometheus watch examples/metrics. Every query of the dashboard must return data, and so must
+"""Lets a real Prometheus scrape examples/metrics. Every query of the dashboard must return data, and so must
 every library series in the alerting rules.
 
   check_metrics.py PROGRAM
 
-Ends with 77 where there is no prometheus. $REDIS_SERVER chooses another server.
+Exits with 77 if prometheus is not installed. Set $REDIS_SERVER to use another server binary.
 """
 
 import json
@@ -33,7 +33,7 @@ def free_port():
 
 
 def fetch(url):
-    """The body; nothing where nobody answers yet."""
+    """Returns the response body, or nothing if the server does not answer yet."""
     try:
         with urllib.request.urlopen(url, timeout=5) as reply:
             return reply.read().decode()
@@ -42,7 +42,7 @@ def fetch(url):
 
 
 def queries():
-    """Title of the panel and expression, for a scrape every half second."""
+    """Yields each panel's title and expression, adapted to a scrape every half second."""
     dashboard = json.loads((HERE / "metrics" / "dashboard.json").read_text(encoding="utf-8"))
     for panel in dashboard["panels"]:
         for target in panel["targets"]:
@@ -53,7 +53,7 @@ def queries():
 
 
 def values_of(prometheus, expression):
-    """The numbers that Prometheus gives; NaN is none."""
+    """Returns the values of a Prometheus query, without NaNs."""
     body = fetch(f"{prometheus}/api/v1/query?" + urllib.parse.urlencode({"query": expression}))
     result = json.loads(body)["data"]["result"] if body else []
     return [value for value in (series["value"][1] for series in result) if value != "NaN"]
@@ -66,7 +66,7 @@ def await_all(prometheus):
         waiting = [(title, expression) for title, expression in waiting if not values_of(prometheus, expression)]
         if waiting and time.monotonic() > end:
             sys.exit("FAILED: no data for\n" + "\n".join(f"  {title}: {expression}" for title, expression in waiting))
-        time.sleep(0.1)  # between two looks
+        time.sleep(0.1)  # poll interval
 
 
 def start(processes, log, *words):

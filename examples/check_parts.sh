@@ -1,11 +1,11 @@
 # shellcheck shell=bash
 # SPDX-License-Identifier: Apache-2.0
-# What the checks of the examples share; they source it. Everything is in $directory, and ends with the script.
+# Helpers that the example checks source. All files go into $directory, which is removed on exit.
 
 directory=$(mktemp -d /tmp/redlock.XXXXXX)
 pids=()
 clean_up() {
-    exec 2>/dev/null # the shell would report how each of them ended
+    exec 2>/dev/null # silences the shell's report of each killed process
     [[ ${#pids[@]} -eq 0 ]] || kill -KILL "${pids[@]}" || true
     wait
     rm -rf -- "$directory"
@@ -29,7 +29,7 @@ await() {
     fail "$what"
 }
 
-# start_servers <name>...: on $directory/<name>.sock; $REDIS_SERVER chooses another program.
+# start_servers <name>...: each listens on $directory/<name>.sock. $REDIS_SERVER overrides the binary.
 start_servers() {
     local server node
     server=${REDIS_SERVER:-$(command -v redis-server || command -v valkey-server)}

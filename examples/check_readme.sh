@@ -1,16 +1,17 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: Apache-2.0
-# Checks that code in the documents is that of the examples, which are compiled. The block of code after the line
+# Checks that the code in the documents matches the examples, which are compiled. The code block after the
+# line
 #   <!-- examples/FILE.cpp NAME -->
 # must equal the lines of that file between "// [NAME]" and "// [NAME end]", without their indentation.
 set -euo pipefail
 
 cd -- "$(dirname -- "${BASH_SOURCE[0]}")/.."
 
-# The first block of code after line $2 of the document $1.
+# Prints the first code block after line $2 of the document $1.
 block_of() { awk -v after="$2" 'NR > after && /^```/ { if (inside) exit; inside = 1; next } inside' "$1"; }
 
-# The region $2 of the file $1, without the indentation of its first line.
+# Prints the region $2 of the file $1, without the indentation of its first line.
 region() {
     awk -v begin="// [$2]" -v end="// [$2 end]" '
         index($0, end) { exit }

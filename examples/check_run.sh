@@ -1,16 +1,16 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: Apache-2.0
-# Checks examples/run.sh when it runs twice at once, cannot write its checkout, is killed with -9, and when Docker
-# fails:  check_run.sh QUICKSTART CRON
-# The arguments are the built programs. Scripts replace cmake and docker, to show how run.sh uses them.
+# Checks examples/run.sh when it runs twice at once, cannot write to its checkout or is killed with -9, and
+# when Docker fails:  check_run.sh QUICKSTART CRON
+# The arguments are the built programs. Stub scripts replace cmake and docker, to show how run.sh uses them.
 set -euo pipefail
 
 source_dir=$(cd -- "$(dirname -- "${BASH_SOURCE[0]}")/.." && pwd)
 # shellcheck source=examples/check_parts.sh
 source "$(dirname -- "${BASH_SOURCE[0]}")/check_parts.sh"
 
-# The files /proc/PID/cmdline of the processes that this script started and that still run: all of them name the
-# directory. (If one of them ends meanwhile, grep fails, but still lists the others.)
+# Lists /proc/PID/cmdline for each running process that this script started; they all name the directory. If
+# one exits meanwhile, grep fails but still lists the others.
 running() { grep -lsF -- "$directory/tmp/" /proc/[0-9]*/cmdline || true; }
 clean_up() {
     local file
@@ -25,7 +25,7 @@ cp -- "$source_dir/examples/run.sh" "$directory/checkout/examples"
 cp -- "$1" "$directory/bin/built-quickstart"
 cp -- "$2" "$directory/bin/built-cron"
 
-# Takes some time, as a build does, and fails if another one is running in the same directory.
+# A stub for cmake. It takes some time, like a build, and fails if another build runs in the same directory.
 cat >"$directory/bin/cmake" <<'EOF'
 #!/usr/bin/env bash
 set -e
@@ -46,7 +46,7 @@ chmod 1777 "$directory/tmp"
 export PATH=$directory/bin:$PATH TMPDIR=$directory/tmp
 run=$directory/checkout/examples/run.sh
 
-# Twice at once, in a checkout without a build.
+# Run twice at once, in a checkout without a build.
 "$run" quickstart --no-setup --local >"$directory/first.log" 2>&1 &
 first=$!
 "$run" quickstart --no-setup --local >"$directory/second.log" 2>&1 || fail 'the second of two at once'
@@ -54,7 +54,7 @@ wait "$first" || fail 'the first of two at once'
 
 "$run" quickstart --no-setup >"$directory/docker.log" 2>&1 || fail 'where docker compose fails'
 
-# In a checkout of another user. Root can write everything, so the script then runs as another user.
+# Run in another user's checkout. Root can write anywhere, so root runs the script as another user.
 as_user=()
 if [[ $EUID -eq 0 ]]; then
     as_user=(setpriv "--reuid=nobody" "--regid=$(id -g nobody)" --clear-groups)

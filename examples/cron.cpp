@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 // A periodic job that one of many instances runs:  cron URI,URI,... NAME [COMMAND]
 //
-// Start it on any number of machines. One instance is elected and runs the job every second: COMMAND, or a
-// line on the screen. The others wait. When that instance ends, another takes over at once; when it crashes,
-// after the ttl. A first Ctrl-C or SIGTERM ends the program after the running job, a second one at once.
+// Start it on any number of machines. One instance is elected and runs the job every second: it runs COMMAND
+// or prints a line. The others wait. If that instance exits, another takes over at once; if it crashes,
+// another takes over after the ttl. The first Ctrl-C or SIGTERM lets the running job finish; a second one
+// exits at once.
 
 #include <chrono>
 #include <condition_variable>
@@ -44,7 +45,7 @@ Job job_of(const std::string& name, const std::string& command) {
     };
 }
 
-/// Runs the job once. A job that fails does not end the program: it is run again at its next time.
+/// Runs the job once. A failed job does not end the program; it runs again on schedule.
 void run(std::string_view name, const Job& job, const redlock::Lock& lock) {
     try {
         job(lock.fencing_token(), lock.lost());
@@ -53,7 +54,7 @@ void run(std::string_view name, const Job& job, const redlock::Lock& lock) {
     }
 }
 
-/// Returns when the time is over or a stop is requested.
+/// Sleeps for `time`, or until a stop is requested.
 void pause(std::chrono::milliseconds time, const std::stop_token& stop) {
     std::mutex mutex;
     std::unique_lock lock{mutex};
@@ -84,7 +85,7 @@ int main(int argc, char** argv) {
         options.observer =
             redlock::log_to([&](redlock::Level, std::string_view text) { say(name, std::string{text}); },
                             redlock::Level::warning);
-        // Short, since this is an example; keep the default where a job's writes carry the token.
+        // This is short because it is an example. Keep the default if a job's writes carry the fencing token.
         options.fence_ttl = 1min;
         redlock::Redlock locks{std::string_view{argv[1]}, options};
         serve(locks, name, job_of(name, argc == 4 ? argv[3] : ""), signals.token());

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-// Locks in an event loop that is there already, on one thread:  epoll URI,URI,... NAME [TASKS]
+// Uses locks in an existing single-threaded event loop:  epoll URI,URI,... NAME [TASKS]
 //
-// The loop waits by epoll(7) for a timer of its own and for the locks: one more descriptor. Each task locks
-// the resource, works on it for a moment, and unlocks it; none of them keeps the loop from the others.
+// The loop waits in epoll(7) for its own timer and for the locks, which add one descriptor. Each task locks
+// the resource, works for a moment and unlocks it. No task blocks the loop.
 
 #include <sys/epoll.h>
 #include <sys/timerfd.h>
@@ -26,15 +26,15 @@ namespace {
 
 using namespace std::chrono_literals;
 
-/// What the tasks and the loop share.
+/// State that the tasks and the loop share.
 struct State {
     int left = 0;
     int locked = 0;
     int ticks = 0;
-    std::vector<std::coroutine_handle<>> working{};  ///< until the next tick
+    std::vector<std::coroutine_handle<>> working{};  ///< suspended until the next tick
 };
 
-/// Stands for whatever the work waits for: the loop goes on meanwhile.
+/// Stands in for whatever the work awaits. The loop keeps running meanwhile.
 struct NextTick {
     State& state;
     [[nodiscard]] bool await_ready() const noexcept { return false; }
@@ -62,7 +62,7 @@ void watch(int loop, int descriptor) {
     if (::epoll_ctl(loop, EPOLL_CTL_ADD, descriptor, &event) != 0) throw std::runtime_error{"epoll_ctl"};
 }
 
-/// Every 10 ms, for what else this loop does.
+/// Starts a 10 ms timer, which stands in for the loop's other work.
 int start_ticking() {
     const int timer = ::timerfd_create(CLOCK_MONOTONIC, TFD_CLOEXEC | TFD_NONBLOCK);
     itimerspec every{};

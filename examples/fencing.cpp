@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-// Why a lock alone is not enough, and how fencing helps:  fencing URI,URI,... DATA_URI [option]
+// Shows why a lock alone is not enough, and how fencing helps:  fencing URI,URI,... DATA_URI [option]
 //
 // A holder is paused just before it writes, for longer than its lock lasts. Another process gets the lock and
 // writes. Then the first continues, and still believes that it holds the lock. Without a fence its late write
-// succeeds; with one, the data store refuses it. Shown on Redis, and on PostgreSQL where one is available.
-// All processes, pauses and writes are real.
+// succeeds; with one, the data store refuses it. The demo runs on Redis, and on PostgreSQL if it is
+// available. All processes, pauses and writes are real.
 
 #include <signal.h>
 
@@ -47,7 +47,7 @@ constexpr const char* quicks_text = "3 screws (quick's, right)";
 /// The settings that the processes of one run share. The name is new in each run, and nothing else uses it.
 struct Scene {
     std::string nodes;
-    std::string resource;  ///< the name that is locked
+    std::string resource;  ///< the name to lock
     std::function<std::unique_ptr<Store>()> open_store;
     bool is_fenced = false;
 };
@@ -58,7 +58,7 @@ void say(std::string_view who, const std::string& what) {
 
 redlock::Redlock make_locks(const Scene& scene) {
     redlock::Options options;
-    options.fence_ttl = 1min;  // the nodes need not remember the counters of an example for a day
+    options.fence_ttl = 1min;  // an example's counters need not stay on the nodes for a day
     return redlock::Redlock{scene.nodes, options};
 }
 
@@ -79,7 +79,7 @@ void be_slow(const Scene& scene) {
     if (!written) say("", written.error().message());
 }
 
-/// Locks when the other process's lock has expired, writes and unlocks.
+/// Waits for the other process's lock to expire, then locks, writes and unlocks.
 void be_quick(const Scene& scene) {
     redlock::Redlock locks = make_locks(scene);
     const auto store = scene.open_store();
@@ -136,7 +136,7 @@ void show(const std::string& place, Scene scene) {
 struct Settings {
     std::string nodes;
     std::string data;
-    std::string postgres;  ///< a connection string; empty: there is no server
+    std::string postgres;  ///< a connection string; empty if there is no server
     std::string why_no_postgres = "no server was given, see --postgres";
 };
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-// Locks in the event loop of libuv, as Node.js has it:  libuv URI,URI,... NAME
+// Uses locks in libuv, the event loop of Node.js:  libuv URI,URI,... NAME
 //
-// A job arrives every 5 ms. It is done while its name is locked, so that of all instances one does it.
+// A job arrives every 5 ms. It runs while its name is locked, so only one instance does it.
 
 #include <uv.h>
 
@@ -16,7 +16,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-/// What the callbacks of libuv are given.
+/// State that is passed to the libuv callbacks.
 struct Jobs {
     redlock::Redlock locks;
     std::string name;
@@ -54,7 +54,7 @@ void run(const std::string& nodes, const std::string& name) {
     jobs.handle.data = jobs.arrival.data = &jobs;
     uv_poll_start(&jobs.handle, UV_READABLE, on_readable);
     uv_timer_start(&jobs.arrival, on_arrival, 0, 5);
-    uv_run(loop, UV_RUN_DEFAULT);  // until both are closed
+    uv_run(loop, UV_RUN_DEFAULT);  // returns when both are closed
     std::cout << "did " << jobs.done << " of " << job_count << " jobs\n";
 }
 

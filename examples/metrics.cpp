@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-// A service whose locks Prometheus can watch:  metrics URI,URI,... [ADDRESS]
+// A service that exports its lock metrics to Prometheus:  metrics URI,URI,... [ADDRESS]
 //
-// Four workers process orders, one at a time for each customer. http://127.0.0.1:9469/metrics, or the
-// ADDRESS, has the metrics; metrics/ has a configuration of Prometheus and a dashboard of Grafana for them.
-// Ctrl-C ends it.
+// Four workers process orders, one at a time for each customer. The metrics are at
+// http://127.0.0.1:9469/metrics, or at ADDRESS. metrics/ has a Prometheus configuration and a Grafana
+// dashboard for them. Press Ctrl-C to exit.
 
 #include <chrono>
 #include <exception>
@@ -27,7 +27,7 @@ using namespace std::chrono_literals;
 
 namespace {
 
-/// The part of a name before its slash: one time series for "orders/1", "orders/2" and so on.
+/// Returns the part of a name before its slash, so "orders/1" and "orders/2" share one time series.
 std::string kind_of(std::string_view resource) { return std::string{resource.substr(0, resource.find('/'))}; }
 
 void work(redlock::Redlock& locks, const std::stop_token& stop) {
@@ -35,7 +35,7 @@ void work(redlock::Redlock& locks, const std::stop_token& stop) {
     while (!stop.stop_requested()) {
         const std::string customer = "orders/" + std::to_string(random() % 3);
         auto lock = locks.lock(customer, {.ttl = 1s, .wait = 100ms, .renew = true, .stop = stop});
-        // Seldom so long that the lock is renewed.
+        // Now and then the work takes so long that the lock is renewed.
         const auto time = random() % 50 == 0 ? 700ms : std::chrono::milliseconds{random() % 30};
         std::this_thread::sleep_for(time);
     }

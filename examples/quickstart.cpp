@@ -32,32 +32,32 @@ void quickstart(const std::string& nodes) {
     // [quickstart]
     using namespace std::chrono_literals;
 
-    // For example "redis://10.0.0.1:6379,redis://10.0.0.2:6379,redis://10.0.0.3:6379". Connects when used.
+    // For example "redis://10.0.0.1:6379,redis://10.0.0.2:6379,redis://10.0.0.3:6379". Connects on first use.
     redlock::Redlock locks{nodes};
 
-    // One attempt, one round trip. Held until the end of the scope, and never longer than 10 s.
+    // One attempt, one round trip. The lock is held until the end of the scope, for at most 10 s.
     if (auto lock = locks.try_lock("orders/42", 10s)) {
         ship("orders/42", lock->fencing_token());
     } else {
-        std::cerr << lock.error().message() << '\n';  // contended? unreachable? and what each node said
+        std::cerr << lock.error().message() << '\n';  // says why it failed and what each node replied
     }
 
-    // Tries for 2 s; then keeps the lock for as long as the work takes, and says when it is lost.
+    // Waits up to 2 s, then renews the lock for as long as the work takes. lost() reports a loss.
     if (auto lock = locks.lock("orders/42", {.ttl = 10s, .wait = 2s, .renew = true})) {
         const std::stop_token lost = lock->lost();
         for (int parcel = 1; parcel <= 3 && !lost.stop_requested(); ++parcel) send_parcel(parcel);
     }
 
-    // Both or none.
+    // Locks both resources or neither.
     if (auto both = locks.try_lock({"account/1", "account/2"}, 5s)) transfer("account/1", "account/2");
 
-    // For std::scoped_lock, std::unique_lock and the like. Throws redlock::Error where it cannot lock.
+    // Works with std::scoped_lock, std::unique_lock and the like. Throws redlock::Error if it cannot lock.
     redlock::Mutex mutex{locks, "orders/42", {.ttl = 10s}};
     const std::scoped_lock guard{mutex};
     // [quickstart end]
 }
 
-// ---- for nodes that others use too ------------------------------------------------------------------
+// ---- sharing the nodes with other applications ------------------------------------------------------
 //
 // An application on these nodes may use the names above, too.
 
@@ -75,8 +75,8 @@ void check_unused(redlock::Redlock& locks) {
     }
 }
 
-/// Locks the names a last time with a short fence_ttl, since the nodes keep a counter for the fence_ttl of
-/// its last use.
+/// Locks the names once more with a short fence_ttl. The nodes keep a counter for the fence_ttl of its last
+/// use.
 void forget(redlock::Redlock& forgetful) {
     using namespace std::chrono_literals;
     const auto last_use = forgetful.lock(names, {.ttl = 1s, .wait = 1s});

@@ -7,20 +7,20 @@
 #   examples/run.sh cron                a periodic job that one of three instances runs
 #   examples/run.sh fencing             a holder that wakes up too late, with and without a fence
 #
-#   --nodes URI,URI,...   use these nodes and start none; they are locked and unlocked, never killed
+#   --nodes URI,URI,...   use these nodes instead of starting any; the examples lock on them but never kill them
 #   --node-timeout MS     for the tour: how long a node may take to answer (50)
-#   --data-node URI       for fencing: the Redis that stores the data. By default, one that this script starts, or the
-#                         first node where it starts none or uses Docker
+#   --data-node URI       for fencing: the Redis that stores the data. The default is a server that this script
+#                         starts, or the first node with --nodes or Docker
 #   --postgres CONNINFO   for fencing: a PostgreSQL that stores data too; the example creates a schema in it, and
-#                         drops it. By default, one that this script starts if initdb and postgres are installed
-#   --docker, --local     start the nodes with docker compose, or as processes of this machine; without
-#                         either: docker compose where a Docker engine answers and the ports are free
+#                         drops it. By default the script starts one if initdb and postgres are installed
+#   --docker, --local     start the nodes with docker compose, or as local processes. The default is
+#                         docker compose if a Docker engine answers and the ports are free
 #   --no-setup            install nothing
 #
-# The programs are built in build/examples/examples; each says how to run it by hand. If the checkout cannot be
-# written, they are built in a temporary directory, each time anew.
-# The nodes are new, leave nothing on disk, and end with the script, also on Ctrl-C and kill -9.
-# $REDIS_SERVER chooses the server program, $REDIS_IMAGE the image, $POSTGRES_BIN the folder of initdb and
+# The programs are built in build/examples/examples; each says how to run it by hand. If the checkout is not
+# writable, they are rebuilt in a temporary directory on every run.
+# The nodes start empty, leave nothing on disk and end with the script, even after Ctrl-C or kill -9.
+# $REDIS_SERVER sets the server binary, $REDIS_IMAGE the image, and $POSTGRES_BIN the folder of initdb and
 # postgres.
 set -euo pipefail
 
@@ -79,12 +79,12 @@ while [[ $# -gt 0 ]]; do
 done
 example=${example:-tour}
 
-# check_uris <option> <URI,URI,...>: refuses invalid URIs at once, not only once the program is built.
+# check_uris <option> <URI,URI,...>: rejects invalid URIs before the build.
 check_uris() {
     local uri uris
     mapfile -t -d , uris < <(printf '%s' "$2")
     for uri in "${uris[@]}"; do
-        uri=${uri#"${uri%%[! ]*}"} # without leading blanks
+        uri=${uri#"${uri%%[! ]*}"} # strips leading spaces
         # The part that may contain a password is not shown.
         [[ $uri =~ ^(redis|unix)://. ]] ||
             fail_usage "$1: '${uri/*@/***@}' is not like redis://10.0.0.1:6379 or unix:///run/redis.sock"
@@ -107,15 +107,15 @@ check_options
 
 # --- processes and clean-up -----------------------------------------------------------------------------
 
-programs=()   # process ids: of the examples and other programs that run() started
-servers=()    # process ids: of the local nodes
-postgres_pid= # of the PostgreSQL that this script started
-guards=()     # process ids: of the watchers that guard() started
-directory=    # for the files of all these
+programs=()   # pids of the examples and other programs that run() started
+servers=()    # pids of the local nodes
+postgres_pid= # the PostgreSQL server that this script started
+guards=()     # pids of the watchers that guard() started
+directory=    # holds the files of all these processes
 compose=()    # the docker compose command, once the project has been started
-with_us=(setpriv --pdeathsig) # <signal> <program>...: it gets the signal when this script is killed with -9
+with_us=(setpriv --pdeathsig) # <signal> <program>...: it gets the signal if this script is killed with -9
 
-# Whether the process is still a child of this script, and not another process that got the same id since.
+# Succeeds if the pid is still a child of this script, and has not been reused by another process.
 is_ours() { grep -qs "^PPid:[[:space:]]*$$\$" "/proc/$1/status"; }
 
 send() {
@@ -148,7 +148,7 @@ guard() {
         trap "kill \$waiting; exit" USR1
         trap "kill \$waiting; \"\$@\" || { sleep 1; \"\$@\"; }; exit" TERM
         sleep infinity & waiting=$!
-        [[ $PPID -eq $GUARDED ]] || kill -TERM $$ # killed before there was a guard
+        [[ $PPID -eq $GUARDED ]] || kill -TERM $$ # the script was killed before the guard started
         wait' guard "$@" </dev/null >/dev/null 2>&1 &
     guards+=("$!")
     disown "$!"
@@ -159,7 +159,7 @@ clean_up() {
     set +e # a failure here, such as a kill of an ended process, must not prevent the rest
     trap '' HUP INT TERM
     trap - EXIT
-    exec 3>&2 2>/dev/null # the shell would report how each of them ended
+    exec 3>&2 2>/dev/null # silences the shell's report of each killed process
     end TERM "${programs[@]}"
     [[ -z $postgres_pid ]] || end QUIT "$postgres_pid"
     send KILL "${servers[@]}" # a stopped process reacts to no other signal
@@ -275,7 +275,7 @@ find_server() {
     done
 }
 
-# The path must be short enough for unix sockets, and have no blanks, for URIs.
+# The path must be short enough for unix sockets, and must have no spaces because it goes into URIs.
 make_directory() {
     local parent=${TMPDIR:-/tmp}
     [[ -z $directory ]] || return 0
@@ -291,7 +291,7 @@ start_server() {
     "${with_us[@]}" KILL "$server" --port 0 --unixsocket "$directory/$1.sock" --unixsocketperm 700 --save '' --appendonly no \
         --daemonize no --dir "$directory" --logfile "$directory/$1.log" </dev/null >/dev/null 2>&1 &
     servers+=("$!")
-    disown "$!" # the shell need not report how it ended
+    disown "$!" # stops the shell from reporting its death
 }
 
 await_servers() {
@@ -353,9 +353,9 @@ start_nodes() {
     fi
 }
 
-# --- PostgreSQL, where it is installed ------------------------------------------------------------------
+# --- PostgreSQL, if it is installed ---------------------------------------------------------------------
 
-# The folder of PostgreSQL's programs: $POSTGRES_BIN, that of the programs in PATH, or the newest of Debian's.
+# Finds the folder of PostgreSQL's programs: $POSTGRES_BIN, the one in PATH, or Debian's newest.
 find_postgres() {
     local folder folders=()
     if [[ -n ${POSTGRES_BIN:-} ]]; then

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 // A tour of about twenty seconds: two processes, one lock, five Redis nodes, and what can go wrong.
 //
-//   ./examples/run.sh                        starts the nodes, and runs this
-//   tour --nodes URI,URI,... [option...]     --help says more
+//   ./examples/run.sh                        starts the nodes and runs the tour
+//   tour --nodes URI,URI,... [option...]     see --help
 //
-// The workers are processes of their own (tour/worker.hpp), and the tour shows what they report.
+// The workers are separate processes (tour/worker.hpp), and the tour shows what they report.
 
 #include <poll.h>
 #include <signal.h>
@@ -42,12 +42,12 @@ namespace tour {
 
 struct Settings {
     std::string nodes;
-    std::string kill_node2;  ///< a shell command, as the next two; empty: the step is left out
+    std::string kill_node2;  ///< this and the next two are shell commands; empty skips the step
     std::string hang_node4;
     std::string wake_node4;
     std::string resource;
     redlock::Options options;
-    int worker = 0;  ///< not 0: this is a worker process
+    int worker = 0;  ///< nonzero in a worker process
     int witness_fd = -1;
 };
 
@@ -102,7 +102,7 @@ class Tour {
 
    private:
     struct Heard {
-        Contender* by = nullptr;  ///< null: a note of the tour itself
+        Contender* by = nullptr;  ///< null for a note from the tour itself
         Event event;
     };
 
@@ -253,7 +253,7 @@ class Tour {
         if (ended != pid || status != 0) throw std::runtime_error{"this failed: " + command};
     }
 
-    /// Shows the workers' reports until `is_done` or the time is over.
+    /// Shows the workers' reports until `is_done` returns true or the time is up.
     void run_until(std::chrono::nanoseconds limit, const std::function<bool()>& is_done) {
         const auto end = time_now() + limit;
         while (!is_done()) {
@@ -287,8 +287,8 @@ class Tour {
         events_.push_back({nullptr, {.kind = "note", .at = time_now(), .text = text}});
     }
 
-    /// Shows the events before `time`, in order. A worker reports only after its last votes, so that a later
-    /// event of the other one may arrive first.
+    /// Shows the events before `time`, in order. A worker reports only after its last votes, so a later event
+    /// from the other worker may arrive first.
     void show_older_than(std::chrono::nanoseconds time) {
         const auto is_earlier = [](const Heard& one, const Heard& other) {
             return one.event.at < other.event.at;
@@ -353,7 +353,7 @@ class Tour {
                paint(is_dim ? Style::dim : Style::plain, padded(what, 6)) + "  " + screen_.votes(event.votes);
     }
 
-    /// Dims the leading digits that are the same as in the token before.
+    /// Dims the leading digits that match the previous token.
     std::string token(std::uint64_t number) {
         const std::string digits = std::to_string(number);
         const std::string before = std::exchange(last_digits_, digits);
@@ -392,12 +392,12 @@ class Tour {
 
 // ---- before the tour -------------------------------------------------------------------------------
 
-/// The votes of all nodes on an attempt to lock, with those that came after the quorum's.
+/// Tries to lock and returns the votes of all nodes, including those that arrive after the quorum.
 std::vector<redlock::NodeReport> ask_nodes(const Settings& settings, redlock::Redlock& locks) {
     const std::string resource = settings.resource + "/check";
     const auto lock = locks.try_lock(resource, 2s);
     if (lock) {
-        std::this_thread::sleep_for(settings.options.node_timeout);  // for the late votes
+        std::this_thread::sleep_for(settings.options.node_timeout);  // waits for the late votes
         return lock->nodes();
     }
     // A failed attempt gets no late votes, so inspect() asks the nodes that had not voted.
@@ -409,7 +409,7 @@ std::vector<redlock::NodeReport> ask_nodes(const Settings& settings, redlock::Re
     return votes;
 }
 
-/// Waits until all nodes vote, or for a while until a quorum does. Returns the number of nodes.
+/// Waits until all nodes vote, but settles for a quorum after a while. Returns the number of nodes.
 std::size_t check_nodes(const Settings& settings) {
     redlock::Redlock locks{settings.nodes, settings.options};
     const auto is_good = [](const redlock::NodeReport& node) { return node.vote == redlock::Vote::granted; };

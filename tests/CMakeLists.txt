@@ -1,19 +1,19 @@
 # SPDX-License-Identifier: Apache-2.0
-# Every suite is a folder of *_test.cpp and *_parts.cpp: a new file is picked up by itself. The suites use the compiled library
-# where there is one; what is header-only is tested by header/ and consumer/.
+# Every suite is a folder of *_test.cpp and *_parts.cpp files; new files are picked up automatically. The
+# suites use the compiled library if it is built. header/ and consumer/ test header-only use.
 #
-# Labels: unit, sim, integration, tls, async, asio, metrics, memory, fuzz, model, header, consumer, compat, command, mutants, chaos, examples,
-# bench; and long for what takes minutes. A test suite whose name ends in "Long" (TEST(RandomSchedulesLong, ...)) gets the label long
-# instead of its folder's, the variable REDLOCK_LONG=1 in its environment, and an hour; the test presets leave
-# it out.
+# Labels: unit, sim, integration, tls, async, asio, metrics, memory, fuzz, model, header, consumer, compat,
+# command, mutants, chaos, examples, bench, and long for tests that take minutes. A test suite whose name ends
+# in "Long" (TEST(RandomSchedulesLong, ...)) gets the label long instead of its folder's, REDLOCK_LONG=1 in
+# its environment, and a timeout of an hour. The test presets skip it.
 
 find_package(GTest REQUIRED)
 include(GoogleTest)
 
-# The programs of the suites below, without what else lies under tests/.
+# Builds the programs of the suites below, and nothing else under tests/.
 add_custom_target(redlock_suites)
 
-# redlock_test_parts(<name> <source>...): what several suites and programs share, compiled once.
+# redlock_test_parts(<name> <source>...): compiles code that several suites and programs share, once.
 function(redlock_test_parts name)
   add_library(${name} OBJECT ${ARGN})
   redlock_use(${name} COMPILED)
@@ -24,7 +24,7 @@ redlock_test_parts(redlock_scripted_world unit/memory_node.cpp unit/scripted_wor
                    unit/hand_driven.cpp)
 redlock_test_parts(redlock_simulation sim/run.cpp sim/deep/run.cpp)
 
-# Put into a server's LD_PRELOAD, which must not need a sanitizer's runtime: linked to nothing of ours.
+# Servers load this through LD_PRELOAD. It must not need a sanitizer's runtime, so it links nothing of ours.
 add_library(redlock_clock_shim SHARED support/clock_shim.cpp)
 target_compile_features(redlock_clock_shim PRIVATE cxx_std_20)
 target_compile_options(redlock_clock_shim PRIVATE -fno-exceptions -fno-rtti)
@@ -33,12 +33,12 @@ redlock_test_parts(redlock_test_places support/places.cpp)
 target_compile_definitions(redlock_test_places PRIVATE "REDLOCK_PROJECT_FOLDER=\"${PROJECT_SOURCE_DIR}\""
                                                        "REDLOCK_CLOCK_SHIM=\"$<TARGET_FILE:redlock_clock_shim>\"")
 
-# Of the slots of `ctest -j`, tests/run.sh gives each processor two: a test takes both, unless it mostly waits.
+# tests/run.sh gives `ctest -j` two slots per processor. A test takes both, unless it mostly waits.
 set(redlock_busy 2)
 set(redlock_waiting 1)
 
-# redlock_suite(<label> <timeout> <slots> [<parts>]): the folder tests/<label> as one program, each test its own
-# ctest entry.
+# redlock_suite(<label> <timeout> <slots> [<parts>]): builds the folder tests/<label> as one program, with a
+# ctest entry for each test.
 function(redlock_suite label timeout_s slots)
   file(GLOB_RECURSE sources CONFIGURE_DEPENDS "${label}/*_test.cpp" "${label}/*_parts.cpp")
   if(NOT sources)
@@ -51,13 +51,13 @@ function(redlock_suite label timeout_s slots)
   target_link_libraries(${program} PRIVATE ${ARGN} GTest::gmock GTest::gtest_main)
   set_target_properties(${program} PROPERTIES UNITY_BUILD "${REDLOCK_UNITY}" UNITY_BUILD_BATCH_SIZE 8)
   if(NOT label STREQUAL "sim")
-    # To optimise a test takes longer than to run it. The library that it links is optimised.
+    # Optimising a test takes longer than running it. The library that it links is still optimised.
     target_compile_options(${program} PRIVATE -O0)
   endif()
   add_dependencies(redlock_suites ${program})
 
   if(REDLOCK_SANITIZE AND NOT label STREQUAL "sim")
-    # To start a program takes a sanitizer longer than most tests take: many in one.
+    # Under a sanitizer, starting the program takes longer than most tests, so each process runs many.
     set(shards 16)
     foreach(shard RANGE 1 ${shards})
       math(EXPR index "${shard} - 1")
@@ -68,8 +68,8 @@ function(redlock_suite label timeout_s slots)
                    "GTEST_TOTAL_SHARDS=${shards};GTEST_SHARD_INDEX=${index}")
     endforeach()
   else()
-    # The tests are listed when ctest starts, not after linking: a program that cannot start then fails
-    # as a test and not as a build.
+    # List the tests when ctest starts, not after linking. A program that cannot start then fails a test
+    # instead of the build.
     gtest_discover_tests(
       ${program}
       TEST_PREFIX "${label}."
@@ -99,7 +99,7 @@ redlock_suite(async 120 ${redlock_waiting} redlock_test_support)
 if(TARGET redlock::asio AND TARGET redlock::boost_asio)
   redlock_suite(asio 120 ${redlock_waiting} redlock_test_support)
   redlock_use_asio(redlock_asio_tests)
-  # Both say redlock::asio, each in its own file.
+  # The two files each define redlock::asio, so they cannot share a translation unit.
   set_target_properties(redlock_asio_tests PROPERTIES UNITY_BUILD OFF)
 endif()
 if(TARGET redlock::prometheus)
@@ -108,15 +108,15 @@ if(TARGET redlock::prometheus)
   add_test(NAME metrics.rules COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/metrics/check_rules.py")
   set_tests_properties(metrics.rules PROPERTIES LABELS metrics TIMEOUT 120 SKIP_RETURN_CODE 77)
 endif()
-if(NOT REDLOCK_SANITIZE) # which have an operator new of their own
+if(NOT REDLOCK_SANITIZE) # sanitizers replace operator new themselves
   redlock_suite(memory 120 ${redlock_busy} redlock_scripted_world redlock_test_support)
-  # What stands for nodes there and the servers here do not go into one file.
+  # The scripted nodes and the real servers cannot share a translation unit.
   set_target_properties(redlock_memory_tests PROPERTIES UNITY_BUILD OFF)
 endif()
 
 if(TARGET redlock_integration_tests)
   add_dependencies(redlock_integration_tests redlock_clock_shim)
-  redlock_use_libpq(redlock_integration_tests) # for the tests of the fence there
+  redlock_use_libpq(redlock_integration_tests) # for the tests of fencing in PostgreSQL
 endif()
 
 add_subdirectory(sim)
@@ -132,7 +132,7 @@ add_subdirectory(chaos)
 file(GLOB model CONFIGURE_DEPENDS "model/run.sh")
 if(model)
   add_test(NAME model COMMAND "${model}")
-  # With a COST it begins first: at the end no test would be left for the other processor.
+  # The COST makes it start first. If it started last, the other processor would sit idle.
   set_tests_properties(model PROPERTIES LABELS model TIMEOUT 900 PROCESSORS ${redlock_busy} SKIP_RETURN_CODE 77
                                         COST 100)
   add_test(NAME model.long COMMAND "${model}" --long)

@@ -1,13 +1,13 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: Apache-2.0
-# Builds the tests with g++ and runs them, on Debian or Ubuntu; first installs what is missing for that.
+# Builds the tests with g++ and runs them, on Debian or Ubuntu. Installs missing packages first.
 #
-#   tests/run.sh                  unit tests, simulations, and integration tests on Redis servers of their own
-#   tests/run.sh --all            also everything else that CI runs: all parts below that are not marked "long"
-#   tests/run.sh --long           everything, and the tests that take hours
+#   tests/run.sh                  unit tests, simulations, and integration tests on private Redis servers
+#   tests/run.sh --all            everything that CI runs: all parts below that are not marked "long"
+#   tests/run.sh --long           everything, including the tests that take hours
 #   tests/run.sh --leg NAME       only that part (may be repeated)
 #   tests/run.sh --fuzz SECONDS   only the fuzz targets, each for that long
-#   tests/run.sh --chaos SECONDS  only faults on real nodes and clients, for that long (3 or more)
+#   tests/run.sh --chaos SECONDS  only fault injection on real nodes and clients, for that long (3 or more)
 #   tests/run.sh --no-setup       installs nothing
 #
 # Ends with ctest's summary. The exit status is 1 if any part failed.
@@ -21,27 +21,28 @@ test_slots=$((2 * jobs))  # tests/CMakeLists.txt says which tests take one and w
 
 # --- the parts -------------------------------------------------------------------------------------------
 
-# In the order in which --all runs them. leg_<name> does it, with _ for -, and fails if anything is wrong.
+# --all runs the parts in this order. The function leg_<name> (with _ for -) runs a part, and fails if it
+# does.
 legs_in_order=(format shell python tidy site asan-ubsan tsan-clang fuzz bare matrix packages tsan long main tests chaos)
 declare -A about=(
-    [format]='the format of the C++ files'
+    [format]='clang-format on the C++ files'
     [shell]='shellcheck on the shell scripts'
     [python]='flake8 on the Python files; mypy on those outside tests'
     [tidy]='clang-tidy on all headers, the examples and the command'
-    [site]='the documents and the reference as a site, without a warning'
+    [site]='builds the documentation site and the API reference; warnings fail'
     [asan-ubsan]='AddressSanitizer and UndefinedBehaviorSanitizer'
     [tsan-clang]='ThreadSanitizer'
-    [fuzz]='libFuzzer, each target for a quarter of a minute'
+    [fuzz]='libFuzzer, each target for 15 seconds'
     [bare]='the two commands of the README, and the packages, in a bare Debian 13: g++ 14, hiredis 1.2, Redis 8'
-    [matrix]='clang++ 19, optimised, with Valkey 8, in a root of Debian 13'
-    [packages]='the Debian packages, the port of vcpkg and the recipe of Conan'
-    [tsan]='long: ThreadSanitizer of g++'
-    [long]='long: tests that take minutes each, all mutants, and what else nobody waits for'
+    [matrix]='clang++ 19, optimised, with Valkey 8, in a Debian 13 root'
+    [packages]='the Debian packages, the vcpkg port and the Conan recipe'
+    [tsan]='long: ThreadSanitizer with g++'
+    [long]='long: tests that take minutes each, all mutants, and other slow checks'
     [main]='g++: all tests'
     [tests]='g++: unit tests, simulations and integration tests'
-    [chaos]='faults on real nodes and clients; REDLOCK_CHAOS_SEED repeats those of an earlier run'
+    [chaos]='fault injection on real nodes and clients; REDLOCK_CHAOS_SEED repeats an earlier run'
 )
-# The groups of tools/packages.txt that each needs.
+# The groups in tools/packages.txt that each part needs.
 declare -A needs=(
     [format]='format'
     [shell]='shell'
@@ -62,16 +63,16 @@ declare -A needs=(
 )
 
 leg_format() {
-    # Another version of clang-format has other opinions.
+    # Other versions of clang-format format differently.
     local wanted=14 found
     found=$(clang-format --version | sed 's/.*version \([0-9]*\).*/\1/')
     if [[ $found != "$wanted" ]]; then
-        echo "skipped: this is clang-format $found; the format is that of $wanted"
+        echo "skipped: this is clang-format $found; the format needs version $wanted"
         return 0
     fi
     find include tests bench examples tools packaging \( -name '*.hpp' -o -name '*.cpp' \) -print0 |
         xargs -0 -r clang-format --dry-run -Werror && return
-    echo 'clang-format -i FILE mends it'
+    echo 'clang-format -i FILE fixes it'
     return 1
 }
 
@@ -80,7 +81,7 @@ leg_shell() {
         xargs -0 shellcheck
 }
 
-# These are older than the check by mypy.
+# mypy skips these files, which are not fully typed.
 untyped_python='./bench/compare/clients.py
 ./bench/compare/compare.py
 ./bench/compile_cost/table.py
@@ -96,22 +97,22 @@ untyped_python='./bench/compare/clients.py
 
 leg_python() {
     find . -name '*.py' -not -path './build/*' -print0 | xargs -0 flake8
-    # One by one: several have the same name.
+    # Check one file at a time, because several have the same name.
     find . -name '*.py' -not -path './build/*' -not -path './tests/*' -print0 |
         { grep -zvxF "$untyped_python" || true; } |
         xargs -0 -r -n 1 -P "$jobs" mypy --strict --no-error-summary
 }
 
 leg_tidy() {
-    # Like the format: each version knows other checks.
+    # Each version of clang-tidy has different checks.
     local wanted=14 found
     found=$(clang-tidy --version | sed -n 's/.*version \([0-9]*\).*/\1/p')
     if [[ $found != "$wanted" ]]; then
-        echo "skipped: this is clang-tidy $found; the checks are those of $wanted"
+        echo "skipped: this is clang-tidy $found; the checks need version $wanted"
         return 0
     fi
     cmake --preset dev-clang >/dev/null
-    # Each benchmark has the whole library in it, and takes half a minute.
+    # Each benchmark includes the whole library and takes half a minute to check.
     local folders=(examples tools)
     if [[ $long == yes ]]; then folders+=(bench); fi
     { printf '%s\0' build/dev-clang/tests/header/all_headers.cpp && new_tests &&
@@ -119,13 +120,13 @@ leg_tidy() {
         xargs -0 -P "$jobs" -n 1 clang-tidy --quiet -p build/dev-clang
 }
 
-# The source files of tests that are younger than the release from which on they are checked.
+# Lists the test sources that were added after this commit. clang-tidy checks no other tests.
 new_tests() {
     local release=69b8ca7
     if git cat-file -e "$release"; then
         git diff -z --name-only --diff-filter=A "$release" -- 'tests/*.cpp'
     else
-        echo 'the tests are left out, since git does not say which are new' >&2
+        echo 'skipping the tests, because git cannot tell which are new' >&2
     fi
 }
 
@@ -135,7 +136,7 @@ leg_bare() { tests/roots/bare.sh 13 examples tests packages; }
 
 leg_matrix() { tests/matrix/run.sh "$jobs"; }
 
-# The part bare makes the default packages, with g++ and optimised.
+# The part "bare" builds the default packages, optimised and with g++.
 leg_packages() { CXX=clang++ tests/packages/make.sh shared; }
 
 leg_asan_ubsan() {
@@ -143,7 +144,7 @@ leg_asan_ubsan() {
     local preset=asan-ubsan-clang
     has_clang_sanitizers || preset=asan-ubsan
     sanitize "$preset"
-    # A simulator runs with both sanitizers in the part fuzz.
+    # The part "fuzz" runs a simulator with both sanitizers.
     if [[ $long == yes ]]; then
         build "$preset" redlock_suites
         run_tests "$preset" -L '^(sim|metrics|fuzz)$'
@@ -158,7 +159,7 @@ leg_tsan_clang() {
     sanitize "$preset"
 }
 
-# sanitize <preset>: the suites of what has sockets or threads, and the unit tests.
+# sanitize <preset>: runs the unit tests and the suites that use sockets or threads.
 sanitize() {
     local suite targets=()
     for suite in unit integration tls async asio; do targets+=("redlock_${suite}_tests"); done
@@ -166,7 +167,7 @@ sanitize() {
     without_address_randomness ctest --preset "$1" -j "$test_slots" -L '^(unit|integration|tls|async|asio)$'
 }
 
-# As many at a time as there are processors.
+# Runs one fuzz target per processor at a time.
 leg_fuzz() {
     if ! has_clang_fuzzer; then
         echo 'skipped: clang++ has no libFuzzer here'
@@ -189,8 +190,8 @@ leg_fuzz() {
     return "$status"
 }
 
-# What libFuzzer adds to the corpus of a target is kept in build/, for the next run. It ends at the first input for which
-# a property does not hold, and keeps that beside it.
+# Runs one target until an input violates a property. The inputs that libFuzzer adds to the corpus stay in
+# build/ for the next run, and a failing input is saved next to them.
 fuzz() {
     local program=$1 target=$2 status=0
     mkdir -p "build/fuzz/corpus/$target"
@@ -210,9 +211,9 @@ fuzz() {
 }
 
 leg_long() {
-    # File by file: one may lack an include that another brings in a large piece.
+    # Build file by file, because a unity build can hide a missing include.
     build dev redlock_suites redlock_internal_headers
-    build release redlock_bench  # as bench/run.sh does: at -O3 g++ warns of more
+    build release redlock_bench  # as in bench/run.sh: g++ gives more warnings at -O3
     build release-clang all
     run_tests release-clang -L '^(unit|sim|memory|fuzz)$'
     ctest --test-dir build/release-clang -j "$test_slots" -L '^long$' --output-on-failure
@@ -227,11 +228,11 @@ leg_main() {
 }
 
 leg_tests() {
-    # The rest of the project may need what is not installed.
+    # The rest of the project may need packages that are not installed.
     configure ci -DREDLOCK_BUILD_TOOLS=OFF
     build_targets ci redlock_unit_tests redlock_sim_tests redlock_integration_tests
     local progress=()
-    if [[ -t 1 ]]; then progress=(--progress); fi # one line in place of a thousand
+    if [[ -t 1 ]]; then progress=(--progress); fi # one line instead of a thousand
     run_tests ci -L '^(unit|sim|integration)$' "${progress[@]}"
 }
 
@@ -261,7 +262,7 @@ build_targets() {
     local preset=$1
     shift
     cmake --build --preset "$preset" --target "$@" -- -k 0 && return
-    # Once more what failed, for the end of a long output.
+    # Collect the errors, to repeat them at the end of a long output.
     cmake --build --preset "$preset" --target "$@" -- -k 0 2>&1 | grep -E '(error|FAILED|Killed)' |
         cut -c 1-300 | head -n 12 >>build/leg-reasons
     return 1
@@ -274,17 +275,17 @@ run_tests() {
     ctest --preset "$preset" -j "$test_slots" "$@"
 }
 
-# Of the part that has just run: the tests that failed, and what else has.
+# Prints the failed tests and other failures of the part that has just run.
 reasons_of_failure() {
     cat -- build/leg-reasons
     find build -path '*/Testing/Temporary/LastTestsFailed.log' -newer build/leg-began \
         -exec sed 's/^[0-9]*://' {} +
-    # Under a sanitizer a program has many tests, and names them itself.
+    # Under a sanitizer one process runs many tests, so take their names from its output.
     find build -path 'build/*san*/Testing/Temporary/LastTest.log' -newer build/leg-began \
         -exec sed -n 's/^\[  FAILED  \] \([^ ,]*[.][^ ,]*\).*/\1/p' {} + | sort -u
 }
 
-# What the first few of them say.
+# Prints the messages of the first few failed tests.
 first_failures() {
     find build -path '*/Testing/Temporary/LastTest.log' -newer build/leg-began -exec awk '
         / Testing: / { name = substr($0, index($0, " Testing: ") + 10) }
@@ -295,28 +296,28 @@ first_failures() {
         }' {} +
 }
 
-# Its package is optional: not every distribution has it apart from clang itself.
+# The package is optional, because not every distribution ships the runtimes separately from clang.
 has_clang_sanitizers() {
     echo 'int main() {}' | clang++ -fsanitize=thread -x c++ - -o /dev/null 2>/dev/null
 }
 
-# It comes with the sanitizers' runtimes.
+# libFuzzer comes with the sanitizer runtimes.
 has_clang_fuzzer() {
     echo 'extern "C" int LLVMFuzzerTestOneInput(const char*, unsigned long) { return 0; }' |
         clang++ -fsanitize=fuzzer -x c++ - -o /dev/null 2>/dev/null
 }
 
-# ThreadSanitizer's older runtimes cannot live with much of it.
+# Older ThreadSanitizer runtimes fail if the kernel randomises too many address bits.
 without_address_randomness() {
     local wrapper=()
     if setarch -R true 2>/dev/null; then wrapper=(setarch -R); fi
     "${wrapper[@]}" "$@"
 }
 
-# --- what is wanted -------------------------------------------------------------------------------------
+# --- the options ----------------------------------------------------------------------------------------
 
 usage() {
-    sed -n '3,14s/^# \{0,1\}//p' "${BASH_SOURCE[0]}"
+    sed -n '3,/^set /s/^# \{0,1\}//p' "${BASH_SOURCE[0]}"
     local leg
     printf '\nThe parts:\n'
     for leg in "${legs_in_order[@]}"; do
@@ -335,7 +336,7 @@ while [[ $# -gt 0 ]]; do
     --no-setup) setup=no ;;
     --fuzz)
         if [[ ! ${2:-} =~ ^[1-9][0-9]*$ ]]; then
-            printf -- '--fuzz wants a number of seconds\n' >&2
+            printf -- '--fuzz needs a number of seconds\n' >&2
             exit 2
         fi
         fuzz_seconds=$2
@@ -344,7 +345,7 @@ while [[ $# -gt 0 ]]; do
         ;;
     --chaos)
         if [[ ! ${2:-} =~ ^[1-9][0-9]{0,5}$ || $2 -lt 3 ]]; then
-            printf -- '--chaos wants a number of seconds from 3 to 999999, not "%s"\n' "${2:-}" >&2
+            printf -- '--chaos needs a number of seconds from 3 to 999999, not "%s"\n' "${2:-}" >&2
             exit 2
         fi
         chaos_seconds=$2
@@ -353,7 +354,7 @@ while [[ $# -gt 0 ]]; do
         ;;
     --leg)
         if [[ -z ${2:-} || -z ${about[$2]:-} ]]; then
-            printf 'there is no part "%s"; there are: %s\n' "${2:-}" "${legs_in_order[*]}" >&2
+            printf 'unknown part "%s"; the parts are: %s\n' "${2:-}" "${legs_in_order[*]}" >&2
             exit 2
         fi
         legs+=("$2")
@@ -364,7 +365,7 @@ while [[ $# -gt 0 ]]; do
         exit 0
         ;;
     *)
-        printf 'there is no option "%s"; --help has those that there are\n' "$1" >&2
+        printf 'unknown option "%s"; see --help\n' "$1" >&2
         exit 2
         ;;
     esac
@@ -378,11 +379,11 @@ fi
 
 if [[ ${#legs[@]} -eq 0 && $all == no ]]; then
     legs=(tests)
-    echo 'This takes five minutes on two cores the first time: most of it is for installing and compiling.'
+    echo 'The first run takes five minutes on two cores, mostly for installing and compiling.'
 elif [[ ${#legs[@]} -eq 0 ]]; then
     for leg in "${legs_in_order[@]}"; do
         case $leg in
-        tests | chaos) ;; # main has them
+        tests | chaos) ;; # main includes these
         tsan | long) [[ $long == no ]] || legs+=("$leg") ;;
         *) legs+=("$leg") ;;
         esac
@@ -390,7 +391,7 @@ elif [[ ${#legs[@]} -eq 0 ]]; then
     echo 'This takes half an hour on two cores, and a quarter of an hour more the first time.'
 fi
 
-# --- doing it -------------------------------------------------------------------------------------------
+# --- running the parts ----------------------------------------------------------------------------------
 
 if [[ $setup == yes ]]; then
     groups=()
@@ -399,7 +400,7 @@ if [[ $setup == yes ]]; then
     tools/setup.sh "${groups[@]}"
 fi
 
-# The paths of a checkout are no part of what ccache compares: another one finds what this one has compiled.
+# Keep the checkout's path out of ccache's hash, so that checkouts share their results.
 export CCACHE_BASEDIR=$PWD CCACHE_NOHASHDIR=1
 
 failed=()
@@ -413,7 +414,7 @@ for index in "${!legs[@]}"; do
     began=$SECONDS
     touch build/leg-began
     : >build/leg-reasons
-    # In a shell of its own, so that -e holds inside: it would not within a condition.
+    # Use a subshell, because -e has no effect inside a condition.
     set +e
     (
         set -e

@@ -1,10 +1,10 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: Apache-2.0
-# The version of the library: it stands in include/redlock/version.hpp, and wherever else a file has to repeat it.
+# Manages the library's version, which is set in include/redlock/version.hpp and repeated in other files.
 #
 #   tools/release.sh set X.Y.Z    writes a new version everywhere
-#   tools/release.sh versions     fails where a file says another version than the header
-#   tools/release.sh check        whether this commit can be released: versions, changelog, clean tree, no such tag yet
+#   tools/release.sh versions     fails if a file's version differs from the header's
+#   tools/release.sh check        checks that this commit can be released: versions, changelog, clean tree, unused tag
 set -euo pipefail
 
 cd -- "$(dirname -- "${BASH_SOURCE[0]}")/.."
@@ -17,8 +17,8 @@ fail() {
 
 version_of_header() { sed -n 's/^#define REDLOCK_VERSION "\([0-9.]*\)"$/\1/p' "$header"; }
 
-# Files that repeat it, with the pattern around it: the minor version, since that decides what is compatible.
-# Each line: <file> <text before> <text after>.
+# Lists the files that repeat the version, one per line: <file> <text before> <text after>. The minor version
+# is the one that decides compatibility.
 repeated() {
     cat <<'END'
 README.md|find_package(redlock | REQUIRED
@@ -41,12 +41,12 @@ set_version() {
         shown=$(shown_in "$file" "$new")
         sed -i "s/\($(quoted "$before")\)[0-9][0-9.]*\($(quoted "$after")\)/\1$shown\2/" "$file"
     done < <(repeated)
-    printf 'release: %s is %s now; the changelog is yours\n' "$old" "$new"
+    printf 'release: %s is now %s; update the changelog by hand\n' "$old" "$new"
 }
 
 quoted() { printf '%s' "$1" | sed 's/[][\.*^$/()]/\\&/g; s/\\(/(/g; s/\\)/)/g'; }
 
-# Texts for users name the minor version alone.
+# Documents for users give only the minor version.
 shown_in() {
     case $1 in
     *.md) printf '%s' "${2%.*}" ;;
@@ -68,7 +68,7 @@ check_versions() {
         done < <(sed -n "s/.*$(quoted "$before")\([0-9][0-9.]*\)$(quoted "$after").*/\1/p" "$file")
     done < <(repeated)
     grep -q "^## $version " CHANGELOG.md || {
-        printf 'release: CHANGELOG.md has no part %s\n' "$version" >&2
+        printf 'release: CHANGELOG.md has no section for %s\n' "$version" >&2
         problems=1
     }
     [[ $problems -eq 0 ]]
@@ -78,8 +78,8 @@ check_release() {
     local version
     version=$(version_of_header)
     check_versions || exit 1
-    grep -qE "^## $version – [0-9]{4}-[0-9]{2}-[0-9]{2}\$" CHANGELOG.md || fail "the part $version of CHANGELOG.md has no date"
-    [[ -z $(git status --porcelain) ]] || fail 'there are changes that are not committed'
+    grep -qE "^## $version – [0-9]{4}-[0-9]{2}-[0-9]{2}\$" CHANGELOG.md || fail "the section $version of CHANGELOG.md has no date"
+    [[ -z $(git status --porcelain) ]] || fail 'there are uncommitted changes'
     ! git rev-parse -q --verify "refs/tags/v$version" >/dev/null || fail "the tag v$version exists already"
     printf 'release: all is well; after a green tests/run.sh: git tag -a v%s\n' "$version"
 }
@@ -89,7 +89,7 @@ set) set_version "${2:-}" ;;
 versions) check_versions ;;
 check) check_release ;;
 *)
-    sed -n '3,7s/^# \{0,1\}//p' "${BASH_SOURCE[0]}" >&2
+    sed -n '3,/^set /s/^#  \{0,1\}//p' "${BASH_SOURCE[0]}" >&2
     exit 2
     ;;
 esac

@@ -1,12 +1,12 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: Apache-2.0
-# Installs what is missing on a Debian or Ubuntu machine, and nothing else:
+# Installs missing packages on a Debian or Ubuntu machine:
 #
 #   tools/setup.sh <group>...     the groups of tools/packages.txt, for example: tools/setup.sh build run
 #
-# Where nothing is missing it calls no package manager, needs no rights and prints nothing. It asks no
-# questions. A Redis or PostgreSQL package starts a service of its own when it is installed: that is
-# prevented, so that no service runs, now or after the next boot, that was not there before.
+# If nothing is missing, it calls no package manager, needs no privileges and prints nothing. It never
+# prompts. Redis and PostgreSQL packages normally start a service when they are installed. This script
+# prevents that, so no new service runs, now or after the next boot.
 set -euo pipefail
 
 here=$(cd -- "$(dirname -- "${BASH_SOURCE[0]}")" && pwd)
@@ -17,7 +17,7 @@ policy_mark='written by redlock tools/setup.sh'
 say() { printf '%s\n' "setup: $*" >&2; }
 
 if [[ $# -eq 0 ]]; then
-    sed -n '3,9s/^# \{0,1\}//p' "${BASH_SOURCE[0]}" >&2
+    sed -n '3,/^set /s/^#  \{0,1\}//p' "${BASH_SOURCE[0]}" >&2
     exit 2
 fi
 
@@ -38,7 +38,7 @@ has_python_module() {
     return 1
 }
 
-# Whether the compiler links ThreadSanitizer's runtime.
+# Succeeds if the compiler can link ThreadSanitizer's runtime.
 has_sanitizer() {
     command -v "$1" >/dev/null || return 1
     printf 'int main() {}\n' | "$1" -fsanitize=thread -x c++ - -o /dev/null 2>/dev/null
@@ -61,7 +61,7 @@ present() {
     esac
 }
 
-# One line "<must or may> <package>..." for each probe of the wanted groups that finds nothing.
+# Prints a line "<must or may> <package>..." for each failed probe in the requested groups.
 find_missing() {
     local group probe packages need
     while read -r group probe packages; do
@@ -89,11 +89,11 @@ if [[ -z $missing ]]; then
     exit 0
 fi
 
-# --- the way to install it ------------------------------------------------------------------------------
+# --- how to install it ----------------------------------------------------------------------------------
 
 if ! command -v apt-get >/dev/null; then
     if grep -q '^must' <<<"$missing"; then
-        say 'this machine has no apt-get; please install by hand what these packages hold:'
+        say 'this machine has no apt-get; please install the equivalents of these packages by hand:'
         sed -n 's/^must /  /p' <<<"$missing" >&2
         exit 1
     fi
@@ -103,7 +103,7 @@ fi
 as_root=()
 if [[ $(id -u) -ne 0 ]]; then
     if ! command -v sudo >/dev/null; then
-        # Whatever may be missing is no reason to stop.
+        # Missing optional packages are no reason to fail.
         grep -q '^must' <<<"$missing" || exit 0
         say 'root or sudo is needed to install:'
         sed -n 's/^must /  /p' <<<"$missing" >&2
@@ -114,8 +114,9 @@ fi
 apt=(env DEBIAN_FRONTEND=noninteractive apt-get -q -y
     -o DPkg::Lock::Timeout=300 -o Dpkg::Use-Pty=0)
 
-# One at a time, whatever checkout it is run from: two would take each other's policy away (see below). What is locked
-# is a folder that every machine has; the package manager, which may start services, does not inherit the lock.
+# Allow one run at a time across all checkouts, because two runs would remove each other's policy (see below).
+# The lock is on a folder that every machine has. The package manager, which may start services, does not
+# inherit it.
 exec {one_at_a_time}</usr/sbin
 if ! flock -n "$one_at_a_time"; then
     say 'waiting for another run of this script'
@@ -126,9 +127,10 @@ fi
 
 # --- no service -----------------------------------------------------------------------------------------
 
-services=(redis-server valkey-server postgresql nutcracker haproxy stunnel4 prometheus) # each is named as its package is
+# each has the same name as its package
+services=(redis-server valkey-server postgresql nutcracker haproxy stunnel4 prometheus)
 
-# Puts back the policy that was there before us; says nothing and does nothing where there was none.
+# Restores the previous policy. Does nothing if ours is not installed.
 restore_policy() {
     if grep -qs "$policy_mark" "$policy"; then
         if [[ -e $policy.redlock-saved || -L $policy.redlock-saved ]]; then
@@ -139,9 +141,10 @@ restore_policy() {
     fi
 }
 
-# Until restore_policy, the package manager starts none of them; of others the former policy decides.
+# Stops the package manager from starting these services until restore_policy. The previous policy still
+# decides about other services.
 forbid_services() {
-    restore_policy # of a run that was killed
+    restore_policy # in case an earlier run was killed
     if [[ -e $policy || -L $policy ]]; then
         "${as_root[@]}" mv -- "$policy" "$policy.redlock-saved"
     fi
@@ -157,7 +160,7 @@ EOF
     "${as_root[@]}" chmod 755 "$policy"
 }
 
-# A package that was installed just now is not to start its service at the next boot either.
+# Keeps a newly installed package from starting its service at the next boot.
 disable_new_service() {
     local service=$1
     if command -v systemctl >/dev/null; then
@@ -173,12 +176,12 @@ disable_new_service() {
 # --- installing -----------------------------------------------------------------------------------------
 
 has_candidate() {
-    local known # first all of it: grep -q would end the pipe, and the pipe would fail
+    local known # read it all first: grep -q would close the pipe and make it fail
     known=$(apt-cache policy "$1" 2>/dev/null)
     grep -q '^  Candidate: [^(]' <<<"$known"
 }
 
-# Turns the missing lines into the packages to install, where the distribution has them.
+# Turns the missing lines into the packages to install, if the distribution has them.
 choose_packages() {
     local need names name chosen
     while read -r need names; do
@@ -198,7 +201,7 @@ choose_packages() {
     done <<<"$missing"
 }
 
-# Where only what may be missing is missing, and known not to exist here, there is nothing to do.
+# There is nothing to do if only optional packages are missing and the distribution is known not to have them.
 if ! grep -q '^must' <<<"$missing" && compgen -G '/var/lib/apt/lists/*_Packages*' >/dev/null &&
     [[ -z $(choose_packages) ]]; then
     exit 0
@@ -209,7 +212,7 @@ trap 'rm -f -- "$update_log"' EXIT
 say 'reading the package lists'
 "${as_root[@]}" "${apt[@]}" update >"$update_log" 2>&1 {one_at_a_time}>&- || {
     cat -- "$update_log" >&2
-    say 'apt-get update failed; trying with the lists that are there'
+    say 'apt-get update failed; trying with the existing lists'
 }
 
 chosen=$(choose_packages)
@@ -233,7 +236,8 @@ if [[ ${#new_services[@]} -gt 0 ]]; then
     forbid_services
 fi
 
-# Says how far apt-get is, which prints "dlstatus:<package>:<percent>:..." and, when it unpacks, "pmstatus:...".
+# Reports the progress of apt-get, which prints "dlstatus:<package>:<percent>:..." and, while it unpacks,
+# "pmstatus:...".
 show_progress() {
     awk -F: '/^(dl|pm)status:/ && int($3 / 25) > done[$1] {
         done[$1] = int($3 / 25)

@@ -19,11 +19,11 @@ extern "C" char** environ;  // NOLINT(readability-redundant-declaration)
 
 namespace cron {
 
-/// Runs the command and returns when it has ended. The command has the fencing token in $FENCING_TOKEN, and
-/// gets SIGTERM when the lock is lost and when this program dies. Throws std::runtime_error if it fails.
+/// Runs the command and waits for it. The command finds the fencing token in $FENCING_TOKEN, and gets SIGTERM
+/// if the lock is lost or this program dies. Throws std::runtime_error if the command fails.
 inline void run_command(const std::string& command, std::uint64_t fencing_token,
                         const std::stop_token& lost) {
-    // Built before the fork, since the forked child of a program with threads may call very little.
+    // Build these before the fork: the child of a multithreaded program may call very few functions.
     const std::string token = "FENCING_TOKEN=" + std::to_string(fencing_token);
     std::vector<const char*> environment;
     for (char** variable = environ; *variable != nullptr; ++variable) environment.push_back(*variable);

@@ -14,9 +14,9 @@
 
 namespace cron {
 
-/// The first SIGINT or SIGTERM requests a stop; the second ends the program, as by default. Use one per
-/// program. The signals are handled, not blocked, since a program that is started meanwhile would inherit
-/// blocked signals, which would not end it.
+/// The first SIGINT or SIGTERM requests a stop; the second has its default action and ends the program. Use
+/// one instance per program. The signals are handled rather than blocked, because a child process would
+/// inherit the blocked mask and the signals would not end it.
 class StopOnSignals {
    public:
     StopOnSignals() {
@@ -52,7 +52,7 @@ class StopOnSignals {
         ::signal(SIGTERM, SIG_DFL);  // NOLINT(cert-err33-c)
     }
 
-    /// Calls only functions that a signal handler may call. The thread requests the stop.
+    /// Calls only async-signal-safe functions. The thread requests the stop.
     static void on_signal(int /*signal*/) {
         const int saved = errno;
         by_default();

@@ -18,16 +18,16 @@ struct Interrupted {
     int signal;
 };
 
-/// A child process that is killed with its owner, and with its owner's process.
+/// A child process that is killed when this object is destroyed or the parent dies.
 class Process {
    public:
-    /// Call once in a program, before the first Process. From then on only wait() receives these signals.
+    /// Call this once, before the first Process. From then on only wait() receives these signals.
     static void block_signals() {
         const sigset_t set = signals();
         ::sigprocmask(SIG_BLOCK, &set, nullptr);
     }
 
-    /// Runs `body`, whose result is the exit status, in a copy of this process.
+    /// Forks and runs `body` in the child. Its result is the exit status.
     explicit Process(const std::function<int()>& body) : pid_{::fork()} {
         if (pid_ < 0) throw std::system_error{errno, std::generic_category(), "fork"};
         if (pid_ > 0) return;
@@ -42,7 +42,7 @@ class Process {
         ::waitpid(pid_, nullptr, 0);
     }
 
-    /// Waits until the process stops or ends. Returns whether it stopped, or ended with status 0.
+    /// Waits until the process stops or exits. Returns true if it stopped or exited with status 0.
     bool wait() {
         const sigset_t set = signals();
         int status = 0;

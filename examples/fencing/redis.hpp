@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// A Redis that stores the data. It need not be one of the nodes that vote.
+// A data store in Redis. The server need not be one of the nodes.
 #pragma once
 
 #include <hiredis/hiredis.h>
@@ -35,7 +35,7 @@ class Redis final : public Store {
         if (at.db() != 0) run("SELECT %u", at.db());
     }
 
-    /// Without a fence, a SET. With one, the same SET, with the token and the key of the latest token.
+    /// Runs a SET. With a fence, it also passes the token and the key that stores the latest token.
     redlock::Result<void> write(const std::string& text, std::uint64_t token, bool is_fenced) override {
         if (!is_fenced) {
             run("SET %s %s", key_.c_str(), text.c_str());

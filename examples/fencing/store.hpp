@@ -19,7 +19,7 @@ class Store {
 
     /// Call once, before the first write.
     virtual void prepare() {}
-    /// errc::fenced: nothing was written, since a write with a later token came first.
+    /// Returns errc::fenced and writes nothing if a write with a later token came first.
     virtual redlock::Result<void> write(const std::string& text, std::uint64_t token, bool is_fenced) = 0;
     virtual std::string read() = 0;
     /// Removes everything that was written.

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# Where Grafana finds dashboard.json.
+# Tells Grafana where to find dashboard.json.
 apiVersion: 1
 providers:
   - name: redlock

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# Where Grafana finds Prometheus.
+# Tells Grafana where to find Prometheus.
 apiVersion: 1
 datasources:
   - name: Prometheus

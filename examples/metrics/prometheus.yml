@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-# What docker compose --profile metrics starts Prometheus with: it watches the example metrics on this machine.
+# The Prometheus configuration for docker compose --profile metrics. It scrapes examples/metrics on this
+# machine.
 global:
   scrape_interval: 5s
 rule_files: [rules.yml]

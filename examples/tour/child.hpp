@@ -22,7 +22,7 @@ extern "C" char** environ;  // NOLINT(readability-redundant-declaration)
 
 namespace tour {
 
-/// Starts a program. `from` and `to` become its standard input and output; -1 stands for /dev/null.
+/// Starts a program. `from` and `to` become its standard input and output; -1 means /dev/null.
 inline pid_t spawn(std::vector<std::string> words, int from, int to) {
     posix_spawn_file_actions_t actions;
     posix_spawn_file_actions_init(&actions);
@@ -47,7 +47,7 @@ inline pid_t spawn(std::vector<std::string> words, int from, int to) {
     return pid;
 }
 
-/// Runs this same program with other arguments. Ends with its owner.
+/// Runs this program again with other arguments. The destructor kills the child.
 class Child {
    public:
     explicit Child(std::vector<std::string> arguments) {

@@ -15,13 +15,14 @@
 namespace tour {
 
 struct Event {
-    std::string kind;                  ///< holds, denied, failed, sprint, resting; note: by the tour itself
-    std::chrono::nanoseconds at{0};    ///< on the clock that all processes share
-    std::uint64_t number = 0;          ///< holds: the fencing token; sprint: how many
-    std::chrono::nanoseconds left{0};  ///< holds: own validity; denied: what the holder has
-    std::chrono::nanoseconds duration{0};  ///< holds: until the quorum's answer; sprint: the median
-    std::string votes = "-";               ///< one letter per node
-    std::string text;                      ///< failed: why; note: what
+    /// holds, denied, failed, sprint, resting, or note (from the tour itself)
+    std::string kind;
+    std::chrono::nanoseconds at{0};        ///< on the clock that all processes share
+    std::uint64_t number = 0;              ///< holds: the fencing token; sprint: the number of locks
+    std::chrono::nanoseconds left{0};      ///< holds: own validity; denied: the holder's remaining time
+    std::chrono::nanoseconds duration{0};  ///< holds: time to reach the quorum; sprint: the median
+    std::string votes = "-";               ///< one character per node
+    std::string text;                      ///< failed: the reason; note: the message
 };
 
 inline std::chrono::nanoseconds time_now() { return std::chrono::steady_clock::now().time_since_epoch(); }

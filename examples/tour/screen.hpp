@@ -53,7 +53,7 @@ class Screen {
         std::fflush(stdout);
     }
 
-    /// Shows a line that the next one replaces; on a terminal only.
+    /// Shows a line that the next one overwrites. Does nothing unless the output is a terminal.
     void passing_line(std::string_view text) {
         if (!is_terminal_) return;
         std::fputs("\r\033[K", stdout);

@@ -26,13 +26,14 @@ namespace tour {
 using namespace std::chrono_literals;
 
 struct Job {
-    int worker = 0;  ///< from 1
+    int worker = 0;  ///< counted from 1
     std::string nodes;
     std::string resource;
     redlock::Options options;
 };
 
-/// Runs the commands on standard input, a line each: compete, rest, sprint, hold, take over. Ends with it.
+/// Runs the commands on standard input, one per line: compete, rest, sprint, hold, take over. Exits at end of
+/// input.
 class Worker {
    public:
     Worker(Job job, Witness& witness)
@@ -73,8 +74,7 @@ class Worker {
         std::this_thread::sleep_for(some(40ms, 300ms));
     }
 
-    /// Locks and unlocks as fast as it can, without a competitor. Of the attempts that fail it tells the
-    /// first.
+    /// Locks and unlocks as fast as it can, without a competitor. Reports only the first failed attempt.
     void sprint() {
         std::vector<std::chrono::nanoseconds> latencies;
         const std::string resource = job_.resource + "/sprint";
@@ -124,7 +124,7 @@ class Worker {
             }
             if (time_now() > give_up) return tell_failed(lock.error());
             tell_denied(lock.error());
-            // Tries again soon after the nodes say that the key expires, and every 100 ms before that.
+            // Retry every 100 ms, or just after the key expires if that is sooner.
             const auto pause = std::min(100ms, lock.error().holder_remaining().value_or(99ms) + 1ms);
             std::this_thread::sleep_for(pause);
         }
@@ -155,7 +155,7 @@ class Worker {
               .text = {}});
     }
 
-    /// How long it took until the vote arrived that completed the quorum.
+    /// Returns the latency of the vote that completed the quorum.
     [[nodiscard]] static std::chrono::nanoseconds quorum_latency(
         const std::vector<redlock::NodeReport>& nodes) {
         std::vector<std::chrono::nanoseconds> granted;
@@ -188,8 +188,8 @@ class Worker {
         if (::write(STDOUT_FILENO, line.data(), line.size()) < 0) ::_exit(1);
     }
 
-    /// Returns the next line. Without one, returns an empty line if `may_be_none`, and otherwise waits.
-    /// Returns nothing when the tour has ended.
+    /// Returns the next line. If there is none yet, returns an empty line if `may_be_none`, and otherwise
+    /// waits. Returns nothing when the tour has ended.
     std::optional<std::string> next_command(bool may_be_none) {
         for (;;) {
             const std::size_t end = unread_.find('\n');

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# What the tests and the benchmarks share: servers, proxies and clients. It knows nothing of redlock.
+# Servers, proxies and clients that the tests and benchmarks share. This code does not depend on redlock.
 add_library(redlock_test_support OBJECT child_process.cpp cluster.cpp delay_proxy.cpp fake_node.cpp
                                         redis_client.cpp redis_server.cpp sentinel_setup.cpp)
 if(TARGET redlock::tls)
@@ -12,6 +12,6 @@ target_link_libraries(
   redlock_test_support
   PUBLIC hiredis::hiredis Threads::Threads
   PRIVATE redlock_development)
-# At -O3 g++ 12 warns of its own std::string (its bug 105651).
+# At -O3, g++ 12 warns about its own std::string (GCC bug 105651).
 target_compile_options(redlock_test_support PRIVATE $<$<CXX_COMPILER_ID:GNU>:-Wno-restrict>)
 set_target_properties(redlock_test_support PROPERTIES CXX_EXTENSIONS OFF)

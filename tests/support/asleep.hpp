@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Whether a thread waits for something.
+// Detects whether a thread is blocked.
 #pragma once
 
 #include <sys/types.h>
@@ -9,7 +9,7 @@
 
 namespace redlock::test {
 
-// A thread of this process, by the kernel's word for its state.
+// Returns true if the kernel reports this thread of our process as sleeping.
 [[nodiscard]] inline bool is_asleep(pid_t thread) {
     std::ifstream file{"/proc/self/task/" + std::to_string(thread) + "/stat"};
     std::string id, name, state;

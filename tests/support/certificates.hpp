@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Certificates for tests of TLS, made when they are needed.
+// Generates certificates for the TLS tests on demand.
 #pragma once
 
 #include <openssl/evp.h>
@@ -18,34 +18,33 @@ struct Certificate {
     std::string key;
 };
 
-// Writes a text to a file in place of what was there.
+// Replaces the file's contents with the text.
 void write_file(const std::string& path, const std::string& text);
 
-// A private key alone, in PEM, of that kind: "ED25519".
+// Returns a new private key in PEM. `kind` is, for example, "ED25519".
 [[nodiscard]] std::string new_key(const std::string& kind);
 
-// Under which name OpenSSL looks for a certificate, given in PEM, in a directory.
+// Returns the file name under which OpenSSL looks for this PEM certificate in a directory.
 [[nodiscard]] std::string hashed_name_of(const std::string& certificate);
 
-// Of a certificate that is issued.
+// Options for issuing a certificate.
 struct CertificateOptions {
     std::string names = "DNS:localhost,IP:127.0.0.1,IP:::1";  // subjectAltName
-    std::chrono::seconds from = -std::chrono::hours{1};       // now
+    std::chrono::seconds from = -std::chrono::hours{1};       // from now
     std::chrono::seconds until = std::chrono::hours{24};      // from now
     std::string subject = "a certificate of the tests";       // its common name
 };
 
 class CertificateAuthority {
    public:
-    // Of a name of its own, or of that one.
+    // Generates a name if `name` is empty.
     explicit CertificateAuthority(std::string name = {});
 
     [[nodiscard]] const std::string& name() const noexcept { return name_; }
-    // The certificate of this CA.
     [[nodiscard]] const std::string& certificate() const noexcept { return certificate_; }
 
     [[nodiscard]] Certificate issue(const CertificateOptions& options = {}) const;
-    // One that no CA has signed.
+    // Returns a certificate that no CA has signed.
     [[nodiscard]] static Certificate self_signed(const CertificateOptions& options = {});
 
    private:
@@ -57,7 +56,7 @@ class CertificateAuthority {
     using Body = std::unique_ptr<X509, Free>;
 
     static Key make_key();
-    // Unsigned.
+    // Returns a certificate that is not signed yet.
     static Body make_body(EVP_PKEY& key, const std::string& subject, const CertificateOptions& options);
     static void add_extension(X509& body, int kind, const std::string& value);
     static std::string pem_of(X509& body);

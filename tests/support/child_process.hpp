@@ -26,14 +26,14 @@
 
 namespace redlock::test {
 
-// What to run: the program's full path first, then its arguments.
+// A command to run: the program's full path, then its arguments.
 struct Command {
     std::vector<std::string> arguments;
-    std::string directory{};    // where it runs; empty: where we are
-    std::string output_file{};  // gets stdout and stderr, appended; empty: discarded
+    std::string directory{};    // the working directory; empty: ours
+    std::string output_file{};  // stdout and stderr are appended here; empty: discard them
 };
 
-// The full path of `program`, or nothing if PATH does not have it.
+// Returns the full path of `program`, or nothing if it is not in PATH.
 [[nodiscard]] inline std::optional<std::string> find_executable(const std::string& program) {
     if (program.find('/') != std::string::npos) {
         return ::access(program.c_str(), X_OK) == 0 ? std::optional{program} : std::nullopt;
@@ -49,12 +49,12 @@ struct Command {
 
 namespace detail {
 
-// Everything the child needs, laid out before the fork: between fork and exec nothing may allocate.
+// Everything the child needs, prepared before the fork, because nothing may allocate between fork and exec.
 class ChildImage {
    public:
     explicit ChildImage(const Command& command);
 
-    // Runs in the child. Only async-signal-safe calls; an errno goes to `report` if exec is not reached.
+    // Runs in the child, and makes only async-signal-safe calls. Writes errno to `report` if it cannot exec.
     [[noreturn]] void become(int report) const noexcept;
 
    private:
@@ -63,14 +63,14 @@ class ChildImage {
     static void close_others_on_exec() noexcept;
 
     std::vector<std::string> arguments_;
-    std::vector<char*> argv_;  // into arguments_
+    std::vector<char*> argv_;  // points into arguments_
     const char* directory_;
     const char* output_;
     pid_t parent_;
 };
 
-// PR_SET_PDEATHSIG acts when the *thread* that forked ends. So that a test may start a server from any
-// thread, all forks are done by this one, which lives as long as the process and is never destroyed.
+// PR_SET_PDEATHSIG fires when the *thread* that forked ends. This class does all forks on one thread that
+// lives as long as the process, so a test can start a server from any thread. It is never destroyed.
 class Spawner {
    public:
     static Spawner& instance();
@@ -101,25 +101,26 @@ class ChildProcess {
 
     void start(const Command& command);
 
-    // 0 when there is none.
+    // Returns 0 if there is no child.
     [[nodiscard]] pid_t pid() const;
-    // Whether it has not ended. A stopped process counts as running.
+    // Returns true until the child has exited. A stopped process counts as running.
     [[nodiscard]] bool running();
     [[nodiscard]] bool stopped() const;
-    // The status that waitpid() gave at its end; nothing before.
+    // Returns the status from waitpid(), or nothing if the child has not exited.
     [[nodiscard]] std::optional<int> status() const;
 
-    // SIGSTOP; returns when every thread of the process has stopped.
+    // Sends SIGSTOP and waits until every thread of the process has stopped.
     void stop();
-    // SIGCONT; harmless when it is not stopped.
+    // Sends SIGCONT, which is harmless if the process is not stopped.
     void resume();
-    // SIGKILL, also to a stopped process; returns when it is gone.
+    // Sends SIGKILL, even to a stopped process, and waits until it is gone.
     void kill();
-    // SIGTERM, and SIGKILL if it has not ended after `grace`.
+    // Sends SIGTERM, then SIGKILL if the process has not exited after `grace`.
     void terminate(std::chrono::milliseconds grace);
 
    private:
-    // Calls waitpid() with `flags`. True while the child lives; afterwards its id is never used again.
+    // Calls waitpid() with `flags`. Returns true while the child lives; after that its pid is never used
+    // again.
     bool reap(int flags);
 
     mutable std::mutex mutex_;

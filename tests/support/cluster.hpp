@@ -15,7 +15,7 @@ namespace redlock::test {
 
 class Cluster {
    public:
-    // Starts all processes first and then waits for all, so it takes about as long as one.
+    // Starts all processes before it waits for any, so it takes about as long as starting one.
     explicit Cluster(std::size_t count, const ServerOptions& options = {});
 
     [[nodiscard]] std::size_t size() const noexcept { return nodes_.size(); }
@@ -27,14 +27,14 @@ class Cluster {
     // Needs ServerOptions::tcp.
     [[nodiscard]] std::vector<std::string> tcp_uris(const std::string& credentials = {}) const;
 
-    // --- inspection: only of nodes that run and are not paused -------------------------------------------
+    // --- inspection: only of running nodes that are not paused -------------------------------------------
 
-    // The value of `key` on each node; nothing where it is absent or the node cannot be asked.
+    // Returns the value of `key` on each node, or nothing if the key is absent or the node cannot be asked.
     [[nodiscard]] std::vector<std::optional<std::string>> values(const std::string& key);
-    // On how many nodes `key` exists.
+    // Counts the nodes on which `key` exists.
     [[nodiscard]] std::size_t count_holding(const std::string& key);
-    // "node 2: orders/42" for each key on each node. Fencing counters ("{name}:redlock-fence") outlive locks
-    // by design and are left out.
+    // Returns "node 2: orders/42" for each key on each node. Skips fencing counters ("{name}:redlock-fence"),
+    // which are meant to outlive locks.
     [[nodiscard]] std::vector<std::string> keys_left();
     // Sum of RedisServer::command_stat().
     [[nodiscard]] std::uint64_t command_stat(const std::string& command);

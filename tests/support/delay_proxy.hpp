@@ -34,8 +34,7 @@ enum class Direction : std::uint8_t { to_node, to_client };
 
 class DelayProxy {
    public:
-    // Listens once for each of `nodes` (what uri() and tcp_uri() of a server return); uris() is in the same
-    // order.
+    // Opens a listener for each of `nodes` (a server's uri() or tcp_uri()). uris() has the same order.
     DelayProxy(const std::vector<std::string>& nodes, std::chrono::nanoseconds each_way,
                Family family = Family::unix_socket);
     DelayProxy(const DelayProxy&) = delete;
@@ -46,7 +45,7 @@ class DelayProxy {
 
     // Each of these has taken effect when it returns.
     void set_delay(std::chrono::nanoseconds each_way);
-    // Bytes in this direction wait until resume().
+    // Holds back the bytes in this direction until resume().
     void hang(std::size_t node, Direction direction) { set_mode(node, direction, Mode::hold); }
     void hang(std::size_t node);
     // Drops all bytes in this direction, including those in transit. This breaks the stream: call cut() at
@@ -54,7 +53,7 @@ class DelayProxy {
     void blackhole(std::size_t node, Direction direction) { set_mode(node, direction, Mode::drop); }
     // Forwards again. Bytes that were held arrive now.
     void resume(std::size_t node);
-    // Closes all connections to the node; new ones are accepted and behave as the node's mode says.
+    // Closes all connections to the node. New ones are accepted and follow the node's mode.
     void cut(std::size_t node);
     [[nodiscard]] std::size_t connections();
 
@@ -67,7 +66,7 @@ class DelayProxy {
         enum class Kind : std::uint8_t { wake, timer, listener, end };
         Kind kind = Kind::end;
         void* owner = nullptr;
-        Direction reads = Direction::to_node;  // of an end: the direction whose bytes are read there
+        Direction reads = Direction::to_node;  // for an end: the direction that is read there
     };
     struct Node {
         Address upstream;
@@ -76,12 +75,12 @@ class DelayProxy {
         Mark mark;
         std::array<Mode, 2> modes{Mode::forward, Mode::forward};
     };
-    // One client's connection and the one to the node that belongs to it. Index: Direction.
+    // A client's connection and the matching connection to the node. The arrays are indexed by Direction.
     struct Link : std::enable_shared_from_this<Link> {
         Node* node = nullptr;
-        std::array<FileDescriptor, 2> sources;  // where bytes of that direction are read
+        std::array<FileDescriptor, 2> sources;  // the socket from which that direction is read
         std::array<std::string, 2> ready;       // due, but held or not yet taken by the socket
-        std::array<bool, 2> ended{};            // end of stream has become due
+        std::array<bool, 2> ended{};            // the end of the stream is due
         std::array<Mark, 2> marks;
         bool closed = false;
 
@@ -138,9 +137,9 @@ class DelayProxy {
     Mark timer_mark_{Mark::Kind::timer, nullptr, {}};
     std::vector<std::unique_ptr<Node>> nodes_;
     std::mutex mutex_;
-    std::vector<std::packaged_task<void()>> commands_;  // guarded by mutex_; the rest is the thread's
+    std::vector<std::packaged_task<void()>> commands_;  // guarded by mutex_; the rest belongs to the thread
     std::vector<std::shared_ptr<Link>> links_;
-    std::deque<Parcel> parcels_;  // in order of their due times, but just after set_delay()
+    std::deque<Parcel> parcels_;  // sorted by due time, except just after set_delay()
     TimePoint armed_{};
     std::array<char, 65536> scratch_{};
     bool stopping_ = false;

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// Waiting for a condition, never for a length of time. The only place in the tests that sleeps between polls.
+// Waits for a condition instead of a fixed time. This is the only place in the tests that sleeps between
+// polls.
 #pragma once
 
 #include <chrono>
@@ -11,7 +12,7 @@ namespace redlock::test {
 // How long a test waits for something that should happen soon.
 inline constexpr std::chrono::seconds patience{20};
 
-// True as soon as `predicate()` is; false if it still is not after `longest`.
+// Returns true as soon as `predicate()` does, or false after `longest`.
 template <class Predicate>
 [[nodiscard]] bool eventually(std::chrono::nanoseconds longest, Predicate&& predicate) {
     const auto deadline = std::chrono::steady_clock::now() + longest;

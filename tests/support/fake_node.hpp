@@ -29,7 +29,7 @@ namespace redlock::test {
 // A request as the server sees it: {"SET", "name", "token", "NX", "PX", "10000"}.
 using Request = std::vector<std::string>;
 
-// What a scripted node does with a request. Empty bytes: it sends no reply.
+// A scripted node's response to a request. If `bytes` is empty, the node sends no reply.
 struct Answer {
     std::string bytes;
     bool then_close = false;
@@ -43,12 +43,12 @@ inline std::string bulk(const std::string& text) {
     return "$" + std::to_string(text.size()) + "\r\n" + text + "\r\n";
 }
 
-// Cuts a byte stream into requests (RESP arrays of bulk strings).
+// Splits a byte stream into requests (RESP arrays of bulk strings).
 class RequestParser {
    public:
     void feed(std::string_view bytes) { buffer_ += bytes; }
 
-    // The next complete request. Sets broken() where the bytes are no request.
+    // Returns the next complete request. Sets broken() if the bytes are not a request.
     std::optional<Request> next();
     [[nodiscard]] bool broken() const noexcept { return broken_; }
 
@@ -60,21 +60,21 @@ class RequestParser {
     bool broken_ = false;
 };
 
-// A listener with a thread of its own, ended by the destructor. The callbacks run on that thread.
+// A listener with its own thread, which the destructor stops. The callbacks run on that thread.
 class FakeNode {
    public:
     struct Behaviour {
-        bool close_at_once = false;                          // accept, say the greeting, then close
-        std::string greeting{};                              // what it says unasked to whoever connects
-        std::function<Answer(std::string_view)> on_bytes{};  // for each piece that arrives
-        std::function<Answer(const Request&)> on_request{};  // for each whole request
-        // The same with the number of the connection, from 1; one or the other.
+        bool close_at_once = false;                          // accept, send the greeting, then close
+        std::string greeting{};                              // sent unprompted on each new connection
+        std::function<Answer(std::string_view)> on_bytes{};  // called for each chunk that arrives
+        std::function<Answer(const Request&)> on_request{};  // called for each complete request
+        // Like on_request, but also gets the connection's number, counted from 1. Set only one of the two.
         std::function<Answer(const Request&, std::size_t)> on_numbered_request{};
     };
 
     explicit FakeNode(Behaviour behaviour, Family family = Family::unix_socket)
         : FakeNode(std::move(behaviour), family == Family::tcp ? Address::loopback(0) : Address{}) {}
-    // For a unix address without a path, it creates the socket in a directory of its own.
+    // For a unix address without a path, creates the socket in a temporary directory.
     FakeNode(Behaviour behaviour, const Address& address);
     FakeNode(const FakeNode&) = delete;
     FakeNode& operator=(const FakeNode&) = delete;
@@ -91,10 +91,10 @@ class FakeNode {
     [[nodiscard]] std::size_t bytes_received() const noexcept { return bytes_received_; }
     // The requests so far, in order of arrival (only with on_request).
     [[nodiscard]] std::vector<Request> requests() const;
-    // How many of them began with this word.
+    // Counts the requests that began with this word.
     [[nodiscard]] std::size_t count(std::string_view command) const;
 
-    // Sends bytes to every open connection, unasked: a late reply, or one too many.
+    // Sends unsolicited bytes to every open connection, to simulate a late or an extra reply.
     void push(const std::string& bytes);
     // Closes every open connection; new ones are still accepted.
     void close_connections();
@@ -108,7 +108,7 @@ class FakeNode {
 
     void run();
 
-    // What the test has requested since the last turn of the loop.
+    // Carries out what the test has requested since the last turn of the loop.
     void obey();
 
     void serve(const std::vector<pollfd>& watched);
@@ -121,7 +121,7 @@ class FakeNode {
 
     static void act(Connection& connection, const Answer& answer);
 
-    // A peer that does not read gets its connection closed: the node must never block.
+    // Closes the connection if the peer does not read, because the node must never block.
     static void say(Connection& connection, std::string_view bytes);
 
     Behaviour behaviour_;
@@ -141,7 +141,7 @@ class FakeNode {
     std::thread thread_;
 };
 
-// Accepts, reads, says nothing.
+// Accepts and reads, but never replies.
 [[nodiscard]] inline FakeNode silent_node(Family family = Family::unix_socket) {
     return FakeNode{{}, family};
 }
@@ -169,7 +169,7 @@ class FakeNode {
     return FakeNode{std::move(behaviour), family};
 }
 
-// The replies of a correct master with no keys: OK to a SET, 1 to a script, valid replies to a login.
+// Replies like a correct master with no keys: OK to a SET, 1 to a script, valid replies to a login.
 [[nodiscard]] inline Answer agreeable_answer(const Request& request) {
     const auto word = [&](std::size_t index) {
         return index < request.size() ? request[index] : std::string{};
@@ -201,8 +201,8 @@ class FakeNode {
         family);
 }
 
-// A TCP address that refuses connections: the port is ours for the life of the process, and nobody listens
-// on it.
+// Returns a TCP address that refuses connections. We keep the port for the life of the process, but never
+// listen.
 [[nodiscard]] inline std::string dead_tcp_uri() {
     static const FileDescriptor bound = bind_socket(Address::loopback(0));
     return Address::loopback(local_port(bound.get())).uri();

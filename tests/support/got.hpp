@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// Whether a lock was acquired, for tests that do not keep it: a temporary Result<Lock> cannot be tested.
+// Checks whether a lock was acquired, for tests that do not keep it. A temporary Result<Lock> cannot be
+// tested directly.
 #pragma once
 
 #include "redlock/result.hpp"

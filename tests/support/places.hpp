@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// Where the files are that tests read. In an object file of its own: the others are then the same in every
-// checkout, and ccache knows them.
+// Paths of the files that tests read. They have their own object file, so that the other objects are
+// identical in every checkout and ccache can reuse them.
 #pragma once
 
 #include <filesystem>
@@ -8,7 +8,7 @@
 namespace redlock::test {
 
 [[nodiscard]] std::filesystem::path project_folder();
-/// The library for Preload that gives a server a wall clock of its own.
+/// Returns the library to preload that gives a server its own wall clock.
 [[nodiscard]] std::filesystem::path clock_shim();
 
 }  // namespace redlock::test

@@ -66,7 +66,7 @@ class WakeUp {
     FileDescriptor event_;
 };
 
-// A fresh directory, removed with all it holds by the process that made it (not by a forked child).
+// A fresh directory. The process that created it removes it with its contents; a forked child does not.
 class TemporaryDirectory {
    public:
     TemporaryDirectory() : path_(make()), owner_(::getpid()) {}

@@ -24,7 +24,7 @@
 
 namespace redlock::test {
 
-// One of PostgreSQL's programs, in PATH or where Debian keeps them.
+// Finds one of PostgreSQL's programs, in PATH or where Debian keeps them.
 [[nodiscard]] inline std::optional<std::string> find_postgres(const std::string& program) {
     if (auto found = find_executable(program)) return std::filesystem::canonical(*found).string();
     std::error_code none;
@@ -34,10 +34,10 @@ namespace redlock::test {
     return std::nullopt;
 }
 
-// A private cluster on a unix socket. PostgreSQL refuses to run as root: a root user runs it as another user.
+// A private cluster on a unix socket. PostgreSQL refuses to run as root, so root runs it as another user.
 class PostgresServer {
    public:
-    // Why the server cannot run here; nothing if it can.
+    // Returns why the server cannot run here, or nothing if it can.
     [[nodiscard]] static std::optional<std::string> objection() {
         if (!find_postgres("postgres") || !find_postgres("initdb")) return "PostgreSQL is not installed";
         if (::geteuid() == 0 && !find_executable("setpriv")) return "we are root, and there is no setpriv";
@@ -97,14 +97,13 @@ class PostgresError : public std::runtime_error {
    public:
     PostgresError(const std::string& what, std::string state)
         : std::runtime_error{what}, state_{std::move(state)} {}
-    // SQLSTATE, such as "40001"; empty where the server gave none.
+    // The SQLSTATE, such as "40001"; empty if the server gave none.
     [[nodiscard]] const std::string& state() const noexcept { return state_; }
 
    private:
     std::string state_;
 };
 
-// One connection.
 class PostgresSession {
    public:
     explicit PostgresSession(const PostgresServer& server)
@@ -113,7 +112,7 @@ class PostgresSession {
         run("SET client_min_messages TO warning");
     }
 
-    // The rows' first column.
+    // Runs the statement and returns the first column of its rows.
     std::vector<std::string> run(std::string_view statement, const std::vector<std::string>& arguments = {}) {
         send(statement, arguments);
         return rows();
@@ -127,7 +126,7 @@ class PostgresSession {
             throw PostgresError{error(), ""};
         }
     }
-    // The result of the statement that was sent.
+    // Returns the result of the statement that was sent.
     std::vector<std::string> rows() {
         std::vector<std::string> all;
         std::string failure;

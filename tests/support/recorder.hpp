@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// An observer that writes down each event as a short line.
+// An observer that records each event as a short line.
 #pragma once
 
 #include <algorithm>
@@ -17,12 +17,12 @@ namespace redlock::test {
 
 class Recorder : public Observer {
    public:
-    // In the order in which they were told. Late votes are left out: when they come is chance.
+    // Returns the lines in the order of the events. Omits late votes, because their timing is random.
     [[nodiscard]] std::vector<std::string> lines() const {
         const std::lock_guard lock{mutex_};
         return lines_;
     }
-    // Those that begin so.
+    // Counts the lines with this prefix.
     [[nodiscard]] std::size_t count(std::string_view beginning) const {
         const auto all = lines();
         return static_cast<std::size_t>(std::count_if(
@@ -31,7 +31,7 @@ class Recorder : public Observer {
     [[nodiscard]] bool hears(std::string_view beginning, std::size_t times = 1) const {
         return eventually(patience, [&] { return count(beginning) >= times; });
     }
-    // All that was said, for failures.
+    // Returns all lines, for failure messages.
     [[nodiscard]] std::string text() const {
         std::string all;
         for (const std::string& line : lines()) all.append(line).append("\n");
@@ -101,7 +101,7 @@ class Recorder : public Observer {
     }
 
    private:
-    // Behind it the resource, and how many are held and wait.
+    // Appends the resource and the numbers of held locks and waiters.
     void add(const ResourceEvent& event, const std::string& what) {
         add(what + " " + event.resources.front() + " " + std::to_string(event.held) + "/" +
             std::to_string(event.waiting));

@@ -23,24 +23,23 @@
 
 namespace redlock::test {
 
-// A reply of a server.
 struct Reply {
     enum class Kind { nil, status, error, string, integer, array };
 
     Kind kind = Kind::nil;
-    std::string text;       // of a status, an error or a string
-    long long integer = 0;  // of an integer
+    std::string text;       // for a status, an error or a string
+    long long integer = 0;  // for an integer
     std::vector<Reply> elements;
 
     [[nodiscard]] bool is_nil() const noexcept { return kind == Kind::nil; }
     [[nodiscard]] bool is_error() const noexcept { return kind == Kind::error; }
-    // The text, or nothing for nil; throws for any other kind.
+    // Returns the text, or nothing for nil. Throws for any other kind.
     [[nodiscard]] std::optional<std::string> optional_text() const {
         if (kind == Kind::nil) return std::nullopt;
         if (kind == Kind::string || kind == Kind::status) return text;
         throw std::runtime_error("unexpected reply: " + text);
     }
-    // The integer; throws for any other kind.
+    // Returns the integer. Throws for any other kind.
     [[nodiscard]] long long number() const {
         if (kind != Kind::integer) throw std::runtime_error("unexpected reply: " + text);
         return integer;
@@ -65,12 +64,12 @@ struct CloseContext {
     void operator()(redisContext* context) const noexcept { redisFree(context); }
 };
 
-// No answer: refused, closed, timed out or unreadable. (An error *reply* is a Reply, not this.)
+// Thrown if there is no answer: refused, closed, timed out or unreadable. An error *reply* is a Reply.
 struct ClientError : std::runtime_error {
     using std::runtime_error::runtime_error;
 };
 
-// Connects when first used and again after a failure. Thread-safe, one query at a time.
+// Connects on first use and again after a failure. Thread-safe; runs one query at a time.
 class RedisClient {
    public:
     struct Options {
@@ -83,10 +82,10 @@ class RedisClient {
     RedisClient(Address address, Options options)
         : address_(std::move(address)), options_(std::move(options)) {}
 
-    // Sends one command and waits for its reply; throws ClientError when none comes.
+    // Sends one command and waits for its reply. Throws ClientError if none comes.
     Reply query(const std::vector<std::string>& arguments);
 
-    // Waits for a message that the server pushes after SUBSCRIBE; throws ClientError when none comes.
+    // Waits for a message that the server pushes after SUBSCRIBE. Throws ClientError if none comes.
     Reply listen();
 
     void disconnect();

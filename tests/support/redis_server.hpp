@@ -22,15 +22,15 @@
 
 namespace redlock::test {
 
-// What a server with TLS is started with: the paths of files in PEM.
+// A server's TLS settings. The strings are paths of PEM files.
 struct ServerTls {
     std::string certificate{};
     std::string key{};
-    std::string ca{};                      // of the clients
-    bool asks_for_certificate = false;     // of the client: mutual TLS
-    std::vector<std::string> arguments{};  // more of the command line: {"--tls-protocols", "TLSv1.2"}
+    std::string ca{};                      // verifies the clients
+    bool asks_for_certificate = false;     // mutual TLS
+    std::vector<std::string> arguments{};  // extra arguments: {"--tls-protocols", "TLSv1.2"}
 
-    // Of the configuration of what listens there.
+    // Returns the configuration lines for a TLS listener on this port.
     [[nodiscard]] std::string lines(std::uint16_t port) const;
 };
 
@@ -39,14 +39,14 @@ struct ServerOptions {
     bool append_only = false;              // AOF with appendfsync always: data outlives kill()
     std::string password{};                // requirepass; empty: none
     std::vector<std::string> users{};      // ACL users: "alice on >secret ~* +@all"
-    std::vector<std::string> arguments{};  // more of the command line: {"--maxmemory", "1mb"}
+    std::vector<std::string> arguments{};  // extra arguments: {"--maxmemory", "1mb"}
     std::optional<ServerTls> tls{};        // also listen with TLS, on another free port
     std::chrono::milliseconds start_timeout{20'000};
 };
 
 enum class Data { keep, discard };
 
-// The server program: $REDIS_SERVER, else redis-server, else valkey-server.
+// Returns the server binary: $REDIS_SERVER, else redis-server, else valkey-server.
 [[nodiscard]] inline std::string server_program() {
     if (const char* chosen = std::getenv("REDIS_SERVER"); chosen != nullptr && *chosen != '\0') {
         if (auto found = find_executable(chosen)) return *found;
@@ -75,7 +75,7 @@ class RedisServer {
     [[nodiscard]] std::uint16_t port() const;
     // "redis://127.0.0.1:port"; `credentials` as in "alice:secret" come before the host.
     [[nodiscard]] std::string tcp_uri(const std::string& credentials = {}) const;
-    // "rediss://127.0.0.1:port", where it was started with ServerOptions::tls.
+    // "rediss://127.0.0.1:port"; needs ServerOptions::tls.
     [[nodiscard]] std::string tls_uri() const;
     [[nodiscard]] std::uint16_t tls_port() const noexcept { return tls_port_; }
     [[nodiscard]] std::string log() const;
@@ -87,19 +87,20 @@ class RedisServer {
     [[nodiscard]] bool paused() const { return process_.stopped(); }
     [[nodiscard]] bool reachable() { return running() && !paused(); }
 
-    // SIGKILL; returns when it is gone. restart() brings it back.
+    // Sends SIGKILL and waits until the server is gone. restart() brings it back.
     void kill();
-    // SIGTERM: an orderly shutdown.
+    // Sends SIGTERM for an orderly shutdown.
     void terminate();
-    // SIGSTOP: it hangs, its connections stay open. Returns when it really is stopped.
+    // Sends SIGSTOP and waits until the server has stopped. It hangs, and its connections stay open.
     void pause() { process_.stop(); }
     void resume() { process_.resume(); }
 
-    // Kills it if it runs and starts it again at the same addresses. Only persisted data is kept.
+    // Kills the server if it is running, and starts it again at the same addresses. Only persisted data is
+    // kept.
     void restart(Data data = Data::keep);
-    // The first half of restart(), for doing several at a time.
+    // The first half of restart(), for restarting several servers at once.
     void begin_restart(Data data);
-    // Waits until it answers PING. Throws, with its log, if it has ended or is not ready in time.
+    // Waits until the server answers PING. Throws, with its log, if it has exited or is not ready in time.
     void wait_until_ready();
 
     // --- inspection (blocking; throws ClientError after two seconds without a reply) ---------------------
@@ -107,7 +108,7 @@ class RedisServer {
     Reply query(const std::vector<std::string>& arguments) { return client_.query(arguments); }
 
     [[nodiscard]] std::optional<std::string> get(const std::string& key);
-    // Nothing if there is no such key; milliseconds::max() if it never expires.
+    // Returns nothing if there is no such key, and milliseconds::max() if it never expires.
     [[nodiscard]] std::optional<std::chrono::milliseconds> pttl(const std::string& key);
     // All keys of database 0 that have not expired, sorted. (DBSIZE would count expired ones as well.)
     [[nodiscard]] std::vector<std::string> keys();
@@ -119,7 +120,7 @@ class RedisServer {
     [[nodiscard]] std::string info(const std::string& section, const std::string& field);
 
    private:
-    // Inspection works whatever the test does to the default user: it has a user of its own.
+    // Inspection has its own user, so it works whatever the test does to the default user.
     static constexpr const char* inspector = "test-inspector";
 
     static RedisClient::Options client_options(const ServerOptions& options,
@@ -132,7 +133,7 @@ class RedisServer {
     bool answers_ping();
 
     void choose_ports();
-    // Whether the latest start failed because another process had a TCP port.
+    // Returns true if the latest start failed because another process had taken a TCP port.
     [[nodiscard]] bool port_was_taken() const;
 
     // The rest of the line "name:..." in a section of INFO.
@@ -143,7 +144,7 @@ class RedisServer {
     std::uint16_t port_ = 0;
     std::uint16_t tls_port_ = 0;
     std::size_t log_mark_ = 0;   // where the log of the latest start begins
-    bool started_once_ = false;  // then its addresses are known to others and stay
+    bool started_once_ = false;  // once started, it must keep its addresses
     ChildProcess process_;
     RedisClient client_;
 };

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// Whether this is built with AddressSanitizer or ThreadSanitizer, which have a pthread_create and an operator
-// new of their own, and do not know the threads of a forked child.
+// Detects AddressSanitizer and ThreadSanitizer. They replace pthread_create and operator new, and do not
+// track the threads of a forked child.
 #pragma once
 
 #if defined(__SANITIZE_THREAD__) || defined(__SANITIZE_ADDRESS__)

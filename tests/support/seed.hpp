@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Seeds of randomised tests: new in every run, printed at the start, and set from outside to repeat a run.
+// Seeds for randomised tests. Each run prints a new seed at the start; set it to repeat a run.
 #pragma once
 
 #include <cstdint>
@@ -9,7 +9,7 @@
 
 namespace redlock::test {
 
-// The value of the environment variable; otherwise a new seed, short enough to be read and copied.
+// Returns the value of the environment variable, or else a new seed that is short enough to read and copy.
 [[nodiscard]] inline std::uint64_t seed_from(const char* variable) {
     if (const char* given = std::getenv(variable)) return std::strtoull(given, nullptr, 10);
     constexpr unsigned bits = 20;

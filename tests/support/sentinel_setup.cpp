@@ -117,8 +117,8 @@ SentinelSetup::SentinelSetup(const Settings& settings) : settings_{settings} {
     }
     for (int i = 0; i < 3; ++i) {
         sentinels_.push_back(std::make_unique<SentinelServer>(lines, login, settings.tls));
-        // They look more often than they would; servers before 7.0 do not know this. After four periods of
-        // publishing, one that did not hear of a failover undoes it.
+        // Make the sentinels poll more often than by default; servers before 7.0 lack this command. A
+        // sentinel that has not heard of a failover after four publish periods undoes it.
         sentinels_.back()->query({"SENTINEL", "DEBUG", "INFO-PERIOD", "200", "PUBLISH-PERIOD", "500"});
     }
     const bool know_all = eventually(std::chrono::seconds{60}, [this] {
@@ -146,7 +146,7 @@ bool SentinelSetup::all_name(std::uint16_t port) {
     for (auto& sentinel : sentinels_) {
         try {
             if (sentinel->master_port() != port) return false;
-        } catch (const ClientError&) {  // it does not run
+        } catch (const ClientError&) {  // this sentinel is not running
         }
     }
     return true;
@@ -165,9 +165,9 @@ void SentinelSetup::fail_over() {
         const std::string log = first.log();
         return count_of(log, "-failover-abort") + count_of(log, "+failover-end");
     };
-    // A failover of a moment ago, or a replica that was not heard of since, forbids another; one is given up
-    // where the replica is slow; and a sentinel that does not hear of one in time makes the new master a
-    // replica again.
+    // A failover may need several attempts. It is refused just after another one, or if the replica has not
+    // been heard from since. It is aborted if the replica is slow. And a sentinel that does not hear of it in
+    // time makes the new master a replica again.
     std::size_t begun = 0;
     const std::size_t ended_before = ended();
     const bool is_done = eventually(std::chrono::seconds{120}, [&] {

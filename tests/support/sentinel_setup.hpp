@@ -20,7 +20,7 @@ namespace redlock::test {
 // One sentinel process.
 class SentinelServer {
    public:
-    // `lines`: of its configuration. With `tls` it listens with that too.
+    // `lines` go into the configuration file. With `tls`, the sentinel also listens on a TLS port.
     explicit SentinelServer(const std::vector<std::string>& lines, const RedisClient::Options& login = {},
                             const std::optional<ServerTls>& tls = {});
     SentinelServer(const SentinelServer&) = delete;
@@ -28,7 +28,7 @@ class SentinelServer {
     ~SentinelServer() = default;  // the process is killed and reaped, then the directory is removed
 
     [[nodiscard]] std::uint16_t port() const noexcept { return port_; }
-    // host:port, with TLS where it has that.
+    // Returns host:port, with the TLS port if there is one.
     [[nodiscard]] std::string place() const {
         return "127.0.0.1:" + std::to_string(tls_port_ == 0 ? port_ : tls_port_);
     }
@@ -37,9 +37,9 @@ class SentinelServer {
     void pause() { process_.stop(); }
     void resume() { process_.resume(); }
     Reply query(const std::vector<std::string>& arguments);
-    // A field of SENTINEL MASTER; empty where there is none.
+    // Returns a field of SENTINEL MASTER, or an empty string if it is missing.
     [[nodiscard]] std::string field(const std::string& name);
-    // Port of the master by this sentinel; 0: it does not say.
+    // Returns the master's port according to this sentinel, or 0 if it names none.
     [[nodiscard]] std::uint16_t master_port();
     [[nodiscard]] std::string log() const;
 
@@ -55,39 +55,39 @@ class SentinelServer {
 class SentinelSetup {
    public:
     struct Settings {
-        std::string password{};           // of the servers
-        std::string sentinel_password{};  // of the sentinels
+        std::string password{};           // for the servers
+        std::string sentinel_password{};  // for the sentinels
         std::chrono::milliseconds down_after{400};
-        std::vector<std::string> arguments{};  // of the servers
-        std::optional<ServerTls> tls{};        // all speak it with each other; the servers speak nothing else
+        std::vector<std::string> arguments{};  // for the servers
+        std::optional<ServerTls> tls{};        // used between all processes; the servers accept only TLS
     };
 
-    // Returns when all know each other.
+    // Returns once all processes know each other.
     SentinelSetup() : SentinelSetup{Settings{}} {}
     explicit SentinelSetup(const Settings& settings);
 
     // redis+sentinel://…/main, or rediss+sentinel://, with the passwords.
     [[nodiscard]] std::string uri() const;
-    // The current master by its role, and the other.
+    // The current master, and the other server.
     [[nodiscard]] RedisServer& master() { return *servers_[master_]; }
     [[nodiscard]] RedisServer& other() { return *servers_[1 - master_]; }
     [[nodiscard]] SentinelServer& sentinel(std::size_t i) { return *sentinels_.at(i); }
     [[nodiscard]] std::size_t sentinel_count() const noexcept { return sentinels_.size(); }
 
-    // Waits until all sentinels that run name the other server; then master() is that.
+    // Waits until all running sentinels name the other server, which then becomes master().
     void wait_for_failover();
-    // SENTINEL FAILOVER; returns when all sentinels name the new master and the old one is its replica in
-    // step.
+    // Sends SENTINEL FAILOVER. Returns when all sentinels name the new master and the old one is its synced
+    // replica.
     void fail_over();
-    // Waits until the other server is a replica in step, so that a failover is possible.
+    // Waits until the other server is a synced replica, so that a failover is possible.
     void wait_for_replica();
 
    private:
-    // Where the others reach it.
+    // Returns the port on which the other processes reach the server.
     [[nodiscard]] std::uint16_t port_of(const RedisServer& server) const {
         return settings_.tls ? server.tls_port() : server.port();
     }
-    // All that run.
+    // Returns true if all running sentinels name this port.
     [[nodiscard]] bool all_name(std::uint16_t port);
     [[nodiscard]] bool is_in_step(RedisServer& replica, RedisServer& master);
 

@@ -26,7 +26,8 @@ namespace redlock::test {
 
 enum class Family { unix_socket, tcp };
 
-// A socket address in the two families the tests use; TCP is 127.0.0.1, or another number at the end.
+// A socket address in one of the two families that the tests use. A TCP address is 127.0.0.x, by default
+// 127.0.0.1.
 struct Address {
     Family family = Family::unix_socket;
     std::string path;
@@ -40,7 +41,7 @@ struct Address {
         return {Family::tcp, {}, port, number};
     }
 
-    // Understands what uri() of this directory's classes returns, without credentials.
+    // Parses what uri() of the classes in this folder returns, without credentials.
     [[nodiscard]] static Address parse(std::string_view uri) {
         constexpr std::string_view unix_scheme = "unix://";
         constexpr std::string_view tcp_scheme = "redis://127.0.0.1:";
@@ -106,7 +107,7 @@ inline void set_no_delay(int fd) noexcept {
     return ntohs(name.sin_port);
 }
 
-// Bound but not listening: connections to it are refused, and no other process can take the port meanwhile.
+// Binds without listening. Connections are refused, and no other process can take the port meanwhile.
 [[nodiscard]] inline FileDescriptor bind_socket(const Address& address) {
     auto fd = detail::open_socket(address.family, 0);
     const int on = 1;
@@ -124,7 +125,7 @@ inline void set_no_delay(int fd) noexcept {
     return fd;
 }
 
-// A non-blocking connection, perhaps still in progress. Empty when it is refused (errno says why).
+// Starts a non-blocking connection. Returns an empty descriptor if it is refused; errno says why.
 [[nodiscard]] inline FileDescriptor connect_to(const Address& address) {
     auto fd = detail::open_socket(address.family, SOCK_NONBLOCK);
     if (address.family == Family::tcp) set_no_delay(fd.get());
@@ -135,8 +136,9 @@ inline void set_no_delay(int fd) noexcept {
 
 namespace detail {
 
-// Empty where another has it. The claim is a name in the abstract namespace: it ends with the process, not
-// with the socket that uses the port, so a server may be killed and started again there.
+// Claims a port, or returns an empty descriptor if it is claimed already. The claim is a name in the abstract
+// socket namespace. It lasts as long as the process, not the socket on the port, so a server can be killed
+// and restarted there.
 [[nodiscard]] inline FileDescriptor claim_port(std::uint16_t port) {
     const std::string claim = "redlock-test-port-" + std::to_string(port);
     sockaddr_un name{};
@@ -160,8 +162,8 @@ namespace detail {
 
 }  // namespace detail
 
-// A TCP port for a server to come: no other test process of this machine is given it while this one lives,
-// and it lies below those that the kernel takes for outgoing connections.
+// Returns a TCP port for a new server. No other test process on this machine gets it while this one lives,
+// and it is below the range that the kernel uses for outgoing connections.
 [[nodiscard]] inline std::uint16_t free_port() {
     static std::mutex mutex;
     static std::vector<FileDescriptor> claims;

@@ -8,7 +8,7 @@
 
 namespace redlock::test {
 
-// It begins at once. Destroying this destroys it, wherever it is suspended.
+// The coroutine starts at once. The destructor destroys it, wherever it is suspended.
 class Started {
    public:
     struct promise_type {
@@ -29,7 +29,7 @@ class Started {
         if (handle_) handle_.destroy();
     }
 
-    // Rethrows what it has thrown.
+    // Rethrows any exception from the coroutine.
     [[nodiscard]] bool is_done() const {
         if (handle_.done() && handle_.promise().error) std::rethrow_exception(handle_.promise().error);
         return handle_.done();

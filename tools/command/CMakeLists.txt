@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-# The program `redlock`, with its manual page and its completions: the component tools. It has the library in it.
+# The `redlock` program, its manual page and its completions make up the install component "tools". The
+# library is compiled into the program.
 
 file(GLOB_RECURSE sources CONFIGURE_DEPENDS main.cpp reports/*.cpp run/*.cpp settings/*.cpp)
 add_executable(redlock_command ${sources})

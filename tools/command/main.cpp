@@ -59,7 +59,7 @@ int fail(const CLI::App& app, const std::vector<std::string>& words, std::string
     int status = failed;
     if (is("check")) {
         status = check_unknown(reason, has("--json"));
-        if (::isatty(STDOUT_FILENO) == 1) return status;  // a person need not read it twice
+        if (::isatty(STDOUT_FILENO) == 1) return status;  // do not show it twice on a terminal
     } else if (has("--json") && (is("inspect") || is("list"))) {
         std::cout << json::object({{"error", json::text(reason)}}) << '\n';
     }
@@ -88,7 +88,8 @@ int parse_and_do(int argc, char** argv) {
         app.parse(marked(argc, argv));
         const int status = chosen();
         const bool is_cut =
-            !app.got_subcommand("break") && !std::cout.flush();  // a break has happened anyway
+            // the lock is broken even if the output fails
+            !app.got_subcommand("break") && !std::cout.flush();
         return is_cut ? fail(app, words, "the output could not be written") : status;
     } catch (const CLI::Success& request) {  // --help or --version
         return app.exit(request);

@@ -35,7 +35,7 @@ _redlock() {
     options+=' --connect-timeout --fence-suffix --queue-suffix'
     case $subcommand in
     run)
-        # Behind the name of the lock: a command, and its arguments.
+        # The lock's name is followed by a command and its arguments.
         for ((++i; i < last; ++i)); do
             case ${words[i]} in
             -n | --nonblock | --nb | -x | -e | --exclusive | -o | --close | -v | -vv | --verbose) ;;

@@ -44,7 +44,8 @@ std::string shortened(std::string_view text, std::size_t width) {
     const std::string_view head = head_of(text, (width - 1) / 2);
     const std::size_t room = width - 1 - width_of(head);
     std::string_view tail = text.substr(head_of(text, whole - room).size());
-    if (width_of(tail) > room) tail.remove_prefix(head_of(tail, 2).size());  // a wide character on the cut
+    // the cut falls inside a wide character
+    if (width_of(tail) > room) tail.remove_prefix(head_of(tail, 2).size());
     return redlock::detail::joined({head, "…", tail});
 }
 

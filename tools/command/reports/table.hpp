@@ -21,7 +21,7 @@ class Table {
    public:
     using Row = std::vector<std::string>;
 
-    /// A last column without a title is for remarks, and gets only the room that the others leave.
+    /// A last column without a title is for remarks, and gets only the space that the others leave.
     explicit Table(Row head);
 
     /// Escapes control characters and invalid UTF-8.

@@ -28,7 +28,7 @@ using redlock::NodeStatus;
 using redlock::detail::joined;
 using NamedLock = std::pair<std::string, Inspection>;
 
-/// What the nodes said at one time.
+/// The nodes' answers at one moment.
 struct View {
     std::vector<NodeStatus> nodes{};
     std::vector<NamedLock> locks{};
@@ -102,7 +102,7 @@ std::string keep_only(std::vector<NamedLock>& locks, std::size_t count) {
 void add_locks(Lines& frame, std::vector<NamedLock> locks, std::size_t width, std::size_t height) {
     const auto divide_up = [](std::size_t total, std::size_t part) { return (total + part - 1) / part; };
     const std::size_t most_tables = std::max<std::size_t>(1, (width + gutter) / (least_width + gutter));
-    std::size_t rows = height - frame.size() - 1;  // below the head
+    std::size_t rows = height - frame.size() - 1;  // below the header row
     std::string footer;
     if (locks.size() > rows * most_tables) {
         rows -= std::min<std::size_t>(rows, 1);

@@ -29,9 +29,9 @@ std::size_t count_nodes(const redlock::Failure& failure, redlock::Vote vote, std
     return static_cast<std::size_t>(std::count_if(failure.nodes().begin(), failure.nodes().end(), matches));
 }
 
-/// Whether so many nodes deny our user a right that the others are no majority.
+/// Returns true if so many nodes deny our user a right that the rest cannot form a quorum.
 bool lacks_right(const redlock::Failure& failure) {
-    // Inside a script, Redis 7.0 and 7.2 each have their own words for NOPERM.
+    // Inside a script, Redis 7.0 and 7.2 each word NOPERM differently.
     std::size_t count = 0;
     for (const char* text : {"NOPERM", "The user executing the script", "ACL failure"}) {
         count += count_nodes(failure, redlock::Vote::refused, text);

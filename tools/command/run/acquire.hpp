@@ -12,7 +12,7 @@
 
 namespace command {
 
-/// Why there is no lock.
+/// Describes why the lock was not acquired.
 struct NoLock {
     Exit exit;
     bool is_conflict = false;  ///< another client holds it

@@ -24,12 +24,12 @@ struct Front {
     /// The front's death also ends a Signals::wait().
     [[nodiscard]] bool is_dead() const noexcept { return ::getppid() != pid; }
 
-    /// Whether the front forwarded this signal, and the caller's whole process group has it already.
+    /// Returns true if the front forwarded this signal and the caller's whole process group has it already.
     [[nodiscard]] bool went_to_group(const signalfd_siginfo& signal) const noexcept {
         return signal.ssi_code == SI_QUEUE && static_cast<pid_t>(signal.ssi_pid) == pid;
     }
 
-    /// Whether the front has this signal too. systemd and an outer run signal all their descendants.
+    /// Returns true if the front has this signal too. systemd and an outer run signal all their descendants.
     [[nodiscard]] bool will_forward(const signalfd_siginfo& signal) const;
 };
 

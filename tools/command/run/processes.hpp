@@ -25,7 +25,7 @@ struct Process {
     [[nodiscard]] std::string label() const;
 };
 
-/// Whether this process has a child, running or not yet reaped. Does not need /proc.
+/// Returns true if this process has a child, running or not yet reaped. Does not need /proc.
 [[nodiscard]] bool has_children() noexcept;
 
 /// The descendants of this process, parents first, without the subtrees of `except`.

@@ -51,7 +51,7 @@ void release(redlock::Redlock& locks, redlock::Lock& lock, Clock::time_point ear
     const auto rest = [&] { return std::chrono::ceil<std::chrono::milliseconds>(earliest - Clock::now()); };
     if (!lock.owns_lock()) return;
     if (rest() <= 0ms) {
-        const auto released = lock.unlock();  // keys that stay behind expire
+        const auto released = lock.unlock();  // any remaining keys will expire
         if (!released && released.error() == redlock::errc::lost) {
             notices.add("the lock was gone when the command finished: " + released.error().message());
         }

@@ -125,7 +125,7 @@ void Supervisor::await_requested_end() {
         const auto busy = await_handlers(signal, 100ms);
         if (!busy) return;
         const int request = std::exchange(end_request_, 0);
-        if (has_warned && request != 0 && request != SIGHUP) {  // a closed terminal is no order to kill
+        if (has_warned && request != 0 && request != SIGHUP) {  // a closed terminal is not a request to kill
             if (const auto why = kill_job()) notices_.add(cannot_end(*why) + ", and keeps the lock");
         } else if (Clock::now() >= warn_at && !std::exchange(has_warned, true)) {
             notices_.add(busy->label() +

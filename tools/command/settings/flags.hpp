@@ -30,13 +30,12 @@ inline const CLI::Validator time_in_seconds{
     },
     ""};
 
-/// The parser takes "[a,b]" for a list of two words. So such a word gets a mark, which is taken off
-/// afterwards.
+/// The parser reads "[a,b]" as a list of two words. So such a word gets a mark, which is removed afterwards.
 inline constexpr char mark = '\x01';
 
 inline std::vector<std::string> marked(int argc, char** argv) {
     std::vector<std::string> words;
-    for (int i = argc - 1; i > 0; --i) {  // as the parser wants them
+    for (int i = argc - 1; i > 0; --i) {  // the parser expects reverse order
         const std::string word = argv[i];
         words.push_back(word.starts_with('[') && word.ends_with(']') ? mark + word : word);
     }

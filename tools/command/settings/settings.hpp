@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// What the command line, the environment and files say of the nodes.
+// Settings for the nodes, from the command line, the environment and files.
 #pragma once
 
 #include <chrono>
@@ -14,16 +14,16 @@
 
 namespace command {
 
-/// Exit statuses of all commands, as those of env(1) and timeout(1).
-inline constexpr int lock_lost = 124;       ///< the job was ended, since its lock was lost
-inline constexpr int failed = 125;          ///< redlock itself could not do it
-inline constexpr int cannot_execute = 126;  ///< the command is there, but cannot be run
-inline constexpr int not_found = 127;       ///< the command is not there
+/// Exit statuses of all subcommands. They match those of env(1) and timeout(1).
+inline constexpr int lock_lost = 124;       ///< the job was ended because its lock was lost
+inline constexpr int failed = 125;          ///< redlock itself failed
+inline constexpr int cannot_execute = 126;  ///< the command exists but cannot be run
+inline constexpr int not_found = 127;       ///< the command does not exist
 
-/// Options that all commands have.
+/// Options that all subcommands share.
 struct Settings {
-    std::string nodes{};       ///< URIs with commas between them
-    std::string nodes_file{};  ///< or a file with such lines
+    std::string nodes{};       ///< comma-separated URIs
+    std::string nodes_file{};  ///< or a file that lists them
     std::string user{};
     std::string password_file{};
     std::string ca{};
@@ -31,13 +31,13 @@ struct Settings {
     std::string key{};
     std::string server_name{};
     double node_timeout_s = 0.5;
-    double quarantine_s = -1;  ///< below 0: not set
+    double quarantine_s = -1;  ///< negative if not set
     int verbosity = 0;
     std::string fence_suffix = redlock::Options::defaults().fence_suffix;
     std::string queue_suffix = redlock::Options::defaults().queue_suffix;
     double connect_timeout_s = 1;
 
-    /// Whether a person reads standard error. Hints need that, because cron mails all output.
+    /// Returns true if a person reads standard error. Hints depend on that, because cron mails all output.
     [[nodiscard]] bool is_verbose() const;
 };
 
@@ -47,16 +47,16 @@ struct Settings {
 /// Throws std::invalid_argument, which names the flag, if the time is negative or more than ten years.
 [[nodiscard]] std::chrono::milliseconds milliseconds_of(double seconds, std::string_view flag = {});
 
-/// Who holds a lock: "host:process id".
+/// Returns the owner name for this process's locks: "host:pid".
 [[nodiscard]] std::string owner_of_this_process();
 
 /// The two halves of connect(). They start no thread. Call each once, because a file may be a pipe.
 [[nodiscard]] redlock::Endpoints nodes_of(const Settings& settings);
 [[nodiscard]] redlock::Options options_of(const Settings& settings, const redlock::Endpoints& nodes);
 
-/// A Redlock on the nodes. What its observer says goes to standard error: errors, and more with --verbose.
-/// Throws std::invalid_argument or std::runtime_error where the settings cannot be used; no text that it
-/// throws has a password.
+/// Creates a Redlock on the nodes. Its observer writes errors to standard error, and more with --verbose.
+/// Throws std::invalid_argument or std::runtime_error if the settings are unusable. No exception text
+/// contains a password.
 [[nodiscard]] redlock::Redlock connect(const Settings& settings);
 
 /// Replaces the names of the library's options with the command's flags. Leaves URIs and text in single
