@@ -89,7 +89,7 @@ set) set_version "${2:-}" ;;
 versions) check_versions ;;
 check) check_release ;;
 *)
-    sed -n '3,/^set /s/^#  \{0,1\}//p' "${BASH_SOURCE[0]}" >&2
+    sed -n '3,/^set /s/^# \{0,1\}//p' "${BASH_SOURCE[0]}" >&2
     exit 2
     ;;
 esac

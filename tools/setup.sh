@@ -17,7 +17,7 @@ policy_mark='written by redlock tools/setup.sh'
 say() { printf '%s\n' "setup: $*" >&2; }
 
 if [[ $# -eq 0 ]]; then
-    sed -n '3,/^set /s/^#  \{0,1\}//p' "${BASH_SOURCE[0]}" >&2
+    sed -n '3,/^set /s/^# \{0,1\}//p' "${BASH_SOURCE[0]}" >&2
     exit 2
 fi
 
