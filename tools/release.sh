@@ -23,7 +23,8 @@ repeated() {
     cat <<'END'
 README.md|find_package(redlock | REQUIRED
 docs/async.md|find_package(redlock | REQUIRED
-docs/guide.md|find_package(redlock | REQUIRED
+docs/install.md|find_package(redlock | REQUIRED
+docs/tls.md|find_package(redlock | REQUIRED
 packaging/vcpkg/ports/redlock/vcpkg.json|"version": "|"
 END
 }

@@ -41,8 +41,8 @@ NamesAndMeanings all_in(const std::string& text, const std::string& pattern) {
 }
 
 TEST(ReadmeErrors, The_table_has_the_names_and_the_texts_of_the_header) {
-    const std::string guide = text_of_file(project_folder() / "docs" / "guide.md");
-    const auto shown = all_in(text_between(guide, "| `errc` |", "\n\n"), R"(\n\| `(\w+)` \| ([^|\n]+) \|)");
+    const std::string page = text_of_file(project_folder() / "docs" / "errors.md");
+    const auto shown = all_in(text_between(page, "| `errc` |", "\n\n"), R"(\n\| `(\w+)` \| ([^|\n]+) \|)");
     const std::string header = text_of_file(project_folder() / "include/redlock/result.hpp");
     const std::string codes = text_between(header, "enum class errc", "};");
     const auto declared = all_in(codes, R"(\n +(\w+)[^/\n]*///< ([^\n]+))");
@@ -56,8 +56,8 @@ TEST(ReadmeErrors, The_table_has_the_names_and_the_texts_of_the_header) {
 }
 
 TEST(ReadmeErrors, Every_vote_is_named_there) {
-    const std::string guide = text_of_file(project_folder() / "docs" / "guide.md");
-    const std::string votes = text_between(guide, "A node's vote is one of", "\n\n");
+    const std::string page = text_of_file(project_folder() / "docs" / "errors.md");
+    const std::string votes = text_between(page, "A node's vote is one of", "\n\n");
     for (int i = 0; i <= static_cast<int>(Vote::quarantined); ++i) {
         const std::string name = "`" + std::string{to_string(static_cast<Vote>(i))} + "`";
         EXPECT_NE(votes.find(name), std::string::npos) << name;
