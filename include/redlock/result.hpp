@@ -18,15 +18,15 @@
 
 namespace redlock { inline namespace v0_3 {
 
-/// The reason why an operation failed. The error table in the guide says what to do about each.
+/// The reason why an operation failed. docs/errors.md has the same texts, and says what to do.
 enum class errc : std::uint8_t {
-    contended = 1,     ///< another holds it, or the votes were split
-    unreachable,       ///< too few nodes could vote: they are down, late or refuse
-    too_slow,          ///< a quorum granted, but no validity was left
+    contended = 1,     ///< another client holds the resource, or the votes were split
+    unreachable,       ///< too few nodes could vote: they are down, late or refusing
+    too_slow,          ///< a quorum granted the lock, but no validity was left
     cancelled,         ///< a stop was requested
-    lost,              ///< a quorum says that it is not ours any more, or the validity is over
-    unknown,           ///< not confirmed by a quorum: it may or may not have happened
-    invalid_argument,  ///< the call can never work as it was made
+    lost,              ///< a quorum no longer has the lock, or its validity has ended
+    unknown,           ///< no quorum confirmed the call; it may or may not have taken effect
+    invalid_argument,  ///< the call can never succeed as it was made
     fenced,            ///< the guarded resource has seen a larger token
 };
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// The guide's table of errors uses the library's texts: the beginning of a message in a log is found there,
-// and means what the header says.
+// The table in docs/errors.md matches the library: it lists the word that each message begins with, and
+// gives the same meaning as the header.
 #include <gtest/gtest.h>
 
 #include <algorithm>
