@@ -12,11 +12,11 @@
 
 namespace redlock::sim {
 
-/// True time since the world began. No client and no node can read it.
+/// True time since the start of the simulation. Clients and nodes cannot read it.
 using Instant = std::chrono::nanoseconds;
 
 inline constexpr Instant never = Instant::max();
-/// What the wall clocks show when the world begins: some day of 2025.
+/// The wall-clock time at the start of the simulation: a day in 2025.
 inline constexpr std::int64_t epoch_us = 1'750'000'000'000'000;
 
 /// A clock that runs fast or slow by parts per million.
@@ -27,7 +27,7 @@ struct Pace {
         return time + std::chrono::nanoseconds{time.count() * ppm / 1'000'000};
     }
 
-    /// The first instant at which the clock shows `local` or more.
+    /// Returns the first instant at which the clock shows `local` or more.
     [[nodiscard]] Instant when(std::chrono::nanoseconds local) const noexcept {
         constexpr std::chrono::nanoseconds beyond = std::chrono::hours{2};
         if (local > beyond) return never;
@@ -38,9 +38,9 @@ struct Pace {
     }
 };
 
-/// A redlock::Clock of one client. A point in time is a pair of readings, as on a real machine: one of a
-/// clock with a constant rate, and one of a clock that may be slewed. The time between two points is the
-/// larger of the two differences.
+/// One client's redlock::Clock. As on a real machine, a time point is a pair of readings: one from a
+/// constant-rate clock and one from a clock that may be slewed. The time between two points is the larger of
+/// the two differences.
 class SimClock {
    public:
     class time_point {
@@ -71,18 +71,18 @@ class SimClock {
         std::chrono::nanoseconds slewed_{0};
     };
 
-    /// What one client's clocks show.
+    /// The state of one client's clocks.
     struct Time {
         const Instant* now = nullptr;
         Pace steady;
         Pace slewed;
-        std::chrono::nanoseconds skipped{0};  ///< only ever set to end what is left when the world ends
+        std::chrono::nanoseconds skipped{0};  ///< set only at shutdown, to end the remaining work
         std::int64_t wall_skew_us = 0;
 
         [[nodiscard]] time_point at(Instant time) const noexcept {
             return time_point{steady.at(time), slewed.at(time)} + skipped;
         }
-        /// The first instant at which the point has passed.
+        /// Returns the first instant at which `point` has passed.
         [[nodiscard]] Instant when(time_point point) const noexcept {
             return std::min(steady.when(point.reading(0)), slewed.when(point.reading(1)));
         }

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Requests and replies in terms of the algorithm, for the timelines.
+// Describes requests and replies in the algorithm's terms, for the timelines.
 #pragma once
 
 #include <algorithm>
@@ -14,16 +14,16 @@
 
 namespace redlock::sim {
 
-/// Short names, the same in every run, for values that are random or large.
+/// Gives random or large values short names that are the same in every run.
 class ShortNames {
    public:
-    /// This number is subtracted from a fencing token before it is shown.
+    /// `fence_base` is subtracted from every fencing token before it is shown.
     explicit ShortNames(std::int64_t fence_base) : fence_base_{fence_base} {}
 
     [[nodiscard]] static std::string client(std::uint32_t index) {
         return std::string(1, static_cast<char>('A' + index));
     }
-    /// Numbered in the order in which they are first asked for.
+    /// Tokens are numbered in order of first use.
     [[nodiscard]] std::string token(std::string_view token) {
         auto place = std::find(tokens_.begin(), tokens_.end(), token);
         if (place == tokens_.end()) place = tokens_.insert(place, std::string{token});
@@ -37,11 +37,11 @@ class ShortNames {
     std::vector<std::string> tokens_;
 };
 
-/// One request in its parts.
+/// A parsed request.
 struct Request {
     std::string_view name;
     std::string_view resource;
-    std::string_view token;  ///< empty for those who wait
+    std::string_view token;  ///< empty in waiters' requests
     std::vector<std::string_view> arguments;
 
     explicit Request(ModelRedis::Words all) : name{name_of(all)}, token{token_of(all)} {
@@ -56,7 +56,7 @@ struct Request {
     }
 };
 
-/// What a client asks for.
+/// Describes a request.
 [[nodiscard]] inline std::string text_of(const Request& request, ShortNames& names) {
     const std::string token = request.token.empty() ? std::string{} : names.token(request.token);
     const auto ttl = [&] { return std::string{request.arguments[1]} + " ms"; };
@@ -73,7 +73,7 @@ struct Request {
     return std::string{request.name};
 }
 
-/// The value at a resource's key.
+/// Describes the value of a resource's key.
 [[nodiscard]] inline std::string state_of(std::string_view resource, SimNode& node, ShortNames& names) {
     ModelStore& store = node.redis().store();
     const ModelStore::Entry* key = store.find(resource);
@@ -81,7 +81,7 @@ struct Request {
     return names.token(key->value) + " is there for " + std::to_string(store.pttl(resource)) + " ms more";
 }
 
-/// What a node did with a request of a client.
+/// Describes what a node did with a client's request.
 [[nodiscard]] inline std::string effect_of(const Request& request, std::uint32_t client, SimNode& node,
                                            const ModelReply& reply, ShortNames& names) {
     if (reply.kind == ModelReply::Kind::error) return "refuses: " + reply.text;
@@ -110,7 +110,7 @@ struct Request {
     return (request.name == "extend" ? "keeps " : "stores ") + token + " for " + left;
 }
 
-/// The vote that a client reads in a reply; empty: the reply is no vote.
+/// Describes the vote in a reply. Returns an empty string if the reply is not a vote.
 [[nodiscard]] inline std::string vote_of(const Request& request, const ModelReply& reply,
                                          const ShortNames& names) {
     if (reply.kind == ModelReply::Kind::error) return "refused";

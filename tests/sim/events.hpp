@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Future events in order of time; events at the same time come in order of creation.
+// The queue of future events, ordered by time and then by creation.
 #pragma once
 
 #include <algorithm>
@@ -17,9 +17,9 @@ struct Event {
         to_client,  ///< the next message of a connection reaches its client
         ghost,      ///< a request is executed a second time
         echo,       ///< a notice reaches its client late
-        lookup,     ///< of a host name ends
+        lookup,     ///< a host name lookup finishes
         wake,       ///< a client has something to do
-        fault,      ///< begins
+        fault,      ///< a fault begins
         fault_end,
     };
     Instant at{0};
@@ -32,7 +32,7 @@ struct Event {
     }
 };
 
-/// Whether a node learns that a client has gone.
+/// Says whether the node finds out that a client has gone.
 enum class Farewell : std::uint8_t { spoken, none };
 
 class EventQueue {

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Locks that were detached and that nobody has adopted yet.
+// Locks that have been detached but not yet adopted.
 #pragma once
 
 #include <cstddef>
@@ -18,10 +18,10 @@ namespace redlock::sim {
 struct HandedOver {
     std::vector<std::string> resources;
     Token token;
-    detail::Numbers fences;  ///< none: who adopts it takes fencing tokens of its own
+    detail::Numbers fences;  ///< if empty, the adopter gets new fencing tokens
 };
 
-/// The channel between the clients: it loses nothing, and delivers some hand-overs twice.
+/// The channel between clients. It loses nothing, but delivers some handovers twice.
 class HandOvers {
    public:
     void post(HandedOver what) { waiting_.push_back(std::move(what)); }

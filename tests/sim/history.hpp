@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// What clients were told, in true time, and the checks over it.
+// Records the results that clients saw, in true time, and checks them.
 #pragma once
 
 #include <algorithm>
@@ -36,7 +36,8 @@ class History {
         if (!lease->fences.empty()) check_fences(*lease, time.when(lease->acquired_at));
     }
 
-    /// An adoption by the token. With the fencing tokens of the previous holder it is no acquisition.
+    /// Records an adoption. If it keeps the previous holder's fencing tokens, it is checked like an
+    /// extension.
     void adopted(std::uint32_t client, const SimLeasePtr& lease, const ClientTime& time, Instant began,
                  bool is_same_fence) {
         adopted_.push_back(lease->token.str());
@@ -46,7 +47,7 @@ class History {
         is_same_fence ? extended(*lease, began) : check_fences(*lease, began);
     }
 
-    /// After every step of a client: extensions move the end of a tenure.
+    /// Call after every step of a client, because extensions move the end of a tenure.
     void look_at(std::uint32_t client) {
         for (Tenure& tenure : tenures_) {
             if (tenure.client != client || tenure.lease->state() != detail::LeaseState::held) continue;
@@ -59,13 +60,13 @@ class History {
         std::erase_if(tenures_, [](const Tenure& t) { return t.lease->state() != detail::LeaseState::held; });
     }
 
-    /// An extension that began at an instant was confirmed.
+    /// Records that an extension that started at `began` was confirmed.
     void extended(const SimLease& lease, Instant began) {
         for (const Completion& other : completions_) {
             if (other.at > began) continue;
             for (std::size_t i = 0; i < lease.fences.size(); ++i) {
                 if (other.resource != lease.claim->resources[i] || other.fence <= lease.fences[i]) continue;
-                // Between clients that share a lock's token only the counter prevents it.
+                // If clients share a lock's token, only the fencing counter prevents this.
                 const bool rests_on_counter = is_shared(lease);
                 fencing_violated("an extension of token " + std::to_string(lease.fences[i]) +
                                      " was confirmed after token " + std::to_string(other.fence) +
@@ -80,10 +81,11 @@ class History {
         if (!violation_) violation_ = Violation{property, now_, std::move(what)};
     }
 
-    /// A request that is delivered twice, or late where connections cannot be ended, may end a lease early.
+    /// A request may end a lease early if it is delivered twice, or late on a connection that cannot be
+    /// killed.
     void set_shortened_late() noexcept { is_shortened_late_ = true; }
 
-    /// When a fencing counter was lost, tokens rest on the wall clocks.
+    /// Once a fencing counter is lost, the order of fencing tokens depends on the wall clocks.
     void set_counters_lost() noexcept { are_counters_lost_ = true; }
 
     // ---- results -----------------------------------------------------------------------------------
@@ -97,7 +99,7 @@ class History {
     struct Tenure {
         std::uint32_t client;
         SimLeasePtr lease;
-        const ClientTime* time;  ///< of its holder
+        const ClientTime* time;  ///< the holder's clocks
         SimClock::time_point known_until;
 
         [[nodiscard]] bool is_valid() const {
@@ -138,7 +140,8 @@ class History {
         }
     }
 
-    /// Two clients that adopt with one token both hold until one unlocks: only fencing tells them apart.
+    /// Two clients that adopt the same token both hold the lock until one unlocks. Only fencing separates
+    /// them.
     [[nodiscard]] bool is_shared(const SimLease& lease) const {
         return std::count(adopted_.begin(), adopted_.end(), lease.token.str()) > 1;
     }

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Hooks into the simulated network: they decide what is drawn elsewhere, and see every message.
+// Hooks into the simulated network. They replace its random choices and see every message.
 #pragma once
 
 #include <cstdint>
@@ -17,7 +17,7 @@ class SimNode;
 struct Ends {
     std::uint32_t client = 0;
     std::uint32_t node = 0;
-    std::uint32_t connection = UINT32_MAX;  ///< any
+    std::uint32_t connection = UINT32_MAX;  ///< the default means any connection
 };
 
 class Hooks {
@@ -27,17 +27,17 @@ class Hooks {
     Hooks& operator=(const Hooks&) = delete;
     virtual ~Hooks() = default;
 
-    /// How long a message takes from one end to the other.
+    /// Returns how long a message takes from one end to the other.
     [[nodiscard]] virtual Instant delay_of(const Ends& ends, const Message& message) = 0;
-    /// In place of random bytes, for clients.
+    /// Supplies the bytes that clients would otherwise draw at random.
     virtual void fill(std::span<unsigned char> bytes) = 0;
 
-    /// A client has sent it.
+    /// Called when a client sends a message.
     virtual void on_sent(const Ends& ends, const Message& message) = 0;
-    /// A node has run a command, and answers.
+    /// Called when a node has run a command.
     virtual void on_executed(const Ends& ends, SimNode& node, ModelRedis::Words words,
                              const ModelReply& reply) = 0;
-    /// A client gets it.
+    /// Called when a message reaches a client.
     virtual void on_arrived(const Ends& ends, const Message& message) = 0;
 };
 

@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The ways between clients and nodes: how long a message takes on each, and what is wrong with it at the
-// moment.
+// The links between clients and nodes, with their delays and current faults.
 #pragma once
 
 #include <algorithm>
@@ -21,8 +20,8 @@ struct Link {
     Instant distance;
     Instant blocked_until{0};
     Instant slow_until{0};
-    Instant mute_until{0};  ///< notices are lost
-    Instant echo_until{0};  ///< they come late, or twice
+    Instant mute_until{0};  ///< until then, notices are lost
+    Instant echo_until{0};  ///< until then, notices arrive late or twice
     bool duplicates_next = false;
 };
 
@@ -65,7 +64,7 @@ class Links {
         for_each(links, [=](Link& link) { link.echo_until = std::max(link.echo_until, until); });
     }
 
-    /// Ends all long delays: from here on the network works.
+    /// Ends all long delays. From now on the network is healthy.
     void calm_down() noexcept {
         is_calm_ = true;
         for (Link& link : links_) link.duplicates_next = false;

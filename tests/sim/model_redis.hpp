@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-// A model of one Redis server: what the commands and scripts that the library uses do.
+// A model of one Redis server, limited to the commands and scripts that the library uses.
 //
-// It knows a script by its text or the text's SHA-1, and does in C++ what the Lua does.
-// model_redis_test.cpp compares it with a real server.
+// The model recognizes a script by its text or SHA and does in C++ what the Lua does. model_redis_test.cpp
+// compares the model with a real server.
 #pragma once
 
 #include <algorithm>
@@ -29,7 +29,7 @@ struct ModelReply {
     std::int64_t integer = 0;
     std::string text;
     std::vector<std::int64_t> elements;
-    bool are_texts = false;  ///< the elements
+    bool are_texts = false;  ///< the elements are sent as strings
 
     [[nodiscard]] static ModelReply number(std::int64_t value) { return {Kind::integer, value, {}, {}}; }
     [[nodiscard]] static ModelReply words(std::string value) { return {Kind::text, 0, std::move(value), {}}; }
@@ -42,7 +42,7 @@ class ModelRedis {
    public:
     using Words = std::span<const std::string_view>;
 
-    /// The permissions of a user of the server.
+    /// The permissions of a Redis user.
     struct Permissions {
         bool channels = true;  ///< PUBLISH and SUBSCRIBE
         bool queues = true;    ///< keys that end in "queue"
@@ -53,7 +53,7 @@ class ModelRedis {
         std::string payload;
     };
 
-    /// One command, at a time of the node's wall clock. A script whose first write is refused does nothing.
+    /// Runs one command at the given wall-clock time. A script whose first write is refused has no effect.
     ModelReply execute(Words words, std::int64_t wall_us, std::string_view write_refusal = {}) try {
         store_.set_time(wall_us);
         store_.refuse_writes(write_refusal);
@@ -65,7 +65,7 @@ class ModelRedis {
 
     // ---- channels ----------------------------------------------------------------------------------
 
-    /// False: it is not permitted.
+    /// Returns false if subscribing is not permitted.
     bool subscribe(std::uint32_t subscriber, std::string_view channel) {
         if (permissions_.channels) subscriptions_.push_back({subscriber, std::string{channel}});
         return permissions_.channels;
@@ -73,7 +73,7 @@ class ModelRedis {
     void unsubscribe(std::uint32_t subscriber) {
         std::erase_if(subscriptions_, [=](const Subscription& s) { return s.subscriber == subscriber; });
     }
-    /// The messages published since the last call, in order.
+    /// Returns the messages published since the last call, in order.
     [[nodiscard]] std::vector<Notice> take_notices() { return std::exchange(notices_, {}); }
 
     // ---- faults ------------------------------------------------------------------------------------
@@ -89,7 +89,7 @@ class ModelRedis {
     }
     [[nodiscard]] ModelStore& store() noexcept { return store_; }
 
-    /// Keys that have not expired.
+    /// Returns the keys that have not expired.
     [[nodiscard]] const ModelStore::Entries& entries_at(std::int64_t wall_us) {
         store_.set_time(wall_us);
         return store_.entries();
@@ -98,19 +98,20 @@ class ModelRedis {
    private:
     using Entry = ModelStore::Entry;
     static constexpr auto scripts = detail::loaded_scripts;
-    static constexpr int calls_max = 100;  // in one script
+    static constexpr int calls_max = 100;  // per script run
 
     struct Subscription {
         std::uint32_t subscriber;
         std::string channel;
     };
-    /// Of a script's call: the resources, what stands beside them (counters or queues) and the arguments.
+    /// The inputs of a script call: the resources, their companion keys (counters or queues) and the
+    /// arguments.
     struct Scope {
         Words resources;
         Words companions;
         Words arguments;
-        bool is_exact = false;  ///< of an extension: it may shorten
-        bool is_above = false;  ///< of a commit: the counters must be below
+        bool is_exact = false;  ///< the extension may shorten the ttl
+        bool is_above = false;  ///< the commit must exceed the counters
     };
 
     ModelReply dispatch(Words words) {
@@ -196,7 +197,7 @@ class ModelRedis {
         return ModelReply::number(static_cast<std::int64_t>(entry->members.size()));
     }
 
-    /// Always the same field, since no test depends on the contents of a hash.
+    /// Always sets the same field, since no test depends on the contents of a hash.
     ModelReply hset(std::string_view key) {
         const Entry* entry = store_.find(key);
         if (entry != nullptr) return entry->is_other ? ModelReply::number(0) : wrong_type();
@@ -263,7 +264,7 @@ class ModelRedis {
             scope.arguments = scope.arguments.first(scope.arguments.size() - 1);
         }
         const bool is_waiting = &script == &detail::enlist_script || &script == &detail::delist_script;
-        // The number of arguments of an extend or put-back says whether there are counters.
+        // For an extend or a put-back, the number of arguments shows whether there are counters.
         const bool holds = is_extend || &script == &detail::put_back_script;
         const bool is_adopt = &script == &detail::adopt_script;
         if (&script == &detail::fenced_acquire_script || &script == &detail::commit_script || is_waiting ||
@@ -280,8 +281,8 @@ class ModelRedis {
         return is_waiting ? delist(scope) : acquire(scope);
     }
 
-    /// Whether it is among the keys of a request. A key that is only an argument of a script counts when
-    /// used.
+    /// Returns true if a queue is among the request's keys. A key that a script gets only as an argument is
+    /// checked when the script uses it.
     [[nodiscard]] static bool names_queue(Words words) {
         const auto is_queue = [](std::string_view word) { return word.ends_with("queue"); };
         if (!words[0].starts_with("EVAL")) return words.size() > 1 && is_queue(words[1]);
@@ -326,8 +327,8 @@ class ModelRedis {
         return count_on(scope, 1, 1);
     }
 
-    /// The counters' next values, after so many numbers. The argument `ttl` is that of the counters, and the
-    /// proposals follow it.
+    /// Advances each counter by at least `numbers` and returns the new values. `ttl` is the index of the
+    /// argument that holds the counters' ttl. The proposals follow that argument.
     ModelReply count_on(const Scope& scope, std::size_t ttl, std::int64_t numbers) {
         ModelReply reply{ModelReply::Kind::array, 0, {}, {1}};
         constexpr std::int64_t day_us = 86'400'000'000;
@@ -351,7 +352,7 @@ class ModelRedis {
         return reply;
     }
 
-    /// Of an acquire of one resource, whose counter has got its ttl lately.
+    /// Returns true if this acquires a single resource whose counter had its ttl renewed recently.
     [[nodiscard]] bool keeps_ttl(const Scope& scope, std::int64_t numbers) {
         constexpr std::size_t renewed_since = 5;
         if (scope.companions.size() != 1 || scope.arguments.size() <= renewed_since) return false;
@@ -375,7 +376,7 @@ class ModelRedis {
         return ModelReply::number(1);
     }
 
-    /// The reply where a key belongs to another, or a larger fencing value was given out.
+    /// Returns the refusal if a key belongs to another client or a larger fencing token has been issued.
     [[nodiscard]] std::optional<ModelReply> refusal(const Scope& scope) {
         for (std::size_t i = 0; i < scope.resources.size(); ++i) {
             const bool is_ours = store_.has(scope.resources[i], scope.arguments[0]);
@@ -468,7 +469,7 @@ class ModelRedis {
         return {ModelReply::Kind::array, 0, {}, {1, longest, rank, digest_of(holders)}};
     }
 
-    /// The first 12 digits of its SHA-1.
+    /// Returns the first 12 digits of the text's SHA-1.
     [[nodiscard]] static std::int64_t digest_of(std::string_view text) {
         const auto sha1 = detail::sha1_hex(text);
         std::int64_t digest = 0;
@@ -488,7 +489,7 @@ class ModelRedis {
         return ModelReply::number(1);
     }
 
-    /// Removes the first waiter that has a subscriber from the queue. False: there is none.
+    /// Removes the first waiter that has a subscriber from the queue. Returns false if there is none.
     bool notify_next(std::string_view queue, std::string_view resource) {
         if (store_.pttl(queue) < 0) return false;
         for (int i = 0; i < calls_max; ++i) {
@@ -503,7 +504,7 @@ class ModelRedis {
         return false;
     }
 
-    /// To how many.
+    /// Returns the number of receivers.
     std::size_t publish(std::string_view channel, const std::string& payload) {
         std::size_t receivers = 0;
         for (const Subscription& subscription : subscriptions_) {
@@ -521,7 +522,7 @@ class ModelRedis {
     std::vector<Notice> notices_;
 };
 
-/// Takes the next request from a RESP stream; false when none is complete.
+/// Takes the next request from a RESP stream. Returns false if there is no complete request.
 inline bool take_request(std::string_view& stream, std::vector<std::string_view>& words) {
     std::string_view rest = stream;
     const auto header = [&rest](char kind) -> std::int64_t {

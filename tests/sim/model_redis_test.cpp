@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Compares the model of Redis with a real server: the same commands at the same time get the same replies.
+// Compares the Redis model with a real server. The same commands at the same time must get the same replies.
 #include <gtest/gtest.h>
 
 #include <algorithm>
@@ -26,13 +26,13 @@ using namespace redlock::sim;
 using namespace std::chrono_literals;
 using std::chrono::milliseconds;
 
-/// The first word of an error. Within a script some versions say ERR for what is not permitted.
+/// Returns the first word of an error. Inside a script, some versions report a permission error as ERR.
 std::string error_word(const std::string& text) {
     const std::string word = text.substr(0, text.find(' '));
     return "error " + (word == "NOPERM" ? "ERR" : word);
 }
 
-/// The reply of either, as text that can be compared.
+/// Formats a reply from the model or the server as text for comparison.
 std::string words_of(const ModelReply& reply) {
     switch (reply.kind) {
         case ModelReply::Kind::nil: return "nil";
@@ -64,7 +64,7 @@ std::int64_t time_of(const test::Reply& reply) {
     return std::stoll(reply.elements.at(0).text) * 1'000'000 + std::stoll(reply.elements.at(1).text);
 }
 
-/// Draws requests as the library makes them, on few keys and with few tokens so that they collide.
+/// Generates random requests like the library's, with few keys and few tokens so that they collide.
 class RequestSource {
    public:
     explicit RequestSource(std::uint64_t seed) : random_{seed, 0} {}
@@ -96,13 +96,13 @@ class RequestSource {
         }
     }
 
-    /// How many requests of others were drawn.
+    /// The number of requests generated on behalf of other applications.
     [[nodiscard]] std::size_t foreign_count() const noexcept { return foreign_count_; }
 
-    /// No plain commands on them, which a user without the permission could not run.
+    /// Stops generating plain commands on the queues, which a user without that permission could not run.
     void leave_queues_alone() noexcept { plain_keys_ = 4; }
 
-    /// The channels that waiters may name. The last one has no subscriber, ever.
+    /// The channels that waiters may name. The last one never has a subscriber.
     static constexpr std::array<const char*, 3> channels{"redlock:1111111111222222222233333333334444444444",
                                                          "redlock:aaaaaaaaaabbbbbbbbbbccccccccccdddddddddd",
                                                          "redlock:0000000000000000000000000000000000000000"};
@@ -110,7 +110,7 @@ class RequestSource {
    private:
     static constexpr milliseconds fence_ttl = 1h;
 
-    /// Few waiters, so that they return, leave and are notified, and few points in time, so that some are
+    /// Uses few waiters, so that they return, leave and get notified, and few timestamps, so that some are
     /// equal.
     [[nodiscard]] std::string of_waiting(std::uint64_t which) {
         const detail::Claim claim = with_queues(draw_claim(false));
@@ -126,7 +126,7 @@ class RequestSource {
         return claim;
     }
 
-    /// Now and then with the script's text.
+    /// Encodes a command, sometimes with the script's text instead of its SHA.
     [[nodiscard]] std::string bytes(const detail::Command& command) {
         const bool has_text = command.script() != nullptr && random_.chance(30);
         return has_text ? command.with_script_text() : command.bytes();
@@ -141,8 +141,8 @@ class RequestSource {
         return std::move(writer).take();
     }
 
-    /// What an application may do to keys that could be ours. It deletes as often as it writes, so that not
-    /// all keys are its own in the end.
+    /// Generates a command that another application might run on our keys. Deletes are as frequent as writes,
+    /// so that the application does not end up owning every key.
     [[nodiscard]] std::string of_others() {
         ++foreign_count_;
         const std::string_view key = keys[random_.below(plain_keys_)];
@@ -181,7 +181,7 @@ class RequestSource {
         }
     }
 
-    /// Some end while the test runs.
+    /// Some keys expire while the test runs.
     [[nodiscard]] milliseconds draw_ttl() { return random_.spread(1ms, milliseconds{100'000}); }
 
     [[nodiscard]] detail::Claim draw_claim(bool is_fenced) {
@@ -208,12 +208,12 @@ class RequestSource {
 
 class ModelAgainstRedis : public testing::Test {
    protected:
-    /// Asks the real server as a user, and its clock in the same transaction.
+    /// Sends a command to the real server as `user`, and reads the server's clock in the same transaction.
     test::Reply ask(test::RedisClient& user, const std::vector<std::string>& words) {
         user.query({"MULTI"});
         user.query({"TIME"});
         const test::Reply queued = user.query(words);
-        if (queued.is_error()) {  // not permitted, as a whole
+        if (queued.is_error()) {  // the whole command is not permitted
             user.query({"DISCARD"});
             now_us_ = time_of(server_.query({"TIME"}));
             return queued;
@@ -229,7 +229,7 @@ class ModelAgainstRedis : public testing::Test {
     }
     test::Reply ask(const std::vector<std::string>& words) { return ask(client_, words); }
 
-    /// The real server's, and the model's at the same time of the day.
+    /// Returns the real server's reply, and the model's reply at the same wall-clock time.
     std::pair<test::Reply, ModelReply> replies_to(const detail::Command& command) {
         const std::string request = command.with_script_text();
         std::string_view stream = request;
@@ -239,7 +239,7 @@ class ModelAgainstRedis : public testing::Test {
         return {std::move(real), model_.execute(words_, now_us_)};
     }
 
-    /// Redis reads its clock more than once for one request: it has to be done within a millisecond.
+    /// Redis reads its clock several times per request, so the request must finish within one millisecond.
     static std::int64_t early_in_a_millisecond() {
         for (;;) {
             const auto now = std::chrono::system_clock::now().time_since_epoch();
@@ -248,7 +248,8 @@ class ModelAgainstRedis : public testing::Test {
         }
     }
 
-    /// Whether the model's reply at the time of the real one is the same, and what is published.
+    /// Returns true if the model, at the time of the real request, gives the same reply and publishes the
+    /// same messages.
     bool agrees(const std::string& request, const std::string& wanted, const std::string& published = "| ") {
         std::string_view stream = request;
         EXPECT_TRUE(take_request(stream, words_));
@@ -260,7 +261,7 @@ class ModelAgainstRedis : public testing::Test {
         return got_ == wanted && notices_[0] + "| " + notices_[1] == published;
     }
 
-    /// Runs requests on both as a user of the server. What is published must be the same as well.
+    /// Runs requests on both servers as `user`. The published messages must match too.
     void compare(RequestSource& source, test::RedisClient& user, int count) {
         for (int i = 0; i < count && !testing::Test::HasFatalFailure(); ++i) {
             if (i % 500 == 499) {
@@ -284,8 +285,8 @@ class ModelAgainstRedis : public testing::Test {
         }
     }
 
-    /// Where it is unknown in which millisecond the server ran a request, or whether a key existed, both
-    /// servers discard the result.
+    /// Resets both servers and returns true if it is unclear in which millisecond the real server ran a
+    /// request, or whether a key still existed.
     bool begins_anew() {
         const bool is_expiring = std::exchange(is_expiring_, false);
         if (!std::exchange(is_blurred_, false) && !is_expiring) return false;
@@ -297,7 +298,7 @@ class ModelAgainstRedis : public testing::Test {
         return true;
     }
 
-    /// What the real server has published since.
+    /// Returns what the real server has published since the last call.
     std::string hear(std::size_t id) {
         std::string heard;
         if (!is_subscribed_[id]) return heard;
@@ -308,7 +309,7 @@ class ModelAgainstRedis : public testing::Test {
         return heard;
     }
 
-    /// Two channels, each now and then with nobody there.
+    /// Each of the two channels sometimes has no subscriber.
     void change_subscription(int which) {
         const char* channel = RequestSource::channels[static_cast<std::size_t>(which)];
         const auto id = static_cast<std::uint32_t>(which);
@@ -326,7 +327,7 @@ class ModelAgainstRedis : public testing::Test {
     test::RedisClient client_{address_};
     std::array<test::RedisClient, 2> subscribers_{test::RedisClient{address_}, test::RedisClient{address_}};
     std::array<bool, 2> is_subscribed_{};
-    std::array<std::string, 2> notices_;  ///< the model's, of the last request
+    std::array<std::string, 2> notices_;  ///< what the model published for the last request
     std::size_t notice_count_ = 0;
     ModelRedis model_;
     std::vector<std::string_view> words_;
@@ -372,7 +373,7 @@ TEST_F(ModelAgainstRedis, forbids_the_same_to_one_who_may_not_touch_the_queues) 
     compare(source, client_, 300);
 }
 
-// A proposal far ahead of the node's clock is cut to a day ahead of it, but for one close to the counter.
+// A proposal is capped at one day ahead of the node's clock, unless it is close to the counter.
 TEST_F(ModelAgainstRedis, cuts_wild_proposals_alike) {
     constexpr std::int64_t wild = 5'000'000'000'000'000;
     const detail::Claim claim{{"red"}, {detail::fence_key("red")}};
@@ -412,7 +413,7 @@ TEST_F(ModelAgainstRedis, cuts_wild_proposals_alike) {
     }
 }
 
-// Values at the queue's key, and what a release, an enlist and a delist do with them.
+// Puts various values at the queue's key and compares what release, enlist and delist do with them.
 TEST_F(ModelAgainstRedis, leaves_the_queues_of_others_alone_alike) {
     const std::string key = detail::queue_key("red");
     const detail::Claim claim{{"red"}, {}, {key}};

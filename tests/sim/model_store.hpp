@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// The keys of a model of Redis: strings, sorted sets and others, with lazy expiry on the node's wall clock.
+// The keys of the Redis model: strings, sorted sets and other types. They expire lazily, by the node's wall
+// clock.
 #pragma once
 
 #include <algorithm>
@@ -29,12 +30,12 @@ class ModelStore {
         std::string key;
         std::string value{};
         std::int64_t expires_ms = forever_ms;
-        std::vector<Member> members{};  ///< of a sorted set; such a one is never empty
-        bool is_other = false;          ///< of a type that the library never uses
+        std::vector<Member> members{};  ///< for a sorted set, which is never empty
+        bool is_other = false;          ///< has a type that the library never uses
     };
     using Entries = std::vector<Entry>;
 
-    /// Moves the time on and removes expired keys.
+    /// Advances the time and removes expired keys.
     void set_time(std::int64_t wall_us) {
         now_us_ = wall_us;
         const std::int64_t last_ms = now_ms() - (expires_early_ ? 0 : 1);
@@ -46,10 +47,10 @@ class ModelStore {
         std::erase_if(entries_, is_expired);
     }
 
-    /// A key is gone in its last millisecond already, as in Redis 8, or only after it.
+    /// Makes keys expire in their last millisecond, as in Redis 8, instead of after it.
     void expire_early() noexcept { expires_early_ = true; }
 
-    /// Whether this is the last millisecond of one of the keys.
+    /// Returns true if `wall_ms` is the last millisecond of any key.
     [[nodiscard]] bool is_last_of_a_key(std::int64_t wall_ms) const {
         return std::any_of(entries_.begin(), entries_.end(),
                            [wall_ms](const Entry& entry) { return entry.expires_ms == wall_ms; });
@@ -83,7 +84,7 @@ class ModelStore {
         return entry != nullptr && is_string(*entry) && entry->value == value;
     }
 
-    /// The number of a counter; 0 where there is no key; nothing where the value is not in our form.
+    /// Returns a counter's value: 0 if the key does not exist, nullopt if the value is not in our format.
     [[nodiscard]] std::optional<std::int64_t> counter_at(std::string_view key) {
         const Entry* entry = find(key);
         if (entry == nullptr) return 0;
@@ -94,7 +95,7 @@ class ModelStore {
         return value <= largest_counter ? std::optional{value} : std::nullopt;
     }
 
-    /// PTTL of a queue; -2 where there is no key; nothing where the value is no queue of ours.
+    /// Returns a queue's PTTL: -2 if the key does not exist, nullopt if the value is not one of our queues.
     [[nodiscard]] std::optional<std::int64_t> queue_left(std::string_view key) {
         const std::int64_t left = pttl(key);
         if (left == -2) return left;
@@ -102,7 +103,7 @@ class ModelStore {
         return left;
     }
 
-    /// How many of a queue come before this member of it.
+    /// Returns the number of members ahead of `name` in the queue.
     [[nodiscard]] std::int64_t rank_of(std::string_view key, std::string_view name) {
         const auto& members = find(key)->members;
         const auto self = std::find_if(members.begin(), members.end(),
@@ -111,14 +112,14 @@ class ModelStore {
                              [&](const Member& member) { return is_before(member, *self); });
     }
 
-    /// Of the lowest score; empty: there is none.
+    /// Returns the member with the lowest score, or an empty string if there is none.
     [[nodiscard]] std::string first_member(std::string_view key) {
         const Entry* entry = find(key);
         if (entry == nullptr || entry->members.empty()) return {};
         return std::min_element(entry->members.begin(), entry->members.end(), is_before)->name;
     }
 
-    /// "redlock:<40 hex digits> <number>".
+    /// A waiter has the form "redlock:<40 hex digits> <number>".
     [[nodiscard]] static bool is_waiter(std::string_view member) {
         constexpr std::string_view prefix = "redlock:";
         constexpr std::size_t blank = prefix.size() + 40;
@@ -151,7 +152,7 @@ class ModelStore {
         entry->is_other = false;
     }
 
-    /// A key without a ttl gets none.
+    /// If the key exists without a ttl, it stays without one.
     void put_counter(std::string_view key, std::string_view value, std::int64_t expires_ms) {
         put(key, value, pttl(key) == -1 ? forever_ms : expires_ms);
     }
@@ -173,7 +174,7 @@ class ModelStore {
         entry->members.push_back({score, std::string{name}});
     }
 
-    /// Whether it was there.
+    /// Returns true if the member existed.
     bool erase_member(std::string_view key, std::string_view name) {
         Entry* entry = find(key);
         if (entry == nullptr) return false;
@@ -183,7 +184,7 @@ class ModelStore {
         return count > 0;
     }
 
-    /// What a write is refused with; empty: it is not.
+    /// Sets the error that writes fail with. An empty text allows writes.
     void refuse_writes(std::string_view text) { write_refusal_ = text; }
     [[nodiscard]] const std::string& write_refusal() const noexcept { return write_refusal_; }
     struct WriteRefused {};

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Connections between clients and nodes: each one keeps its order; nothing else is guaranteed.
+// Connections between clients and nodes. Each keeps its messages in order and guarantees nothing else.
 #pragma once
 
 #include <cstddef>
@@ -26,24 +26,24 @@ inline constexpr ConnectionId no_connection = UINT32_MAX;
 
 struct Message {
     enum class Kind : std::uint8_t {
-        hello,    ///< to the node: connect and log in; with a channel, subscribe to it
-        kill,     ///< CLIENT KILL ID of the connection before
-        request,  ///< bytes
-        bye,      ///< of a subscriber that has gone
-        welcome,  ///< to the client: logged in, subscribed
+        hello,    ///< to the node: connect, log in, and subscribe if a channel is given
+        kill,     ///< CLIENT KILL ID for the previous connection
+        request,  ///< commands, in `bytes`
+        bye,      ///< a subscriber has disconnected
+        welcome,  ///< to the client: logged in or subscribed
         killed,
         reply,
         notice,  ///< something was published
-        reset,   ///< the connection has ended, or was refused
+        reset,   ///< the connection was closed or refused
     };
     Kind kind{};
     ConnectionId previous = no_connection;
-    std::string bytes{};  ///< of a request or a notice; of a hello, the channel
+    std::string bytes{};  ///< the request, the notice, or a hello's channel
     ModelReply reply{};
     detail::NodeInfo info{};
 };
 
-/// Messages that have reached a client and that its transport has not read yet.
+/// A message that has reached a client but that its transport has not read yet.
 struct Arrival {
     ConnectionId connection;
     Message message;
@@ -99,7 +99,7 @@ class Network {
 
     // ---- for the world -----------------------------------------------------------------------------
 
-    /// An event of the network; then the client that has something new in its inbox.
+    /// Processes a network event. Returns the client that received a message, if any.
     std::optional<std::uint32_t> happen(const Event& event) {
         switch (event.kind) {
             case Event::Kind::to_node: deliver_to_node(event.subject); break;
@@ -111,7 +111,7 @@ class Network {
         return std::nullopt;
     }
 
-    /// A fault of connections begins; then the client that has something new in its inbox.
+    /// Starts a connection fault. Returns the client that received a message, if any.
     std::optional<std::uint32_t> begin(const Fault& fault, Instant until) {
         using Kind = Fault::Kind;
         switch (fault.kind) {
@@ -136,19 +136,19 @@ class Network {
         return std::nullopt;
     }
 
-    /// All faults end.
+    /// Ends all faults.
     void calm_down() noexcept { links_.calm_down(); }
-    /// There is one address for each node.
+    /// Always false, because each node has only one address.
     [[nodiscard]] static bool ran_astray(const std::string& /*token*/) noexcept { return false; }
 
-    /// A property of connections that was violated: this network has none.
+    /// This network checks no connection properties, so it never reports a violation.
     [[nodiscard]] static std::optional<std::pair<Property, std::string>> breach() { return std::nullopt; }
 
-    /// Whether an extension that shortens ran twice, or on a connection that could not be ended: it may have
-    /// undone a later, longer one.
+    /// Returns true if a shortening extension ran twice, or late on a connection that could not be killed. It
+    /// may have undone a later, longer extension.
     [[nodiscard]] bool has_shortened_late() const noexcept { return has_shortened_late_; }
 
-    /// Whether a request with this token ran after the client's end of the connection was gone.
+    /// Returns true if a request with this token ran after the client's end of the connection was closed.
     [[nodiscard]] bool ran_late(const std::string& token) const {
         return std::find(late_tokens_.begin(), late_tokens_.end(), token) != late_tokens_.end();
     }
@@ -174,12 +174,12 @@ class Network {
         std::uint32_t node;
         bool is_subscriber = false;
         bool is_client_open = true;
-        bool is_at_node = false;  ///< welcomed and not ended there
+        bool is_at_node = false;  ///< the node has accepted it and not closed it
         Instant held_until{0};
         Pipe to_node{};
         Pipe to_client{};
     };
-    /// The last connections of a client to a node.
+    /// A client's most recent connections to a node.
     struct Latest {
         ConnectionId for_requests = no_connection;
         ConnectionId subscribed = no_connection;
@@ -228,7 +228,7 @@ class Network {
         }
     }
 
-    /// The client that has something new in its inbox.
+    /// Returns the client that received a message, if any.
     std::optional<std::uint32_t> deliver_to_client(ConnectionId id) {
         Connection& connection = connections_[id];
         const Instant free_at = link(connection.client, connection.node).blocked_until;
@@ -248,7 +248,7 @@ class Network {
         if (nodes_[node].is_up()) execute_all(node, bytes, "again: ", no_connection);
     }
 
-    /// The client that has something new in its inbox.
+    /// Returns the client that received a message, if any.
     std::optional<std::uint32_t> deliver_echo(std::uint32_t index) {
         const Echo& echo = echoes_[index];
         const Connection& connection = connections_[echo.connection];
@@ -270,7 +270,7 @@ class Network {
         return client;
     }
 
-    /// Likewise; the node goes on notifying a subscriber that has gone.
+    /// Resets the client's end of the subscription. The node does not notice and keeps sending notices.
     std::optional<std::uint32_t> reset_subscriber_at_client(std::uint32_t client, std::uint32_t node) {
         const ConnectionId id = latest(client, node).subscribed;
         if (id == no_connection || !connections_[id].is_client_open) return std::nullopt;
@@ -279,7 +279,7 @@ class Network {
         return client;
     }
 
-    /// Ends all subscriptions, and permits neither SUBSCRIBE nor PUBLISH for a while.
+    /// Ends all subscriptions, and forbids SUBSCRIBE and PUBLISH for a while.
     void forbid_channels(std::uint32_t node, Instant until) {
         nodes_[node].forbid_channels(until);
         end_all_at(node, true);
@@ -367,7 +367,7 @@ class Network {
         }
     }
 
-    /// A notice on its way to a subscriber.
+    /// Sends a notice to a subscriber.
     void call(const ModelRedis::Notice& notice) {
         const Connection& connection = connections_[notice.subscriber];
         Link& way = link(connection.client, connection.node);

@@ -31,7 +31,7 @@ class SimNode {
     [[nodiscard]] Instant hung_until() const noexcept { return hung_until_; }
     [[nodiscard]] Instant replica_until() const noexcept { return replica_until_; }
 
-    /// When all locks that are kept now have expired.
+    /// Returns a time by which all current locks will have expired.
     [[nodiscard]] Instant last_expiry() {
         Instant last = *now_;
         for (const ModelStore::Entry& entry : redis_.entries_at(wall_us())) {
@@ -47,12 +47,12 @@ class SimNode {
         if (hides_run_id) return info;  // INFO is forbidden, so the role is unknown too
         info.is_master = !is_replica();
         info.run_id = "node" + std::to_string(index_) + "run" + std::to_string(run_);
-        // As servers report it: the difference of two truncated seconds.
+        // Like a real server, report the difference of two times that are each truncated to seconds.
         info.uptime = std::chrono::seconds{in_seconds(wall_us()) - in_seconds(started_us_)};
         return info;
     }
 
-    /// `write_refusal`: what its writes are refused with, where they are.
+    /// If `write_refusal` is not empty, writes fail with that error.
     ModelReply execute(ModelRedis::Words words, std::string_view write_refusal = {}) {
         constexpr std::string_view read_only = "READONLY You can't write against a read only replica.";
         redis_.permit({*now_ >= no_channels_until_, *now_ >= no_queues_until_});
@@ -63,7 +63,7 @@ class SimNode {
         }
         return redis_.execute(words, wall_us(), is_replica() ? read_only : write_refusal);
     }
-    /// False: it is not permitted.
+    /// Returns false if subscribing is not permitted.
     bool subscribe(std::uint32_t subscriber, std::string_view channel) {
         redis_.permit({*now_ >= no_channels_until_, *now_ >= no_queues_until_});
         return redis_.subscribe(subscriber, channel);
@@ -77,7 +77,7 @@ class SimNode {
     void forbid_queues(Instant until) noexcept { no_queues_until_ = std::max(no_queues_until_, until); }
     void set_clock_by(std::chrono::microseconds amount) noexcept { time_.set_by += amount; }
 
-    /// Crashes may overlap: it is up again after the last of them.
+    /// Crashes may overlap. The node comes back when the last one ends.
     void go_down() noexcept {
         ++down_;
         hung_until_ = Instant{0};
@@ -85,7 +85,7 @@ class SimNode {
     void come_back() noexcept {
         if (--down_ == 0) be_replaced();
     }
-    /// Another process serves the same data.
+    /// Starts a new process that serves the same data.
     void be_replaced() noexcept {
         ++run_;
         started_us_ = wall_us();
@@ -95,7 +95,7 @@ class SimNode {
    private:
     [[nodiscard]] bool is_replica() const noexcept { return *now_ < replica_until_; }
 
-    /// Temporary errors, one after another. Some are of writes alone: a script gets as far as to its first.
+    /// Temporary errors, used in turn. Some affect only writes, so a script runs up to its first write.
     struct Refusal {
         std::string_view text;
         bool is_of_writes;
@@ -107,7 +107,7 @@ class SimNode {
          {"MISCONF Errors writing to the AOF file", true}}};
 
     [[nodiscard]] static std::int64_t in_seconds(std::int64_t wall_us) noexcept {
-        return wall_us / 1'000'000;  // after 1970
+        return wall_us / 1'000'000;  // the time is never before 1970
     }
 
     ModelRedis redis_;
@@ -125,7 +125,7 @@ class SimNode {
     std::size_t refusal_count_ = 0;
 };
 
-/// The first of the nodes without this key and value; -1: there is none. Those that never vote do not count.
+/// Returns the first node that lacks this key and value, or -1. Ignores nodes that never vote.
 [[nodiscard]] inline std::int64_t first_without(std::vector<SimNode>& nodes, const Wiring& wiring,
                                                 std::string_view key, std::string_view value) {
     for (std::size_t n = 0; n < nodes.size(); ++n) {
@@ -139,7 +139,7 @@ class SimNode {
     return -1;
 }
 
-/// "extend" and the like, for the timeline.
+/// Returns a request's name for the timeline, such as "extend".
 [[nodiscard]] inline std::string_view name_of(ModelRedis::Words words) noexcept {
     if (!words[0].starts_with("EVAL") || words.size() < 2) return words[0];
     const auto is = [&](const detail::Script& script) {

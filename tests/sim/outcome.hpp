@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// What is checked in a schedule, and the result.
+// The properties that are checked in a schedule, and the result of a run.
 #pragma once
 
 #include <array>
@@ -12,24 +12,24 @@
 
 namespace redlock::sim {
 
-/// The properties that are checked, by the letters of docs/internals/correctness.md.
+/// The checked properties. The letters are those of docs/internals/correctness.md.
 enum class Property : char {
-    exclusion = 'a',     ///< no two leases of one resource are valid at once
-    no_orphans = 'b',    ///< no key outlives its ttl, and none is left after a release or a failure
-    bounded = 'c',       ///< every call returns within its bound
-    progress = 'd',      ///< when the faults have stopped, someone gets the lock; where there were
-                         ///< none, a release notifies a waiter
+    exclusion = 'a',   ///< no two leases of one resource are valid at once
+    no_orphans = 'b',  ///< no key outlives its ttl, and none is left after a release or a failure
+    bounded = 'c',     ///< every call returns within its bound
+    /// Once the faults stop, someone gets the lock; without faults, a release notifies a waiter.
+    progress = 'd',
     told_of_loss = 'e',  ///< lost() is triggered no later than the validity ends
     fencing = 'f',       ///< tokens are unique, and increase from one acquisition to the next
-    service = 'g',       ///< a node can serve votes again within a bound after its trouble has ended
-    few_connects = 'h',  ///< connects to a node are bounded in each second
-    no_secrets = 'i',    ///< no text shows a password
-    only_ours = 'j',     ///< nothing that is not ours is changed
-    in_bounds = 'k',     ///< what waits to be written is bounded
-    reason_told = 'm',   ///< where a node says why it ends a connection, that is the reason
-    nothing_owed = 'l',  ///< no work is left for keys that cannot exist any more
+    service = 'g',       ///< a node votes again within a bounded time after its fault ends
+    few_connects = 'h',  ///< the number of connects to a node per second is bounded
+    no_secrets = 'i',    ///< no message reveals a password
+    only_ours = 'j',     ///< data that is not ours is never changed
+    in_bounds = 'k',     ///< the amount of unsent data is bounded
+    reason_told = 'm',   ///< if a node says why it closes a connection, that reason is reported
+    nothing_owed = 'l',  ///< no work is left for keys that can no longer exist
     one_wins = 'n',      ///< of simultaneous attempts for a free resource, exactly one succeeds
-    running = 'r',       ///< the simulation comes to its end
+    running = 'r',       ///< the simulation terminates
 };
 
 struct Violation {
@@ -43,8 +43,8 @@ struct Outcome {
     std::optional<Violation> violation;
     std::size_t events = 0;
     std::size_t acquired = 0;
-    std::size_t overlaps = 0;        ///< of validity intervals, with an assumption broken
-    std::size_t fence_failures = 0;  ///< likewise
+    std::size_t overlaps = 0;        ///< overlapping leases, if an assumption is broken
+    std::size_t fence_failures = 0;  ///< fencing violations, if an assumption is broken
     std::array<std::size_t, Fault::kind_count> faults{};
     Instant lasted{0};
     std::string timeline;

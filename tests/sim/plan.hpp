@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The plan of one schedule, drawn from one seed: the world, its clocks, and every fault.
 //
-// The plan is fixed before the world begins, so the shrinker can remove parts and run it again.
+// The plan is fixed before the run starts, so the shrinker can remove parts and run it again.
 #pragma once
 
 #include <algorithm>
@@ -27,40 +27,40 @@ class Hooks;
 
 struct Fault {
     enum class Kind : std::uint8_t {
-        partition,       ///< a set of links carries nothing for a while
+        partition,       ///< a set of links delivers nothing for a while
         slow,            ///< a set of links is slow for a while
-        reset,           ///< a connection ends at both ends, what it carried is gone
+        reset,           ///< both ends of a connection close; data in flight is lost
         half_reset,      ///< the client's end closes; what it sent still arrives, late
-        crash_keep,      ///< a node is down for a while and remembers
-        crash_lose,      ///< it comes back empty
-        crash_undo,      ///< it comes back without its last writes
+        crash_keep,      ///< a node is down for a while and keeps its data
+        crash_lose,      ///< a node restarts empty
+        crash_undo,      ///< a node restarts without its last writes
         hang,            ///< a node is paused for a while
-        refuse,          ///< a node answers everything with an error that passes for a while
+        refuse,          ///< a node answers with temporary errors for a while
         flush_scripts,   ///< a node forgets its scripts
-        clock_forward,   ///< a node's wall clock is set
-        clock_back,      ///< likewise
+        clock_forward,   ///< a node's wall clock is set forward
+        clock_back,      ///< a node's wall clock is set back
         client_clock,    ///< a client's wall clock is set, in either direction
         pause,           ///< a client is paused for a while
-        pause_mid_send,  ///< it does so between its next two sends to two nodes
-        client_crash,    ///< a client ends without a message
-        duplicate,       ///< something between client and node delivers the next request twice
+        pause_mid_send,  ///< a client is paused between its next sends to two nodes
+        client_crash,    ///< a client dies without warning
+        duplicate,       ///< a proxy delivers the next request twice
         notice_lost,     ///< published messages get lost on a set of links for a while
-        notice_late,     ///< it comes late, or twice and the second time late
-        unsubscribe,     ///< a subscriber's connection ends; at times the node does not notice
-        forbid,          ///< a node does not permit the channels or the queues for a while
+        notice_late,     ///< notices arrive late, or twice with the second copy late
+        unsubscribe,     ///< a subscriber's connection closes; the node may not notice
+        forbid,          ///< a node forbids the channels or the queues for a while
         demote,          ///< a node is a replica for a while
-        // of streams alone
-        dead,      ///< a connection acknowledges all that is sent on it, and carries nothing any more
-        hang_up,   ///< a node ends connections for a while: at once, in the log-in, or after it
-        crowded,   ///< a node has no room for more clients for a while
-        password,  ///< a node has another password for a while
+        // The remaining kinds occur only at Depth::streams.
+        dead,      ///< a connection acknowledges everything but delivers nothing
+        hang_up,   ///< a node closes connections for a while: before, during or after the login
+        crowded,   ///< a node is at its client limit for a while
+        password,  ///< a node has a different password for a while
         failover,  ///< another server answers at a node's addresses, perhaps without the last writes
         unknown,   ///< a node's name cannot be looked up for a while
-        moved,     ///< the addresses of a node lead to the server of another for a while
+        moved,     ///< a node's addresses lead to another node's server for a while
         resync,    ///< a node is a replica for a while, and a full sync replaces its data
     };
     static constexpr std::size_t kind_count = 30;
-    /// TCP neither repeats nor drops what it carries.
+    /// These kinds occur only at Depth::messages, because TCP neither repeats nor drops data.
     [[nodiscard]] static constexpr bool is_of_messages(Kind kind) noexcept {
         return kind == Kind::duplicate || kind == Kind::notice_lost || kind == Kind::notice_late;
     }
@@ -71,8 +71,8 @@ struct Fault {
     Instant lasts{0};
     std::uint32_t client = 0;
     std::uint32_t node = 0;
-    std::uint64_t links = 0;  ///< a bit for each client × node
-    std::int64_t amount = 0;  ///< writes undone; microseconds that a clock is set by; or which of two ways
+    std::uint64_t links = 0;  ///< one bit per client and node
+    std::int64_t amount = 0;  ///< writes to undo, microseconds to move a clock, or the fault's variant
 };
 
 [[nodiscard]] constexpr std::string_view to_string(Fault::Kind kind) noexcept {
@@ -114,18 +114,19 @@ enum class Broken : std::uint8_t {
     none,
     drift,   ///< clocks run at speeds beyond what drift_factor covers
     jump,    ///< nodes' wall clocks are set forward
-    memory,  ///< nodes forget, and no quarantine is set
+    memory,  ///< nodes lose data, and no quarantine is set
 };
 
-/// Which code is simulated code: all above the Transport, or all above the byte streams of connections.
+/// How much library code runs: everything above the Transport, or everything above the connections' byte
+/// streams.
 enum class Depth : std::uint8_t { messages, streams };
 
-/// How nodes are reached, what their servers permit, and how bytes travel. Of streams alone.
+/// How nodes are reached, what their servers permit, and how bytes travel. Used only at Depth::streams.
 struct Wiring {
     enum class Way : std::uint8_t { unix_socket, numeric, name };
-    /// What is at an address of a node's name that is not the node's own.
+    /// A node's name may also resolve to addresses that are not the node's own. This says what answers there.
     enum class Decoy : std::uint8_t { refuses, is_silent, is_replica, wants_other_password, runs_no_scripts };
-    /// What the user of the library may not do, or what the server does not know.
+    /// What the Redis user may not run, or what the server does not implement.
     enum class Denied : std::uint8_t {
         nothing,
         client,
@@ -133,26 +134,26 @@ struct Wiring {
         script_load,
         script_unknown,
         evalsha,
-        scripts,  ///< it never votes
-        select,   ///< likewise, where there is a database to be selected
+        scripts,  ///< the node never votes
+        select,   ///< the node never votes, if a database must be selected
     };
     static constexpr std::size_t decoys_max = 2;
 
     struct Node {
         Way way = Way::numeric;
         std::vector<Decoy> decoys{};
-        bool has_decoys_first = false;  ///< in the order of the name's look-up
+        bool has_decoys_first = false;  ///< the lookup returns the decoys first
         Denied denied = Denied::nothing;
-        bool expires_early = false;  ///< a key, by the millisecond in which it ends
+        bool expires_early = false;  ///< keys expire in their last millisecond, not after it
     };
-    /// Whether a subscription may be at another server than the node's: a replica that may not be asked for
-    /// its role. A real one would pass on what the node's server publishes.
+    /// Returns true if a subscription may end up on a replica, which happens if the client may not ask for
+    /// its role. A real replica would forward what the node's server publishes.
     [[nodiscard]] bool has_replica_beside() const noexcept {
         return std::any_of(nodes.begin(), nodes.end(), [](const Node& node) {
             return std::find(node.decoys.begin(), node.decoys.end(), Decoy::is_replica) != node.decoys.end();
         });
     }
-    /// Whether a node can never vote.
+    /// Returns true if the node can never vote.
     [[nodiscard]] bool is_useless(std::size_t node) const noexcept {
         return node < nodes.size() && nodes[node].denied >= Denied::scripts;
     }
@@ -160,9 +161,9 @@ struct Wiring {
     std::string user{};
     std::string password{};
     std::uint32_t db = 0;
-    std::size_t socket_room = 65536;  ///< how much a socket takes before it is read at the other end
-    std::size_t piece_max = 65536;    ///< bytes that arrive together
-    bool rests_when_idle = false;     ///< a client whose calls have all ended reads nothing
+    std::size_t socket_room = 65536;  ///< bytes that a socket buffers until the peer reads
+    std::size_t piece_max = 65536;    ///< the most bytes that arrive together
+    bool rests_when_idle = false;     ///< a client stops reading once all its calls have finished
 };
 
 struct Plan {
@@ -177,39 +178,40 @@ struct Plan {
     std::uint32_t node_count = 5;
     std::uint32_t client_count = 3;
     std::array<std::uint32_t, clients_max> worker_count{};
-    std::uint32_t operation_count = 2;  ///< of each worker
-    milliseconds ttl{0};                ///< the usual one
-    milliseconds ttl_max{0};            ///< of all that are asked for
+    std::uint32_t operation_count = 2;  ///< per worker
+    milliseconds ttl{0};                ///< the typical ttl
+    milliseconds ttl_max{0};            ///< the longest ttl that is requested
     std::array<std::int64_t, nodes_max> node_ppm{};
     std::array<std::int64_t, clients_max> client_ppm{};
-    std::array<std::int64_t, clients_max> slew_ppm{};  ///< of the second reading of a client's clock
+    std::array<std::int64_t, clients_max> slew_ppm{};  ///< applies to the second reading of a client's clock
     std::array<std::int64_t, clients_max> wall_skew_us{};
-    std::chrono::nanoseconds delay{0};  ///< the usual one, one way
-    unsigned tail_percent = 0;          ///< messages that take much longer
+    std::chrono::nanoseconds delay{0};  ///< the typical one-way delay
+    unsigned tail_percent = 0;          ///< the share of messages that take much longer
     std::chrono::nanoseconds tail_max{0};
-    std::array<bool, clients_max> calls_nobody{};  ///< like a client that does not know the queues
-    std::array<Instant, clients_max> starts_at{};  ///< a process that starts later
-    bool loads_scripts = false;                    ///< when connecting; else they are sent when missing
-    bool hands_over = false;                       ///< locks are detached and adopted, some of them twice
-    bool awaits = false;                           ///< most calls are asynchronous ones
-    bool hoards = false;                           ///< one holds more locks than requests may be unanswered
-    bool is_hot = false;                           ///< the workers of a client pass one lock on to each other
-    bool decides = false;            ///< RetryPolicy::decide gives the delays, and may take long
-    bool holds_to_the_end = false;   ///< every lease lasts ttl_max and is held until it is over
-    bool hides_run_ids = false;      ///< INFO is forbidden: connections cannot end their predecessors
-    bool ends_with_race = false;     ///< a race follows, in a world of its own
-    std::optional<Instant> race_at;  ///< if set, this plan is a race: all clients make one attempt then
-    std::array<Instant, std::size_t{clients_max} * nodes_max> distances{};  ///< by link; added to `delay`
+    std::array<bool, clients_max> calls_nobody{};  ///< acts like a client that ignores the queues
+    std::array<Instant, clients_max> starts_at{};  ///< lets a client start late
+    bool loads_scripts = false;                    ///< load scripts on connect, not on demand
+    bool hands_over = false;                       ///< locks are detached and adopted, some twice
+    bool awaits = false;                           ///< most calls are asynchronous
+    /// A client holds more locks than the backlog allows requests.
+    bool hoards = false;
+    bool is_hot = false;             ///< a client's workers pass one lock on to each other
+    bool decides = false;            ///< RetryPolicy::decide chooses the delays, and may be slow
+    bool holds_to_the_end = false;   ///< every lease lasts ttl_max and is held until it expires
+    bool hides_run_ids = false;      ///< INFO is forbidden, so connections cannot kill their predecessors
+    bool ends_with_race = false;     ///< a race follows, in a separate world
+    std::optional<Instant> race_at;  ///< if set, all clients race by making one attempt at this time
+    std::array<Instant, std::size_t{clients_max} * nodes_max> distances{};  ///< per link; added to `delay`
     Depth depth = Depth::messages;
     Wiring wiring;
     std::vector<Fault> faults;
-    Hooks* hooks = nullptr;  ///< of a scenario, in place of draws
+    Hooks* hooks = nullptr;  ///< set by a scenario to replace random choices
 
     [[nodiscard]] bool has(Fault::Kind kind) const {
         return std::any_of(faults.begin(), faults.end(), [=](const Fault& f) { return f.kind == kind; });
     }
     [[nodiscard]] bool has_secrets() const noexcept { return !wiring.password.empty(); }
-    /// Whether there are no faults, every node votes, and every release notifies.
+    /// Returns true if there are no faults, every node votes, and every release notifies.
     [[nodiscard]] bool is_calm() const {
         const auto has_silent = std::find(calls_nobody.begin(), calls_nobody.end(), true);
         bool all_vote = true;
@@ -222,7 +224,7 @@ struct Plan {
                has(Fault::Kind::resync);
     }
 
-    /// Whether mutual exclusion is guaranteed: the assumptions of the algorithm hold.
+    /// Returns true if the algorithm's assumptions hold, which guarantees mutual exclusion.
     [[nodiscard]] bool is_sound() const {
         constexpr std::int64_t bound_ppm = 5000;
         const auto is_wild = [](std::int64_t ppm) { return ppm > bound_ppm || ppm < -bound_ppm; };
@@ -232,7 +234,7 @@ struct Plan {
         return !may_forget() || (options.restart_quarantine >= ttl_max && !hides_run_ids);
     }
 
-    /// Whether all wall clocks agree well enough to stand in for a fencing counter that was lost.
+    /// Returns true if the wall clocks agree well enough to stand in for a lost fencing counter.
     [[nodiscard]] bool has_true_clocks() const {
         const auto is_off = [](std::int64_t n) { return n != 0; };
         return std::none_of(wall_skew_us.begin(), wall_skew_us.end(), is_off) &&
@@ -247,7 +249,7 @@ struct Plan {
     }
 };
 
-/// Draws plans.
+/// Generates a random plan from a seed.
 class Planner {
    public:
     Planner(std::uint64_t seed, Broken broken) : random_{seed, 0} {
@@ -284,10 +286,10 @@ class Planner {
         plan_.options.notify = random_.chance(80);
         for (bool& is_silent : working(plan_.calls_nobody)) is_silent = random_.one_in(12);
         plan_.loads_scripts = random_.chance(70);
-        constexpr std::uint64_t every = 8;  // by the seed itself, so that the others stay as they are
+        constexpr std::uint64_t every = 8;  // uses the seed directly, so that other plans do not change
         plan_.hands_over = plan_.broken == Broken::none && plan_.seed % every == 0;
         if (plan_.hands_over) plan_.operation_count += 2;
-        plan_.awaits = plan_.seed % (every / 2) == 0;  // half of these too
+        plan_.awaits = plan_.seed % (every / 2) == 0;  // includes half of the plans that hand over
         plan_.hoards = plan_.broken == Broken::none && plan_.seed % (every * 4) == 1;
         plan_.is_hot = plan_.seed % every >= every - 2;
         if (!plan_.is_hot) return;
@@ -310,7 +312,7 @@ class Planner {
         plan_.ttl = random_.spread(milliseconds{40}, milliseconds{20'000});
         plan_.ttl_max = plan_.ttl * 2;
         options.pass_limit = random_.one_in(8) ? milliseconds{0} : random_.spread(milliseconds{1}, plan_.ttl);
-        // In proportion to the ttl, so that a schedule has some hundred events and not many thousand.
+        // Scale with the ttl, so that a schedule has hundreds of events rather than many thousands.
         options.retry.base = random_.spread(milliseconds{1}, std::max(plan_.ttl / 4, milliseconds{2}));
         options.retry.cap =
             std::max({options.retry.base, plan_.ttl / random_.between(1, 4), 4 * options.node_timeout});
@@ -339,14 +341,15 @@ class Planner {
         }
     }
 
-    /// As far as a kernel slews, which is more than any permitted drift: the other reading compensates.
+    /// Slews as steeply as a kernel can, which exceeds any permitted drift. The other reading compensates.
     void draw_slews() {
         if (!random_.one_in(4)) return;
         for (auto& ppm : working(plan_.slew_ppm)) ppm = draw_drift(steepest_slew_ppm);
     }
 
-    /// Nodes forget a lease as soon as it is there, and their quarantine is as long as the lease, while the
-    /// others try all the time: one that ends early is seen. Drawn last, so that other plans do not change.
+    /// Exposes a quarantine that ends early: nodes lose a lease right after granting it, the quarantine is
+    /// exactly as long as the lease, and other clients retry constantly. Drawn last, so that other plans do
+    /// not change.
     void draw_tight_quarantine() {
         Options& options = plan_.options;
         if (options.restart_quarantine.value_or(milliseconds{0}).count() == 0 || random_.chance(50)) return;
@@ -364,7 +367,7 @@ class Planner {
         }
     }
 
-    /// Often at the bound itself, where errors show.
+    /// Often returns the bound itself, because that is where bugs show.
     [[nodiscard]] std::int64_t draw_drift(std::int64_t bound) {
         if (random_.chance(50)) return random_.chance(50) ? bound : -bound;
         return random_.between(-bound, bound);
@@ -373,7 +376,7 @@ class Planner {
     // ---- faults ------------------------------------------------------------------------------------
 
     void draw_faults() {
-        if (random_.one_in(12)) return draw_forgetting();  // a calm world
+        if (random_.one_in(12)) return draw_forgetting();  // no other faults
         constexpr std::array kinds{Kind::partition,    Kind::slow,         Kind::reset,  Kind::half_reset,
                                    Kind::crash_keep,   Kind::hang,         Kind::refuse, Kind::flush_scripts,
                                    Kind::clock_back,   Kind::client_clock, Kind::pause,  Kind::pause_mid_send,
@@ -402,7 +405,7 @@ class Planner {
         draw_late_starts();
     }
 
-    /// A client that first connects after a restart learns of the restart by the node's uptime alone.
+    /// A client that first connects after a restart can detect the restart only from the node's uptime.
     void draw_late_starts() {
         if (!random_.chance(50)) return;
         for (std::uint32_t c = 1; c < plan_.client_count; ++c) {
@@ -440,7 +443,7 @@ class Planner {
         return fault;
     }
 
-    /// Whole clients, whole nodes, or any links.
+    /// Picks all links of some clients, all links of some nodes, or arbitrary links.
     [[nodiscard]] std::uint64_t draw_links() {
         std::uint64_t clients = random_.next();
         std::uint64_t nodes = random_.next();

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// A client's end of its connections to one node: connected on demand, with a backoff after failures.
+// A client's end of its connection to one node. It connects on demand and backs off after failures.
 #pragma once
 
 #include <algorithm>
@@ -20,10 +20,10 @@ struct Port {
     ConnectionId connection = no_connection;
     Instant connect_by{0};
     Instant retry_at{0};
-    unsigned failures = 0;      ///< since a request was answered
+    unsigned failures = 0;      ///< since the last answered request
     bool has_answered = false;  ///< on this connection
 
-    /// With a channel, it subscribes to the channel.
+    /// Connects, and subscribes if a channel is given.
     void open(Network& network, std::uint32_t client, std::uint32_t node, std::string_view channel = {}) {
         stage = Stage::connecting;
         connect_by = network.now() + network.plan().options.connect_timeout;
@@ -37,7 +37,7 @@ struct Port {
         has_answered = true;
     }
 
-    /// A node that answered on the last connection is tried again at once.
+    /// If the node answered on the last connection, the next attempt follows without delay.
     void fail(Network& network, Random& random) {
         network.hang_up(connection);
         connection = no_connection;

@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The plan of a race: clients at different distances from the nodes make one attempt each, at the same
-// moment.
+// Plans a race: clients at different distances from the nodes each make one attempt at the same moment.
 #pragma once
 
 #include <algorithm>

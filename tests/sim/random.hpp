@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Numbers that look random and are the same for the same seed, on every compiler.
+// Pseudorandom numbers that are the same for a given seed on every compiler.
 #pragma once
 
 #include <bit>
@@ -8,7 +8,7 @@
 
 namespace redlock::sim {
 
-/// One stream of numbers. Streams of one seed are independent: draws from one do not change another.
+/// One stream of numbers. The streams of a seed are independent: drawing from one does not affect another.
 class Random {
    public:
     Random(std::uint64_t seed, std::uint64_t stream)
@@ -19,7 +19,7 @@ class Random {
         return mix(state_);
     }
 
-    /// From zero to `bound` - 1.
+    /// Returns a number from 0 to `bound` - 1.
     [[nodiscard]] std::uint64_t below(std::uint64_t bound) noexcept { return next() % bound; }
 
     [[nodiscard]] std::int64_t between(std::int64_t low, std::int64_t high) noexcept {
@@ -29,7 +29,7 @@ class Random {
     [[nodiscard]] bool chance(unsigned percent) noexcept { return below(100) < percent; }
     [[nodiscard]] bool one_in(std::uint64_t n) noexcept { return below(n) == 0; }
 
-    /// Every order of magnitude is as likely as the others. `low` is at least 1.
+    /// Every order of magnitude is equally likely. `low` must be at least 1.
     [[nodiscard]] std::int64_t spread(std::int64_t low, std::int64_t high) noexcept {
         const auto bits = [](std::int64_t n) {
             return static_cast<std::int64_t>(std::bit_width(static_cast<std::uint64_t>(n))) - 1;

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// In a world without faults, each waiter must get the lock by a notice, not by a later attempt of its own.
+// Checks that, without faults, each waiter gets the lock through a notice rather than by retrying.
 #pragma once
 
 #include <chrono>
@@ -17,12 +17,12 @@ class Relay {
           bound_{plan.delay * delays_max + std::chrono::milliseconds{1}},
           interval_{plan.options.retry.cap + plan.options.node_timeout} {}
 
-    /// A holder begins to release it.
+    /// Call when a holder starts to release the lock.
     void release() noexcept { free_since_ = now_; }
 
-    /// A waiter has acquired it. A waiter without a notice tries again after a second at the soonest. But
-    /// those of the process that held it first enter the queues when it has to let others come first: until
-    /// its subscriptions are there they try by the retry policy.
+    /// Call when a waiter has acquired the lock. Without a notice, a waiter would take at least a second to
+    /// retry. Waiters in the first holder's process get extra time: they join the queues only when that
+    /// process has to yield, and follow the retry policy until its subscriptions are up.
     void take(bool was_first_holder) {
         ++turns_;
         const std::chrono::nanoseconds took = now_ - free_since_;
@@ -37,13 +37,13 @@ class Relay {
     [[nodiscard]] std::size_t turns() const noexcept { return turns_; }
 
    private:
-    static constexpr int delays_max = 40;  // messages, one after another
+    static constexpr int delays_max = 40;  // consecutive message delays
 
     const Instant& now_;
     History& history_;
     std::chrono::nanoseconds bound_;
-    std::chrono::nanoseconds interval_;  ///< the longest between two attempts
-    /// The first holder keeps the lock for long, so its process may leave one gap for pollers (R40).
+    std::chrono::nanoseconds interval_;  ///< the longest time between two attempts
+    /// The first holder keeps the lock for a long time, so its process may leave one gap for pollers (R40).
     std::chrono::nanoseconds gap_left_ = std::chrono::milliseconds{50};
     Instant free_since_{0};
     std::size_t turns_ = 0;

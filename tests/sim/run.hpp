@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Runs schedules, many or one, and shrinks a failing one.
+// Runs one or many schedules, and shrinks a failing one.
 #pragma once
 
 #include <array>
@@ -19,7 +19,7 @@ namespace redlock::sim {
 [[nodiscard]] Plan plan_of(std::uint64_t seed, Broken broken, Depth depth = Depth::messages);
 
 [[nodiscard]] Outcome run(const Plan& plan, bool is_told = false);
-/// One of depth `streams`.
+/// Runs a schedule at Depth::streams.
 [[nodiscard]] Outcome run_on_streams(const Plan& plan, bool is_told);
 
 struct Seeds {
@@ -33,16 +33,17 @@ struct Totals {
     std::size_t events = 0;
     std::size_t acquired = 0;
     std::array<std::size_t, Fault::kind_count> faults{};
-    std::vector<std::uint64_t> overlapping;  ///< seeds where exclusion failed, with an assumption broken
-    std::vector<std::uint64_t> tokens_disordered;  ///< and where fencing did, counters lost and clocks wrong
-    std::optional<std::uint64_t> failing;          ///< the first seed with a violation, where it stopped
+    std::vector<std::uint64_t> overlapping;  ///< seeds that violated exclusion under a broken assumption
+    /// Seeds that violated fencing with lost counters and wrong clocks.
+    std::vector<std::uint64_t> tokens_disordered;
+    std::optional<std::uint64_t> failing;  ///< the first seed with a violation; the run stopped there
     std::optional<Violation> violation;
 };
 
 /// Runs until the first violation.
 [[nodiscard]] Totals run_many(Seeds seeds, Broken broken, Depth depth = Depth::messages);
 
-/// Takes faults, clients and operations out of a plan for as long as `still_fails` says yes.
+/// Removes faults, clients and operations from a plan as long as `still_fails` returns true.
 class Shrinker {
    public:
     using StillFails = std::function<bool(const Outcome&)>;
@@ -53,7 +54,7 @@ class Shrinker {
     [[nodiscard]] Plan shrink();
 
    private:
-    /// In halves, quarters and so on down to single ones.
+    /// Tries dropping half of the faults, then a quarter, and so on down to single faults.
     bool drop_faults();
 
     [[nodiscard]] bool has_drift() const;
@@ -64,7 +65,7 @@ class Shrinker {
     StillFails still_fails_;
 };
 
-/// The smallest plan found that breaks the same property.
+/// Returns the smallest plan it can find that violates the same property.
 [[nodiscard]] Plan shrink(Plan plan, Property property);
 
 }  // namespace redlock::sim

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// One chosen schedule: its calls, faults and delays are fixed and not drawn. Its result is a timeline.
+// A scenario is a schedule whose calls, faults and delays are fixed instead of random. It produces a
+// timeline.
 #pragma once
 
 #include <algorithm>
@@ -22,8 +23,8 @@
 
 namespace redlock::sim {
 
-/// Clients A, B and so on, and nodes n1, n2 and so on, with a millisecond between any two of them. Every
-/// client is connected to every node when the timeline begins.
+/// Has clients A, B, ... and nodes n1, n2, ..., with a delay of one millisecond on every link. Every client
+/// is connected to every node when the timeline begins.
 class Scenario {
    public:
     struct Setup {
@@ -34,7 +35,7 @@ class Scenario {
         milliseconds node_timeout = Options{}.node_timeout;
     };
 
-    /// `about`: what it shows, in a few lines, with a line's end before the first and after the last.
+    /// `about` describes the scenario in a few lines. It must start and end with a newline.
     Scenario(std::string_view about, const Setup& setup)
         : about_{about.substr(1)},
           timeline_{now_, zero, epoch_us + 1000 * zero_ms - first_fence},
@@ -54,12 +55,12 @@ class Scenario {
     [[nodiscard]] TimelineWriter& timeline() noexcept { return timeline_; }
     [[nodiscard]] static Instant instant_of(milliseconds when) { return zero + when; }
 
-    /// A fault begins or ends. The text is written into the timeline.
+    /// Schedules the start or end of a fault. `text` appears in the timeline.
     void at(milliseconds when, std::string text, std::function<void()> action) {
         incidents_.push_back({std::move(text), std::move(action)});
         queue_.add(instant_of(when), Event::Kind::fault, static_cast<std::uint32_t>(incidents_.size() - 1));
     }
-    /// A client begins its steps.
+    /// Schedules the start of a client's steps.
     void start(milliseconds when, std::size_t client, ScenarioClient::Steps (*steps)(ScenarioClient&)) {
         at(when, {}, [this, client, steps] {
             clients_[client].start(steps(clients_[client]));
@@ -70,18 +71,18 @@ class Scenario {
         timeline_.comment(instant_of(when), std::move(text));
     }
 
-    /// Before the timeline begins. `shown`: as in the timeline.
+    /// Sets a fencing counter before the timeline begins. `shown` is the value as the timeline prints it.
     void set_counter(std::size_t index, std::int64_t shown) {
         const std::string value = std::to_string(timeline_.names().fence_of(shown));
         run_at(index, {"SET", detail::fence_key("orders/42"), value, "PX", "86400000"});
     }
-    /// Runs a command on a node that comes from none of our clients.
+    /// Runs a command on a node, as if a third party had sent it.
     void run_at(std::size_t index, const std::vector<std::string>& command) {
         const std::vector<std::string_view> parts(command.begin(), command.end());
         static_cast<void>(node(index).execute(parts));
     }
 
-    /// The timeline until then.
+    /// Runs the scenario until `end` and returns the timeline.
     std::string run_until(milliseconds end) {
         for (std::uint32_t c = 0; c < clients_.size(); ++c) {
             clients_[c].connect();
@@ -96,7 +97,8 @@ class Scenario {
    private:
     static constexpr std::int64_t zero_ms = 1000;
     static constexpr Instant zero = milliseconds{zero_ms};
-    static constexpr std::int64_t first_fence = 1000;  // how the wall clocks at zero are shown
+    // the timeline shows the wall clocks at zero as this number
+    static constexpr std::int64_t first_fence = 1000;
 
     struct Incident {
         std::string text;
@@ -145,7 +147,7 @@ class Scenario {
     std::string about_;
     Instant now_{0};
     EventQueue queue_;
-    Timeline unused_{false};  ///< of random schedules
+    Timeline unused_{false};  ///< only random schedules use this kind of timeline
     TimelineWriter timeline_;
     const Plan plan_;
     Network network_;

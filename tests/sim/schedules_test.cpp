@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// Many schedules of both simulators, of which none may violate a property; and some where an assumption is
-// broken on purpose.
+// Runs many schedules on both simulators and expects no violations. Also runs some schedules that break an
+// assumption on purpose.
 #include <gtest/gtest.h>
 
 #include <cstddef>
@@ -62,8 +62,8 @@ TEST_P(DeepSchedules, none_of_500_violates_a_property) {
 
 INSTANTIATE_TEST_SUITE_P(Part, DeepSchedules, testing::Range(std::uint64_t{0}, std::uint64_t{8}));
 
-// 2 million, in parts, each of which tells how far it is. Their seeds are new every time; REDLOCK_SIM_SEED
-// gives the first of them, to do the same again.
+// Runs one part of the 2 million schedules and reports progress. The seeds differ in every run. To repeat a
+// run, set REDLOCK_SIM_SEED to its first seed.
 void run_long(std::uint64_t part, std::uint64_t count, Depth depth) {
     const std::uint64_t slice = count / 10;
     const std::uint64_t first = redlock::test::seed_from("REDLOCK_SIM_SEED") + part * count;

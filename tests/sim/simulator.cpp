@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The simulator as a program: runs many schedules, or shows one. See `--help`.
+// The simulator's command line: runs many schedules, or shows one. See `--help`.
 #include <charconv>
 #include <chrono>
 #include <cstdint>
@@ -42,7 +42,7 @@ struct Command {
     std::exit(2);
 }
 
-/// All of the text is the number: a seed that was mistyped must not run as another one.
+/// The whole text must be a number, so that a mistyped seed does not run as a different seed.
 std::uint64_t number_of(std::string_view option, std::string_view text) {
     std::uint64_t value = 0;
     const char* end = text.data() + text.size();
@@ -59,7 +59,7 @@ Broken broken_of(std::string_view name) {
     leave("--break is one of drift, jump and memory, not '" + std::string{name} + "'");
 }
 
-/// Refuses arguments with which it would run nothing, or not what was meant, and report a success.
+/// Rejects arguments that would run nothing, or the wrong thing, and still report success.
 void check(const Command& command) {
     if (command.seeds.count == 0) leave("--schedules needs at least 1, not '0'");
     const std::uint64_t room = std::numeric_limits<std::uint64_t>::max() - command.seeds.first;
@@ -126,7 +126,7 @@ void print(const Plan& plan) {
     std::printf(", exclusion is %s\n\n", plan.is_sound() ? "promised" : "not promised");
 }
 
-/// True when all is well.
+/// Returns true if the schedule passes.
 bool run_one(const Command& command) {
     Plan plan = plan_of(command.seeds.first, command.broken, command.depth);
     if (command.shrinks) {

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-// A client's subscriptions: a separate connection to each node that behaves as on hiredis. It is made while a
-// channel is set, tried again only in a turn of the driver, and never wakes the driver.
+// A client's subscriptions, with a separate connection to each node, as in the hiredis transport. A
+// connection is made while a channel is set, is retried only during a driver's turn, and never wakes the
+// driver.
 #pragma once
 
 #include <algorithm>
@@ -22,7 +23,7 @@ class Subscriptions {
     Subscriptions(Network& network, std::uint32_t client)
         : network_{network}, client_{client}, random_{network.plan().seed, 150 + client} {}
 
-    /// From the next turn on; an empty name ends it.
+    /// Takes effect in the next turn. An empty name unsubscribes.
     void listen(std::string_view channel) { wanted_ = channel; }
 
     [[nodiscard]] std::size_t up_count() const noexcept {
@@ -30,7 +31,7 @@ class Subscriptions {
         return static_cast<std::size_t>(std::count_if(ports_.begin(), ports_.end(), is_up));
     }
 
-    /// Whether another turn would do something now. On hiredis the driver's next poll comes at once.
+    /// Returns true if another turn has work to do now. With hiredis, the driver would poll again at once.
     [[nodiscard]] bool take_wants_turn() noexcept {
         return std::exchange(has_lost_one_, false) || (wanted_ != channel_ && !is_shut_);
     }
@@ -51,7 +52,7 @@ class Subscriptions {
         }
     }
 
-    /// False when it came on none of these connections.
+    /// Returns false if the message did not arrive on one of these connections.
     bool take(const Arrival& arrival, detail::TransportEvents& events) {
         for (std::size_t node = 0; node < ports_.size(); ++node) {
             if (ports_[node].connection != arrival.connection) continue;
@@ -76,7 +77,7 @@ class Subscriptions {
 
     // ---- for the client's owner --------------------------------------------------------------------
 
-    /// When there is work to do even if nothing arrives. A connection to be tried again does not count.
+    /// Returns the next time that there is work even if nothing arrives. Reconnect attempts do not count.
     [[nodiscard]] Instant next_timer() const noexcept {
         Instant next = never;
         for (const Port& port : ports_) {
@@ -113,7 +114,7 @@ class Subscriptions {
     Random random_;
     std::string channel_;
     std::string wanted_;
-    std::vector<Port> ports_;  ///< none, or one per node
+    std::vector<Port> ports_;  ///< empty, or one per node
     bool has_lost_one_ = false;
     bool is_shut_ = false;
 };

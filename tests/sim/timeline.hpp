@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The events of a run as text for people; written only for a run that is to be shown.
+// A human-readable log of a run. It is written only if the run will be shown.
 #pragma once
 
 #include <cstdio>

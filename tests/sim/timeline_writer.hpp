@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Writes what happens in a scenario as a timeline, and decides how long messages take there.
+// Writes a scenario's timeline and sets the scenario's message delays.
 #pragma once
 
 #include <algorithm>
@@ -24,7 +24,7 @@ namespace redlock::sim {
 
 class TimelineWriter final : public Hooks {
    public:
-    /// The timeline begins at `zero`; nothing before that is written.
+    /// The timeline begins at `zero`. Earlier events are not written.
     TimelineWriter(const Instant& now, Instant zero, std::int64_t fence_base)
         : now_{now}, zero_{zero}, names_{fence_base} {
         for (auto& delays : delays_) delays.fill(Instant{0});
@@ -32,14 +32,15 @@ class TimelineWriter final : public Hooks {
 
     // ---- in place of draws -------------------------------------------------------------------------
 
-    /// One way, between a client and a node, from now on.
+    /// Sets the one-way delay between a client and a node from now on.
     void set_delay(const Ends& ends, Instant delay) { delays_[ends.client][ends.node] = delay; }
 
     [[nodiscard]] Instant delay_of(const Ends& ends, const Message& /*message*/) override {
         return delays_[ends.client][ends.node];
     }
 
-    /// Tokens and channels are all different. Four bytes are a fraction, of the bound of a delay: a half.
+    /// Makes every token and channel unique. A request for four bytes is for a retry delay's random fraction,
+    /// which is always one half.
     void fill(std::span<unsigned char> bytes) override {
         constexpr unsigned char half = 128;
         std::fill(bytes.begin(), bytes.end(), static_cast<unsigned char>(0));
@@ -56,15 +57,15 @@ class TimelineWriter final : public Hooks {
         return text;
     }
 
-    /// Something that a client does or learns.
+    /// Records something that a client does or learns.
     void note(std::uint32_t client, std::string text) {
         add({now_, Side::client, client, {}, std::move(text)});
     }
-    /// A fault that begins or ends.
+    /// Records the start or end of a fault.
     void note_fault(std::string text) { add({now_, Side::fault, 0, {}, std::move(text)}); }
-    /// Comes after all events until then; comments are given in order of time.
+    /// Adds a comment after all events up to `at`. Comments must be added in chronological order.
     void comment(Instant at, std::string text) { comments_.push_back({at, std::move(text)}); }
-    /// From now on nothing is written.
+    /// Stops recording.
     void stop() noexcept { is_stopped_ = true; }
 
     void on_sent(const Ends& ends, const Message& message) override {
@@ -150,10 +151,10 @@ class TimelineWriter final : public Hooks {
         std::string text;
     };
 
-    /// It rides along with other requests, and is left out.
+    /// TIME is sent along with other requests and is left out of the timeline.
     [[nodiscard]] static bool is_about_time(ModelRedis::Words parts) { return parts[0] == "TIME"; }
 
-    /// What is sent to several nodes, or by them, at one time is one line.
+    /// Merges messages that go to or come from several nodes at the same time into one line.
     void add(Line line) {
         if (now_ < zero_ || is_stopped_) return;
         for (auto other = lines_.rbegin(); other != lines_.rend() && other->at == line.at; ++other) {
@@ -193,8 +194,8 @@ class TimelineWriter final : public Hooks {
     ShortNames names_;
     std::array<std::array<Instant, Plan::nodes_max>, Plan::clients_max> delays_{};
     unsigned char last_token_ = 0;
-    std::set<std::uint32_t> subscribers_;                     ///< connections
-    std::map<std::uint32_t, std::deque<std::string>> votes_;  ///< on their way, per connection
+    std::set<std::uint32_t> subscribers_;                     ///< connection ids
+    std::map<std::uint32_t, std::deque<std::string>> votes_;  ///< in flight, per connection
     std::vector<Line> lines_;
     std::vector<Comment> comments_;
     bool is_stopped_ = false;

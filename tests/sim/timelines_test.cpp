@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// Each scenario against its timeline in timelines/. After a change that is meant to change timelines, run
-// this with REDLOCK_UPDATE_TIMELINES=1 in the environment, which writes them, and read the diff.
+// Compares each scenario with its timeline in timelines/. After a change that is meant to alter the
+// timelines, run this test with REDLOCK_UPDATE_TIMELINES=1 to rewrite them, and review the diff.
 #include <gtest/gtest.h>
 
 #include <algorithm>

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// The simulator's Transport, which behaves as the one on hiredis: it connects on demand, backs off after
-// failures, and a new connection ends the old one at the node.
+// The simulator's Transport. Like the hiredis transport, it connects on demand, backs off after failures, and
+// kills the old connection at the node when it reconnects.
 #pragma once
 
 #include <algorithm>
@@ -76,7 +76,7 @@ class SimTransport {
         for (NodePort& port : ports_) {
             if (port.out.empty() || (stopped_at_port_ != nullptr && stopped_at_port_ != &port)) continue;
             if (pause_after_sends_ > 0 && --pause_after_sends_ == 0) {
-                stopped_at_port_ = &port;  // this one and those behind it are written after the pause
+                stopped_at_port_ = &port;  // this request and later ones are written after the pause
             }
             if (stopped_at_port_ != nullptr) return;
             network_.send_to_node(port.connection, {Message::Kind::request, no_connection, port.out});
@@ -113,7 +113,7 @@ class SimTransport {
         return true;
     }
 
-    [[nodiscard]] bool take_over() const noexcept { return false; }  // there is one thread
+    [[nodiscard]] bool take_over() const noexcept { return false; }  // there is only one thread
 
     void wake() const noexcept {}
     void listen(std::string_view channel) { subscriptions_.listen(channel); }
@@ -133,7 +133,7 @@ class SimTransport {
 
     // ---- for the client's owner --------------------------------------------------------------------
 
-    /// When there is work to do even if nothing arrives.
+    /// Returns the next time that there is work even if nothing arrives.
     [[nodiscard]] Instant next_timer() const noexcept {
         Instant next = subscriptions_.next_timer();
         for (const NodePort& port : ports_) {
@@ -143,16 +143,16 @@ class SimTransport {
         return next;
     }
 
-    /// Whether another turn may do something now: a node that went down may be wanted back at once.
+    /// Returns true if another turn may have work now, such as reconnecting to a node that just went down.
     [[nodiscard]] bool take_wants_turn() noexcept {
         const bool is_wanted = subscriptions_.take_wants_turn();
         return std::exchange(has_lost_node_, false) || is_wanted;
     }
 
-    /// It is always read.
+    /// This transport always reads.
     void set_driven(bool /*is_driven*/) const noexcept {}
 
-    /// All that were drawn here.
+    /// Every token generated so far.
     [[nodiscard]] const std::vector<std::string>& tokens() const noexcept { return tokens_; }
 
     void pause_after_next_send() noexcept { pause_after_sends_ = 2; }
@@ -160,7 +160,7 @@ class SimTransport {
     void go_on() noexcept { stopped_at_port_ = nullptr; }
     void calm_down() noexcept { pause_after_sends_ = 0; }
 
-    /// The process has ended, and with it its ends of all connections.
+    /// Closes the client's end of every connection, as when the process exits.
     void hang_up_all(Farewell farewell) {
         for (const NodePort& port : ports_) {
             if (port.connection != no_connection) network_.hang_up(port.connection);
@@ -168,7 +168,7 @@ class SimTransport {
         subscriptions_.hang_up(farewell);
     }
 
-    /// No connection any more, for good.
+    /// Closes all connections permanently.
     void shut() noexcept {
         is_shut_ = true;
         pause_after_sends_ = 0;
@@ -181,11 +181,11 @@ class SimTransport {
 
     struct NodePort : Port {
         std::string name;
-        bool is_wanted = false;  ///< whenever it can be had
+        bool is_wanted = false;  ///< connect as soon as possible
         Vote fault = Vote::unreachable;
         std::string text = "not connected yet";
         detail::NodeInfo info;
-        ConnectionId previous = no_connection;  ///< the last one that was up, and the server it was to
+        ConnectionId previous = no_connection;  ///< the last established connection, and its server
         std::string previous_run_id;
         std::string out;
     };
@@ -202,7 +202,7 @@ class SimTransport {
             }
             case Message::Kind::killed: return come_up(node, events);
             case Message::Kind::reply:
-                if (!message.reply.are_texts) port.answer();  // TIME ends no backoff
+                if (!message.reply.are_texts) port.answer();  // a reply to TIME does not reset the backoff
                 return tell(node, message.reply, events);
             default: return fail(node, Vote::unreachable, "the node closed the connection", events);
         }

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// One schedule from its beginning to its end.
+// Runs one schedule from start to finish.
 #pragma once
 
 #include <algorithm>
@@ -23,7 +23,7 @@
 
 namespace redlock::sim {
 
-/// Floor: the Network and the Transport between the clients and the nodes.
+/// `Floor` provides the Network and the Transport between the clients and the nodes.
 template <class Floor>
 class World {
    public:
@@ -62,7 +62,7 @@ class World {
         }
         for (Client& client : clients_) client.start_working();
         live_with_faults();
-        // An old connection to the server of another node gives way to that one's after 10 s.
+        // An old connection to another node's server yields to that node's own connection after 10 s.
         if (!history_.violation()) settle(std::chrono::seconds{plan_.has(Fault::Kind::moved) ? 10 : 0});
         if (!history_.violation()) check_orphans();
         if (!history_.violation()) check_progress();
@@ -106,7 +106,7 @@ class World {
         now_ = std::max(now_, faults_end);
     }
 
-    /// Ends all faults: messages in transit arrive, and pending releases are done.
+    /// Ends all faults, and runs until messages in flight have arrived and pending releases have finished.
     void settle(std::chrono::nanoseconds more = {}) {
         network_.calm_down();
         for (std::uint32_t c = 0; c < clients_.size(); ++c) {
@@ -141,28 +141,29 @@ class World {
         }
     }
 
-    /// Nobody waits any more. After faults a queue may be left, but not for long.
+    /// All waiters are gone by now. After faults a queue may remain, but it must expire soon.
     void check_queue(std::size_t n, const ModelStore::Entry& queue) {
         const milliseconds life = 2 * std::max(milliseconds{1000}, 4 * plan_.options.retry.cap);
         const milliseconds left{queue.expires_ms - network_.nodes()[n].wall_us() / 1000};
         const std::string what = "node " + std::to_string(n) + " has the queue " + queue.key;
         if (left > life) history_.report(Property::no_orphans, what + " for too long");
-        // A waiter stays in a queue until it expires where the delist came too late (the node did not know
-        // the script) or was never sent (the backlog of a slow node was full).
+        // A waiter stays in a queue until the queue expires if the delist came too late (the node did not
+        // know the script) or was never sent (a slow node's backlog was full).
         if (plan_.is_calm() && plan_.loads_scripts && plan_.options.backlog > 16) {
             history_.report(Property::no_orphans, what + " though nobody waits");
         }
     }
 
     [[nodiscard]] bool is_excused(const std::string& token) const {
-        // Some keys end only by their ttl: of a request that came twice, or late on a connection that cannot
-        // be ended, or whose release was undone, or on a node whose clock is slow beyond the bound.
+        // A key may stay until it expires if its request ran twice, if the request ran late on a connection
+        // that cannot be killed, if its release was undone, or if the node's clock is slower than the drift
+        // allows.
         if (plan_.hides_run_ids || plan_.has(Fault::Kind::duplicate) || plan_.has(Fault::Kind::crash_undo) ||
             plan_.has(Fault::Kind::resync) || plan_.has(Fault::Kind::failover) ||
             plan_.broken == Broken::drift) {
             return true;
         }
-        // A key of a request that ran after the client stopped looking goes with the next connection.
+        // If a request ran after the client had closed the connection, the next connection removes its key.
         return (network_.ran_late(token) && !has_everybody_connected_) || network_.ran_astray(token) ||
                std::any_of(clients_.begin(), clients_.end(),
                            [&](const Client& client) { return client.has_excuse_for(token); });
@@ -175,8 +176,8 @@ class World {
         });
     }
 
-    /// How long a node may sit out. One that was replaced or promoted is noticed by the first write, which
-    /// may be after a quarantine.
+    /// Returns the longest time that a node may be excluded. A replacement or promotion is noticed only by
+    /// the first write, which may come after an earlier quarantine.
     [[nodiscard]] milliseconds longest_quarantine() const {
         const bool is_promoted = plan_.depth == Depth::streams &&
                                  (plan_.has(Fault::Kind::demote) || plan_.has(Fault::Kind::resync));
@@ -187,8 +188,9 @@ class World {
     /// When all leftover keys have expired and all quarantines are over, some client gets the lock.
     void check_progress() {
         for (SimNode& node : network_.nodes()) now_ = std::max(now_, node.last_expiry());
-        if (plan_.hoards) now_ += 2 * Plan::hoard_ttl;  // what was lost on its way might have made keys too
-        // The slower of a client's two readings measures a quarantine, the faster one a wait.
+        // requests that were lost in flight might have created keys too
+        if (plan_.hoards) now_ += 2 * Plan::hoard_ttl;
+        // A quarantine is measured by the slower of a client's two clock readings, and a wait by the faster.
         const milliseconds bound = longest_quarantine() + 3 * plan_.options.retry.cap +
                                    plan_.options.connect_timeout + 2 * plan_.options.reconnect_max +
                                    milliseconds{plan_.has(Fault::Kind::moved) ? 15'000 : 5000};
@@ -207,10 +209,9 @@ class World {
         }
     }
 
-    /// Each client is served by each node again.
+    /// Checks that every node serves every client again.
     void check_service() {
-        // A connection that is silent is taken for dead after the longer of two seconds and ten
-        // node_timeouts.
+        // A silent connection is considered dead after two seconds or ten node_timeouts, whichever is longer.
         const milliseconds silence = std::max(milliseconds{2000}, 10 * plan_.options.node_timeout);
         const milliseconds bound = longest_quarantine() + 2 * silence + 2 * plan_.options.connect_timeout +
                                    3 * plan_.options.reconnect_max + plan_.ttl_max + milliseconds{10'000};
@@ -226,8 +227,9 @@ class World {
         }
     }
 
-    /// All keys have expired by now, and all nodes can be reached. A request that was sent to the server of
-    /// another node, on a connection that is dead, is owed until a new connection ends that one.
+    /// Checks that no work is pending, now that all keys have expired and all nodes are reachable. The
+    /// exception is a request sent to another node's server on a dead connection: its release stays pending
+    /// until a new connection kills the dead one.
     void check_nothing_owed() {
         bool has_useless = false;
         for (std::size_t n = 0; n < plan_.node_count; ++n) has_useless |= plan_.wiring.is_useless(n);
@@ -238,7 +240,8 @@ class World {
         }
     }
 
-    /// One client holds, all others wait, and it releases: each waiter is notified in its turn.
+    /// One client holds the lock while all others wait, then releases it. Each waiter must be notified in
+    /// turn.
     void check_calls() {
         Relay relay{plan_, now_, history_};
         clients_.front().start_holding();
@@ -251,7 +254,7 @@ class World {
             waiter_count += plan_.worker_count[c];
             step(c);
         }
-        settle(3 * plan_.options.retry.cap);  // by now all are in the queue
+        settle(3 * plan_.options.retry.cap);  // long enough for all waiters to join the queue
         clients_.front().start_letting_go(relay);
         step(0);
         settle(6 * plan_.options.retry.cap * waiter_count);
@@ -336,12 +339,13 @@ class World {
         network_.nodes()[fault.node].come_back();
     }
 
-    /// Some clients send their scripts by the text, and some of these byte by byte.
+    /// Streams need more events: some clients send whole script texts, and some do so byte by byte.
     [[nodiscard]] std::size_t events_max() const noexcept {
         return plan_.depth == Depth::streams ? 50'000'000 : 1'000'000;
     }
 
-    bool has_everybody_connected_ = false;  ///< to all nodes, since the faults have stopped
+    bool has_everybody_connected_ =
+        false;  ///< every client has connected to all nodes since the faults ended
 
     const Plan plan_;
     Instant now_{0};

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// How often clients connect to nodes, against how often they may.
+// Checks that clients do not connect to nodes more often than the backoff allows.
 #pragma once
 
 #include <algorithm>
@@ -16,19 +16,19 @@
 
 namespace redlock::sim::deep {
 
-/// The backoff of R22 as a bound: how many connects its delays leave room for in any second. A connection
-/// that has served a request makes up for one connect, since after it the next try is at once.
+/// Turns the backoff (R22) into a limit on connects in any one second. A connection that has served a request
+/// earns one extra connect, because the next attempt follows without delay.
 class Connects {
    public:
     explicit Connects(const Plan& plan) : plan_{plan}, most_{most_of(plan.options)} {}
 
-    /// Nothing, or what is wrong with one more.
+    /// Records a connect. Returns a description of the violation if it exceeds the limit.
     [[nodiscard]] std::optional<std::string> add(std::uint32_t client, std::uint32_t node, Instant now) {
         auto& recent = recent_[client * Plan::nodes_max + node];
         while (!recent.empty() && now - recent.front() > std::chrono::seconds{1}) recent.pop_front();
         recent.push_back(now);
-        // One for requests and one that subscribes; each tries all addresses, and one of them may be tried
-        // twice, without the questions about scripts.
+        // There are two connections, one for requests and one for the subscription. Each tries every address,
+        // and may try one address a second time without the script checks.
         const std::size_t addresses = plan_.wiring.nodes[node].decoys.size() + 2;
         if (recent.size() <= 2 * addresses * most_) return std::nullopt;
         return "client " + std::to_string(client) + " connects to node " + std::to_string(node) +
@@ -41,11 +41,11 @@ class Connects {
     }
 
    private:
-    /// The shortest delays are half of what doubles from reconnect_min to reconnect_max.
+    /// Assumes the shortest delays: half of a backoff that doubles from reconnect_min to reconnect_max.
     [[nodiscard]] static std::size_t most_of(const Options& options) {
         std::chrono::milliseconds longest = options.reconnect_min;
         std::chrono::milliseconds sum{0};
-        std::size_t count = 2;  // the first, and one after a connection that was of use
+        std::size_t count = 2;  // the first connect, and one after a connection that served a request
         while (sum < std::chrono::seconds{1}) {
             sum += std::max(std::chrono::milliseconds{1}, longest / 2);
             longest = std::min(2 * longest, options.reconnect_max);

@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// TCP and name look-ups between clients and servers: bytes that arrive in order, in pieces of any size, late
-// or never.
+// Simulates TCP and name lookups. Bytes arrive in order, in pieces of any size, and possibly late or never.
 #pragma once
 
 #include <poll.h>
@@ -34,7 +33,7 @@
 
 namespace redlock::sim::deep {
 
-/// A look-up of a host name, which ends by an event.
+/// A host name lookup. An event completes it.
 struct Lookup {
     using Outcome = hiredis::LookupState::Outcome;
     std::uint32_t client;
@@ -72,7 +71,7 @@ class Network {
     [[nodiscard]] static std::string host_of(std::uint32_t node) {
         return "node" + std::to_string(node) + ".test";
     }
-    /// The address in place `index` of a node; its own is at 0.
+    /// Returns the node's address at `index`. Index 0 is the address of the node's own server.
     [[nodiscard]] static std::string address_of(std::uint32_t node, std::size_t index) {
         return "10.0." + std::to_string(node) + "." + std::to_string(index + 1);
     }
@@ -89,12 +88,12 @@ class Network {
         return lookups_.back();
     }
 
-    /// Whether a look-up of the client has ended since this was last asked: it wakes who waits.
+    /// Returns true if one of the client's lookups has finished since the last call, which wakes the client.
     [[nodiscard]] bool take_has_looked_up(std::uint32_t client) {
         return std::exchange(has_looked_up_[client], false);
     }
 
-    /// Begins to connect to an address.
+    /// Starts connecting to an address.
     [[nodiscard]] ConnectionId connect(std::uint32_t client, std::string_view address) {
         const auto id = static_cast<ConnectionId>(connections_.size());
         Connection& connection = connections_.emplace_back();
@@ -108,7 +107,7 @@ class Network {
         return id;
     }
 
-    /// Whether the client is only now told that a node has no room for it.
+    /// Returns true if the node's "too many clients" error reached the client at this very instant.
     [[nodiscard]] bool is_turned_away(std::uint32_t client, std::uint32_t node) const {
         return turned_away_at_[client * Plan::nodes_max + node] == now_;
     }
@@ -154,7 +153,7 @@ class Network {
     [[nodiscard]] bool has_news(ConnectionId id) const {
         return !connections_[id].inbound.empty() || connections_[id].stage == Stage::ended;
     }
-    /// The client's end is closed. What was sent still arrives, and the end behind it.
+    /// Closes the client's end. Data that was already sent still arrives, followed by the end of the stream.
     void close(ConnectionId id, Farewell farewell) {
         Connection& connection = connections_[id];
         if (!std::exchange(connection.is_client_open, false)) return;
@@ -206,7 +205,7 @@ class Network {
         return std::nullopt;
     }
 
-    /// All faults end.
+    /// Ends all faults.
     void calm_down() noexcept { links_.calm_down(); }
 
     void crash(std::uint32_t node) {
@@ -217,18 +216,18 @@ class Network {
         }
     }
 
-    /// The first violation that was seen here.
+    /// The first violation that the network detected.
     [[nodiscard]] const std::optional<std::pair<Property, std::string>>& breach() const noexcept {
         return breach_;
     }
     [[nodiscard]] bool has_shortened_late() const noexcept { return has_shortened_late_; }
-    /// Whether a request with this token ran after the client's end of the connection was gone.
+    /// Returns true if a request with this token ran after the client's end of the connection was closed.
     [[nodiscard]] bool ran_late(const std::string& token) const {
         return std::find(late_tokens_.begin(), late_tokens_.end(), token) != late_tokens_.end();
     }
 
-    /// Whether one ran at another node's server. Its release may go to the node's own, where nothing is known
-    /// of it: then the key stays for its ttl.
+    /// Returns true if a request with this token ran on another node's server. The release may go to the
+    /// node's own server, which never saw the request, so the key may stay until it expires.
     [[nodiscard]] bool ran_astray(const std::string& token) const {
         return std::find(astray_tokens_.begin(), astray_tokens_.end(), token) != astray_tokens_.end();
     }
@@ -245,7 +244,7 @@ class Network {
     struct Pipe {
         std::deque<Piece> pieces{};
         Instant last_arrival{0};
-        std::size_t size = 0;  ///< bytes on their way
+        std::size_t size = 0;  ///< bytes in flight
 
         Piece take() {
             Piece piece = std::move(pieces.front());
@@ -256,20 +255,20 @@ class Network {
     };
     struct Connection {
         std::uint32_t client = 0;
-        std::uint32_t node = 0;    ///< by its address
-        std::uint32_t server = 0;  ///< that of the node, or of another
-        std::size_t place = 0;     ///< which of the node's addresses
+        std::uint32_t node = 0;    ///< the node that the address belongs to
+        std::uint32_t server = 0;  ///< usually that node's server, but may be another node's
+        std::size_t place = 0;     ///< index among the node's addresses
         Stage stage = Stage::connecting;
         int error = 0;
         bool was_connected = false;
         bool is_client_open = true;
         bool is_dead = false;
-        bool is_turned_away = false;  ///< the server has no room for it, and has said so
-        Instant held_until{0};        ///< what was sent arrives no sooner
+        bool is_turned_away = false;  ///< the server has answered "too many clients"
+        Instant held_until{0};        ///< sent data arrives no earlier than this
         std::optional<Session> session{};
         Pipe to_server{};
         Pipe to_client{};
-        std::string inbound{};  ///< has reached the client, and is not read yet
+        std::string inbound{};  ///< has reached the client but has not been read yet
     };
 
     [[nodiscard]] std::size_t room_of(const Connection& connection) const noexcept {
@@ -294,7 +293,7 @@ class Network {
         return links_.between(connection.client, connection.node);
     }
 
-    /// What is written together arrives in pieces, one right behind the other.
+    /// Data written in one call arrives in pieces, back to back.
     void post(Pipe& pipe, Piece piece, Event::Kind kind, ConnectionId id) {
         Link& link = link_of(connections_[id]);
         Instant arrival = std::max(pipe.last_arrival, now_ + links_.draw_delay(link));
@@ -426,7 +425,7 @@ class Network {
     }
 
     void take(Connection& connection, ConnectionId id, std::string_view bytes) {
-        if (!connection.session) return;  // of a connection that the server has ended
+        if (!connection.session) return;  // the server has closed this connection
         connection.session->input += bytes;
         std::string_view input = connection.session->input;
         while (connection.session && take_request(input, words_)) serve(connection, id);
@@ -469,8 +468,8 @@ class Network {
         }
     }
 
-    /// Whether the client has had requests served on a later connection to this node and server process: that
-    /// has ended this one before.
+    /// Returns true if this node and server process have served the client on a later connection. The later
+    /// connection killed this one before its first request.
     [[nodiscard]] bool is_replaced(const Connection& connection) const {
         return std::any_of(connections_.begin(), connections_.end(), [&](const Connection& other) {
             return other.session && other.session->has_served && other.client == connection.client &&
@@ -480,7 +479,7 @@ class Network {
         });
     }
 
-    /// Of a login, the first refusal.
+    /// Adds a request to the timeline. Routine login requests are left out, except for the first refusal.
     void note(Connection& connection, bool is_late, std::string_view answer) {
         const bool is_refused = answer.starts_with("-");
         if (!timeline_.is_on() || (is_routine() && !is_refused)) return;
@@ -489,7 +488,7 @@ class Network {
         timeline_.note(now_, "    node ", connection.server, ": ", is_late ? "late: " : "",
                        connection.place == 0 ? "" : "another server: ", what(), " -> ", printable(answer));
     }
-    /// What every login has, and TIME, which rides along with requests.
+    /// Returns true for the login commands and for TIME, which is sent along with other requests.
     [[nodiscard]] bool is_routine() const {
         constexpr std::array routine{"AUTH", "INFO", "SELECT", "SCRIPT", "SUBSCRIBE", "TIME"};
         const bool is_of_login =
@@ -511,7 +510,7 @@ class Network {
         return text;
     }
 
-    /// CLIENT KILL: of this client's own connections only.
+    /// Runs CLIENT KILL. A client may kill only its own connections.
     [[nodiscard]] std::int64_t kill(const Connection& by, std::int64_t session_id) {
         std::int64_t count = 0;
         for (ConnectionId id = 0; id < connections_.size(); ++id) {
@@ -544,7 +543,7 @@ class Network {
 
     // ---- faults ------------------------------------------------------------------------------------
 
-    /// Both ends, and what is on its way is gone.
+    /// Closes both ends and drops the data in flight.
     void end_both(ConnectionId id) {
         Connection& connection = connections_[id];
         connection.to_server.pieces.clear();
@@ -566,7 +565,7 @@ class Network {
         }
     }
 
-    /// Of those that are open at the client, the one for requests and the one that subscribes.
+    /// Returns the connections that are still open at the client: the one for requests and the subscription.
     [[nodiscard]] std::vector<ConnectionId> open_between(std::uint32_t client, std::uint32_t node) const {
         std::vector<ConnectionId> open;
         for (ConnectionId id = 0; id < connections_.size(); ++id) {
@@ -579,7 +578,7 @@ class Network {
         return open;
     }
 
-    /// The client's end is reset; what it had sent arrives late.
+    /// Resets the client's end. Data that it had sent arrives late.
     std::optional<std::uint32_t> cut_at_client(const Fault& fault, Instant held_until) {
         for (const ConnectionId id : open_between(fault.client, fault.node)) {
             Connection& connection = connections_[id];
@@ -608,7 +607,8 @@ class Network {
         }
     }
 
-    /// For new connections; for old ones too, or these end.
+    /// New connections need the new password. Depending on `fault.amount`, existing connections are
+    /// unaffected (0), logged out (1) or closed (2).
     void change_password(const Fault& fault, Instant until) {
         servers_[fault.node].change_password(until);
         if (fault.amount == 1) servers_[fault.node].forget_logins();
@@ -618,7 +618,7 @@ class Network {
         }
     }
 
-    /// Another server takes the node's place. Connections to the old one stay, and find a replica there.
+    /// Another server takes the node's place. The old server becomes a replica and keeps its connections.
     void fail_over(const Fault& fault) {
         SimNode& node = nodes_[fault.node];
         if (fault.amount > 0) node.redis().store().undo_last_writes(static_cast<std::size_t>(fault.amount));
@@ -632,7 +632,8 @@ class Network {
         }
     }
 
-    /// REPLICAOF an empty server, or the next node. The process, its scripts and its connections stay.
+    /// Makes the node a replica of an empty server or of the next node. The process, its scripts and its
+    /// connections survive.
     void resync(const Fault& fault, Instant until) {
         SimNode& node = nodes_[fault.node];
         SimNode& master = nodes_[(fault.node + 1) % plan_.node_count];

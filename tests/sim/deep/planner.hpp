@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// What a plan has beyond that of the fast simulator: how nodes are reached, and faults of streams and
-// log-ins.
+// Adds what the deep simulator needs to a plan: how nodes are reached, and faults of streams and logins.
 #pragma once
 
 #include <algorithm>
@@ -71,7 +70,7 @@ class Planner {
         }
     }
 
-    /// At most one node: the others are a majority.
+    /// At most one node is useless, so that the others form a quorum.
     void draw_useless_node() {
         if (plan_.node_count >= 3 && random_.one_in(12)) {
             const bool is_by_database = plan_.wiring.db != 0 && random_.chance(50);
@@ -80,7 +79,7 @@ class Planner {
         }
     }
 
-    /// Each address of a name has a share of the time, in which a login must be possible.
+    /// Each address of a name gets a share of connect_timeout, and that share must be long enough to log in.
     void leave_time_for_logins() {
         constexpr int one_ways = 32;
         const auto login = std::chrono::ceil<milliseconds>(one_ways * plan_.delay);
@@ -88,7 +87,7 @@ class Planner {
         plan_.options.connect_timeout = std::max(plan_.options.connect_timeout, addresses * login);
     }
 
-    /// Whoever may not ask for ids cannot end connections.
+    /// A client that may not ask for connection ids cannot kill connections.
     [[nodiscard]] Denied draw_denied() {
         constexpr std::array harmless{Denied::script_load, Denied::script_unknown, Denied::evalsha};
         constexpr std::array without_ids{Denied::client, Denied::client_unknown};
@@ -103,7 +102,7 @@ class Planner {
         if (random_.chance(50)) wiring.piece_max = static_cast<std::size_t>(random_.spread(64, 8192));
         if (random_.one_in(16)) {
             wiring.piece_max = static_cast<std::size_t>(random_.between(4, 32));
-            // A login is a thousand events then.
+            // With pieces this small a login takes a thousand events, so reconnect less often.
             plan_.options.reconnect_min = plan_.options.reconnect_max = milliseconds{500};
         }
         wiring.rests_when_idle = random_.chance(50);
@@ -114,7 +113,7 @@ class Planner {
                                    Kind::password, Kind::unknown, Kind::moved};
         for (const Kind kind : kinds) {
             if (kind == Kind::password && plan_.wiring.password.empty()) continue;
-            // Who may not ask for run ids cannot tell servers apart.
+            // A client that may not ask for run ids cannot tell servers apart.
             if (kind == Kind::moved && (plan_.node_count < 3 || plan_.hides_run_ids)) continue;
             if (random_.one_in(4)) add(kind, random_.between(1, 3));
         }
@@ -122,7 +121,7 @@ class Planner {
         if (random_.one_in(6) && may_forget) add(Kind::failover, random_.between(1, 2));
     }
 
-    /// A node restarts, and its clock is set back by more than it is up since; some clients see only this
+    /// A node restarts and its clock is then set back by more than its uptime. Some clients see only the new
     /// process.
     void draw_negative_uptime() {
         Fault restart{.kind = Kind::crash_lose, .at = Instant{plan_.ttl} / 8, .lasts = milliseconds{1}};
@@ -137,7 +136,7 @@ class Planner {
         }
     }
 
-    /// Nodes lose their data by a full sync instead of a restart.
+    /// Makes nodes lose their data through a full sync instead of a restart.
     void draw_resyncs() {
         for (Fault& fault : plan_.faults) {
             if (fault.kind != Kind::crash_lose || random_.one_in(8)) continue;

@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Chosen schedules of connections: three nodes, one client, and what goes wrong. Each has a file in
-// timelines/.
+// Fixed connection scenarios with three nodes, one client and a fault. Each has a file in timelines/.
 #pragma once
 
 #include <array>
@@ -16,7 +15,7 @@ struct Scenario {
     std::string_view name;
     std::string_view about;
     Plan (*plan)();
-    milliseconds until;  ///< as far as it is shown
+    milliseconds until;  ///< the end of the timeline
 };
 
 [[nodiscard]] inline Plan three_nodes(std::uint64_t seed) {

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// A server as its clients see it: RESP in, RESP out. What commands do to keys is SimNode's.
+// A server as its clients see it: RESP in, RESP out. SimNode implements what commands do to keys.
 #pragma once
 
 #include <algorithm>
@@ -23,26 +23,26 @@ namespace redlock::sim::deep {
 
 using ConnectionId = std::uint32_t;
 
-/// One connection, as its server knows it.
+/// The server's view of one connection.
 struct Session {
     ConnectionId connection = 0;
-    std::uint32_t generation = 0;  ///< of the server process
+    std::uint32_t generation = 0;  ///< identifies the server process
     std::int64_t id = 0;
     std::uint32_t db = 0;
-    std::optional<Wiring::Decoy> decoy{};  ///< it is at another server
-    std::uint32_t login = 0;               ///< in which epoch of passwords; 0: not logged in
-    bool has_served = false;               ///< a request beyond the log-in
-    bool has_refused = false;              ///< part of the login
+    std::optional<Wiring::Decoy> decoy{};  ///< set if the connection went to a decoy
+    std::uint32_t login = 0;               ///< the password epoch of the login; 0 if not logged in
+    bool has_served = false;               ///< served a request after the login
+    bool has_refused = false;              ///< refused a login command
     std::size_t answered = 0;
-    std::string channel{};  ///< that it subscribes to
-    std::string input{};    ///< not yet a whole request
+    std::string channel{};  ///< the subscribed channel
+    std::string input{};    ///< the start of an incomplete request
 };
 
-/// What a server does with one request.
+/// The server's response to one request.
 struct Answer {
     std::string bytes{};
     bool hangs_up = false;
-    std::optional<std::int64_t> kills{};  ///< the id of another connection; the answer is how many
+    std::optional<std::int64_t> kills{};  ///< the id of a connection to kill; the reply is the number killed
 };
 
 // ---- RESP --------------------------------------------------------------------------------------------
@@ -83,7 +83,7 @@ struct Answer {
 class Server {
    public:
     using Words = ModelRedis::Words;
-    /// Why it serves nobody or not everybody for a while.
+    /// Reasons why the server temporarily refuses some or all requests.
     enum class Refusal : std::uint8_t { loading, busy, no_replicas, misconfigured, out_of_memory };
     static constexpr std::size_t refusal_count = 5;
 
@@ -101,14 +101,14 @@ class Server {
     [[nodiscard]] Session accept(ConnectionId connection) {
         Session session{connection, generation_};
         session.id = next_id_;
-        next_id_ += random_.between(1, 3);  // others connect too
+        next_id_ += random_.between(1, 3);  // other clients connect too
         return session;
     }
 
     [[nodiscard]] bool is_crowded() const noexcept { return now_ < crowded_until_; }
     [[nodiscard]] std::uint32_t generation() const noexcept { return generation_; }
 
-    /// One request of a session.
+    /// Answers one request of a session.
     Answer answer(Session& session, Words words) {
         Answer answer;
         if (session.decoy) {
@@ -125,7 +125,7 @@ class Server {
 
     // ---- faults ------------------------------------------------------------------------------------
 
-    /// Another process serves from now on, with ids of its own.
+    /// Replaces the server process. The new process has its own ids.
     void begin_anew() noexcept {
         ++generation_;
         next_id_ = first_id;
@@ -145,7 +145,7 @@ class Server {
         return now_ < hangs_up_until_ && hangs_up_after_ == 0;
     }
     void be_crowded(Instant until) noexcept { crowded_until_ = std::max(crowded_until_, until); }
-    /// Sessions have to log in again.
+    /// Forces all sessions to log in again.
     void forget_logins() noexcept { ++login_epoch_; }
     void change_password(Instant until) noexcept {
         other_password_until_ = std::max(other_password_until_, until);
@@ -156,7 +156,7 @@ class Server {
 
     [[nodiscard]] bool wants_password() const noexcept { return !wiring_.password.empty(); }
 
-    /// As Redis repeats what it does not know.
+    /// Builds the error for an unknown command, which echoes the command as Redis does.
     [[nodiscard]] static std::string unknown(Words words) {
         std::string text = "ERR unknown command '" + std::string{words[0]} + "', with args beginning with: ";
         for (const std::string_view word : words.subspan(1)) {
@@ -168,7 +168,7 @@ class Server {
 
     // ---- refusing ----------------------------------------------------------------------------------
 
-    /// Why this request is not served.
+    /// Returns the reason to refuse this request, if there is one.
     [[nodiscard]] std::optional<std::string> objection(const Session& session, Words words) {
         const std::string_view name = words[0];
         if (is_refusing(Refusal::busy) && name != "AUTH") {
@@ -184,7 +184,7 @@ class Server {
         return std::nullopt;
     }
 
-    /// What writes of this session are refused with; empty: they are not.
+    /// Returns the error for this session's writes, or an empty string if writes are allowed.
     [[nodiscard]] std::string_view write_refusal(const Session& session, Words words) const noexcept {
         const bool is_old = session.generation != generation_;  // a master that was replaced is a replica now
         if (is_old) return "READONLY You can't write against a read only replica.";
@@ -203,7 +203,7 @@ class Server {
         constexpr std::array served{"AUTH", "INFO", "CLIENT", "SELECT", "SUBSCRIBE"};
         return std::any_of(served.begin(), served.end(), [=](const char* other) { return name == other; });
     }
-    /// Once a script has written, it has the memory for the rest.
+    /// Once a script has written, Redis lets it finish even if memory is full.
     [[nodiscard]] static bool needs_memory(Words words) noexcept {
         const std::string_view what = name_of(words);
         return what != "release" && what != "extend" && what != "delist";
@@ -248,7 +248,7 @@ class Server {
         return {resp_of(node_.execute(words, write_refusal(session, words)))};
     }
 
-    /// The release script with no keys: it does nothing.
+    /// Runs the release script without keys, which does nothing.
     [[nodiscard]] std::string run_without_keys(Words words) {
         const bool is_known = node_.redis().knows(words[1]);
         return is_known ? resp_of_number(1) : resp_of_error("NOSCRIPT No matching script. Please use EVAL.");
@@ -264,7 +264,7 @@ class Server {
         const bool is_right =
             now_ >= other_password_until_ && words.back() == wiring_.password && user == wiring_.user;
         if (!is_right) {
-            // Some servers and proxies repeat what they were given.
+            // Some servers and proxies echo the credentials.
             return resp_of_error("WRONGPASS invalid username-password pair or user '" + std::string{user} +
                                  "' is disabled, password '" + std::string{words.back()} + "'");
         }
@@ -291,8 +291,8 @@ class Server {
                             "\r\nuptime_in_days:0\r\n");
     }
 
-    /// A promotion shows until the backlog is freed. At other times the id changes every second and means
-    /// nothing, as if replicas came and went.
+    /// A promotion stays visible until the replication backlog is freed. At other times the id changes every
+    /// second and means nothing, as if replicas came and went.
     [[nodiscard]] std::string replication_ids() const {
         const Instant promoted = node_.replica_until();
         const bool is_recent = promoted > started_ && now_ < promoted + std::chrono::hours{1};
@@ -322,7 +322,7 @@ class Server {
 
     // ---- other servers -----------------------------------------------------------------------------
 
-    /// At an address that is not the node's own.
+    /// Answers as a decoy: a server at an address that is not the node's own.
     [[nodiscard]] static std::string answer_as(Wiring::Decoy decoy, Words words) {
         const std::string_view name = words[0];
         if (decoy == Wiring::Decoy::wants_other_password) {

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The simulated server against a real one: what each says in a login, and of requests that it refuses.
+// Compares the simulated server with a real one: their replies during login and to requests that they refuse.
 #include "sim/deep/server.hpp"
 
 #include <gtest/gtest.h>
@@ -24,7 +24,7 @@ namespace {
 
 using Command = std::vector<std::string>;
 
-/// Kind and code of a reply; numbers and status texts as they are.
+/// Returns a reply's kind and error code. Numbers and status texts are kept verbatim.
 std::string shape_of(const test::Reply& reply) {
     using Kind = test::Reply::Kind;
     switch (reply.kind) {
@@ -47,7 +47,7 @@ std::string shape_of(std::string_view bytes) {
     }
 }
 
-/// One server of each sort, and a connection to each.
+/// A simulated server and a real one, with a connection to each.
 class Pair {
    public:
     explicit Pair(Wiring how = {}, test::ServerOptions real = {},
@@ -66,7 +66,7 @@ class Pair {
         return server.answer(session, words).bytes;
     }
 
-    /// Whether both say the same to each of these.
+    /// Expects both servers to give the same reply to each command.
     void compare(test::RedisClient& client, const std::vector<Command>& commands) {
         for (const Command& command : commands) {
             const test::Reply reply = client.query(command);
@@ -116,7 +116,7 @@ const std::vector<Command>& login() {
     };
     return commands;
 }
-/// An acquire by either way, an extension, a release; of what is not there and of what is.
+/// Acquires (with SET and with the script), extends and releases, on both missing and existing keys.
 const std::vector<Command>& requests() {
     static const std::vector<Command> commands{
         {"SET", "red", "mine", "NX", "PX", "60000"},

@@ -26,7 +26,7 @@
 
 namespace redlock::sim::deep {
 
-/// What the connections of one client share. The clock is the one that may be slewed, as steady_clock is.
+/// State shared by one client's connections. Like steady_clock, the clock may be slewed.
 struct Machine {
     Machine(Network& net, std::uint32_t which, const ClientTime& clock)
         : network{net}, client{which}, time{clock}, random{net.plan().seed, 100 + which} {
@@ -39,20 +39,20 @@ struct Machine {
     std::uint32_t client;
     const ClientTime& time;
     Random random;
-    std::vector<std::string> tokens{};                      ///< all that were drawn
-    std::array<std::int64_t, Plan::nodes_max> in_flight{};  ///< requests without a reply, of each node
-    bool is_prompt = true;                                  ///< it is never paused or left unread
-    bool is_read = true;                                    ///< somebody drives
+    std::vector<std::string> tokens{};                      ///< every token generated so far
+    std::array<std::int64_t, Plan::nodes_max> in_flight{};  ///< unanswered requests per node
+    bool is_prompt = true;                                  ///< the client is never paused and always reads
+    bool is_read = true;                                    ///< a thread is running the I/O
     bool is_shut = false;
     Farewell farewell = Farewell::spoken;
     unsigned pause_after_sends = 0;
-    bool is_stopped = false;  ///< between two sends: nothing is sent before the pause is over
-    // of the last wait
+    bool is_stopped = false;  ///< paused between two sends; nothing is sent until the pause ends
+    // The last wait found something ready.
     bool was_ready = false;
-    bool was_used = false;  ///< since the last poll began to wait
+    bool was_used = false;  ///< since the last poll started waiting
     Instant blocks_until{0};
 
-    /// steady_clock's zero is long ago.
+    /// steady_clock's epoch lies far in the past.
     static constexpr std::chrono::nanoseconds since_boot = std::chrono::hours{1};
 
     [[nodiscard]] hiredis::SteadyTime now() const {
@@ -110,7 +110,7 @@ class System {
    public:
     using ByteStream = deep::ByteStream;
     using LookupPtr = std::shared_ptr<Lookup>;
-    /// Answered at once.
+    /// The credentials are available immediately.
     struct Credentials {
         hiredis::CredentialsAnswer answer;
         [[nodiscard]] std::optional<hiredis::CredentialsAnswer> outcome() const { return answer; }
@@ -118,7 +118,7 @@ class System {
         void tell(const WakeUp& /*unused*/) const noexcept {}
     };
     using CredentialsPtr = std::shared_ptr<Credentials>;
-    /// There is one thread, and nobody to wake.
+    /// There is only one thread, so there is no one to wake.
     struct WakeUp {
         [[nodiscard]] static int fd() noexcept { return -1; }
         void wake() const noexcept {}
@@ -140,7 +140,7 @@ class System {
         return std::make_shared<Credentials>(Credentials{std::move(answer)});
     }
 
-    /// Says what is ready, and notes for how long a thread would block here.
+    /// Reports what is ready, and records how long a real thread would block here.
     void wait(std::vector<pollfd>& watched, std::optional<std::chrono::nanoseconds> timeout) {
         machine_->was_ready = machine_->network.take_has_looked_up(machine_->client);
         machine_->was_used = false;

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// Each scenario of connections against its timeline in timelines/. After a change that is meant to change
-// timelines, run this with REDLOCK_UPDATE_TIMELINES=1 in the environment, which writes them, and read the
-// diff.
+// Compares each connection scenario with its timeline in timelines/. After a change that is meant to alter
+// the timelines, run this test with REDLOCK_UPDATE_TIMELINES=1 to rewrite them, and review the diff.
 #include <gtest/gtest.h>
 
 #include <cstdlib>
@@ -18,7 +17,7 @@
 namespace redlock::sim::deep {
 namespace {
 
-/// What it is about, and the lines until its end.
+/// Returns the scenario's description, followed by its timeline up to `until`.
 std::string timeline_of(const scenarios::Scenario& scenario) {
     const Outcome outcome = run(scenario.plan(), true);
     EXPECT_FALSE(outcome.violation) << outcome.timeline;

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The library's own transport over simulated streams, driven as a thread would drive it.
+// Runs the library's real transport over simulated streams, polling it as a thread would.
 #pragma once
 
 #include <chrono>
@@ -19,7 +19,7 @@
 
 namespace redlock::sim::deep {
 
-/// Sees what a transport reports, and checks it.
+/// Intercepts and checks the events that a transport reports.
 class Watch final : public detail::TransportEvents {
    public:
     Watch(Machine& machine, detail::TransportEvents& events) : machine_{machine}, events_{events} {}
@@ -37,7 +37,8 @@ class Watch final : public detail::TransportEvents {
     void on_down(std::size_t node, const detail::Fault& fault) override {
         const Plan& plan = machine_.network.plan();
         const auto index = static_cast<std::uint32_t>(node);
-        // One that was paused learns of many things at once; and the reason may be that of another address.
+        // Skip the check if the client was paused (it learns many things at once) or if the reason may come
+        // from another address.
         const bool is_sure = machine_.is_prompt && plan.wiring.nodes[node].decoys.empty();
         if (is_sure && machine_.network.is_turned_away(machine_.client, index) &&
             fault.text.find("max number of clients") == std::string_view::npos) {
@@ -56,7 +57,7 @@ class Watch final : public detail::TransportEvents {
     detail::TransportEvents& events_;
 };
 
-/// First base: the machine must be there before the transport and after it.
+/// The first base class, so that the machine is constructed before the transport and destroyed after it.
 struct HasMachine {
     Machine machine;
 };
@@ -90,25 +91,25 @@ class Transport : private HasMachine, public hiredis::BasicTransport<System> {
         Base::listen(channel);
     }
 
-    /// Blocks never: a thread that would wait comes back when the world says so.
+    /// Never blocks. The world calls the client again when a real thread would wake up.
     [[nodiscard]] bool poll(detail::TransportEvents& events,
                             std::optional<std::chrono::nanoseconds> /*timeout*/) {
         Watch watch{machine, events};
         return Base::poll(watch, std::nullopt);
     }
-    [[nodiscard]] bool take_over() const noexcept { return false; }  // there is one thread
+    [[nodiscard]] bool take_over() const noexcept { return false; }  // there is only one thread
 
     // ---- for the client's owner --------------------------------------------------------------------
 
     [[nodiscard]] Instant next_timer() const noexcept { return machine.blocks_until; }
-    /// Whether the poll that comes next would return at once.
+    /// Returns true if the next poll would return immediately.
     [[nodiscard]] bool take_wants_turn() const noexcept {
         if (machine.is_stopped) return false;
         return machine.was_used || machine.was_ready || machine.blocks_until <= machine.network.now();
     }
     [[nodiscard]] const std::vector<std::string>& tokens() const noexcept { return machine.tokens; }
 
-    /// Whether a thread drives now.
+    /// Sets whether a thread is running the I/O.
     void set_driven(bool is_driven) noexcept { machine.is_read = is_driven; }
 
     void pause_after_next_send() noexcept { machine.pause_after_sends = 2; }
@@ -116,12 +117,12 @@ class Transport : private HasMachine, public hiredis::BasicTransport<System> {
     void go_on() noexcept { machine.is_stopped = false; }
     void calm_down() noexcept { machine.pause_after_sends = 0; }
 
-    /// The process has ended, and with it its ends of all connections.
+    /// Closes the client's end of every connection, as when the process exits.
     void hang_up_all(Farewell farewell) {
         machine.network.close_all(machine.client, farewell);
         machine.farewell = Farewell::none;
     }
-    /// No connection any more, for good.
+    /// Closes all connections permanently.
     void shut() noexcept {
         machine.is_shut = machine.is_read = true;
         machine.pause_after_sends = 0;
@@ -129,8 +130,8 @@ class Transport : private HasMachine, public hiredis::BasicTransport<System> {
     }
 
    private:
-    /// As many requests as the backlog allows, as many releases again, and what heals a script. With a
-    /// quarantine, INFO follows each request that is not a release.
+    /// Checks the limit on unanswered requests: a full backlog, as many releases, and the requests that
+    /// resend a missing script. With a quarantine, INFO also follows every request except releases.
     void count_request(std::size_t node) {
         const Options& options = machine.network.plan().options;
         const auto most =
