@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Acquiring, rules R1 to R7, over nodes in memory.
+// Tests acquiring (R1 to R7) on in-memory nodes.
 #include <gtest/gtest.h>
 
 #include <new>
@@ -73,7 +73,7 @@ TEST(Acquire, R2_a_connection_being_made_delays_no_other_node) {
     EXPECT_EQ(world.handed("acquire").size(), 4U);
 }
 
-// A defect of other libraries: lock() throws, or hangs for ever, when one of five nodes is down or hung.
+// A bug in other libraries: lock() throws or hangs forever if one of five nodes is down or hung.
 TEST(Acquire, R3_what_happens_to_a_minority_is_a_vote_and_ends_nothing) {
     World world{5};
     auto locks = connected_to(world);
@@ -87,7 +87,7 @@ TEST(Acquire, R3_what_happens_to_a_minority_is_a_vote_and_ends_nothing) {
               (std::vector{Vote::unreachable, Vote::pending, Vote::granted, Vote::granted, Vote::granted}));
 }
 
-// A defect of other libraries: validity computed but never checked; returned locks already expired.
+// A bug in other libraries: they compute the validity but never check it, and return expired locks.
 TEST(Acquire, R4_a_pause_while_the_replies_are_in_flight_spoils_the_grant) {
     World world{3};
     auto locks = connected_to(world);
@@ -162,7 +162,7 @@ TEST(Acquire, R5_the_deadline_holds_also_for_nodes_that_are_not_connected) {
     }
 }
 
-// R22: the first call of a process, over a network where making a connection takes longer than a round may.
+// R22: a process makes its first call over a network on which connecting takes longer than a round may.
 TEST(Acquire, R22_the_first_attempt_waits_for_connections_and_then_has_its_full_time) {
     World world{5};
     for (std::size_t i = 0; i < 5; ++i) {
@@ -224,7 +224,7 @@ TEST(Acquire, R22_where_no_quorum_can_be_hoped_for_nobody_waits) {
     EXPECT_EQ(world.clock.now(), before);
 }
 
-// Fencing: a number proposed before the wait could be below one that was granted, and forgotten, meanwhile.
+// A fencing token proposed before the wait could be lower than one that was granted and forgotten meanwhile.
 TEST(Acquire, R22_what_waited_for_connections_proposes_a_number_of_now) {
     World world{3};
     for (std::size_t i = 0; i < 3; ++i) world[i]->connect_time = 500ms;
@@ -250,7 +250,7 @@ TEST(Acquire, R6_late_nodes_get_the_request_and_their_votes_count_for_the_lease)
     EXPECT_EQ(world.count_holding("name"), 5U);
 }
 
-// A defect of other libraries: rollback only on nodes that said OK (a timed-out SET lands later).
+// A bug in other libraries: they roll back only on nodes that said OK, but a timed-out SET can land later.
 TEST(Acquire, R7_a_failure_is_undone_on_every_node_also_where_nothing_was_heard) {
     World world{5};
     auto locks = connected_to(world);
@@ -267,8 +267,8 @@ TEST(Acquire, R7_a_failure_is_undone_on_every_node_also_where_nothing_was_heard)
     EXPECT_EQ(world.get(2, "name"), "another");
 }
 
-// A defect of other libraries: a failed try leaves keys because release was called with the resource instead
-// of the token.
+// A bug in other libraries: a failed attempt leaves keys because it releases with the resource instead of the
+// token.
 TEST(Acquire, R7_what_undoes_an_attempt_carries_the_token_of_that_attempt) {
     World world{3};
     auto locks = connected_to(world);
@@ -298,7 +298,7 @@ TEST(Acquire, R7_after_too_slow_and_after_a_stop_nothing_stays_either) {
     EXPECT_EQ(world.count_holding("name"), 0U);
 }
 
-// A request that still waits for a connection when the attempt fails is never sent.
+// A request that is still waiting for a connection when the attempt fails is never sent.
 TEST(Acquire, R7_what_was_not_sent_when_the_attempt_failed_is_never_sent) {
     World world{3};
     world[2]->connect_time = 60ms;
@@ -329,10 +329,10 @@ TEST(Acquire, several_resources_are_granted_all_or_none) {
     EXPECT_EQ(world.count_holding("d"), 3U);
 }
 
-// If it were unwound half-way, the calls that wait in other threads would have no driver and wait for ever.
+// If the round were unwound halfway, calls waiting in other threads would have no driver and wait forever.
 TEST(AcquireDeathTest, the_process_ends_where_memory_runs_out_in_the_middle_of_a_round) {
     const auto run_out = [] {
-        World world{3};  // made here, since a forked child needs a Redlock of its own
+        World world{3};  // created here, since a forked child needs its own Redlock
         auto locks = connected_to(world);
         world.before_telling = [] { throw std::bad_alloc{}; };
         static_cast<void>(locks.try_lock("name", 10s));

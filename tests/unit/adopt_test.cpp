@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Adopting a lease that another client held, over nodes in memory.
+// Tests adopting another client's lease, on in-memory nodes.
 #include <gtest/gtest.h>
 
 #include <string>
@@ -12,7 +12,7 @@ namespace {
 
 const Token passed_on = Token::parse("passed-on");
 
-// Puts the keys there that another process left.
+// Creates the keys that another process left behind.
 void leave_on(World& world, std::size_t count) {
     for (std::size_t i = 0; i < count; ++i) world.put(i, "name", passed_on.str());
 }
@@ -67,13 +67,13 @@ std::uint64_t counter_at(const World& world, std::size_t node) {
     return std::stoull(world.get(node, detail::fence_key("name")).value_or("0"));
 }
 
-// The previous holder had the counters' number, and its late writes must be refused.
+// The previous holder's fencing token equals the counters, and its late writes must be refused.
 TEST(Adopt, by_the_token_alone_gets_a_fencing_token_of_its_own) {
     World world{3};
     auto locks = connected_to(world, Options{});
     const std::uint64_t former = locks.try_lock("name", 10s)->fencing_token();
     world.let_arrive();
-    leave_on(world, 3);  // as a client without fencing
+    leave_on(world, 3);  // as a client without fencing would
     world.clock.set_wall_us(0);
     auto lock = locks.adopt("name", passed_on, 20s);
     ASSERT_TRUE(lock) << lock.error().message();
@@ -108,7 +108,7 @@ TEST(Adopt, agrees_on_the_largest_where_the_counters_differ) {
     EXPECT_GE(committed, 2U);
 }
 
-// When a Handoff is delivered twice, two clients adopt with one token, and the owner check cannot tell them
+// If a Handoff is delivered twice, two clients adopt the same token and the owner check cannot tell them
 // apart.
 class AdoptedTwice : public ::testing::Test {
    protected:
@@ -124,7 +124,7 @@ class AdoptedTwice : public ::testing::Test {
     void set_counter(std::size_t node, std::uint64_t value) {
         world.put(node, detail::fence_key("name"), std::to_string(ahead + value), 1h);
     }
-    // Our lock, when the counter of node 0 changes after node 0 has given us 5 and node 1 has given us 6.
+    // Adopts the lock. Node 0 grants us 5 and node 1 grants us 6; then node 0's counter changes to `value`.
     Result<ScriptedRedlock::lock_type> adopt_while_counter_becomes(std::uint64_t value) {
         become_once_granted(value);
         return locks.adopt("name", passed_on, 20s);
@@ -140,13 +140,13 @@ class AdoptedTwice : public ::testing::Test {
 };
 
 TEST_F(AdoptedTwice, none_takes_the_number_that_a_node_gave_the_other) {
-    const auto lock = adopt_while_counter_becomes(6);  // the other has 6 from node 0, and 6 from node 2
+    const auto lock = adopt_while_counter_becomes(6);  // the other client has 6 from nodes 0 and 2
     ASSERT_TRUE(lock) << lock.error().message();
     EXPECT_GT(lock->fencing_token(), ahead + 6);
 }
 
 TEST_F(AdoptedTwice, only_the_first_commits_a_number) {
-    const auto lock = adopt_while_counter_becomes(7);  // which the other has committed
+    const auto lock = adopt_while_counter_becomes(7);  // the other client has committed 7
     ASSERT_FALSE(lock) << "with the number " << lock->fencing_token() - ahead;
     EXPECT_EQ(lock.error().code(), errc::unknown) << lock.error().message();
     EXPECT_EQ(counter_at(world, 0), ahead + 7);
@@ -167,7 +167,8 @@ TEST(Adopt, says_of_each_node_whether_it_is_gone_or_anothers) {
     }
 }
 
-// Adopted for less time than the keys have left: the release that a node missed stays pending until they end.
+// The lock is adopted for less time than its keys have left. A release that a node missed stays pending until
+// the keys expire.
 TEST(Adopt, R20_a_release_is_pending_for_as_long_as_the_keys_last) {
     World world{3};
     auto locks = connected_to(world);
@@ -187,13 +188,13 @@ TEST(Adopt, R20_a_release_is_pending_for_as_long_as_the_keys_last) {
     EXPECT_FALSE(world.get(2, "name"));
 }
 
-// The ttl that the other nodes report holds for a node that does not answer: one holder set all the keys.
+// One holder set all the keys, so the ttl that the other nodes report also applies to a silent node.
 TEST(Adopt, R20_a_release_is_pending_for_as_long_on_a_node_that_never_answered) {
     World world{3};
     auto locks = connected_to(world);
     for (std::size_t i = 0; i < 3; ++i) world.put(i, "name", passed_on.str(), 60s);
     world.refuse(2);
-    ASSERT_TRUE(locks.try_lock("first", 10s));  // notices that: nothing more is sent there
+    ASSERT_TRUE(locks.try_lock("first", 10s));  // detects the failure, so nothing more is sent there
     auto lock = locks.adopt("name", passed_on, 1s);
     ASSERT_TRUE(lock) << lock.error().message();
     ASSERT_TRUE(lock->unlock());
@@ -219,7 +220,7 @@ TEST(Adopt, R25_a_node_in_quarantine_gives_out_no_fencing_token) {
     EXPECT_FALSE(world.handed_to(1, "adopt").empty());
 }
 
-// A request that still waits for a connection at the hand-over could arrive after the next holder's unlock.
+// A request still waiting for a connection at the handover could arrive after the next holder's unlock.
 TEST(Adopt, R7_what_was_not_sent_before_the_hand_over_is_never_sent) {
     World world{3};
     auto locks = connected_to(world);
@@ -234,7 +235,7 @@ TEST(Adopt, R7_what_was_not_sent_before_the_hand_over_is_never_sent) {
     for (const Handed& one : world.handed_to(2, "acquire")) EXPECT_NE(one.request.at(1), "name");
 }
 
-// Its keys outlive its validity by the drift, and by more after extensions that were not confirmed.
+// A lock's keys outlive its validity by the drift, and by more after unconfirmed extensions.
 TEST(Adopt, R7_nothing_is_left_of_a_lock_that_was_over_when_it_was_handed_on) {
     World world{3};
     auto locks = connected_to(world);
@@ -249,7 +250,7 @@ TEST(Adopt, R7_nothing_is_left_of_a_lock_that_was_over_when_it_was_handed_on) {
     EXPECT_FALSE(lock->detach()) << "again";
 }
 
-// The extension may still be on its way to a node when the next holder has extended it: found by the
+// The shortening extension could reach a node after the next holder has extended the lock. Found by the
 // simulator.
 TEST(Adopt, R10_what_was_shortened_is_handed_on_without_its_fencing_token) {
     World world{3};

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Asynchronous calls over nodes in memory: each turn of the event loop is made by the test.
+// Tests asynchronous calls on in-memory nodes. The test runs each turn of the event loop itself.
 #include <gmock/gmock.h>
 
 #include <cstddef>
@@ -30,7 +30,7 @@ struct Loop {
     void turn_for(Nanoseconds time) {
         for (Nanoseconds passed{0}; passed < time; passed += 100us) turn(100us);
     }
-    // Attempts that the nodes have been asked for, by their tokens.
+    // Counts the attempts sent to the nodes, by counting distinct tokens.
     [[nodiscard]] std::size_t attempts() const {
         std::set<std::string> tokens;
         for (const Handed& handed : world.handed("acquire")) tokens.insert(handed.token());
@@ -47,7 +47,7 @@ Options with_fences() {
     return options;
 }
 
-// What a user's coroutine may be suspended on, one after another.
+// Awaits, in turn, everything that a user's coroutine can be suspended on.
 Started use(ScriptedRedlock& locks) {
     {
         auto lock = co_await locks.async_lock("name", {.ttl = 10s, .wait = 1s});
@@ -79,7 +79,8 @@ TEST(Awaiting, R36_a_coroutine_that_is_destroyed_at_any_point_leaves_no_key) {
     EXPECT_GT(turns, 20U);
 }
 
-// Also when it was passed the lock by another call of the process, as here each time but the first.
+// This also holds if another call in the process passed the lock on, as happens here every time but the
+// first.
 TEST(Awaiting, R36_a_coroutine_that_is_destroyed_when_it_was_passed_the_lock_leaves_no_key) {
     for (std::size_t turns = 0; turns < 5; ++turns) {
         Loop loop;
@@ -104,7 +105,7 @@ TEST(Awaiting, R36_a_coroutine_that_is_destroyed_when_it_was_passed_the_lock_lea
     }
 }
 
-// Also when its call has ended, and its executor has not run it yet.
+// This also holds if the call has finished but the executor has not resumed the coroutine yet.
 TEST(Awaiting, R36_a_coroutine_that_is_destroyed_before_it_goes_on_leaves_no_key) {
     Loop loop;
     std::vector<std::function<void()>> posted;
@@ -144,7 +145,7 @@ TEST(Awaiting, R36_a_lock_is_not_given_when_its_validity_is_over) {
     EXPECT_EQ(loop.world.handed("release").size(), 3U);
 }
 
-// Others may hold it by the same token.
+// Other clients may hold the lock with the same token.
 TEST(Awaiting, R36_an_adoption_that_is_given_up_releases_nothing) {
     Loop loop;
     auto lock = loop.locks.try_lock("name", 10s);
@@ -175,7 +176,7 @@ TEST(Awaiting, R36_an_adoption_that_is_given_up_releases_nothing) {
 
 // ---- more at once than the nodes can serve -----------------------------------------------------------
 
-// A quarter of the backlog.
+// The number of concurrent calls is limited to a quarter of the backlog.
 struct Burst : Loop {
     static constexpr std::size_t at_once = 4;
 
@@ -191,7 +192,7 @@ struct Burst : Loop {
     Started take(std::size_t i) {
         auto lock = co_await locks.async_try_lock("name" + std::to_string(i), 10s);
         lock ? ++locked : ++failed;
-        if (lock) held.push_back(*std::move(lock));  // a release would have a place too
+        if (lock) held.push_back(*std::move(lock));  // a release would take up a slot too
     }
 
     std::size_t locked = 0;

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Order, bounds and pending releases of connections, rules R19, R20 and R22, over nodes in memory.
+// Tests ordering, limits and pending releases on connections (R19, R20, R22), on in-memory nodes.
 #include <gtest/gtest.h>
 
 #include <algorithm>
@@ -90,7 +90,7 @@ TEST(Backlog, R19_past_the_bound_a_node_votes_timeout_and_is_sent_nothing) {
     EXPECT_EQ(lock->nodes()[sick].vote, Vote::granted) << "and votes again when it has caught up";
 }
 
-// A hung node must not cost memory without limit, releases included.
+// A hung node must not use unbounded memory, even for releases.
 TEST(Backlog, R19_releases_are_bounded_as_well) {
     Options options = plain_options();
     options.backlog = 16;
@@ -113,7 +113,7 @@ TEST(Backlog, R19_releases_are_bounded_as_well) {
     EXPECT_LE(world.handed_to(sick).size(), 3 * 16U);
 }
 
-// Nor must one that takes locks and refuses to release them.
+// A node that grants locks but refuses to release them must not use unbounded memory either.
 TEST(Backlog, R19_a_node_that_owes_as_many_releases_is_sent_no_more_acquires) {
     Options options = plain_options();
     options.backlog = 16;
@@ -208,7 +208,7 @@ TEST(PendingReleases, R20_a_release_that_a_lost_connection_swallowed_goes_out_wi
     world.refuse(sick);
     ASSERT_TRUE(lock->unlock());
     ASSERT_TRUE(world.get(sick, "name"));
-    world.forget_handed();  // before it serves again: from then on the release may go out at any moment
+    world.forget_handed();  // do this first: once the node serves again, the release may go out at any moment
     world.resume(sick);
     for (int i = 0; i < 3; ++i) {
         world.clock.advance(100ms);
@@ -238,7 +238,7 @@ TEST(PendingReleases, R20_a_release_that_was_in_flight_when_the_connection_broke
     EXPECT_FALSE(world.get(sick, "name"));
 }
 
-// More locks than requests may be unanswered, released together while one node does not answer.
+// Releases more locks at once than the backlog allows requests, while one node does not answer.
 std::size_t left_behind(void (World::*fail)(std::size_t)) {
     constexpr std::size_t count = 100;
     Options options = plain_options();
@@ -295,7 +295,7 @@ TEST(PendingReleases, R19_are_sent_in_portions_of_bytes_too) {
     EXPECT_LT(sent, 10U) << "of 480 kB each: an eighth of 16 MiB at once";
 }
 
-// Others are on their way all the time, more than a portion of pending ones.
+// Other requests are always in flight, and they outnumber a batch of pending releases.
 TEST(PendingReleases, R20_all_of_them_go_out_among_steady_traffic) {
     constexpr std::size_t count = 50;
     Options options = plain_options();
@@ -307,7 +307,7 @@ TEST(PendingReleases, R20_all_of_them_go_out_among_steady_traffic) {
     for (std::size_t i = 0; i < count; ++i) held.push_back(locks.try_lock(std::to_string(i), 1h).value());
     world.let_arrive();
     world.refuse(sick);
-    static_cast<void>(locks.inspect("other"));  // by now it is known to be down
+    static_cast<void>(locks.inspect("other"));  // now the client knows that the node is down
     held.clear();
     world[sick]->round_trip = 40ms;
     world.resume(sick);
@@ -370,7 +370,7 @@ TEST(PendingReleases, R20_a_release_that_a_loading_node_refused_is_repeated) {
     EXPECT_FALSE(world.get(sick, "name"));
 }
 
-// The key may be there although the acquire was never answered.
+// The key may exist even though the acquire was never answered.
 TEST(PendingReleases, R20_the_release_of_a_key_that_was_put_back_is_pending) {
     World world{3};
     auto locks = connected_to(world);

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// What bad input gets: docs/bad_inputs.md is made of this table, and a test compares. With
-// REDLOCK_UPDATE_DOCS=1 in the environment it is written anew. A new row is one line here.
+// Tests how the library responds to bad input. docs/bad_inputs.md is generated from this table, and a test
+// checks that it is current. To regenerate it, set REDLOCK_UPDATE_DOCS=1. Each row is one line here.
 #include <gtest/gtest.h>
 
 #include <algorithm>
@@ -37,7 +37,7 @@ struct Section {
     std::vector<Row> rows;
 };
 
-// What is thrown, or what `what` returns.
+// Describes the exception that `what` throws, or returns its result.
 std::string outcome_of(const std::function<std::string()>& what) {
     try {
         return what();
@@ -67,7 +67,7 @@ template <class T>
 std::string text_of(const Result<T>& result) {
     return result ? "success" : result.error().message();
 }
-// A call on nodes that are not there: one that is refused does not ask them.
+// Makes a call on nodes that do not exist. A call that is rejected never contacts them.
 Row call(std::string given, std::function<std::string(Redlock&)> what) {
     return {std::move(given), [what = std::move(what)] {
                 Redlock locks{"unix:///nonexistent", {.node_timeout = 10ms}};
@@ -271,7 +271,7 @@ std::string document() {
     return text;
 }
 
-// The line that this byte is in.
+// Returns the line that contains this byte.
 std::string line_at(const std::string& text, std::size_t at) {
     const std::size_t begin = at == 0 ? 0 : text.rfind('\n', at - 1) + 1;
     return text.substr(begin, text.find('\n', at) - begin);

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// R35: a jump of a node's wall clock is noticed by TIME, and the node does not count in extensions of leases
-// from before it.
+// R35: TIME reveals a jump of a node's wall clock. The node then does not count in extensions of leases that
+// predate the jump.
 #include "redlock/nodes/clock_watch.hpp"
 
 #include <gtest/gtest.h>
@@ -19,13 +19,13 @@ using std::chrono::microseconds;
 
 // ---- what is a jump ----------------------------------------------------------------------------------
 
-// A clock of ours with two readings, and a node's, each in microseconds.
+// Our clock, with its two readings, and a node's clock, all in microseconds.
 struct Watching {
     using Point = LeaseClock::time_point;
 
     static Point at(Nanoseconds time) { return {time, time}; }
 
-    // The jump that an answer shows; 0: none.
+    // Returns the jump that a TIME reply reveals, or 0 if there is none.
     microseconds hears(Nanoseconds node_time, Point sent, Point read) {
         constexpr std::int64_t today_us = 1'700'000'000'000'000;
         const auto node_us = std::chrono::duration_cast<microseconds>(node_time).count();
@@ -64,7 +64,7 @@ TEST(ClockWatch, R35_small_jumps_count_too) {
     EXPECT_GT(clocks.hears(2s + 10ms + 40ms, 2s), 25ms);
 }
 
-// A lease pays for the floor once.
+// A lease gives up drift_floor only once, so the steps must be added up.
 TEST(ClockWatch, R35_many_steps_within_the_floor_are_a_jump) {
     Watching clocks;
     clocks.options.drift_floor = 1s;
@@ -93,7 +93,7 @@ TEST(ClockWatch, R35_a_suspension_of_this_machine_is_no_jump) {
     for (const Nanoseconds node_went_on : {Nanoseconds{1h}, Nanoseconds{1s}}) {
         Watching clocks;
         clocks.hears(0s, 0s);
-        const Watching::Point resumed{1h, 1s};  // counts suspended time, and does not
+        const Watching::Point resumed{1h, 1s};  // only the first reading counts suspended time
         EXPECT_EQ(clocks.hears(node_went_on, resumed, resumed + 1ms), 0us);
         EXPECT_EQ(clocks.watch.jumped(), 0us);
     }
@@ -108,7 +108,7 @@ TEST(ClockWatch, R35_a_leap_second_is_reported_and_costs_no_lease) {
     EXPECT_GT(clocks.watch.jumped(), 1'900ms);
 }
 
-// A replica has the ends of keys as points in time: they end by the new server's clock.
+// A replica stores expiry times as absolute times, so keys expire by the new server's clock.
 TEST(ClockWatch, R35_the_clock_of_another_server_has_to_go_on_where_the_one_before_was) {
     Watching clocks;
     clocks.hears(0s, 0s);
@@ -136,7 +136,7 @@ TEST(ClockWatch, R35_a_reconnect_keeps_what_is_known_of_the_clock) {
 class ClockJumps : public testing::Test {
    protected:
     void jump(std::size_t node, microseconds by) { world[node]->memory.time_us += by.count(); }
-    // Long enough for the next request to bring a question for the time.
+    // Advances the clock far enough that TIME is sent with the next request.
     void pass_time() { world.clock.advance(2s); }
 
     World world{3};
@@ -166,7 +166,7 @@ TEST_F(ClockJumps, R35_a_node_that_jumped_does_not_count_in_extensions_of_leases
     EXPECT_TRUE(next.extend(60s)) << "it was granted after the jumps";
 }
 
-// It gives up the drift for that: 602 ms of a minute.
+// A lease gives up the drift to cover such steps: 602 ms of a minute.
 TEST_F(ClockJumps, R35_steps_within_the_drift_cost_no_lease) {
     auto locks = connected_to(world);
     auto lock = locks.try_lock("name", 60s).value();
@@ -214,7 +214,7 @@ TEST_F(ClockJumps, R35_is_noticed_over_a_reconnect_and_by_who_had_not_voted) {
     auto lock = locks.try_lock("name", 60s).value();
     world.resume(2);
     world.cut(1);
-    static_cast<void>(lock.nodes());  // it learns of that
+    static_cast<void>(lock.nodes());  // the client finds out here
     for (std::size_t i = 1; i < 3; ++i) jump(i, 61s);
     world.put(2, "name", lock.token().str(), 60s);
     pass_time();

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// How long destructors take, rules R17 and R18, and what they wait for; over nodes in memory.
+// Tests how long destructors take and what they wait for (R17, R18), on in-memory nodes.
 #include <gtest/gtest.h>
 
 #include <algorithm>
@@ -42,7 +42,7 @@ struct Closing {
     std::optional<ScriptedRedlock> locks;
 };
 
-// It once took twice that: the release, and then the draining.
+// The release and the draining must share one node_timeout, not take one each.
 TEST(Closing, R18_the_last_owner_takes_one_node_timeout_for_all_that_is_to_be_done) {
     Closing it;
     auto held = std::make_optional(it.locks->try_lock("name", 10s));
@@ -72,14 +72,14 @@ TEST(Closing, R18_of_several_owners_each_takes_one) {
     EXPECT_LE(it.time_of([&] { it.locks.reset(); }), one_timeout + 1ms);
 }
 
-// Its thread moves the time when it waits, also right before the end begins. So the shortest of some ends
-// counts.
+// The renewer's thread advances the clock when it waits, possibly just before destruction starts. The test
+// therefore takes the shortest of several runs.
 TEST(Closing, R18_a_renewal_that_is_under_way_takes_no_time_of_its_own) {
     constexpr Nanoseconds most = one_timeout + 10ms;
     Nanoseconds shortest = 1h;
     for (int i = 0; i < 10 && shortest > most; ++i) {
         Closing it;
-        it.world.all_move_time = true;  // the thread that renews too
+        it.world.all_move_time = true;  // including the renewer's thread
         auto held =
             std::make_optional(it.locks->lock("name", {.ttl = 1h, .renew = true, .renew_limit = 24h}));
         ASSERT_TRUE(*held);
@@ -93,19 +93,19 @@ TEST(Closing, R18_a_renewal_that_is_under_way_takes_no_time_of_its_own) {
     EXPECT_LE(shortest, most);
 }
 
-// One that waits for connections could take ten times as long.
+// A renewal that waits for connections could take ten times as long.
 TEST(Closing, R18_a_renewal_is_not_waited_for_beyond_that) {
     Closing it;
     auto held = it.locks->lock("name", {.ttl = 1h, .renew = true, .renew_limit = 24h});
     ASSERT_TRUE(held);
     it.hang();
     for (std::size_t i = 0; i < 3; ++i) it.world.cut(i);
-    EXPECT_EQ(held->nodes().size(), 3U);  // by then it is known that they are cut
+    EXPECT_EQ(held->nodes().size(), 3U);  // now the client knows about the cuts
     it.world.clock.advance(40min);
     ASSERT_TRUE(eventually(30s, [&] { return it.world.is_connecting(); }));
     held->detach();
     held = Failure{errc::lost};
-    // So slowly that half a second may go by before this thread begins.
+    // Advance the clock slowly enough to tolerate half a second's delay before the test thread continues.
     const std::jthread time{[&](const std::stop_token& is_over) {
         for (; !is_over.stop_requested(); std::this_thread::sleep_for(1ms)) it.world.clock.advance(100us);
     }};
@@ -142,12 +142,13 @@ Task<detail::Verdict> long_nap(PlainEngine& engine, detail::Call* call) {
     co_return co_await engine.sleep_until(engine.now() + 1h, call);
 }
 
-// Another thread may have taken over driving from its thread, which then sees at once that it is finished.
+// Another thread may have taken over as driver, so the call's own thread sees at once that the call has
+// finished.
 TEST(Closing, a_call_that_is_cancelled_from_two_sides_is_not_touched_after_its_end) {
     struct Caller final : detail::Call, detail::TaskDone {
         explicit Caller(PlainEngine& its_engine) : engine{its_engine} {}
         void on_task_done() noexcept override {
-            engine.cancel(*this);  // the other side, at the last moment
+            engine.cancel(*this);  // the second cancellation, at the last moment
             engine.finish(*this);
             cancelled = false;
         }

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The requests to a node, byte by byte.
+// Tests the requests to a node, byte by byte.
 #include <gtest/gtest.h>
 
 #include <cstddef>
@@ -104,7 +104,7 @@ TEST(Command, a_script_is_named_by_the_sha1_of_its_text) {
     }
 }
 
-// The last number that Lua prints exactly, and the largest integer that its doubles hold.
+// Uses the largest number that Lua prints exactly, and the largest integer that its doubles can hold.
 TEST(Command, numbers_are_written_with_all_their_digits) {
     const std::vector<std::int64_t> fences{(std::int64_t{1} << 53U) - 1};
     EXPECT_EQ(words_of(commit_command(fenced, some_token, 24h, fences).bytes()).back(), "9007199254740991");
@@ -120,7 +120,7 @@ TEST(FenceKey, is_on_the_hash_slot_of_its_resource) {
     EXPECT_EQ(fence_key("a{b"), "{a{b}:redlock-fence");
 }
 
-/// The hash slot as servers compute it: CRC-16/XMODEM of the tag or, without a tag, of the whole key.
+/// Computes the hash slot as servers do: CRC-16/XMODEM of the tag, or of the whole key if it has no tag.
 unsigned slot_of(std::string_view key) {
     const std::size_t open = key.find('{');
     const std::size_t close = open == std::string_view::npos ? open : key.find('}', open);
@@ -134,7 +134,7 @@ unsigned slot_of(std::string_view key) {
     return crc % 16384;
 }
 
-// All names of up to 6 letters, of which only braces matter.
+// Tries all names of up to 6 characters. Only the braces matter.
 TEST(KeysBesideAResource, are_on_its_slot_but_for_a_closing_brace_without_a_tag_and_are_its_own) {
     ASSERT_EQ(slot_of("123456789"), 0x31C3U % 16384);
     std::map<std::string, std::string> owners;
@@ -158,7 +158,7 @@ TEST(KeysBesideAResource, are_on_its_slot_but_for_a_closing_brace_without_a_tag_
     }
 }
 
-// By the rule of Redis Cluster: what is between the first '{' and the first '}' after it, unless empty.
+// Follows Redis Cluster's rule: the text between the first '{' and the next '}', unless it is empty.
 std::string hashed_part(const std::string& key) {
     const std::size_t open = key.find('{');
     if (open == std::string::npos) return key;

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// How a Redlock is made and called: what compiles, what that means, and what must not compile.
+// Tests how a Redlock is constructed and called: what compiles, what it means, and what must not compile.
 #include <gtest/gtest.h>
 
 #include <functional>
@@ -43,7 +43,7 @@ TEST(Resources, one_name_in_any_form_of_string) {
     EXPECT_EQ(names_of(pointer), Names{"abc"});
 }
 
-// Two const char* must never be taken for the iterators of one string.
+// Two const char* must never be mistaken for an iterator pair into one string.
 TEST(Resources, a_brace_list_is_a_list_of_names) {
     EXPECT_EQ(names_of({"a"}), Names{"a"});
     EXPECT_EQ(names_of({"a", "b"}), (Names{"a", "b"}));
@@ -85,8 +85,8 @@ TEST(Construction, every_form_compiles_and_connects_to_nothing) {
     static_assert(std::is_same_v<decltype(commas), const Redlock>);
 }
 
-// On g++ 12 an initializer-list constructor would take the value of the one field for a URI. A name that is
-// refused shows that it was read as the option.
+// On g++ 12, an initializer-list constructor would mistake the single field's value for a URI. The error
+// about the invalid name proves that the value was read as the option.
 template <class Nodes>
 void expect_options_after(const Nodes& nodes) {
     EXPECT_NE(complaint([&] {
@@ -256,7 +256,7 @@ TEST(Calls, what_can_never_work_is_an_error_that_names_it_and_sends_nothing) {
     EXPECT_TRUE(locks.try_lock("a", 3ms)) << "the shortest that leaves some validity";
 }
 
-// Two values that a caller could swap are of different types, and do not turn into each other.
+// Values that a caller could swap by mistake have different types and do not convert to each other.
 using Lock = redlock::Lock;
 static_assert(!std::is_convertible_v<std::string, Token>);
 static_assert(!std::is_convertible_v<const char*, Token>);

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// RetryPolicy::decide is the user's code: what it may do, and where it runs. Rule R32, over nodes in memory.
+// RetryPolicy::decide is user code. Tests what it may do and where it runs (R32), on in-memory nodes.
 #include <gtest/gtest.h>
 
 #include <cstdint>
@@ -57,7 +57,8 @@ TEST(Decide, R32_may_use_its_redlock) {
                                        yes, errc::contended, yes, yes, errc::lost}));
 }
 
-// decide() locks the resource that it decides about: it waits until its own wait ends, not behind itself.
+// decide() locks the resource that it is deciding about. That call waits until its own timeout instead of
+// queuing behind its caller.
 TEST(Decide, R32_may_wait_for_the_same_resource) {
     std::optional<Deciding> it;
     int depth = 0;

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// A Redlock that is destroyed or assigned to during a call on another thread, over nodes in memory.
+// Tests destroying or assigning to a Redlock during a call on another thread, on in-memory nodes.
 #include <gtest/gtest.h>
 
 #include <algorithm>
@@ -28,7 +28,7 @@ struct Beneath {
     static constexpr std::size_t count = 4;
     static std::string name_of(std::size_t i) { return "name " + std::to_string(i); }
 
-    // The results of threads that wait for held resources, after `end` has run.
+    // Starts threads that wait for held resources, runs `end`, and returns the threads' results.
     template <class End>
     std::vector<errc> outcomes(End end) {
         std::vector<errc> codes(count);
@@ -80,7 +80,7 @@ TEST(DestroyedBeneath, a_lock_that_outlives_it_is_extended_and_unlocked) {
     ASSERT_TRUE(held);
     const auto codes = it.outcomes([&] { it.locks.reset(); });
     EXPECT_EQ(codes.front(), errc::cancelled);
-    it.world.let_only_own_thread_move_time();  // not past the node_timeout
+    it.world.let_only_own_thread_move_time();  // so that the clock does not pass the node_timeout
     EXPECT_TRUE(held->extend(24h));
     EXPECT_TRUE(held->unlock());
     EXPECT_EQ(it.world.count_holding("held"), 0U);

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// URIs of nodes: valid ones, malformed ones, and the parts that must never be shown.
+// Tests node URIs: valid ones, malformed ones, and the parts that must never be shown.
 #include <gtest/gtest.h>
 
 #include <stdexcept>
@@ -202,7 +202,7 @@ TEST(Endpoint, every_malformed_uri_is_named_and_explained) {
     EXPECT_NE(complaint_about(std::string{"redis://a\0b", 11}), "");
 }
 
-// R31: whatever the password looks like, and whatever is wrong with the URI.
+// R31 applies whatever the password looks like and whatever is wrong with the URI.
 TEST(Endpoint, what_is_shown_of_it_breaks_no_line) {
     const Endpoint node{"unix:///tmp/a%0Ab%C2%85c\u2028d"};
     EXPECT_EQ(node.path(),
@@ -304,7 +304,7 @@ TEST(Endpoint, a_list_that_a_password_splits_shows_no_part_of_it) {
     EXPECT_EQ(Endpoints{"redis://alice:1%2Cter2@h"}.list().front().password(), "1,ter2");
 }
 
-// With a login, all but the last would be taken for its password, and two nodes for one.
+// If the last URI has a login, everything before it could be mistaken for credentials, and two nodes for one.
 TEST(Endpoint, a_list_with_other_separators_is_refused_and_the_comma_named) {
     for (const char* separator : {";", " ", "; ", "\n", "\t", "|", " | ", "+", "&", ""}) {
         for (const std::string first : {"redis://a", "redis://u:hunter2@a", "redis://a:1", "redis://a/1",

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The thread that tells an observer: what the observer may do, and what it cannot harm. R32.
+// Tests the thread that notifies an observer: what the observer may do, and what it cannot harm (R32).
 #include "redlock/observe/event_queue.hpp"
 
 #include <gtest/gtest.h>
@@ -32,7 +32,7 @@ void tell_waiting(EventQueue& queue) {
     });
 }
 
-// Does not return from its first event until it is let go.
+// Blocks in its first event until the test lets it continue.
 class SlowObserver : public Recorder {
    public:
     void on_waiting(const WaitingEvent& event) override {
@@ -73,7 +73,7 @@ TEST(EventQueue, a_slow_observer_misses_events_and_is_told_how_many) {
     EXPECT_EQ(slow->lines().back(), "closed 0 0");
 }
 
-// By a clock that nobody sets.
+// Event times come from a clock that cannot be set.
 TEST(EventQueue, R27_an_event_says_when_it_happened_however_late_it_is_told) {
     struct Dated : SlowObserver {
         void on_missed(const MissedEvent& event) override { at = event.at; }
@@ -120,7 +120,7 @@ TEST(EventQueue, what_an_observer_throws_is_ignored) {
     EXPECT_EQ(throwing->count("waiting"), 3U);
 }
 
-// Calls the Redlock that it watches.
+// Calls the Redlock that it observes.
 class CallingObserver : public Recorder {
    public:
     void on_released(const ReleasedEvent& event) override {
@@ -148,7 +148,7 @@ TEST(Observing, R32_an_observer_may_call_the_same_redlock) {
     EXPECT_EQ(calling->count("got b"), 1U) << calling->text();
 }
 
-// Has the last lock of a Redlock, and lets it go.
+// Owns a Redlock's last lock and drops it.
 class OwningObserver : public Recorder {
    public:
     void on_acquired(const AcquiredEvent& event) override {

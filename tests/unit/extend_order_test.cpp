@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Extensions of one lease come one after another, rule R33, over nodes in memory and to the millisecond.
+// Tests that extensions of one lease run one at a time (R33), on in-memory nodes with exact timing.
 #include <gtest/gtest.h>
 
 #include <cstddef>
@@ -99,7 +99,7 @@ TEST(ExtendOrder, R1_who_has_waited_counts_from_its_own_send) {
     EXPECT_GT(nodes.lease->valid_until(), sent[1].at + lasting(30s) - 2ms);
 }
 
-// Once extend(60s) succeeded and left milliseconds.
+// Regression test: extend(60s) must not succeed and leave only milliseconds.
 TEST(ExtendOrder, R33_an_extension_beside_a_renewal_lasts_what_was_asked) {
     Slow nodes{500ms, 300ms};
     nodes.lease->renewal = {300ms, nodes.lease->acquired_at + 1h};
@@ -121,7 +121,7 @@ TEST(ExtendOrder, R33_a_renewal_behind_a_longer_extension_sends_nothing_and_shor
     nodes.client.pass(nodes.remaining() - 250ms);
     ASSERT_EQ(nodes.sent(), 0U);
     const auto extension = nodes.client.start_extend(nodes.lease, 60s);
-    nodes.client.pass(140ms);  // within which the renewal falls due
+    nodes.client.pass(140ms);  // the renewal falls due during this time
     EXPECT_FALSE(extension->is_done);
     nodes.client.pass(500ms);
     ASSERT_TRUE(extension->is_done);
@@ -188,7 +188,7 @@ TEST(ExtendOrder, R33_whose_turn_does_not_come_in_time_sends_nothing_and_says_wh
 TEST(ExtendOrder, R10_who_waits_waits_no_longer_than_the_validity) {
     Slow nodes{500ms};
     nodes.hang_all();
-    const auto first = nodes.client.start_extend(nodes.lease, 200ms);  // lowers it
+    const auto first = nodes.client.start_extend(nodes.lease, 200ms);  // lowers the deadline
     const auto second = nodes.client.start_extend(nodes.lease, 20s);
     nodes.client.pass(lasting(200ms) + 2ms);
     ASSERT_TRUE(first->is_done && second->is_done);
@@ -247,8 +247,8 @@ TEST(ExtendOrder, R11_those_that_wait_when_a_quorum_says_no_end_with_lost_and_se
     EXPECT_EQ(nodes.sent(), 1U);
 }
 
-// Any number of threads may extend one Lock. The nodes are a round trip away, and each call lasts at most a
-// node_timeout.
+// Any number of threads may extend one Lock. The nodes are a round trip away, and each call may take at most
+// one node_timeout.
 TEST(ExtendOrder, R33_of_many_that_ask_for_the_same_all_get_it_within_two_rounds) {
     Slow nodes{50ms};
     std::vector<Extending> all;
@@ -265,7 +265,8 @@ TEST(ExtendOrder, R33_of_many_that_ask_for_the_same_all_get_it_within_two_rounds
     EXPECT_GE(nodes.lease->valid_until(), last_asked + lasting(20s));
 }
 
-// The confirmation must be newer than the call: the caller may want to know whether the lock is still ours.
+// The confirmation must be newer than the call, because the caller may want to know whether it still holds
+// the lock.
 TEST(ExtendOrder, R11_who_asks_while_one_is_under_way_is_not_served_by_its_answer) {
     Slow nodes;
     const auto first = nodes.client.start_extend(nodes.lease, 20s);

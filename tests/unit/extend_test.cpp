@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Extending and putting back, rules R10 to R13, over nodes in memory.
+// Tests extending and putting back (R10 to R13) on in-memory nodes.
 #include <gtest/gtest.h>
 
 #include <string>
@@ -44,7 +44,7 @@ TEST(Extend, R10_one_script_goes_to_all_nodes_and_a_quorum_is_enough) {
     EXPECT_GE(world.handed("extend").size(), 4U);
 }
 
-// A defect of other libraries: extend reports success when the key is absent or someone else's.
+// A bug in other libraries: extend reports success if the key is missing or belongs to someone else.
 TEST(Extend, R10_only_an_explicit_yes_counts) {
     const ScriptedReply no_answers[] = {
         ScriptedReply::nil(),       ScriptedReply::ok(),
@@ -67,7 +67,7 @@ TEST(Extend, R10_only_an_explicit_yes_counts) {
     }
 }
 
-// The round must end before the old deadline, or another client may have held it in between.
+// The round must end before the old deadline, or another client may have held the lock in between.
 TEST(Extend, R10_an_extension_that_ends_after_the_old_deadline_does_not_count) {
     World world{3};
     auto locks = connected_to(world);
@@ -131,7 +131,8 @@ TEST(Extend, R11_a_quorum_that_says_no_means_lost_and_lost_is_told_and_nothing_m
     EXPECT_TRUE(world.handed("extend").empty());
 }
 
-// Where a node is down or their number is even, the first no makes a quorum impossible; more noes follow.
+// If a node is down or the node count is even, the first denial already rules out a quorum of grants. More
+// denials follow.
 TEST(Extend, R11_a_quorums_no_is_waited_for_where_no_quorum_can_say_yes) {
     for (const std::size_t count : {std::size_t{3}, std::size_t{4}}) {
         World world{count};
@@ -165,7 +166,7 @@ TEST(Extend, R11_a_no_that_does_not_come_is_waited_for_no_longer_than_node_timeo
     EXPECT_EQ(world.clock.now() - before, Options{}.node_timeout);
 }
 
-// A defect of other libraries: one node down during auto-extend: lock treated as lost.
+// A bug in other libraries: they treat the lock as lost if one node is down during renewal.
 TEST(Extend, R11_nodes_that_say_nothing_make_it_unknown_and_the_old_deadline_stands) {
     World world{5};
     auto locks = connected_to(world);
@@ -201,7 +202,7 @@ TEST(Extend, R12_a_key_that_vanished_on_a_minority_is_put_back_with_our_token) {
     EXPECT_EQ(world.get(0, "name"), lock->token().str());
 }
 
-// A defect of other libraries: refresh silently re-acquires after expiry.
+// A bug in other libraries: refreshing silently reacquires an expired lock.
 TEST(Extend, R12_a_gap_on_a_quorum_is_a_loss_and_nothing_is_put_back) {
     World world{5};
     auto locks = connected_to(world);
@@ -225,8 +226,7 @@ TEST(Extend, R12_a_node_put_back_does_not_count_in_that_round) {
     world.let_arrive();
     world.erase(0, "name");
     world.erase(1, "name");
-    world.hang(
-        2);  // two grant, two have no key, one does not answer: it is unknown whether a quorum holds it
+    world.hang(2);  // two grant, two have no key, one is silent: unknown whether a quorum holds it
     const auto until = lock->expires_at();
     const auto extended = lock->extend(20s);
     ASSERT_FALSE(extended);
@@ -249,7 +249,7 @@ TEST(Extend, R12_a_key_that_another_has_taken_on_a_minority_is_left_to_it) {
     EXPECT_EQ(world.get(0, "name"), "another");
 }
 
-// A defect of other libraries: renewal racing unlock makes an immortal lock.
+// A bug in other libraries: a renewal that races with unlock creates a lock that never expires.
 TEST(Extend, R13_after_unlock_nothing_extends) {
     World world{3};
     auto locks = connected_to(world);
@@ -274,7 +274,7 @@ TEST(Extend, R13_a_renewal_under_way_when_unlock_begins_leaves_nothing_behind) {
     static_cast<void>(lock->nodes());
     world.forget_handed();
     for (std::size_t i = 0; i < 3; ++i) world.hang(i);
-    world.clock.advance(5s);  // renewal is due at a third of what is left
+    world.clock.advance(5s);  // renewal is due after a third of the remaining time
     ASSERT_TRUE(eventually(10s, [&] { return world.handed("extend").size() >= 3; }));
     EXPECT_FALSE(lock->unlock());
     for (std::size_t i = 0; i < 3; ++i) world.resume(i);
@@ -304,7 +304,7 @@ TEST(Extend, a_ttl_that_leaves_no_validity_is_refused_and_changes_nothing) {
     EXPECT_TRUE(world.handed().empty());
 }
 
-// It once said "the validity had ended" in every case.
+// The message must give the actual reason, not "the validity had ended" in every case.
 TEST(Extend, R10_says_why_it_cannot_be_extended_any_more) {
     World world{3};
     auto locks = connected_to(world);

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The guarded resource within this process.
+// Tests FenceGuard, which protects a resource within this process.
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
@@ -73,7 +73,7 @@ TEST(FenceGuard, what_it_forgot_it_admits) {
     EXPECT_TRUE(guard.admit("file", 4));
 }
 
-// If check and write were two steps, a writer could come between them, and this test would show it.
+// If the check and the write were separate steps, a writer could get between them and this test would fail.
 TEST(FenceGuard, check_and_write_are_one_step_for_all_threads) {
     FenceGuard guard;
     std::uint64_t file = 0;  // only the FenceGuard protects it
@@ -163,7 +163,7 @@ TEST(FenceGuard, an_action_may_ask_the_guard_again) {
     EXPECT_EQ(runs, 2);
 }
 
-// After that, the outer action would write as a late holder.
+// If a later token were admitted, the outer action would go on writing as a stale holder.
 TEST(FenceGuard, within_an_action_no_later_token_is_admitted_to_its_resource) {
     FenceGuard guard;
     const auto outer = guard.apply("file", 5, [&] {

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Fencing tokens over nodes in memory.
+// Tests fencing tokens on in-memory nodes.
 #include <gtest/gtest.h>
 
 #include <string>
@@ -35,7 +35,7 @@ TEST(Fencing, one_round_trip_when_the_proposal_is_ahead_of_the_counters) {
     EXPECT_TRUE(world.handed("commit").empty());
 }
 
-// A defect of other libraries: fencing by max of per-node INCR: 11, then 2.
+// A bug in other libraries: taking the maximum of per-node INCRs can yield 11 and then 2.
 TEST(Fencing, a_second_round_raises_the_counters_when_the_nodes_gave_different_values) {
     World world{3};
     auto locks = fenced_locks(world);
@@ -70,7 +70,7 @@ TEST(Fencing, tokens_grow_though_the_wall_clock_runs_back_and_other_clients_are_
     }
 }
 
-// The counters are set back, as after a loss: a client continues above the largest token it has seen.
+// The counters are set back, as after data loss. The client continues above the largest token it has seen.
 TEST(Fencing, what_a_client_has_seen_is_a_floor_and_saves_the_second_round) {
     World world{3};
     auto locks = fenced_locks(world);
@@ -105,7 +105,7 @@ TEST(Fencing, without_a_quorum_for_the_second_round_the_attempt_fails_and_is_und
     EXPECT_EQ(world.count_holding("name"), 0U);
 }
 
-// Nobody else holds it: the nodes failed.
+// No one else holds the lock. The attempt fails because the nodes did.
 TEST(Fencing, when_nodes_die_in_the_second_round_the_reason_is_not_contended) {
     World world{5};
     auto locks = fenced_locks(world);
@@ -137,7 +137,7 @@ TEST(Fencing, both_rounds_are_within_one_deadline) {
     EXPECT_LE(world.clock.now() - before, Options{}.node_timeout);
 }
 
-// Otherwise a node could count whose late grant came after another holder's.
+// Otherwise a node could count even though its late grant came after another holder's.
 TEST(Fencing, an_extension_does_not_count_a_node_whose_counter_is_past_our_token) {
     World world{3};
     auto locks = fenced_locks(world);
@@ -213,7 +213,7 @@ TEST(Fencing, the_counters_are_where_the_options_say) {
     EXPECT_TRUE(lock->extend(10s));
 }
 
-// R30: such a node refuses, and the others decide.
+// R30: a node with a foreign counter refuses, and the other nodes decide.
 TEST(Fencing, a_counter_that_is_not_ours_is_not_counted_on) {
     World world{3};
     auto locks = fenced_locks(world);

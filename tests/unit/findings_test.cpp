@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// What follows from what the nodes said: the findings that real servers do not give at will, and the texts.
+// Tests the findings that are derived from the nodes' answers, and their texts. Real servers cannot produce
+// these cases on demand.
 #include "redlock/check/report.hpp"
 
 #include <gmock/gmock.h>
@@ -20,7 +21,7 @@ namespace {
 using testing::HasSubstr;
 using Code = Finding::Code;
 
-// A node with which nothing is wrong.
+// Returns the facts of a healthy node.
 detail::NodeFacts good_node() {
     detail::NodeFacts facts{"memory://a", true, Vote::granted, {}};
     facts.server = {false, "# Server\r\nredis_version:7.2.4\r\nredis_mode:standalone\r\nrun_id:a\r\n"};
@@ -36,7 +37,7 @@ detail::NodeFacts good_node() {
 class Findings : public ::testing::Test {
    protected:
     CheckReport report() const { return detail::report_of(nodes, {}, options, 0); }
-    // The only finding.
+    // Returns the only finding.
     Finding only() const {
         const CheckReport all = report();
         EXPECT_EQ(all.findings.size(), 1U) << all;
@@ -89,7 +90,7 @@ TEST_F(Findings, A_clock_is_compared_with_most_others) {
     EXPECT_TRUE(report().findings.empty()) << "with such latencies it cannot be told";
 }
 
-// One node is down: of the two others this machine's clock says which is wrong.
+// One node is down, so this machine's clock decides which of the other two is wrong.
 TEST_F(Findings, Of_two_clocks_that_differ_the_one_like_ours_is_right) {
     nodes[2].clock_offset.reset();
     for (const auto wrong : {-10s, 10s}) {
@@ -130,7 +131,7 @@ TEST_F(Findings, A_jump_is_told_for_good) {
 }
 
 TEST_F(Findings, A_sentinel_and_a_node_of_a_cluster_are_no_masters) {
-    for (const std::string name : {"redis_mode", "server_mode"}) {  // the second is Valkey's
+    for (const std::string name : {"redis_mode", "server_mode"}) {  // Valkey uses the second name
         nodes[0].write_refusal.clear();
         nodes[0].server.text = "redis_version:7.2.4\r\n" + name + ":sentinel\r\n";
         EXPECT_EQ(only().code, Code::not_a_master);
@@ -286,7 +287,7 @@ TEST(CheckTexts, are_printable_and_escaped) {
     EXPECT_EQ(report.worst(), Severity::error);
 }
 
-// The URI of such a node names sentinels: what is wrong with the master is mended elsewhere.
+// The node's URI names the sentinels, so a problem with the master has to be fixed somewhere else.
 TEST_F(Findings, Tls_with_a_master_that_sentinels_name) {
     detail::NodeFacts& node = nodes[0];
     node.has_answered = false;

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Until when our keys may exist on a node, and the pending releases for them, rule R34.
+// Tests key records (how long our keys may exist on a node) and their pending releases (R34).
 #include "redlock/core/key_records.hpp"
 
 #include <gtest/gtest.h>
@@ -89,7 +89,7 @@ TEST(KeyRecords, R34_a_confirmed_release_ends_the_record) {
     EXPECT_FALSE(keys.until(0, next, hour_and(6s))) << "what was sent before it cannot run after it";
 }
 
-// One of this machine's clocks may be slewed to run fast, and the node's is not.
+// One of this machine's clocks may be slewed to run fast while the node's clock is not.
 TEST(KeyRecords, R34_are_gone_when_the_ttl_is_over_by_both_clocks) {
     detail::KeyRecords<LeaseClock::time_point> keys{1};
     const detail::Link<LeaseClock::time_point> link{1, {100s, 50s}};
@@ -158,7 +158,7 @@ TEST(PendingReleases, R34_are_urgent_for_longer_where_the_acquire_ran_late) {
     EXPECT_TRUE(owed.empty());
 }
 
-// The user may have lost the right to one of the keys.
+// The Redis user may have lost access to one of the keys.
 TEST(PendingReleases, R20_one_that_is_refused_for_ever_keeps_no_other_back) {
     Owed owed;
     ManualClock clock;
@@ -182,7 +182,7 @@ TEST(PendingReleases, R20_one_that_is_refused_for_ever_keeps_no_other_back) {
     EXPECT_EQ(tried.size(), 3U);
 }
 
-// A node is gone for good, with releases pending for it.
+// A node is gone permanently and still has pending releases.
 TEST(PendingReleases, R34_are_kept_but_worth_no_connection_where_the_acquire_may_yet_run) {
     Owed owed;
     const Link link{1, hour_and(0s)};
@@ -193,7 +193,7 @@ TEST(PendingReleases, R34_are_kept_but_worth_no_connection_where_the_acquire_may
     EXPECT_FALSE(owed.are_urgent());
     EXPECT_FALSE(owed.next_due()) << "no timer either";
     ASSERT_EQ(owed.load().count, 1U);
-    // It may have run just before the next connection came up.
+    // The acquire may have run just before the next connection came up.
     owed.on_link(0, Link{2, hour_and(60s)}, hour_and(61s));
     EXPECT_TRUE(owed.are_urgent());
     EXPECT_EQ(owed.next_due(), hour_and(70s));
@@ -205,8 +205,8 @@ TEST(PendingReleases, R34_are_kept_but_worth_no_connection_where_the_acquire_may
 
 constexpr std::size_t far = 2;  // the node that fails
 
-// A SET runs long after its ttl, counted from the send, has passed. It is answered, and its release is then
-// lost with the connection.
+// A SET runs so late that its ttl, counted from the send, has long passed. The node answers, and the release
+// is then lost with the connection.
 TEST(PendingReleases, R34_the_release_of_a_late_grant_is_kept_for_a_ttl_from_then) {
     World world{3};
     auto locks = connected_to(world);
@@ -235,7 +235,7 @@ TEST(PendingReleases, R34_the_release_of_a_late_grant_is_kept_for_a_ttl_from_the
     EXPECT_FALSE(world.get(far, "name"));
 }
 
-// Once its keys have expired, nothing more is done for a node that never comes back.
+// Once its keys have expired, the client does nothing more for a node that never comes back.
 TEST(PendingReleases, R34_a_node_that_is_gone_for_good_is_not_asked_for_any_more) {
     World world{3};
     HandDriven client{world};
@@ -284,7 +284,7 @@ TEST(PendingReleases, R34_a_release_that_a_node_refuses_for_now_is_repeated_with
     }
 }
 
-// Not every release is sent again after every pause.
+// After each pause the client retries one release, not all of them.
 TEST(PendingReleases, R34_a_node_that_refuses_releases_is_asked_with_one_of_them) {
     World world{3};
     HandDriven client{world};

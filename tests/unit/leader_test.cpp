@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// LeaderElection over nodes in memory: what it refuses, and when its work has to end.
+// Tests LeaderElection on in-memory nodes: what it rejects, and when the leader's work has to stop.
 #include "redlock/leader.hpp"
 
 #include <gtest/gtest.h>
@@ -37,19 +37,19 @@ TEST(LeaderElection, refuses_what_can_never_work) {
     EXPECT_EQ(refusal({}, work), "none");
     EXPECT_NE(refusal({}, {}).find("needs work"), std::string::npos);
     EXPECT_NE(refusal({}, work, "").find("needs a resource"), std::string::npos);
-    // No time for a renewal: each may take a node_timeout.
+    // This ttl leaves no time for a renewal, which may take a node_timeout.
     const std::string too_short = refusal({.ttl = 100ms}, work);
     EXPECT_NE(too_short.find("ttl is 100 ms, but must be at least 203 ms"), std::string::npos) << too_short;
     EXPECT_NE(refusal({.ttl = 10s, .term = 5s}, work).find("term is 5000 ms"), std::string::npos);
 }
 
-// A world whose time passes while any thread waits.
+// A world whose clock advances while any thread waits.
 struct Office {
     Office() {
         world.all_move_time = true;
         locks.emplace(connect_to(world));
     }
-    // Lets time pass about as fast as it does.
+    // Advances the clock at roughly real speed until a stop is requested.
     [[nodiscard]] bool passes_until(const std::stop_token& token) const {
         return eventually(patience, [&] {
             world.clock.advance(1ms);

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The lease: when it is held, and what extensions and releases may do to it.
+// Tests the lease: when it is held, and what extensions and releases may do to it.
 #include <gtest/gtest.h>
 
 #include <memory>
@@ -19,7 +19,7 @@ using Extension = detail::Extension<Time>;
 
 Time at(Nanoseconds since_start) { return Time{1h + since_start}; }
 
-// Where an extension puts the end: the drift is rounded up to the next nanosecond.
+// Returns the deadline that an extension sets. The drift is rounded up to the next nanosecond.
 Time new_end(Nanoseconds since_start) { return at(since_start - 1ns); }
 
 Options without_drift() {
@@ -33,12 +33,12 @@ ExtensionStart begin(Lease& lease, Extension& extension, Nanoseconds since_start
     return lease.begin_extension(extension, at(since_start), without_drift());
 }
 
-// Requested at that time, for one second.
+// Returns an extension that is requested at `since_start` and may take one second.
 Extension extension_by(std::chrono::milliseconds ttl, Nanoseconds since_start) {
     return {ttl, at(since_start), at(since_start + 1s)};
 }
 
-// As a waiter whose turn has come.
+// Begins an extension as a queued caller whose turn has come.
 ExtensionStart begin_in_queue(Lease& lease, Extension& extension, Nanoseconds since_start) {
     extension.in_queue = detail::make_ref<detail::Suspended<Time>>(extension.latest);
     lease.enqueue(extension.in_queue);
@@ -95,7 +95,7 @@ TEST(Lease, R10_a_sooner_end_counts_from_before_the_send_whatever_comes_back) {
     }
 }
 
-// Of two requests in flight at once, it is unknown which one a node runs last.
+// If two requests are in flight at once, there is no telling which one a node runs last.
 TEST(Lease, R33_one_extension_is_under_way_at_a_time) {
     const auto lease = lease_until(10s);
     auto first = extension_by(20s, 5s);
@@ -246,7 +246,8 @@ TEST(Lease, a_callback_of_lost_may_look_at_the_lease) {
     EXPECT_EQ(seen, LeaseState::lost);
 }
 
-// Found by the simulator: an extension gained time by the clock that ran ahead, and lost time by the other.
+// An extension must not gain time by the clock that runs ahead while it loses time by the other. Found by the
+// simulator.
 TEST(Lease, R33_a_renewal_gains_by_either_reading_of_the_clock_or_is_not_made) {
     using Point = LeaseClock::time_point;
     auto claim = detail::make_ref<detail::Claim>();
@@ -257,7 +258,7 @@ TEST(Lease, R33_a_renewal_gains_by_either_reading_of_the_clock_or_is_not_made) {
     lease.renewal = {10s, acquired + 12s};
     const Point even{1h + 1s, 1h + 1s};
     EXPECT_TRUE(lease.renewal_ttl(even, without_drift()));
-    const Point ahead{1h + 1s, 1h + 5s};  // by this one the limit is 7 s away
+    const Point ahead{1h + 1s, 1h + 5s};  // by the second reading, the limit is 7 s away
     EXPECT_FALSE(lease.renewal_ttl(ahead, without_drift()));
 }
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// What a lease keeps in memory while it lasts: the votes, and nothing else of its requests.
+// Tests that a lease keeps only the votes in memory, and nothing else from its requests.
 #include <gtest/gtest.h>
 
 #include <algorithm>

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Waiters for one resource in one process, over nodes in memory.
+// Tests waiters for one resource in one process, on in-memory nodes.
 #include <gtest/gtest.h>
 
 #include "unit/hand_driven.hpp"
@@ -7,7 +7,7 @@
 namespace redlock::test {
 namespace {
 
-// Delays that are long compared with everything else here.
+// Uses retry delays that are long compared with everything else here.
 Options patient_options() {
     Options options = plain_options();
     options.retry = {.base = 10s, .cap = 10s, .multiplier = 1.0};

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// A node in memory: it executes the library's requests as a master would, at a time that the caller gives.
+// An in-memory node. It executes the library's requests as a master would, at a time that the caller
+// supplies.
 #pragma once
 
 #include <algorithm>
@@ -24,7 +25,7 @@ namespace redlock::test {
 // {"SET", "name", "token", "NX", "PX", "10000"}
 using Request = std::vector<std::string>;
 
-// A reply of a node that has not arrived yet.
+// A node's reply that has not arrived yet.
 struct ScriptedReply {
     using Kind = detail::Reply::Kind;
     Kind kind = Kind::nil;
@@ -46,29 +47,29 @@ struct ScriptedReply {
 // Splits one whole RESP request into its arguments.
 [[nodiscard]] Request words_of(std::string_view bytes);
 
-// The kind of a request: "acquire", "adopt", "commit", "extend", "put_back", "release", "enlist", "delist",
-// or its first argument.
+// Returns the kind of a request: "acquire", "adopt", "commit", "extend", "put_back", "release", "enlist",
+// "delist", or else its first argument.
 [[nodiscard]] std::string kind_of(const Request& request);
 
-// The token that a request of ours carries.
+// Returns the token in one of our requests.
 [[nodiscard]] std::string token_of(const Request& request);
 
-// Keys with expiry, and the scripts as their comments in scripts.hpp describe them.
+// Implements expiring keys, and the scripts as the comments in scripts.hpp describe them.
 class MemoryNode {
    public:
     using Time = std::chrono::nanoseconds;
 
-    std::int64_t time_us = 1'700'000'000'000'000;  // the reply of TIME at time 0
+    std::int64_t time_us = 1'700'000'000'000'000;  // what TIME returns at time 0
 
     [[nodiscard]] std::optional<std::string> get(const std::string& key, Time now) const;
     [[nodiscard]] Time time_to_live(const std::string& key, Time now) const;
-    // The reply of PTTL.
+    // Returns what PTTL would.
     [[nodiscard]] std::int64_t pttl(const std::string& key, Time now) const;
     void set(const std::string& key, const std::string& value, std::chrono::milliseconds ttl, Time now);
-    // Removes its ttl.
+    // Removes the key's ttl.
     void persist(const std::string& key) { keys_.at(key).expires = Time::max(); }
     void erase(const std::string& key) { keys_.erase(key); }
-    // Like a restart without persistence.
+    // Acts like a restart without persistence.
     void forget_all();
     void flush_scripts() { scripts_.clear(); }
     [[nodiscard]] std::vector<std::string> lock_keys(Time now) const;
@@ -83,10 +84,10 @@ class MemoryNode {
     struct Call {
         std::span<const std::string> keys;
         std::span<const std::string> args;
-        std::size_t count = 0;  // of resources; with fencing their counters follow
+        std::size_t count = 0;  // the number of resources; with fencing, their counters follow
         bool is_fenced = false;
-        bool is_exact = false;  // of an extension: it may shorten
-        bool is_above = false;  // of a commit: the counters must be below
+        bool is_exact = false;  // the extension may shorten the ttl
+        bool is_above = false;  // the commit must exceed the counters
     };
 
     ScriptedReply plain_set(const Request& request, Time now);
@@ -99,7 +100,8 @@ class MemoryNode {
 
     ScriptedReply adopt(const Call& call, Time now);
 
-    // The counters' next values; the counters' ttl comes before the proposals. False: one is no counter.
+    // Computes the counters' next values. Their ttl precedes the proposals in the arguments. Returns false if
+    // one of the keys is not a counter.
     bool count_on(const Call& call, std::size_t ttl, std::vector<std::int64_t>& values, Time now);
 
     ScriptedReply commit(const Call& call, Time now);
@@ -108,9 +110,9 @@ class MemoryNode {
 
     ScriptedReply release(const Call& call, Time now);
 
-    // Nothing: it is not in our form.
+    // Returns nullopt if the value is not in our format.
     [[nodiscard]] std::optional<std::int64_t> counter(const Call& call, std::size_t i, Time now) const;
-    // A key without a ttl gets none.
+    // If the key exists without a ttl, it stays without one.
     void set_counter(const Call& call, std::size_t i, const std::string& value, const std::string& ttl,
                      Time now);
     static ScriptedReply foreign();
@@ -119,7 +121,7 @@ class MemoryNode {
 
     std::map<std::string, Entry> keys_;
     std::map<std::string, std::set<std::pair<std::int64_t, std::string>>> queues_;
-    // As after the log-in of a client that loads them.
+    // All scripts start out loaded, as after a login that loads them.
     std::set<std::string> scripts_{"acquire",  "adopt",   "commit", "extend",
                                    "put_back", "release", "enlist", "delist"};
 };

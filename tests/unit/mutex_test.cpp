@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Mutex: what it refuses, when it gives up, and how it reports that.
+// Tests Mutex: what it rejects, when it gives up, and how it reports that.
 #include "redlock/mutex.hpp"
 
 #include <gtest/gtest.h>
@@ -134,7 +134,7 @@ TEST(Mutex, throws_where_it_can_never_be_had_any_more) {
     EXPECT_EQ(code_of([&] { mutex.lock(); }), errc::invalid_argument);
 }
 
-/// Runs at a third of the speed of the world's clock; for one test at a time.
+/// Runs at a third of the speed of the world's clock. Only one test may use it at a time.
 struct SlowClock {
     using duration = std::chrono::nanoseconds;
     using rep = duration::rep;
@@ -154,7 +154,7 @@ TEST(Mutex, does_not_give_up_before_the_time_is_over_on_the_callers_clock) {
     const auto when = SlowClock::now() + 100ms;
     EXPECT_FALSE(mutex.try_lock_until(when));
     EXPECT_GE(SlowClock::now(), when);
-    // The length is no whole number of milliseconds; the wait itself takes no time here.
+    // These durations are not whole milliseconds. The wait itself takes no time here.
     for (const auto part : {1us, 300us, 999us, 1001us}) {
         const auto end = SteadyClock::now() + part;
         EXPECT_FALSE(mutex.try_lock_until(end));
@@ -186,7 +186,7 @@ TEST(Mutex, nor_where_a_thread_of_this_process_holds_it) {
     }}.join();
 }
 
-/// Has one nanosecond left whenever it is read for the first time, and none from then on.
+/// Has one nanosecond left on the first reading, and none afterwards.
 struct LastMomentClock {
     using duration = std::chrono::nanoseconds;
     using rep = duration::rep;
@@ -197,7 +197,7 @@ struct LastMomentClock {
     static time_point now() { return time_point{duration{std::exchange(was_read, true) ? 1 : 0}}; }
 };
 
-// The time may be over just before it asks the nodes: they know no more than this process.
+// The time may run out just before the mutex would ask the nodes, which know no more than this process does.
 TEST(Mutex, held_here_costs_no_message_whenever_the_time_ends) {
     World world{3};
     world.all_move_time = true;
@@ -215,7 +215,7 @@ TEST(Mutex, held_here_costs_no_message_whenever_the_time_ends) {
     EXPECT_EQ(attempts_in(world), 1U);
 }
 
-// Options with which it would try in vain for an hour.
+// These options would otherwise make the mutex retry in vain for an hour.
 TEST(Mutex, gives_up_before_the_time_is_over_where_the_user_has_said_so) {
     Options options = plain_options();
     options.retry.max_attempts = 2;
@@ -265,7 +265,7 @@ TEST(Mutex, says_why_the_last_try_failed_until_one_succeeds) {
     mutex.unlock();
 }
 
-// Further away than nanoseconds can express.
+// These time points are too far away to express in nanoseconds.
 TEST(Mutex, points_in_time_of_coarse_clocks_overflow_nowhere) {
     World world{3};
     auto locks = connected_to(world);

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Which nodes vote and what they report, rules R23 to R26, over nodes in memory.
+// Tests which nodes vote and what they report (R23 to R26), on in-memory nodes.
 #include <gtest/gtest.h>
 
 #include <string>
@@ -12,7 +12,7 @@
 namespace redlock::test {
 namespace {
 
-// A lock that some nodes did not grant says which and why.
+// Returns a node's report from a new lock. A lock says which nodes did not grant it, and why.
 NodeReport report_of(ScriptedRedlock& locks, World& world, std::size_t node) {
     const auto lock = locks.try_lock("some other resource", 10s);
     if (!lock) return lock.error().nodes().at(node);
@@ -52,7 +52,7 @@ TEST(Scripts, R23_are_healed_after_a_restart_too) {
     World world{3};
     auto locks = connected_to(world, Options{});
     for (std::size_t i = 0; i < 3; ++i) world.restart_empty(i);
-    const auto first = locks.try_lock("name", 10s);  // may be the call that finds out
+    const auto first = locks.try_lock("name", 10s);  // this call may be the one that finds out
     const auto lock = locks.try_lock("other", 10s);
     ASSERT_TRUE(lock) << lock.error().message();
 }
@@ -74,7 +74,8 @@ TEST(Scripts, R23_an_attempt_that_was_given_up_is_not_healed) {
     auto locks = connected_to(world, Options{});
     world[0]->says = [](const Request& request) -> std::optional<ScriptedReply> {
         if (request[0] != "EVALSHA" || kind_of(request) != "acquire") return std::nullopt;
-        return ScriptedReply::error("NOSCRIPT No matching script.");  // it knows the release, though
+        // the node still knows the release script
+        return ScriptedReply::error("NOSCRIPT No matching script.");
     };
     world[0]->round_trip = 20ms;
     world.put(1, "name", "another");
@@ -87,7 +88,8 @@ TEST(Scripts, R23_an_attempt_that_was_given_up_is_not_healed) {
     EXPECT_FALSE(world.get(0, "name"));
 }
 
-// It would run after later requests, such as a shorter extension. The next request finds the script loaded.
+// A resent extension would run after later requests, such as a shorter extension. The next request finds the
+// script loaded.
 TEST(Scripts, R23_an_extension_that_was_decided_without_the_node_is_not_healed) {
     World world{3};
     auto locks = connected_to(world, Options{});
@@ -119,7 +121,7 @@ TEST(Quorum, R24_two_uris_of_one_server_are_one_vote) {
     EXPECT_FALSE(got(locks.try_lock("name", 10s))) << "one server of three is no quorum";
 }
 
-// A defect of other libraries: quorum counted over connected nodes.
+// A bug in other libraries: they compute the quorum from the connected nodes only.
 TEST(Quorum, R24_is_counted_over_the_configured_nodes) {
     World world{5};
     auto locks = connected_to(world);
@@ -130,7 +132,7 @@ TEST(Quorum, R24_is_counted_over_the_configured_nodes) {
     EXPECT_EQ(lock.error().nodes().size(), 5U);
 }
 
-// Both connections lead to one server, so its grant would count twice: two of three with one server left.
+// Both connections lead to one server. If its grant counted twice, that server alone would be two of three.
 TEST(Quorum, R24_two_uris_of_one_server_are_one_vote_in_extensions_too) {
     World world{3};
     world[1]->info.run_id = world[0]->info.run_id;
@@ -138,7 +140,7 @@ TEST(Quorum, R24_two_uris_of_one_server_are_one_vote_in_extensions_too) {
     auto lock = locks.try_lock("name", 10s);
     ASSERT_TRUE(lock) << lock.error().message();
     world.let_arrive();
-    world.put(1, "name", lock->token().str());  // the same server: the same key
+    world.put(1, "name", lock->token().str());  // same server, so same key
     world.hang(2);
     EXPECT_FALSE(lock->extend(20s));
 }
@@ -201,7 +203,7 @@ TEST(Quarantine, R25_it_still_takes_releases_and_extensions) {
     ASSERT_TRUE(lock);
     world.let_arrive();
     world.cut(0);
-    world[0]->info.run_id = "another";  // with its keys: it has an append-only file
+    world[0]->info.run_id = "another";  // it keeps its keys in an append-only file
     static_cast<void>(locks.try_lock("finds out", 10s));
     world.clock.advance(1s);
     ASSERT_EQ(report_of(locks, world, 0).vote, Vote::quarantined);
@@ -242,7 +244,7 @@ TEST(Quarantine, R25_off_by_default) {
     EXPECT_TRUE(locks.try_lock("name", 10s));
 }
 
-// No call is left to read what the third node answers.
+// The calls end immediately, so none of them waits to read the third node's answer.
 TEST(Quarantine, R19_calls_that_it_ends_at_once_read_the_answers_of_others) {
     Options options = plain_options();
     options.restart_quarantine = 1h;
@@ -258,7 +260,7 @@ TEST(Quarantine, R19_calls_that_it_ends_at_once_read_the_answers_of_others) {
     }
 }
 
-// A server reports its uptime in truncated seconds, which may be up to one second too many.
+// A server computes its uptime from truncated seconds, so the value may be up to one second too high.
 TEST(Quarantine, R25_an_uptime_counts_a_second_less) {
     Options options = plain_options();
     options.restart_quarantine = 3s;
@@ -272,7 +274,8 @@ TEST(Quarantine, R25_an_uptime_counts_a_second_less) {
     EXPECT_TRUE(locks.try_lock("name", 1s));
 }
 
-// Else two would hold it: this client's clock is slewed to run fast, and the holder's is not.
+// Otherwise two clients could hold the lock: this client's clock is slewed to run fast, and the holder's is
+// not.
 TEST(Quarantine, R25_is_over_when_it_is_by_both_clocks) {
     struct Readings {
         LeaseClock::time_point point;
@@ -286,7 +289,7 @@ TEST(Quarantine, R25_is_over_when_it_is_by_both_clocks) {
     EXPECT_FALSE(eligibility.quarantine(Readings{{110s, 60s}}));
 }
 
-// The clock of a server was set back since it started, or far forward.
+// The server's clock was set back, or far forward, after the server started.
 TEST(Quarantine, R25_is_never_longer_than_itself_whatever_a_server_says_of_its_uptime) {
     constexpr std::chrono::seconds wild[] = {-7200s, std::chrono::seconds::min()};
     for (const std::chrono::seconds uptime : wild) {
@@ -307,7 +310,7 @@ TEST(Quarantine, R25_is_never_longer_than_itself_whatever_a_server_says_of_its_u
     EXPECT_EQ(report_of(locks, world, 0).vote, Vote::granted);
 }
 
-// Only the process counts: a clock that is set between two connections does not mean a restart.
+// Only the process matters. A clock change between two connections does not indicate a restart.
 TEST(Quarantine, R25_a_connection_to_the_same_process_makes_it_neither_shorter_nor_longer) {
     for (const std::chrono::seconds uptime : {std::chrono::seconds{365 * 24h}, -3600s}) {
         Options options = plain_options();
@@ -337,7 +340,7 @@ TEST(Role, R25_a_node_that_is_not_a_master_does_not_vote) {
     EXPECT_TRUE(world.handed_to(0, "acquire").empty());
 }
 
-// A node is a replica when it is first connected to, and a master later.
+// A node is a replica at the first connect and becomes a master later.
 TEST(Role, R29_a_replica_is_asked_again_and_votes_soon_after_it_was_promoted) {
     World world{3};
     world[0]->info.is_master = false;
@@ -388,7 +391,7 @@ TEST(Role, R29_other_errors_end_no_connection) {
     }
 }
 
-// Requests sent after the one with that answer are undecided, and their releases are pending.
+// Requests sent after the one that got the READONLY reply are undecided, so their releases are pending.
 TEST(Role, R29_what_was_under_way_when_a_reply_contradicted_is_undone_by_the_next_connection) {
     World world{3};
     auto locks = connected_to(world);
@@ -441,7 +444,7 @@ TEST(Rights, a_node_that_runs_scripts_by_their_text_alone_gets_the_text) {
     EXPECT_GE(count_of(world.handed(), "EVAL"), 9U);
 }
 
-// A login that could not ask about scripts says nothing of them, and rights change.
+// A login that could not check the scripts reveals nothing about them, and permissions can change.
 TEST(Rights, R29_a_node_that_turns_out_to_run_scripts_by_their_text_alone_gets_the_text) {
     for (const char* error : {"NOPERM this user has no permissions to run the 'evalsha' command",
                               "ERR unknown command 'EVALSHA', with args beginning with: '1'"}) {
@@ -486,7 +489,7 @@ TEST(Quorum, R24_a_server_that_moves_counts_where_it_is_up) {
     EXPECT_EQ(report_of(locks, world, 1).vote, Vote::granted);
 }
 
-// The name of node 0 led to another's server when it was connected. Both work, so neither connection ends.
+// Node 0's name resolved to another node's server at connect time. Both connections work, so neither closes.
 TEST(Quorum, R24_a_name_that_was_wrong_once_is_not_wrong_for_ever) {
     World world{3};
     const std::string own = std::exchange(world[0]->info.run_id, world[1]->info.run_id);
@@ -501,12 +504,12 @@ TEST(Quorum, R24_a_name_that_was_wrong_once_is_not_wrong_for_ever) {
     EXPECT_EQ(report_of(locks, world, 1).vote, Vote::granted);
 }
 
-// The name of a node that granted leads to another's server when the token is committed: that has a vote
-// already, and would be the only one that knows of the token.
+// By the time of the commit, the name of a node that granted resolves to another node's server. That server
+// already has a vote, and would be the only one that knows the fencing token.
 TEST(Quorum, R24_a_server_that_voted_on_the_acquire_has_one_vote_on_its_commit) {
     World world{3};
     HandDriven client{world, Options{}};
-    client.pass(11s);  // so that the connection of node 0 is old, and gives way
+    client.pass(11s);  // so that node 0's connection is old enough to yield
     const auto counter = detail::fence_key("name");
     const std::int64_t ahead = world.clock.wall_us() + 1'000'000'000;
     world.put(0, counter, std::to_string(ahead + 100), 1h);
@@ -538,7 +541,7 @@ TEST(Quorum, R24_of_three_nodes_with_one_server_one_stays_up) {
     EXPECT_EQ(int{world[0]->is_connected} + world[1]->is_connected + world[2]->is_connected, 1);
 }
 
-// The node later in the list may connect first, and the votes on its requests count then.
+// The later node in the list may connect first, and then the votes on its requests count.
 TEST(Quorum, R24_the_first_lock_does_not_fail_over_which_of_two_uris_is_connected_first) {
     World world{3};
     world[0]->connect_time = 100us;
@@ -553,7 +556,8 @@ TEST(Quorum, R24_the_first_lock_does_not_fail_over_which_of_two_uris_is_connecte
     }
 }
 
-// A name leads to another node's server for a while: the pending releases stay for the node's own server.
+// A name resolves to another node's server for a while. The pending releases are kept for the node's own
+// server.
 TEST(Quorum, R24_what_is_pending_for_a_node_does_not_go_to_the_server_that_stands_in_for_it) {
     World world{3};
     HandDriven client{world};
@@ -574,7 +578,7 @@ TEST(Quorum, R24_what_is_pending_for_a_node_does_not_go_to_the_server_that_stand
     EXPECT_FALSE(world.get(1, "name"));
 }
 
-// Within one round: node 0 granted and went down; its server must not grant again as node 1.
+// Node 0 grants and goes down. Its server must not grant again as node 1 in the same round.
 TEST(Quorum, R24_a_server_that_moves_during_a_round_has_one_vote_in_it) {
     World world{3};
     HandDriven client{world};
@@ -618,7 +622,7 @@ TEST(Errors, R26_every_error_is_a_refusal_with_the_nodes_own_text) {
     }
 }
 
-// A defect of other libraries: 'unable to achieve quorum' and nothing else.
+// A bug in other libraries: the error says 'unable to achieve quorum' and nothing else.
 TEST(Errors, R26_the_message_says_what_each_node_said) {
     World world{3};
     auto locks = connected_to(world);
@@ -649,7 +653,7 @@ TEST(Errors, a_holder_is_told_from_nodes_that_do_not_answer) {
 
 TEST(Errors, what_a_holder_has_left_is_none_where_no_node_says_it) {
     World world{3};
-    auto locks = connected_to(world);  // the plain SET, whose denial is nil
+    auto locks = connected_to(world);  // uses the plain SET, which denies with nil
     for (std::size_t i = 0; i < 3; ++i) world.put(i, "name", "another", 7s);
     const auto lock = locks.lock("name", {.wait = 100ms});
     ASSERT_FALSE(lock);
@@ -663,7 +667,7 @@ TEST(Errors, what_a_holder_has_left_is_none_where_no_node_says_it) {
     EXPECT_FALSE(unreachable.error().holder_remaining());
 }
 
-// Such a key never expires, which is not the same as 0 ms.
+// A key without a ttl never expires, which is not the same as having 0 ms left.
 TEST(Errors, a_key_without_a_ttl_has_no_time_left_and_its_node_says_so) {
     World world{3};
     auto locks = connected_to(world, Options{});

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// What an observer is told, and in which order, over nodes in memory.
+// Tests which events an observer receives, and in what order, on in-memory nodes.
 #include "redlock/observer.hpp"
 
 #include <gtest/gtest.h>
@@ -27,7 +27,7 @@ struct Observed {
         options.observer = seen;
         locks.emplace(connect_to(world, options));
     }
-    // All that is told, when the Redlock is gone. The nodes' coming up is left out.
+    // Destroys the Redlock and returns all reported events, except for nodes coming up.
     [[nodiscard]] Lines end() {
         locks.reset();
         Lines lines = seen->lines();
@@ -81,7 +81,7 @@ TEST(Observer, is_told_why_a_call_got_no_lock) {
     EXPECT_EQ(lines[lines.size() - 2], "not_acquired contended a 0/0");
 }
 
-// The votes that came after the decision are told one by one, so that each node's latency is known.
+// Votes that arrive after the decision are reported one by one, so that every node's latency is known.
 TEST(Observer, late_votes_are_told) {
     Observed one;
     one.world[2]->round_trip = 5ms;
@@ -120,7 +120,7 @@ TEST(Observer, what_an_extension_finds_expired_is_lost_from_then_on) {
         ASSERT_TRUE(lock);
         one.world.clock.advance(2s);
         EXPECT_EQ(lock->extend(1s).error(), errc::lost);
-        EXPECT_TRUE(got(one.locks->try_lock("b", 10s)));  // and is told before what comes later
+        EXPECT_TRUE(got(one.locks->try_lock("b", 10s)));  // the loss is reported before this
         EXPECT_EQ(lock->extend(1s).error(), errc::lost);
         EXPECT_EQ(lock->unlock().error(), errc::lost);
     }
@@ -143,7 +143,7 @@ TEST(Observer, what_the_nodes_took_away_is_told_once) {
                                 "lost revoked a 0/0", "closed 0 0"}));
 }
 
-// Another may have had it meanwhile: that is no release.
+// Another client may have held the lock meanwhile, so this does not count as a release.
 TEST(Observer, what_an_unlock_finds_gone_is_a_loss) {
     Observed one;
     {
@@ -265,7 +265,7 @@ TEST(NodeStatuses, say_how_each_node_is_now) {
     world.hang(2);
     world[4]->info.is_master = false;
     world.cut(4);
-    static_cast<void>(locks.nodes());  // learns that connections have ended
+    static_cast<void>(locks.nodes());  // detects the closed connections
     world.clock.advance(1s);
     const auto nodes = locks.nodes();
     ASSERT_EQ(nodes.size(), 5U);

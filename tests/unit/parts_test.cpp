@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// SHA-1, tokens, the clock of leases, and the heap of timers.
+// Tests SHA-1, tokens, the lease clock and the timer heap.
 #include <gtest/gtest.h>
 
 #include <algorithm>
@@ -38,7 +38,8 @@ TEST(Sha1, known_vectors) {
     EXPECT_EQ(sha1(std::string(1'000'000, 'a')), "34aa973cd4c4daa4f61eeb2bdbad27316534016f");
 }
 
-// Lengths around the block size and around the space for the bit count. Reference: sha1sum.
+// Uses lengths around the block size and around the space for the bit count. The expected values are from
+// sha1sum.
 TEST(Sha1, lengths_around_the_padding) {
     EXPECT_EQ(sha1(std::string(55, 'a')), "c1c8bbdc22796e28c0e15163d20899b65621d65a");
     EXPECT_EQ(sha1(std::string(56, 'a')), "c2db330f6083854c99d4b5bfb6e8f29f201be699");
@@ -81,7 +82,7 @@ TEST(Token, parse_refuses_what_can_not_be_one) {
 
 using Point = LeaseClock::time_point;
 
-// R27: BOOTTIME counts suspend and is slewed, MONOTONIC_RAW is the other way round.
+// R27: BOOTTIME counts suspended time and is slewed. MONOTONIC_RAW does neither.
 TEST(LeaseClock, R27_the_time_between_two_points_is_the_larger_of_the_two_differences) {
     const Point start{100s, 50s};
     EXPECT_EQ((Point{110s, 60s} - start), 10s);
@@ -123,7 +124,7 @@ struct Entry : detail::TimerEntry<int> {
     using TimerEntry::TimerEntry;
 };
 
-// Adds, changes and removes at random, against a sorted container.
+// Adds, changes and removes timers at random, and compares the heap with a sorted container.
 TEST(Timers, gives_the_earliest_whatever_was_added_changed_and_removed) {
     std::mt19937 random{20240607};
     detail::Timers<Entry> timers;
@@ -145,7 +146,7 @@ TEST(Timers, gives_the_earliest_whatever_was_added_changed_and_removed) {
             forget(*in[at]);
             timers.remove(*in[at]);
             EXPECT_EQ(in[at]->timer_places[0], 0U);
-            timers.remove(*in[at]);  // does nothing where the timer is not in the heap
+            timers.remove(*in[at]);  // does nothing if the timer is not in the heap
             in[at] = in.back();
             in.pop_back();
         } else {
@@ -173,7 +174,8 @@ struct SlewedEntry : detail::TimerEntry<Point> {
     using TimerEntry::TimerEntry;
 };
 
-// Once lost() came 500 ms late: a timer due by one clock was behind one that comes first by the other clock.
+// A timer that is due by one clock must not wait behind a timer that comes first by the other clock. That can
+// make lost() 500 ms late.
 TEST(Timers, R15_gives_what_is_due_by_whichever_clock) {
     std::mt19937 random{20261127};
     detail::Timers<SlewedEntry> timers;

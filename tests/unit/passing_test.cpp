@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// R38: who unlocks passes the lock on to the next waiter of its process, without a message, as well as an
-// unlock and a lock would.
+// R38: an unlock passes the lock on to the next waiter in the process without sending a message. The
+// guarantees are the same as for an unlock followed by a lock.
 #include <gtest/gtest.h>
 
 #include <cstdint>
@@ -33,7 +33,7 @@ LeasePtr got(const Waiting& waiting) {
 
 class Passing : public testing::Test {
    protected:
-    // A lease with numbers for some who wait: those who waited before have used up theirs.
+    // Gets a lease with spare fencing tokens for several waiters, by letting earlier waiters use up theirs.
     void SetUp() override {
         held = client.lock("name", patient());
         for (int i = 0; i < 4; ++i) take_turn();
@@ -42,7 +42,7 @@ class Passing : public testing::Test {
         world.forget_handed();
     }
 
-    // Returns when it is in the queue.
+    // Returns once the waiter is in the queue.
     [[nodiscard]] Waiting start_waiting(LockOptions how = patient()) {
         auto waiting = client.start_lock("name", std::move(how));
         client.pass(1ms);
@@ -54,7 +54,8 @@ class Passing : public testing::Test {
         client.pass(5ms);
         held = got(next);
     }
-    // Whether the lock is passed on, and not released and asked for, to one who asks for it so.
+    // Returns true if a waiter with these options gets the lock passed on, without a release and a new
+    // acquire.
     [[nodiscard]] bool passes_on_to(const LockOptions& how) {
         const auto next = start_waiting(how);
         world.forget_handed();
@@ -126,7 +127,7 @@ TEST_F(Passing, R38_ends_with_the_numbers_that_were_taken) {
     EXPECT_GT(held->fencing_token(0), largest);
 }
 
-// An extension may still run on some node. It must not change what the next one has.
+// An extension may still run on some node, and it must not change the next holder's lease.
 TEST_F(Passing, R38_not_while_an_extension_is_under_way) {
     for (std::size_t i = 0; i < 3; ++i) world[i]->round_trip = 20ms;
     const auto extension = client.start_extend(held, 10s);
@@ -155,7 +156,7 @@ TEST_F(Passing, R38_not_what_is_over) {
     EXPECT_FALSE(lease->token == held->token);
 }
 
-// The one who adopts it has the last of the numbers, and nobody here has one of them any more.
+// The adopter gets the last of the fencing tokens, so no waiter in this process may use any of them.
 TEST_F(Passing, R38_not_what_was_handed_to_another_process) {
     const auto next = start_waiting();
     const auto detached = client.start_detach(held);
@@ -181,7 +182,8 @@ TEST_F(Passing, R38_not_to_who_has_given_up) {
     EXPECT_TRUE(world.handed("release").empty());
 }
 
-// It began to wait when another process had the lock, and knows of no lease that it could outwait.
+// The waiter started while another process held the lock, so it knows of no lease whose end it could wait
+// for.
 TEST(PassedOver, R38_who_is_next_asks_the_nodes_when_the_lease_ends_that_was_passed_on) {
     World world{3};
     HandDriven client{world};
@@ -192,13 +194,13 @@ TEST(PassedOver, R38_who_is_next_asks_the_nodes_when_the_lease_ends_that_was_pas
     while (!first->is_done) client.pass(1ms);
     const auto unlock = client.start_unlock(got(first));
     client.pass(1ms);
-    const LeasePtr passed = got(second);  // which nobody releases
+    const LeasePtr passed = got(second);  // never released
     ASSERT_TRUE(passed);
     client.pass(15s);
     EXPECT_TRUE(got(third));
 }
 
-// As a coroutine whose event loop does not run.
+// This happens to a coroutine whose event loop is not running.
 TEST_F(Passing, R38_not_to_who_has_yet_to_notice_that_its_wait_is_over) {
     const auto brief = start_waiting({.ttl = 10s, .wait = 20ms});
     const auto next = start_waiting();
@@ -212,7 +214,7 @@ TEST_F(Passing, R38_not_to_who_has_yet_to_notice_that_its_wait_is_over) {
     EXPECT_EQ(brief->task.take().error(), errc::contended);
 }
 
-// It is free on the nodes then, though its holder has not given it up.
+// The lock is then free on the nodes, even though its holder has not released it.
 TEST_F(Passing, a_lease_that_is_lost_before_its_time_is_not_waited_for) {
     const auto next = start_waiting();
     for (std::size_t i = 0; i < 3; ++i) world.erase(i, "name");
@@ -271,7 +273,7 @@ TEST(PassLimit, R38_where_others_wait_each_here_has_sixteen_turns) {
     EXPECT_TRUE(queue.may_pass_on(1ms, Options{}));
 }
 
-// Those of other processes come first then, whether or not it is known that there are any.
+// After pass_limit, waiters in other processes go first, even if none are known to exist.
 TEST(PassLimit, R38_ends_the_passing_that_long_after_the_nodes_were_asked) {
     for (const auto limit : {0ms, 40ms}) {
         World world{3};
@@ -302,8 +304,8 @@ TEST(PassLimit, R38_ends_the_passing_that_long_after_the_nodes_were_asked) {
     }
 }
 
-// Calls that always wait for each other hold the lock for 10 ms each. Returns the share of time in which it
-// is free.
+// Runs calls that always wait for each other and hold the lock for 10 ms each. Returns the share of time
+// during which the lock is free.
 double free_share(const Options& options) {
     World world{3};
     HandDriven client{world, options};

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Quorum, tally, drift and validity.
+// Tests the quorum, the tally, drift and validity.
 #include <gtest/gtest.h>
 
 #include <vector>

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Releasing, rules R16 to R18, and what the states of a Lock allow, over nodes in memory.
+// Tests releasing (R16 to R18) and what each state of a Lock allows, on in-memory nodes.
 #include <gtest/gtest.h>
 
 #include <memory>
@@ -41,7 +41,7 @@ TEST(Release, R16_what_another_holds_meanwhile_is_not_touched) {
     EXPECT_EQ(world.count_holding("name"), 3U);
 }
 
-// A defect of other libraries: unlock stops at the first dead node and leaves keys on the rest.
+// A bug in other libraries: unlock stops at the first dead node and leaves keys on the rest.
 TEST(Release, R16_a_dead_node_keeps_no_other_from_being_released) {
     World world{5};
     auto locks = connected_to(world);
@@ -87,7 +87,7 @@ TEST(Release, R17_an_expired_lock_is_released_and_called_lost) {
     auto locks = connected_to(world);
     auto lock = locks.try_lock("name", 1s);
     ASSERT_TRUE(lock);
-    world.clock.advance(990ms);  // the validity is over, the keys still exist
+    world.clock.advance(990ms);  // the validity is over, but the keys still exist
     world.forget_handed();
     const auto before = world.clock.now();
     const auto unlocked = lock->unlock();
@@ -120,7 +120,7 @@ TEST(Release, R17_unlocking_twice_is_a_status_and_sends_nothing) {
     EXPECT_TRUE(world.handed().empty());
 }
 
-// A defect of other libraries: destructor throws → terminate.
+// A bug in other libraries: the destructor throws, which terminates the process.
 TEST(Release, R17_the_destructor_sends_the_release_and_waits_for_no_node) {
     World world{3};
     auto locks = connected_to(world);
@@ -229,7 +229,8 @@ TEST(Release, unlocking_does_not_trigger_lost) {
     EXPECT_FALSE(lost.stop_requested());
 }
 
-// A defect of other libraries: loss signalled only after a hung node's timeout, after the lease is over.
+// A bug in other libraries: they signal a loss only after a hung node's timeout, when the lease is already
+// over.
 TEST(Release, R15_lost_is_triggered_when_the_validity_ends_with_no_network_at_all) {
     World world{3};
     auto locks = connected_to(world);

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Renewal and lost(), rules R13 to R15, over nodes in memory and to the millisecond.
+// Tests renewal and lost() (R13 to R15), on in-memory nodes with exact timing.
 #include <gtest/gtest.h>
 
 #include "unit/hand_driven.hpp"
@@ -7,7 +7,7 @@
 namespace redlock::test {
 namespace {
 
-// Holds a lease of 300 ms that is renewed for one second in all.
+// Acquires a 300 ms lease that is renewed for one second in total.
 HandDriven::LeasePtr renewed_lease(HandDriven& client) {
     const auto lease = client.lock("name", {.ttl = 300ms});
     if (lease) lease->renewal = {300ms, lease->acquired_at + 1s};
@@ -32,7 +32,7 @@ TEST(Renewer, R14_a_lease_is_renewed_up_to_its_limit_and_no_further) {
     EXPECT_TRUE(world.handed("extend").empty());
 }
 
-// A defect of other libraries: one node down during auto-extend: lock treated as lost.
+// A bug in other libraries: they treat the lock as lost if one node is down during renewal.
 TEST(Renewer, R14_a_lease_is_renewed_though_a_minority_is_down) {
     World world{3};
     HandDriven client{world};
@@ -43,7 +43,7 @@ TEST(Renewer, R14_a_lease_is_renewed_though_a_minority_is_down) {
     EXPECT_GT(lease->remaining(world.clock.now()), 0ns);
 }
 
-// A defect of other libraries: renewal racing unlock makes an immortal lock.
+// A bug in other libraries: a renewal that races with unlock creates a lock that never expires.
 TEST(Renewer, R13_nothing_is_renewed_after_the_unlock) {
     World world{3};
     HandDriven client{world};
@@ -88,7 +88,7 @@ TEST(Renewer, R15_lost_is_told_when_a_validity_ends_that_was_lowered) {
     EXPECT_TRUE(lost.stop_requested());
 }
 
-// Extended by its holder, beyond what a renewal would give.
+// The holder extends the lease beyond what a renewal would give.
 TEST(Renewer, R14_renewal_goes_on_after_a_longer_extension) {
     World world{3};
     HandDriven client{world};

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// How every kind of reply becomes a vote.
+// Tests how every kind of reply becomes a vote.
 #include <gtest/gtest.h>
 
 #include <string>
@@ -128,7 +128,7 @@ TEST(Vote, only_noscript_means_that_a_script_is_unknown) {
     EXPECT_FALSE(is_unknown_script(nil));
 }
 
-// Redis 7 puts "User NAME" before the command, and a user may be called anything.
+// Redis 7 puts "User NAME" before the command, and a user can have any name.
 TEST(Vote, R23_an_error_forbids_the_command_that_it_names_and_not_what_a_user_is_called) {
     for (const std::string_view refused :
          {"NOPERM this user has no permissions to run the 'evalsha' command or its subcommand",
@@ -159,7 +159,7 @@ TEST(Vote, R23_an_error_forbids_the_command_that_it_names_and_not_what_a_user_is
     }
 }
 
-// R31: a server may repeat everything that it was sent.
+// R31: a server may echo everything that it was sent.
 TEST(Vote, the_text_of_an_error_is_without_what_was_in_the_request) {
     for (const Command& command : all_commands()) {
         std::string echo = "ERR";
@@ -181,7 +181,7 @@ TEST(Vote, numbers_and_flags_of_a_request_are_no_secrets) {
     }
 }
 
-// Tokens of other Redlock clients, which may be adopted, have other forms.
+// Adopted tokens may come from other Redlock clients and have other formats.
 TEST(Vote, a_token_of_digits_is_a_secret_all_the_same) {
     using namespace std::chrono_literals;
     const Claim one{{"name"}, {"{name}:f"}, {}};

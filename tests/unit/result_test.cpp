@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Result, Failure, Error and the category of errc.
+// Tests Result, Failure, Error and errc's error category.
 #include <gtest/gtest.h>
 
 #include <memory>
@@ -32,8 +32,7 @@ TEST(Failure, its_message_is_one_line_with_code_subject_and_every_node) {
     EXPECT_EQ(Failure{errc::lost}.message(), "lost");
 }
 
-// A name comes from a user, and a node's text from the node: neither may forge a log line or control a
-// terminal.
+// Names come from users and error texts come from nodes. Neither may forge a log line or control a terminal.
 TEST(Failure, its_message_is_printable_whatever_was_named_or_said) {
     const Failure failure{errc::contended,
                           std::string{"nul\0cr\r\n\x1b[31m\x7fü", 16},
@@ -44,8 +43,7 @@ TEST(Failure, its_message_is_printable_whatever_was_named_or_said) {
 }
 
 // There are control characters beyond ASCII: C1 controls terminals, U+2028 ends a line, U+202E reverses text.
-// Bytes that are not UTF-8 are shown one by one: in another encoding, 0x9b begins a terminal's escape
-// sequence.
+// Invalid UTF-8 is shown byte by byte, because in other encodings 0x9b starts a terminal escape sequence.
 TEST(Printable, Nothing_but_what_can_be_seen_is_left_as_it_is) {
     using detail::printable;
     const std::string letters = "a~ \\xü€\xF0\x9F\x94\x92\u00A0\u200C\u200D\u2027\u202F\uFFFD\U0010FFFF";

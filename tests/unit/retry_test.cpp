@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Waiting between attempts, rules R8 and R9, over nodes in memory.
+// Tests the delays between attempts (R8, R9) on in-memory nodes.
 #include <gtest/gtest.h>
 
 #include <optional>
@@ -18,14 +18,14 @@ void occupy(World& world, const std::string& name, std::chrono::milliseconds ttl
     for (std::size_t i = 0; i < world.size(); ++i) world.put(i, name, "another", ttl);
 }
 
-// When each attempt began.
+// Returns the start time of each attempt.
 std::vector<Nanoseconds> starts_of(const World& world) {
     std::vector<Nanoseconds> starts;
     for (const Handed& set : world.handed_to(0, "acquire")) starts.push_back(set.at.time_since_epoch());
     return starts;
 }
 
-// A defect of other libraries: sleeps before the first attempt.
+// A bug in other libraries: they sleep before the first attempt.
 TEST(Retry, R8_no_delay_comes_before_the_first_attempt) {
     World world{3};
     auto locks = connected_to(world);
@@ -44,7 +44,7 @@ TEST(Retry, R8_without_wait_there_is_one_attempt) {
     EXPECT_EQ(starts_of(world).size(), 1U);
 }
 
-// A defect of other libraries: retry delay option ignored.
+// A bug in other libraries: they ignore the retry delay option.
 TEST(Retry, R8_the_bound_of_the_delay_grows_from_base_to_cap) {
     Options options = plain_options();
     options.retry = {.base = 20ms, .cap = 100ms, .multiplier = 2.0};
@@ -59,11 +59,11 @@ TEST(Retry, R8_the_bound_of_the_delay_grows_from_base_to_cap) {
     for (std::size_t i = 0; i < std::size(bounds); ++i) {
         const Nanoseconds pause = starts[i + 1] - starts[i];
         EXPECT_GE(pause, bounds[i] - 1us) << i;
-        EXPECT_LE(pause, bounds[i] + 1ms) << i;  // the round is added
+        EXPECT_LE(pause, bounds[i] + 1ms) << i;  // plus the time of the round
     }
 }
 
-// A defect of other libraries: unseeded rand() for jitter.
+// A bug in other libraries: the jitter comes from an unseeded rand().
 TEST(Retry, R8_the_delay_is_drawn_from_zero_to_its_bound) {
     Options options = plain_options();
     options.retry = {.base = 100ms, .cap = 100ms, .multiplier = 1.0};
@@ -125,7 +125,7 @@ TEST(Retry, R8_it_stops_after_max_attempts) {
     EXPECT_NE(lock.error().message().find("after 3 attempts"), std::string::npos) << lock.error().message();
 }
 
-// Fails under UBSan where the longest and the shortest durations are used unchecked.
+// Fails under UBSan if the longest and shortest durations are used unchecked.
 TEST(Retry, a_callable_may_return_any_duration) {
     using std::chrono::milliseconds;
     for (const milliseconds delay : {milliseconds::max(), milliseconds::min(), milliseconds{-1}}) {
@@ -161,7 +161,7 @@ TEST(Retry, R8_a_stop_ends_the_wait_between_attempts_at_once) {
     auto locks = connected_to(world, options);
     occupy(world, "name");
     std::stop_source source;
-    // The nodes' answer to the release is the first thing to come during the delay.
+    // The first event during the delay is the nodes' answer to the release.
     world.before_telling = [&] { world.before_telling = [&] { source.request_stop(); }; };
     const auto before = world.clock.now();
     const auto lock = locks.lock("name", {.ttl = 10s, .wait = forever, .stop = source.get_token()});
@@ -219,7 +219,7 @@ TEST(Retry, R9_nothing_is_sent_again_after_its_connection_was_lost) {
     EXPECT_EQ(lock->nodes()[1].vote, Vote::unreachable);
 }
 
-// A wait is used to its end, and short ones are waits as well.
+// A wait is used in full, even a short one.
 TEST(Retry, R8_what_is_freed_shortly_before_the_end_of_the_wait_is_got) {
     for (const auto wait : {10ms, 50ms, 100ms, 1000ms}) {
         Options options = plain_options();
@@ -233,7 +233,7 @@ TEST(Retry, R8_what_is_freed_shortly_before_the_end_of_the_wait_is_got) {
     }
 }
 
-// The attempt before reported the holder; an attempt that was cut short reports nothing better.
+// The previous attempt reported the holder, and an attempt that was cut short has nothing better to report.
 TEST(Retry, R8_an_attempt_near_the_end_of_the_wait_is_cut_short_by_it) {
     Options options = plain_options();
     options.retry = {.base = 1h, .cap = 1h, .multiplier = 1.0};

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The library over the scripted nodes, compiled once for all tests.
+// Instantiates the library for the scripted nodes once, for all tests.
 #include "unit/scripted_world.hpp"
 
 #include "redlock/custom.hpp"

@@ -24,7 +24,7 @@ World::World(std::size_t count) : nodes_(count), driver_{std::this_thread::get_i
     }
 }
 
-// The last owner of a client may be a thread of the library, and may still be at work when the test is over.
+// A client's last owner may be one of the library's threads, which may still be running when the test ends.
 World::~World() {
     std::unique_lock lock{mutex_};
     all_move_time = true;
@@ -166,7 +166,7 @@ detail::Sent World::send(std::size_t i, std::string_view bytes) {
     const std::lock_guard lock{mutex_};
     Node& node = nodes_.at(i);
     Request request = words_of(bytes);
-    const bool is_about_time = kind_of(request) == "TIME";  // now and then, beside the requests of rounds
+    const bool is_about_time = kind_of(request) == "TIME";  // sent occasionally, outside of rounds
     if (is_about_time) ++node.times_asked;
     if (!is_about_time) handed_.push_back({i, clock.now(), polls_, request});
     if (!node.is_broken) {
@@ -337,7 +337,8 @@ bool ScriptedTransport::poll(detail::TransportEvents& events, std::optional<Nano
 
 void ScriptedTransport::tell(const World::Event& event, detail::TransportEvents& events) {
     const bool is_reply = event.kind == World::Event::Kind::reply;
-    if (is_reply && event.connection != world_[event.node]->connection) return;  // dropped meanwhile
+    // the connection was dropped meanwhile
+    if (is_reply && event.connection != world_[event.node]->connection) return;
     switch (event.kind) {
         case World::Event::Kind::up: {
             const detail::NodeInfo info = world_[event.node]->info;

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// The protocol without sockets: a Transport over nodes in memory, and a clock that moves only when a thread
-// waits, or when the test moves it.
+// Runs the algorithm without sockets: a Transport over in-memory nodes, and a clock that advances only when a
+// thread waits or the test advances it.
 #pragma once
 
 #include <algorithm>
@@ -33,7 +33,7 @@ namespace redlock::test {
 using namespace std::chrono_literals;
 using Nanoseconds = std::chrono::nanoseconds;
 
-// Copies share one time. It begins at one hour, so that points before "now" exist.
+// All copies share one time. It starts at one hour, so that earlier time points exist.
 class ManualClock {
    public:
     using duration = Nanoseconds;
@@ -64,7 +64,7 @@ static_assert(Clock<ManualClock>);
 struct Handed {
     std::size_t node = 0;
     ManualClock::time_point at;
-    std::size_t polls_before = 0;  // how often the driver had waited by then
+    std::size_t polls_before = 0;  // how many times the driver had polled by then
     Request request;
     [[nodiscard]] std::string kind() const { return kind_of(request); }
     [[nodiscard]] std::string token() const { return token_of(request); }
@@ -75,36 +75,35 @@ class World {
     enum class Serving : std::uint8_t {
         yes,
         refuses,  // has no connection and accepts none
-        hangs,    // receives requests and does not run them; new connections are not completed
+        hangs,    // receives requests but does not run them; new connections do not complete
     };
-    // What happens to requests in transit when their connection is cut.
+    // What happens to requests in flight when their connection is cut.
     enum class OnTheirWay : std::uint8_t { vanish, still_run };
 
     struct Node {
         Nanoseconds round_trip{200us};
         Nanoseconds connect_time{0};
         detail::NodeInfo info{};
-        // Answers in place of the node itself, unless it returns nothing.
+        // Overrides the node's reply, unless it returns nullopt.
         std::function<std::optional<ScriptedReply>(const Request&)> says{};
         MemoryNode memory{};
 
-        // Of the world.
+        // The World maintains the remaining fields.
         Serving serving = Serving::yes;
         bool is_troubled = false;  // dropped or cut before it answered anything
         bool is_wanted = false;    // to be connected as soon as possible
         std::size_t drops = 0;
         bool hides_time = false;
-        std::size_t times_asked = 0;  // for its TIME, which handed() leaves out and says() is not asked for
+        std::size_t times_asked = 0;  // TIME requests; they bypass handed() and says()
         std::string why = "connection refused";
         ManualClock::time_point retry_at{};
         bool is_connected = false;
         bool is_connecting = false;
-        bool is_broken = false;  // cut, and the client has not been told yet
+        bool is_broken = false;  // cut, but the client does not know yet
         std::uint64_t connection = 0;
     };
 
-    // A node, of which no other thread changes anything until the end of the expression: the client may have
-    // a thread of its own.
+    // Locks a node until the end of the expression, because the client may have its own thread.
     class LockedNode {
        public:
         LockedNode(std::recursive_mutex& mutex, Node& node) : lock_{mutex}, node_{node} {}
@@ -121,33 +120,31 @@ class World {
     ~World();
 
     ManualClock clock;
-    Nanoseconds cost_of_sending{0};  // how far handing over one request moves the clock
-    std::function<void()>
-        before_telling{};  // runs once, after the next event and before the client learns of it
-    std::optional<unsigned char> jitter{};  // the bytes of every random number that is not a token
-    Nanoseconds backoff{10ms};              // after a connection that was dropped or not made
+    Nanoseconds cost_of_sending{0};          // how far sending one request advances the clock
+    std::function<void()> before_telling{};  // runs once, after the next event and before the client sees it
+    std::optional<unsigned char> jitter{};   // the bytes of every random number that is not a token
+    Nanoseconds backoff{10ms};               // after a dropped or failed connection
     Nanoseconds connect_timeout{1s};
-    bool hears = false;                 // subscriptions succeed at once; nothing is published
-    std::atomic<bool> listens = false;  // the client wants subscriptions
-    std::atomic<int> transports = 0;    // how many exist
-    std::atomic<bool> all_move_time =
-        false;  // otherwise only the thread that made the world does, when it waits
+    bool hears = false;                       // subscriptions succeed at once; nothing is published
+    std::atomic<bool> listens = false;        // the client wants subscriptions
+    std::atomic<int> transports = 0;          // the number of live transports
+    std::atomic<bool> all_move_time = false;  // if false, only the World's creator advances time by waiting
 
     [[nodiscard]] LockedNode operator[](std::size_t i) { return {mutex_, nodes_.at(i)}; }
     [[nodiscard]] std::size_t size() const noexcept { return nodes_.size(); }
     [[nodiscard]] std::size_t polls() const noexcept { return polls_; }
-    // Ends all_move_time, also for a thread that waits already.
+    // Turns off all_move_time, even for a thread that is already waiting.
     void let_only_own_thread_move_time();
 
     // ---- what happens to nodes ---------------------------------------------------------------------
 
     void refuse(std::size_t node);
     void hang(std::size_t node) { serving(node, Serving::hangs); }
-    // Serves again. Requests that it received while it hung run now, in order.
+    // Makes the node serve again. Requests that it received while hung run now, in order.
     void resume(std::size_t node);
-    // Ends the connection; the driver learns of it in its next wait.
+    // Cuts the connection. The driver finds out in its next wait.
     void cut(std::size_t i, OnTheirWay fate = OnTheirWay::vanish);
-    // Kills it and starts it again, without keys, as another process.
+    // Restarts the node as a new process without keys.
     void restart_empty(std::size_t i);
 
     // ---- inspection --------------------------------------------------------------------------------
@@ -159,11 +156,11 @@ class World {
     void forget_handed();
     [[nodiscard]] std::optional<std::string> get(std::size_t node, const std::string& key) const;
     [[nodiscard]] std::size_t count_holding(const std::string& key) const;
-    // Puts the key there that another holder would have.
+    // Sets a key as another holder would.
     void put(std::size_t node, const std::string& key, const std::string& value,
              std::chrono::milliseconds ttl = 10s);
     void erase(std::size_t node, const std::string& key);
-    // Delivers everything in transit. The nodes answer, but the client does not learn of it.
+    // Delivers everything in flight. The nodes answer, but the client does not see the answers yet.
     void let_arrive();
 
    private:
@@ -197,7 +194,7 @@ class World {
     // Call with the mutex held. Executes all events that are due, and returns those to report.
     void happen(std::vector<Event>& news);
 
-    // Until when the driver may wait: not beyond the next time that a node may be tried again.
+    // Returns how long the driver may wait: no longer than until the next reconnect attempt.
     std::optional<Nanoseconds> connect_wanted(std::optional<Nanoseconds> timeout);
 
     std::vector<Event> wait(std::optional<Nanoseconds> timeout);
@@ -210,7 +207,7 @@ class World {
     std::condition_variable_any changed_;
     std::vector<Node> nodes_;
     std::multimap<ManualClock::time_point, Event> events_;
-    std::deque<Event> parked_;  // at hung nodes
+    std::deque<Event> parked_;  // events held at hung nodes
     std::vector<Handed> handed_;
     std::atomic<std::size_t> polls_ = 0;
     bool is_woken_ = false;
@@ -218,7 +215,7 @@ class World {
     std::thread::id driver_;
 };
 
-// The seam to a World; a second Redlock on the same nodes needs a World of its own.
+// The Transport for a World. A second Redlock on the same nodes needs its own World.
 class ScriptedTransport {
    public:
     explicit ScriptedTransport(World& world);
@@ -259,7 +256,7 @@ using ScriptedMutex = BasicMutex<ScriptedTransport, ManualClock>;
 
 }  // namespace redlock::test
 
-// It is constructible from a World and from nothing else.
+// A ScriptedRedlock can only be constructed from a World.
 template <>
 redlock::test::ScriptedRedlock::BasicRedlock(const redlock::Endpoints&, const redlock::Options&) = delete;
 
@@ -272,12 +269,12 @@ extern template class redlock::BasicMutex<redlock::test::ScriptedTransport, redl
 
 namespace redlock::test {
 
-// Without fencing. Waiters use delays alone, since nothing is published here.
+// Turns fencing off. Waiters rely on delays alone, since nothing is published here.
 [[nodiscard]] Options plain_options();
 
 [[nodiscard]] ScriptedRedlock connect_to(World& world, const Options& options = plain_options());
 
-// With all connections made and an empty log, so that the next requests are sent at once.
+// Returns a Redlock with all connections up and an empty request log, so the next requests are sent at once.
 [[nodiscard]] ScriptedRedlock connected_to(World& world, const Options& options = plain_options());
 
 }  // namespace redlock::test

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// R31: the text of a server is shown without our own arguments.
+// R31: our own arguments are removed from a server's text before it is shown.
 #include "redlock/text/scrub.hpp"
 
 #include <gtest/gtest.h>

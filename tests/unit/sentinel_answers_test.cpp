@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Whom of three sentinels to believe, where they do not agree.
+// Tests which of three sentinels is trusted if they disagree.
 #include <gtest/gtest.h>
 
 #include <chrono>
@@ -25,7 +25,7 @@ class SentinelAnswersOfThree : public ::testing::Test {
         answer.sentinel = sentinel;
         answers.add(answer);
     }
-    // "": nobody.
+    // Returns the chosen master, or "" if there is none.
     [[nodiscard]] std::string believed() {
         const std::optional<Master> master = answers.decide();
         answers.begin();
@@ -65,7 +65,7 @@ TEST_F(SentinelAnswersOfThree, R25_a_majority_that_is_behind_is_believed_where_n
     EXPECT_EQ(believed(), "other");
 }
 
-// By IPv4 and by IPv6, as "localhost".
+// For example, "localhost" answers on both IPv4 and IPv6.
 TEST_F(SentinelAnswersOfThree, R25_one_that_answers_at_two_addresses_is_one) {
     says("a", "new", 9);
     EXPECT_EQ(believed(), "new");
@@ -74,7 +74,7 @@ TEST_F(SentinelAnswersOfThree, R25_one_that_answers_at_two_addresses_is_one) {
     EXPECT_EQ(believed(), "");
 }
 
-// As where the sentinels' user got the right to SENTINEL MASTER on one of them.
+// This happens if the sentinels' user may run SENTINEL MASTER on only one of them.
 TEST_F(SentinelAnswersOfThree, R25_where_not_all_tell_the_epoch_a_majority_for_one_master_is_heard) {
     says("cut off", "old", 1);
     says("b", "new", -1);

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// redis+sentinel:// URIs: what they mean, which are malformed, lists of them, and what is never shown.
+// Tests redis+sentinel:// URIs: what they mean, which are malformed, lists of them, and what is never shown.
 #include <gtest/gtest.h>
 
 #include <chrono>
@@ -125,7 +125,7 @@ TEST(SentinelEndpoint, every_malformed_uri_is_explained) {
     }
 }
 
-// A list reads its commas in one way only.
+// The commas in a list are never ambiguous.
 TEST(SentinelEndpoint, commas_before_the_masters_name_are_between_sentinels_and_others_between_nodes) {
     const auto shown = [](const std::string& list) {
         std::string all;
@@ -206,7 +206,7 @@ TEST(SentinelEndpoint, two_are_the_same_node_where_the_name_and_one_sentinel_are
         std::string::npos);
 }
 
-// R25: what a failover may cost has to be said.
+// R25: the user has to state what a failover may cost.
 TEST(SentinelEndpoint, R25_a_redlock_with_one_needs_a_quarantine_or_an_explicit_zero) {
     const std::string nodes = "redis://a,redis+sentinel://u:hunter2@s1,s2/m,redis://b";
     try {

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// R25 for a node whose server is replaced by another in a failover.
+// Tests R25 for a node whose server is replaced in a failover.
 #include <gtest/gtest.h>
 
 #include <chrono>
@@ -21,7 +21,7 @@ struct StoppedClock {
 
 constexpr auto quarantine = 10s;
 
-// One node, as it is met by a client.
+// One node, as a client sees it.
 struct Met {
     StoppedClock clock;
     detail::Eligibility<LeaseClock::time_point> eligibility;
@@ -54,7 +54,7 @@ TEST(SentinelQuarantine, R25_a_new_master_sits_out_the_whole_time_however_long_i
     EXPECT_TRUE(node.votes_in(1ns));
 }
 
-// A → B → A, and we were there only before and after: A has the data of B.
+// The master changed from A to B and back while we were not connected, so A has B's data.
 TEST(SentinelQuarantine, R25_a_master_that_was_a_replica_in_between_sits_it_out_too) {
     Met node;
     node.meet("a", "x", 1h);
@@ -67,7 +67,7 @@ TEST(SentinelQuarantine, R25_a_master_that_was_a_replica_in_between_sits_it_out_
 
 TEST(SentinelQuarantine, R25_the_first_master_sits_out_what_is_left) {
     Met node;
-    node.meet("a", "x", 4s);  // as whole seconds
+    node.meet("a", "x", 4s);  // the uptime is in whole seconds
     EXPECT_FALSE(node.votes_in(quarantine - 3s - 1ns));
     EXPECT_TRUE(node.votes_in(1ns));
 }

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// A driver from which another thread has taken over meanwhile, over nodes in memory.
+// Tests a driver after another thread has taken over from it, on in-memory nodes.
 #include <gtest/gtest.h>
 
 #include <cstddef>
@@ -11,13 +11,13 @@
 namespace redlock::test {
 namespace {
 
-// Two threads that read would share one buffer, so the first one leaves further replies unread.
+// Two reading threads would share one buffer, so the first thread leaves further replies unread.
 TEST(TakenOver, who_comes_back_from_its_wait_late_reads_nothing) {
     World world{3};
     HandDriven client{world};
     for (std::size_t i = 0; i < 3; ++i) world[i]->round_trip = 10ms;
     const auto call = client.start_lock("name", {.ttl = 10s});
-    client.pass(7ms);  // it has arrived there
+    client.pass(7ms);  // the request has reached the nodes
     bool has_driven = false;
     world.before_telling = [&] {
         std::thread{[&] { client.pass(0ms); }}.join();

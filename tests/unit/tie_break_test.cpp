@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// R39: an attempt that sees no holder on a quorum goes on. The simulator races whole clients; here the other
-// contenders are keys that come and go.
+// R39: an attempt continues if it sees no holder on a quorum. The simulator races whole clients; here the
+// other contenders are just keys that come and go.
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
@@ -23,7 +23,7 @@ Options with_fencing(bool fencing) {
     return options;
 }
 
-// Gives each of the first two nodes to another contender.
+// Gives each of the first two nodes to a different contender.
 void split_votes(World& world, std::chrono::milliseconds ttl) {
     world.put(0, "name", "one", ttl);
     world.put(1, "name", "another", ttl);
@@ -86,7 +86,7 @@ TEST(TieBreak, R39_a_split_that_stays_takes_node_timeout_and_few_requests_and_is
 }
 
 TEST(TieBreak, R39_a_leftover_on_the_lead_does_not_block) {
-    for (std::size_t node = 0; node < 3; ++node) {  // one of them leads
+    for (std::size_t node = 0; node < 3; ++node) {  // one of them is the arbiter
         World world{3};
         auto locks = connected_to(world);
         world.put(node, "name", "crashed", 10s);

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// When a waiter tries again without a notice, over nodes in memory, where nothing is published.
+// Tests when a waiter retries without a notice, on in-memory nodes that publish nothing.
 #include <gtest/gtest.h>
 
 #include <cstddef>
@@ -33,7 +33,7 @@ struct Uncalled {
     void give_up(const std::string& what = "name") {
         for (std::size_t i = 0; i < world.size(); ++i) world.erase(i, what);
     }
-    // How long it takes to get the lock; at most the given time.
+    // Returns how long the waiter takes to finish, up to `most`.
     template <class Waiter>
     Nanoseconds until_done(const Waiter& waiter, Nanoseconds most) {
         const auto began = world.clock.now();
@@ -83,7 +83,7 @@ TEST(WaitingLooks, at_the_end_of_the_holders_lease_with_fencing_and_without) {
     }
 }
 
-// One node of five has a leftover key with a long ttl: it does not matter.
+// One node of five has a leftover key with a long ttl, which must not matter.
 TEST(WaitingLooks, at_the_time_at_which_a_quorum_will_be_free) {
     Uncalled nodes;
     nodes.hold("another", 200ms);
@@ -93,8 +93,7 @@ TEST(WaitingLooks, at_the_time_at_which_a_quorum_will_be_free) {
     EXPECT_TRUE(got_it(waiter));
 }
 
-// The waiter that has waited longest comes first also without a notice: its attempt ends before the next
-// one begins.
+// The longest-waiting waiter goes first even without a notice: its attempt ends before the next one begins.
 TEST(WaitingLooks, one_after_the_other_when_a_lease_ends_that_nobody_released) {
     constexpr Nanoseconds round = 2ms;
     std::vector<Nanoseconds> looks;
@@ -117,8 +116,7 @@ TEST(WaitingLooks, one_after_the_other_when_a_lease_ends_that_nobody_released) {
     EXPECT_LT(looks[3], 500ms) << "no longer than that, however many are before it";
 }
 
-// Once 11 of 12 waits of 3 s failed although the lock had been free for 1.1 s: the first tried only at its
-// end.
+// If the first waiter tried only at the end of its wait, the waiters after it would time out on a free lock.
 TEST(WaitingLooks, while_there_is_time_left_for_those_behind) {
     for (const auto first_wait : {3s, 7s, 3600s}) {
         const auto wait = first_wait == 7s ? 7s : 3s;
@@ -138,7 +136,7 @@ TEST(WaitingLooks, while_there_is_time_left_for_those_behind) {
     }
 }
 
-// Once 3 to 5 of 12 waits of 5 s failed beside clients that poll, none of which failed.
+// Otherwise waiters would time out while clients that poll keep getting the lock.
 TEST(WaitingLooks, R8_by_the_retry_policy_once_the_holder_has_changed_without_a_call) {
     Uncalled nodes;
     nodes.world.jitter = 255;
@@ -146,7 +144,7 @@ TEST(WaitingLooks, R8_by_the_retry_policy_once_the_holder_has_changed_without_a_
     const auto waiter = nodes.client.start_lock("name", {.wait = forever});
     nodes.client.pass(50ms);
     nodes.hold("a third", 1h);
-    nodes.client.pass(700ms);  // one attempt, which finds it
+    nodes.client.pass(700ms);  // one attempt, which sees the new holder
     nodes.world.forget_handed();
     nodes.client.pass(5s);
     EXPECT_GE(nodes.attempts(), 9U) << "cap is 500 ms";
@@ -197,7 +195,7 @@ TEST(WaitingLooks, R8_when_the_users_own_policy_says_so) {
     EXPECT_TRUE(got_it(waiter));
 }
 
-// Once a waiter failed after 15 s although the lock was free.
+// The holder shortens its lease. The waiter must not wait for the old deadline and time out on a free lock.
 TEST(WaitingLooks, R8_while_this_process_holds_it_for_an_end_that_comes_nearer) {
     Uncalled nodes;
     const auto held = nodes.client.lock("name", {.ttl = 60s});
@@ -243,8 +241,9 @@ TEST(WaitingLooks, R8_no_later_than_it_is_to_put_up_with_silent_nodes) {
     EXPECT_EQ(behind->task.take().error().code(), errc::unreachable);
 }
 
-// Where a holder is waited for, the nodes are not silent: they are not asked. With 0 the first contended
-// attempt was the last, and with 1 ms there were 374 attempts in 700 ms.
+// While a waiter waits for a holder, it does not ask the nodes, which is not the same as the nodes being
+// silent. Otherwise a limit of 0 would end the wait after one contended attempt, and 1 ms would cause
+// hundreds of attempts.
 TEST(WaitingLooks, R8_silence_is_counted_from_an_attempt_that_nobody_answers) {
     for (const auto limit : {0ms, 1ms}) {
         Uncalled nodes;
@@ -264,7 +263,7 @@ TEST(WaitingLooks, R8_silence_is_counted_from_an_attempt_that_nobody_answers) {
     }
 }
 
-// It waits behind a waiter with a long wait.
+// The waiter is queued behind another one with a long wait.
 TEST(WaitingLooks, R8_who_is_not_first_puts_up_with_silent_nodes_no_longer_either) {
     Uncalled nodes;
     nodes.hold("another", 1h);
@@ -278,7 +277,7 @@ TEST(WaitingLooks, R8_who_is_not_first_puts_up_with_silent_nodes_no_longer_eithe
     EXPECT_TRUE(first->is_done);
 }
 
-// A waiter that leaves at once does not keep those behind it from learning that the nodes do not answer.
+// A waiter that leaves at once must not keep later waiters from learning that the nodes are silent.
 TEST(WaitingLooks, R8_all_who_are_not_first_are_told_of_silent_nodes) {
     Uncalled nodes;
     nodes.hold("another", 1h);
@@ -293,7 +292,7 @@ TEST(WaitingLooks, R8_all_who_are_not_first_are_told_of_silent_nodes) {
     EXPECT_FALSE(first->is_done);
 }
 
-// Who holds the lock does not ask the nodes, and those behind it must not take that for silence.
+// The holder does not ask the nodes, and the waiters after it must not mistake that for silence.
 TEST(WaitingLooks, R8_the_silence_is_over_when_one_of_them_gets_it) {
     Uncalled nodes;
     for (std::size_t i = 0; i < 3; ++i) nodes.world.hang(i);
@@ -310,8 +309,8 @@ TEST(WaitingLooks, R8_the_silence_is_over_when_one_of_them_gets_it) {
     nodes.until_done(second, 60s);
 }
 
-// Every 16th time that a resource is handed over in a process, the waiter there yields to others, and enters
-// the queues behind them, in which it may be already.
+// Every 16th time that a resource changes hands within a process, the waiter yields to other processes. It
+// joins the back of the nodes' queues, even though it may be in them already.
 TEST(WaitingLooks, a_notice_for_one_that_entered_twice_and_has_left_is_ignored) {
     Uncalled nodes;
     std::vector<HandDriven::LeasePtr> leases;
@@ -334,7 +333,7 @@ TEST(WaitingLooks, a_notice_for_one_that_entered_twice_and_has_left_is_ignored) 
     nodes.client.pass(1ms);
 }
 
-// Once a wait of 700 ms ended after 401 ms.
+// Hung nodes must not end the wait early.
 TEST(WaitingLooks, R8_until_the_end_of_its_wait_where_nodes_hang) {
     Options options = calling();
     options.node_timeout = 300ms;
@@ -348,7 +347,7 @@ TEST(WaitingLooks, R8_until_the_end_of_its_wait_where_nodes_hang) {
     EXPECT_TRUE(got_it(waiter));
 }
 
-// The timer for it came late.
+// The timer for the last attempt fires late.
 TEST(WaitingLooks, R8_a_last_time_also_where_its_timer_is_late) {
     Uncalled nodes;
     nodes.hold("another", 1h);
@@ -360,8 +359,8 @@ TEST(WaitingLooks, R8_a_last_time_also_where_its_timer_is_late) {
     EXPECT_TRUE(got_it(waiter));
 }
 
-// Attempts that split the votes and are undone are not holders that publish no notice. When contenders took
-// them for such holders and polled, none got a quorum for as long as two of five nodes hung.
+// Attempts that split the vote and are undone must not be mistaken for holders that publish no notice.
+// Otherwise the contenders poll, and none gets a quorum as long as two of five nodes hang.
 TEST(WaitingLooks, R8_soon_and_then_less_often_beside_attempts_that_split_the_votes) {
     Uncalled nodes;
     const auto waiter = nodes.client.start_lock("name", {.wait = forever});

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Waiting in the nodes' queues, over nodes in memory: when attempts begin, and which requests are sent.
+// Tests waiting in the nodes' queues, on in-memory nodes: when attempts begin, and which requests are sent.
 #include <gtest/gtest.h>
 
 #include <algorithm>
@@ -29,7 +29,7 @@ Options with_calls() {
     return options;
 }
 
-// Its attempt may not begin so late that it ends after the wait. Found by the simulator.
+// The waiter's attempt must not start so late that it ends after the wait. Found by the simulator.
 TEST(Waiting, R8_who_yields_to_those_it_has_notified_ends_within_its_wait) {
     for (const auto wait : {1ms, 30ms, 100ms}) {
         World world{3};
@@ -53,7 +53,7 @@ TEST(Waiting, R8_who_yields_to_those_it_has_notified_ends_within_its_wait) {
     }
 }
 
-// R30: the node has left the queue as it is, and the report of the last attempt says so.
+// R30: the node leaves the queue untouched, and the report of the last attempt says so.
 TEST(Waiting, who_waited_in_vain_is_told_why_it_could_not_line_up) {
     World world{3};
     world.hears = true;
@@ -76,7 +76,7 @@ TEST(Waiting, who_waited_in_vain_is_told_why_it_could_not_line_up) {
     EXPECT_EQ(lock.error().nodes().at(2).detail, "");
 }
 
-// Whenever the wait ends: what the node said before holds while it has not answered again.
+// No matter when the wait ends, the node's previous answer stands until it answers again.
 TEST(Waiting, who_is_late_in_lining_up_is_told_what_was_said_before) {
     const std::string foreign = "FOREIGN the queue of resource 1 is not one of ours";
     for (auto wait = 200ms; wait < 300ms; wait += 3ms) {
@@ -96,7 +96,7 @@ TEST(Waiting, who_is_late_in_lining_up_is_told_what_was_said_before) {
     }
 }
 
-// Of four nodes, two without a key are enough to know that nobody holds it. Found by the simulator.
+// With four nodes, two without a key prove that no one holds the lock. Found by the simulator.
 TEST(Waiting, who_finds_it_free_as_it_lines_up_tries_at_once_also_where_the_number_of_nodes_is_even) {
     for (const std::size_t count : {std::size_t{2}, std::size_t{3}, std::size_t{4}, std::size_t{5}}) {
         Options options = with_calls();
@@ -121,8 +121,8 @@ TEST(Waiting, who_finds_it_free_as_it_lines_up_tries_at_once_also_where_the_numb
     }
 }
 
-// Of five nodes, two have a leftover key, three have none, and one of these three does not vote: no attempt
-// can succeed. The simulator found attempts without a pause for as long as the leftover keys lived.
+// Of five nodes, two have a leftover key and one of the other three does not vote, so no attempt can succeed.
+// The waiter must not retry without a pause until the leftover keys expire. Found by the simulator.
 TEST(Waiting, R8_what_seems_free_and_is_not_to_be_had_is_tried_at_the_pace_of_the_retry_policy) {
     Options options = with_calls();
     options.retry = {.base = 100ms, .cap = 100ms, .multiplier = 1.0};
@@ -146,8 +146,8 @@ TEST(Waiting, R8_what_seems_free_and_is_not_to_be_had_is_tried_at_the_pace_of_th
     EXPECT_GT(lock.error().attempts(), 8U);
 }
 
-// A delist may be sent again, where the node did not know its script, and arrive after the next enlist. Found
-// by the simulator.
+// If the node did not know the script, a delist is resent and may arrive after the next enlist. Found by the
+// simulator.
 TEST(Waiting, who_comes_back_into_a_queue_has_another_name_there_than_who_left) {
     World world{3};
     world.hears = true;
@@ -172,8 +172,8 @@ TEST(Waiting, who_comes_back_into_a_queue_has_another_name_there_than_who_left) 
     EXPECT_EQ(came, left) << "each leaves by the name it came with";
 }
 
-// A slow node has forgotten the script. It says so after a quorum has already removed the waiter. Its names
-// are never used again, so the request may run at any time.
+// A slow node has forgotten the script, and says so after a quorum has already removed the waiter. A waiter's
+// names are never reused, so the request may safely run at any time.
 TEST(Waiting, R23_who_leaves_is_taken_out_also_where_the_script_was_unknown_and_the_round_is_over) {
     World world{3};
     world.hears = true;
@@ -202,7 +202,7 @@ TEST(Waiting, R23_who_leaves_is_taken_out_also_where_the_script_was_unknown_and_
     EXPECT_EQ(static_cast<std::size_t>(2 * with_text), said.size());
 }
 
-// Without queues the keys of the second resource must not be taken for one.
+// Without queues, the second resource's keys must not be mistaken for a queue.
 TEST(Waiting, who_is_not_to_use_the_queues_does_not_however_often_it_is_handed_on) {
     World world{3};
     world.hears = true;
@@ -226,13 +226,13 @@ TEST(Waiting, who_is_not_to_use_the_queues_does_not_however_often_it_is_handed_o
     ASSERT_TRUE(next->is_done);
 }
 
-// A process whose threads want the resource one after another must not keep it from other processes.
+// A process whose threads take the resource one after another must not starve other processes.
 TEST(Waiting, R8_after_sixteen_in_a_row_those_who_wait_elsewhere_come_first) {
     World world{3};
     world.hears = true;
     for (std::size_t i = 0; i < 3; ++i) {
         world[i]->says = [](const Request& request) -> Answer {
-            if (kind_of(request) == "enlist") return ScriptedReply::number(0);  // it is free
+            if (kind_of(request) == "enlist") return ScriptedReply::number(0);  // the lock is free
             if (kind_of(request) == "delist") return ScriptedReply::number(1);
             return std::nullopt;
         };
@@ -252,7 +252,7 @@ TEST(Waiting, R8_after_sixteen_in_a_row_those_who_wait_elsewhere_come_first) {
         const auto unlock = client.start_unlock(held);
         client.pass(20ms);
         ASSERT_TRUE(unlock->is_done && next->is_done) << i;
-        // A waiter that yields enters the nodes' queues, behind the others there, before it tries.
+        // A waiter that yields joins the back of the nodes' queues before it tries.
         const auto sent = world.handed_to(0);
         const auto acquire =
             std::find_if(sent.begin(), sent.end(), [](const Handed& one) { return one.kind() == "acquire"; });
@@ -272,7 +272,7 @@ TEST(Waiting, R8_after_sixteen_in_a_row_those_who_wait_elsewhere_come_first) {
     ASSERT_TRUE(next->is_done);
 }
 
-// What was sent on the first node: the kinds, until the first acquire, and when.
+// Records when the first node was sent a release, an enlist before the first acquire, and that acquire.
 struct Sent {
     explicit Sent(const World& world) {
         for (const Handed& one : world.handed_to(0)) {
@@ -288,7 +288,7 @@ struct Sent {
     std::optional<ManualClock::time_point> acquired{};
 };
 
-// Nodes that are 5 ms away and have notified a waiter of another process at each release.
+// Nodes that are 5 ms away and notify a waiter in another process at every release.
 class Rivals : public testing::Test {
    protected:
     static constexpr auto round_trip = 5ms;
@@ -302,7 +302,7 @@ class Rivals : public testing::Test {
                     world.erase(i, "name");
                     return ScriptedReply::number(2);
                 }
-                if (kind_of(request) == "enlist") return ScriptedReply::number(0);  // it is free
+                if (kind_of(request) == "enlist") return ScriptedReply::number(0);  // the lock is free
                 if (kind_of(request) == "delist") return ScriptedReply::number(1);
                 return std::nullopt;
             };
@@ -315,7 +315,7 @@ class Rivals : public testing::Test {
         return options;
     }
 
-    // Unlocks and locks again. Returns when the lock is held.
+    // Unlocks and locks again. Returns once the lock is held.
     [[nodiscard]] HandDriven::LeasePtr lock_again(const HandDriven::LeasePtr& held) {
         const auto unlock = client.start_unlock(held);
         const auto again = client.start_lock("name", {.wait = forever});
@@ -328,7 +328,8 @@ class Rivals : public testing::Test {
     HandDriven client;
 };
 
-// As after a scope, which waits for no reply: that there are others is known from the release before.
+// This mimics leaving a scope, which does not wait for a reply. The previous release has revealed that there
+// are other waiters.
 TEST_F(Rivals, R8_come_before_who_locks_again_right_behind_its_release) {
     auto held = client.lock("name", {});
     for (int i = 0; i < 5; ++i) {
@@ -382,7 +383,7 @@ TEST_F(Rivals, R8_come_first_for_no_longer_than_the_nodes_take_by_now) {
     }
 }
 
-// The process stood still, once as it acquired the lock, and once as it asked whether somebody else had it.
+// The process stalls twice: while acquiring the lock, and while asking whether someone else holds it.
 TEST_F(Rivals, R8_are_not_given_the_time_in_which_this_process_stood_still) {
     const auto held = lock_again(lock_again(client.lock("name", {})));
     auto unlock = client.start_unlock(held);
@@ -405,7 +406,7 @@ TEST_F(Rivals, R8_are_not_given_the_time_in_which_this_process_stood_still) {
     EXPECT_TRUE(again->is_done);
 }
 
-// One of the nodes had the other's request already, and a notice of its release.
+// One node has already seen the rival's acquire, and then sends a notice of its release.
 TEST_F(Rivals, R8_have_had_their_turn_where_their_release_notifies_this_waiter) {
     const auto held = lock_again(lock_again(client.lock("name", {})));
     world[0]->says = [](const Request& request) -> Answer {
@@ -429,8 +430,8 @@ class RivalsOfMany : public Rivals {
     RivalsOfMany() : Rivals{with_calls()} {}
 };
 
-// As from a coroutine's unlock, which waits until it may be sent. A call that comes meanwhile finds that the
-// lease is over.
+// This mimics a coroutine's unlock, which waits until it may be sent. A call that arrives meanwhile finds
+// that the lease is over.
 TEST_F(RivalsOfMany, R38_come_first_after_a_lock_that_was_passed_on_also_where_a_call_joins_right_then) {
     auto held = client.lock("name", {.wait = forever});
     auto next = client.start_lock("name", {.wait = forever});
@@ -456,7 +457,7 @@ TEST_F(RivalsOfMany, R38_come_first_after_a_lock_that_was_passed_on_also_where_a
     ASSERT_TRUE(next->is_done);
 }
 
-// It yields for the duration of a round, and the release before had to wait for connections.
+// The waiter yields for as long as a round takes, and the previous release had to wait for connections.
 TEST(Waiting, R8_who_lets_others_come_first_does_so_no_longer_than_its_wait) {
     World world{3};
     world.hears = true;
@@ -471,14 +472,14 @@ TEST(Waiting, R8_who_lets_others_come_first_does_so_no_longer_than_its_wait) {
         };
         world.cut(i);
     }
-    EXPECT_EQ(held->nodes().size(), 3U);  // by then it is known that they are cut
+    EXPECT_EQ(held->nodes().size(), 3U);  // now the client knows about the cuts
     EXPECT_TRUE(held->unlock());
     const auto before = world.clock.now();
     EXPECT_FALSE(got(locks.lock("name", {.ttl = 10s, .wait = 10ms})));
     EXPECT_LE(world.clock.now() - before, 100ms);
 }
 
-// Like a key that lasts for ever: 300 years do not fit into nanoseconds.
+// 300 years do not fit into nanoseconds, so the key is treated like one that never expires.
 TEST(Waiting, R8_a_holder_with_ages_to_go_is_looked_for_at_the_usual_pace) {
     World world{3};
     world.hears = true;
@@ -496,7 +497,7 @@ TEST(Waiting, R8_a_holder_with_ages_to_go_is_looked_for_at_the_usual_pace) {
     EXPECT_LT(lock.error().attempts(), 20U);
 }
 
-// No notice comes: the holder's keys expire shortly before the wait ends.
+// No notice arrives. The holder's keys expire shortly before the wait ends.
 TEST(Waiting, R8_who_is_not_notified_looks_once_more_before_the_end_of_its_wait) {
     World world{3};
     world.hears = true;
@@ -514,7 +515,7 @@ TEST(Waiting, R8_who_is_not_notified_looks_once_more_before_the_end_of_its_wait)
     EXPECT_LE(world.clock.now() - before, 1s);
 }
 
-// Once only a later call closed it, so a process without later calls kept it for ever.
+// If only a later call closed the subscription, a process that makes no more calls would keep it forever.
 TEST(Waiting, a_subscription_that_nobody_needs_is_closed_though_nobody_calls) {
     World world{3};
     world.hears = true;
