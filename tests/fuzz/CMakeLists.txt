@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-# Fuzz targets: <name>.cpp, and inputs to begin with in corpus/<name>. Where REDLOCK_SANITIZE has fuzzer-no-link (the preset
-# fuzz) they are linked with libFuzzer; elsewhere each is a test that runs the inputs of its corpus.
+# Each fuzz target is <name>.cpp, with seed inputs in corpus/<name>. If REDLOCK_SANITIZE includes fuzzer-no-link (the
+# preset "fuzz"), the targets are linked with libFuzzer. Otherwise each is a test that replays its corpus.
 
 add_custom_target(redlock_fuzz)
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// The lists of nodes that Endpoint and Endpoints read. Bytes 1 to 7 of the input stand for passwords that are
-// known.
+// Fuzzes the node lists that Endpoint and Endpoints parse. Byte values 1 to 7 in the input stand for known
+// passwords.
 #include <algorithm>
 #include <array>
 #include <cstddef>
@@ -17,7 +17,7 @@
 namespace redlock::test {
 namespace {
 
-/// A password, and the parts of it that no text may show. It stands between ':' and '@', or behind '?'.
+/// A password, and the parts of it that no message may show. It appears between ':' and '@', or after '?'.
 struct Secret {
     std::string_view text;
     std::vector<std::string_view> parts;
@@ -34,7 +34,7 @@ const std::array<Secret, 7>& secrets() {
     return all;
 }
 
-/// What the nodes are, or why they are none.
+/// The parsed nodes, or the reason why parsing failed.
 struct Outcome {
     std::optional<Endpoints> nodes;
     std::string error;
@@ -58,8 +58,8 @@ template <class List>
     return false;
 }
 
-/// Whether the parser takes it for a part of an address, as in unix:///path:password@, where '@' is a letter
-/// of a path.
+/// Returns true if the parser treats a secret as part of an address, as in unix:///path:password@, in which
+/// '@' is an ordinary path character.
 [[nodiscard]] bool has_secret_for_address(const std::vector<std::string>& items) {
     return std::any_of(items.begin(), items.end(), [](const std::string& item) {
         const Outcome outcome = read(item);
@@ -86,7 +86,7 @@ void must_be_stable(const Endpoint& node) {
     must(node.sentinels().empty() != has_sentinels, "only a node of sentinels has some", shown);
     const std::string& address = has_sentinels ? node.master_name() : is_socket ? node.path() : node.host();
     must(!address.empty(), "a node has an address", shown);
-    // display() shows the path as it is, without escapes: only a plain one can be read again.
+    // display() shows the path without escapes, so only a plain path can be parsed again.
     if (!is_plain(address) || (has_sentinels && address.find('/') != std::string::npos)) return;
     for (const Endpoint::Sentinel& sentinel : node.sentinels()) {
         if (!is_plain(sentinel.host)) return;
@@ -98,7 +98,7 @@ void must_be_stable(const Endpoint& node) {
     must(read_again.same_server(node) && read_again.db() == node.db(), "it is the same node", shown);
 }
 
-/// Whether a comma behind this belongs to its URI: it is between sentinels.
+/// Returns true if a comma after `item` separates sentinels and so belongs to the same URI.
 [[nodiscard]] bool is_among_sentinels(std::string_view item) {
     item.remove_prefix(std::min(item.find_first_not_of(' '), item.size()));
     std::string lower{item.substr(0, 20)};
@@ -110,8 +110,8 @@ void must_be_stable(const Endpoint& node) {
     return false;
 }
 
-/// The list by the rules of the documentation: commas between the URIs, blanks around them do not count. A
-/// comma between sentinels is none of these, unless another URI begins before the master's name.
+/// Splits a list by the documented rules: commas separate URIs, and spaces around them are ignored. A comma
+/// between sentinels does not separate URIs, unless another URI begins before the master's name.
 [[nodiscard]] std::vector<std::string> split(std::string_view text) {
     std::vector<std::string> items{1};
     for (std::size_t i = 0; i < text.size(); ++i) {
@@ -153,7 +153,7 @@ void must_be_alike(const Outcome& text, const Outcome& range) {
 }  // namespace
 
 void try_input(std::string_view input) {
-    if (tells_a_secret(input)) return;  // found by comparing: it is no secret then
+    if (tells_a_secret(input)) return;  // the fuzzer found it by tracing comparisons, so it is no secret
     std::string text{input};
     for (std::size_t i = 0; i < secrets().size(); ++i) {
         text = with_text_for(static_cast<char>(i + 1), secrets()[i].text, text);

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// What the fuzz targets share. Each target is one file: it defines try_input(), which aborts where a property
-// does not hold. libFuzzer calls it with inputs of its own, replay.cpp with those of the corpus.
+// Code shared by the fuzz targets. Each target is one file that defines try_input(), which aborts if a
+// property does not hold. libFuzzer calls it with generated inputs, and replay.cpp with the corpus.
 #pragma once
 
 #include <cstddef>
@@ -15,7 +15,7 @@ namespace redlock::test {
 /// Defined by the target.
 void try_input(std::string_view input);
 
-/// Ends the program, so that libFuzzer keeps the input. `shown`: what the property does not hold for.
+/// Aborts if the property does not hold, so that libFuzzer keeps the input. `shown` is the offending text.
 inline void must(bool holds, const char* property, std::string_view shown = {}) {
     if (holds) return;
     std::fprintf(stderr, "NOT SO: %s: ", property);
@@ -23,7 +23,7 @@ inline void must(bool holds, const char* property, std::string_view shown = {}) 
     std::abort();
 }
 
-/// The input with a text in place of every byte of that value: no fuzzer would find a secret by itself.
+/// Replaces every `byte` in the input with `text`. A fuzzer would never guess a secret on its own.
 [[nodiscard]] inline std::string with_text_for(char byte, std::string_view text, std::string_view input) {
     std::string whole;
     for (const char letter : input) {

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Handoff::parse: of any text, and of the text of a Handoff that is made of the input.
+// Fuzzes Handoff::parse with arbitrary text, and with the text of a Handoff that is built from the input.
 #include <algorithm>
 #include <array>
 #include <chrono>
@@ -18,7 +18,7 @@ namespace {
 
 constexpr std::size_t huge = std::size_t{1} << 18U;
 
-/// A text of this form is so often the text behind the mark: "12*text".
+/// Expands an input such as "12*text" by repeating the text after the '*', in this case 2^12 times.
 [[nodiscard]] std::string expanded(std::string_view input) {
     const std::size_t mark = input.find('*');
     if (mark == 0 || mark > 2 || input.find_first_not_of("0123456789") != mark) return std::string{input};
@@ -36,7 +36,7 @@ constexpr std::size_t huge = std::size_t{1} << 18U;
     try {
         return Handoff::parse(text);
     } catch (const std::invalid_argument& error) {
-        // Whoever knows the token can unlock: the text that was refused may hold one.
+        // Anyone who knows the token can unlock, and the rejected text may contain a token.
         const std::string_view why = error.what();
         constexpr std::array<std::string_view, 3> reasons{
             "redlock: this is not the text of a Handoff",
@@ -62,7 +62,7 @@ void must_be_sound(const Handoff& handoff, std::string_view text) {
     for (const std::string& name : handoff.resources) must(!name.empty(), "a resource has a name", text);
 }
 
-/// As detach() makes it: the bytes are lengths of names and what is in them.
+/// Builds a Handoff as detach() would. The input bytes give the lengths and contents of the names.
 [[nodiscard]] Handoff made_of(std::string_view input) {
     Handoff handoff;
     std::array<unsigned char, Token::byte_count> random{};

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-// All that a node says to a connection, from the connect on: the login, requests or a subscription, and its
-// end. The first byte of the input says whether it is a subscription, and in what pieces the rest arrives.
-// Byte 1 stands for the password, byte 2 for the user, and at byte 3 the node hangs up.
+// Fuzzes everything that a node sends on a connection: the login, replies to requests or a subscription, and
+// the close. The first input byte says whether the connection is a subscription, and in what pieces the rest
+// arrives. Byte value 1 stands for the password, 2 for the user, and 3 makes the node hang up.
 #include <fcntl.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -33,8 +33,7 @@ void must_hide_secrets(std::string_view shown) {
     }
 }
 
-/// A listener on a unix socket that has no name in the file system any more: nothing is left behind by a
-/// crash.
+/// A listener on a unix socket that has no name in the file system, so a crash leaves nothing behind.
 class Listener {
    public:
     Listener() {
@@ -55,13 +54,13 @@ class Listener {
     FileDescriptor name_;
 };
 
-/// The node: it says what the input says, to whoever connected last.
+/// A fake node that sends the input to the most recent connection.
 class Node {
    public:
     Node(const Listener& listener, std::string_view words, std::size_t piece)
         : listener_{listener}, words_{words}, piece_{piece} {}
 
-    /// False: it has nothing more to say, or nobody to say it to.
+    /// Returns false if there is nothing more to send, or no one to send it to.
     [[nodiscard]] bool turn() {
         while (FileDescriptor fresh = listener_.accept()) peer_ = std::move(fresh);
         if (!peer_) return false;
@@ -98,8 +97,7 @@ class Node {
 [[nodiscard]] Options options() {
     Options options;
     options.connect_timeout = std::chrono::hours{1};
-    // After a failure there is no second connection, however long an input takes: the same input does the
-    // same.
+    // Never reconnect after a failure, however long an input takes, so that runs are reproducible.
     options.reconnect_min = options.reconnect_max = std::chrono::hours{1};
     return options;
 }
@@ -139,7 +137,7 @@ class Client final : private redlock::detail::TransportEvents {
         }
     }
     void on_down(std::size_t, const redlock::detail::Fault& fault) override {
-        // A server may give an error without a text.
+        // A server may send an error without a text.
         must(!fault.text.empty() || fault.vote == Vote::refused, "there is a reason for every end");
         must(fault.vote == Vote::refused || fault.vote == Vote::unreachable || fault.vote == Vote::timeout,
              "which is a vote", fault.text);
@@ -159,14 +157,14 @@ void try_input(std::string_view input) {
     static const Listener listener;
     if (input.empty()) return;
     for (const std::string_view secret : {password, user}) {
-        if (input.find(secret.substr(0, 8)) != std::string_view::npos) return;  // found by comparing
+        // the fuzzer found the secret by tracing comparisons
+        if (input.find(secret.substr(0, 8)) != std::string_view::npos) return;
     }
     const auto how = static_cast<unsigned char>(input.front());
     const std::string words = with_text_for('\1', password, with_text_for('\2', user, input.substr(1)));
     const std::size_t piece = how / 2 == 0 ? words.size() : std::max(how / 2UL, words.size() / 16);
     const bool is_subscription = how % 2 == 1;
-    constexpr std::size_t stated =
-        4 << 20;  // a reply of 8,192 elements and 1 MiB, and what is buffered of it
+    constexpr std::size_t stated = 4 << 20;  // a reply of 8,192 elements and 1 MiB, plus its buffered part
     const std::size_t before = memory_in_use();
 
     std::string uri = "unix://";

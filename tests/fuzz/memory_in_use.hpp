@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// How much memory the process has allocated, so that a target can tell what a call takes.
+// Measures how much memory the process has allocated, so that a target can tell how much a call uses.
 #pragma once
 
 #include <cstddef>
@@ -7,7 +7,7 @@
 #include "support/sanitizers.hpp"
 
 #if REDLOCK_TEST_IS_SANITIZED
-// Of the sanitizers' runtimes; not every distribution's g++ has the header.
+// The sanitizer runtimes define this function. Not every distribution's g++ has the header.
 extern "C" std::size_t __sanitizer_get_current_allocated_bytes();  // NOLINT(bugprone-reserved-identifier)
 #elif defined(__GLIBC__)
 #include <malloc.h>
@@ -15,7 +15,7 @@ extern "C" std::size_t __sanitizer_get_current_allocated_bytes();  // NOLINT(bug
 
 namespace redlock::test {
 
-/// 0 where it cannot be told.
+/// Returns 0 if the amount is unknown.
 [[nodiscard]] inline std::size_t memory_in_use() {
 #if REDLOCK_TEST_IS_SANITIZED
     return __sanitizer_get_current_allocated_bytes();

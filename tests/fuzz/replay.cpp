@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Runs a fuzz target once for each file of a folder, in place of libFuzzer.
+// Runs a fuzz target once for each file in a folder, without libFuzzer.
 #include <cstdint>
 #include <cstdio>
 #include <filesystem>
@@ -14,7 +14,7 @@ int main(int count, char** arguments) {
     std::size_t files = 0;
     for (const auto& entry : std::filesystem::directory_iterator{arguments[1]}) {
         std::printf("%s\n", entry.path().filename().c_str());
-        std::fflush(stdout);  // the last one is the one that crashes
+        std::fflush(stdout);  // so that the last name printed is the input that crashed
         std::ifstream file{entry.path(), std::ios::binary};
         const std::string input{std::istreambuf_iterator<char>{file}, {}};
         LLVMFuzzerTestOneInput(reinterpret_cast<const std::uint8_t*>(input.data()), input.size());

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-// Replies of a node, through hiredis with our limits, as votes on every kind of request. The first byte of
-// the input says in what pieces the rest arrives; byte 1 stands for the token of the request, byte 2 for its
-// resource.
+// Fuzzes a node's replies: hiredis parses them with our limits, and they are read as votes on every kind of
+// request. The first input byte says in what pieces the rest arrives. Byte value 1 stands for the request's
+// token, and 2 for its resource.
 #include <array>
 #include <chrono>
 #include <cstddef>
@@ -56,7 +56,7 @@ const std::vector<Command>& commands() {
     return count;
 }
 
-/// Whether it is an array of integers alone, as many as that and at least one.
+/// Returns true if the reply is a nonempty array whose elements from `first` on are all integers.
 [[nodiscard]] bool is_numbers(const redisReply& reply, std::size_t first = 0) {
     if (reply.type != REDIS_REPLY_ARRAY || reply.elements == 0) return false;
     for (std::size_t i = first; i < reply.elements; ++i) {
@@ -69,7 +69,7 @@ const std::vector<Command>& commands() {
     return is_numbers(reply) && reply.elements == values + 1 && reply.element[0]->integer == 1;
 }
 
-/// What voting/ documents as a yes, told from the reply itself.
+/// Returns true if the reply is a documented yes. It inspects the raw reply, independently of the library.
 [[nodiscard]] bool is_documented_yes(Kind kind, const redisReply& reply) {
     const bool is_text = reply.type == REDIS_REPLY_STATUS || reply.type == REDIS_REPLY_STRING;
     const bool is_one = reply.type == REDIS_REPLY_INTEGER && reply.integer == 1;
@@ -99,7 +99,7 @@ void must_be_sound(const Command& command, const redisReply& reply, const redloc
     if (!is_error) return;
     must(answer.text.size() <= 256 + 8, "a refusal is short", answer.text);
     for (const std::string_view secret : {token_text, resource}) {
-        // A peek names no token.
+        // A peek contains no token.
         if (command.bytes().find(secret) == std::string::npos || command.kind() == Kind::load) continue;
         must(answer.text.find(secret) == std::string::npos, "no error repeats a secret", answer.text);
         must(answer.text.find(secret.substr(0, 8)) == std::string::npos, "nor its beginning", answer.text);
@@ -145,7 +145,8 @@ void read_all(std::string_view bytes, std::size_t piece) {
 void try_input(std::string_view input) {
     if (input.empty()) return;
     for (const std::string_view secret : {token_text, resource}) {
-        if (input.find(secret.substr(0, 8)) != std::string_view::npos) return;  // found by comparing
+        // the fuzzer found the secret by tracing comparisons
+        if (input.find(secret.substr(0, 8)) != std::string_view::npos) return;
     }
     const std::size_t piece = static_cast<unsigned char>(input.front());
     const std::string bytes = with_text_for('\1', token_text, with_text_for('\2', resource, input.substr(1)));

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Schedules of the deep simulator. The first eight bytes of the input are the seed of the world; then each
+// Fuzzes schedules of the deep simulator. The first eight input bytes are the world's seed, and each further
 // ten bytes are a fault. No property may be violated.
 #include <algorithm>
 #include <cstddef>
@@ -17,7 +17,7 @@ using sim::Fault;
 using sim::Instant;
 using sim::Plan;
 
-/// Numbers from the input; zeros behind its end.
+/// Reads numbers from the input, and zeros after its end.
 class Bytes {
    public:
     explicit Bytes(std::string_view input) : rest_{input} {}
@@ -39,7 +39,7 @@ class Bytes {
     std::string_view rest_;
 };
 
-/// Whether the properties are promised in a world with such a fault.
+/// Returns true if the properties are still guaranteed with this kind of fault.
 [[nodiscard]] bool is_allowed(const Plan& plan, Fault::Kind kind) {
     if (Fault::is_of_messages(kind) || kind == Fault::Kind::clock_forward) return false;
     const bool forgets = kind == Fault::Kind::crash_lose || kind == Fault::Kind::crash_undo ||
@@ -49,7 +49,7 @@ class Bytes {
     return kind != Fault::Kind::moved || (plan.node_count >= 3 && !plan.hides_run_ids);
 }
 
-/// Of the choices that a kind has.
+/// Maps a byte to one of the variants of this kind of fault.
 [[nodiscard]] std::int64_t amount_of(const Plan& plan, Fault::Kind kind, std::uint64_t byte) {
     const auto number = static_cast<std::int64_t>(byte);
     switch (kind) {
@@ -70,7 +70,7 @@ class Bytes {
     Plan plan = sim::plan_of(bytes.number(8), sim::Broken::none, sim::Depth::streams);
     plan.faults.clear();
     plan.ends_with_race = false;
-    plan.operation_count = 1;  // so that many are tried
+    plan.operation_count = 1;  // keeps runs short, so that more inputs are tried
     plan.wiring.piece_max = std::max<std::size_t>(plan.wiring.piece_max, 1024);
     constexpr std::size_t faults_max = 32;
     while (!bytes.empty() && plan.faults.size() < faults_max) {

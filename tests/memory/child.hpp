@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Runs something in a forked child, where it may end the process or use up what the process has.
+// Runs a function in a forked child, where it may safely end the process or exhaust its resources.
 #pragma once
 
 #include <functional>
@@ -7,7 +7,7 @@
 
 namespace redlock::test {
 
-// How a child ended: by the number that its work returned, by std::terminate, by a signal, or not in time.
+// How a child ended: its function returned a number, it called std::terminate, it got a signal, or it hung.
 struct ChildEnd {
     enum class How { returned, terminated, signalled, hung };
     How how = How::returned;
@@ -17,10 +17,10 @@ struct ChildEnd {
     [[nodiscard]] std::string text() const;
 };
 
-// `work` returns at most 99. The child has none of the parent's other threads, and ends with it.
+// `work` must return at most 99. The child has none of the parent's other threads, and dies with the parent.
 [[nodiscard]] ChildEnd run_in_child(const std::function<int()>& work);
 
-// Descriptors that this process has open.
+// Returns the number of descriptors that this process has open.
 [[nodiscard]] long open_descriptors();
 
 }  // namespace redlock::test

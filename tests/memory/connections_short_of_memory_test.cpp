@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-// What becomes of a call on real servers when memory runs out in it, in the library or in hiredis, wherever
-// that is: from the first connect on. Each attempt is a process of its own, since memory that runs out while
-// a thread does the I/O ends the process, as redlock.hpp says.
+// Tests calls on real servers when memory runs out, at every allocation in the library or in hiredis from the
+// first connect on. Each attempt runs in its own process, because running out of memory while a thread runs
+// the I/O ends the process, as redlock.hpp documents.
 #include <gtest/gtest.h>
 #include <unistd.h>
 #include <csignal>
@@ -34,7 +34,7 @@ namespace {
 using memory::Source;
 using memory::Threads;
 
-// What a call is tried on: `locks` runs short; `other` does not, and may hold what is wanted.
+// The state for one attempt. `locks` runs out of memory. `other` does not, and may hold the resource.
 struct Attempt {
     Redlock& locks;
     Redlock& other;
@@ -42,14 +42,14 @@ struct Attempt {
     std::optional<Lock> lock{};
 };
 
-// What is tried. The number of its call: 0 where it succeeded, else its errc.
+// The call under test. `call` returns 0 on success, or else its errc.
 struct Trial {
     std::function<void(Attempt&)> prepare;
     std::function<int(Attempt&)> call;
     Threads threads = Threads::this_one;
 };
 
-// How the process of one attempt ends, apart from std::terminate.
+// How an attempt's process ends, unless it calls std::terminate.
 enum Ended { enough = 1, succeeded, failed, threw, unusable, leaking, holding_descriptors, not_prepared };
 
 template <class T>
@@ -57,7 +57,7 @@ template <class T>
     return result ? 0 : static_cast<int>(result.error().code());
 }
 
-// The call, with that much memory.
+// Makes the call, with `count` allocations succeeding before one fails.
 [[nodiscard]] Ended try_once(const Trial& trial, Attempt& attempt, long count, Source source) {
     Ended ended = failed;
     memory::fail_after(count, source, trial.threads);
@@ -92,8 +92,8 @@ template <class T>
     return is_usable ? ended : unusable;
 }
 
-// The C library keeps what it has allocated for a thread, for the next: these are as many as there may be at
-// once.
+// The C library keeps a finished thread's allocations for the next thread. Start as many threads as can ever
+// run at once, so that this does not look like a leak.
 void have_had_threads() {
     std::array<std::jthread, 4> threads;
     std::latch all{static_cast<std::ptrdiff_t>(threads.size())};
@@ -110,12 +110,12 @@ void have_had_threads() {
     return memory::blocks_in_use() == blocks ? ended : leaking;
 }
 
-// How often each end came, from no memory to enough.
+// Counts how often each outcome occurred, as the available memory goes from none to enough.
 using Ends = std::map<int, int>;
 constexpr int process_ended = 0;
 constexpr long more_than_enough = 10'000;  // allocations
 
-// Version 0.14 itself ends the process where it has no memory for a copy of an address.
+// hiredis 0.14 itself ends the process if it has no memory to copy an address.
 [[nodiscard]] bool is_end_by_hiredis(const ChildEnd& end, Source source) {
     return HIREDIS_MAJOR == 0 && source == Source::malloc && end.how == ChildEnd::How::signalled &&
            end.number == SIGABRT;
@@ -123,7 +123,7 @@ constexpr long more_than_enough = 10'000;  // allocations
 
 [[nodiscard]] Ends with_ever_more_memory(const Trial& trial, const std::vector<std::string>& uris,
                                          Source source) {
-    // What a process makes once and keeps is there then, and is no leak.
+    // This first run makes the process's one-time allocations, so that they do not count as leaks.
     EXPECT_EQ(run(trial, uris, more_than_enough, source), enough);
     Ends ends;
     for (long count = 0; count < more_than_enough; ++count) {
@@ -153,17 +153,17 @@ class Short : public testing::Test {
     static void try_all(const Trial& trial) {
         const Ends library = with_ever_more_memory(trial, cluster->uris(), Source::operator_new);
         EXPECT_GT(library.size(), 1U) << "or nothing was tried";
-        // One node's connection suffers, and a quorum is left.
+        // Only one node's connection is affected, so a quorum remains.
         const Ends hiredis = with_ever_more_memory(trial, cluster->uris(), Source::malloc);
         EXPECT_TRUE(HIREDIS_MAJOR == 0 || hiredis.count(process_ended) == 0);
-        // A short lease may end before a busy machine has renewed it.
+        // A short lease may expire before a busy machine has renewed it.
         EXPECT_TRUE(trial.threads == Threads::all || hiredis.count(failed) == 0);
     }
 
     static inline Cluster* cluster = nullptr;
 };
 
-// On all nodes: one of them is to be dispensable.
+// Takes the lock on all nodes, so that the call can afford to lose one.
 void take(Attempt& attempt) {
     const bool is_taken = eventually(patience, [&] {
         attempt.lock.reset();
@@ -193,7 +193,7 @@ TEST_F(Short, An_attempt_on_several_resources) {
              }});
 }
 
-// The holder's keys end by their ttl.
+// Makes the other client hold the lock until its keys expire.
 void be_held(Attempt& attempt) {
     const bool is_held = eventually(patience, [&] {
         auto lock = attempt.other.try_lock(attempt.name, 15ms);

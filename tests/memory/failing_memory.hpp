@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// Memory that runs out when a test says so. The program replaces operator new, and malloc for the libraries
-// that it loads, which is hiredis; inert until a test asks.
+// Makes allocations fail on demand. The test program replaces operator new, and also malloc for the libraries
+// that it loads (hiredis). Nothing fails until a test asks for it.
 #pragma once
 
 namespace redlock::test::memory {
@@ -11,16 +11,17 @@ enum class Source {
 };
 enum class Threads { this_one, all };
 
-// After so many allocations one fails, once; the next succeed again.
+// Makes one allocation fail after `count` successful ones. Later allocations succeed again.
 void fail_after(long count, Source source = Source::operator_new, Threads threads = Threads::this_one);
-// As from the beginning: none fails.
+// Returns to the initial state, in which no allocation fails.
 void fail_never();
-// Whether one has failed since fail_after().
+// Returns true if an allocation has failed since fail_after().
 [[nodiscard]] bool has_failed();
-// Blocks that the process has in use, of both sources.
+// Returns the number of blocks in use in the process, from both sources.
 [[nodiscard]] long blocks_in_use();
 
-// For the time of what a test does itself, or what stands for sockets and nodes: none fails on this thread.
+// While this object exists, no allocation fails on this thread. Use it for the test's own work and for the
+// stand-ins for sockets and nodes.
 class Exempt {
    public:
     Exempt();

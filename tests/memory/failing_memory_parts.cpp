@@ -10,7 +10,7 @@
 #include <cstdlib>
 #include <new>
 
-// The allocator of glibc, by the names that a program which replaces malloc may use.
+// glibc's allocator, under the names that it provides for programs that replace malloc.
 extern "C" {
 void* __libc_malloc(std::size_t size);
 void* __libc_calloc(std::size_t count, std::size_t size);
@@ -22,7 +22,7 @@ void __libc_free(void* memory);
 namespace redlock::test::memory {
 namespace {
 
-std::atomic<long> left{-1};  // allocations until one fails; below 0: none will
+std::atomic<long> left{-1};  // allocations until one fails; negative means never
 std::atomic<Source> failing{Source::operator_new};
 std::atomic<Threads> concerned{Threads::this_one};
 std::atomic<bool> failed{false};
@@ -48,7 +48,7 @@ void release(void* memory) noexcept {
     __libc_free(memory);
 }
 
-// In place of operator new.
+// Implements operator new.
 template <class Allocate>
 [[nodiscard]] void* allocate_or_throw(Allocate allocate) {
     if (must_fail(Source::operator_new)) throw std::bad_alloc{};
@@ -57,7 +57,7 @@ template <class Allocate>
     return memory;
 }
 
-// In place of malloc.
+// Implements malloc.
 template <class Allocate>
 [[nodiscard]] void* allocate_or_fail(Allocate allocate) noexcept {
     if (!must_fail(Source::malloc)) return allocate();
@@ -131,7 +131,7 @@ void* aligned_alloc(std::size_t alignment, std::size_t size) noexcept { return m
 
 int posix_memalign(void** result, std::size_t alignment, std::size_t size) noexcept {
     if (!std::has_single_bit(alignment) || alignment % sizeof(void*) != 0) return EINVAL;
-    const int errno_before = errno;  // which it is not to change
+    const int errno_before = errno;  // posix_memalign must not change errno
     void* memory = memalign(alignment, size);
     errno = errno_before;
     if (memory == nullptr) return ENOMEM;

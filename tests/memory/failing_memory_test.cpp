@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// What the other tests of this program rely on: every way to allocate is counted, and fails when asked to.
+// Tests what the other tests in this program rely on: every kind of allocation is counted and fails on
+// demand.
 #include "memory/failing_memory.hpp"
 
 #include <gtest/gtest.h>
@@ -22,7 +23,7 @@ struct Way {
     std::function<void(void*)> release = std::free;
 };
 
-// Volatile: a compiler may leave out an allocation whose size it knows.
+// These are volatile because a compiler may omit an allocation whose size it knows.
 volatile std::size_t size = 64;
 volatile std::size_t alignment = 64;
 const std::align_val_t aligned{64};

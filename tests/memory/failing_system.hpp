@@ -1,14 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
-// A system that refuses what it is asked for, when a test says so. The program replaces socket, send, recv
-// and pthread_create, for the libraries that it loads too; inert until a test asks.
+// Makes system calls fail on demand. The test program replaces socket, send, recv and pthread_create, also
+// for the libraries that it loads. Nothing fails until a test asks for it.
 #pragma once
 
 namespace redlock::test {
 
 enum class SystemCall { socket, send, recv, pthread_create };
 
-// While it lives, this call fails with this error on every thread, after so many calls that do not: from then
-// on, or only once. One at a time for a call.
+// While this object exists, `call` fails with `error` on every thread, after `after` successful calls. It
+// fails from then on, or only once. Only one object may exist per system call at a time.
 class Refused {
    public:
     Refused(SystemCall call, int error, long after = 0, bool only_once = false);
@@ -16,7 +16,7 @@ class Refused {
     Refused& operator=(const Refused&) = delete;
     ~Refused();
 
-    // Whether it has refused anything.
+    // Returns true if any call has been refused.
     [[nodiscard]] bool has_refused() const;
 
    private:

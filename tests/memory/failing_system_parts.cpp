@@ -15,7 +15,7 @@ namespace redlock::test {
 namespace {
 
 struct Rule {
-    std::atomic<int> error{0};  // 0: there is none
+    std::atomic<int> error{0};  // 0 means that the call never fails
     std::atomic<long> left{0};  // calls until it fails
     std::atomic<bool> only_once{false};
     std::atomic<bool> has_refused{false};
@@ -26,7 +26,7 @@ struct Rule {
     return rules.at(static_cast<std::size_t>(call));
 }
 
-// The error to fail with, or 0.
+// Returns the error to fail with, or 0.
 [[nodiscard]] int error_of(SystemCall call) {
     Rule& rule = rule_of(call);
     if (rule.error == 0) return 0;

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// A client over scripted nodes whose calls can run out of memory; the nodes and the transport have enough.
+// A client on scripted nodes whose calls can run out of memory. The nodes and the transport never do.
 #pragma once
 
 #include <gtest/gtest.h>
@@ -34,7 +34,7 @@ class ExemptTransport : public ScriptedTransport {
 using FrugalRedlock = BasicRedlock<ExemptTransport, ManualClock>;
 using FrugalLock = BasicLock<ExemptTransport, ManualClock>;
 
-// Five nodes, and a client that has done everything before.
+// Five nodes, and a client that is warmed up: it has already locked, extended and unlocked.
 struct Frugal {
     explicit Frugal(const Options& options = plain_options())
         : locks{std::make_unique<ExemptTransport>(world), options, world.clock} {
@@ -44,7 +44,8 @@ struct Frugal {
         }
     }
 
-    // Runs the call with ever more memory until it has enough; says after each whether it had not.
+    // Runs `call` with more and more memory until it has enough. After each run, calls `check` with whether
+    // memory ran out.
     template <class Call, class Check>
     void with_ever_more_memory(Call call, Check check) {
         for (long count = 0; count < 1'000; ++count) {

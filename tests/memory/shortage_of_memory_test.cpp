@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// What becomes of a call when memory runs out in it, wherever that is. The nodes and the transport have
-// enough.
+// Tests calls that run out of memory, at every allocation. The nodes and the transport always have enough.
 #include <gtest/gtest.h>
 
 #include <chrono>
@@ -15,7 +14,7 @@
 namespace redlock::test {
 namespace {
 
-// A lock of a call that may wait, which the queue of the process knows; and by a name that takes memory.
+// Locks with a wait, so that the process's queue tracks the lock, and with a name long enough to allocate.
 [[nodiscard]] Result<FrugalLock> waited_for(Frugal& client) {
     return client.locks.lock("a resource whose name is longer than most", {.ttl = 10s, .wait = 1s});
 }
@@ -86,12 +85,12 @@ TEST(ShortageOfMemory, After_an_attempt_that_failed_for_it_the_next_can_be_had) 
             }
         },
         [&](bool) {
-            client.world.clock.advance(11s);  // a grant that nobody got
+            client.world.clock.advance(11s);  // expires a grant that no caller received
             EXPECT_TRUE(got(client.locks.try_lock("name", 10s)));
         });
 }
 
-// Whether the call has thrown std::bad_alloc.
+// Returns true if the call throws std::bad_alloc.
 template <class Call>
 [[nodiscard]] bool runs_short(Call call) {
     try {
@@ -119,8 +118,8 @@ TEST(ShortageOfMemory,
         [&] { has_thrown = runs_short([&] { got.emplace(client.locks.try_lock(resources, 10s)); }); },
         [&](bool was_short) {
             EXPECT_EQ(has_thrown, was_short);
-            got.reset();                      // not in the call: a destructor does not throw
-            client.world.clock.advance(11s);  // a grant that nobody got
+            got.reset();                      // outside the call, since a destructor cannot throw
+            client.world.clock.advance(11s);  // expires a grant that no caller received
             auto lock = client.locks.try_lock(resources, 10s);
             ASSERT_TRUE(lock) << lock.error().message();
             EXPECT_GT(lock->fencing_token("third"), last);

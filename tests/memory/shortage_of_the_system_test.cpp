@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// A process without descriptors, without threads, or whose sockets fail for want of memory in the kernel.
-// Each test runs in a process of its own, which has nothing else that could be refused.
+// Tests a process that runs out of descriptors or threads, or whose sockets fail because the kernel is out of
+// memory. Each test runs in its own process, so that nothing else is affected by the failures.
 #include <fcntl.h>
 #include <gtest/gtest.h>
 #include <sys/resource.h>
@@ -24,7 +24,7 @@
 namespace redlock::test {
 namespace {
 
-// Checks in a child: the number of the first that did not hold, or 0.
+// Runs checks in a child, and keeps the number of the first one that failed, or 0.
 class Checks {
    public:
     void hold(bool holds) {
@@ -47,7 +47,7 @@ void expect_all(const std::function<void(Checks&)>& work) {
     EXPECT_TRUE(end.returned(0)) << "the check of this number does not hold, or: " << end.text();
 }
 
-// Takes all descriptors that the process may have.
+// Uses up all descriptors that the process may have.
 class NoDescriptors {
    public:
     NoDescriptors() {
@@ -70,8 +70,8 @@ class NoDescriptors {
     std::vector<FileDescriptor> taken_;
 };
 
-// A child may leave a key behind, on a node that it cannot reach: it ends by its ttl, and concerns no other
-// child.
+// A child may leave a key on a node that it cannot reach. The key expires, and a unique name keeps it from
+// affecting other children.
 [[nodiscard]] std::string own_name() { return "name-" + std::to_string(::getpid()); }
 
 [[nodiscard]] bool works(Redlock& locks) {
@@ -89,7 +89,7 @@ class ShortageOfTheSystem : public testing::Test {
         cluster = nullptr;
     }
 
-    // By name, so that they are looked up.
+    // Uses host names, so that they have to be looked up.
     [[nodiscard]] static std::vector<std::string> names() {
         std::vector<std::string> uris;
         for (RedisServer& node : *cluster) {
@@ -182,13 +182,13 @@ TEST_F(ShortageOfTheSystem, No_descriptor_for_a_take_over_is_none_and_the_next_c
 // ---- the kernel's memory
 // -------------------------------------------------------------------------------------
 
-// Where the node that was connected last has no key, the others are the quorum, and one of them may not
+// If the node that connected last has no key, the other nodes are the quorum, and one of them may fail to
 // confirm.
 [[nodiscard]] bool is_done_or_unknown(const Result<void>& result) {
     return result || result.error().code() == errc::unknown;
 }
 
-// A failure at each call in turn costs one node its vote at most.
+// Fails each call in turn. A failure costs at most one node's vote.
 TEST_F(ShortageOfTheSystem, A_socket_that_fails_for_want_of_memory_costs_one_vote) {
     for (const SystemCall call : {SystemCall::socket, SystemCall::send, SystemCall::recv}) {
         for (const int error : {ENOBUFS, ENOMEM}) {
@@ -268,7 +268,7 @@ TEST_F(ShortageOfTheSystem, R13_nothing_is_adopted_that_could_not_be_renewed) {
         Redlock locks{cluster->uris(), patient()};
         Handoff handoff;
         {
-            // From the beginning: what the first call leaves over may start the thread.
+            // Refuse from the start, because work left over from the first call may start the thread.
             const Refused refused{SystemCall::pthread_create, EAGAIN};
             if (auto lock = locks.try_lock(own_name(), 60s)) handoff = lock->detach();
             bool has_thrown = false;

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
-// Explores every state of each variant in fencing.hpp, breadth first, and prints one table.
+// Explores every state of each variant in fencing.hpp and prints one table.
 //
-// Breadth first, so that the first violation found is one with the fewest steps. The set of visited
-// states is exact: whole states are stored, packed to the bits they need, and never only a hash.
+// The search is breadth first, so that the first violation found has the fewest steps. The set of visited
+// states is exact: it stores whole states, packed into the bits they need, and never just a hash.
 //
 // usage: check [--long] [--markdown] [--only <part of a name>]
-// The table and the traces go to stdout, progress to stderr. Exit status 1: an expectation failed.
+// The table and the traces go to stdout, progress to stderr. The exit status is 1 if an expectation failed.
 #include <algorithm>
 #include <array>
 #include <bit>
@@ -55,8 +55,8 @@ std::size_t words_needed(const Model& m) {
     return words;
 }
 
-// Each field is stored as its distance from its least value. A field that this model cannot change
-// has no bits and must have that least value.
+// Each field is stored as its offset from its minimum. A field that this model cannot change gets no bits and
+// must be at its minimum.
 Packed pack(const Model& m, State& state) {
     Packed packed{};
     std::size_t at = 0;
@@ -110,7 +110,7 @@ class Visited {
                chunks_.size() * per_chunk * words_ * sizeof(std::uint64_t);
     }
 
-    // True if the state is new.
+    // Returns true if the state is new.
     bool insert(const Packed& packed, std::uint32_t parent) {
         if (size_ >= slots_.size() / 10 * 7) {
             grow();
@@ -127,7 +127,7 @@ class Visited {
         }
         std::copy_n(packed.data(), words_, &chunks_.back()[(size_ % per_chunk) * words_]);
         parents_.push_back(parent);
-        slot = ++size_;  // a slot holds the number plus one: 0 is empty
+        slot = ++size_;  // a slot holds the number plus one; 0 means empty
         return true;
     }
 
@@ -171,7 +171,7 @@ class Visited {
 struct Outcome {
     Broken broken = Broken::nothing;
     std::uint32_t states = 0;
-    int depth = 0;  // of the violation, or of the deepest state
+    int depth = 0;  // the depth of the violation, or of the deepest state
     double seconds = 0;
     std::size_t bytes = 0;
     std::vector<Step> trace;
@@ -183,7 +183,7 @@ double now_s() {
     return duration<double>(steady_clock::now().time_since_epoch()).count();
 }
 
-// The states on the path are known up to the nodes' names. Walk it again with names that stay.
+// The states on the path are known only up to a renaming of the nodes. Replay the path with fixed names.
 std::vector<Step> trace_to(const Model& m, const Visited& visited, std::uint32_t last) {
     std::vector<std::uint32_t> path;
     for (std::uint32_t i = last; i != 0; i = visited.parent(i)) {
@@ -299,7 +299,7 @@ std::vector<Variant> right_variants() {
     };
 }
 
-// Those who adopt by A's token alone, each as an acquisition of its own.
+// Variants in which clients adopt with A's token alone. Each adoption counts as an acquisition.
 std::vector<Variant> adoption_variants() {
     constexpr auto holds = Expect::holds;
     constexpr auto any_time = PutBack::any_time;
@@ -326,7 +326,8 @@ std::vector<Variant> adoption_variants() {
     };
 }
 
-// Acquisitions that take several numbers, so that the lease can be passed on within a process.
+// Variants in which an acquisition takes several numbers, so that the lease can be passed on within a
+// process.
 std::vector<Variant> block_variants() {
     constexpr auto holds = Expect::holds;
     constexpr auto tokens_wrong = Expect::tokens_wrong;
@@ -403,7 +404,7 @@ std::vector<Variant> forgetting_variants() {
     };
 }
 
-// A node that sits out from acquires only may still be put back to, with its counter missing.
+// A node that sits out only acquires may still get a put-back while its counter is missing.
 std::vector<Variant> forgetting_and_put_back_variants() {
     constexpr auto holds = Expect::holds;
     constexpr auto too_late = Expect::extended_too_late;
@@ -477,8 +478,8 @@ const char* in_words(Broken broken) {
     return "?";
 }
 
-// A model in which nothing happens violates nothing. So where no violation is expected, every kind
-// of step that the model has must have been taken.
+// A model in which nothing happens violates nothing. So if no violation is expected, every kind of step in
+// the model must have been taken.
 std::string never_taken(const Model& m, const Outcome& outcome) {
     std::vector<std::pair<Kind, const char*>> due = {{Kind::begin, "begin"},   {Kind::grant, "grant"},
                                                      {Kind::agree, "agree"},   {Kind::choose, "choose"},

@@ -1,32 +1,31 @@
 // SPDX-License-Identifier: Apache-2.0
 // The fencing algorithm as a transition system: every state it can be in, every step it can take.
 //
-// This file is the one to review: if it allows whatever the scripts and the client do, the results
-// hold for them. The search over it is in check.cpp and does not know what a token is.
+// This is the file to review. If it allows everything that the scripts and the client do, the results hold
+// for them. The search is in check.cpp and knows nothing about tokens.
 //
-// What is allowed is more than a real system does, so what holds here holds there:
-//  - A message arrives at any later time, in any order, also on one connection, or never. Nothing
-//    marks a message as lost: never delivering it is one of the paths.
-//  - Commits, extends and put-backs may arrive any number of times, always. An acquire arrives once,
-//    or up to twice under "duplicate delivery"; of two replies the client may use either.
-//  - A key vanishes at any moment: that is expiry, eviction, deletion by a hostile client, and our
-//    own release, which needs no step of its own. That a key is gone makes no difference until a
-//    script finds it gone, so the two are one step: a script that needs an absent key always finds
-//    one.
+// The model allows more than a real system does, so whatever holds here also holds there:
+//  - A message arrives at any later time or never, and in any order, even on one connection. Nothing marks
+//    a message as lost: never delivering it is simply one of the paths.
+//  - Commits, extends and put-backs may always arrive any number of times. An acquire arrives once, or up
+//    to twice under "duplicate delivery". The client may use either of the two replies.
+//  - A key may vanish at any moment. This covers expiry, eviction, deletion by a hostile client, and our own
+//    release, which therefore needs no step. A vanished key matters only once a script finds it gone, so
+//    the two are one step: a script that needs the key to be absent always finds it absent.
 //  - The client decides at any moment, on any subset of the replies that exist by then.
-//  - A proposal is any number in a range, a new one for every delivery: clocks are arbitrary, and a
-//    node may cut a proposal at its own clock, which is arbitrary too.
-//  - A holder extends as often as it likes and the answers of many rounds count together. A key may
-//    be put back at any time after the acquisition, not only after a quorum of yes; that is narrowed
-//    (PutBack::after_quorum) only where a violation is expected, so that the trace is a real one.
-//  - An acquire may take a block of numbers, of any size up to block_max, for those of its process to whom
-//  the lease is
-//    passed on. Passing is no step: what matters is that no other has a number of the block.
-//  - Who adopts begins once the holder whose token it has been given has completed, at any moment after that,
-//    and any number of them may adopt by one token. The holder goes on as if it had handed nothing over.
-//  - No step depends on mutual exclusion or on validity: late holders complete and extend.
-// A refusal changes nothing on the node, and leaves the client where a request that never arrived
-// leaves it. So refusals need no steps either.
+//  - A proposal is any number in a range, chosen again for every delivery. Clocks are arbitrary, and a node
+//    may cap a proposal by its own clock, which is arbitrary too.
+//  - A holder extends as often as it likes, and the answers from many rounds count together. A key may be
+//    put back at any time after the acquisition, not only after a quorum of yes votes. This is narrowed
+//    (PutBack::after_quorum) only if a violation is expected, so that the trace is a realistic one.
+//  - An acquire may take a block of up to block_max numbers for the waiters in its process to which the
+//    lease is passed on. Passing on is not a step: all that matters is that no other acquisition gets a
+//    number from the block.
+//  - An adopter begins at any moment after the holder of its token has completed. Any number of adopters
+//    may use one token. The holder continues as if it had handed nothing over.
+//  - No step depends on mutual exclusion or on validity: stale holders complete and extend.
+// A refusal changes nothing on the node, and leaves the client in the same state as a request that never
+// arrived. Refusals therefore need no steps either.
 #pragma once
 
 #include <algorithm>
@@ -41,58 +40,59 @@ constexpr int nodes_max = 5;
 constexpr int acquisitions_max = 4;
 constexpr int nobody = -1;
 
-// When the client takes M, the largest value of a quorum of grants, for its token.
+// Says when the client accepts M, the largest value in a quorum of grants, as its token.
 enum class Agreement {
     second_round,  // when a quorum of nodes has it: the algorithm
     one_node,      // a second round is sent, but one node that has M is enough
     none,          // at once: the maximum of the counters, without a second round
 };
 
-// Which numbers are those of an acquisition that takes b of them, and was granted the value v.
+// Says which numbers belong to an acquisition that takes b numbers and was granted the value v.
 enum class Blocks {
     end_with_value,      // (v - b, v], and v is at least counter + b: the algorithm
     begin_with_value,    // [v, v + b)
     by_counter_plus_one  // (v - b, v], but v is only above the counter
 };
 
-// What becomes of a node that loses its data: once per run, any node, at any moment.
+// Says what happens to a node that loses its data. Any one node may do so, once per run, at any moment.
 enum class Forgetting {
     never,
     votes_at_once,
     restarts_above_all,     // its counter restarts above every number that exists
-    reseeded_at_once,       // its counter is read from the other nodes, it votes at once
-    sits_out,               // silent until attempts from before have ended, counter missing
-    sits_out_and_reseeded,  // and after that its counter is read from the other nodes
+    reseeded_at_once,       // its counter is read from the other nodes; it votes at once
+    sits_out,               // silent until earlier attempts have ended; counter missing
+    sits_out_and_reseeded,  // like sits_out, then its counter is read from the other nodes
     clock,                  // counter missing; acquires propose a perfect clock's time
     clock_and_sits_out,
 };
 
 enum class PutBack { never, any_time, after_quorum };
 
-// What is explored. The defaults are the algorithm as it is built; a wrong variant changes one line.
+// The model to explore. The defaults are the algorithm as implemented. A wrong variant changes one line.
 struct Model {
     int nodes = 3;
     int acquisitions = 3;
     int quorum = nodes / 2 + 1;
-    int proposal_max = 0;  // 0: the counters alone give the tokens
+    int proposal_max = 0;  // if 0, the counters alone determine the tokens
     int deliveries = 1;    // how often one acquire may arrive at one node
-    int adopters = 0;      // of the acquisitions: from B on, who adopt by A's token alone
-    int block_max = 1;     // numbers that one acquisition may take
+    int adopters = 0;      // how many acquisitions, from B on, adopt with A's token alone
+    int block_max = 1;     // the most numbers that one acquisition may take
     Blocks blocks = Blocks::end_with_value;
-    bool adopters_take_blocks = false;  // no: one number each
-    bool extend_writes_number =
-        false;  // the holder's own, the first of its block; no: the last, which it compares
+    bool adopters_take_blocks = false;  // if false, each takes one number
+    // If true, an extend writes the holder's own number, the first of its block. If false, it writes the last
+    // one, which is also the one that it compares.
+    bool extend_writes_number = false;
     bool extend = false;
     PutBack put_back = PutBack::never;
     Agreement agreement = Agreement::second_round;
     bool commit_checks_owner = true;
     bool commit_checks_counter = true;
-    bool adopt_commits_above = true;  // no: as an acquire, the largest value that it was given
+    bool adopt_commits_above = true;  // if false, commits the largest grant, as an acquire does
     bool extend_checks_counter = true;
     bool put_back_checks_counter = true;
-    bool put_back_needs_counter = false;  // no: a missing counter is 0, as everywhere
+    bool put_back_needs_counter = false;  // if false, a missing counter is 0, as elsewhere
     Forgetting forgetting = Forgetting::never;
-    bool away_from_acquires_only = false;  // a node that sits out takes extends and put-backs
+    bool away_from_acquires_only = false;  // a node that sits out still accepts extends and put-backs
 
     [[nodiscard]] bool sits_out() const {
         return forgetting == Forgetting::clock_and_sits_out || forgetting == Forgetting::sits_out ||
@@ -103,15 +103,15 @@ struct Model {
     }
 };
 
-// What has passed between one acquisition and one node.
+// The history between one acquisition and one node.
 struct Link {
     int acquires = 0;     // how often the acquire was delivered and granted
-    int vote = 0;         // while acquiring: the value granted, as the client may use it; 0 is none
+    int vote = 0;         // while acquiring: the granted value that the client may use, or 0
     int commit_sent = 0;  // the node granted less than M, so a commit may arrive
     int committed = 0;    // while committing: the node granted M, or said ok to the commit
-    int yes = 0;          // to an extend begun too late
+    int yes = 0;          // the node said yes to an extend that began too late
     int put_back_sent = 0;
-    int from_before = 0;  // the attempt was under way when this node forgot
+    int from_before = 0;  // the attempt was in progress when this node lost its data
 
     auto operator<=>(const Link&) const = default;
 };
@@ -119,7 +119,7 @@ struct Link {
 enum Presence : int { present, away, away_and_reseeded };
 
 struct Node {
-    int counter = 0;     // 0 is missing
+    int counter = 0;     // 0 means missing
     int owner = nobody;  // whose token the resource's key holds, or held until it vanished
     int presence = present;
     std::array<Link, acquisitions_max> links{};
@@ -132,7 +132,7 @@ enum Phase : int { idle, acquiring, committing, failed, completed };
 struct Acquisition {
     int phase = idle;
     int token = 0;     // M while committing, the fencing token once completed
-    int floor = 0;     // the largest token completed before this began
+    int floor = 0;     // the largest token that completed before this acquisition began
     int proposal = 0;  // with a perfect clock only
     int too_late = 0;  // an extend began after a larger token had completed
     int block = 1;     // how many numbers it takes
@@ -170,7 +170,7 @@ struct Step {
     int who = nobody;
     int node = nobody;
     int value = 0;
-    int evicted = nobody;  // whose key is found gone in this step
+    int evicted = nobody;  // the owner whose key is found missing in this step
     Broken broken = Broken::nothing;
 };
 
@@ -278,7 +278,7 @@ class Steps {
             ++link.acquires;
             if (at(who).phase == acquiring) {
                 if (link.vote != 0) {
-                    emit(step, next);  // the first reply is the one that is used
+                    emit(step, next);  // the client uses the first reply
                 }
                 link.vote = f;
             } else if (at(who).phase == committing) {
@@ -288,7 +288,7 @@ class Steps {
         }
     }
 
-    // if GET resource = token and counter <= M (of an adopter: < M): SET counter M, ok
+    // if GET resource = token and counter <= M (for an adopter: < M): SET counter M, ok
     void commit(int who, int node) const {
         const Node& before = at_node(node);
         const int M = at(who).token;
@@ -307,7 +307,7 @@ class Steps {
     }
 
     // if GET resource = token and counter <= T: PEXPIRE resource; SET counter T, ok
-    // Only an extend that came too late must not succeed, so only its answers are kept.
+    // Only an extend that began too late is required to fail, so only its answers are recorded.
     void extend(int who, int node) const {
         const Node& before = at_node(node);
         const int T = at(who).token;
@@ -326,7 +326,7 @@ class Steps {
         emit(step, next);
     }
 
-    // A whole extend round in one step: the order of its messages is not what this is for.
+    // Runs a whole extend round in one step, because the order of its messages does not matter here.
     void send_put_back(int who, int node) const {
         int extended = 0;
         for (int other = 0; other < m_.nodes; ++other) {
@@ -360,7 +360,7 @@ class Steps {
 
     // ---- what the clients do -------------------------------------------------------------------
 
-    // Acquisitions are alike, and so are adopters: each kind begins in the order of its names.
+    // Acquisitions are interchangeable, and so are adopters, so each kind begins in name order.
     [[nodiscard]] bool may_begin(int who) const {
         for (int earlier = 0; earlier < who; ++earlier) {
             if (at(earlier).phase == idle && adopts(earlier) == adopts(who)) return false;
@@ -378,8 +378,9 @@ class Steps {
         for (a.block = 1; a.block <= most; ++a.block) emit({Kind::begin, who, nobody, a.block}, next);
     }
 
-    // On any quorum of the grants: a value that a quorum gave is the token; otherwise the largest
-    // is committed, or one above it. A quorum whose largest is M exists if at least that many gave M or less.
+    // Decides on any quorum of grants. If a quorum granted the same value, that is the token. Otherwise the
+    // client commits the largest value, or one above it. A quorum whose largest value is M exists if at least
+    // a quorum of nodes granted M or less.
     void decide(int who) const {
         for (int node = 0; node < m_.nodes && at(who).phase == acquiring; ++node) {
             const int M = at_node(node).links[index(who)].vote;
@@ -411,8 +412,8 @@ class Steps {
         }
     }
 
-    // Nodes that granted exactly M are committed already; those that granted less are sent a commit,
-    // also when their grant is late.
+    // Nodes that granted exactly M are already committed. Nodes that granted less get a commit, even if their
+    // grant is late.
     static void count_vote(Link& link, int vote, int M) {
         link.committed |= vote == M ? 1 : 0;
         link.commit_sent |= vote != 0 && vote < M ? 1 : 0;
@@ -429,7 +430,8 @@ class Steps {
         }
     }
 
-    // Otherwise an attempt that never goes on does for one that failed.
+    // Only models in which nodes sit out need this step. In the others, an attempt that never continues
+    // stands for one that failed.
     void give_up(int who) const {
         if (m_.sits_out() && (at(who).phase == acquiring || at(who).phase == committing)) {
             State next = s_;
@@ -469,7 +471,7 @@ class Steps {
         if (m_.sits_out()) {
             changed.presence = away;
             for (int who = 0; who < m_.acquisitions && at(who).phase != idle; ++who) {
-                // The connections are closed: what was under way to this node never arrives.
+                // The connections are closed, so requests in flight to this node never arrive.
                 Link& link = changed.links[index(who)];
                 link.acquires = m_.deliveries;
                 link.commit_sent = 0;
@@ -493,7 +495,7 @@ class Steps {
             link.from_before = 0;
         }
         if (before.presence == away && m_.forgetting == Forgetting::sits_out_and_reseeded) {
-            changed.presence = away_and_reseeded;  // others may go on before it votes again
+            changed.presence = away_and_reseeded;  // other steps may happen before it votes again
             changed.counter = largest_counter_except(node);
             emit({Kind::reseed, nobody, node, changed.counter}, next);
         } else if (before.presence != present) {
@@ -533,7 +535,7 @@ class Steps {
         return at(who).phase == acquiring || at(who).phase == committing;
     }
 
-    // Its numbers.
+    // The first and last number of an acquisition's block.
     [[nodiscard]] int first_of(const Acquisition& a) const {
         return m_.blocks == Blocks::begin_with_value ? a.token : a.token - a.block + 1;
     }
@@ -563,7 +565,7 @@ class Steps {
         return largest;
     }
 
-    // Of all that exist anywhere: counters, values granted, tokens, proposals.
+    // Returns the largest number anywhere: among counters, granted values, tokens and proposals.
     [[nodiscard]] int largest_number() const {
         int largest = largest_counter_except(nobody);
         for (int who = 0; who < m_.acquisitions; ++who) {
@@ -582,7 +584,7 @@ class Steps {
         }
     }
 
-    // A commit that can have no effect any more is dropped, so that fewer states differ.
+    // Drops commits that can no longer have an effect, so that there are fewer distinct states.
     void drop_dead_commits(State& next) const {
         for (Node& node : next.nodes) {
             for (int who = 0; who < m_.acquisitions; ++who) {
@@ -614,8 +616,8 @@ void for_each_step(const Model& model, const State& state, Visit&& visit) {
     Steps<Visit>{model, state, visit}.all();
 }
 
-// Nodes are alike: of the states that differ only in the nodes' names one is explored. An insertion
-// sort, since there are never more than five.
+// Nodes are interchangeable, so states that differ only in the nodes' names are explored once. Insertion sort
+// is enough, since there are never more than five nodes.
 inline void sort_nodes(const Model& model, State& state) {
     const auto first = state.nodes.begin();
     for (auto at = first + 1; at < first + model.nodes; ++at) {
@@ -625,7 +627,8 @@ inline void sort_nodes(const Model& model, State& state) {
     }
 }
 
-// Calls use(field, bits, least) for every number in a state; no bits: this model never changes it.
+// Calls use(field, bits, least) for every number in a state. `bits` is 0 if this model never changes the
+// field.
 template <class Use>
 void for_each_field(const Model& model, State& state, Use&& use) {
     const int number = model.block_max > 1 ? 5 : 4;

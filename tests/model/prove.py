@@ -2,60 +2,62 @@
 # SPDX-License-Identifier: Apache-2.0
 """Proves the fencing algorithm by induction, for any number of clients and unbounded integers.
 
-The exploration in check.cpp covers a few acquisitions and small numbers, completely. This covers all of
-them, by an argument of the usual kind: a statement Inv about one state, such that
+The exploration in check.cpp is exhaustive, but covers only a few acquisitions and small numbers. This proof
+covers all of them with the usual argument. It states an invariant Inv about one state, and shows that
 
-    1. Inv is true at the start;
-    2. from a state in which Inv is true, every step leads to one in which it is true again;
-    3. Inv implies the claims (a), (b), (c).
+    1. Inv holds at the start;
+    2. if Inv holds before a step, it also holds after the step;
+    3. Inv implies the claims (a), (b) and (c).
 
-An SMT solver checks each by looking for a counterexample, N fixed, everything else arbitrary.
+An SMT solver checks each part by looking for a counterexample, with N fixed and everything else arbitrary.
 
 The transition system, and why it allows everything the real one does
 ---------------------------------------------------------------------
-Two acquisitions are in focus, A and B. Each claim is about two acquisitions, so if no two can break one,
-none is ever broken. All the others are the step `others`: on a node whose key is neither A's nor B's they
-may raise the counter to anything, or leave it. That is more than they can really do: each of their scripts
-needs the key to be absent (acquire, put-back) or their own (commit, extend), and none lowers the counter.
-The owner of a node is therefore A, B or neither, and "neither" covers absent: A may be granted a node that
-a third acquisition still holds, which is more than it can really do.
+The proof focuses on two acquisitions, A and B. Each claim is about two acquisitions, so if no pair can break
+a claim, nothing can. The step `others` stands for all other acquisitions: on a node whose key belongs to
+neither A nor B, they may raise the counter to any value or leave it alone. That is more than they can really
+do, because each of their scripts needs the key to be absent (acquire, put-back) or their own (commit, extend),
+and none lowers the counter. A node's owner is therefore A, B or neither, and "neither" includes an absent key.
+So A may be granted a node that a third acquisition still holds, which is again more than can really happen.
 
-Who adopts holds by the token of another acquisition, which had completed before. So A and B are one of five pairs
-(PAIRS), and where a token is shared the others that hold by it may, on a node that has it or none, raise the
-counter to anything and put the key there (`others of the token`). That is more than their scripts can do: a late
-acquire, an adopt, a commit, an extend, a put-back.
+An adopter holds the lock with the token of another acquisition, which completed earlier. A and B therefore
+form one of five pairs (PAIRS). If a token is shared, its other holders may raise the counter to any value and
+set the key on any node that has this token or no key (`others of the token`). That is more than their scripts
+can do: a late acquire, an adopt, a commit, an extend or a put-back.
 
-An acquire may take a block of numbers, so that the lease can be passed on within a process: with the value v the block
-(v - b, v], where b is any number from 1, the same in all that the acquisition does. Who adopts takes one number.
+An acquire may take a block of numbers, so that the lease can be passed on within a process. The value v gives
+it the block (v - b, v], where b is at least 1 and is fixed for the acquisition. An adopter takes one number.
 
-A key vanishes at any moment (`vanish`): expiry, eviction, deletion, release. A message that is sent may be
-executed at any later moment, any number of times, in any order, or never, since no step removes it. The value
-granted is any number from counter + b, which covers every proposal, every clock and the cap on proposals.
-M is any number at all: the proof does not need it to be the largest granted, that only makes it likely
-that the commits succeed. A put-back may come at any time after completion. Nodes do not forget.
+A key may vanish at any moment (`vanish`), through expiry, eviction, deletion or release. No step removes a
+message, so a sent message may run at any later moment, any number of times, in any order, or never. The granted
+value is any number from counter + b up, which covers every proposal, every clock and the cap on proposals.
+M is arbitrary: the proof does not need it to be the largest granted value, which only makes the commits likely
+to succeed. A put-back may come at any time after completion. Nodes do not lose data.
 
 What Inv says
 -------------
-Call evidence what a client may count on one node: the value it was granted there, and M once the node has
-said ok to its commit. Only the client that owned the node, at the moment the counter had this very value,
-gets such evidence.
+Evidence is what a client may count on one node: the value that the node granted it, and M once the node has
+accepted its commit. A client gets such evidence only if it owned the node while the counter had exactly that
+value.
 
     sane      the bookkeeping: no evidence before the beginning, no commit before M is chosen, and so on
-    counter   no evidence is above the node's counter: counters never fall
-    unique    on one node the blocks of A's evidence and of B's are disjoint
-    owner     while A owns a node and has not completed, the counter there is above all of B's evidence, by A's whole
-              block; this is what the owner check in commit keeps, and it is why `unique` survives a commit. It is not
-              claimed of who adopts: the owner is no guard there, and the counter below M is one instead
-    quorum    who completed with T has evidence of T on a quorum
-    order     if A had completed before B began: where A has evidence of its token, B's whole block is above it
+    counter   no evidence is above the node's counter, because counters never decrease
+    unique    on each node, the blocks of A's evidence and of B's are disjoint
+    owner     while A owns a node and has not completed, the node's counter exceeds all of B's evidence by A's whole
+              block. The owner check in commit preserves this, which is why `unique` survives a commit. It is not
+              claimed for adopters: they are protected by requiring the counter to be below M, not by the owner check
+    quorum    an acquisition that completed with T has evidence of T on a quorum
+    order     if A completed before B began, B's whole block is above A's token on every node on which A has
+              evidence of that token
     extend    if a larger token had completed before A's extend round began, then no node that has evidence of
               that token says yes to A
 
-Two quorums share a node, and on that node the claims are read off: (a) from quorum and unique, (b) from quorum
+Any two quorums share a node, and the claims follow on that node: (a) from quorum and unique, (b) from quorum
 and order, (c) from quorum and extend.
 
-That the proof can fail is checked too: each broken variant must break a named line of Inv in a named step, or
-the claims. Exit status 0: all as expected; 1: a surprise; 77: z3 is not installed.
+The script also checks that the proof can fail: each broken variant must break a named line of Inv in a named
+step, or break the claims. The exit status is 0 if all results are as expected, 1 if any is not, and 77 if z3 is
+not installed.
 """
 
 import argparse
@@ -70,7 +72,7 @@ except ImportError:
 
 NEITHER, A, B = 0, 1, 2
 THIRD, FOURTH = 3, 4  # acquisitions that are not in focus
-# Whose token A and B hold by: their own, if they acquire; that of the other or of a third, if they adopt.
+# Whose token A and B hold: their own if they acquire, the other's or a third acquisition's if they adopt.
 PAIRS = {
     "both acquire": {A: A, B: B},
     "B adopts from A": {A: A, B: A},
@@ -114,7 +116,7 @@ class State:
         return result
 
     def evidence(self, x, n):
-        """What x may count on node n, as pairs (it has this, of this value)."""
+        """Returns what x may count on node n, as pairs of (whether the evidence exists, its value)."""
         return [(self.granted[x][n] > 0, self.granted[x][n]), (self.committed[x][n], self.M[x])]
 
     def has(self, x, n, value):
@@ -129,7 +131,7 @@ def other(x):
 
 
 def step(before, after, condition, changes):
-    """A step: what must be true before, and the new value of all that changes; the rest stays."""
+    """Builds a step from its precondition and its changes. All other variables keep their values."""
     parts = list(condition)
     changed = {variable.get_id(): value for variable, value in changes}
     for old, new in zip(before.variables(), after.variables()):
@@ -147,11 +149,11 @@ class System:
         self.broken = broken
         self.s = State(nodes)
         self.t = State(nodes, "'")
-        # How many numbers each takes; it never changes.
+        # The block size of each acquisition, which never changes.
         self.block = {x: 1 if self.adopts(x) else z3.Int(f"block{'AB'[x - 1]}") for x in (A, B)}
 
     def is_above(self, x, value, number):
-        """Whether the block of x that ends with `value` is above a number."""
+        """States that x's block ending at `value` lies entirely above `number`."""
         return value - self.block[x] >= number
 
     def unless(self, broken, check):
@@ -193,7 +195,7 @@ class System:
                 [(s.counter[n], raised), (s.owner[n], token)])
 
     def scripts(self, x, n):
-        """What node n does for x: each script, atomic."""
+        """Yields one atomic step for each script that node n runs for x."""
         s, t = self.s, self.t
         f, reply_used = z3.Int("f"), z3.Bool("reply_used")
         undecided = z3.Or(s.phase[x] == ACQUIRING, s.phase[x] == COMMITTING)
@@ -227,7 +229,7 @@ class System:
             [(s.counter[n], s.T[x]), (s.owner[n], token)])
 
     def decisions(self, x):
-        """What the client x does."""
+        """Yields the steps of client x."""
         s, t, nodes = self.s, self.t, range(self.nodes)
         y, v = other(x), z3.Int("v")
         has_token = [s.done(y)] if self.token[x] == y else []
@@ -251,7 +253,7 @@ class System:
             [(s.late[x], z3.And(s.done(y), s.T[y] > s.T[x]))] + [(s.yes[x][n], False) for n in nodes])
 
     def invariant(self, s):
-        """The lines of Inv, by name."""
+        """Returns the lines of Inv, by name."""
         lines = {name: [] for name in ("sane", "counter", "unique", "owner", "quorum", "order", "extend")}
         for n in range(self.nodes):
             lines["sane"] += [
@@ -305,7 +307,7 @@ class System:
 
 
 def satisfiable(solver, *formulas):
-    """Whether the formulas can be true together with all that the solver holds already."""
+    """Returns True if the formulas are consistent with the solver's assertions."""
     answer = solver.check(*formulas)
     if answer == z3.unknown:
         raise RuntimeError("the solver gave up: " + solver.reason_unknown())
@@ -313,7 +315,7 @@ def satisfiable(solver, *formulas):
 
 
 def failing(premises, lines):
-    """The names of the lines that do not follow from the premises."""
+    """Returns the names of the lines that do not follow from the premises."""
     solver = z3.Solver()
     solver.add(premises)
     if not satisfiable(solver, z3.Not(z3.And(list(lines.values())))):
@@ -329,7 +331,7 @@ def prove(system):
     count = 0
     for name, relation in system.steps():
         count += 1
-        # A step that is never possible would keep anything.
+        # A step that is never possible would preserve any invariant.
         if not satisfiable(z3.Solver(), inv_before, relation):
             failed.add(f"{name}: never possible")
         failed |= {f"{name}: {line}" for line in failing([inv_before, relation], inv_after)}

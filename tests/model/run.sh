@@ -1,15 +1,15 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: Apache-2.0
-# Proves section "fencing tokens" twice: explores every state of small models (check.cpp) and proves the
-# general case by induction (prove.py). One core; minutes, not hours.
+# Checks the fencing algorithm in two ways: explores every state of small models (check.cpp) and proves the
+# general case by induction (prove.py). Takes minutes on one core.
 #
 # usage: run.sh [--long] [--markdown]
-#   --long      larger models as well
-#   --markdown  the results as a Markdown page: tests/model/run.sh --long --markdown > tests/model/RESULTS.md
+#   --long      also explore larger models
+#   --markdown  print the results as Markdown: tests/model/run.sh --long --markdown > tests/model/RESULTS.md
 #
-# Exit status: 0 all as expected; 1 a surprise; 2 wrong use or a fault in the model checker;
-# 77 something to run it with is missing (a compiler, or Python with z3) and the rest was as expected; where
-# CI is set, this too is 1: what continuous integration promises must have run.
+# Exit status: 0 if all results are as expected; 1 if any is not; 2 for a usage error or a model checker failure;
+# 77 if a tool is missing (a compiler, or Python with z3) and the rest was as expected. If CI is set, a missing
+# tool gives 1 instead, because CI must run every check.
 # CXX and PYTHON choose the tools.
 set -euo pipefail
 
@@ -55,7 +55,7 @@ find_compiler() {
     done
 }
 
-# The first python3 on the path need not be the one that distribution packages go to.
+# The first python3 on the path may not be the one that sees the distribution's packages.
 find_python() {
     local candidate
     for candidate in ${PYTHON:-python3 /usr/bin/python3}; do
@@ -78,7 +78,7 @@ explore() {
     trap "rm -rf -- '$build'" EXIT
     "$compiler" -std=c++20 -O2 -Wall -Wextra -Wpedantic -Wconversion -Wshadow \
         "$here/check.cpp" -o "$build/check" || return 2
-    # What continuous integration has is a part of what is promised.
+    # The default run must fit into the memory that CI has.
     ((${#long[@]})) || ulimit -v $((4 * 1024 * 1024))
     "$build/check" "${long[@]}" "${markdown[@]}" || status=$?
     return "$status"
