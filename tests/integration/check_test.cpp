@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// check(): what is wrong with real nodes is found, each with its reason and its remedy; nothing is found
-// where nothing is wrong; and nothing is changed.
+// check() finds what is wrong with real nodes, and gives a reason and a remedy. It reports nothing for
+// healthy nodes, and changes nothing.
 #include "redlock/check.hpp"
 
 #include <gmock/gmock.h>
@@ -50,7 +50,7 @@ std::vector<Code> codes_of(const CheckReport& report) {
     return codes;
 }
 
-// The finding on a node; one that says "not found" where there is none.
+// Returns the node's finding with this code, or one that says "not found".
 Finding found(const CheckReport& report, Code code, std::optional<std::size_t> node) {
     for (const Finding& finding : report.findings) {
         if (finding.code == code && finding.node == node) return finding;
@@ -63,7 +63,7 @@ bool has(const CheckReport& report, Code code) {
     return std::find(codes.begin(), codes.end(), code) != codes.end();
 }
 
-// Whether a parser that is not ours takes it.
+// Returns true if an independent JSON parser accepts the text.
 bool is_json(const std::string& text) {
     TemporaryDirectory directory;
     const std::string path = directory.file("report.json");
@@ -175,7 +175,7 @@ TEST(Check, Nodes_that_hang_cost_its_bound_and_no_more) {
         EXPECT_THAT(found(report, Code::no_answer, i).what, ContainsRegex("no answer within 1[0-9]{3} ms"));
     }
     for (const std::size_t i : {2U, 3U, 4U}) EXPECT_TRUE(report.nodes[i].has_answered) << report;
-    // Hung as well, but not connected yet.
+    // Now the nodes hang before the client has connected.
     const CheckReport fresh = check_of(cluster.uris(), options);
     for (const std::size_t i : {0U, 1U}) EXPECT_FALSE(fresh.nodes[i].has_answered) << fresh;
     for (const std::size_t i : {2U, 3U, 4U}) EXPECT_TRUE(fresh.nodes[i].has_answered) << fresh;
@@ -198,7 +198,7 @@ TEST(Check, A_node_that_hangs_takes_no_time_from_those_that_are_slow) {
     cluster.resume_all();
 }
 
-// The questions go out in several batches where the backlog is small. One node hangs in the first.
+// With a small backlog the questions go out in several batches. One node hangs during the first.
 TEST(Check, A_node_that_hangs_in_the_middle_costs_the_others_nothing) {
     Cluster cluster{2, durable};
     std::atomic<std::size_t> unanswered{0};
@@ -223,7 +223,7 @@ TEST(Check, A_node_that_hangs_in_the_middle_costs_the_others_nothing) {
     EXPECT_EQ(found(report, Code::no_answer, 2).severity, Severity::error);
 }
 
-// That a connection ended is not the node's word on a write.
+// A closed connection does not mean that the node refuses writes.
 TEST(Check, A_connection_that_ends_in_the_middle_is_no_refusal) {
     std::atomic<int> ended{0};
     const FakeNode node = scripted_node([&](const Request& request) {
@@ -406,7 +406,7 @@ TEST_F(CheckedRights, A_refusal_of_writes_is_found_where_only_some_keys_may_be_w
     EXPECT_EQ(found(check(), Code::writes_unknown, 0).severity, Severity::note);
 }
 
-// At the prompt of redis-cli.
+// The line must work at the redis-cli prompt.
 TEST_F(CheckedRights, The_line_that_grants_a_key_can_be_typed) {
     set_user({"reset", "on", ">secret", "~none", "&*", "+@all"});
     const std::string name = "user's \"1\" \xc3\xa9";
@@ -444,7 +444,7 @@ TEST_F(CheckedRights, A_user_with_no_rights_is_told_all_of_them) {
     EXPECT_TRUE(is_json(to_json(report))) << to_json(report);
 }
 
-// ---- beside others -----------------------------------------------------------------------------------
+// ---- alongside other clients -------------------------------------------------------------------------
 
 TEST(Check, Works_beside_other_calls) {
     Cluster cluster{3, durable};

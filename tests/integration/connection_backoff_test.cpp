@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// When a node is tried again: what ends the backoff, and what makes it grow (R22).
+// Tests when a node is retried: what ends the backoff, and what makes it grow (R22).
 #include <atomic>
 
 #include "integration/connection_parts.hpp"
@@ -67,7 +67,7 @@ TEST(ConnectionBackoff, R22_an_error_does_not_end_it) {
     }
 }
 
-// The call that finds the connection closed gets no event. Not every call may cause a new connection.
+// The call that finds the connection closed gets no event. Calls must not each open a new connection.
 TEST(ConnectionBackoff, R22_a_server_that_closes_at_once_is_not_taken_for_one_that_closes_idle_connections) {
     FakeNode node = agreeable_node();
     DrivenTransport driven{{node.uri()}, waits_long()};
@@ -154,7 +154,7 @@ TEST(ConnectionBackoff, R29_one_that_is_dropped_says_why_tells_nothing_and_is_ma
     EXPECT_TRUE(eventually(patience, [&] { return node.connections() == 0; }));
 }
 
-// It would be connected to anew at once, again and again.
+// Without a backoff, the client would reconnect in a tight loop.
 TEST(ConnectionBackoff, R22_a_node_that_tells_the_time_and_refuses_the_rest_is_backed_off_from) {
     FakeNode node = scripted_node([](const Request& request) -> Answer {
         if (request[0] == "TIME") return "*2\r\n$10\r\n1750000000\r\n$1\r\n0\r\n";
@@ -166,7 +166,7 @@ TEST(ConnectionBackoff, R22_a_node_that_tells_the_time_and_refuses_the_rest_is_b
     options.reconnect_min = 1ms;
     options.reconnect_max = 1h;
     Redlock locks{{node.uri()}, options};
-    // Twice as long each time: without a backoff that grows it is hundreds.
+    // The backoff doubles each time. If it did not grow, there would be hundreds of connections.
     const auto end = std::chrono::steady_clock::now() + 500ms;
     while (std::chrono::steady_clock::now() < end) EXPECT_FALSE(got(locks.try_lock("name", 60s)));
     EXPECT_LT(node.accepted(), 30U);

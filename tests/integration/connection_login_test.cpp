@@ -125,7 +125,7 @@ TEST(ConnectionLogin, R29_also_where_nothing_is_asked_at_login) {
     }
 }
 
-// It had let us in: that it ends much later has another reason than what it refused then.
+// The login succeeded, so a request that was refused back then does not explain a much later disconnect.
 TEST(ConnectionLogin, R29_a_request_that_was_refused_is_no_reason_to_hang_up) {
     const FakeNode node = scripted_node([](const Request& request) {
         if (says(request, "QUIT")) return Answer{"", true};
@@ -136,7 +136,7 @@ TEST(ConnectionLogin, R29_a_request_that_was_refused_is_no_reason_to_hang_up) {
         options.ask_nodes = ask_nodes;
         DrivenTransport driven{{node.uri()}, options};
         ASSERT_TRUE(driven.comes_up());
-        // Where the login asked nothing, a first reply may mean that the server takes no more clients.
+        // If the login asked nothing, the first reply may say that the server accepts no more clients.
         if (!ask_nodes) {
             ASSERT_TRUE(driven.is_answered({"PING"}));
         }
@@ -196,7 +196,7 @@ TEST(ConnectionLogin, R31_the_error_of_a_server_does_not_repeat_user_and_passwor
 
 // ---- scripts -------------------------------------------------------------------------------------------
 
-// How scripts can be run on a node that answers EVALSHA and EVAL in this way.
+// Returns what the login learns about scripts from a node that gives these replies to EVALSHA and EVAL.
 redlock::detail::NodeInfo info_where(const std::string& evalsha, const std::string& eval) {
     const FakeNode node = agreeable_node({{"EVALSHA", evalsha + "\r\n"}, {"EVAL", eval + "\r\n"}});
     DrivenTransport driven{{node.uri()}, waits_long()};
@@ -221,7 +221,7 @@ TEST(ConnectionLogin, it_finds_out_how_scripts_can_be_run) {
     EXPECT_EQ(info_where(about_keys, about_keys).scripts, Scripts::by_name) << "our scripts have keys";
 }
 
-// A proxy or a security filter may close the connection at a script.
+// A proxy or a security filter may close the connection when it sees a script.
 TEST(ConnectionLogin, who_hangs_up_on_scripts_is_asked_no_more_of_them_and_is_in_use_at_once) {
     for (const std::string question : {"SCRIPT", "EVALSHA", "EVAL"}) {
         FakeNode node = scripted_node([&](const Request& request) {
@@ -242,8 +242,8 @@ TEST(ConnectionLogin, who_hangs_up_on_scripts_is_asked_no_more_of_them_and_is_in
 
 // ---- bounds --------------------------------------------------------------------------------------------
 
-// hiredis 0.14 would allocate memory for them, which takes a second.
-// A name may lead to one server, to another and back: what waits on the first connection must not run later.
+// A host name may resolve to one server, then another, then the first again. Requests that still wait on the
+// first connection must not run later.
 TEST(ConnectionLogin, R20_the_connection_to_each_server_process_is_remembered) {
     hiredis::FormerConnections former;
     EXPECT_TRUE(former.empty());
@@ -268,7 +268,7 @@ TEST(ConnectionLogin, a_request_that_the_socket_takes_piece_by_piece_is_sent_who
     ASSERT_TRUE(driven.is_answered({"SET", std::string(std::size_t{4} << 20U, 'x'), "token"}));
 }
 
-// The bounds are those of one reply, however long the connection lasts.
+// The limits apply to each reply, however long the connection lasts.
 TEST(ConnectionLogin, any_number_of_replies_is_read) {
     hiredis::ReplyReader reader;
     const redisReply* reply = nullptr;

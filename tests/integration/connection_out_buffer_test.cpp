@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The bytes that wait for a socket.
+// Tests the buffer of bytes that wait to be written to a socket.
 #include "redlock/hiredis/out_buffer.hpp"
 
 #include <gtest/gtest.h>
@@ -21,7 +21,7 @@ TEST(OutBuffer, gives_the_bytes_in_order) {
     EXPECT_TRUE(buffer.empty());
 }
 
-// The bytes were moved unless the rest of the backlog begins right behind those taken.
+// If the rest of the backlog does not start right after the bytes that were taken, it has been moved.
 TEST(OutBuffer, moves_no_more_bytes_than_it_was_given_however_small_the_pieces) {
     constexpr std::size_t backlog = std::size_t{32} << 20U;
     constexpr std::size_t piece = (std::size_t{1} << 16U) + 1;

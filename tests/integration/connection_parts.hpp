@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// A transport alone, without the algorithm: the test hands over the requests and receives the events.
+// A transport without the algorithm: the test submits the requests and receives the events.
 #pragma once
 
 #include <gtest/gtest.h>
@@ -68,7 +68,7 @@ class DrivenTransport final : private redlock::detail::TransportEvents {
 
     std::vector<redlock::detail::NodeInfo> ups;
     std::vector<Down> downs;
-    std::vector<std::string> replies;  // their texts
+    std::vector<std::string> replies;  // the text of each reply
     std::vector<std::string> messages;
     std::function<void()> when_up = [] {};
     std::function<void()> when_down = [] {};
@@ -96,14 +96,14 @@ class DrivenTransport final : private redlock::detail::TransportEvents {
     hiredis::Transport transport_;
 };
 
-// A backoff so long that a test sees whether there was one at all.
+// Sets a backoff so long that a test can tell whether there was one.
 [[nodiscard]] inline Options waits_long() {
     Options options;
     options.reconnect_min = options.reconnect_max = 1h;
     return options;
 }
 
-// The shortest backoff.
+// Sets the shortest backoff.
 [[nodiscard]] inline Options tries_often() {
     Options options;
     options.reconnect_min = options.reconnect_max = 1ms;

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// A node that is found through sentinels: whom it asks, whom it believes, and when it asks again.
+// Tests a node that is found through sentinels: which ones it asks, which it believes, and when it asks
+// again.
 #include <chrono>
 #include <memory>
 #include <string>
@@ -18,7 +19,7 @@ using redlock::detail::Sent;
 
 [[nodiscard]] std::uint16_t port_of(const FakeNode& node) { return Endpoint{node.uri()}.port(); }
 
-// A correct master on 127.0.0.1, which says who it is.
+// A correct master on 127.0.0.1 that reports its run id and role.
 [[nodiscard]] FakeNode master_node(const std::string& run_id, const std::string& role = "master") {
     return scripted_node(
         [=](const Request& request) {
@@ -116,7 +117,7 @@ TEST(Sentinel, has_credentials_of_its_own) {
     EXPECT_EQ(master.requests().front(), (Request{"AUTH", "alice", "of-master"}));
 }
 
-// It is a replica, nobody listens there, or the name cannot be looked up: another sentinel may know better.
+// The named master is a replica, does not listen, or does not resolve. Another sentinel may know better.
 TEST(Sentinel, R25_a_replica_and_a_dead_address_are_no_master) {
     FakeNode master = master_node("a");
     FakeNode replica = master_node("b", "slave");
@@ -155,7 +156,7 @@ TEST(Sentinel, a_master_may_be_a_host_name) {
     EXPECT_TRUE(driven.comes_up()) << fault_of(driven);
 }
 
-// ---- followed ---------------------------------------------------------------------------------------------
+// ---- following a failover ---------------------------------------------------------------------------------
 
 struct Followed {
     FakeNode first = master_node("a");
@@ -175,7 +176,7 @@ struct Followed {
     }
 };
 
-// The old master is well, and knows of nothing.
+// The old master is healthy, and does not know about the failover.
 TEST(Sentinel, R25_a_master_that_is_replaced_is_left_while_the_transport_is_driven) {
     Followed node;
     ASSERT_TRUE(node.is_up_at_first());
@@ -200,7 +201,7 @@ TEST(Sentinel, R25_what_is_in_flight_at_the_master_that_is_left_is_undecided) {
     EXPECT_EQ(node.driven.downs[0].vote, Vote::unreachable);
 }
 
-// Nobody drove for a while: what was connected gets nothing before a sentinel has said that it is the master.
+// After an idle period, the existing connection gets no request until a sentinel has confirmed the master.
 TEST(Sentinel, R25_after_idle_time_nothing_is_sent_to_a_master_that_is_not_confirmed) {
     Followed node;
     ASSERT_TRUE(node.is_up_at_first());
@@ -257,7 +258,7 @@ TEST(Sentinel, a_connected_master_stays_in_use_while_no_sentinel_answers) {
     EXPECT_TRUE(node.comes_up_at_second()) << "one is asked again and again";
 }
 
-// They were silent when they were asked last, and nobody asked for a while.
+// The sentinels did not answer last time, and the transport has been idle since.
 TEST(Sentinel, R25_after_idle_time_they_are_asked_again_though_none_answered_before) {
     Followed node;
     ASSERT_TRUE(node.is_up_at_first());
@@ -272,7 +273,7 @@ TEST(Sentinel, R25_after_idle_time_they_are_asked_again_though_none_answered_bef
     EXPECT_EQ(node.driven.ups.size(), 2U);
 }
 
-// A release does no harm at a server that is not the master any more.
+// A release is harmless on a server that has stopped being the master.
 TEST(Sentinel, R25_a_request_that_any_server_may_take_is_sent_while_the_master_is_confirmed) {
     Followed node;
     ASSERT_TRUE(node.is_up_at_first());
@@ -309,13 +310,13 @@ TEST(Sentinel, R25_a_release_is_sent_at_once_though_the_sentinels_are_hung) {
     ASSERT_TRUE(lock) << lock.error().message();
     sentinel.say({.is_silent = true});
     const std::size_t before = master.count("EVAL");
-    std::this_thread::sleep_for(2100ms);  // a connection that was not used for so long has to be confirmed
+    std::this_thread::sleep_for(2100ms);  // a connection that is idle for this long must be confirmed
     { const Lock gone = *std::move(lock); }
     locks.reset();
     EXPECT_TRUE(eventually(patience, [&] { return master.count("EVAL") > before; }));
 }
 
-// It is cut off from the others, with the old master.
+// The sentinel and the old master are partitioned from the others.
 TEST(Sentinel, R25_a_sentinel_that_is_behind_is_not_believed) {
     FakeNode first = master_node("a");
     FakeNode second = master_node("b");
@@ -334,7 +335,7 @@ TEST(Sentinel, R25_a_sentinel_that_is_behind_is_not_believed) {
         return fault_of(driven).find(behind.place() + ": it is behind another sentinel") != std::string::npos;
     })) << fault_of(driven);
     EXPECT_EQ(first.accepted(), 0U);
-    // They were set up anew.
+    // The sentinels were set up again from scratch.
     leader.say({.port = port_of(first), .epoch = 0});
     EXPECT_TRUE(driven.poll_until([&] {
         static_cast<void>(driven.connect());
@@ -342,7 +343,8 @@ TEST(Sentinel, R25_a_sentinel_that_is_behind_is_not_believed) {
     }));
 }
 
-// They have lost their memory and the third is gone for good; or the third was wrong, and is gone.
+// Either two sentinels have lost their state and the third is gone for good, or the third was wrong and is
+// gone.
 TEST(Sentinel, a_majority_of_the_list_that_agrees_is_believed_though_it_is_behind) {
     FakeNode first = master_node("a");
     FakeNode second = master_node("b");
@@ -389,7 +391,7 @@ TEST(Sentinel, a_majority_that_is_behind_is_not_believed_while_one_says_the_newe
     EXPECT_EQ(first.accepted(), 0U);
 }
 
-// One has the master's address, the other its host name.
+// One sentinel names the master by its address, the other by its host name.
 TEST(Sentinel, another_name_of_one_server_is_no_failover) {
     FakeNode master = master_node("a");
     FakeSentinel one{{.port = port_of(master), .epoch = 5, .run_id = "a"}};
@@ -399,7 +401,7 @@ TEST(Sentinel, another_name_of_one_server_is_no_failover) {
     ASSERT_TRUE(driven.poll_until([&] { return one.count() >= 2 && two.count() >= 2; }));
     EXPECT_TRUE(driven.downs.empty());
     EXPECT_EQ(master.accepted(), 1U);
-    // Set up anew, with the same epoch: another server is another master.
+    // After a fresh setup with the same epoch, a different server is still a different master.
     FakeNode other = master_node("b");
     one.say({.port = port_of(other), .epoch = 5, .run_id = "b"});
     two.say({.port = port_of(other), .epoch = 5, .run_id = "b"});
@@ -428,7 +430,7 @@ TEST(Sentinel, R29_what_the_old_master_refused_the_new_one_is_asked) {
     }));
 }
 
-// One that is cut off, with the old master, may be the first that a client asks.
+// The first sentinel that a client asks may be partitioned together with the old master.
 TEST(Sentinel, R25_a_master_is_believed_by_a_majority_of_the_sentinels) {
     FakeNode first = master_node("a");
     FakeNode second = master_node("b");
@@ -449,7 +451,7 @@ TEST(Sentinel, R25_a_master_is_believed_by_a_majority_of_the_sentinels) {
     EXPECT_EQ(leader.count(), asked) << "two are enough";
 }
 
-// One counts from its own start, and is the first that is asked.
+// The restarted sentinel counts from its own start, and is asked first.
 TEST(Sentinel, R25_the_sentinel_that_knows_the_master_for_longest_says_for_how_long) {
     FakeNode master = master_node("a");
     FakeSentinel restarted{{.port = port_of(master), .epoch = 1, .since_ms = 10}};
@@ -459,7 +461,7 @@ TEST(Sentinel, R25_the_sentinel_that_knows_the_master_for_longest_says_for_how_l
     EXPECT_EQ(driven.ups.back().uptime, 60s);
 }
 
-// Each question to it takes a share of the time that a call may have to wait for.
+// Each question to the hung sentinel uses up part of the time that a call may have to wait.
 TEST(Sentinel, one_that_hangs_is_asked_once_while_others_answer) {
     FakeNode master = master_node("a");
     FakeSentinel hung{{.is_silent = true}};

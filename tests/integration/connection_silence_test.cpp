@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Connections on which nothing arrives any more although the peer's kernel accepts all bytes (R19, R20).
+// Tests connections on which nothing arrives, although the peer's kernel accepts all bytes (R19, R20).
 #include <atomic>
 
 #include "integration/connection_parts.hpp"
@@ -18,8 +18,8 @@ Options brief_rounds() {
     return options;
 }
 
-// An agreeable node, except that connections with a number below `alive_from` answer no SET, and a repeated
-// SUBSCRIBE neither. The id of a connection is 100 plus its number.
+// An agreeable node, except that connections numbered below `alive_from` answer neither a SET nor a repeated
+// SUBSCRIBE. A connection's id is 100 plus its number.
 class DeafNode {
    public:
     explicit DeafNode(std::size_t alive_from, std::string kill_reply = ":1\r\n")
@@ -31,8 +31,8 @@ class DeafNode {
 
     FakeNode& node() { return node_; }
     void revive() { alive_from_ = 0; }
-    // The requests that begin with one of `commands`, each with the number of its connection, in order of
-    // arrival: "2 CLIENT KILL ID 101".
+    // Returns the requests that begin with one of `commands`, in order of arrival. Each starts with the
+    // number of its connection: "2 CLIENT KILL ID 101".
     [[nodiscard]] std::vector<std::string> said(std::initializer_list<std::string_view> commands) const {
         const std::lock_guard lock{mutex_};
         std::vector<std::string> found;

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Passwords that a callable gives anew for each log-in, and passwords that change at run time.
+// Tests passwords that a callable supplies for each login, and passwords that change at run time.
 #include <atomic>
 #include <condition_variable>
 #include <memory>
@@ -14,7 +14,7 @@
 namespace redlock::test {
 namespace {
 
-// A vault as a user might have one: says how often it was asked, and may be closed for a while.
+// A stand-in for a user's vault. It counts its calls, and can be closed for a while.
 class Vault {
    public:
     explicit Vault(std::string password, std::string user = {})
@@ -34,7 +34,7 @@ class Vault {
         const std::lock_guard lock{state_->mutex};
         state_->credentials.password = password;
     }
-    // Whoever asks for this node waits until it is open.
+    // Blocks calls for this node until the vault is opened again.
     void close(const std::string& node) {
         const std::lock_guard lock{state_->mutex};
         state_->closed_for = node;
@@ -96,10 +96,10 @@ void set_password(Cluster& cluster, const std::string& password) {
     }
 }
 
-// Ends the connections of clients, but not that of the test.
+// Closes all client connections except the test's own.
 void end_connections(RedisServer& node) { node.query({"CLIENT", "KILL", "TYPE", "normal", "SKIPME", "yes"}); }
 
-// ---- asked anew for each log-in ------------------------------------------------------------------------
+// ---- called for each login -----------------------------------------------------------------------------
 
 TEST(CredentialsCalls, are_made_for_each_log_in_on_a_thread_of_their_own) {
     Cluster cluster = guarded(3);
@@ -147,7 +147,7 @@ TEST(CredentialsCalls, without_a_password_there_is_no_log_in) {
     EXPECT_TRUE(got(connect_to(cluster, vault.options()).try_lock("name", 60s)));
 }
 
-// ---- slow, throwing and wrong ones ---------------------------------------------------------------------
+// ---- callables that are slow, throw or are wrong -------------------------------------------------------
 
 TEST(CredentialsTrouble, a_call_that_hangs_costs_its_node_alone_and_is_made_once) {
     Cluster cluster = guarded(3);
@@ -164,7 +164,7 @@ TEST(CredentialsTrouble, a_call_that_hangs_costs_its_node_alone_and_is_made_once
         if (lock) detail = lock->nodes()[2].detail;
         return detail == "no credentials within 500 ms";
     })) << detail;
-    // While it hangs, waits come and go, and with each a connection for notices.
+    // While the callable hangs, several waits come and go. Each opens a connection for notices.
     for (int i = 0; i < 3; ++i) {
         EXPECT_TRUE(got(locks.lock("name", {.ttl = 60s, .wait = 20s})));
     }
@@ -239,7 +239,7 @@ TEST(CredentialsTrouble, after_a_refusal_or_a_throw_it_is_asked_anew) {
     EXPECT_EQ(calls, 3);
 }
 
-// R31: what it gave is a secret, also when it gives another by now.
+// R31: earlier credentials stay secret, even after the callable has returned new ones.
 TEST(CredentialsTrouble, R31_the_error_of_a_server_does_not_repeat_what_it_gave) {
     const FakeNode node = scripted_node([](const Request& request) -> Answer {
         if (!says(request, "AUTH")) return agreeable_answer(request);
@@ -257,7 +257,7 @@ TEST(CredentialsTrouble, R31_the_error_of_a_server_does_not_repeat_what_it_gave)
     ASSERT_TRUE(driven.poll_until([&] { return !driven.downs.empty(); }));
     EXPECT_EQ(driven.downs[0].vote, Vote::refused);
     EXPECT_EQ(driven.downs[0].text, "WRONGPASS no '***' for '***'");
-    // An attempt that fails as it begins reports nothing: its fault is there all the same.
+    // An attempt that fails immediately raises no event, but its fault is still recorded.
     const auto fault = [&] { return std::string{driven.transport().fault(0).text}; };
     ASSERT_TRUE(driven.poll_until([&] { return fault().starts_with("credentials: "); }));
     EXPECT_EQ(fault(), "credentials: no more *** for ***");
@@ -294,7 +294,7 @@ TEST(CredentialsTrouble, a_password_in_a_URI_besides_is_refused) {
 
 // ---- passwords that change at run time -----------------------------------------------------------------
 
-// A request that was on its way when its connection ended says so, and not yet why the next one fails.
+// Retries, because a request in flight reports its closed connection, and not yet why the next login fails.
 [[nodiscard]] bool is_refused_with(Redlock& locks, const std::string& text) {
     return eventually(patience, [&] {
         const auto lock = locks.try_lock("name", 60s);
@@ -306,7 +306,7 @@ TEST(CredentialsTrouble, a_password_in_a_URI_besides_is_refused) {
     });
 }
 
-// A connection that is logged in stays so; the next log-in needs the new password.
+// An existing connection stays logged in. Only the next login needs the new password.
 TEST(PasswordChanged, with_a_callable_nothing_is_noticed) {
     Cluster cluster = guarded(3);
     Vault vault{"first-secret"};
@@ -321,7 +321,7 @@ TEST(PasswordChanged, with_a_callable_nothing_is_noticed) {
     for (RedisServer& node : cluster) end_connections(node);
     EXPECT_TRUE(eventually(patience, [&] { return lock->extend(60s).has_value(); }));
     EXPECT_TRUE(lock->unlock());
-    EXPECT_TRUE(eventually(patience, [&] {  // two are a quorum
+    EXPECT_TRUE(eventually(patience, [&] {  // a call may return before the third node has logged in
         EXPECT_TRUE(got(locks.try_lock("name", 60s)));
         return vault.calls() >= 6;
     }));
@@ -383,7 +383,7 @@ TEST_F(UserChanged, a_right_that_is_taken_away_is_a_refusal_and_comes_back) {
     EXPECT_TRUE(is_clean(cluster)) << "what could not be released is released now";
 }
 
-// The server ends the connections of a user that it deletes.
+// The server closes the connections of a deleted user.
 TEST_F(UserChanged, one_that_is_deleted_is_refused_until_it_is_there_again) {
     cluster[0].query({"ACL", "DELUSER", "alice"});
     EXPECT_TRUE(is_refused_with(locks, "WRONGPASS"));

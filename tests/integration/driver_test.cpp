@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// A waiting thread drives, and the scheduler or a debugger may stop it meanwhile. Here a signal handler
+// A waiting thread runs the I/O, and the scheduler or a debugger may stop it meanwhile. Here a signal handler
 // stops it, wherever it is.
 #include <gtest/gtest.h>
 #include <pthread.h>
@@ -55,7 +55,7 @@ class Stall {
     }
 
    private:
-    /// Whether the thread stays asleep for many checks in a row, without waking between them.
+    /// Returns true if the thread stays asleep for many checks in a row, without waking between them.
     [[nodiscard]] static bool sleeps_for_long(pid_t id) {
         const std::string before = sleep_of(id);
         for (int look = 0; look < 20; ++look) {
@@ -65,7 +65,7 @@ class Stall {
         return true;
     }
 
-    /// A text that differs each time the thread falls asleep; empty while it is awake.
+    /// Returns a text that changes each time the thread falls asleep, or an empty one while it is awake.
     [[nodiscard]] static std::string sleep_of(pid_t id) {
         std::ifstream status{"/proc/self/task/" + std::to_string(id) + "/status"};
         bool is_asleep = false;
@@ -119,7 +119,7 @@ struct Driven {
     Stall stall;
 };
 
-// Once try_lock() took 3 s with a node_timeout of 50 ms.
+// Regression test: try_lock() took 3 s with a node_timeout of 50 ms.
 TEST(Driver, who_does_not_come_back_from_its_wait_keeps_nobody_from_the_nodes) {
     Driven it;
     auto held = it.holding->try_lock("name", 1h).value();
@@ -139,7 +139,7 @@ TEST(Driver, who_does_not_come_back_from_its_wait_keeps_nobody_from_the_nodes) {
     EXPECT_TRUE(is_clean(it.cluster));
 }
 
-// The thread whose scope ends waits for no answer, and sees to it that the release is sent.
+// The thread that leaves the scope waits for no reply, but makes sure that the release is sent.
 TEST(Driver, who_does_not_come_back_from_its_wait_keeps_no_release_of_a_scope_back) {
     Driven it;
     auto held = it.holding->try_lock("name", 1h).value();
@@ -155,7 +155,7 @@ TEST(Driver, who_does_not_come_back_from_its_wait_keeps_no_release_of_a_scope_ba
     EXPECT_TRUE(is_clean(it.cluster));
 }
 
-// While a driver is stopped, other threads wait for their answers, and they drive one after the other.
+// While the driver is stopped, other threads wait for their replies and take turns as the driver.
 TEST(Driver, several_that_do_not_come_back_are_passed_over) {
     Driven it;
     auto first = it.holding->try_lock("first", 1h).value();
@@ -180,7 +180,7 @@ TEST(Driver, several_that_do_not_come_back_are_passed_over) {
     EXPECT_TRUE(is_clean(it.cluster));
 }
 
-// The previous driver named it as the next one, and it does not begin.
+// The previous driver has chosen its successor, but that thread is stopped and never starts.
 TEST(Driver, the_next_driver_keeps_nobody_from_the_nodes_when_it_does_not_begin) {
     Driven it;
     auto first = it.holding->try_lock("first", 1h).value();

@@ -16,8 +16,8 @@ class Minority : public ::testing::TestWithParam<std::size_t> {
     Cluster cluster{5};
 };
 
-// A defect of other libraries: lock() throws, or hangs for ever, when one of five nodes is down or hung;
-// unlock stops at the first dead node and leaves keys on the rest.
+// In some other libraries, lock() throws or never returns if one of five nodes is down or hung. And unlock
+// stops at the first dead node and leaves keys on the rest.
 TEST_P(Minority, killed_it_changes_nothing_for_the_rest) {
     auto locks = connect_to(cluster);
     warm_up(locks);
@@ -126,7 +126,7 @@ TEST(Majority, stopped_the_failure_comes_after_node_timeout_and_nothing_is_left_
     EXPECT_TRUE(is_clean(cluster));
 }
 
-// A defect of other libraries: destructor throws → terminate.
+// In some other libraries the destructor throws here, which terminates the program.
 TEST(Majority, killed_while_a_lock_is_held_its_destructor_is_quiet_and_soon_over) {
     Cluster cluster{3};
     std::optional<Redlock> locks = connect_to(cluster, brisk());
@@ -143,8 +143,8 @@ TEST(Majority, killed_while_a_lock_is_held_its_destructor_is_quiet_and_soon_over
     EXPECT_LT(std::chrono::steady_clock::now() - before, 2 * brisk().node_timeout + 2s);
 }
 
-// A vote that ends one attempt lets its caller connect anew, and that connection is refused with another
-// text. The votes after it must still report why the connection that they were waiting on ended.
+// The vote that ends one attempt lets its caller reconnect, and that connection is refused with a different
+// text. The later votes must still report why their own connection ended.
 TEST(Killed, with_several_requests_unanswered_a_node_has_the_same_error_for_all) {
     Cluster cluster{3};
     constexpr std::size_t callers = 4;
@@ -215,7 +215,7 @@ TEST(Restart, R12_of_a_minority_that_comes_back_empty_is_made_good_by_the_next_e
     EXPECT_TRUE(is_clean(cluster));
 }
 
-// A defect of other libraries: refresh silently re-acquires after expiry.
+// In some other libraries a refresh silently reacquires the lock after it has expired.
 TEST(Restart, R12_of_a_majority_that_comes_back_empty_is_a_loss) {
     Cluster cluster{3};
     auto locks = connect_to(cluster);
@@ -247,8 +247,7 @@ TEST(Restart, R25_a_node_that_restarted_sits_out_its_quarantine) {
     EXPECT_GE(std::count(votes.begin(), votes.end(), Vote::quarantined), 2) << "the third was not waited for";
 }
 
-// Each of the calls ends without waiting; if it read nothing either, the answers to its requests would pile
-// up.
+// Each call returns without waiting. If it did not read either, the replies to its requests would pile up.
 TEST(Restart, R19_a_loop_of_calls_that_end_at_once_reads_the_answers) {
     Cluster cluster{3};
     Options options = patient();
@@ -265,7 +264,7 @@ TEST(Restart, R19_a_loop_of_calls_that_end_at_once_reads_the_answers) {
     }
 }
 
-// One node that is past the quarantine of its start, and an empty server to replicate.
+// One node that is past its startup quarantine, and an empty server for it to replicate.
 class Promotion : public ::testing::Test {
    protected:
     void SetUp() override {

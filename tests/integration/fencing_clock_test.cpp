@@ -104,8 +104,8 @@ TEST_F(Clocks, a_jump_back_only_makes_waiters_wait) {
     EXPECT_GT(next->fencing_token(), token);
 }
 
-// The counters have a ttl too. When a jump ends it, the counter is lost, and the clients' clocks are the
-// lower bound of the next token.
+// The counters have a ttl too. If a jump expires a counter, the clients' clocks give the lower bound for the
+// next token.
 TEST_F(Clocks, a_jump_past_fence_ttl_forgets_the_counters_and_the_tokens_still_grow) {
     Watched client{nodes->uris()};
     std::uint64_t last = 0;

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// The cost of an acquisition for a node. The number of commands is checked; the time that the node measures
-// is only printed.
+// Measures what an acquisition costs a node. The test checks the number of commands, but only prints the time
+// that the node reports.
 #include <gtest/gtest.h>
 
 #include <cstdint>
@@ -33,7 +33,7 @@ double sum(Cluster& nodes, const std::string& command, const std::string& field)
 /// Acquires many resources and releases none. Returns the number of second round trips.
 std::uint64_t acquire_many(Cluster& nodes, const Options& options) {
     Watched client{nodes.uris(), options};
-    // Kept until the end: after detach() a node that is not connected yet would get no request.
+    // Keep the locks until the end: after detach(), a node that is not connected yet would get no request.
     std::vector<WatchedRedlock::lock_type> held;
     for (std::uint64_t i = 0; i < acquisitions; ++i) {
         auto lock = client.locks.try_lock("cost/" + std::to_string(i), 1h);

@@ -88,8 +88,8 @@ void be_a_client() {
     }
 }
 
-/// The clients run this same program, with a role set in the environment. They must be started by exec, since
-/// a forked child of a program with threads may call almost nothing.
+/// The clients run this same program, with a role set in the environment. They must be started by exec,
+/// because the forked child of a multithreaded program may call very few functions.
 [[maybe_unused]] const bool is_the_test = [] {
     if (std::getenv(board_variable) == nullptr) return true;
     int status = 0;
@@ -220,7 +220,7 @@ TEST(FencingFaultsLong, tokens_grow_among_processes_while_nodes_are_killed_resta
     expect_order_among_processes_and_failing_nodes();
 }
 
-// The quorum is a node that lost the counter and one that never had it. Only the clock is left, and suffices.
+// The quorum consists of a node that lost the counter and one that never had it. The clock alone is enough.
 TEST(FencingFaults, the_clock_is_the_floor_where_a_node_lost_its_data) {
     Cluster nodes{3};
     std::uint64_t last = 0;
@@ -265,7 +265,7 @@ TEST(FencingFaults, what_was_persisted_needs_no_clock) {
             ASSERT_TRUE(lock) << lock.error().message();
             EXPECT_GT(lock->fencing_token(), last);
             last = lock->fencing_token();
-            EXPECT_TRUE(lock->unlock());  // what nodes have not read when they are killed, they never do
+            EXPECT_TRUE(lock->unlock());  // a node that is killed never runs its unread requests
         }
         nodes.restart_all(Data::keep);
     }

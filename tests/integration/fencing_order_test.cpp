@@ -50,7 +50,7 @@ std::int64_t token_of(const Result<WatchedRedlock::lock_type>& lock) {
     return lock ? static_cast<std::int64_t>(lock->fencing_token()) : 0;
 }
 
-// No node may keep a key of ours; releases that nobody waits for may still be in transit.
+// Returns true once no node has a key of ours. Releases that nobody waits for may still be in transit.
 bool nothing_left(Cluster& nodes) {
     return eventually(patience, [&] { return nodes.keys_left().empty(); });
 }
@@ -126,7 +126,7 @@ TEST_F(FencingOrder, each_of_several_resources_has_its_own_token) {
 
 // --- two round trips -------------------------------------------------------------------------------------
 
-// A defect of other libraries: fencing by max of per-node INCR: 11, then 2.
+// Some other libraries take the maximum of a per-node INCR, which can give the token 11 and then 2.
 TEST_F(FencingOrder, where_the_nodes_differ_the_largest_is_written_back_to_a_quorum) {
     spread_counters();
     Watched client{nodes.uris()};
@@ -228,7 +228,7 @@ TEST_F(BetweenTheRounds, another_takes_the_key_and_keeps_it) {
     EXPECT_EQ(counter(nodes[0]), base + 6);
 }
 
-// As when an earlier commit of this client arrives a second time, after another client has held the resource.
+// This happens if an earlier commit of this client arrives again after another client has held the resource.
 TEST_F(BetweenTheRounds, the_counter_passes_the_value_and_is_not_lowered) {
     EXPECT_FALSE(got(attempt([&] { set_counter(nodes[0], base + 12); })));
     EXPECT_EQ(counter(nodes[0]), base + 12);
@@ -241,7 +241,7 @@ TEST_F(BetweenTheRounds, a_counter_that_vanished_is_written_anew) {
     EXPECT_EQ(counter(nodes[0]), base + 11);
 }
 
-// The same for adoption. Other clients may adopt with the same token, and reach node 2.
+// Tests the same for adoption. Other clients may adopt with the same token, and reach node 2.
 class AdoptedBetweenTheRounds : public BetweenTheRounds {
    protected:
     Result<WatchedRedlock::lock_type> adopt(std::function<void()> between) {
@@ -422,7 +422,7 @@ TEST_F(FencingOrder, the_counters_end_fence_ttl_after_their_last_use) {
     }
 }
 
-// The script of an acquire does without KEEPTTL where the server does not know it, as Redis 5.
+// The acquire script avoids KEEPTTL if the server lacks it, as Redis 5 does.
 TEST(FencedAcquire, needs_no_KEEPTTL) {
     RedisServer node;
     std::string script{core::fenced_acquire_script.text};

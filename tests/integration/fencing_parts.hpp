@@ -23,7 +23,7 @@ namespace redlock::test {
 using namespace std::chrono_literals;
 namespace core = redlock::detail;  // `detail` alone would be test::detail
 
-/// Whether REDLOCK_LONG asks for the long form of a test: minutes instead of seconds.
+/// Returns true if REDLOCK_LONG asks for the long form of a test: minutes instead of seconds.
 [[nodiscard]] inline bool is_long() {
     const char* value = std::getenv("REDLOCK_LONG");
     return value != nullptr && std::string_view{value} == "1";
@@ -36,7 +36,7 @@ struct SentRequests {
     std::function<void()> before_commit;  ///< called once, before the first byte of a second round
 };
 
-/// LeaseClock with a wall clock that is wrong by an error that the test sets.
+/// A LeaseClock whose wall clock is off by an amount that the test sets.
 class SteeredClock : public LeaseClock {
    public:
     SteeredClock() = default;
@@ -65,7 +65,7 @@ extern template class redlock::BasicLock<redlock::test::WatchedTransport, redloc
 
 namespace redlock::test {
 
-/// Loads the scripts into the nodes, as after the first use of each.
+/// Loads the scripts into the nodes, as if each had been used once.
 void teach(Cluster& nodes);
 
 /// Long timeouts, since these tests check numbers and not times.
@@ -93,8 +93,9 @@ struct Acquisition {
 
 struct Judgement {
     std::size_t acquisitions = 0;
-    std::size_t duplicates = 0;    ///< acquisitions whose token another one has
-    std::size_t order_errors = 0;  ///< those whose token is not above one that was acquired before they began
+    std::size_t duplicates = 0;  ///< acquisitions that share their token with another
+    /// acquisitions whose token is not above every token acquired before they began
+    std::size_t order_errors = 0;
 };
 
 /// Checks a whole history: tokens are unique, and they grow.

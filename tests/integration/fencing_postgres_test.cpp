@@ -31,7 +31,7 @@ bool admits(PostgresSession& session, const std::string& resource, std::uint64_t
     return !session.run(postgres_fence, {resource, std::to_string(token)}).empty();
 }
 
-/// The SQLSTATE of the exception that `action` throws; empty if it throws none.
+/// Returns the SQLSTATE of the exception that `action` throws, or an empty string.
 template <class Action>
 std::string sqlstate_of(Action action) {
     try {
@@ -69,7 +69,7 @@ class FencedPostgres : public ::testing::Test {
     static void send_fence(PostgresSession& session, const std::string& name, std::uint64_t token) {
         session.send(postgres_fence, {name, std::to_string(token)});
     }
-    /// Waits until the session waits for another session's transaction.
+    /// Waits until the session is blocked by another session's transaction.
     static bool comes_to_wait(const PostgresSession& session) {
         PostgresSession witness{*server};
         return eventually(patience, [&] {
@@ -121,7 +121,7 @@ TEST_F(FencedPostgres, a_transaction_that_is_undone_leaves_no_token) {
     EXPECT_TRUE(admits(session, resource, any_day + 1));
 }
 
-// As docs/fencing.md says of names: such a name is an error, so no resource is written without a fence.
+// Such a name is an error (see docs/fencing.md), so no resource is written without a fence.
 TEST_F(FencedPostgres, a_name_that_PostgreSQL_cannot_keep_is_an_error) {
     PostgresSession session{*server};
     constexpr const char* not_in_repertoire = "22021";
@@ -193,8 +193,8 @@ TEST_F(FencedPostgres, a_table_that_another_session_is_creating_is_not_shadowed)
 
 // --- whatever the isolation level --------------------------------------------------------------------------
 
-/// At READ COMMITTED, a late writer gets no row. At higher levels, PostgreSQL ends a transaction that
-/// conflicts with another one's commit with 40001; it is run again as a whole, and then gets no row.
+/// At READ COMMITTED, a late writer gets no row. At higher levels, PostgreSQL aborts a transaction that
+/// conflicts with another's commit, with 40001. The whole transaction is retried, and then gets no row.
 class FencedPostgresAt : public FencedPostgres, public ::testing::WithParamInterface<const char*> {
    protected:
     static constexpr const char* serialization_failure = "40001";
@@ -204,8 +204,8 @@ class FencedPostgresAt : public FencedPostgres, public ::testing::WithParamInter
     }
     [[nodiscard]] static bool is_read_committed() { return GetParam() == std::string_view{"READ COMMITTED"}; }
 
-    /// Whether the fence that was sent within a transaction admits the token; after a serialization failure,
-    /// asks again in a second transaction.
+    /// Returns true if the fence that was sent within a transaction admits the token. After a serialization
+    /// failure, asks again in a second transaction.
     bool is_admitted(PostgresSession& session, const std::string& name, std::uint64_t token) const {
         std::optional<bool> is_in;
         const std::string state = sqlstate_of([&] { is_in = !session.rows().empty(); });

@@ -46,7 +46,7 @@ class FencedRedis : public ::testing::Test {
     Result<hiredis::ReplyPtr> run(std::uint64_t token, const std::vector<std::string>& command) const {
         return hiredis::fenced(*connection, fence, token, command);
     }
-    // EVAL as a client other than hiredis would send it.
+    // Sends EVAL as a client other than hiredis would.
     Reply eval(const std::string& body, const std::vector<std::string>& keys,
                const std::vector<std::string>& arguments) const {
         std::vector<std::string> request{"EVAL", fenced_script(body), std::to_string(keys.size())};
@@ -78,7 +78,7 @@ TEST_F(FencedRedis, set_goes_through_for_the_largest_token_and_not_for_a_lower) 
     EXPECT_EQ(node->get(key), "next");
 }
 
-// Lua's numbers are doubles, of which it prints 14 digits. Up to 2^53, neither may lose the last digit.
+// Lua's numbers are doubles, and it prints only 14 digits. Neither fact may cost the last digit up to 2^53.
 TEST_F(FencedRedis, numbers_are_compared_to_the_last_digit) {
     for (const std::uint64_t token :
          {std::uint64_t{9'999}, std::uint64_t{100'000'000'000'000}, std::uint64_t{999'999'999'999'999}, today,
@@ -129,7 +129,7 @@ TEST_F(FencedRedis, an_error_of_the_command_is_not_a_refusal) {
     EXPECT_EQ(node->get(key), "text");
 }
 
-// R30: a value at the fence's key that is no token is not compared, and stays as it is.
+// R30: if the value at the fence's key is not a token, it is neither compared nor changed.
 TEST_F(FencedRedis, a_key_that_is_no_fence_of_ours_is_left_alone) {
     for (const char* value : {"nan", "1e3", "-1", "0x1", " 1", "9007199254740992", "invoice", ""}) {
         node->query({"SET", fence, value});
@@ -346,7 +346,7 @@ TEST_F(FencedRedis, a_long_command_that_cannot_run_in_batches_changes_nothing) {
     EXPECT_TRUE(run(today, padded_to(7'997, {"ZADD", key, "NX"})));
 }
 
-// --- a script of the user's ------------------------------------------------------------------------------
+// --- a user's script -------------------------------------------------------------------------------------
 
 // R30: only a token is stored at the fence's key.
 TEST_F(FencedRedis, a_script_notes_nothing_but_a_token) {
@@ -440,7 +440,8 @@ class FencedTransaction : public FencedRedis {
     }
 };
 
-// QUEUED is no success: the fence would be checked within EXEC, and the commands behind it run in any case.
+// QUEUED is not a success. The fence would be checked during EXEC, and the commands after it would run
+// anyway.
 TEST_F(FencedTransaction, a_fenced_command_within_MULTI_fails_and_nothing_of_the_transaction_runs) {
     ASSERT_TRUE(run(today, {"SET", key, "newer"}));
     for (const std::uint64_t token : {today - 1, today}) {
@@ -461,7 +462,7 @@ TEST_F(FencedTransaction, a_fenced_command_within_MULTI_fails_and_nothing_of_the
     EXPECT_TRUE(run(today, {"SET", key, "after it"})) << "the connection is as it was";
 }
 
-// The reason to refuse it: within EXEC, an error of a script neither undoes nor stops the other commands.
+// This is why MULTI is refused: during EXEC, a script's error neither undoes nor stops the other commands.
 TEST_F(FencedTransaction, a_late_script_within_MULTI_does_not_keep_the_rest_from_running) {
     ASSERT_TRUE(run(today, {"SET", key, "newer"}));
     say({"MULTI"});
@@ -474,7 +475,7 @@ TEST_F(FencedTransaction, a_late_script_within_MULTI_does_not_keep_the_rest_from
     EXPECT_EQ(node->get(key + ":after"), "late");
 }
 
-// The way that docs/fencing.md describes for code that needs a transaction.
+// This is the method that docs/fencing.md describes for code that needs a transaction.
 TEST_F(FencedTransaction, a_watched_fence_makes_EXEC_do_all_or_nothing) {
     const auto write = [&](const char* value, const auto& meanwhile) {
         say({"WATCH", fence});

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-// The worst effect that clocks can have on a lock: a hostile client deletes the keys of live locks on random
-// nodes, so that there are many holders at a time. The tokens must grow all the same. Those of a naive
-// algorithm, run in the same conditions, do not.
+// Simulates the worst that clocks can do to a lock. A hostile client deletes the keys of live locks on random
+// nodes, so there are many holders at a time. The tokens must still grow. Those of a naive algorithm under
+// the same conditions do not.
 #include <gtest/gtest.h>
 #include <hiredis/hiredis.h>
 
@@ -52,8 +52,9 @@ class History {
     std::vector<Acquisition> all_;
 };
 
-/// Keeps attempts from running while a counter is deleted. The promise about lost counters holds only if no
-/// attempt is running then (docs/fencing.md), since only the clients' clocks order it before later attempts.
+/// Keeps attempts from running while a counter is deleted. The promise about lost counters (docs/fencing.md)
+/// holds only if no attempt is in progress, since only the clients' clocks order that attempt before later
+/// ones.
 class Attempts {
    public:
     [[nodiscard]] std::shared_lock<std::shared_mutex> begin() {
@@ -66,7 +67,7 @@ class Attempts {
     }
 
    private:
-    std::mutex turn_;  // with a shared_mutex alone, new readers could keep stop() waiting for ever
+    std::mutex turn_;  // with a shared_mutex alone, new readers could starve stop()
     std::shared_mutex under_way_;
 };
 

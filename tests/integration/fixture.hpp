@@ -20,7 +20,7 @@ namespace redlock::test {
 
 using namespace std::chrono_literals;
 
-// Time enough for every node to answer, however busy the machine is.
+// Gives every node time to answer, however busy the machine is.
 [[nodiscard]] inline Options patient() {
     Options options;
     options.node_timeout = 5s;
@@ -29,7 +29,7 @@ using namespace std::chrono_literals;
     return options;
 }
 
-// For tests in which a quorum does not answer, and the time that this takes is spent.
+// Short timeouts, for tests that have to wait for a quorum that does not answer.
 [[nodiscard]] inline Options brisk() {
     Options options = patient();
     options.node_timeout = 300ms;
@@ -40,7 +40,7 @@ using namespace std::chrono_literals;
     return Redlock{cluster.uris(), options};
 }
 
-// Takes a lock and gives it back, so that all connections are made and every node has answered.
+// Takes and releases a lock, so that all connections exist and every node has answered.
 inline void warm_up(Redlock& locks) {
     const auto lock = locks.lock("warm-up", {.ttl = 60s, .wait = 30s});
     ASSERT_TRUE(lock) << lock.error().message();
@@ -60,7 +60,7 @@ inline void warm_up(Redlock& locks) {
     return votes;
 }
 
-// Whether no node that can be asked has a key of any lock.
+// Returns true once no reachable node has a key of any lock.
 [[nodiscard]] inline bool is_clean(Cluster& cluster) {
     return eventually(patience, [&] { return cluster.keys_left().empty(); });
 }
@@ -75,9 +75,9 @@ class Section {
         std::this_thread::yield();
         is_busy_ = false;
     }
-    // When nobody passes any more.
+    // Call this only after all threads have finished.
     [[nodiscard]] std::size_t count() const { return count_; }
-    // At any time.
+    // These are safe to call at any time.
     [[nodiscard]] std::size_t passed() const { return passed_; }
     [[nodiscard]] std::size_t overlaps() const { return overlaps_; }
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// R30: keys whose form is not the library's are left as they are, and the report says so.
+// R30: the library leaves keys that are not in its format alone, and reports them.
 #include "integration/waiting_parts.hpp"
 #include "redlock/inspect.hpp"
 
@@ -67,7 +67,7 @@ TEST(ForeignKeys, R30_a_release_pops_nothing_from_what_is_no_queue_of_ours) {
     }
 }
 
-// A waiter without a subscriber is skipped, up to the first member that is not ours.
+// A release skips waiters without a subscriber, and stops at the first member that is not ours.
 TEST(ForeignKeys, R30_a_release_pops_its_waiters_up_to_what_is_none) {
     Cluster cluster{1};
     auto locks = connect_to(cluster);
@@ -99,7 +99,7 @@ TEST(ForeignKeys, R30_a_waiter_does_not_line_up_in_what_is_no_queue_of_ours) {
         auto lock = waiting.get();
         ASSERT_TRUE(lock) << foreign.what << ": " << lock.error().message();
         EXPECT_TRUE(lock->unlock()) << foreign.what;
-        // Takes a round trip more, by the end of which the node has run the delist, too.
+        // This takes another round trip, after which the node has also run the delist.
         ASSERT_TRUE(watching.lock("another name", {.ttl = 60s, .wait = 30s}));
         EXPECT_EQ(state_of(node, queue_key("name")), before) << foreign.what;
     }

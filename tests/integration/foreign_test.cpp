@@ -17,7 +17,7 @@ TEST(Foreign, R2_what_another_client_set_denies_us_and_ours_denies_it) {
         const auto denied = locks.try_lock("name", 60s);
         ASSERT_FALSE(denied);
         EXPECT_EQ(denied.error().code(), errc::contended) << denied.error().message();
-        warm_up(locks);  // behind the release, which each node has had then
+        warm_up(locks);  // follows the release, so every node has run that afterwards
         EXPECT_EQ(cluster.count_holding("name"), 3U) << "theirs was not touched";
         for (std::size_t i = 0; i < 3; ++i) cluster[i].query({"DEL", "name"});
 

@@ -30,7 +30,7 @@ namespace {
     "ThreadSanitizer does not know the threads of a forked child, and AddressSanitizer's heap may be locked "
     "there by a thread that is not";
 
-// Runs `body` in a forked child. Returns its exit status, or nothing if it hangs; it is killed then.
+// Runs `body` in a forked child and returns its exit status. Kills a child that hangs, and returns nothing.
 std::optional<int> in_child(const std::function<int()>& body) {
     const pid_t pid = ::fork();
     if (pid == 0) ::_exit(body());
@@ -114,7 +114,7 @@ TEST(Fork, a_coroutine_that_awaits_ends_in_the_child_without_a_word) {
     EXPECT_EQ(cluster.count_holding("name"), 3U);
 }
 
-// If a thread of the parent holds the mutex, the child would wait for ever.
+// If a thread of the parent holds the mutex, the child would never get it.
 TEST(Fork, a_mutex_throws_in_the_child) {
     Cluster cluster{3};
     auto locks = connect_to(cluster);
@@ -142,8 +142,8 @@ TEST(Fork, a_mutex_throws_in_the_child) {
     EXPECT_TRUE(mutex.held().owns_lock());
 }
 
-// The release of a scope has been sent when the scope is over, whichever thread of ours was about to send it.
-// A server that had not answered yet may end the connection before it reads that; a quorum had.
+// By the end of the scope the release has been sent, whichever of our threads was about to send it. A server
+// that has not answered yet may close the connection without reading the release, but a quorum has answered.
 TEST(Exit, right_after_a_scope_leaves_the_resource_free) {
 #if REDLOCK_TEST_IS_SANITIZED
     GTEST_SKIP() << unlike_a_child;
@@ -235,7 +235,7 @@ TEST(Fork, the_child_may_destroy_what_it_inherited_while_a_thread_of_the_library
     EXPECT_TRUE(lock->unlock());
 }
 
-// Once 5 of 200 children hung in detach(), since a thread of the parent held a mutex at the fork.
+// Regression test: 5 of 200 children hung in detach(), because a parent thread held a mutex at the fork.
 TEST(Fork, nothing_in_the_child_waits_for_a_thread_that_was_inside_a_call) {
 #if REDLOCK_TEST_IS_SANITIZED
     GTEST_SKIP() << unlike_a_child;
@@ -267,7 +267,7 @@ TEST(Fork, nothing_in_the_child_waits_for_a_thread_that_was_inside_a_call) {
     EXPECT_TRUE(lock.unlock());
 }
 
-// The sockets and eventfds of this process, beyond the standard descriptors, that exec would pass on.
+// Lists the sockets and eventfds, other than the standard descriptors, that would survive an exec.
 std::vector<std::string> inheritable_sockets() {
     std::vector<std::string> found;
     for (const auto& entry : std::filesystem::directory_iterator{"/proc/self/fd"}) {

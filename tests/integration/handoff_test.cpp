@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Handing a lock over, also to another process: at no moment is there no holder, or more than one.
+// Tests handing a lock over, also to another process. There must be exactly one holder at every moment.
 #include "redlock/handoff.hpp"
 
 #include <gtest/gtest.h>
@@ -27,7 +27,7 @@ std::string read_all(const std::string& path) {
     return {std::istreambuf_iterator<char>{file}, {}};
 }
 
-// Writes a file that other processes see as a whole, or not at all.
+// Writes a file atomically, so that other processes never see part of it.
 void write_whole(const std::string& path, const std::string& text) {
     std::ofstream{path + ".part"} << text;
     std::filesystem::rename(path + ".part", path);
@@ -82,7 +82,7 @@ class PeerProcess {
             eventually(patience, [this] { return std::filesystem::exists(file("adopted")); });
         return has_answered ? read_all(file("adopted")) : "no answer: " + read_all(file("output"));
     }
-    // Lets it unlock. Returns whether it held the lock until then and has released it.
+    // Lets the process unlock. Returns true if it held the lock until then and released it.
     [[nodiscard]] bool unlock() {
         write_whole(file("unlock"), "now");
         return eventually(patience, [this] { return !process_.running(); }) && process_.status() == 0;
@@ -104,7 +104,7 @@ TEST(HandoffTest, Another_process_goes_on_holding_and_nobody_gets_in_between) {
     EXPECT_GT(handoff.remaining, 5s);
     PeerProcess other{nodes.cluster.uris(), handoff.str()};
     EXPECT_EQ(other.adopted(), "fence " + std::to_string(handoff.fencing_tokens.at(0)));
-    // This lasts well beyond the ttl that it adopted with, so it has extended the lock.
+    // This lasts well beyond the ttl of the adoption, so the other process must have extended the lock.
     EXPECT_TRUE(never_within(2500ms, [&] { return contender.is_in(); }));
     EXPECT_GT(contender.attempts(), 100U);
     for (const auto& value : nodes.cluster.values("name")) EXPECT_EQ(value, handoff.token.str());
@@ -242,7 +242,7 @@ TEST(HandoffTest, By_the_token_alone_there_is_a_larger_fencing_token) {
     EXPECT_GT(nodes.locks.lock("name", {.ttl = 10s, .wait = 10s}).value().fencing_token(), taken);
 }
 
-// A key that a client without fencing has set, as other Redlock clients do.
+// The key comes from a client without fencing, such as another Redlock library.
 TEST(HandoffTest, A_foreign_clients_lock_is_adopted_by_its_token) {
     Nodes nodes{3};
     for (auto& node : nodes.cluster) node.query({"SET", "name", "their-token", "NX", "PX", "60000"});

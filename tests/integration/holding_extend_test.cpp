@@ -14,7 +14,7 @@
 namespace redlock::test {
 namespace {
 
-// A stalled machine may make a call fail, but no call may report a success that is none.
+// A stalled machine may make a call fail, but no call may report a false success.
 struct Outcome {
     std::atomic<std::size_t> successes{0};
     std::atomic<std::size_t> broken_promises{0};
@@ -26,7 +26,8 @@ struct Outcome {
     }
 };
 
-// Waits until `left` of the validity is left, about when a renewal is due, or another thread has extended it.
+// Waits until `left` of the validity remains (about when a renewal is due), or another thread has extended
+// it.
 void await_renewal(const Lock& lock, std::chrono::microseconds left) {
     const auto is_longer = [&] { return lock.remaining() > left && lock.remaining() < 1s; };
     while (is_longer()) std::this_thread::yield();

@@ -191,7 +191,7 @@ TEST(HoldingLost, A_callback_may_use_a_lock_that_another_thread_is_extending) {
     EXPECT_TRUE(eventually(patience, [&] { return is_done.load(); }));
 }
 
-// A defect of other libraries: renewal thread joins itself.
+// In some other libraries the renewal thread joins itself here.
 TEST(HoldingLost, A_callback_may_destroy_the_last_lock_of_a_Redlock_that_is_gone) {
     Cluster cluster{3};
     auto locks = std::make_unique<Redlock>(cluster.uris(), holding_options());

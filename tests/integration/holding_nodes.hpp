@@ -21,11 +21,10 @@ namespace redlock::test {
 
 using namespace std::chrono_literals;
 
-// The ttl of most leases here: long enough for a machine that stalls, short for a test that waits for its
-// end.
+// The ttl of most leases here. It outlasts a stall of the machine, but a test can wait for it to expire.
 constexpr auto short_ttl = 300ms;
 
-// A node_timeout that a stalled machine does not reach, and reconnects that do not make a test wait.
+// Sets a node_timeout that a stalled machine does not reach, and quick reconnects.
 [[nodiscard]] inline Options holding_options() {
     Options options;
     options.node_timeout = 400ms;
@@ -55,13 +54,13 @@ struct Nodes {
     Redlock locks;
 };
 
-// Whether the predicate stays false for all of `time`.
+// Returns true if the predicate stays false for all of `time`.
 template <class Predicate>
 [[nodiscard]] bool never_within(std::chrono::milliseconds time, Predicate&& predicate) {
     return !eventually(time, std::forward<Predicate>(predicate));
 }
 
-// Another client that tries all the time until it gets the lock, and then keeps it. At that moment it asks
+// Another client that keeps trying until it gets the lock, and then keeps it. At that moment it checks
 // whether the first holder still believes that it holds the lock.
 class Contender {
    public:
@@ -81,7 +80,7 @@ class Contender {
 
     [[nodiscard]] unsigned attempts() const noexcept { return attempts_; }
     [[nodiscard]] bool is_in() const noexcept { return is_in_; }
-    // Whether it got the lock while the first holder still held it.
+    // Returns true if it got the lock while the first holder still held it.
     [[nodiscard]] bool was_second_holder() const noexcept { return was_second_; }
     // Call only if is_in().
     [[nodiscard]] std::uint64_t fencing_token() const { return lock_->fencing_token(); }

@@ -15,7 +15,7 @@ LockOptions renewing(std::chrono::milliseconds limit = forever) {
     return {.ttl = short_ttl, .renew = true, .renew_limit = limit};
 }
 
-// Whether the lock is held for `count` ttls, while another client tries all the time.
+// Checks that the lock is held for `count` ttls while another client keeps trying.
 testing::AssertionResult holds_for_ttls(int count, Lock& lock, Contender& contender) {
     const auto lost = lock.lost();
     const auto ends_early = [&] { return lost.stop_requested() || contender.is_in(); };
@@ -39,7 +39,7 @@ TEST(HoldingRenewal, A_holder_outlives_ten_ttls) {
     const auto token = lock.token();
     Contender contender = another(nodes, lock);
     EXPECT_TRUE(holds_for_ttls(10, lock, contender));
-    // On a busy machine a node's key may have ended early: a renewal puts it back.
+    // On a busy machine a node's key may have expired early. A renewal puts it back.
     EXPECT_TRUE(eventually(patience, [&] {
         const auto values = nodes.cluster.values("name");
         return std::count(values.begin(), values.end(), token.str()) == 5;

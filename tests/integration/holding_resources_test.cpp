@@ -20,7 +20,7 @@ using testing::ElementsAre;
 using testing::HasSubstr;
 using testing::Not;
 
-// With fencing and without, since these use different scripts.
+// Runs with and without fencing, which use different scripts.
 class HoldingResources : public testing::TestWithParam<bool> {
    protected:
     static Options options() {
@@ -117,7 +117,7 @@ TEST_P(HoldingResources, Opposite_orders_never_deadlock) {
             ++granted[me];
             --inside;
         }
-        // In the end a caller gets them, however the tries before have interleaved.
+        // Each caller gets them eventually, however the earlier tries have interleaved.
         EXPECT_TRUE(own.lock(names, {.ttl = 30s, .wait = 20s}));
     };
     std::thread other{[&] { contend(1, {"b", "a"}); }};

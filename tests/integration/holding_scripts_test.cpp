@@ -11,7 +11,7 @@
 namespace redlock::test {
 namespace {
 
-// A node that does not know a script answers NOSCRIPT. It gets the text without a further call of the user.
+// A node that does not know a script answers NOSCRIPT. It gets the text without another call from the user.
 TEST(HoldingScripts, R6_the_first_lock_reaches_every_node) {
     Cluster cluster{3};
     constexpr int rounds = 20;

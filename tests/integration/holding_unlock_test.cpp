@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// The end of holding: unlock against renewal, Redlock and Locks outliving each other, nothing left. R13, R18.
+// Tests the end of a hold: unlock racing with renewal, and a Redlock and its Locks outliving each other. No
+// key may remain (R13, R18).
 #include <gtest/gtest.h>
 #include <malloc.h>
 
@@ -41,8 +42,8 @@ struct FarNodes {
     std::unique_ptr<Redlock> locks;
 };
 
-// One that all nodes have granted, so that one of them may lose it. On a busy machine an attempt may miss a
-// node, and then another is made.
+// Returns a lock that all nodes have granted, so that one of them may lose it. Retries, because on a busy
+// machine an attempt may miss a node.
 Lock lock_on_all(FarNodes& nodes, const std::string& name) {
     const auto has_vote = [](Vote vote) {
         return [vote](const NodeReport& node) { return node.vote == vote; };
@@ -59,7 +60,7 @@ Lock lock_on_all(FarNodes& nodes, const std::string& name) {
 }
 
 // extend() with a short ttl makes a renewal due within milliseconds, which sets the ttl to 30 s again. One
-// node has lost its key, so the renewal has a key to put back. unlock() follows `after` a variable time.
+// node has lost its key, so the renewal has a key to put back. unlock() follows once `after` has passed.
 void unlock_amid_renewal(FarNodes& nodes, const std::string& name, std::chrono::microseconds after) {
     auto lock = nodes.locks->lock(name, {.ttl = 30s, .wait = 10s, .renew = true}).value();
     nodes.cluster[0].query({"DEL", name});

@@ -21,7 +21,7 @@ namespace {
 class HotResource : public testing::Test {
    protected:
     static constexpr std::size_t threads = 6;
-    static constexpr std::size_t turns = 300;  // of each
+    static constexpr std::size_t turns = 300;  // per thread
 
     static Options passing(std::chrono::milliseconds limit = 1min) {
         Options options = patient();
@@ -29,7 +29,7 @@ class HotResource : public testing::Test {
         return options;
     }
 
-    // `turn` gets the lock, calls pass() and gives it back.
+    // `turn` acquires the lock, calls pass() and releases the lock.
     void take_turns(const std::function<bool()>& turn) {
         const auto scripts = cluster.command_stat("evalsha");
         std::atomic<std::size_t> failures{0};
@@ -95,7 +95,7 @@ TEST_F(HotResource, R38_several_resources_are_passed_on_together) {
     expect_growing();
 }
 
-// The next holder has asked for renewal, the one before has not.
+// The next holder has asked for renewal, but the previous one has not.
 TEST_F(HotResource, R38_what_was_passed_on_is_renewed_for_its_new_holder) {
     std::atomic<std::size_t> turn{0};
     take_turns([&] {
@@ -107,7 +107,7 @@ TEST_F(HotResource, R38_what_was_passed_on_is_renewed_for_its_new_holder) {
     expect_growing();
 }
 
-// Two processes, as far as the nodes can tell.
+// To the nodes, the two Redlocks look like two processes.
 TEST_F(HotResource, R38_who_waits_elsewhere_gets_it_too) {
     auto elsewhere = connect_to(cluster, passing(5ms));
     auto here = connect_to(cluster, passing(5ms));

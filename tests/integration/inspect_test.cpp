@@ -103,7 +103,7 @@ TEST_F(InspectTest, What_is_left_is_what_a_quorum_will_still_have) {
         const auto ttl_ms = std::to_string(20'000 * (i + 1));
         cluster()[i].query({"SET", "name", "their-token", "PX", ttl_ms});
     }
-    const auto left = inspect().remaining;  // of 20, 40, 60, 80, 100 s
+    const auto left = inspect().remaining;  // the nodes have 20, 40, 60, 80 and 100 s
     EXPECT_LE(left, 60s);
     EXPECT_GT(left, 45s);
 }

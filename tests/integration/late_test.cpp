@@ -26,7 +26,7 @@ TEST(Late, R6_the_first_lock_of_a_fresh_redlock_soon_has_the_votes_of_all_nodes)
         eventually(patience, [&] { return votes_of(lock->nodes()) == std::vector<Vote>(5, Vote::granted); }));
 }
 
-// A defect of other libraries: rollback only on nodes that said OK (a timed-out SET lands later).
+// Some other libraries roll back only on the nodes that said OK, so a timed-out SET lands later.
 TEST(Late, R7_a_set_that_lands_after_we_gave_up_is_undone) {
     Cluster cluster{3};
     for (const bool fencing : {true, false}) {
@@ -45,7 +45,7 @@ TEST(Late, R7_a_set_that_lands_after_we_gave_up_is_undone) {
     }
 }
 
-// The node has the key, and the connection that carried its release is gone.
+// The node has the key, and the connection on which its release was sent is gone.
 TEST(Late, R20_a_release_that_was_lost_with_its_connection_comes_with_the_next_one) {
     Cluster cluster{3};
     DelayProxy proxy{{cluster[0].uri()}, 0ms};
@@ -60,7 +60,7 @@ TEST(Late, R20_a_release_that_was_lost_with_its_connection_comes_with_the_next_o
     proxy.cut(0);
     proxy.resume(0);
     EXPECT_TRUE(eventually(patience, [&] {
-        static_cast<void>(locks.try_lock("other", 60s));  // a call, so that a thread drives
+        static_cast<void>(locks.try_lock("other", 60s));  // any call will do to run the I/O
         return cluster.count_holding("name") == 0;
     }));
     EXPECT_TRUE(has_ended_a_connection(cluster[0]));
@@ -88,7 +88,7 @@ TEST(Late, R20_a_set_on_a_replaced_connection_leaves_no_key) {
     EXPECT_TRUE(is_clean(cluster));
 }
 
-// The requests of a new connection before its first command, in order.
+// Checks the order of the requests that a new connection sends before its first command.
 TEST(Late, R20_the_first_thing_a_new_connection_does_is_to_end_the_old_one) {
     Cluster good{2};
     std::atomic<int> connections{0};
@@ -96,7 +96,7 @@ TEST(Late, R20_the_first_thing_a_new_connection_does_is_to_end_the_old_one) {
         if (request[0] == "CLIENT" && request[1] == "ID") {
             return ":" + std::to_string(100 + ++connections) + "\r\n";
         }
-        if (request[0] == "SET") return {"+OK\r\n", true};  // and disconnects, so the release does not arrive
+        if (request[0] == "SET") return {"+OK\r\n", true};  // then closes, so the release does not arrive
         return agreeable_answer(request);
     });
     Options options = patient();

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// LeaderElection on real nodes, with a Redlock for each candidate, as in processes of their own.
+// LeaderElection on real nodes. Each candidate has its own Redlock, as separate processes would.
 #include "redlock/leader.hpp"
 
 #include <gtest/gtest.h>
@@ -15,7 +15,7 @@
 namespace redlock::test {
 namespace {
 
-// Leads until it is told to end.
+// Stays the leader until it is asked to stop.
 class Candidate {
    public:
     Candidate(const Cluster& cluster, const std::string& name, std::atomic<int>& leaders,
@@ -25,7 +25,7 @@ class Candidate {
                     [&leaders](const Lock& lock, const std::stop_token& lost) {
                         EXPECT_EQ(++leaders, 1) << "two lead at once";
                         EXPECT_TRUE(eventually(2 * patience, [&] { return lost.stop_requested(); }));
-                        // Whoever comes next has to wait until the validity has ended.
+                        // The next leader has to wait until the validity has ended.
                         if (lock.owns_lock())
                             --leaders;
                         else

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// Nodes that refuse, send invalid bytes, do not answer or disconnect: each is a vote with a text, and ends
-// nothing.
+// Tests nodes that refuse, send invalid bytes, do not answer or disconnect. Each case becomes a vote with a
+// text, and none is fatal.
 #include <algorithm>
 #include <csignal>
 #include <functional>
@@ -12,7 +12,7 @@
 namespace redlock::test {
 namespace {
 
-// Locks on two good nodes and the one at `uri`. Returns the report of the latter.
+// Locks on two good nodes and the one at `uri`. Returns the report for that third node.
 NodeReport report_of(Cluster& two_good, const std::string& uri, const Options& options = patient()) {
     Redlock locks{{two_good[0].uri(), two_good[1].uri(), uri}, options};
     auto lock = locks.try_lock("name", 60s);
@@ -180,7 +180,7 @@ TEST(Misbehaviour, R22_a_node_that_hangs_up_is_not_called_again_before_the_backo
     EXPECT_EQ(node.accepted(), 1U);
 }
 
-// A defect of other libraries: never reconnects; printf per operation.
+// Some other libraries never reconnect, or print a line for each operation.
 TEST(Misbehaviour, the_library_prints_nothing) {
     Cluster good{2};
     Redlock locks{{good[0].uri(), good[1].uri(), dead_unix_uri()}, brisk()};
@@ -198,8 +198,8 @@ TEST(Misbehaviour, the_library_prints_nothing) {
 
 std::atomic<int> pipe_signals{0};
 
-// A defect of other libraries: process killed by SIGPIPE on the second write to a closed connection (hiredis
-// 0.14).
+// With some other libraries and hiredis 0.14, SIGPIPE kills the process on the second write to a closed
+// connection.
 TEST(Misbehaviour, R21_a_connection_that_closes_raises_no_SIGPIPE) {
     struct sigaction count {};
     count.sa_handler = [](int) { ++pipe_signals; };

@@ -20,7 +20,7 @@ namespace {
 
 class MutexTest : public testing::Test {
    protected:
-    // Soon: whoever unlocked has not waited for the nodes.
+    // Retries, because unlocking does not wait for the nodes.
     [[nodiscard]] bool is_free(const std::string& name) {
         return eventually(patience, [&] { return got(locks.try_lock(name, 30s)); });
     }
@@ -114,7 +114,7 @@ TEST_F(MutexTest, Lock_waits_for_another_client) {
         const std::lock_guard guard{mutex};
         is_in = true;
     }};
-    // Longer than the second for which lock() waits for nodes that do not answer.
+    // This is longer than the one second that lock() waits for nodes that do not answer.
     EXPECT_TRUE(never_within(1300ms, [&] { return is_in.load(); }));
     EXPECT_TRUE(held.unlock());
     waiter.join();

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// What an observer is told on real nodes: of nodes that die and hang, of late renewals, of waiters elsewhere;
-// and that nothing of it is a secret. R31, R32.
+// Tests the events that an observer gets on real nodes: dead and hung nodes, late renewals, and waiters in
+// other processes. No event may contain a secret (R31, R32).
 #include <gtest/gtest.h>
 
 #include <memory>
@@ -75,7 +75,7 @@ TEST(ObserverOnNodes, a_node_that_refuses_is_down_unless_one_bad_key_is_the_caus
     EXPECT_EQ(seen->count("up 0"), 2U) << seen->text();
 }
 
-// The nodes hang: the renewals fail, which is told before the lock is lost.
+// The nodes hang, so the renewals fail. The observer hears of that before the lock is lost.
 TEST(ObserverOnNodes, is_told_of_late_renewals_before_the_loss) {
     Cluster cluster{3};
     const auto seen = std::make_shared<Recorder>();
@@ -93,7 +93,7 @@ TEST(ObserverOnNodes, is_told_of_late_renewals_before_the_loss) {
     cluster.resume_all();
 }
 
-// That it ends is meant, and no renewal has failed.
+// The lock ends as intended, and no renewal has failed.
 TEST(ObserverOnNodes, a_lock_that_is_renewed_up_to_its_limit_is_told_as_that) {
     Cluster cluster{3};
     for (const auto limit : {1500ms, 2500ms}) {
@@ -138,7 +138,7 @@ TEST(ObserverOnNodes, is_told_who_passes_a_lock_on) {
     EXPECT_TRUE(seen->hears("waiting name 1/1")) << seen->text();
     EXPECT_TRUE(held->unlock());
     waiter.join();
-    // The first lease has one fencing number alone, since nobody waited when it was acquired.
+    // The first lease has only one fencing number, because nobody was waiting when it was acquired.
     EXPECT_TRUE(seen->hears("acquired", 2)) << seen->text();
     EXPECT_EQ(seen->count("acquired passed_on"), seen->count("released passed_on")) << seen->text();
 }

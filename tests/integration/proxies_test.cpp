@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// Nodes behind proxies: some hang up on what they do not know. Options::ask_nodes = false leaves that out.
+// Tests nodes behind proxies, some of which hang up on unknown commands. Options::ask_nodes = false avoids
+// those commands.
 #include <filesystem>
 #include <fstream>
 #include <iterator>
@@ -68,8 +69,8 @@ TEST(AskNodes, off_a_lock_is_got_extended_and_released) {
     for (const Request& request : node.requests()) EXPECT_TRUE(is_passed_on(request)) << request[0];
 }
 
-// What is not loaded at login is sent by its text once on each connection, and never has to be healed: a
-// release that is, would run after the acquire that follows it.
+// A script that is not loaded at login is sent as text once per connection, so it never gets a NOSCRIPT. A
+// release that had to be resent would run after the next acquire.
 TEST(AskNodes, R23_off_each_script_is_sent_by_its_text_once_and_then_by_its_name) {
     Cluster cluster{3};
     Redlock locks{cluster.uris(), unasking()};
@@ -108,7 +109,7 @@ TEST(AskNodes, off_a_replica_is_noticed_by_its_first_answer) {
     EXPECT_NE(lock->nodes()[2].detail.find("READONLY"), std::string::npos) << lock->nodes()[2].detail;
 }
 
-// ---- real ones -----------------------------------------------------------------------------------------
+// ---- real proxies --------------------------------------------------------------------------------------
 
 void replace_all(std::string& text, std::string_view mark, std::string_view value) {
     for (auto at = text.find(mark); at != std::string::npos; at = text.find(mark, at + value.size())) {
@@ -116,14 +117,14 @@ void replace_all(std::string& text, std::string_view mark, std::string_view valu
     }
 }
 
-// A program with a configuration of its own, which says PORT where it is to listen and DIR for its folder.
+// A proxy program with its own configuration, in which PORT stands for its port and DIR for its folder.
 class Proxy {
    public:
     struct How {
-        std::vector<std::string> programs;   // names of it: the first that there is
-        std::vector<std::string> arguments;  // before the name of the configuration's file
+        std::vector<std::string> programs;   // alternative names; the first installed one is used
+        std::vector<std::string> arguments;  // come before the name of the configuration file
         std::string configuration;
-        std::string secrets{};  // the text of a file DIR/secrets
+        std::string secrets{};  // the contents of DIR/secrets
     };
 
     explicit Proxy(How how) : how_{std::move(how)} {
@@ -133,7 +134,8 @@ class Proxy {
 
     [[nodiscard]] bool is_installed() const { return !program().empty(); }
 
-    // Whether it accepts connections. Another process may take the port before it does.
+    // Returns true once the proxy accepts connections. Retries, because another process may take the port
+    // first.
     [[nodiscard]] bool starts() {
         for (int i = 0; i < 5; ++i) {
             port_ = free_port();
@@ -191,7 +193,7 @@ class Proxy {
     ChildProcess process_;
 };
 
-// twemproxy.
+// nutcracker is the program name of twemproxy.
 [[nodiscard]] Proxy nutcracker(const RedisServer& server, const std::string& more = {}) {
     return Proxy{{{"nutcracker", "twemproxy"},
                   {"-s", "SPARE", "-a", "127.0.0.1", "-o", "DIR/log", "-c"},

@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-// Host names that are slow to look up, and names with several addresses. The system resolves all names except
-// "slow.redlock.test" and those below it, which are answered when the test says so, "2-1.redlock.test", which
-// is 127.0.0.2 and then 127.0.0.1 (and "3-2-1" likewise), and "unsure.redlock.test", which cannot be resolved
-// all the time.
+// Tests host names that are slow to look up, and names with several addresses. The system resolves all names
+// except these:
+// - "slow.redlock.test" and its subdomains are answered when the test says so.
+// - "2-1.redlock.test" is 127.0.0.2 and then 127.0.0.1; "3-2-1" works the same way.
+// - "unsure.redlock.test" sometimes fails to resolve.
 #include <dlfcn.h>
 #include <netdb.h>
 #include <pthread.h>
@@ -134,7 +135,7 @@ TEST(Resolver, A_name_is_asked_for_once_at_a_time_by_all_of_a_process) {
     }
 }
 
-// It had closed the connection while that was idle; the end of that must not have poll() return at once.
+// The sentinel has closed the idle connection. That must not make poll() keep returning at once.
 TEST(Resolver, A_sentinel_is_looked_up_again_without_a_busy_loop) {
     FakeNode master = scripted_node(agreeable_answer, Family::tcp);
     FakeSentinel sentinel{{.port = Endpoint{master.uri()}.port(), .epoch = 1}};
@@ -197,7 +198,7 @@ TEST(Resolver, A_forked_child_does_not_wait_for_what_its_parent_looks_up) {
     slow_resolver().answer(name);
 }
 
-// During its lifetime no thread can be started, since the default stack is larger than the address space.
+// While this object lives no thread can start, because the default stack is larger than the address space.
 class [[maybe_unused]] NoThreads {
    public:
     NoThreads() {
@@ -241,7 +242,7 @@ TEST(Resolver, Where_no_thread_can_be_had_the_other_nodes_go_on_and_the_report_s
     EXPECT_TRUE(eventually(patience, [&] { return report_of_last(locks).vote == Vote::granted; }));
 }
 
-// A name that cannot be resolved at the moment says nothing about the node.
+// A temporary failure to resolve the name says nothing about the node.
 TEST(Resolver, A_node_whose_name_is_not_known_for_a_while_is_looked_for_where_it_was) {
     RedisServer server{{.tcp = true}};
     Options options = brisk();
@@ -267,8 +268,8 @@ TEST(Resolver, A_node_whose_name_is_not_known_for_a_while_is_looked_for_where_it
 
 // ---- several addresses -------------------------------------------------------------------------------
 
-// A host name with the addresses 127.0.0.2 and 127.0.0.1, in this order; `second` listens on the latter. Both
-// have its port.
+// Returns a URI with the port of `second`, whose host resolves to 127.0.0.2 and then 127.0.0.1. `second`
+// listens on 127.0.0.1.
 std::string uri_of_two(const FakeNode& second) {
     return "redis://2-1.redlock.test:" + std::to_string(second.port());
 }
@@ -343,7 +344,7 @@ TEST(Addresses, R22_the_one_that_worked_is_the_first_next_time) {
     EXPECT_EQ(first.accepted(), 1U);
 }
 
-// The node is a replica, or is no longer the primary; the name may also have the primary's address.
+// The first address is a replica or a former primary. The name may also resolve to the current primary.
 TEST(Addresses, R29_the_one_that_was_of_no_use_is_the_last_next_time) {
     FakeNode second = agreeable_node({}, Family::tcp);
     const FakeNode first = first_beside(second, agreeable());
@@ -358,7 +359,7 @@ TEST(Addresses, R29_the_one_that_was_of_no_use_is_the_last_next_time) {
     EXPECT_EQ(first.accepted(), 2U);
 }
 
-// As of a name for a primary and its replicas, where the user may not ask a server for its role.
+// One name covers a primary and its replicas, and the user may not ask a server for its role.
 TEST(Addresses, R29_each_has_its_turn_where_several_were_of_no_use) {
     const FakeNode primary = agreeable_node({}, Family::tcp);
     const FakeNode second = first_beside(primary, agreeable());
@@ -398,7 +399,7 @@ TEST(Addresses, R29_the_most_telling_of_all_reasons_is_given) {
     EXPECT_EQ(reason_with(closing(), closing()).vote, Vote::unreachable);
 }
 
-// One name for all sentinels, as an orchestrator gives it.
+// One name covers all sentinels, as under an orchestrator.
 TEST(Addresses, R22_of_a_sentinels_name_all_are_tried) {
     FakeNode master = agreeable_node({}, Family::tcp);
     FakeSentinel good{{.port = Endpoint{master.uri()}.port()}};

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// What a node refuses is asked once, not with every connection.
+// Tests that a request which a node refuses is sent once, not on every connection.
 #include <atomic>
 #include <map>
 #include <sstream>
@@ -13,7 +13,7 @@ namespace {
 
 using hiredis::Refusals;
 
-// How often the node has refused each command, by INFO commandstats.
+// Returns how often the node has refused each command, according to INFO commandstats.
 std::map<std::string, int> refused_commands(RedisServer& node) {
     std::map<std::string, int> refused;
     std::istringstream lines{node.query({"INFO", "commandstats"}).text};
@@ -68,7 +68,7 @@ TEST_P(RefusedOnce, R29_in_a_hundred_locks_with_reconnects) {
     EXPECT_EQ(refused_commands(node()), GetParam().refused);
 }
 
-// Options::credentials may give another user.
+// Options::credentials may return a different user.
 TEST(RefusedToOneUser, R29_is_asked_anew_for_another) {
     RedisServer node{{.users = {"poor on >secret ~* &* +@all -info", "rich on >secret ~* &* +@all"}}};
     if (node.major_version() < 6) GTEST_SKIP() << "Redis 5 has no users";
@@ -83,7 +83,7 @@ TEST(RefusedToOneUser, R29_is_asked_anew_for_another) {
     EXPECT_TRUE(got(locks.lock("name", {.ttl = 60s, .wait = 20s})));
 }
 
-// A role that is taken and given back; the connection stays.
+// The right is revoked and granted again, while the connection stays open.
 TEST(RefusedToOneUser, R25_a_node_that_may_say_again_who_it_is_votes_again) {
     RedisServer node{{.users = {"locks on >secret ~* &* +@all -info"}}};
     if (node.major_version() < 6) GTEST_SKIP() << "Redis 5 has no users";
@@ -97,7 +97,7 @@ TEST(RefusedToOneUser, R25_a_node_that_may_say_again_who_it_is_votes_again) {
     EXPECT_TRUE(eventually(patience, [&] { return got(locks.try_lock("name", 60s)); }));
 }
 
-// INFO is asked for two of its sections at once.
+// The login asks for two INFO sections at once.
 INSTANTIATE_TEST_SUITE_P(Kinds, RefusedOnce,
                          ::testing::Values(Denied{"", {}}, Denied{"-info", {{"info", 2}}},
                                            Denied{"-client|id", {{"client|id", 1}}},
@@ -160,7 +160,7 @@ TEST(RefusalMemory, R29_holds_for_one_user) {
     EXPECT_FALSE(refusals.forbid(Question::scripts, now));
 }
 
-// A login that fails says nothing of rights: "ERR max number of clients reached" is the answer to INFO.
+// A failed login says nothing about rights: INFO may get "ERR max number of clients reached".
 TEST(RefusalMemory, R29_what_a_login_that_fails_was_refused_is_asked_again) {
     FakeNode::Behaviour behaviour;
     behaviour.on_numbered_request = [](const Request& request, std::size_t connection) -> Answer {
@@ -202,7 +202,7 @@ TEST(RefusalMemory, R29_ends_with_the_server_process) {
     EXPECT_EQ(loads_after_reconnect(), 9U);
 }
 
-// As a proxy before several servers does, all of which hang up at scripts.
+// This is how a proxy behaves in front of several servers that all hang up on scripts.
 TEST(RefusalMemory,
      R22_a_node_that_hangs_up_at_scripts_and_is_another_each_time_is_not_connected_to_again_and_again) {
     FakeNode::Behaviour behaviour;
@@ -228,7 +228,7 @@ TEST(RefusalMemory,
     ASSERT_TRUE(driven.is_answered({"SET", "name", "token"}));
 }
 
-// ---- what is said while the next connect hangs ---------------------------------------------------------
+// ---- what is reported while the next connect hangs -----------------------------------------------------
 
 TEST(HungConnect, R29_the_reason_of_the_one_before_stays) {
     const FakeNode silent = silent_node();
@@ -256,13 +256,13 @@ TEST(Loading, R29_scripts_are_loaded_before_the_first_request_and_their_replies_
     EXPECT_EQ(node.requests().back().front(), "SET");
 }
 
-// Nobody reads while nobody calls.
+// Replies are not read between calls.
 TEST(Loading, R29_replies_that_were_not_read_yet_end_no_connection) {
     FakeNode node = agreeable_node();
     DrivenTransport driven{{node.uri()}, waits_long()};
     ASSERT_TRUE(driven.comes_up());
     ASSERT_TRUE(eventually(patience, [&] { return node.count("SCRIPT") == 9; }));
-    // It is looked at once nothing was heard for 5 ms.
+    // The transport checks the connection after 5 ms of silence.
     const auto since = std::chrono::steady_clock::now();
     ASSERT_TRUE(eventually(patience, [&] {
         EXPECT_EQ(driven.connect(), redlock::detail::Sent::accepted);
@@ -273,7 +273,7 @@ TEST(Loading, R29_replies_that_were_not_read_yet_end_no_connection) {
     EXPECT_TRUE(eventually(patience, [&] { return driven.connect() != redlock::detail::Sent::accepted; }));
 }
 
-// A node that is out of memory, say, takes the text of a script with the first use of it.
+// A node may refuse to load a script, for example if it is out of memory. It then gets the text on first use.
 TEST(Loading, R29_of_a_script_may_fail) {
     for (const std::string error :
          {"-OOM command not allowed", "-MISCONF no", "-NOPERM no", "-ERR unknown"}) {

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// docs/operations.md shows a user with the fewest rights that suffice: the node refuses that user nothing,
-// and refuses something once any one of the rights is taken away.
+// The documentation shows a user with minimal rights. The node must refuse that user nothing, and must refuse
+// something once any one of the rights is removed.
 #include <algorithm>
 #include <filesystem>
 #include <fstream>
@@ -16,7 +16,7 @@ namespace {
 
 using Texts = std::vector<std::string>;
 
-// A document's command "ACL SETUSER locks ...", which spans several lines.
+// Reads the multi-line command "ACL SETUSER locks ..." from a document.
 Texts rule_of(const std::filesystem::path& document) {
     std::ifstream file{document};
     const std::string text{std::istreambuf_iterator<char>{file}, {}};
@@ -25,7 +25,7 @@ Texts rule_of(const std::filesystem::path& document) {
     return {std::istream_iterator<std::string>{rule}, {}};
 }
 
-// The user on a node of its own.
+// The documented user, on a private node.
 class LimitedUser {
    public:
     explicit LimitedUser(const Texts& rule) {
@@ -88,7 +88,7 @@ class LimitedUser {
         EXPECT_TRUE(eventually_or_refused([&] { return waiting.wait_for(0s) == std::future_status::ready; }));
         source.request_stop();
     }
-    // A client that has lost its connection first ends it on the node.
+    // A client that has lost its connection first kills that connection on the node.
     void reconnect() {
         Redlock locks = connect();
         static_cast<void>(locks.try_lock("orders/1", 60s));
@@ -141,7 +141,7 @@ TEST_F(Rights, of_the_readme_are_all_needed) {
     }
 }
 
-// ---- the fewest with which one can lock ----------------------------------------------------------------
+// ---- the minimal rights for locking --------------------------------------------------------------------
 
 class FewestRights : public ::testing::Test {
    protected:
@@ -150,7 +150,7 @@ class FewestRights : public ::testing::Test {
         ASSERT_GT(rule.size(), 10U) << "docs/permissions.md has no such rule";
     }
 
-    // Whether everything but being notified works, with fencing and without.
+    // Returns true if everything except notices works, with and without fencing.
     static bool can_lock(LimitedUser& user) {
         for (const bool fencing : {true, false}) {
             Options options = soon_again();
@@ -182,7 +182,7 @@ TEST_F(FewestRights, of_the_document_are_all_needed) {
         Texts less = rule;
         less.erase(less.begin() + static_cast<std::ptrdiff_t>(i));
         LimitedUser user{less};
-        // Where only the plain SET or only the fenced script needs it, that one is refused.
+        // If only the plain SET or only the fenced script needs the right, that request is refused.
         EXPECT_FALSE(can_lock(user)) << "without " << rule[i];
     }
 }

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-// R31: whatever goes wrong, no password, user, token or key is in anything that the library says. This makes
-// failures of all kinds with recognisable secrets, collects all texts, and looks for any eight characters of
-// them.
+// R31: whatever goes wrong, no text from the library contains a password, user, token or key. These tests
+// provoke all kinds of failures with recognisable secrets, collect all texts, and search them for any eight
+// consecutive characters of a secret.
 #include <exception>
 #include <sstream>
 #include <stdexcept>
@@ -21,7 +21,7 @@ const std::string password = "Xq7-vaulted-Lm3-Zk9w";
 const std::string user = "Uj4-private-Wm2q";
 const std::string secret_name = "Rn8-thing-Hk3-Py6k";
 
-// All that was said.
+// Collects every text that the library produces.
 class Said {
    public:
     void add(const std::string& text) { text_ += text + '\n'; }
@@ -31,7 +31,7 @@ class Said {
         add(std::string{to_string(report.vote)});
     }
     void add(const Failure& failure) {
-        // What a failure is about is said at its beginning; the rest is not to repeat it.
+        // A message starts with what the failure is about. The rest must not repeat that.
         const std::string message = failure.message();
         add(message.substr(std::min(message.find('['), message.size())));
         for (const NodeReport& report : failure.nodes()) add(report);
@@ -51,7 +51,7 @@ class Said {
             add(node.holder);
         }
     }
-    // What it throws.
+    // Adds the text of the exception that `call` throws.
     template <class Call>
     void add_thrown(Call&& call) {
         try {
@@ -63,7 +63,7 @@ class Said {
 
     [[nodiscard]] const std::string& text() const noexcept { return text_; }
 
-    // No part of a secret that cannot be a coincidence.
+    // Expects no part of a secret that is too long to be a coincidence.
     void expect_none_of(const std::vector<std::string>& secrets) const {
         constexpr std::size_t telling = 8;
         for (const std::string& secret : secrets) {
@@ -114,7 +114,7 @@ TEST(Secrets, R31_of_a_bad_URI_wherever_they_stand) {
     for (const std::string& head : heads) {
         for (const std::string& middle : middles) {
             for (const std::string& tail : tails) {
-                // What stands there is the name of a master, which is shown as a host is.
+                // In this position the text is a master's name, which is shown like a host name.
                 if (head == "redis+sentinel://" && tail == "a/" + password) continue;
                 const std::string uri = head + middle + tail;
                 try {
@@ -133,7 +133,7 @@ TEST(Secrets, R31_of_a_bad_URI_wherever_they_stand) {
     said.expect_none_of({password, user});
 }
 
-// A server that repeats all that it was sent, in each of its errors.
+// Replies like a server that echoes the whole request in each of its errors.
 Answer echo_of(const Request& request, const std::string& code) {
     std::string text = "-" + code + " unknown '" + request[0] + "'";
     for (std::size_t i = 1; i < request.size(); ++i) {

@@ -11,7 +11,7 @@
 namespace redlock::test {
 namespace {
 
-// Longer than every ttl here, and than a client may take to leave a master that was replaced.
+// This is longer than every ttl here, and longer than a client may take to leave a replaced master.
 constexpr auto quarantine = 5s;
 
 [[nodiscard]] Options with_quarantine(std::chrono::milliseconds time = quarantine) {
@@ -45,7 +45,7 @@ constexpr auto quarantine = 5s;
     return testing::AssertionFailure() << "it is still " << to_string(vote) << ": " << detail;
 }
 
-// Several clients, each with a Redlock of its own, that take the same lock all the time.
+// Several clients, each with its own Redlock, that keep taking the same lock.
 class Load {
    public:
     Load(const std::vector<std::string>& uris, int clients) {
@@ -65,7 +65,7 @@ class Load {
         const std::size_t before = count();
         return eventually(60s, [&] { return count() > before + 20; });
     }
-    // Ends it. How often two were in at once.
+    // Stops the clients. Returns how often two held the lock at once.
     [[nodiscard]] std::size_t overlaps() {
         threads_.clear();
         return section_.overlaps();
@@ -95,7 +95,7 @@ TEST(SentinelFailover, R25_the_new_master_votes_after_the_quarantine_and_exclusi
     EXPECT_GE(std::chrono::steady_clock::now() - began, quarantine / 2);
     EXPECT_TRUE(load.goes_on());
 
-    // The old one comes back as if nothing had been, and is made a replica.
+    // The old master comes back unaware of the failover, and is made a replica.
     killed.restart();
     setup.wait_for_replica();
     EXPECT_TRUE(load.goes_on());
@@ -117,14 +117,14 @@ TEST(SentinelFailover, R25_a_sentinel_node_alone_excludes_through_a_failover_of_
     hung.pause();
     setup.wait_for_failover();
     ASSERT_TRUE(load.goes_on());
-    hung.resume();  // as a master, for a while
+    hung.resume();  // it acts as a master for a while
     ASSERT_TRUE(load.goes_on());
     setup.wait_for_replica();
     EXPECT_TRUE(load.goes_on());
     EXPECT_EQ(load.overlaps(), 0U);
 }
 
-// A has the data of B when it is the master again, and who slept did not see that.
+// When A is the master again it has B's data, and an idle client has seen neither failover.
 TEST(SentinelFailover, R25_two_failovers_that_nobody_saw_are_a_change_too) {
     SentinelSetup setup;
     Redlock sleeper{setup.uri(), with_quarantine()};
@@ -175,16 +175,16 @@ TEST(SentinelFailover, a_waiter_is_notified_by_the_master_of_now) {
     Redlock waiter{setup.uri(), with_quarantine(0ms)};
     auto first = holder.lock("name", {.ttl = 60s, .wait = 30s});
     ASSERT_TRUE(first);
-    // A failover may forget what the replica does not have yet.
+    // A failover can lose data that the replica does not have yet.
     ASSERT_TRUE(eventually(patience, [&] { return setup.other().query({"EXISTS", "name"}).integer == 1; }));
     setup.fail_over();
-    setup.wait_for_replica();  // before, an unlock may still go to the old master
+    setup.wait_for_replica();  // until then, an unlock may go to the old master
     Result<void> extended;
     ASSERT_TRUE(eventually(60s, [&] {
         extended = first->extend(60s);
         return extended.has_value();
     })) << extended.error().message();
-    // It would look by itself when the lease has ended.
+    // Without a notice, the waiter would try again only after the lease has ended.
     std::jthread waits{[&] { EXPECT_TRUE(got(waiter.lock("name", {.ttl = 1s, .wait = 50s}))); }};
     ASSERT_TRUE(eventually(patience, [&] {
         const auto reply = setup.master().query({"PUBSUB", "CHANNELS"});

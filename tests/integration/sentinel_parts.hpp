@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Sentinels as a test wants them: what they name, and how they misbehave.
+// Fake sentinels. The test decides which master they name and how they misbehave.
 #pragma once
 
 #include <chrono>
@@ -21,11 +21,11 @@ class FakeSentinel {
         std::uint16_t port = 0;  // 0: it knows no master
         std::uint64_t epoch = 0;
         std::uint64_t since_ms = 3'600'000;
-        std::uint16_t port_in_details = 0;  // in a failover it differs; 0: the same
+        std::uint16_t port_in_details = 0;  // differs during a failover; 0: same as `port`
         std::string password{};
         bool is_silent = false;
         bool permits_details = true;
-        std::string run_id{};  // of the master
+        std::string run_id{};  // the master's run id
     };
 
     explicit FakeSentinel(Says says)
@@ -39,7 +39,7 @@ class FakeSentinel {
     FakeNode& node() { return node_; }
     // host:port
     [[nodiscard]] std::string place() const { return node_.uri().substr(std::string{"redis://"}.size()); }
-    // How often it was asked.
+    // Returns how often the sentinel was asked.
     [[nodiscard]] std::size_t count() const { return node_.count("SENTINEL") / 2; }
 
    private:
@@ -85,7 +85,7 @@ class FakeSentinel {
     FakeNode node_;
 };
 
-// The URI of a node with these sentinels, which are host:port each.
+// Returns the URI of a node with these sentinels, each given as host:port.
 [[nodiscard]] inline std::string sentinel_uri(const std::vector<std::string>& places,
                                               const std::string& query = {},
                                               const std::string& credentials = {}) {

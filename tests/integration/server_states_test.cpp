@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-// What a real server says or does for a while, and what a user gets: of one node of three a vote with the
-// server's text, which costs nothing; of a node alone a failure that says so; and all is well again when it
-// is over.
+// Tests temporary states of a real server. If one of three nodes is affected, it votes with the server's text
+// and the lock still works. If the only node is affected, the failure gives the reason. Afterwards everything
+// works again.
 #include <filesystem>
 #include <future>
 
@@ -10,7 +10,7 @@
 namespace redlock::test {
 namespace {
 
-// Three nodes, of which the last gets into a state.
+// Three nodes. The tests put the last one into the state.
 class ServerState : public ::testing::Test {
    protected:
     void SetUp() override { warm_up(locks); }
@@ -21,11 +21,11 @@ class ServerState : public ::testing::Test {
         ASSERT_EQ(node().query({"CONFIG", "SET", name, value}).text, "OK") << name;
     }
 
-    // Locks with the two others, until the report of the third is this.
+    // Locks on the two other nodes until the third reports this text.
     [[nodiscard]] bool is_refused_with(const std::string& text) { return reports(Vote::refused, text); }
     [[nodiscard]] bool reports(Vote vote, const std::string& text = {}) {
         return eventually(patience, [&] {
-            // A release that the node refused keeps its keys there.
+            // If the node refused a release, it still has the keys.
             const auto lock = locks.lock("name", {.ttl = 60s, .wait = 20s});
             EXPECT_TRUE(lock) << lock.error().message();
             if (!lock) return true;
@@ -35,7 +35,7 @@ class ServerState : public ::testing::Test {
             return has_voted && report.vote == vote && report.detail.find(text) != std::string::npos;
         });
     }
-    // Alone it locks nothing, and the failure says why.
+    // Expects that this node alone grants no lock, and that the failure says why.
     void expect_failure_alone(const std::string& text) {
         Redlock alone{{node().uri()}, brisk()};
         std::string message;
@@ -52,7 +52,7 @@ class ServerState : public ::testing::Test {
         EXPECT_TRUE(eventually(patience, [&] { return cluster.count_holding("held") == 3; }));
         return held;
     }
-    // While the third refuses releases.
+    // Call this while the third node refuses releases.
     void expect_release_by_the_others(Lock& held) {
         EXPECT_TRUE(held.unlock()) << "by the two others";
         EXPECT_EQ(cluster.count_holding("held"), 1U);
@@ -84,7 +84,7 @@ TEST_F(ServerState, timeout_does_not_end_the_wait_for_a_notice) {
     ASSERT_TRUE(held) << held.error().message();
     auto waiting = wait_in_thread(others, "name");
     ASSERT_TRUE(are_queued(cluster, "name", 1));
-    // All that is idle is closed, but not what listens.
+    // The server closes idle connections, but not subscriptions.
     ASSERT_TRUE(eventually(patience, [&] {
         const std::string list = node().query({"CLIENT", "LIST", "TYPE", "normal"}).text;
         return list.find("name=redlock") == std::string::npos;
@@ -101,7 +101,7 @@ TEST_F(ServerState, maxclients_is_the_reason_and_passes) {
     expect_failure_alone("refused (ERR max number of clients reached)");
     configure("maxclients", "1000");
     expect_all_is_well();
-    // Nothing of that was taken for a lack of rights: it is asked who it is.
+    // The client has not mistaken the errors for missing rights: it still does the full login.
     EXPECT_NE(node().query({"CLIENT", "LIST"}).text.find("name=redlock"), std::string::npos);
 }
 
@@ -167,7 +167,7 @@ TEST_F(ServerState, a_subscription_that_is_killed_is_made_anew) {
 TEST_F(ServerState, MISCONF_is_a_refusal_also_of_a_release_which_is_made_later) {
     auto held = held_by_all();
     ASSERT_TRUE(held) << held.error().message();
-    // What it saves to is a folder.
+    // A folder in place of the dump file makes the save fail.
     const std::filesystem::path folder{node().query({"CONFIG", "GET", "dir"}).elements.at(1).text};
     std::filesystem::create_directory(folder / "dump.rdb");
     configure("save", "3600 1");

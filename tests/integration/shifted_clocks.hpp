@@ -24,7 +24,7 @@ class Preload {
     ~Preload() { ::unsetenv("LD_PRELOAD"); }
 };
 
-/// From now on the wall clock of the server, which was started with the shim, is wrong by `error`.
+/// Sets the server's wall clock off by `error`. The server must have been started with the shim.
 inline void shift_clock(RedisServer& server, std::chrono::microseconds error) {
     const auto directory = std::filesystem::path{server.socket_path()}.parent_path();
     const FileDescriptor file{::open((directory / "clock-offset").c_str(), O_WRONLY | O_CLOEXEC)};

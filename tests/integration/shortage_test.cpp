@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// A process that cannot start more threads. The library needs one for renewal, for lost() and for work that a
-// call left unfinished; a lock without these must not need one.
+// Tests a process that cannot start more threads. The library needs a thread for renewal, for lost() and for
+// work that a call left unfinished. Any other lock must work without one.
 #include <dlfcn.h>
 #include <pthread.h>
 

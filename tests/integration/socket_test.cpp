@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// What a socket of ours is like, whichever version of hiredis has connected it.
+// Tests the settings of our sockets, whichever version of hiredis connected them.
 #include <gtest/gtest.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>

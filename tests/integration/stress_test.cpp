@@ -71,7 +71,7 @@ class StressLong : public ::testing::Test {
         if (wanted == nullptr || std::string{wanted} != "1") GTEST_SKIP() << "set REDLOCK_LONG=1";
     }
 
-    // Until `end`: locks a random resource, changes the state that it protects, and unlocks.
+    // Repeats until `end`: locks a random resource, changes the state that it protects, and unlocks.
     void work(Redlock& locks, unsigned seed, std::chrono::steady_clock::time_point end) {
         std::mt19937 random{seed};
         while (std::chrono::steady_clock::now() < end) {

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// After a suspension of the machine, the clock of leases has advanced, and the kernel's timers have not.
+// After the machine was suspended, the lease clock has advanced but the kernel's timers have not.
 #include <atomic>
 #include <memory>
 
@@ -29,8 +29,8 @@ static_assert(Clock<SuspendedClock>);
 
 class Suspend : public testing::TestWithParam<std::size_t> {};
 
-// By its timer the kernel would wake the thread only a minute later. With a hung node the thread
-// waits for replies as well.
+// The kernel's timer would wake the thread only a minute later. With a hung node, the thread also waits for
+// replies.
 TEST_P(Suspend, R15_lost_is_told_soon_after_the_resume) {
     Cluster cluster{3};
     const SuspendedClock clock;

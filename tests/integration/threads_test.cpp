@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// Many threads, on one Redlock and on several: never two holders at once, and no thread waits for ever.
+// Tests many threads on one Redlock and on several. There are never two holders at once, and no thread
+// starves.
 #include <signal.h>
 
 #include <algorithm>
@@ -162,14 +163,14 @@ TEST(Threads, one_lock_used_by_several_threads_at_once) {
     return threads;
 }
 
-// A signal handler of the application runs on one of its own threads, and may rely on that.
+// An application may rely on its signal handlers running on its own threads.
 TEST(Threads, those_of_the_library_take_no_signal_of_the_process) {
     Cluster cluster{3};  // the cluster may start threads too, so it comes before the count
     const auto before = blocked_by_thread();
     auto locks = connect_to(cluster);
     const auto renewed = locks.lock("name", {.ttl = 60s, .renew = true});
     ASSERT_TRUE(renewed);
-    // A thread that has not begun blocks everything; so does one of a sanitizer, for good.
+    // A thread blocks all signals until it has started. A sanitizer's thread blocks them permanently.
     ASSERT_TRUE(eventually(patience, [&before] {
         return std::ranges::none_of(blocked_by_thread(), [&before](const auto& thread) {
             return !before.contains(thread.first) && (thread.second & (1ULL << (SIGSEGV - 1))) != 0;

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// Of the waiters for one resource in one Redlock one contends; the others wait in the local queue, first
-// come first served.
+// Only one waiter per resource and Redlock contends. The others wait in the local queue, first come first
+// served.
 #include <gtest/gtest.h>
 
 #include <memory>
@@ -28,8 +28,8 @@ class CountingClock : public LeaseClock {
     std::shared_ptr<std::atomic<std::size_t>> asked_ = std::make_shared<std::atomic<std::size_t>>(0);
 };
 
-// Another Redlock holds the resource, and one call waits for it already, in the nodes' queues. From then on
-// only new waiters read the clock.
+// Another Redlock holds the resource, and one call already waits in the nodes' queues. From then on only new
+// waiters read the clock.
 class WaitingLocalQueue : public testing::Test {
    protected:
     using Locks = BasicRedlock<hiredis::Transport, CountingClock>;
@@ -50,8 +50,8 @@ class WaitingLocalQueue : public testing::Test {
         return waiting;
     }
 
-    // Of two waiters the one that has the lock: as a rule the first. But its attempt may come before the
-    // release has reached all nodes, and while `decide` runs after that the other comes first.
+    // Returns the waiter that got the lock, usually the first. But its attempt may come before the release
+    // has reached all nodes, and the other waiter can then overtake it while `decide` runs.
     template <class Waiting>
     [[nodiscard]] static Waiting& served_first(Waiting& one, Waiting& other) {
         const auto is_served = [](const Waiting& waiting) {
@@ -182,8 +182,8 @@ TEST_F(WaitingLocalQueue, is_not_resumed_by_the_release_of_something_else) {
     EXPECT_TRUE(first.get());
 }
 
-// The thread that drives may end a release while the one that sent it has yet to return from its coroutine,
-// which is gone then. With ThreadSanitizer.
+// The driver may finish a release, and so destroy the coroutine, before the sending thread has returned from
+// that coroutine. ThreadSanitizer detects the race.
 TEST_F(WaitingLocalQueue, a_release_may_end_on_the_driving_thread_before_its_own_goes_on) {
     std::vector<std::jthread> threads;
     for (const char* name : {"one", "another", "a third"}) {

@@ -56,7 +56,7 @@ TEST(WaitingNotices, a_release_between_the_failed_attempt_and_the_queue_is_not_m
     for (int i = -1; i < tries; ++i) {  // the first one connects
         auto held = holding.lock("name", for_long).value();
         auto waiting = wait_in_thread(locks, "name");
-        // A moment within the waiter's first four round trips.
+        // Pick a moment within the waiter's first four round trips.
         const auto moment = i < 0 ? 100ms : i * 4ms / tries;
         static_cast<void>(eventually(moment, [] { return false; }));
         ASSERT_TRUE(held.unlock());

@@ -16,8 +16,8 @@
 
 namespace redlock::test {
 
-// A waiter in the nodes' queues tries again when the holder's ttl is over, and not before: with a ttl of an
-// hour, only a notice explains that it gets the lock.
+// A waiter in the nodes' queues does not retry until the holder's ttl is over. With a ttl of an hour, it can
+// get the lock only through a notice.
 [[nodiscard]] inline Options notified_only() {
     Options options = patient();
     options.retry.cap = 1h;
@@ -34,7 +34,7 @@ namespace redlock::test {
 
 inline const LockOptions for_long{.ttl = 1h, .wait = 60s};
 
-// lock() in a thread of its own.
+// Runs lock() in a new thread.
 template <class Locks>
 [[nodiscard]] auto wait_in_thread(Locks& locks, Resources resources, LockOptions how = for_long) {
     return std::async(std::launch::async, [&locks, resources = std::move(resources), how = std::move(how)] {
@@ -42,7 +42,7 @@ template <class Locks>
     });
 }
 
-// Whether it ends before the last attempt that lock() makes at the end of its wait.
+// Returns true if the wait ends before the final attempt that lock() makes at its deadline.
 template <class Future>
 [[nodiscard]] bool is_soon_over(const Future& waiting) {
     return waiting.wait_for(patience) == std::future_status::ready;
@@ -58,8 +58,8 @@ template <class Future>
     return lengths;
 }
 
-// Waits until that many waiters are in the queues of a quorum of the nodes, since the other nodes may not
-// have been held. Where `count` is 0, waits until the queues of all nodes are empty.
+// Waits until a quorum of the nodes has that many waiters queued; the other nodes may not have had the lock.
+// If `count` is 0, waits until the queues of all nodes are empty.
 [[nodiscard]] inline bool are_queued(Cluster& cluster, const std::string& name, long long count) {
     const auto enough = static_cast<std::ptrdiff_t>(count == 0 ? cluster.size() : cluster.size() / 2 + 1);
     return eventually(patience, [&] {
@@ -68,7 +68,7 @@ template <class Future>
     });
 }
 
-// Whether the server has rights for channels, as since Redis 6.2.
+// Returns true if the server supports channel rights (Redis 6.2 and later).
 [[nodiscard]] inline bool knows_channel_rights() {
     RedisServer server;
     return !server.query({"ACL", "SETUSER", "somebody", "resetchannels"}).is_error();

@@ -11,7 +11,7 @@ namespace {
 
 struct User {
     std::string name;
-    std::string may;  // its keys and channels, and exceptions from "+@all"
+    std::string may;  // its keys and channels, and exceptions to "+@all"
 };
 
 const std::vector<User>& users() {

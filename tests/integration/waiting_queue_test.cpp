@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The queue on the nodes: which waiters are in it, in which order, and that no entry is left.
+// Tests the queue on the nodes: which waiters are in it, in which order, and that no entry remains.
 #include <gtest/gtest.h>
 
 #include <optional>
@@ -54,7 +54,7 @@ TEST(WaitingQueue, ends_by_itself_where_those_who_stood_in_it_are_gone) {
     EXPECT_FALSE(got(waiting.get()));
 }
 
-// The order in which five waiters, who arrive one after the other, get the lock.
+// Returns the order in which five waiters get the lock after they arrive one by one.
 std::vector<std::size_t> order_of_turns(Cluster& cluster) {
     constexpr std::size_t count = 5;
     auto holding = connect_to(cluster, notified_only());
@@ -76,9 +76,9 @@ std::vector<std::size_t> order_of_turns(Cluster& cluster) {
     return order;
 }
 
-// On a busy machine a node's notice may come so late that the waiter has tried without it and enters the
-// queue anew, so the test tries up to three times. Any other order of service gives this one at most once in
-// a hundred times.
+// On a busy machine a notice may be so late that the waiter retries without it and rejoins the queue. So the
+// test tries up to three times. A queue that ignored arrival would give this order at most once in a hundred
+// times.
 TEST(WaitingQueue, calls_in_the_order_of_arrival) {
     Cluster cluster{3};
     const std::vector<std::size_t> of_arrival{0, 1, 2, 3, 4};
@@ -88,7 +88,7 @@ TEST(WaitingQueue, calls_in_the_order_of_arrival) {
     EXPECT_TRUE(is_clean(cluster));
 }
 
-// When the stop comes, the notice may have been sent, have arrived or have been followed by an attempt.
+// When the stop comes, the notice may be in transit, may have arrived, or may have led to an attempt.
 TEST(WaitingQueue, a_waiter_cancelled_as_it_is_notified_leaves_the_lock_to_the_next_one) {
     Cluster cluster{3};
     DelayProxy proxy{cluster.uris(), 300us};
@@ -115,8 +115,8 @@ TEST(WaitingQueue, a_waiter_cancelled_as_it_is_notified_leaves_the_lock_to_the_n
     EXPECT_TRUE(is_clean(cluster));
 }
 
-// The client yields for a few milliseconds only. On a machine that stalls it may still be the first; then the
-// test tries again.
+// The client yields for only a few milliseconds. If the machine stalls it may still be first, and the test
+// retries.
 TEST(WaitingQueue, a_waiter_cancelled_while_it_lets_others_go_first_leaves_the_queue_too) {
     Cluster cluster{3};
     auto one = connect_to(cluster, notified_only());

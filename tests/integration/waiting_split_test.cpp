@@ -19,8 +19,8 @@ Options polling() {
     return options;
 }
 
-// Counts one of its own, which goes behind all that was sent before: what a node has not answered may still
-// be on its way when a call returns.
+// Returns each node's number of SETs, including one from warm_up(). That lock flushes the earlier requests,
+// which may still be in flight when a call returns.
 std::vector<std::uint64_t> sets_of(Cluster& cluster, Redlock& locks) {
     warm_up(locks);
     std::vector<std::uint64_t> sets;
@@ -40,10 +40,10 @@ TEST(WaitingSplit, after_a_split_vote_one_node_is_asked_first_and_its_no_is_enou
     };
     auto locks = connect_to(cluster, options);
     std::size_t led = 0;
-    for (int i = 0; i < 20; ++i) {  // by the hash of the name, a node that denies leads half of them
+    for (int i = 0; i < 20; ++i) {  // the name's hash makes a denying node the arbiter in half of them
         name = "name " + std::to_string(i);
-        // A split is seen where a grant comes before the second no: now of the nodes that answer first, now
-        // of the others.
+        // The client sees a split only if a grant arrives before the second denial. So alternate the grants
+        // between the nodes that answer first and the others.
         first = i % 2 == 0 ? 0 : 2;
         for (RedisServer& node : cluster) node.query({"SET", name, "theirs"});
         const auto before = sets_of(cluster, locks);
@@ -112,8 +112,8 @@ TEST(WaitingSplit, a_first_node_that_hangs_or_is_dead_falls_to_the_next) {
     }
 }
 
-// `count` clients, each beside one of `count` nodes, try once at the same moment. Returns how many of the
-// races had exactly one winner.
+// `count` clients, each near one of `count` nodes, try once at the same moment. Returns how many of the races
+// had exactly one winner.
 int races_with_one_winner(std::size_t count, std::chrono::microseconds distance, bool fencing, int races) {
     Cluster cluster{count};
     const DelayProxy far{cluster.uris(), distance};
