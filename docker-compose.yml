@@ -9,7 +9,7 @@ name: redlock
 
 x-node: &node
   image: ${REDIS_IMAGE:-redis:8}
-  # Options alone: the image puts its own server in front, redis-server or valkey-server.
+  # Give only options: the image prepends its own server, redis-server or valkey-server.
   command:
     - --appendonly
     - "yes"
@@ -49,7 +49,7 @@ services:
     ports: ["127.0.0.1:6383:6379"]
     volumes: ["node5:/data"]
 
-  # Metrics of the example metrics, which runs on this machine:
+  # To see the metrics of examples/metrics, which runs on this machine:
   #   build/examples/metrics URI,URI,... 0.0.0.0:9469
   #   docker compose --profile metrics up --detach, then http://127.0.0.1:3000
   prometheus:

@@ -8,7 +8,7 @@ if(REDLOCK_BUILD_TESTS AND REDLOCK_PYTHON)
   set_tests_properties(bench.report bench.compile_cost PROPERTIES LABELS bench TIMEOUT 60)
 endif()
 
-# All of the benchmarks are one program, header-only: it is what they measure.
+# All benchmarks form one program. It uses the library header-only, because that is what they measure.
 file(GLOB sources CONFIGURE_DEPENDS "*.cpp")
 if(NOT sources)
   return()
@@ -21,9 +21,9 @@ if(NOT benchmark_FOUND)
 endif()
 
 redlock_program(redlock_bench ${sources})
-# Measured is what the preset release builds; elsewhere it has to compile, and soon.
+# Only the release preset is measured. Other builds just have to compile, and quickly.
 target_compile_options(redlock_bench PRIVATE $<$<CONFIG:Debug>:-O0>)
-# They start their nodes as the tests do.
+# The benchmarks start their nodes with the tests' helpers.
 target_link_libraries(redlock_bench PRIVATE redlock_test_support benchmark::benchmark)
 if(TARGET redlock::asio)
   redlock_use_asio(redlock_bench)

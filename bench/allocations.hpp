@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// What a benchmark's own thread takes by operator new, which the program replaces.
+// Counts a thread's allocations. The program replaces operator new to do so.
 #pragma once
 
 #include <cstddef>
@@ -8,9 +8,9 @@ namespace redlock::bench {
 
 struct Allocations {
     std::size_t count = 0;
-    long long bytes = 0;  ///< taken and not given back, as malloc counts them
+    long long bytes = 0;  ///< allocated and not freed, as malloc counts them
 
-    /// Of this thread since it began.
+    /// Returns this thread's totals since it started.
     [[nodiscard]] static Allocations now() noexcept;
 };
 

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-// Coroutines on one thread, distinct resources, five nodes: lock + unlock per second, compared with the
-// pipelined bound (raw sockets, 64 whole cycles written at once per node), and one coroutine alone with the
-// raw round trips. By Redlock::run(), and through Asio. All contenders run one after another within each
-// repetition, on nodes of their own.
+// Measures lock + unlock per second for coroutines on one thread, with distinct resources and five nodes,
+// through Redlock::run() and through Asio. Many coroutines are compared with the pipelined bound (raw
+// sockets, 64 whole cycles written at once per node), and a single coroutine with raw round trips. Within
+// each repetition the contenders run one after another, each on its own nodes.
 #include <benchmark/benchmark.h>
 
 #include <chrono>
@@ -68,7 +68,7 @@ class Nodes {
     std::optional<test::DelayProxy> proxy_;
 };
 
-// Steps per second, each of `per_step` cycles, after a while of settling.
+// Returns the rate after a warm-up. Each step consists of `per_step` cycles.
 template <class Step>
 double rate(std::size_t per_step, Step step) {
     const auto run_for = [&](std::chrono::nanoseconds time) {
@@ -129,7 +129,7 @@ Task<> repeat(Redlock& locks, std::string resource, Tally& tally) {
 
 Task<> give_up(Redlock& locks, std::string resource, std::chrono::milliseconds wait) {
     const auto lock = co_await locks.async_lock(resource, {.ttl = 10s, .wait = wait});
-    static_cast<void>(lock);  // it is not waited for
+    static_cast<void>(lock);  // the result does not matter
 }
 
 struct Outcome {
@@ -137,7 +137,7 @@ struct Outcome {
     double allocations = 0;  // per cycle
 };
 
-// `run_for` drives for that time.
+// `run_for` runs the I/O for the given time.
 Outcome measure(Tally& tally, const std::function<void(std::chrono::nanoseconds)>& run_for) {
     run_for(window() / 2);
     const std::size_t cycles_before = tally.cycles;
@@ -212,7 +212,7 @@ void add(const Setting& setting) {
         ->Unit(benchmark::kMillisecond);
 }
 
-// Calls that wait: for a lock that another client holds, or for their turn at the nodes.
+// Measures calls that wait, either for a lock that another client holds or for their turn at the nodes.
 void measure_pending(benchmark::State& state) {
     constexpr std::size_t count = 100'000;
     while (state.KeepRunning()) {

@@ -11,7 +11,8 @@
 
 namespace redlock::bench {
 
-// In real time. What `measure` throws is reported as the error of that benchmark; the others go on.
+// Registers a benchmark that measures real time. If `measure` throws, that benchmark fails and the others
+// continue.
 template <class Measure>
 auto* add_benchmark(const std::string& name, Measure measure) {
     const auto run = [measure = std::move(measure)](benchmark::State& state) {

@@ -2,12 +2,12 @@
 // The other way to wake waiters: the release notifies all of them, and each tries at once. The library
 // notifies one. The benchmarks compare the two, with everything that helps a broadcast:
 //
-// - PUBLISH is in the script that deletes the key: it costs no request of its own, and arrives as early as
-//   the library's notice;
-// - after a split vote a waiter tries again at once, one node first, as the library does;
-// - a waiter subscribes to one node, the first. Waiting for the messages of a quorum cost more attempts and
-//   gained nothing. Letting a process wait for the message of its own release before it wants the lock again
-//   gave more hand-overs and fewer locks.
+// - PUBLISH is in the script that deletes the key, so it costs no extra request and arrives as early as the
+//   library's notice.
+// - After a split vote a waiter retries at once and asks the arbiter first, as the library does.
+// - A waiter subscribes only to the first node. Waiting for messages from a quorum costs more attempts and
+//   gains nothing. Making a process wait for the message of its own release before it locks again gives more
+//   hand-overs but fewer locks.
 #pragma once
 
 #include <poll.h>
@@ -38,7 +38,7 @@ redis.call('DEL', KEYS[1])
 redis.call('PUBLISH', KEYS[1], '')
 return 1)";
 
-// A request of the library, with the script above in place of its own release.
+// Returns the library's request, with the script above in place of its release script.
 [[nodiscard]] inline std::string as_broadcast(std::string_view request) {
     std::string changed{request};
     const auto own = detail::sha1_of(detail::release_script);
@@ -64,9 +64,9 @@ class BroadcastListener {
         if (sent < 0 || !hears(patience)) throw std::runtime_error("cannot subscribe");
     }
 
-    // Tries at every message, and without one after the delays of the default RetryPolicy. A message that
-    // arrives during an attempt is not lost: it stays in the socket. Needs after_split() in the options of
-    // `locks`.
+    // Tries after every message, or after the delays of the default RetryPolicy if none comes. A message that
+    // arrives during an attempt stays in the socket, so it is not lost. The options of `locks` must use
+    // after_split().
     template <class Locks>
     auto lock(Locks& locks, const std::string& resource) {
         for (int silences = 0;;) {

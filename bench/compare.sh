@@ -1,16 +1,17 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: Apache-2.0
-# Measures this library beside other ways to lock: Redlock clients of other languages, etcd, ZooKeeper, PostgreSQL.
-# It installs what Debian, Ubuntu and npm have of them, and starts servers of its own; what cannot be had is left out.
+# Compares this library with other ways to lock: Redlock clients in other languages, etcd, ZooKeeper and
+# PostgreSQL. It installs them from Debian, Ubuntu or npm, and starts its own servers. It skips those that are
+# not available.
 #
 #   bench/compare.sh            about six minutes
-#   bench/compare.sh --quick    a second for each figure
-#   --seconds N                 this many for each; five unless given
-#   --way NAME                  only the ways whose names begin so; may be repeated
+#   bench/compare.sh --quick    one second per figure
+#   --seconds N                 seconds per figure (default: 5)
+#   --way NAME                  only the ways whose names start with NAME; may be repeated
 #   --no-setup                  install nothing
 #   --out DIR                   where compare.json and compare.svg go (default: build/compare)
 #
-# redis-plus-plus is measured where CMake finds it (CMAKE_PREFIX_PATH).
+# redis-plus-plus is measured if CMake finds it (CMAKE_PREFIX_PATH).
 set -euo pipefail
 
 cd -- "$(dirname -- "${BASH_SOURCE[0]}")/.."
@@ -36,7 +37,7 @@ mkdir -p -- "$out/packages"
 out=$(realpath -- "$out")
 if command -v npm >/dev/null && [[ $setup == yes ]]; then
     (cd -- "$out/packages" && npm install --no-audit --no-fund redlock redis-semaphore ioredis) >"$out/npm.log" 2>&1 ||
-        printf 'the packages of Node.js cannot be had: %s\n' "$(tail -n 1 -- "$out/npm.log")" >&2
+        printf 'cannot install the Node.js packages: %s\n' "$(tail -n 1 -- "$out/npm.log")" >&2
 fi
 {
     cmake --preset release
@@ -47,7 +48,7 @@ fi
     cat -- "$out/build.log" >&2
     exit 1
 }
-# The packages of Debian are for its own Python.
+# Debian's packages install into its own Python.
 python=python3
 if [[ -x /usr/bin/python3 ]]; then python=/usr/bin/python3; fi
 "$python" -B bench/compare/compare.py --build build/release/bench --packages "$out/packages" --out "$out" \

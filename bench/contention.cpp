@@ -2,9 +2,9 @@
 // Contention: a release that notifies one waiter, compared with one that notifies all and with polling, from
 // many processes and from many threads.
 //
-// Contenders are threads of processes that run this same program (run_contender), mostly one in each. A board
-// in shared memory tells them what to do, and they write there when they did it (CLOCK_MONOTONIC is the same
-// for all). Variants that are compared run one after another within each repetition.
+// Contenders are threads of processes that run this same program (run_contender), usually one thread per
+// process. A board in shared memory tells them what to do, and they record their times there (all share
+// CLOCK_MONOTONIC). Within each repetition the variants run one after another.
 #include <benchmark/benchmark.h>
 #include <sys/mman.h>
 
@@ -87,7 +87,7 @@ struct Passage {
     std::int64_t wanted_ns;
     std::int64_t granted_ns;
     std::int64_t unlocked_ns;
-    bool is_second_trip;  // whether it took a second round trip to agree on a fencing token
+    bool is_second_trip;  // true if the fencing token took a second round trip
 };
 
 // Shared by all processes. Fields that are not atomic are written before `go`, or before the count that
@@ -96,7 +96,7 @@ struct Board {
     Manner manner;
     bool fencing;
     bool is_resource_of_each;  // each contender has a resource of its own
-    bool is_mixed;             // every second one polls, and notifies no waiter
+    bool is_mixed;             // every other contender polls and notifies no waiter
     std::int64_t hold_us;
     std::int64_t spread_us;  // held up to this much longer, at random
     std::int64_t rest_us;    // between unlock() and the next lock()
@@ -108,7 +108,7 @@ struct Board {
     std::array<std::atomic<std::uint64_t>, contenders_max> counts;
     std::array<Passage, passages_max> passages;  // each contender has an equal part
     std::uint32_t processes;
-    std::uint32_t threads;  // contenders in each of them
+    std::uint32_t threads;  // contenders per process
     std::int64_t pass_limit_ms;
 
     [[nodiscard]] std::size_t contenders() const { return std::size_t{processes} * threads; }
@@ -141,8 +141,8 @@ class SharedBoard {
 
 // ---- a contender ----------------------------------------------------------------------------------
 
-// Counts the requests to acquire, each a SET or a script with a SET in it, and the second round trips of
-// acquisitions. Sends releases with the broadcast's script where the variant asks for that.
+// Counts acquire requests (a SET, or a script with a SET in it) and second round trips. Sends releases with
+// the broadcast script if the variant asks for that.
 class ContendersTransport : public hiredis::Transport {
    public:
     ContendersTransport(std::vector<Endpoint> nodes, const Options& options,
@@ -208,14 +208,14 @@ class ContendersTransport : public hiredis::Transport {
     for (std::size_t i = 1; i < board.threads; ++i)
         others.emplace_back(take_turns, process * board.threads + i);
     take_turns(process * board.threads);
-    std::abort();  // never: each goes on until it is killed
+    std::abort();  // not reached: the threads run until they are killed
 }
 
 // ---- the contest ----------------------------------------------------------------------------------
 
 struct Setting {
     std::size_t processes = 8;
-    std::size_t threads = 1;  // in each
+    std::size_t threads = 1;  // per process
     Manner manner = Manner::notified;
     bool fencing = false;
     Path path = Path::unix_socket;
@@ -243,7 +243,7 @@ struct Outcome {
     double peers_share = 0;      // the peers' share of the locks, in a mixed fleet
 };
 
-// `count` times REDLOCK_BENCH_WINDOW_MS, by default 300 ms; less for a quick run.
+// Returns `count` times REDLOCK_BENCH_WINDOW_MS. The default is 300 ms; a quick run sets less.
 std::chrono::milliseconds windows(int count) {
     constexpr long usual_ms = 300;
     const char* chosen = std::getenv("REDLOCK_BENCH_WINDOW_MS");
@@ -328,7 +328,7 @@ class Contest {
     // Counted within the window.
     struct Traffic {
         std::uint64_t acquires;  // as the contenders counted them
-        std::uint64_t requests;  // as the nodes did
+        std::uint64_t requests;  // as the nodes counted them
     };
 
     struct Turn {
@@ -372,7 +372,7 @@ class Contest {
             last[who] = passage.unlocked_ns;
             shares[who / setting_.threads] += static_cast<double>(setting_.processes) / count;
             if (i == 0 || all[i - 1].who == who) continue;
-            if (passage.wanted_ns >= all[i - 1].passage.unlocked_ns) continue;  // it came later
+            if (passage.wanted_ns >= all[i - 1].passage.unlocked_ns) continue;  // it was not waiting yet
             handovers.push_back(microseconds(passage.granted_ns - all[i - 1].passage.unlocked_ns));
         }
         std::sort(waits.begin(), waits.end());
@@ -400,9 +400,9 @@ class Contest {
 
 // ---- the benchmarks -------------------------------------------------------------------------------
 
-// Eight processes want one resource, compared with one process alone. A process that polls often sleeps while
-// the resource is free. Then another one takes it again and again, which is fast, and the rest starve. So the
-// number of hand-overs shows more than the number of locks.
+// Eight processes want one resource, compared with one process alone. A polling process is often asleep while
+// the resource is free. Another process then takes it again and again, which is fast, while the rest starve.
+// So the number of hand-overs says more than the number of locks.
 void eight_processes(benchmark::State& state, bool fencing) {
     Setting setting{.fencing = fencing, .window = windows(10)};
     setting.processes = 1;
@@ -477,7 +477,7 @@ void idle(benchmark::State& state) {
     }
 }
 
-// Two processes with eight threads each, which pass the lock on among themselves, and which do not.
+// Two processes with eight threads each, with and without passing the lock on between threads.
 void crowds(benchmark::State& state) {
     Setting setting{.processes = 2, .threads = 8, .fencing = true, .hold = 0us, .window = windows(4)};
     for (const auto limit : {Options{}.pass_limit, 0ms}) {

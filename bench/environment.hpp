@@ -71,7 +71,7 @@ class Environment {
     test::DelayProxy proxy_;
 };
 
-// Stops the first nodes (SIGSTOP) during its lifetime. These are the worst case for a client that asks the
+// Stops the first nodes (SIGSTOP) while this object lives. That is the worst case for a client that asks the
 // nodes in order.
 class HungNodes {
    public:

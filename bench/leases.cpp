@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-// The cost of holding locks. Many leases renewed at once: processor time, commands, memory, and the delay of
-// the latest renewal. A batch of renewals, compared with as many extensions one by one. The time from the end
-// of a validity to lost(), with all nodes hung.
+// Measures the cost of holding locks:
+// - many leases renewed at once: processor time, commands, memory, and the longest delay of a renewal;
+// - a batch of renewals, compared with as many separate extensions;
+// - the time from the end of a validity to lost(), with all nodes hung.
 #include <benchmark/benchmark.h>
 #include <sys/resource.h>
 

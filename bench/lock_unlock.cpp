@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-// Latency of lock + unlock in one thread, compared with its lower bound: N = 1, 3, 5, 9; near and far; with
-// one and two of five nodes hung. And of a lock that ends with its scope. What is compared takes turns within
-// one benchmark, a few cycles each, so that a slow moment of the machine affects both.
+// Measures the latency of lock + unlock in one thread against its lower bound: N = 1, 3, 5, 9; near and far;
+// with one and two of five nodes hung. It also measures a lock that ends with its scope. The contenders take
+// turns within one benchmark, a few cycles each, so that a slow moment of the machine affects both.
 #include <benchmark/benchmark.h>
 
 #include <chrono>
@@ -78,7 +78,7 @@ class LibraryContender {
     std::string resource_;
 };
 
-// Rests after each cycle, for a time that does not count.
+// Rests after each cycle. The rest is not measured.
 template <class Cycle>
 void take_turn(int cycles, Latencies& latencies, std::chrono::microseconds rest, Cycle cycle) {
     for (int i = 0; i < cycles; ++i) {
@@ -103,7 +103,7 @@ void measure(benchmark::State& state, const Setting& setting) {
     const int turn = setting.path == Path::delayed ? 4 : 32;
     RawContender raw{setting};
     LibraryContender library{setting};
-    // Runs while no node hangs, so that connections exist and scripts are known before one does.
+    // Warm up while no node hangs, so that the connections exist and the scripts are loaded.
     for (int i = 0; i < turn; ++i) {
         raw.cycle();
         library.cycle();
@@ -118,8 +118,8 @@ void measure(benchmark::State& state, const Setting& setting) {
     report(state, raw_latencies, library_latencies);
 }
 
-// After the lock the thread does something else, as in most programs: its release is over before the next
-// one.
+// As in most programs, the thread does something else between locks, so each release is over before the next
+// lock.
 void measure_scopes(benchmark::State& state, const Setting& setting) {
     const auto rest = setting.path == Path::delayed ? 2ms : 200us;
     LibraryContender library{setting};
@@ -136,7 +136,7 @@ void measure_scopes(benchmark::State& state, const Setting& setting) {
     state.counters["ratio"] = scoped_us / unlocked_us;
 }
 
-// What it costs to tell an observer that does nothing.
+// Measures the cost of notifying an observer that does nothing.
 void measure_observer(benchmark::State& state, const Setting& setting) {
     LibraryContender plain{setting};
     LibraryContender observed{setting, std::make_shared<Observer>()};

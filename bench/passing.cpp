@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-// A hot resource: threads of one process that want one lock, with nothing to do under it. They are compared
-// with threads that hand a lock in memory to each other, with one thread alone, and with themselves where
-// each lock is asked of the nodes. All run one after another within each repetition.
+// Measures a hot resource: threads of one process want one lock and do no work under it. The baselines are
+// threads that share an in-memory lock, one thread alone, and the same threads asking the nodes for every
+// lock. Within each repetition they run one after another.
 #include <benchmark/benchmark.h>
 
 #include <atomic>
@@ -38,7 +38,7 @@ std::chrono::milliseconds window() {
 class LockInMemory {
    public:
     void lock() {
-        thread_local std::binary_semaphore turn{0};  // it may still be notified when its thread goes on
+        thread_local std::binary_semaphore turn{0};  // release() may still use it after acquire() returns
         {
             const std::lock_guard guard{mutex_};
             if (!std::exchange(is_taken_, true)) return;
@@ -66,12 +66,11 @@ class LockInMemory {
 
 struct Outcome {
     double per_s = 0;
-    double p50_us = 0;  // of the wait
+    double p50_us = 0;  // median wait
     double p99_us = 0;
 };
 
-// Threads that lock and unlock as often as they can. `lock` returns when the thread has it, and `unlock`
-// gives it up.
+// Runs threads that lock and unlock as often as they can. `lock` blocks until the thread has the lock.
 template <class Lock, class Unlock>
 Outcome race(std::size_t threads, Lock lock, Unlock unlock) {
     std::atomic<int> phase{0};  // 1: measuring, 2: over
@@ -142,7 +141,7 @@ void measure(benchmark::State& state, std::size_t threads, Path path) {
     }
 }
 
-// Eight busy threads, and a client that tries every 5 ms and notifies nobody.
+// Runs eight busy threads, and a client that tries every 5 ms and notifies nobody.
 void measure_beside_poller(benchmark::State& state, const std::string& name, const Options& options) {
     const auto uris = Environment::instance().uris(Path::unix_socket, node_count);
     const std::string resource = Environment::fresh_resource();

@@ -2,7 +2,7 @@
 // The lower bound: the cost of lock and unlock with sockets alone. The library's own bytes go to all nodes on
 // plain non-blocking sockets, one poll waits, and the round ends when a quorum has granted. The next round
 // reads late replies. There is no deadline, no error handling, no bookkeeping and no new token per cycle, so
-// this is no usable client.
+// this is not a usable client.
 #pragma once
 
 #include <poll.h>
@@ -43,7 +43,7 @@ struct CycleBytes {
             proposals.push_back(std::chrono::duration_cast<std::chrono::microseconds>(now).count());
         }
         const auto token = Token::parse("0123456789abcdef0123456789abcdef01234567");
-        // It asks for no new number: so the same bytes are, each time, what a clock's next proposal is.
+        // The request asks for no new number, so the same bytes act like a fresh clock proposal every time.
         return {detail::acquire_command(claim, token, 10s, {24h, proposals, 0, 1}).bytes(),
                 detail::release_command(claim, token).bytes()};
     }
@@ -70,7 +70,7 @@ struct CycleBytes {
     return length;
 }
 
-// Whether it is +OK of a SET, 1 of a script, or {1, …} of the acquire script.
+// Returns true for +OK from a SET, 1 from a script, or {1, …} from the acquire script.
 [[nodiscard]] inline bool is_yes(std::string_view reply) {
     if (reply.starts_with('*')) reply.remove_prefix(reply.find('\n') + 1);
     return reply.starts_with("+OK") || reply.starts_with(":1\r");
@@ -96,7 +96,7 @@ class RawNodes {
     }
 
     // Waits until no node is more than `behind_max` requests behind. Otherwise the slower nodes could fall
-    // behind for ever, and the bound would be that of a smaller cluster.
+    // ever further behind, and the bound would be that of a smaller cluster.
     void settle(std::size_t behind_max) {
         const auto is_behind = [=](const Node& node) { return node.sent - node.answered > behind_max; };
         while (std::any_of(nodes_.begin(), nodes_.end(), is_behind)) receive(patience_ms);

@@ -1,9 +1,9 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""Medians and ratios from the benchmark's JSON, as tables on stdout and as a picture.
+"""Prints medians and ratios from the benchmark's JSON as tables, and draws them as a picture.
 
-Every figure of the library stands beside something measured in the same run; absolute times are this machine's.
-Exit status: 1 where a benchmark failed, a target was missed or, without --partial, nothing was measured for one.
+Each of the library's figures is compared with one from the same run; absolute times depend on the machine.
+The exit status is 1 if a benchmark failed, a target was missed or, without --partial, a target has no data.
 """
 
 import argparse
@@ -354,7 +354,8 @@ def targets_of_coroutines(results):
 
 
 def targets(results):
-    """(claim, measured, limit, whether the limit is an upper one); for the plain SET, the common mode of all."""
+    """Yields (claim, measured, limit, is_upper_limit) for the plain SET, the mode that all contenders
+    share."""
     mode = "plain"
     yield "one thread, N=5, loopback: × raw bound", latency(results, "unix", mode, 5, "ratio"), 1.15, True
     yield "one thread, N=5, 0.8 ms each way: × raw bound", latency(results, "delayed", mode, 5, "ratio"), 1.10, True

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""What bench/report.py makes of missed targets and of targets without data."""
+"""Tests how bench/report.py handles missed targets and targets without data."""
 
 import contextlib
 import io
@@ -15,7 +15,7 @@ import report
 
 
 class Everything(report.Results):
-    """Every figure there is, and all of them the same; but for some."""
+    """Results in which every figure exists and has the same value, except for those in `but_for`."""
 
     def __init__(self, figure, but_for=()):
         super().__init__({"context": {"num_cpus": 1}, "benchmarks": []})
@@ -52,7 +52,7 @@ class Targets(unittest.TestCase):
 
 
 class Program(unittest.TestCase):
-    """Its exit status and its messages, for results as the benchmark writes them."""
+    """Tests the program's exit status and messages on results in the benchmark's format."""
 
     def run_with(self, benchmarks, *arguments):
         path = os.path.join(self.directory, "results.json")

@@ -1,14 +1,14 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# Builds the benchmarks, runs them, prints medians and ratios, and leaves results.json and results.svg behind.
+# Builds the benchmarks, runs them, prints medians and ratios, and writes results.json and results.svg.
 #
 #   bench/run.sh             nine repetitions, about twenty-five minutes
-#   bench/run.sh --quick     three short ones, to see that all works and no value is far off
+#   bench/run.sh --quick     three short ones, to check that everything works and no value is far off
 #   --out DIR                where the results go (default: build/bench)
 #   --filter REGEX           only these benchmarks
 #
 # The exit status is 1 if a benchmark failed or a target was missed; a message says which.
-# The benchmark itself starts and ends the node servers; $REDIS_SERVER chooses another server program.
+# The benchmark starts and stops its own servers; set $REDIS_SERVER to use another binary.
 set -eu
 
 cd "$(dirname "$0")/.."

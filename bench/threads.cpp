@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
-// Many threads, distinct resources, five nodes. One Redlock for all threads is compared with connections of
-// each thread's own (raw sockets), with a Redlock of each thread's own, and with the pipelined bound (one
-// thread that writes 64 whole cycles at once). All run one after another within each repetition, so that the
-// ratios compare measurements close in time.
+// Measures many threads with distinct resources on five nodes. One shared Redlock is compared with raw
+// sockets per thread, with a Redlock per thread, and with the pipelined bound (one thread that writes 64
+// whole cycles at once). Within each repetition they run one after another, so that the ratios compare
+// measurements close in time.
 //
-// Each contender has nodes of its own and runs for a while before it is measured. For seconds, the scheduler
-// remembers which process woke which. On the nodes of another contender this would distort a measurement, in
-// a way that a service which runs for days does not see.
+// Each contender has its own nodes and warms up before it is measured. The scheduler remembers for seconds
+// which process woke which. Shared nodes would therefore distort the measurement in a way that a long-running
+// service never sees.
 #include <benchmark/benchmark.h>
 #include <sys/resource.h>
 
@@ -73,7 +73,7 @@ struct Outcome {
 
 enum class Phase { warming_up, measuring, over };
 
-// Threads that each repeat a cycle of their own, as often as they can.
+// Threads that each repeat their own cycle as often as they can.
 class Race {
    public:
     // `make_cycle()` is called in each thread and returns what that thread repeats.
@@ -207,7 +207,7 @@ struct Contest {
             [](RawNodes& raw, const CycleBytes& all) { raw.round(all.lock + all.unlock, 2 * batch); });
     }
 
-    // The same in two writes, as is necessary for callers that learn of the grant before they unlock.
+    // Does the same in two writes, as a caller must if it waits for the grant before it unlocks.
     [[nodiscard]] double pipelined_in_two_per_s() const {
         return run_pipelined([](RawNodes& raw, const CycleBytes& all) {
             raw.round(all.lock, batch);

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// Latency of lock + unlock over TLS, compared with that over plain TCP to the same servers. The two take
-// turns within one benchmark, a few cycles each, so that a slow moment of the machine affects both.
+// Measures the latency of lock + unlock over TLS and over plain TCP to the same servers. The two take turns
+// within one benchmark, a few cycles each, so that a slow moment of the machine affects both.
 #include "benchmarks.hpp"
 
 #ifdef REDLOCK_BENCH_TLS
@@ -26,7 +26,7 @@ namespace {
 
 constexpr std::size_t node_count = 5;
 
-// Servers that listen with TLS and without, and the files for that.
+// Servers that listen with and without TLS, and their certificate files.
 class TlsNodes {
    public:
     static TlsNodes& instance() {
@@ -53,7 +53,7 @@ class TlsNodes {
           plain_proxy_{cluster_.tcp_uris(), Environment::each_way, test::Family::tcp},
           tls_proxy_{as_plain_tcp(), Environment::each_way, test::Family::tcp} {}
 
-    // The addresses of the ports with TLS, for who does not know it.
+    // Returns the TLS ports as plain redis:// addresses, for code that does not know about TLS.
     std::vector<std::string> as_plain_tcp() {
         std::vector<std::string> all;
         for (auto& node : cluster_) {

@@ -73,7 +73,7 @@ while [[ $# -gt 0 ]]; do
         usage
         exit 0
         ;;
-    *) fail_usage "there is no option or example $1" ;;
+    *) fail_usage "unknown option or example: $1" ;;
     esac
     shift
 done
@@ -96,11 +96,11 @@ check_options() {
     [[ -z $node_timeout || $example == tour ]] || fail_usage "--node-timeout is for the tour, not for $name"
     [[ -z $data_node || $example == fencing ]] || fail_usage "--data-node is for fencing, not for $name"
     [[ -z $postgres || $example == fencing ]] || fail_usage "--postgres is for fencing, not for $name"
-    [[ -z $nodes || -z $where ]] || fail_usage "--$where starts nodes, and --nodes brings them: choose one"
+    [[ -z $nodes || -z $where ]] || fail_usage "--$where starts nodes, but --nodes names existing ones: choose one"
     [[ -z $node_timeout || ($node_timeout =~ ^[1-9][0-9]{0,4}$ && $node_timeout -le 60000) ]] ||
         fail_usage "--node-timeout needs a number of milliseconds up to 60000, not '$node_timeout'"
     [[ -z $nodes ]] || check_uris --nodes "$nodes"
-    [[ $data_node != *,* ]] || fail_usage '--data-node is one URI, and has no comma'
+    [[ $data_node != *,* ]] || fail_usage '--data-node takes one URI, without commas'
     [[ -z $data_node ]] || check_uris --data-node "$data_node"
 }
 check_options
@@ -166,7 +166,7 @@ clean_up() {
     wait
     exec 2>&3 3>&-
     if [[ ${#compose[@]} -gt 0 ]]; then
-        say 'ending the nodes ...'
+        say 'stopping the nodes ...'
         "${compose[@]}" unpause >/dev/null 2>&1
         "${compose[@]}" down --volumes --timeout 1 >/dev/null 2>&1 ||
             say "this failed: ${compose[*]} down --volumes"
@@ -315,9 +315,9 @@ start_local_nodes() {
         install_missing run
         server=$(find_server)
     fi
-    [[ -n $server ]] || fail 'there is neither a redis-server nor a valkey-server here'
+    [[ -n $server ]] || fail 'neither redis-server nor valkey-server is installed'
     make_directory
-    say "starting five nodes, each a $(basename -- "$server") of its own ..."
+    say "starting five nodes, each a separate $(basename -- "$server") ..."
     for ((i = 1; i <= node_count; ++i)); do
         names+=("node$i")
         nodes+=${nodes:+,}unix://$directory/node$i.sock
@@ -337,13 +337,13 @@ start_nodes() {
     local busy
     if [[ $where == docker ]]; then
         has_docker || fail 'no Docker engine with docker compose answers'
-        start_docker_nodes || fail 'docker compose could not start the nodes; --local does without it'
+        start_docker_nodes || fail 'docker compose could not start the nodes; try --local'
     elif [[ $where == local ]] || ! has_docker; then
         start_local_nodes
     else
         busy=$(first_busy_port)
         if [[ -n $busy ]]; then
-            say "port $busy is in use, so docker compose is left alone"
+            say "port $busy is in use, so docker compose is not used"
             start_local_nodes
         elif ! start_docker_nodes; then
             # Another program may have taken the ports since.
@@ -409,7 +409,7 @@ start_postgres() {
         chown -- "$user" "$home"
     fi
     as_user=(env "--chdir=$home" LC_ALL=C "${as_user[@]}" --)
-    say 'starting a PostgreSQL of its own ...'
+    say 'starting a private PostgreSQL ...'
     run "${as_user[@]}" "$bin/initdb" --pgdata "$home/data" --auth=trust --username=example --no-sync \
         --locale=C >"$log" 2>&1 || {
         why_no_postgres="initdb failed: $(tail -n 1 -- "$log")"
@@ -443,11 +443,11 @@ play_cron() {
     run sleep 3.5
     first=${instances[0]}
     is_ours "$first" || fail 'instance-1 has ended'
-    say "--- kill -9 $first: instance-1 dies; its lock ends by its ttl"
+    say "--- kill -9 $first: instance-1 dies; its lock expires after its ttl"
     kill -KILL "$first"
     wait "$first" 2>/dev/null || true
     run sleep 5
-    say '--- SIGTERM to the others: who has the lock gives it back'
+    say '--- SIGTERM to the others: the holder releases the lock'
     kill -TERM "${instances[1]}" "${instances[2]}"
     wait "${instances[1]}" "${instances[2]}"
 }

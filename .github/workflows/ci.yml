@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# The same as .ci/run on any machine.
+# Runs the same checks as .ci/run does locally.
 name: ci
 
 on:

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-// Redlock clients of Node.js, for compare.py. The arguments and what it says are those of worker.hpp, behind the
-// name of the package. A node may take 50 ms, as with the C++ library, and a waiter never gives up; all else is as
-// each package has it.
+// Node.js Redlock clients for compare.py. The first argument is the package's name; the other arguments and
+// the output are as in worker.hpp. A node may take 50 ms, as with the C++ library, and a waiter never gives
+// up. Everything else keeps the package's defaults.
 import { createRequire } from 'node:module'
 import { createInterface } from 'node:readline'
 import { setTimeout as sleep } from 'node:timers/promises'

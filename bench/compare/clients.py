@@ -1,6 +1,9 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""Clients of other lock services, for compare.py. The arguments and what it says are those of worker.hpp, behind a name."""
+"""Clients of other lock services, for compare.py.
+
+The first argument is the client's name; the other arguments and the output are as in worker.hpp.
+"""
 
 import base64
 import http.client
@@ -10,7 +13,7 @@ import time
 
 
 class RedisPy:
-    """One node: redis-py has no Redlock."""
+    """Uses one node, because redis-py has no Redlock."""
 
     def __init__(self, uris):
         import redis
@@ -27,7 +30,7 @@ class RedisPy:
 
 
 class Etcd:
-    """The lock service of its API, by JSON. Another server is asked where one does not answer in a second."""
+    """Uses etcd's lock service through JSON. Asks another server if one does not answer within a second."""
 
     def __init__(self, uris):
         self.addresses = [uri.partition("://")[2] for uri in uris]
@@ -64,7 +67,7 @@ class Etcd:
 
 
 class ZooKeeper:
-    """The recipe of kazoo."""
+    """Uses kazoo's lock recipe."""
 
     def __init__(self, uris):
         import kazoo
@@ -85,7 +88,7 @@ class ZooKeeper:
 
 
 class PostgreSQL:
-    """An advisory lock of the session."""
+    """Uses a session-level advisory lock."""
 
     def __init__(self, uris):
         import psycopg2

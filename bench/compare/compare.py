@@ -1,10 +1,10 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""Measures ways to lock side by side, on servers of its own on this machine; see ../compare.sh.
+"""Measures ways to lock side by side, on private servers on this machine; see ../compare.sh.
 
-Each way does the same: one process alone, near and 0.8 ms away; and eight processes that want one lock and hold it for a
-millisecond, with all servers up, one hung (SIGSTOP) and one killed. Where the servers have a leader, it is that one; the
-time until there is another counts.
+Every way runs the same scenarios. One process runs alone, with the servers near and 0.8 ms away. Then eight
+processes want one lock and hold it for a millisecond, with all servers up, one hung (SIGSTOP) and one killed.
+If the servers have a leader, the fault hits the leader, and the time to elect another counts.
 """
 
 import argparse
@@ -53,7 +53,7 @@ def await_port(port):
 
 
 class Servers:
-    """Processes that are ended with this object. `scheme` is that of their URIs."""
+    """Server processes that end with this object. `scheme` is the scheme of their URIs."""
 
     scheme = "redis"
 
@@ -70,11 +70,12 @@ class Servers:
         return [f"{self.scheme}://127.0.0.1:{port}" for port in self.ports]
 
     def is_leader(self, number):
-        """Servers without one: the first stands for it. Throws OSError where it does not answer."""
+        """Without an election, the first server counts as the leader. Raises OSError if it does not
+        answer."""
         return number == 0
 
     def leader(self):
-        """Which one is hung or killed. Waits until there is one."""
+        """Waits for a leader and returns its number. This is the server that gets hung or killed."""
         end = time.monotonic() + PATIENCE_S
         while time.monotonic() < end:
             for number in range(len(self.ports)):
@@ -163,7 +164,7 @@ class PostgresServer(Servers):
         data = directory / "postgresql"
         data.mkdir()
         how = {"cwd": data}
-        if os.geteuid() == 0:  # as which PostgreSQL refuses to run
+        if os.geteuid() == 0:  # PostgreSQL refuses to run as root
             shutil.chown(data, "postgres")
             how["user"] = "postgres"
         subprocess.run([programs / "initdb", "-D", data / "db", "-A", "trust", "-U", "bench", "--no-sync"], check=True,
@@ -176,7 +177,7 @@ class PostgresServer(Servers):
 
 
 def clients_of(build, packages):
-    """Name, servers and their number, command and its folder, of all that are there."""
+    """Lists the installed clients: name, servers and their number, command and its folder."""
     python = [sys.executable, str(HERE / "clients.py")]
     node = ["node", str(HERE / "clients.mjs")]
     return [
@@ -192,10 +193,10 @@ def clients_of(build, packages):
 
 
 def first_line(process):
-    """The next line that it says; nothing where it says none in time, or ends."""
+    """Returns the process's next line, or nothing if it times out or exits."""
     line = b""
     while not line.endswith(b"\n") and select.select([process.stdout], [], [], PATIENCE_S)[0]:
-        byte = os.read(process.stdout.fileno(), 1)  # no more, or select() would not see the rest
+        byte = os.read(process.stdout.fileno(), 1)  # read no further, or select() would miss the rest
         if not byte:
             break
         line += byte
@@ -216,7 +217,7 @@ class Delay:
 
 
 def run_clients(command, folder, count, mode, seconds, uris, before=lambda: None):
-    """What each says of its locks, and the name that the first gives itself."""
+    """Returns each client's report of its locks, and the name that the first client gives itself."""
     resource = f"compare-{time.monotonic_ns()}"
     words = [*command, mode, str(seconds), resource, ",".join(uris)]
     clients = [subprocess.Popen(words, cwd=folder, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL,
@@ -251,7 +252,8 @@ def measured_alone(locks):
 
 
 def measured_together(locks, seconds):
-    """Locks per second; from the begin of an unlock to the next grant of another process; and how often two held at once."""
+    """Returns locks per second, the time from the start of an unlock to another process's grant, and how
+    often two processes held the lock at once."""
     pairs = list(zip(locks, locks[1:]))
     handovers = [after[1] - before[2] for before, after in pairs if before[4] != after[4]]
     overlaps = sum(after[1] < before[2] for before, after in pairs)
@@ -281,7 +283,7 @@ def measure(way, directory, build, seconds):
             leader = servers.processes[servers.leader()]
             results["one_hung"] = together(2 * seconds, lambda: leader.send_signal(signal.SIGSTOP))
             leader.send_signal(signal.SIGCONT)
-            time.sleep(1)  # between two measurements: it catches up
+            time.sleep(1)  # lets the server catch up
             leader = servers.processes[servers.leader()]
             results["one_killed"] = together(2 * seconds, leader.kill)
     finally:
@@ -297,7 +299,7 @@ def show(value, form):
 
 
 def table(results):
-    """Markdown, with the fastest of each column in bold."""
+    """Formats the results as Markdown, with the fastest of each column in bold."""
     columns = [
         ("near, ms", lambda r: r.get("near_ms"), ".2f", min),
         ("0.8 ms away, ms", lambda r: r.get("far_ms"), ".2f", min),
@@ -318,7 +320,7 @@ def table(results):
 
 
 def draw(results, path, caption):
-    """Two charts in one picture, by gnuplot."""
+    """Draws two charts in one picture with gnuplot."""
     def value(number):
         return str(number) if number else "NaN"
     rows = "\n".join(

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// Puts a distance between clients and servers, for compare.py:  delay MICROSECONDS redis://HOST:PORT...
-// It says where to connect instead, one address a line, and ends with its standard input.
+// Adds latency between clients and servers, for compare.py:  delay MICROSECONDS redis://HOST:PORT...
+// It prints the addresses to use instead, one per line, and exits when its standard input closes.
 #include <chrono>
 #include <iostream>
 #include <string>

@@ -1,10 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
-// What the C++ clients that compare.py measures share: the arguments, the start, and the times of each lock.
+// Shared by the C++ clients that compare.py measures: it parses the arguments, waits for the start and times
+// each lock.
 //
 //   WORKER alone|contend SECONDS RESOURCE URI,URI,...
 //
-// It says "ready NAME", waits for a line, locks and unlocks for that long, and then says of each lock four
-// times of CLOCK_MONOTONIC in ns: when it was asked for and got, when it was given back and was free.
+// The worker prints "ready NAME", waits for a line, and then locks and unlocks for that long. At the end it
+// prints four CLOCK_MONOTONIC times in ns for each lock: the start and end of the lock, and the start and end
+// of the unlock.
 #pragma once
 
 #include <chrono>
@@ -23,7 +25,7 @@ namespace redlock::bench {
     return std::chrono::steady_clock::now().time_since_epoch().count();
 }
 
-/// `lock` and `unlock` throw where that fails; such a cycle does not count.
+/// `lock` and `unlock` throw if they fail. Such a cycle does not count.
 template <class Lock, class Unlock>
 int run_worker(int argc, char** argv, const std::string& name, const Lock& lock, const Unlock& unlock) {
     if (argc != 5) return 2;

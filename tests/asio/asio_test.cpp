@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// <redlock/asio.hpp>, with standalone Asio; boost_asio_test.cpp is the same with Boost.Asio.
+// Tests <redlock/asio.hpp> with standalone Asio. boost_asio_test.cpp runs the same tests with Boost.Asio.
 #include "redlock/asio.hpp"
 
 #ifdef REDLOCK_BOOST_ASIO
@@ -91,8 +91,8 @@ TEST(ASIO_SUITE, futures_callbacks_and_executors) {
     EXPECT_EQ(locks.async_try_lock("", 60s, net::use_future).get().error(), errc::invalid_argument);
 }
 
-// The thread that tells the handler's loop may not touch it any more once that can end. ThreadSanitizer sees
-// it.
+// The thread that posts the handler must not touch the loop once the handler can have run. ThreadSanitizer
+// detects it if it does.
 TEST(ASIO_SUITE, the_loop_of_a_handler_may_be_destroyed_as_soon_as_it_has_run) {
     Cluster cluster{3};
     net::thread_pool pool{2};
@@ -153,7 +153,7 @@ TEST(ASIO_SUITE, a_loop_that_is_destroyed_first) {
     EXPECT_TRUE(is_clean(cluster));
 }
 
-// Its owner is a handler that the loop never calls.
+// The Redlock is owned by a handler that the loop never calls.
 TEST(ASIO_SUITE, a_redlock_that_its_own_call_owns_ends_with_the_loop) {
     Cluster cluster{3};
     auto context = std::make_unique<net::io_context>();
@@ -173,7 +173,7 @@ TEST(ASIO_SUITE, a_redlock_that_its_own_call_owns_ends_with_the_loop) {
     EXPECT_TRUE(is_clean(cluster));
 }
 
-// An allocator that counts what it gives, for a handler that has one.
+// A handler's allocator that counts its allocations.
 template <class T>
 struct Counting {
     using value_type = T;

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// What the tests of asynchronous calls share.
+// Helpers for the tests of asynchronous calls.
 #pragma once
 
 #include <chrono>
@@ -10,7 +10,7 @@
 
 namespace redlock::test {
 
-// Drives on this thread until the condition holds.
+// Runs the I/O on this thread until the condition holds.
 template <class Predicate>
 [[nodiscard]] bool driven_until(Redlock& locks, Predicate&& predicate) {
     const auto deadline = std::chrono::steady_clock::now() + patience;

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// Asynchronous calls on real servers: what they give, who resumes them, and what becomes of those that nobody
-// waits for any more.
+// Tests asynchronous calls on real servers: their results, which thread resumes them, and what happens to
+// abandoned calls.
 #include <gmock/gmock.h>
 #include <poll.h>
 #include <sys/wait.h>
@@ -84,7 +84,7 @@ TEST(Async, throws_what_the_blocking_call_throws) {
                  std::runtime_error);
 }
 
-// ---- who resumes -------------------------------------------------------------------------------------
+// ---- which thread resumes ----------------------------------------------------------------------------
 
 TEST(Async, R32_coroutines_go_on_where_run_is_called_and_may_block_there) {
     Cluster cluster{3};
@@ -99,7 +99,7 @@ TEST(Async, R32_coroutines_go_on_where_run_is_called_and_may_block_there) {
         is_done = true;
     };
     const Started started = work();
-    // A blocking call drives too, but resumes nobody else's coroutine.
+    // A blocking call runs the I/O too, but does not resume other callers' coroutines.
     EXPECT_TRUE(got(locks.try_lock("another", 60s)));
     EXPECT_FALSE(is_done);
     const std::jthread driver{[&](const std::stop_token& stop) { locks.run(stop); }};
@@ -111,7 +111,7 @@ TEST(Async, R32_coroutines_go_on_where_run_is_called_and_may_block_there) {
 TEST(Async, an_executor_gets_the_work) {
     Cluster cluster{3};
     auto locks = connect_to(cluster);
-    std::promise<std::function<void()>> posted;  // by whoever drives
+    std::promise<std::function<void()>> posted;  // set by the driver
     const AsyncOptions options{[&](std::function<void()> work) { posted.set_value(std::move(work)); }};
     bool is_done = false;
     const auto work = [&]() -> Started {
@@ -133,7 +133,7 @@ TEST(Async, an_executor_that_runs_the_work_at_once_or_throws_does_no_harm) {
     const AsyncOptions full{
         [](const std::function<void()>&) { throw std::runtime_error{"the queue is full"}; }};
     std::atomic<int> done{0};
-    // Any thread that drives may go on with it, also one of the library's own.
+    // Any driver may resume this coroutine, including a thread of the library.
     const auto work = [&](const AsyncOptions& options) -> Task<> {
         auto lock = co_await locks.async_try_lock("name" + std::to_string(done), 60s, options);
         EXPECT_TRUE(lock) << lock.error().message();
@@ -146,9 +146,8 @@ TEST(Async, an_executor_that_runs_the_work_at_once_or_throws_does_no_harm) {
     while (done < 2) static_cast<void>(got(locks.try_lock("any", 60s)));
 }
 
-// One that waits for a resource comes before a thread that does, and may have no other thread that drives.
-// But what is unfinished when its loop stops is left to a thread of the library, which drives on: so this is
-// tried more than once.
+// A coroutine waits for the resource ahead of a thread, and that thread may be the only one left to run the
+// I/O. The test repeats, because a library thread takes over any work that is unfinished when the loop stops.
 TEST(Async, a_thread_that_waits_behind_a_coroutine_drives_for_it) {
     Cluster cluster{3};
     for (int i = 0; i < 4; ++i) {
@@ -223,7 +222,7 @@ TEST(Async, a_coroutine_that_works_for_long_keeps_no_renewal_waiting) {
     const auto work = [&]() -> Task<> {
         auto lock = co_await locks.async_lock("name", {.ttl = 1s, .wait = 10s, .renew = true});
         EXPECT_TRUE(lock) << lock.error().message();
-        // The work: it ends when the first validity is long over, and only renewals get it there.
+        // This stands in for work that lasts well beyond the first validity, so it depends on renewals.
         const auto first = lock->expires_at();
         EXPECT_TRUE(eventually(patience, [&] { return lock->expires_at() - first > 2s; }));
         was_held = lock->owns_lock();
@@ -234,7 +233,7 @@ TEST(Async, a_coroutine_that_works_for_long_keeps_no_renewal_waiting) {
     EXPECT_TRUE(was_held);
 }
 
-// Whoever awaits on a thread that waits for its own task has nothing to do with those of others.
+// A thread in sync_wait() runs only its own task.
 TEST(Async, R32_sync_wait_resumes_nobody_elses_coroutine) {
     Cluster cluster{3};
     auto locks = connect_to(cluster);
@@ -268,7 +267,7 @@ TEST(Async, R28_run_for_takes_any_duration) {
     EXPECT_FALSE(drives(-forever));
 }
 
-// ---- somebody else's loop ----------------------------------------------------------------------------
+// ---- an external event loop --------------------------------------------------------------------------
 
 TEST(AsyncLoop, the_handle_says_when_to_poll) {
     Cluster cluster{3};
@@ -314,10 +313,10 @@ TEST(AsyncLoop, asking_for_the_handle_gives_it_nothing_to_do) {
         wakes += ::poll(&ready, 1, 0);
         locks.poll();
     }
-    EXPECT_LT(wakes, 3);  // a timer may come
+    EXPECT_LT(wakes, 3);  // a timer may fire
 }
 
-// As a dialog does, in which the user decides.
+// A modal dialog does this while it waits for the user.
 TEST(AsyncLoop, a_coroutine_may_wait_in_a_loop_of_its_own) {
     Cluster cluster{3};
     auto locks = connect_to(cluster);
@@ -360,9 +359,9 @@ TEST(AsyncLoop, a_lock_is_released_though_the_thread_that_drives_works_for_long)
     may_end = true;
 }
 
-// ---- who does not wait any more ----------------------------------------------------------------------
+// ---- abandoned calls ---------------------------------------------------------------------------------
 
-// At every point at which it may be suspended.
+// The test destroys the coroutine at each of its suspension points.
 TEST(AsyncEnd, a_coroutine_that_is_destroyed_leaves_no_key) {
     Cluster cluster{3};
     auto locks = connect_to(cluster);
@@ -410,11 +409,11 @@ TEST(AsyncEnd, calls_under_way_are_cancelled_with_their_redlock) {
     EXPECT_EQ(cancelled, 11);
 }
 
-// What it uses may end after the Redlock.
+// The objects that the coroutine uses may be destroyed right after the Redlock.
 TEST(AsyncEnd, a_coroutine_that_works_on_another_thread_is_waited_for) {
     Cluster cluster{3};
     Options options = patient();
-    options.node_timeout = 300ms;  // within which the other thread begins, also on a busy machine
+    options.node_timeout = 300ms;  // lets the other thread start, even on a busy machine
     auto holder = connect_to(cluster);
     const auto held = holder.try_lock("name", 600s);
     std::optional<Redlock> locks{connect_to(cluster, options)};
@@ -439,7 +438,7 @@ TEST(AsyncEnd, a_coroutine_that_works_on_another_thread_is_waited_for) {
     EXPECT_TRUE(is_done);
 }
 
-// The same where it works already.
+// As above, but the coroutine is already running.
 TEST(AsyncEnd, a_coroutine_that_works_is_waited_for_however_long_that_takes) {
     Cluster cluster{3};
     Options options = patient();
@@ -461,7 +460,7 @@ TEST(AsyncEnd, a_coroutine_that_works_is_waited_for_however_long_that_takes) {
     EXPECT_TRUE(is_done);
 }
 
-// Where a coroutine that ends with its Redlock still unlocks what it has.
+// This happens if a coroutine still unlocks its lock while its Redlock is being destroyed.
 TEST(AsyncEnd, a_coroutine_may_block_for_another_call_while_its_redlock_ends) {
     Cluster cluster{3};
     std::optional<Redlock> locks{connect_to(cluster)};
@@ -520,7 +519,7 @@ TEST(AsyncEnd, a_stop_ends_a_wait) {
     EXPECT_TRUE(driven_until(locks, [&] { return waiting.is_done(); }));
 }
 
-// R17: not even for nodes that hang.
+// R17: it does not wait even if nodes hang.
 TEST(AsyncEnd, the_destructor_of_its_lock_never_waits) {
     Cluster cluster{3};
     Options options = patient();
@@ -550,7 +549,7 @@ TEST(AsyncEnd, a_lock_outlives_its_redlock) {
 
 // ---- a forked child ----------------------------------------------------------------------------------
 
-// It has copies of the sockets: the kernel goes on watching one that is closed only here.
+// The child has copies of the sockets, so the kernel keeps watching a socket that only the parent has closed.
 TEST(AsyncLoop, is_not_woken_for_sockets_that_are_closed) {
     Cluster cluster{3};
     auto locks = connect_to(cluster);
@@ -580,7 +579,7 @@ TEST(AsyncLoop, is_not_woken_for_sockets_that_are_closed) {
     ::waitpid(child, nullptr, 0);
 }
 
-// ---- many --------------------------------------------------------------------------------------------
+// ---- many calls --------------------------------------------------------------------------------------
 
 constexpr std::size_t many = REDLOCK_TEST_IS_SANITIZED != 0 ? 10'000 : 100'000;
 
@@ -612,7 +611,7 @@ TEST(AsyncMany, all_are_served_and_no_more_than_allowed_begin) {
     EXPECT_TRUE(is_clean(cluster));
 }
 
-// More than the nodes take at once, while one of them takes nothing.
+// There are more releases than the nodes accept at once, and one node accepts nothing.
 TEST(AsyncMany, locks_that_are_dropped_together_leave_no_key) {
     constexpr std::size_t count = many / 4;
     Cluster cluster{3};
@@ -632,7 +631,7 @@ TEST(AsyncMany, locks_that_are_dropped_together_leave_no_key) {
     EXPECT_EQ(held.size(), count);
     cluster[2].pause();
     held.clear();
-    // On a busy machine a node may have missed some locks, and have no counter of theirs.
+    // On a busy machine a node may have missed some locks, and then has no counters for them.
     const auto is_counter = [](const std::string& key) { return key.ends_with(":redlock-fence"); };
     EXPECT_TRUE(eventually(patience, [&] {
         const std::vector<std::string> keys = cluster[0].keys();

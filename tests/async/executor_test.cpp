@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Calls with an executor: what the destructor waits for, and what sync_wait() drives.
+// Tests calls with an executor: what the destructor waits for, and what sync_wait() runs.
 #include <sys/resource.h>
 
 #include <atomic>
@@ -123,7 +123,7 @@ TEST(AsyncExecutor, R18_work_that_it_waits_for_may_destroy_the_redlock) {
     EXPECT_FALSE(locks);
 }
 
-// Only the thread that renews drives here, so it is the one that finds the call finished.
+// Only the renewer runs the I/O here, so it is the thread that finds the call finished.
 TEST(AsyncExecutor, R15_one_that_blocks_delays_no_renewal) {
     Cluster cluster{1};
     auto locks = connect_to(cluster);

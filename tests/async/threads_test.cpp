@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// Threads that begin coroutines, one that drives and two that block, on one Redlock and the same resources.
+// Several threads use one Redlock and the same resources: some start coroutines, one runs the I/O and two
+// block.
 #include <array>
 #include <atomic>
 #include <cstddef>

@@ -1,11 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
-# Chaos on real nodes: one program, supervisor and clients.
+# Fault injection on real nodes. One program is both the supervisor and the clients.
 redlock_program(redlock_chaos COMPILED main.cpp client.cpp clients.cpp judge.cpp nodes.cpp plan.cpp section.cpp settings.cpp
                 shared_state.cpp supervisor.cpp)
 target_link_libraries(redlock_chaos PRIVATE redlock_test_support)
 target_include_directories(redlock_chaos PRIVATE "${CMAKE_CURRENT_SOURCE_DIR}/..")
 
-# It keeps two processors busy: as many slots. Other tests beside it would be late.
+# The test keeps two processors busy, so it takes all their slots. It would slow down any other test.
 add_test(NAME chaos COMMAND redlock_chaos --seconds 30)
 set_tests_properties(chaos PROPERTIES LABELS chaos TIMEOUT 300 PROCESSORS 4)
 add_test(NAME chaos.long COMMAND redlock_chaos --seconds 600)

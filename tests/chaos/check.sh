@@ -1,12 +1,14 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: Apache-2.0
-# The checks of redlock_chaos see what they look for, and nothing is left behind when it is interrupted.
+# Tests that the checks of redlock_chaos detect deliberate defects, and that an interrupted run leaves nothing
+# behind.
 #
 #   check.sh PROGRAM
 set -euo pipefail
 
 program=$1
-# So short that the nodes' directories are below it: where TMPDIR is too long for unix sockets they are in /tmp.
+# Keep this path short, so that the nodes' directories are created in it. They go to /tmp if TMPDIR is too
+# long for unix sockets.
 parent=${TMPDIR:-/tmp}
 [[ ${#parent} -le 40 ]] || parent=/tmp
 directory=$(mktemp -d "$parent/redlock.XXXXXX")
@@ -29,7 +31,7 @@ expect_nothing_left() {
     [[ -z $left ]] || fail "$1 has left processes: $left"
 }
 
-# expect_report <what the report has to say> <argument...>
+# expect_report <expected text of the report> <argument...>
 expect_report() {
     local expected=$1 status=0
     shift
@@ -47,7 +49,7 @@ expect_report 'lost updates' --break quorum --break fence
 expect_report 'has ended by itself, by signal 6' --break crash
 
 printf 'redlock_chaos, interrupted\n'
-: >"$directory/output" # or grep may read that of the last run
+: >"$directory/output" # otherwise grep may read the previous run's output
 "$program" --seconds 60 >"$directory/output" 2>&1 &
 child=$!
 deadline=$((SECONDS + 30))

@@ -30,7 +30,8 @@ using namespace std::chrono_literals;
 using std::chrono::milliseconds;
 namespace fs = std::filesystem;
 
-// Hand-overs to other processes: one file each, in a directory. Who renames a file has it for himself.
+// Hands locks over to other processes, through one file each in a directory. A process claims a file by
+// renaming it.
 class Mailbox {
    public:
     Mailbox(const std::string& directory, std::size_t client)
@@ -43,7 +44,7 @@ class Mailbox {
         fs::rename(directory_ / ("part." + name), directory_ / ("from." + name));
     }
 
-    // One that another client has sent, if there is any.
+    // Returns a handoff that another client has sent, if there is one.
     [[nodiscard]] std::optional<Handoff> receive(std::size_t worker) const {
         for (const auto& entry : fs::directory_iterator{directory_}) {
             const std::string name = entry.path().filename();
@@ -146,7 +147,7 @@ class Worker {
             if (!section.is_valid()) return;
             if (settings_.defects.crash && index_ == 0 && ++rounds_ > 3) std::abort();
             if (!section.read()) return;
-            // A careless holder does not look at the validity, and trusts in the fence alone.
+            // A careless holder ignores the validity and relies on the fence alone.
             const bool is_careless = one_in(4) || settings_.defects.validity;
             work(section, lock, how, is_careless);
             if (section.is_valid() || is_careless) section.write();
@@ -167,7 +168,7 @@ class Worker {
         return up_to(kind < 150 ? 4ms : kind < 190 ? 40ms : kind < 196 ? 500ms : ttl * 2);
     }
 
-    // Until a time drawn at random is over; but for a careless holder, or the lock is not valid any more.
+    // Works for a random time. Stops early if the lock becomes invalid, unless the holder is careless.
     void work(Section& section, Lock& lock, const LockOptions& how, bool is_careless) {
         const Nanoseconds end = time_now() + ns(some_work(how.ttl));
         if (one_in(4)) {
@@ -230,7 +231,7 @@ std::vector<std::string> nodes_to_use(const ClientSettings& settings) {
 }  // namespace
 
 int run_client(const ClientSettings& settings) {
-    // A terminal sends these to all processes; the supervisor decides.
+    // A terminal sends these to all processes. Only the supervisor reacts.
     ::signal(SIGINT, SIG_IGN);
     ::signal(SIGHUP, SIG_IGN);
     sigset_t ending;

@@ -6,7 +6,7 @@
 
 namespace redlock::chaos {
 
-// Returns the exit status: 0 when it was told to end.
+// Returns the exit status, which is 0 if the client was asked to stop.
 int run_client(const ClientSettings& settings);
 
 }  // namespace redlock::chaos

@@ -71,7 +71,8 @@ void Clients::kill(std::size_t index) {
         for (OpenHold& open : shared_.workers[worker].holds) {
             const std::uint64_t id = open.id.exchange(0);
             if (id == 0) continue;
-            // Its lock stays valid as long as it was told: until then nobody else may get it.
+            // The dead client's lock stays valid for the time that it was granted. Nobody else may get it
+            // until then.
             abandoned_.push_back(
                 {id, open.resource, static_cast<std::uint32_t>(worker), open.from, open.until, open.token});
         }
@@ -91,7 +92,7 @@ void Clients::heal() {
 }
 
 void Clients::stop_all() {
-    // All of them are told before one is waited for.
+    // Signal all clients before waiting for any.
     for (Client& client : clients_) {
         if (client.is_expected_to_run && client.process.running()) ::kill(client.process.pid(), SIGTERM);
     }

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The client processes: started, paused, killed and told to end; and whether one of them crashes or hangs.
+// Starts, pauses, kills and stops the client processes, and detects a client that crashes or hangs.
 #pragma once
 
 #include <array>
@@ -18,30 +18,30 @@ namespace redlock::chaos {
 
 class Clients {
    public:
-    // A worker that does nothing for so long hangs. It is far more than any call may take, also where a
-    // paused client has the mutex of a guarded counter.
+    // A worker that does nothing for this long counts as hung. No call takes nearly as long, even if a paused
+    // client holds the mutex of a guarded counter.
     static constexpr std::chrono::seconds hang_after{20};
 
     // All clients get these settings, each with its own number and seed.
     Clients(const ClientSettings& common, SharedState& shared) : settings_{common}, shared_{shared} {}
 
-    // From now on.
+    // Applies to clients that are started from now on.
     void set_quarantine(std::chrono::milliseconds quarantine) { settings_.quarantine = quarantine; }
 
-    // Starts those that do not run.
+    // Starts the clients that are not running.
     void start_all();
     void begin(const Fault& fault);
     void end(const Fault& fault);
-    // Continues those that are paused, and starts those that were killed.
+    // Resumes paused clients and restarts killed ones.
     void heal();
-    // Tells all to end and waits until they have.
+    // Asks all clients to stop, and waits for them.
     void stop_all();
 
-    // What is wrong: one has ended by itself, or hangs. Throws CannotRun where a client says so.
+    // Describes each client that has exited by itself or hangs. Throws CannotRun if a client reports that.
     [[nodiscard]] std::vector<std::string> problems();
-    // The holds of clients that were killed, as far as they are known.
+    // Returns the known holds of clients that were killed.
     [[nodiscard]] std::vector<HoldRecord> take_abandoned_holds();
-    // The end of what a client has printed.
+    // Returns the tail of a client's output.
     [[nodiscard]] std::string output_of(std::size_t client) const;
 
    private:

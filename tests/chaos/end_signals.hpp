@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// SIGINT, SIGTERM and SIGHUP as something to wait for. To be made before any thread is started: they inherit
-// it.
+// Lets a thread wait for SIGINT, SIGTERM or SIGHUP. Create it before any thread starts, because threads
+// inherit the signal mask.
 #pragma once
 
 #include <poll.h>
@@ -24,7 +24,7 @@ class EndSignals {
         if (!arrived_) test::throw_errno("signalfd");
     }
 
-    // Waits for one of them, for `longest` at most. Once it has arrived, it stays so.
+    // Waits up to `longest` for one of the signals. Once one has arrived, this always returns true.
     [[nodiscard]] bool arrived_within(std::chrono::nanoseconds longest) const {
         pollfd ready{arrived_.get(), POLLIN, 0};
         const auto ms = std::chrono::ceil<std::chrono::milliseconds>(longest).count();

@@ -23,7 +23,7 @@ void Judge::add(const HoldRecord& record) {
     Holds& holds = holds_.at(record.resource);
     const auto [place, is_new] = holds.emplace(record.from, record);
     if (!is_new) {
-        // The same hold comes twice where its process was killed just after it had reported it.
+        // A hold is reported twice if its process was killed just after reporting it.
         if (place->second.id != record.id) compare(place->second, record);
         return;
     }
@@ -37,7 +37,7 @@ void Judge::compare(const HoldRecord& first, const HoldRecord& second) {
         ++two_holders_;
         note("two holders at once", first, second);
     }
-    // Equal tokens: the lock was handed over.
+    // Equal tokens mean that the lock was handed over.
     if (second.token < first.token) {
         ++tokens_out_of_order_;
         note("fencing tokens out of order", first, second);
@@ -53,7 +53,7 @@ void Judge::note(const char* what, const HoldRecord& first, const HoldRecord& se
 
 void Judge::forget_before(Nanoseconds time) {
     for (Holds& holds : holds_) {
-        // The last one stays: the next token is compared with it.
+        // Keep the last hold, to compare the next token with it.
         while (holds.size() > 1 && holds.begin()->second.until < time) holds.erase(holds.begin());
     }
 }

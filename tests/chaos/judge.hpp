@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// The verdict on exclusion: compares the times in which holders had the right to act, not those in which they
-// ran.
+// Judges mutual exclusion. It compares the periods in which holders had the right to act, not those in which
+// they ran.
 #pragma once
 
 #include <array>
@@ -16,19 +16,19 @@ namespace redlock::chaos {
 
 class Judge {
    public:
-    // In any order: a holder that was paused reports late.
+    // Accepts records in any order, because a paused holder reports late.
     void add(const HoldRecord& record);
-    // Holds that ended before this are not needed any more.
+    // Drops the holds that ended before `time`.
     void forget_before(Nanoseconds time);
 
-    // One sentence each.
+    // Returns one sentence per violation.
     [[nodiscard]] const std::vector<std::string>& violations() const { return violations_; }
     [[nodiscard]] std::size_t two_holders() const { return two_holders_; }
     [[nodiscard]] std::size_t tokens_out_of_order() const { return tokens_out_of_order_; }
     [[nodiscard]] std::size_t judged() const { return judged_; }
 
    private:
-    using Holds = std::map<Nanoseconds, HoldRecord>;  // by their beginning
+    using Holds = std::map<Nanoseconds, HoldRecord>;  // keyed by start time
 
     void compare(const HoldRecord& first, const HoldRecord& second);
     void note(const char* what, const HoldRecord& first, const HoldRecord& second);

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// Chaos on real nodes: servers, clients and the connections between them suffer faults drawn from a seed,
-// while the checks go on. The same program is the supervisor and, started by it, each of the clients.
+// Fault injection on real nodes. Servers, clients and their connections suffer faults drawn from a seed while
+// the checks run. This program is the supervisor, and starts copies of itself as the clients.
 #include <cstdint>
 #include <cstdio>
 #include <exception>
@@ -61,7 +61,7 @@ int supervise(const RunSettings& settings) {
                     has_passed ? "passed" : "FAILED");
         return has_passed ? 0 : 1;
     } catch (const std::exception&) {
-        // A Ctrl-C goes to the servers too, whose end may be seen first.
+        // Ctrl-C also reaches the servers, and we may notice their exit first.
         if (!signals.arrived_within(0ns)) throw;
         std::printf("interrupted\n");
         if (supervisor) supervisor->report();

@@ -15,12 +15,12 @@ namespace {
 using namespace std::chrono_literals;
 using test::Direction;
 
-// How long a client may need to connect again.
+// The time that a client may need to reconnect.
 constexpr auto reconnecting = 500ms;
 
 constexpr const char* flood_prefix = "flood:";
 
-// Sends many commands at once, again and again, until it is told to stop. None of them touches a lock.
+// Keeps sending large batches of commands until it is stopped. None of them touches a lock.
 void flood(const std::stop_token& stop, const std::string& socket_path) {
     const timeval timeout{1, 0};
     const std::string text(1000, 'x');
@@ -81,7 +81,7 @@ void Nodes::begin(std::size_t index, const Fault& fault) {
         case FaultKind::kill_keep:
         case FaultKind::kill_forget: server.kill(); break;
         case FaultKind::stop: server.pause(); break;
-        // Its master does not exist, so that it keeps what it has: a copy of another server would forget.
+        // The master does not exist, so the node keeps its data. A sync with a real server would erase it.
         case FaultKind::replica: server.query({"REPLICAOF", "127.0.0.1", "1"}); break;
         case FaultKind::client_pause:
             server.query({"CLIENT", "PAUSE", std::to_string(fault.lasts.count()), "ALL"});
@@ -108,7 +108,7 @@ void Nodes::set_quarantine(std::chrono::milliseconds quarantine) {
 }
 
 void Nodes::end(const Fault& fault) {
-    // All restarts are begun before one of them is waited for.
+    // Start all restarts before waiting for any.
     for (const std::size_t node : fault.targets) end(node, fault.kind);
     const bool restarts = fault.kind == FaultKind::kill_keep || fault.kind == FaultKind::kill_forget;
     for (const std::size_t node : fault.targets) {

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The nodes, each a server behind a proxy of its own, and what a fault does to them.
+// The nodes and the faults that affect them. Each node is a server behind its own proxy.
 #pragma once
 
 #include <array>
@@ -22,24 +22,24 @@ class Nodes {
    public:
     Nodes();
 
-    // What clients connect to: the proxies.
+    // Returns the addresses of the proxies, which the clients connect to.
     [[nodiscard]] std::vector<std::string> uris() const;
 
-    // How long clients from now on do not let a restarted node vote, at most.
+    // Sets the longest time for which clients will keep a restarted node from voting.
     void set_quarantine(std::chrono::milliseconds quarantine);
 
     void begin(const Fault& fault);
     void end(const Fault& fault);
-    // Ends what may be left of any fault.
+    // Undoes whatever remains of any fault.
     void heal();
 
-    // How many nodes suffer from a fault, or from the quarantine after it.
+    // Counts the nodes that have a fault or are in the quarantine after one.
     [[nodiscard]] std::size_t in_trouble() const;
     // "1 SIGSTOP, 4 flood"
     [[nodiscard]] std::string troubles() const;
-    // Keys of locks and queues that are still there. Only when all nodes are well.
+    // Returns the remaining keys of locks and queues. Call it only when all nodes are healthy.
     [[nodiscard]] std::vector<std::string> keys_left();
-    // Whether a server has ended that was not killed: its number and the end of its log.
+    // If a server has exited without being killed, returns its number and the tail of its log.
     [[nodiscard]] std::optional<std::string> ended_by_itself();
 
    private:

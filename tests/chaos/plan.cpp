@@ -11,7 +11,8 @@ namespace {
 using namespace std::chrono_literals;
 using std::chrono::milliseconds;
 
-// Not std::uniform_int_distribution: each standard library has its own, and a seed should mean the same plan.
+// Avoids std::uniform_int_distribution, which differs between standard libraries. A seed must always give the
+// same plan.
 std::int64_t draw(std::mt19937_64& random, std::int64_t from, std::int64_t to) {
     return from + static_cast<std::int64_t>(random() % static_cast<std::uint64_t>(to - from + 1));
 }
@@ -20,9 +21,9 @@ milliseconds draw(std::mt19937_64& random, milliseconds from, milliseconds to) {
     return milliseconds{draw(random, from.count(), to.count())};
 }
 
-// From the end of the fault until the node votes again.
+// Returns the time from the end of the fault until the node votes again.
 milliseconds recovery_of(FaultKind kind, const Part& part) {
-    // More than the supervisor allows, so that a fault that ends a little late does no harm.
+    // This is more than the supervisor allows, so a fault that ends a little late does no harm.
     constexpr milliseconds reconnecting = 800ms;
     const bool restarts = kind == FaultKind::kill_keep || kind == FaultKind::kill_forget;
     return reconnecting + (restarts ? quarantine_of_restarted(part) + 700ms : 0ms);
@@ -31,7 +32,7 @@ milliseconds recovery_of(FaultKind kind, const Part& part) {
 Fault draw_node_fault(FaultKind kind, std::mt19937_64& random) {
     Fault fault;
     fault.kind = kind;
-    // A server that was killed comes back while leases that it knew are still valid.
+    // A killed server comes back while the leases that it knew are still valid.
     const bool is_kill = kind == FaultKind::kill_keep || kind == FaultKind::kill_forget;
     fault.lasts = draw(random, 100ms, is_kill ? short_ttl : 3000ms);
     if (fault.kind == FaultKind::delay) fault.delay = draw(random, 5ms, 250ms);
@@ -44,7 +45,7 @@ class Drawer {
 
     void nodes(std::vector<Fault>& faults) {
         for (milliseconds at = 200ms; at < end();) {
-            // A majority first loses its data: the quarantine is all that protects its holders then.
+            // The first fault makes a majority lose its data, so only the quarantine protects the holders.
             const bool is_first_of_majority = part_.is_majority_struck && faults.empty();
             Fault fault =
                 draw_node_fault(is_first_of_majority ? FaultKind::kill_forget : next_kind(), random_);
@@ -52,7 +53,8 @@ class Drawer {
                 part_.is_majority_struck && (is_first_of_majority || draw(random_, 0, 1) == 0);
             const std::size_t wanted =
                 is_majority ? static_cast<std::size_t>(draw(random_, minority + 1, node_count)) : 1;
-            // All others are well before a majority is struck, so that what follows is due to this fault.
+            // Strike a majority only when all nodes are healthy, so that whatever follows is due to this
+            // fault.
             at = std::max(at, when_at_most_in_trouble(is_majority ? 0 : minority - 1));
             if (at >= end()) return;
             fault.at = at;
@@ -82,7 +84,7 @@ class Drawer {
    private:
     [[nodiscard]] milliseconds end() const { return part_.lasts - std::min(part_.lasts / 4, 1000ms); }
 
-    // Every kind comes once before any comes again.
+    // Every kind occurs once before any repeats.
     FaultKind next_kind() {
         if (kinds_.empty()) {
             for (std::size_t i = 0; i <= static_cast<std::size_t>(FaultKind::reset); ++i) {

@@ -33,7 +33,7 @@ Section::Section(SharedMemory& shared, std::size_t worker, const Defects& defect
 
 bool Section::is_valid() {
     if (!is_open_) return false;
-    // Read before the time that is left: the end is then rather too early than too late.
+    // Read the clock before the remaining time, so that the computed end errs on the early side.
     const Nanoseconds now = time_now();
     const Nanoseconds left = ns(lock_.remaining());
     slot_.active_at = now;
@@ -68,7 +68,7 @@ std::uint64_t Section::token_for_fence(const Hold& hold) const {
 }
 
 void Section::note_refusal(const Hold& hold) {
-    // The fence has seen a later holder. If this one is valid after that, there were two.
+    // The fence has seen a later holder. If this lock is still valid, there were two holders.
     if (lock_.remaining().count() > 0) {
         ++shared_->counts.valid_refused;
         std::fprintf(stderr, "worker %zu is a valid holder of resource %zu and its token %llu was refused\n",

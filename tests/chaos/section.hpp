@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// A critical section under a lock: tells the supervisor how long the holder had the right to act, and changes
-// the guarded counters.
+// A critical section under a lock. It tells the supervisor how long the holder had the right to act, and
+// changes the guarded counters.
 #pragma once
 
 #include <array>
@@ -19,20 +19,20 @@ namespace redlock::chaos {
 
 class Section {
    public:
-    // Of the thread `worker`; where the lock is valid, the section has begun.
+    // Enters the section for the thread `worker`, if the lock is valid.
     Section(SharedMemory& shared, std::size_t worker, const Defects& defects, const Lock& lock);
     Section(const Section&) = delete;
     Section& operator=(const Section&) = delete;
     ~Section() { leave(); }
 
-    // Whether the lock is valid at this moment. Notes until when it is, for the case that this process is
+    // Returns true if the lock is valid now. Also records when the validity ends, in case this process is
     // killed.
     [[nodiscard]] bool is_valid();
-    // Reads the counters. False: a fence has refused it.
+    // Reads the counters. Returns false if a fence refuses.
     [[nodiscard]] bool read();
     // Writes what was read, plus one.
     void write();
-    // To be called before the lock is given up.
+    // Call this before releasing the lock.
     void leave();
 
    private:
@@ -43,7 +43,7 @@ class Section {
     };
 
     [[nodiscard]] std::uint64_t token_for_fence(const Hold& hold) const;
-    // Until when the holder had the right to act, where it has none now.
+    // For a lock that is not valid now, returns when the holder's right to act ended.
     [[nodiscard]] Nanoseconds end_of_validity() const;
     void note_refusal(const Hold& hold);
 
@@ -53,7 +53,7 @@ class Section {
     const Defects& defects_;
     const Lock& lock_;
     std::vector<Hold> holds_;
-    Nanoseconds valid_at_ = 0;  // when it was seen to be valid the last time
+    Nanoseconds valid_at_ = 0;  // when the lock was last seen to be valid
     bool is_open_ = false;
 };
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// What the supervisor and its clients have to agree on.
+// Settings that the supervisor and its clients share.
 #pragma once
 
 #include <time.h>
@@ -22,12 +22,12 @@ inline constexpr std::size_t threads_per_client = 4;
 inline constexpr std::size_t worker_count = client_count * threads_per_client;
 inline constexpr std::size_t resource_count = 12;
 
-// The ttls in use, extensions included. A quarantine is as long as the longest.
+// The ttls in use, including extensions. A quarantine lasts for the longest ttl.
 inline constexpr std::chrono::milliseconds short_ttl{800};
 inline constexpr std::chrono::milliseconds longest_ttl{2000};
 inline constexpr std::chrono::milliseconds longest_wait{2000};
 
-// Time on CLOCK_BOOTTIME, which all processes of the machine share and which no process's pause stops.
+// Time on CLOCK_BOOTTIME, which all processes share and which keeps running while a process is paused.
 using Nanoseconds = std::int64_t;
 [[nodiscard]] inline Nanoseconds time_now() {
     timespec time{};
@@ -36,40 +36,40 @@ using Nanoseconds = std::int64_t;
 }
 [[nodiscard]] constexpr Nanoseconds ns(std::chrono::nanoseconds duration) { return duration.count(); }
 
-// Deliberate defects of the clients, each of which the checks have to see.
+// Deliberate defects of the clients. The checks must detect each one.
 struct Defects {
     bool quorum = false;    // each client locks at one node only
     bool fence = false;     // writes carry no fencing token
-    bool validity = false;  // holders go on after their validity has ended
-    bool crash = false;     // a client ends by itself
+    bool validity = false;  // holders continue after their validity has ended
+    bool crash = false;     // a client exits by itself
     bool hang = false;      // a worker stops working
 
-    // Switches one on by its name. False: there is no such defect.
+    // Turns a defect on by name. Returns false if there is no such defect.
     bool set(std::string_view name);
 };
 
-// What a client process is told.
+// The settings of one client process.
 struct ClientSettings {
     std::size_t client = 0;
     std::uint64_t seed = 0;
     std::chrono::milliseconds quarantine{0};
     Defects defects;
-    std::string directory;           // of the shared state and the hand-overs
+    std::string directory;           // holds the shared state and the handoffs
     std::vector<std::string> nodes;  // URIs
 
-    // What stands on the command line behind the program's name and "client".
+    // Returns the command-line arguments that follow the program's name and "client".
     [[nodiscard]] std::vector<std::string> arguments() const;
     [[nodiscard]] static ClientSettings parse(const std::vector<std::string>& arguments);
 };
 
-// The digits of `text` as a number, if it is one.
+// Parses `text` as a number.
 [[nodiscard]] std::optional<std::uint64_t> number(std::string_view text);
 
-// Not a failed check: a disk is full, or the like.
+// Thrown if the test cannot run, for example because the disk is full. This is not a failed check.
 struct CannotRun : std::runtime_error {
     using std::runtime_error::runtime_error;
 };
-// The exit status of a client that says so.
+// The exit status with which a client reports CannotRun.
 inline constexpr int exit_cannot_run = 3;
 
 }  // namespace redlock::chaos

@@ -113,7 +113,7 @@ SharedMemory::SharedMemory(const std::string& directory, Open how) {
     records_ = test::FileDescriptor{::open((directory + "/holds").c_str(), flags | O_APPEND, 0600)};
     const test::FileDescriptor file{::open((directory + "/state").c_str(), flags, 0600)};
     if (!records_ || !file) test::throw_errno("the shared files in " + directory);
-    // All of its blocks now: a write to a mapped page for which the disk has no room ends the process.
+    // Allocate all blocks now. Writing to a mapped page on a full disk would kill the process.
     if (is_new) errno = ::posix_fallocate(file.get(), 0, sizeof(SharedState));
     if (is_new && errno != 0) test::throw_errno("room for the shared file in " + directory);
     void* address = ::mmap(nullptr, sizeof(SharedState), PROT_READ | PROT_WRITE, MAP_SHARED, file.get(), 0);

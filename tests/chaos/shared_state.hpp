@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// The memory that the supervisor and all clients share: who holds what, the guarded counters, statistics. It
-// lies outside Redis, in a file that every process maps.
+// The memory that the supervisor and all clients share: who holds what, the guarded counters and statistics.
+// It lives outside Redis, in a file that every process maps.
 #pragma once
 
 #include <pthread.h>
@@ -18,11 +18,11 @@
 
 namespace redlock::chaos {
 
-// What a worker does at the moment; in the report of one that hangs.
+// What a worker is doing. The report of a hung worker shows it.
 enum class Activity : std::uint32_t { nothing, locking, holding, extending, unlocking, detaching, adopting };
 [[nodiscard]] const char* to_string(Activity activity);
 
-// The time in which a holder had the right to act on a resource, as the library told it.
+// The period in which a holder had the right to act on a resource, according to the library.
 struct HoldRecord {
     std::uint64_t id = 0;  // unique
     std::uint32_t resource = 0;
@@ -34,7 +34,7 @@ struct HoldRecord {
 
 // A hold that has not ended. If its process is killed, the supervisor reads it here.
 struct OpenHold {
-    std::atomic<std::uint64_t> id{0};  // 0: none. Written last
+    std::atomic<std::uint64_t> id{0};  // 0 if there is no hold; written last
     std::atomic<std::uint32_t> resource{0};
     std::atomic<Nanoseconds> from{0};
     std::atomic<Nanoseconds> until{0};
@@ -50,7 +50,7 @@ struct alignas(64) WorkerSlot {
     std::array<OpenHold, holds_max> holds;
 };
 
-// The longest time in which nobody acquired, counted while the supervisor wants it.
+// The longest time without an acquisition. The supervisor turns the measurement on and off.
 struct Gap {
     static constexpr Nanoseconds not_counted = std::numeric_limits<Nanoseconds>::max();
 
@@ -60,17 +60,17 @@ struct Gap {
     void note(Nanoseconds last_acquisition, Nanoseconds now);
 };
 
-// What a lock protects: a number that is read, and later written, by a holder. A fence stands before it.
+// The resource that a lock protects: a number that a holder reads and later writes. A fence guards it.
 class GuardedCounter {
    public:
     void initialise();
 
-    // The number; nothing when the token is late.
+    // Returns the number, or nothing if the token is stale.
     [[nodiscard]] std::optional<std::uint64_t> read(std::uint64_t token);
-    // Whether it was written.
+    // Returns true if the fence admitted the write.
     [[nodiscard]] bool write(std::uint64_t token, std::uint64_t value);
 
-    // Only while no client runs.
+    // Call these only while no client is running.
     [[nodiscard]] std::uint64_t value() const { return value_; }
     [[nodiscard]] std::uint64_t admitted_writes() const { return admitted_; }
 
@@ -80,11 +80,11 @@ class GuardedCounter {
     bool admit(std::uint64_t token);
     void finish_write();
 
-    pthread_mutex_t mutex_;  // robust and shared by processes: a client may be killed while it has it
+    pthread_mutex_t mutex_;  // robust and process-shared: a client may be killed while it holds it
     std::uint64_t largest_token_;
     std::uint64_t value_;
     std::uint64_t admitted_;
-    // A write that began: the next owner of the mutex ends it if its writer was killed.
+    // A write in progress. If the writer is killed, the next owner of the mutex completes it.
     volatile bool is_writing_;
     std::uint64_t next_value_;
     std::uint64_t next_admitted_;
@@ -103,11 +103,11 @@ struct Counts {
     Count adopted{0};
     Count adoptions_failed{0};
     Count outlived{0};        // sections whose validity ended before their work
-    Count ended_early{0};     // … before its time, since a quorum said so
-    Count late_refused{0};    // writes and reads of such holders that the fence refused
-    Count valid_refused{0};   // … of valid holders: a violation
-    Count unlocked_late{0};   // unlock() said that the lock was lost
-    Count unlock_unknown{0};  // … that no quorum confirmed it
+    Count ended_early{0};     // the validity ended early because a quorum said so
+    Count late_refused{0};    // the fence refused a read or write of such a holder
+    Count valid_refused{0};   // the fence refused a valid holder: a violation
+    Count unlocked_late{0};   // unlock() reported that the lock was lost
+    Count unlock_unknown{0};  // unlock() reported that no quorum confirmed it
 };
 
 struct SharedState {
@@ -122,7 +122,7 @@ struct SharedState {
     void note_acquisition(WorkerSlot& worker, Nanoseconds now);
 };
 
-// The mapped file. The records of the holds that have ended are appended to another one beside it.
+// The mapped file. Records of finished holds are appended to a second file next to it.
 class SharedMemory {
    public:
     enum class Open { create, existing };
@@ -135,9 +135,9 @@ class SharedMemory {
     [[nodiscard]] SharedState& operator*() const { return *state_; }
     [[nodiscard]] SharedState* operator->() const { return state_; }
 
-    // One write(): it is there as a whole or not at all. Throws CannotRun.
+    // Appends the record atomically, with a single write(). Throws CannotRun on failure.
     void append(const HoldRecord& record) const;
-    // The next record that was appended, if any.
+    // Returns the next appended record, if there is one.
     [[nodiscard]] std::optional<HoldRecord> next_record();
 
    private:

@@ -14,14 +14,14 @@ namespace {
 
 using namespace std::chrono_literals;
 
-// How often faults are begun and ended, and everything is looked at.
+// How often the supervisor starts and ends faults, and how often it runs its checks.
 constexpr auto tick = 10ms;
 constexpr auto look_every = 100ms;
 constexpr auto progress_every = 5s;
 
-// What remains after the last fault: a quarantine, a lease, a wait; the rest is for a machine that is busy.
+// Recovery from the last fault takes a quarantine, a lease and a wait. The rest is slack for a busy machine.
 constexpr auto recovery_bound = 20s;
-// Within this somebody acquires while at most a minority of the nodes is in trouble.
+// Some client must acquire within this time while at most a minority of the nodes is in trouble.
 constexpr auto progress_bound = 15s;
 
 double seconds(Nanoseconds time) { return static_cast<double>(time) / 1e9; }
@@ -56,7 +56,7 @@ void Supervisor::run_part(const Part& part) {
     clients_.start_all();
     nodes_.set_quarantine(quarantine_of_restarted(part));
     expect_everybody_to_acquire();
-    while (nodes_.in_trouble() > 0 && !is_to_stop()) wait(tick);  // as the plan presumes
+    while (nodes_.in_trouble() > 0 && !is_to_stop()) wait(tick);  // the plan assumes healthy nodes
     shared_->overall.since = time_now();
     play(plan, part.lasts);
     clients_.heal();
@@ -114,7 +114,7 @@ void Supervisor::end(const Fault& fault) {
     nodes_.end(fault);
 }
 
-// --- looking -----------------------------------------------------------------------------------------------
+// --- checking ----------------------------------------------------------------------------------------------
 
 void Supervisor::wait(std::chrono::nanoseconds longest) {
     if (signals_.arrived_within(longest)) throw std::runtime_error{"interrupted"};
@@ -138,7 +138,7 @@ void Supervisor::look() {
 
 void Supervisor::read_records() {
     while (const auto record = shared_.next_record()) judge_.add(*record);
-    // After the records: a client may have been killed just after it had written one of the same hold.
+    // Add these after the records: a client may have been killed just after it recorded the same hold.
     for (const HoldRecord& hold : clients_.take_abandoned_holds()) judge_.add(hold);
     judge_.forget_before(time_now() - ns(60s));
 }
@@ -198,7 +198,7 @@ std::size_t Supervisor::violation_count() const {
 }
 
 bool Supervisor::is_to_stop() const {
-    // What a missing fence leads to is seen at the end of a part; another violation may come before.
+    // The effect of a missing fence shows only at the end of a part, so do not stop at an earlier violation.
     return violation_count() > 0 && !settings_.defects.fence;
 }
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Starts nodes and clients, does the faults of the plan to them, and judges.
+// Starts nodes and clients, injects the planned faults, and judges the result.
 #pragma once
 
 #include <array>
@@ -31,9 +31,9 @@ class Supervisor {
    public:
     Supervisor(const RunSettings& settings, const EndSignals& signals);
 
-    // Returns whether all checks passed. Throws where a signal ends it or it cannot be run.
+    // Returns true if all checks passed. Throws if a signal interrupts the run or it cannot run.
     bool run();
-    // Of what has been done so far.
+    // Reports what has been done so far.
     void report();
 
    private:
@@ -42,15 +42,15 @@ class Supervisor {
     void begin(const Fault& fault);
     void end(const Fault& fault);
 
-    // Waits, for `longest` at most, for a signal to this process, and then looks at everything once.
+    // Waits up to `longest` for a signal to this process, and then runs the checks once.
     void wait(std::chrono::nanoseconds longest);
     void look();
     void read_records();
     void compare_counters();
     void count_gaps(bool is_minority);
-    // Every worker gets a lock again, when all is well.
+    // Once all faults have ended, every worker must get a lock again.
     void expect_everybody_to_acquire();
-    // Every key ends by its ttl, when no client is left.
+    // Once all clients are gone, every key must expire.
     void expect_no_keys();
     void violate(const std::string& what);
     void print_progress();
@@ -65,7 +65,7 @@ class Supervisor {
     SharedMemory shared_;
     Clients clients_;
     Judge judge_;
-    std::vector<std::string> violations_;  // but for those that the judge has
+    std::vector<std::string> violations_;  // excluding those that the judge has
     std::size_t printed_of_judge_ = 0;
     std::array<std::size_t, fault_kind_count> faults_{};
     std::size_t faults_of_majority_ = 0;

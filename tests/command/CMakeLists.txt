@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# The command redlock, used as a person does: each script is one test.
+# Tests the redlock command as a person would use it. Each script is one test.
 
 if(TARGET redlock_command)
   file(GLOB scripts CONFIGURE_DEPENDS RELATIVE "${CMAKE_CURRENT_SOURCE_DIR}" check_*.sh)

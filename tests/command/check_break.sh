@@ -89,7 +89,7 @@ is_gone setting
 everywhere set '{user}:lock' 1766663260123
 expect 0 '^Took' break --yes --force '{user}:lock'
 
-# Nodes out of reach, and missing rights.
+# Unreachable nodes, and missing rights.
 plant orders/1 app1:1
 expect 125 'nothing was deleted: only 1 of 3' --nodes "$no_quorum" break --yes orders/1
 everywhere acl setuser locks "${minimal_rights[@]}" -del

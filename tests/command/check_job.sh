@@ -55,7 +55,7 @@ late_loss_is_reported() {
     expect 0 'the lock was gone' run a sh -c 'for n in 1 2 3; do redis-cli -s node$n.sock set a other px 1; done'
 }
 
-# As with `2>&1 | less`.
+# This happens with `2>&1 | less`.
 full_stderr_does_not_delay_the_end() {
     mkfifo full
     exec 7<>full
@@ -69,7 +69,8 @@ full_stderr_does_not_delay_the_end() {
     ends_with 124
 }
 
-# Without CAP_KILL, root may not signal another user's process: the situation of a user whose job runs under sudo.
+# Without CAP_KILL, root may not signal another user's process. A user whose job runs under sudo has the same
+# problem.
 forbidden_job_is_reported() {
     local unprivileged=(setpriv --bounding-set -kill --inh-caps -kill) shape
     [[ -n $other_user ]] && "${unprivileged[@]}" true 2>/dev/null || return 0

@@ -33,7 +33,7 @@ for form in "${forms[@]}"; do
     finds_all --nodes "$text"
     REDLOCK_NODES=$text finds_all
 done
-finds_all --nodes-file <(printf %b "$a,,\n,\n$b,\n$c") # as 0.2 does
+finds_all --nodes-file <(printf %b "$a,,\n,\n$b,\n$c") # 0.2 accepts this too
 REDLOCK_NODES=$a,, expect 125 'empty entry' inspect x
 finds_all "--nodes=[$a,$b,$c]"
 for encoding in UTF-16LE UTF-16BE; do

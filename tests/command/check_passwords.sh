@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: Apache-2.0
-# Where passwords come from, and that no output shows one.
+# Tests the sources of passwords, and that no output shows one.
 set -euo pipefail
 
 # shellcheck source=tests/command/parts.sh
@@ -59,7 +59,7 @@ await 'the outdated password is not refused' grep -q WRONGPASS "$directory/rotat
 echo $secret >"$directory/password"
 wait "$!" || fail "the new password is not read: $(cat "$directory/rotated.out")"
 
-# What ps shows of a command that logs in, and all that it says, has no password.
+# The password appears neither in ps nor in any output of a command that logs in.
 "$redlock" -vv --nodes-file "$directory/nodes" run c sleep 1000 >"$directory/secret.out" 2>&1 &
 pids+=("$!")
 await 'it does not run' grep -q "acquired 'c'" "$directory/secret.out"

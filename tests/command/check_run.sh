@@ -76,7 +76,7 @@ expires_in short 1 19500
 expect 0 '' run --hold 100ms over sleep 0.2
 expect 0 '' run -n over true
 
-# A waiter gets the lock when the time is over, not when the original ttl is.
+# A waiter gets the lock when the --hold time is over, without waiting for the original ttl.
 begin=$(date +%s%3N)
 start hold.out run --ttl 10m --hold 1s next -c 'echo ready; until test -e go; do sleep 0.02; done'
 says hold.out ready

@@ -27,7 +27,7 @@ caller_sees_the_signal() {
     done
 }
 
-# The job lists the sender of each SIGUSR1, and SIGTERM ends it. Both take the same way, in order.
+# The job lists the sender of each SIGUSR1, and SIGTERM ends it. Both signals take the same path, in order.
 cat >count.py <<'END'
 import os, signal, sys
 both = {signal.SIGUSR1, signal.SIGTERM}

@@ -13,7 +13,7 @@ echo 'printf "Password: " >/dev/tty; read -r word </dev/tty; echo "got $word"' >
 echo 'trap "echo cleaned up; exit 0" INT; echo ready; while :; do sleep 0.05; done' >tidy.sh
 ln -s "$redlock" redlock
 
-# begin <line>: types it into a new terminal. Each case has a lock of its own, "$name".
+# begin <line>: types the line into a new terminal. Each case has its own lock, "$name".
 begin() {
     open_terminal "$name"
     enter "$1"
@@ -134,7 +134,7 @@ ctrl_z_while_waiting() {
     see ^mine
 }
 
-# --- redlock alone --------------------------------------------------------------------------------------
+# --- cases without flock --------------------------------------------------------------------------------
 
 ctrl_c_reaches_a_job_in_its_own_group() { interrupt_script 'timeout 100 sh job.sh'; }
 

@@ -68,7 +68,7 @@ counts lock_lost 1
 has running 0
 has last_success_timestamp_seconds "$success"
 
-# The wait is measured apart from the job.
+# The wait is measured separately from the job.
 at_nodes SET job other PX 60000 >/dev/null
 "$redlock" "${run[@]}" -v job -- true 2>"$directory/waiter.log" &
 pids+=("$!")

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: Apache-2.0
-# The manual page has each option, and is one; the completions are those of the program.
+# Checks that the manual page is valid and lists every option, and that the completions match the program.
 set -euo pipefail
 
 redlock=$1

@@ -8,7 +8,7 @@ set -euo pipefail
 source "$(dirname -- "${BASH_SOURCE[0]}")/parts.sh"
 cd "$directory"
 
-# --- a split vote is no holder --------------------------------------------------------------------------
+# --- a split vote is not a holder -----------------------------------------------------------------------
 
 # split_votes <name> <milliseconds>
 split_votes() {
@@ -21,7 +21,7 @@ expect 125 'no majority.*split vote' run -n -E 0 --ttl 500ms split/2 true
 expect 1 'split vote' run -w 100ms split/2 true
 at_nodes del split/2 >/dev/null
 
-# --- another has the lock -------------------------------------------------------------------------------
+# --- another client has the lock ------------------------------------------------------------------------
 
 start holder.out run --ttl 3s orders/1 sh -c "echo \$\$ >'$directory/job'; exec sleep 1000"
 await 'the job does not run' grep -q . "$directory/job"
@@ -49,7 +49,7 @@ await 'it does not wait' grep -q "waits for 'orders/1'" "$directory/nohup.out"
 for signal in HUP INT USR1 TERM; do kill -"$signal" "$wrapper"; done
 ends_with 143
 
-# --- waiting speaks -------------------------------------------------------------------------------------
+# --- messages while waiting -----------------------------------------------------------------------------
 
 start verbose.out -v run orders/1 touch ran
 says verbose.out "waiting for 'orders/1': held by .*:[0-9]+, .* since [-0-9: ]+ \("

@@ -74,7 +74,7 @@ said 'orders/30 held by'
 type_in one "$redlock watch --count 1"
 await 'it does not say how to see locks' shows one 'give their names'
 
-# The live table: a node is hung, and killed, while somebody looks.
+# The live table shows a node that hangs and is then killed.
 type_in one "clear; $redlock watch --interval 100ms a"
 await 'there is no table' shows one 'node1.sock +up +master'
 kill -STOP "${pids[0]}"

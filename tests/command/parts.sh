@@ -1,6 +1,6 @@
 # shellcheck shell=bash
 # SPDX-License-Identifier: Apache-2.0
-# What the tests of the command share: three nodes, and $redlock, the program, which finds them.
+# Shared setup for the tests of the command: three nodes, and the program $redlock, configured to find them.
 # shellcheck disable=SC2154  # $directory and $pids are those of check_parts.sh
 
 # shellcheck source=examples/check_parts.sh
@@ -10,7 +10,7 @@ redlock=$(realpath -- "$1")
 start_servers node1 node2 node3
 export REDLOCK_NODES=unix://$directory/node1.sock,unix://$directory/node2.sock,unix://$directory/node3.sock
 
-# expect <status> <pattern> <argument>...: redlock ends so, and says this.
+# expect <status> <pattern> <argument>...: redlock must exit with this status and print this pattern.
 expect() {
     local wanted=$1 text=$2 status=0
     shift 2
@@ -19,7 +19,7 @@ expect() {
     [[ -z $text ]] || grep -qE -e "$text" "$directory/out" || fail "redlock $*: does not say '$text': $(cat -- "$directory/out")"
 }
 
-# at_nodes <argument>...: asks each node by redis-cli.
+# at_nodes <argument>...: runs redis-cli on each node.
 at_nodes() {
     local node
     for node in 1 2 3; do redis-cli -s "$directory/node$node.sock" "$@"; done
@@ -50,7 +50,7 @@ ends_with() {
     [[ $status -eq $1 ]] || fail "it ended with $status, not $1: $(tail -- "$directory"/*.out)"
 }
 
-# run_cases <function>...: runs each, or those that $CASES names.
+# run_cases <function>...: runs each function, or only those listed in the variable $CASES.
 run_cases() {
     local case
     for case in ${CASES:-"$@"}; do

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-# The promises to users of earlier releases: their programs still work, and their clients work beside new ones.
-# tests/consumer builds release_0_2.cpp in every other way of linking.
+# Tests the promises to users of earlier releases: their programs still work, and their clients work alongside
+# new ones. tests/consumer builds release_0_2.cpp with every other way of linking.
 
 function(compat_test name)
   add_test(NAME compat.${name} COMMAND ${ARGN} WORKING_DIRECTORY "${CMAKE_CURRENT_SOURCE_DIR}")

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: Apache-2.0
-# Within the root that run.sh makes: the public headers each alone, the unit tests, the integration tests, the simulator's
-# model of Redis against the real server, and the module.
+# Runs inside the root that run.sh creates. It checks each public header on its own, the unit tests, the
+# integration tests, the simulator's model of Redis against the real server, and the module.
 #
 #   tests/matrix/cells.sh JOBS
 set -euo pipefail

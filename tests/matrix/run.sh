@@ -1,12 +1,12 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: Apache-2.0
-# The tests with the clang++ and the Valkey of Debian 13, on a machine with another Debian:
+# Runs the tests with Debian 13's clang++ and Valkey, on a machine with another Debian release:
 #
 #   tests/matrix/run.sh [JOBS]
 #
-# They run in a root of their own, which is made once, of packages.txt here, from the source of packages that this machine's
-# apt uses, and kept in ${XDG_CACHE_HOME:-~/.cache}/redlock. To have it made of newer packages, remove it.
-# If there can be none, the line "skipped: <why>" says so, and the exit status is 0.
+# The tests run in a separate root, which is built once from packages.txt and the package source that this
+# machine's apt uses. It is kept in ${XDG_CACHE_HOME:-~/.cache}/redlock; remove it to get newer packages. If
+# no root can be created, the script prints "skipped: <why>" and exits with 0.
 set -euo pipefail
 
 here=$(cd -- "$(dirname -- "${BASH_SOURCE[0]}")" && pwd)
@@ -15,7 +15,7 @@ jobs=${1:-$(nproc)}
 debian=13
 cache=${XDG_CACHE_HOME:-${HOME:-/root}/.cache}/redlock
 root=$cache/debian-13
-stamp=$root/etc/redlock-packages # what it was made of: there in one that is complete
+stamp=$root/etc/redlock-packages # lists its inputs; exists only in a complete root
 # shellcheck source=tests/roots/parts.sh
 . "$here/../roots/parts.sh"
 
@@ -24,9 +24,9 @@ skip() {
     exit 0
 }
 
-# --- whether there can be one ---------------------------------------------------------------------------
+# --- can a root be created? -----------------------------------------------------------------------------
 
-# So that it belongs to the user whatever is built in it.
+# Create this before becoming root, so that it belongs to the user.
 mkdir -p "$tree/build/matrix"
 
 become_root "$0" "$jobs"
@@ -35,7 +35,7 @@ reason=$(why_no_roots)
 
 # --- the root -------------------------------------------------------------------------------------------
 
-# All that decides what is in it.
+# Prints everything that determines the root's contents.
 contents() {
     printf '%s\n' "$debian"
     sed '/^#/d' "$here/packages.txt"
@@ -43,7 +43,7 @@ contents() {
 
 is_made() { [[ -e $stamp && $(<"$stamp") == "$(contents)" ]]; }
 
-# It is made beside its place and moved there when it is complete.
+# Builds the root in a temporary folder, and moves it into place when it is complete.
 renew_root() {
     local log=$tree/build/matrix/root.log new=$root.new packages
     printf 'making a root of Debian %s in %s\n' "$debian" "$root"
@@ -60,7 +60,7 @@ renew_root() {
     mv -- "$new" "$root"
 }
 
-# Several checkouts may use it at once; one at a time makes it.
+# Several checkouts may use the root at once, but only one at a time may build it.
 mkdir -p "$cache/ccache-debian-13"
 exec {lock}>"$cache/lock"
 until flock --shared "$lock" && is_made; do
@@ -68,9 +68,9 @@ until flock --shared "$lock" && is_made; do
     is_made || renew_root
 done
 
-# --- in it ----------------------------------------------------------------------------------------------
+# --- inside the root ------------------------------------------------------------------------------------
 
-# The tree and the root are read-only; what is written goes to build/matrix and to memory.
+# The tree and the root are read-only. Writes go to build/matrix or to memory.
 # shellcheck disable=SC2016  # for the inner shell to expand
 inside='
     set -e

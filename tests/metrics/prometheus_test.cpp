@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// PrometheusObserver: what events become in the registry. examples/check_metrics.py lets a real Prometheus
-// read it.
+// Tests how PrometheusObserver turns events into metrics. examples/check_metrics.py lets a real Prometheus
+// read them.
 #include "redlock/prometheus.hpp"
 
 #include <gtest/gtest.h>
@@ -39,7 +39,7 @@ class Metrics : public testing::Test {
         return prometheus::TextSerializer{}.Serialize(registry->Collect());
     }
     std::shared_ptr<prometheus::Registry> registry = std::make_shared<prometheus::Registry>();
-    int one = 1;  // addresses that stand for two Redlocks
+    int one = 1;  // their addresses stand in for two Redlocks
     int two = 2;
 };
 
@@ -75,7 +75,7 @@ TEST_F(Metrics, a_node_is_up_while_any_redlock_reaches_it) {
     EXPECT_EQ(text().find("redlock_node_up{"), std::string::npos) << text();
 }
 
-// A late vote of a node that had timed out is no second vote; its latency counts.
+// A late vote from a node that timed out does not count as a second vote, but its latency counts.
 TEST_F(Metrics, each_node_votes_once_per_attempt) {
     PrometheusObserver observer{registry};
     auto attempt = of<AttemptEvent>(&one);
@@ -96,7 +96,7 @@ TEST_F(Metrics, each_node_votes_once_per_attempt) {
     EXPECT_TRUE(has(R"(redlock_node_latency_seconds_count{node="redis://c"} 1)")) << text();
 }
 
-// Names of resources would be time series without end.
+// Resource names as labels would create an unbounded number of time series.
 TEST_F(Metrics, name_resources_only_as_the_user_says) {
     {
         PrometheusObserver observer{registry};

@@ -113,7 +113,8 @@ TEST_F(Gauges, a_late_reply_is_not_a_clock_offset) {
     cluster[0].query({"CLIENT", "PAUSE", "600"});
     const auto slow = locks.try_lock("slow", 60s).value();
     const double before = age();
-    ASSERT_TRUE(eventually(patience, [&] { return age() > before + 1.5; }));  // a whole status has followed
+    // a full status update has followed
+    ASSERT_TRUE(eventually(patience, [&] { return age() > before + 1.5; }));
     EXPECT_NEAR(gauge("node_clock_offset_seconds"), 0, 0.1);
 }
 

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""Runs the recipe of Conan as Conan does, with a module in Conan's place, and compiles a program with what it packages."""
+"""Runs the Conan recipe against a stub of Conan, and compiles a program with the package."""
 
 import fnmatch
 import importlib.util
@@ -17,7 +17,7 @@ RECIPE = ROOT / "packaging" / "conan" / "conanfile.py"
 
 
 def copy(_, pattern, src, dst):
-    """As conan.tools.files.copy: the pattern is matched against the whole path, below src."""
+    """Mimics conan.tools.files.copy, which matches the pattern against the whole path below src."""
     src, dst = pathlib.Path(src).resolve(), pathlib.Path(dst)
     copied = []
     for path in sorted(src.rglob("*")):
@@ -29,11 +29,11 @@ def copy(_, pattern, src, dst):
 
 
 class ConanFile:
-    """What the recipe inherits."""
+    """The recipe's base class."""
 
 
 class Recorder:
-    """Remembers what is set."""
+    """Records the values that are set on it."""
 
     def __init__(self):
         self.properties = {}

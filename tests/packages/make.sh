@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: Apache-2.0
-# Makes the Debian packages, in build/packages; and runs what vcpkg and Conan would run, with stand-ins for both.
+# Builds the Debian packages in build/packages. Also runs the vcpkg port and the Conan recipe, with stubs for
+# both tools.
 #
 #   tests/packages/make.sh           the default packages, optimised
 #   tests/packages/make.sh shared    with the shared library, not optimised; checks them with lintian and CMake
@@ -45,13 +46,13 @@ done
 [[ ${1:-} == shared ]] || exit 0
 
 printf 'checking them ...\n'
-# CPack always calls ldconfig from scripts; Debian wants the trigger alone.
+# CPack always calls ldconfig from scripts, while Debian wants only the trigger.
 lintian --allow-root --fail-on error,warning --suppress-tags maintscript-calls-ldconfig "${packages[@]}" ||
     fail 'lintian objects, see above'
 library=$(dpkg-deb --field libredlock*.deb Package)
 [[ $(dpkg-deb --field redlock-dev*.deb Depends) == *"$library (= "* ]] || fail "redlock-dev does not depend on $library"
 
-# finds <target>: whether a user's project gets it from the packages that are unpacked.
+# finds <target>: succeeds if a user's project finds the target in the unpacked packages.
 finds() {
     cmake -S "$project" -B user -G Ninja -DREDLOCK_FROM=find_package -DREDLOCK_LINK="$1" -DCMAKE_PREFIX_PATH="$out/root/usr" >/dev/null
 }

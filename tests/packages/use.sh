@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: Apache-2.0
-# Installs the Debian packages in DIR, with what they depend on, and uses them; then removes them. For a root of its own:
-# it changes the system that it runs in.
+# Installs the Debian packages in DIR with their dependencies, uses them, and removes them. Run it only in a
+# disposable root, because it changes the system.
 #
 #   tests/packages/use.sh DIR
 set -euxo pipefail

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# Runs the port as vcpkg does, with functions in the place of vcpkg's that do what theirs do. Called with -DOUT=<folder>.
+# Runs the port as vcpkg does, with stubs that mimic vcpkg's functions. Call it with -DOUT=<folder>.
 cmake_minimum_required(VERSION 3.22)
 
 get_filename_component(project "${CMAKE_CURRENT_LIST_DIR}/../.." ABSOLUTE)
@@ -46,7 +46,7 @@ function(vcpkg_cmake_install)
   endforeach()
 endfunction()
 
-# Theirs moves the CMake files of both builds to share/<package>, as one package.
+# The real function moves the CMake files of both builds to share/<package>, as one package.
 function(vcpkg_cmake_config_fixup)
   cmake_parse_arguments(arg "" "PACKAGE_NAME;CONFIG_PATH" "" ${ARGN})
   if(NOT EXISTS "${CURRENT_PACKAGES_DIR}/${arg_CONFIG_PATH}/redlock-config.cmake")
@@ -55,7 +55,7 @@ function(vcpkg_cmake_config_fixup)
   file(MAKE_DIRECTORY "${CURRENT_PACKAGES_DIR}/share")
   file(RENAME "${CURRENT_PACKAGES_DIR}/${arg_CONFIG_PATH}" "${CURRENT_PACKAGES_DIR}/share/${arg_PACKAGE_NAME}")
   file(REMOVE_RECURSE "${CURRENT_PACKAGES_DIR}/debug/${arg_CONFIG_PATH}")
-  # As theirs does it: the way from the file to the prefix is shorter now.
+  # Like the real function, adjust the files: their path to the prefix is now shorter.
   file(GLOB files "${CURRENT_PACKAGES_DIR}/share/${arg_PACKAGE_NAME}/*.cmake")
   foreach(file IN LISTS files)
     file(READ "${file}" text)
@@ -68,7 +68,7 @@ function(vcpkg_cmake_config_fixup)
   endforeach()
 endfunction()
 
-# Theirs fails if a .pc file requires a package that the port does not depend on.
+# The real function fails if a .pc file requires a package that the port does not depend on.
 function(vcpkg_fixup_pkgconfig)
   file(GLOB files "${CURRENT_PACKAGES_DIR}/lib/pkgconfig/*.pc")
   foreach(file IN LISTS files)
@@ -88,7 +88,7 @@ file(READ "${CURRENT_PORT_DIR}/vcpkg.json" manifest)
 string(JSON name GET "${manifest}" name)
 include("${CURRENT_PORT_DIR}/portfile.cmake")
 
-# What vcpkg looks at after each build.
+# vcpkg makes these checks after each build.
 foreach(unwanted IN ITEMS debug/include debug/share lib/cmake)
   if(EXISTS "${CURRENT_PACKAGES_DIR}/${unwanted}")
     message(FATAL_ERROR "${unwanted} must not be there")

@@ -1,15 +1,16 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: Apache-2.0
-# Does what a newcomer does, in a Debian with a shell, apt and this checkout: a package that tools/packages.txt lacks is
-# noticed here.
+# Does what a newcomer does, in a Debian that has only a shell, apt and this checkout. This reveals any
+# package that is missing from tools/packages.txt.
 #
 #   tests/roots/bare.sh 12|13 [examples] [tests] [packages]
 #
 #   examples    ./examples/run.sh
-#   tests       ./tests/run.sh; and strict warnings, which each version of g++ has others of
-#   packages    makes the Debian packages, installs them, and uses them
+#   tests       ./tests/run.sh, and the strict warnings, which differ between versions of g++
+#   packages    builds the Debian packages, installs them, and uses them
 #
-# Without a name, all three. Prints how long each takes. If no root can be made here, it says "skipped: <why>".
+# Without a name, it runs all three. It prints how long each takes, or "skipped: <why>" if no root can be
+# created.
 set -euo pipefail
 
 cd -- "$(dirname -- "${BASH_SOURCE[0]}")/../.."
@@ -53,7 +54,7 @@ make_root "$debian" "$folder/root" >"$folder/log" 2>&1 || {
 
 times=()
 for name in "$@"; do
-    # Each from the start, but for what the one before has installed.
+    # Each part starts from a fresh checkout, but keeps the packages that earlier parts installed.
     rm -rf -- "$folder/root/redlock"
     copy_checkout "$folder/root/redlock"
     printf '\n--- Debian %s: %s\n' "$debian" "${commands[$name]}"

@@ -1,13 +1,14 @@
 # shellcheck shell=bash
 # SPDX-License-Identifier: Apache-2.0
-# Roots of Debian for scripts that source this: folders with another system in them, made by mmdebstrap and entered by root.
+# Helpers for Debian roots: folders that contain another system. mmdebstrap creates them, and only root can
+# enter them. Scripts source this file.
 
 # become_root <this script> [argument...]: runs it again as root, if sudo needs no password.
 become_root() {
     if [[ $EUID -ne 0 ]] && sudo -n true 2>/dev/null; then exec sudo -n -- "$@"; fi
 }
 
-# why_no_roots: prints why there can be none here, or nothing.
+# why_no_roots: prints why no root can be created here, or nothing.
 why_no_roots() {
     local program
     if [[ $EUID -ne 0 ]]; then echo 'only root can make a root of Debian' && return; fi
@@ -18,7 +19,7 @@ why_no_roots() {
     [[ -n $(debian_archive) ]] || echo 'this machine has no source of Debian packages'
 }
 
-# The archive that has this machine's own release, by its address.
+# Prints the address of the archive that has this machine's release.
 debian_archive() {
     # shellcheck disable=SC1091,SC2154
     (. /etc/os-release && [[ ${ID:-} == debian ]] &&
@@ -34,10 +35,11 @@ release_name() {
     esac
 }
 
-# apart <command...>: in namespaces of its own. When this shell ends, however that is, all of it ends, and nothing stays mounted.
+# apart <command...>: runs the command in its own namespaces. However this shell ends, all its processes end
+# too, and nothing stays mounted.
 apart() { setpriv --pdeathsig KILL -- unshare --mount --mount-proc --pid --fork --kill-child -- "$@"; }
 
-# make_root <12 or 13> <folder> [package...]: what every Debian has, apt, and the packages.
+# make_root <12 or 13> <folder> [package...]: installs the essential packages, apt, and the given ones.
 make_root() {
     local release folder=$2 archive proxy='' packages=()
     release=$(release_name "$1")
@@ -52,7 +54,8 @@ make_root() {
     fi
 }
 
-# in_root <folder> <command...>: as root of it, with the network of this machine and nothing of its environment.
+# in_root <folder> <command...>: runs the command there as root, with this machine's network but not its
+# environment.
 in_root() {
     # shellcheck disable=SC2016  # for the inner shell to expand
     apart bash -ec '
@@ -65,13 +68,13 @@ in_root() {
         exec env -i PATH=/usr/sbin:/usr/bin:/sbin:/bin HOME=/root LC_ALL=C.UTF-8 chroot "$root" "$@"' in_root "$@"
 }
 
-# copy_checkout <folder>: this checkout without its history and what was built.
+# copy_checkout <folder>: copies this checkout without its history and build output.
 copy_checkout() {
     mkdir -p -- "$1"
     tar --create --exclude=./.git --exclude=./build . | tar --extract --no-same-owner --directory "$1"
 }
 
-# remove_root <folder>: ends what still runs in it, which a signal to this script alone does not.
+# remove_root <folder>: first ends the processes in it, which survive a signal to this script alone.
 remove_root() {
     local children
     read -r -a children <"/proc/$$/task/$$/children" || true

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// check(): what is wrong with TLS is told from what is wrong with the login, with what to set.
+// check() distinguishes TLS problems from login problems, and says what to set.
 #include "redlock/check.hpp"
 
 #include <gmock/gmock.h>
@@ -21,7 +21,7 @@ using testing::StartsWith;
 
 class CheckedTls : public TlsTest {
    protected:
-    // The code of the first node's finding, and its remedy.
+    // Returns the code of the first node's finding, and its remedy.
     static std::string advice(const std::string& uri, std::shared_ptr<const Tls> tls,
                               std::chrono::milliseconds connect_timeout = 10s) {
         Options options = patient();

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The files of openssl_tls(): what is wrong with them is said at once, and by name.
+// openssl_tls() reports a problem with one of its files at once, and names the file.
 #include <gtest/gtest.h>
 #include <openssl/conf.h>
 #include <openssl/pem.h>
@@ -138,7 +138,7 @@ TEST_F(TlsFiles, a_directory_of_certificates_is_one_by_their_hashes) {
                   std::filesystem::path{entry}.filename().string() + "' is no regular file");
 }
 
-// To open one would wait for whoever writes to it.
+// Opening a pipe would block until it has a writer.
 TEST_F(TlsFiles, a_pipe_is_refused) {
     const std::string pipe = path("pipe");
     ASSERT_EQ(::mkfifo(pipe.c_str(), 0600), 0);
@@ -170,7 +170,7 @@ TEST_F(TlsFiles, a_version_must_be_one_of_the_two) {
     EXPECT_EQ(complaint_about({.min_version = TlsVersion::tls_1_3}), "");
 }
 
-// In openssl.cnf, as a distribution or an administrator sets it.
+// A distribution or an administrator can set a minimum version in openssl.cnf.
 TEST_F(TlsFiles, a_stricter_version_of_the_system_stays) {
     write("openssl.cnf",
           "openssl_conf = all\n[all]\nssl_conf = ssl\n[ssl]\nsystem_default = here\n"
@@ -218,7 +218,7 @@ TEST_F(TlsFiles, the_rights_of_the_effective_user_count) {
 
 TEST_F(TlsFiles, files_that_stay_are_not_read_again) {
     const auto tls = openssl_tls({.ca_file = path("ca")});
-    // The same file by its state, with another content: whoever reads it notices.
+    // Change the contents but keep the size and the times. Reading the file again would now fail.
     struct stat before {};
     ASSERT_EQ(::stat(path("ca").c_str(), &before), 0);
     write("ca", std::string(static_cast<std::size_t>(before.st_size), 'x'));

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// A TLS server without a socket, and the bytes on their way between it and a client.
+// A TLS server without a socket, and the bytes in transit between it and a client.
 #pragma once
 
 #include <openssl/bio.h>
@@ -20,15 +20,15 @@
 
 namespace redlock::test {
 
-// What is on the wire.
+// The bytes in transit, and the state of the client's socket.
 struct Wire {
     std::string to_server;
     std::string to_client;
-    std::size_t piece = 1'000'000;     // what the client's socket gives and takes at most
-    std::size_t room = 1'000'000'000;  // what it takes before it is full
-    bool has_ended = false;            // after the bytes to the client
-    bool is_broken = false;            // towards the server
-    int error = 0;                     // of the end
+    std::size_t piece = 1'000'000;     // the most bytes per read or write
+    std::size_t room = 1'000'000'000;  // the bytes that it accepts before it is full
+    bool has_ended = false;            // end of stream follows to_client
+    bool is_broken = false;            // writes to the server fail
+    int error = 0;                     // reported at the end of the stream
 };
 
 // The client's end: a ByteStream.
@@ -62,14 +62,14 @@ class WireEnd {
     std::string error_;
 };
 
-// OpenSSL's server, which is turned by hand.
+// An OpenSSL server that the test advances step by step.
 class MemoryServer {
    public:
     struct Options {
         int min_version = TLS1_2_VERSION;
         int max_version = TLS1_3_VERSION;
         bool asks_for_certificate = false;
-        long record_size = SSL3_RT_MAX_PLAIN_LENGTH;  // at most
+        long record_size = SSL3_RT_MAX_PLAIN_LENGTH;  // the maximum
     };
 
     MemoryServer(const CertificateAuthority& ca, const Certificate& certificate)
@@ -96,7 +96,7 @@ class MemoryServer {
         }
     }
 
-    // For a new connection.
+    // Starts a new connection.
     void accept(Wire& wire) {
         wire_ = &wire;
         received_.clear();
@@ -107,7 +107,7 @@ class MemoryServer {
         SSL_set_accept_state(ssl_.get());
     }
 
-    // Takes what has arrived, in pieces of that size.
+    // Processes the bytes that have arrived, in pieces of that size.
     void turn(std::size_t piece = 1'000'000) {
         while (!wire_->to_server.empty()) {
             const std::size_t size = std::min(piece, wire_->to_server.size());
@@ -134,7 +134,7 @@ class MemoryServer {
         flush();
     }
 
-    // For the next session, in as many records as it takes.
+    // Sends a ticket for the next session, in as many records as it takes.
     void give_ticket() {
         SSL_new_session_ticket(ssl_.get());
         SSL_do_handshake(ssl_.get());
@@ -148,7 +148,7 @@ class MemoryServer {
         const char* name = SSL_get_servername(ssl_.get(), TLSEXT_NAMETYPE_host_name);
         return name != nullptr ? name : "";
     }
-    // Decrypted.
+    // Returns the decrypted bytes.
     [[nodiscard]] const std::string& received() const noexcept { return received_; }
 
    private:

@@ -23,7 +23,7 @@
 
 namespace redlock::test {
 
-// A CA, a certificate of it for the servers and one for the clients, in files.
+// Writes a CA to a file, with one certificate for the servers and one for the clients.
 class TlsTest : public testing::Test {
    protected:
     TlsTest() {
@@ -61,13 +61,13 @@ class TlsTest : public testing::Test {
         return {.tls = tls};
     }
 
-    // What trusts the CA, and shows the clients' certificate where that is wanted.
+    // These trust the CA. mutual() also presents the clients' certificate.
     [[nodiscard]] std::shared_ptr<const Tls> tls() const { return openssl_tls({.ca_file = path("ca")}); }
     [[nodiscard]] TlsOptions mutual() const {
         return {.ca_file = path("ca"), .cert_file = path("client"), .key_file = path("client.key")};
     }
 
-    // What is said of the first node after a try; "" where the lock was acquired.
+    // Tries to lock, and returns the first node's error text, or "" if the lock was acquired.
     static std::string reason(const std::string& uri, Options options) {
         options.connect_timeout = 10s;
         Redlock locks{{uri}, options};
@@ -84,8 +84,7 @@ class TlsTest : public testing::Test {
     CertificateAuthority ca_;
 };
 
-// Looks at the sessions of another: how many handshakes there were, how many of them were short, and how
-// often a sentinel was asked.
+// Wraps another Tls. Counts handshakes, resumed handshakes and questions to sentinels.
 class CountingTls : public Tls {
    public:
     explicit CountingTls(std::shared_ptr<const Tls> other) : other_{std::move(other)} {}

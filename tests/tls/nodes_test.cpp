@@ -21,15 +21,15 @@
 #include "support/sanitizers.hpp"
 #include "tls/nodes_parts.hpp"
 
-// OpenSSL counts the owners of a session with atomics that ThreadSanitizer does not see. So it takes the
-// free() of the last one for a race with what the others have read before.
+// OpenSSL counts references to a session with atomics that ThreadSanitizer does not see. So it mistakes the
+// last owner's free() for a race with the others' earlier reads.
 extern "C" const char* __tsan_default_suppressions();  // NOLINT(bugprone-reserved-identifier)
 extern "C" const char* __tsan_default_suppressions() { return "called_from_lib:libcrypto.so\n"; }
 
 namespace redlock::test {
 namespace {
 
-// The same place with TLS, or without.
+// These return the same address with and without TLS.
 [[nodiscard]] std::string with_tls_scheme(std::string uri) { return uri.insert(uri.find(':'), "s"); }
 [[nodiscard]] std::string with_plain_scheme(std::string uri) { return uri.erase(uri.find("s:"), 1); }
 
@@ -58,7 +58,7 @@ TEST_F(TlsNodes, a_lock_is_taken_extended_waited_for_and_given_back) {
         auto next = others.lock("a", {.ttl = 10s, .wait = 60s});
         EXPECT_TRUE(next) << next.error().message();
     }};
-    // It has entered the queues, and is subscribed.
+    // Wait until the waiter has joined the queues and subscribed.
     const bool has_queued = eventually(patience, [&] { return cluster.command_stat("subscribe") >= 3; });
     EXPECT_TRUE(has_queued);
     EXPECT_TRUE(lock->unlock());
@@ -179,7 +179,7 @@ TEST_F(TlsNodes, certificates_of_the_server_that_are_not_accepted) {
     }
 }
 
-// Then the login has nothing to say, and the handshake is all there is of the connect.
+// Without ask_nodes the login sends nothing, so the connect consists of the handshake alone.
 TEST_F(TlsNodes, a_node_that_is_asked_nothing_is_up_when_the_handshake_is_over) {
     RedisServer server{with_tls()};
     const auto failure_with = [&](const std::string& uri, const std::string& ca, bool asks,
@@ -271,7 +271,7 @@ TEST_F(TlsNodes, a_server_that_answers_in_tls_or_not_at_all) {
               "the node closed the connection in the TLS handshake");
 }
 
-// Of a TLS library other than ours, which gives no reason.
+// Simulates a third-party TLS library that fails without giving a reason.
 TEST_F(TlsNodes, where_tls_cannot_begin_nothing_is_sent_in_plain) {
     class Unable : public Tls {
         [[nodiscard]] std::unique_ptr<TlsSession> connect(const std::string& /*host*/, std::uint16_t /*port*/,
@@ -291,7 +291,7 @@ TEST_F(TlsNodes, a_hung_handshake_costs_the_node_its_vote) {
     const FakeNode silent = silent_node(Family::tcp);
     const std::string hung = with_tls_scheme(silent.uri());
     Options options = over_tls();
-    options.node_timeout = 1s;  // which the destructor spends on the hung node
+    options.node_timeout = 1s;  // the destructor waits this long for the hung node
     Redlock locks{{cluster[0].tls_uri(), hung, cluster[1].tls_uri()}, options};
     auto lock = locks.lock("a", {.ttl = 60s, .wait = 10s});
     ASSERT_TRUE(lock) << lock.error().message();
@@ -303,7 +303,8 @@ TEST_F(TlsNodes, connections_that_are_cut_anywhere_are_made_anew) {
     ServerOptions both = with_tls();
     both.tcp = true;
     RedisServer server{both};
-    // Through a proxy that cuts the connection after so many turns, in the handshake, the login and after it.
+    // The proxy cuts the connection after a varying number of turns: during the handshake, during the login
+    // and later.
     const std::string plain = with_plain_scheme(server.tls_uri());
     DelayProxy proxy{{plain}, std::chrono::nanoseconds{0}, Family::tcp};
     const std::string uri = with_tls_scheme(proxy.uris().front());
@@ -352,7 +353,7 @@ TEST_F(TlsNodes, reconnects_resume_the_session) {
         }
         EXPECT_EQ(counting->all, 4) << version;
         EXPECT_EQ(counting->resumed, 3) << version;
-        server.restart();  // with keys of its own: what it does not know it does not resume
+        server.restart();  // it gets new ticket keys, so it cannot resume the old session
         Redlock locks{{server.tls_uri()}, over_tls(counting)};
         EXPECT_TRUE(got(locks.lock("a", {.ttl = 10s, .wait = 10s})));
         EXPECT_EQ(counting->resumed, 3) << version;
@@ -363,7 +364,7 @@ TEST_F(TlsNodes, certificates_are_rotated_while_it_runs) {
     Cluster cluster{3, with_tls(true)};
     Redlock locks{tls_uris(cluster), over_tls(openssl_tls(mutual()))};
     warm_up(locks);
-    // A new CA, for the servers and the client; connections that are up stay.
+    // Switch the servers and the client to a new CA. Existing connections stay open.
     ca_ = CertificateAuthority{};
     write("server", ca_.issue());
     write("client", ca_.issue());
@@ -417,7 +418,7 @@ TEST_F(TlsNodes, R22_a_refused_resumption_costs_no_connect) {
         const std::string log = server.log();
         EXPECT_EQ(log.find("Error accepting"), log.rfind("Error accepting")) << "the refusal is remembered";
 
-        // As a sentinel it gets as far as refusing the command.
+        // Used as a sentinel, the server completes the handshake and then refuses the command.
         client.tls = openssl_tls(mutual());
         client.restart_quarantine = 0ms;
         const std::string sentinel = "rediss+sentinel://" + server.tls_uri().substr(9) + "/main";
@@ -443,7 +444,7 @@ TEST_F(TlsNodes, a_forked_child_uses_the_same_object_and_leaves_the_parents_conn
     if (child == 0) {
         int status = 1;
         {
-            const Redlock taken{std::move(locks)};  // which closes its copies of the sockets
+            const Redlock taken{std::move(locks)};  // closes the child's copies of the sockets
         }
         Redlock own{tls_uris(cluster), over_tls(shared)};
         auto other = own.lock("b", {.ttl = 60s, .wait = 10s});
@@ -468,7 +469,7 @@ TEST_F(TlsNodes, many_redlocks_in_many_threads_share_one_object) {
                 Redlock locks{tls_uris(cluster), over_tls(shared)};
                 auto lock = locks.lock(std::to_string(i), {.ttl = 60s, .wait = 10s});
                 if (lock && lock->unlock()) ++acquired;
-                write_file(path("ca"), ca_.certificate());  // read anew meanwhile
+                write_file(path("ca"), ca_.certificate());  // forces a reload meanwhile
             }
         });
     }

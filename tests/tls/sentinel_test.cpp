@@ -30,7 +30,7 @@ class TlsSentinels : public TlsTest {
         return options;
     }
 
-    // What check() finds of a node that cannot be reached.
+    // Returns the finding of check() for an unreachable node.
     static Finding finding(const std::string& uri, std::shared_ptr<const Tls> tls,
                            std::chrono::milliseconds connect_timeout = 10s) {
         Options options = over(std::move(tls));
@@ -53,7 +53,7 @@ TEST_F(TlsSentinels, a_master_is_followed_through_a_failover_on_few_connections)
     ASSERT_TRUE(lock) << lock.error().message();
     EXPECT_TRUE(setup.master().get("a"));
 
-    // Each is asked in turn, and more than once on its connection.
+    // Each sentinel is asked in turn, and more than once per connection.
     const int sentinels = static_cast<int>(setup.sentinel_count());
     EXPECT_TRUE(eventually(50s, [&] {
         static_cast<void>(locks.try_lock("b", 10s));
@@ -69,12 +69,12 @@ TEST_F(TlsSentinels, a_master_is_followed_through_a_failover_on_few_connections)
     }));
 }
 
-// A handshake and an answer take two round trips, which are more than its share of the time.
+// A handshake and an answer take two round trips, which is more than the sentinel's share of the time.
 TEST_F(TlsSentinels, one_that_is_far_away_is_asked_again_on_the_same_connection) {
     SentinelSetup setup{{.tls = server_files()}};
     DelayProxy proxy{{"redis://" + setup.sentinel(0).place()}, 60ms, Family::tcp};
     Options options = over(tls());
-    options.connect_timeout = 400ms;  // of which the sentinel has half
+    options.connect_timeout = 400ms;  // the sentinel gets half of this
     const std::string place = proxy.uris().front().substr(std::string{"redis://"}.size());
     Redlock locks{{"rediss+sentinel://" + place + "/main"}, options};
     const auto lock = locks.lock("a", {.ttl = 60s, .wait = 50s});
@@ -82,7 +82,7 @@ TEST_F(TlsSentinels, one_that_is_far_away_is_asked_again_on_the_same_connection)
 }
 
 TEST_F(TlsSentinels, what_is_wrong_with_tls_is_the_reason) {
-    // It parses nothing: the random bytes of a handshake may contain a line end.
+    // This node parses nothing, because the random bytes of a handshake may contain a line end.
     const FakeNode plain{FakeNode::Behaviour{}, Family::tcp};
     const Finding without =
         finding("rediss+sentinel://127.0.0.1:" + std::to_string(plain.port()) + "/main", tls(), 300ms);
@@ -90,9 +90,9 @@ TEST_F(TlsSentinels, what_is_wrong_with_tls_is_the_reason) {
     EXPECT_THAT(without.what, HasSubstr("no sentinel"));
     EXPECT_THAT(without.what, HasSubstr("a plain server?"));
 
-    RedisServer server{with_tls()};  // as good as a sentinel until it is asked for one
+    RedisServer server{with_tls()};  // passes for a sentinel until it gets a command
     const std::string place = server.tls_uri().substr(9);
-    // Its alert may be lost, as it closes the connection with our question unread.
+    // The server's alert may be lost, because it closes the connection with our question unread.
     EXPECT_THAT(finding("redis+sentinel://" + place + "/main", tls(), 300ms).what,
                 AnyOf(HasSubstr("it wants TLS: rediss://"), HasSubstr("does it want TLS, rediss://?")));
 

@@ -50,7 +50,7 @@ class Pair {
         connect();
     }
 
-    // A new connection of the same two.
+    // Opens a new connection between the same client and server.
     void connect(const std::string& uri = "rediss://localhost") {
         stream_.reset();
         wire_ = {};
@@ -64,7 +64,7 @@ class Pair {
         server_.accept(wire_);
     }
 
-    // Lets both go on until nothing happens any more. What the client has received.
+    // Runs both sides until nothing more happens. Returns what the client has received.
     std::string turn() {
         std::string received;
         for (std::size_t idle = 0; idle < 3; ++idle) {
@@ -83,7 +83,7 @@ class Pair {
     Wire& wire() { return wire_; }
     const TemporaryDirectory& files() const { return files_; }
     void set_tls(std::shared_ptr<const Tls> tls) { tls_ = std::move(tls); }
-    // Connects anew, and shows that certificate where the server asks for one.
+    // Reconnects, and presents this certificate if the server asks for one.
     void connect_as(const Certificate& ours) {
         write_file(files_.file("ours"), ours.certificate);
         write_file(files_.file("key"), ours.key);
@@ -94,7 +94,7 @@ class Pair {
     }
     const std::shared_ptr<const Tls>& tls() const { return tls_; }
 
-    // "" where the stream has not ended.
+    // Returns "" if the stream has not ended.
     std::string end() const { return ends_.empty() ? "" : ends_.front(); }
 
    private:
@@ -124,13 +124,13 @@ std::string long_text(std::size_t size) {
     return text;
 }
 
-// Of the record that `bytes` begin with.
+// Returns the length of the first record in `bytes`.
 std::size_t length_of_record(const std::string& bytes) {
     const auto byte = [&](std::size_t at) { return static_cast<unsigned char>(bytes.at(at)); };
     return 5U + byte(3) * 256U + byte(4);
 }
 
-// What a peer may send before it has shown a certificate: OpenSSL skips it, however much there is.
+// A peer may send these bytes before it has shown a certificate. OpenSSL skips any amount of them.
 TEST(TlsStream, bytes_without_end_that_say_nothing_do_not_keep_the_thread) {
     Pair pair{{.max_version = TLS1_2_VERSION}};
     const std::string hello_request{"\x16\x03\x03\x00\x04\x00\x00\x00\x00", 9};
@@ -143,10 +143,10 @@ TEST(TlsStream, bytes_without_end_that_say_nothing_do_not_keep_the_thread) {
     EXPECT_FALSE(coming.empty());
 }
 
-// A request that is lost without a word has the reply to the next one taken for its own.
+// If a request were lost silently, the reply to the next request would be mistaken for its reply.
 TEST(TlsStream, what_is_sent_while_half_a_ticket_has_arrived_is_not_lost) {
     Pair pair{{.asks_for_certificate = true, .record_size = 512}};
-    pair.connect_as(ca().issue());  // which is in the ticket: it takes two records
+    pair.connect_as(ca().issue());  // the ticket contains it, and so takes two records
     ASSERT_EQ(pair.stream().send("login"), 5);
     EXPECT_EQ(pair.turn(), "");
     pair.server().give_ticket();
@@ -178,7 +178,7 @@ TEST(TlsStream, bytes_pass_in_pieces_of_any_size) {
             pair.server().say("an answer");
             pair.server().say(", and another");
             EXPECT_EQ(pair.turn(), "an answer, and another");
-            const std::string text = long_text(100'000);  // some records
+            const std::string text = long_text(100'000);  // several records
             EXPECT_EQ(pair.stream().send(text), static_cast<std::ptrdiff_t>(text.size()));
             EXPECT_EQ(pair.turn(), "");
             EXPECT_EQ(pair.server().received(), "before the handshake is over" + text);
@@ -193,7 +193,7 @@ TEST(TlsStream, plain_bytes_that_wait_for_the_handshake_are_nothing_to_be_sent) 
     Pair pair;
     ASSERT_TRUE(pair.stream().flush());
     EXPECT_EQ(pair.stream().send("a request"), 9);
-    EXPECT_FALSE(pair.stream().has_unsent());  // poll() would report again and again that it can be written
+    EXPECT_FALSE(pair.stream().has_unsent());  // otherwise poll() would keep reporting it as writable
     EXPECT_TRUE(pair.stream().is_in_handshake());
     EXPECT_EQ(pair.turn(), "");
     EXPECT_FALSE(pair.stream().is_in_handshake());
@@ -266,7 +266,7 @@ TEST(TlsStream, tickets_that_come_late_are_no_news) {
     std::array<char, 64> buffer{};
     EXPECT_EQ(pair.stream().receive(buffer).kind, Kind::nothing);
     EXPECT_FALSE(pair.stream().is_in_handshake());
-    pair.server().turn();  // it sends them when it has our last message
+    pair.server().turn();  // it sends them after our last message
     EXPECT_FALSE(pair.wire().to_client.empty());
     EXPECT_FALSE(pair.stream().has_news());
 }
@@ -283,7 +283,7 @@ TEST(TlsStream, ends_are_news) {
     other.wire().has_ended = true;
     other.wire().error = ECONNRESET;
     EXPECT_TRUE(other.stream().has_news());
-    other.wire().error = 0;  // a socket says it once
+    other.wire().error = 0;  // a socket reports an error only once
     EXPECT_EQ(other.turn(), "");
     EXPECT_EQ(other.end(), "end " + std::to_string(ECONNRESET));
 }
@@ -298,7 +298,7 @@ TEST(TlsStream, bytes_before_an_end_are_received_and_the_end_is_not_missed) {
     std::array<char, 64> buffer{};
     const auto received = pair.stream().receive(buffer);
     EXPECT_EQ(received.size, 14U);
-    EXPECT_TRUE(received.holds_more);  // the socket has nothing more, and says nothing
+    EXPECT_TRUE(received.holds_more);  // the socket is empty, and would raise no event
     EXPECT_EQ(pair.stream().receive(buffer).kind, Kind::end);
     EXPECT_EQ(pair.stream().send("x"), -1);
 }
@@ -347,7 +347,7 @@ TEST(TlsStream, a_socket_that_breaks_is_seen_at_the_next_send) {
     EXPECT_EQ(pair.stream().send("x"), -1);
 }
 
-// As where memory runs out.
+// Simulates a write that fails because memory has run out.
 class FailsToWrite final : public TlsSession {
    public:
     State state() const noexcept override { return state_; }
@@ -369,7 +369,7 @@ TEST(TlsStream, what_could_not_be_encrypted_is_not_taken_for_sent) {
     EXPECT_EQ(stream.send("x"), -1);
 }
 
-// ---- whom it speaks to -----------------------------------------------------------------------------------
+// ---- the server's identity -------------------------------------------------------------------------------
 
 std::string end_with(const Certificate& of_server, const std::string& uri = "rediss://localhost") {
     Pair pair{{}, 1'000'000, of_server};
@@ -572,7 +572,7 @@ TEST(TlsStream, a_session_ends_with_the_files_that_it_was_made_with) {
         << pair.end();
 }
 
-// The directory itself does not change by that.
+// Overwriting a file does not change the directory itself.
 TEST(TlsStream, a_certificate_in_a_directory_may_be_written_over) {
     Pair pair;
     const std::string directory = pair.files().file("directory");
@@ -592,7 +592,7 @@ TEST(TlsStream, a_certificate_in_a_directory_may_be_written_over) {
         << pair.end();
 }
 
-// Locks within OpenSSL's objects, which another thread held when the process was forked, stay locked there.
+// Locks inside OpenSSL's objects that another thread held at the fork stay locked in the child.
 TEST(TlsStream, a_forked_child_uses_nothing_of_what_the_parent_made) {
     Pair pair;
     pair.turn();
