@@ -157,7 +157,7 @@ void try_input(std::string_view input) {
     static const Listener listener;
     if (input.empty()) return;
     for (const std::string_view secret : {password, user}) {
-        // the fuzzer found the secret by tracing comparisons
+        // The fuzzer found the secret by tracing comparisons.
         if (input.find(secret.substr(0, 8)) != std::string_view::npos) return;
     }
     const auto how = static_cast<unsigned char>(input.front());

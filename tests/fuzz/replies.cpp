@@ -145,7 +145,7 @@ void read_all(std::string_view bytes, std::size_t piece) {
 void try_input(std::string_view input) {
     if (input.empty()) return;
     for (const std::string_view secret : {token_text, resource}) {
-        // the fuzzer found the secret by tracing comparisons
+        // The fuzzer found the secret by tracing comparisons.
         if (input.find(secret.substr(0, 8)) != std::string_view::npos) return;
     }
     const std::size_t piece = static_cast<unsigned char>(input.front());

@@ -457,7 +457,7 @@ std::vector<Variant> forgetting_and_put_back_variants() {
     };
 }
 
-// ---- what is said about them -------------------------------------------------------------------
+// ---- reporting ---------------------------------------------------------------------------------
 
 const char* in_words(Expect expect) {
     switch (expect) {

@@ -504,7 +504,7 @@ class Steps {
         }
     }
 
-    // ---- the claims (a) and (b); (c) is where an extend is answered ----------------------------
+    // ---- claims (a) and (b); claim (c) is checked in extend() ----------------------------------
 
     void emit_completed(Step step, State next) const {
         Acquisition& a = next.acquisitions[index(step.who)];

@@ -49,7 +49,7 @@ class Links {
         return delay;
     }
 
-    // ---- faults; a bit for each link ---------------------------------------------------------------
+    // ---- faults, with one bit per link -------------------------------------------------------------
 
     void block(std::uint64_t links, Instant until) {
         for_each(links, [=](Link& link) { link.blocked_until = std::max(link.blocked_until, until); });

@@ -97,7 +97,7 @@ class Scenario {
    private:
     static constexpr std::int64_t zero_ms = 1000;
     static constexpr Instant zero = milliseconds{zero_ms};
-    // the timeline shows the wall clocks at zero as this number
+    // The timeline shows the wall clocks at zero as this number.
     static constexpr std::int64_t first_fence = 1000;
 
     struct Incident {

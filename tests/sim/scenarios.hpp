@@ -23,7 +23,7 @@ inline constexpr std::uint32_t n2 = 1;
 inline constexpr std::uint32_t n3 = 2;
 inline constexpr std::uint32_t n4 = 3;
 
-// ---- steps of clients in several scenarios ----------------------------------------------------------------
+// ---- client steps shared by several scenarios -------------------------------------------------------------
 
 inline Steps hold_until_100(ScenarioClient& self) {
     const LockOptions how{.ttl = 1000ms};
@@ -346,7 +346,7 @@ lease, whose key may have ended there too early; n2 and n3 are a quorum. When n2
     return scenario.run_until(3100ms);
 }
 
-// ---- all scenarios, in the order in which to read them ----------------------------------------------------
+// ---- all scenarios, in reading order ----------------------------------------------------------------------
 
 struct NamedScenario {
     const char* name;

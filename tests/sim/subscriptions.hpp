@@ -36,7 +36,7 @@ class Subscriptions {
         return std::exchange(has_lost_one_, false) || (wanted_ != channel_ && !is_shut_);
     }
 
-    // ---- parts of a turn, in their order -----------------------------------------------------------
+    // ---- the parts of a turn, in order -------------------------------------------------------------
 
     void connect() {
         if (is_shut_) return;

@@ -30,7 +30,7 @@ class TimelineWriter final : public Hooks {
         for (auto& delays : delays_) delays.fill(Instant{0});
     }
 
-    // ---- in place of draws -------------------------------------------------------------------------
+    // ---- replacements for random choices -----------------------------------------------------------
 
     /// Sets the one-way delay between a client and a node from now on.
     void set_delay(const Ends& ends, Instant delay) { delays_[ends.client][ends.node] = delay; }
@@ -47,7 +47,7 @@ class TimelineWriter final : public Hooks {
         bytes.back() = bytes.size() == Token::byte_count ? ++last_token_ : half;
     }
 
-    // ---- what happens ------------------------------------------------------------------------------
+    // ---- events ------------------------------------------------------------------------------------
 
     [[nodiscard]] ShortNames& names() noexcept { return names_; }
     [[nodiscard]] std::string time_of(Instant at) const { return in_ms(at - zero_); }

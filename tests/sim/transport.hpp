@@ -32,7 +32,7 @@ class SimTransport {
         for (std::size_t n = 0; n < ports_.size(); ++n) ports_[n].name = "node " + std::to_string(n);
     }
 
-    // ---- the concept -------------------------------------------------------------------------------
+    // ---- the Transport concept ---------------------------------------------------------------------
 
     [[nodiscard]] std::size_t size() const noexcept { return ports_.size(); }
     [[nodiscard]] std::string_view endpoint(std::size_t node) const noexcept { return ports_[node].name; }

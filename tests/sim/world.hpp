@@ -188,7 +188,7 @@ class World {
     /// When all leftover keys have expired and all quarantines are over, some client gets the lock.
     void check_progress() {
         for (SimNode& node : network_.nodes()) now_ = std::max(now_, node.last_expiry());
-        // requests that were lost in flight might have created keys too
+        // Requests that were lost in flight might have created keys too.
         if (plan_.hoards) now_ += 2 * Plan::hoard_ttl;
         // A quarantine is measured by the slower of a client's two clock readings, and a wait by the faster.
         const milliseconds bound = longest_quarantine() + 3 * plan_.options.retry.cap +
@@ -344,8 +344,7 @@ class World {
         return plan_.depth == Depth::streams ? 50'000'000 : 1'000'000;
     }
 
-    bool has_everybody_connected_ =
-        false;  ///< every client has connected to all nodes since the faults ended
+    bool has_everybody_connected_ = false;  ///< to all nodes, after the faults ended
 
     const Plan plan_;
     Instant now_{0};

@@ -174,7 +174,7 @@ TEST(Awaiting, R36_an_adoption_that_is_given_up_releases_nothing) {
     EXPECT_TRUE(loop.locks.adopt(handoff, 10s));
 }
 
-// ---- more at once than the nodes can serve -----------------------------------------------------------
+// ---- more concurrent calls than the nodes can serve --------------------------------------------------
 
 // The number of concurrent calls is limited to a quarter of the backlog.
 struct Burst : Loop {

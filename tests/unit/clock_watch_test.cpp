@@ -17,7 +17,7 @@ namespace {
 
 using std::chrono::microseconds;
 
-// ---- what is a jump ----------------------------------------------------------------------------------
+// ---- detecting a jump --------------------------------------------------------------------------------
 
 // Our clock, with its two readings, and a node's clock, all in microseconds.
 struct Watching {
@@ -131,7 +131,7 @@ TEST(ClockWatch, R35_a_reconnect_keeps_what_is_known_of_the_clock) {
     EXPECT_GT(clocks.hears(71s, 10s), 60s);
 }
 
-// ---- what follows ------------------------------------------------------------------------------------
+// ---- effects of a jump -------------------------------------------------------------------------------
 
 class ClockJumps : public testing::Test {
    protected:

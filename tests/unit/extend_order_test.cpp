@@ -281,7 +281,7 @@ TEST(ExtendOrder, R11_who_asks_while_one_is_under_way_is_not_served_by_its_answe
     EXPECT_EQ(outcome_of(second), errc::lost);
 }
 
-// ---- handing on meanwhile ---------------------------------------------------------------------------------
+// ---- handing over during an extension ---------------------------------------------------------------------
 
 TEST(ExtendOrder, R10_what_an_extension_under_way_shortens_is_not_handed_on_without_fencing) {
     Slow nodes;

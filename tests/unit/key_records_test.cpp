@@ -100,7 +100,7 @@ TEST(KeyRecords, R34_are_gone_when_the_ttl_is_over_by_both_clocks) {
     EXPECT_FALSE(keys.until(0, link, {110s, 60s}));
 }
 
-// ---- the releases that follow from it ---------------------------------------------------------------------
+// ---- pending releases -------------------------------------------------------------------------------------
 
 using Owed = detail::PendingReleases<ManualClock::time_point>;
 

@@ -74,7 +74,7 @@ TEST(Scripts, R23_an_attempt_that_was_given_up_is_not_healed) {
     auto locks = connected_to(world, Options{});
     world[0]->says = [](const Request& request) -> std::optional<ScriptedReply> {
         if (request[0] != "EVALSHA" || kind_of(request) != "acquire") return std::nullopt;
-        // the node still knows the release script
+        // The node still knows the release script.
         return ScriptedReply::error("NOSCRIPT No matching script.");
     };
     world[0]->round_trip = 20ms;

@@ -99,7 +99,7 @@ TEST(Observer, late_votes_are_told) {
     EXPECT_GE(late[0].latency, 5ms);
 }
 
-// ---- losses: each is told once, whoever notices it first -----------------------------------------------
+// ---- losses: each is reported once, whoever notices it first -------------------------------------------
 
 TEST(Observer, a_lease_that_expires_is_lost_and_not_released) {
     Observed one;

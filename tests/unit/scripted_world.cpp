@@ -337,7 +337,7 @@ bool ScriptedTransport::poll(detail::TransportEvents& events, std::optional<Nano
 
 void ScriptedTransport::tell(const World::Event& event, detail::TransportEvents& events) {
     const bool is_reply = event.kind == World::Event::Kind::reply;
-    // the connection was dropped meanwhile
+    // The connection was dropped meanwhile.
     if (is_reply && event.connection != world_[event.node]->connection) return;
     switch (event.kind) {
         case World::Event::Kind::up: {

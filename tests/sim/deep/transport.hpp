@@ -70,7 +70,7 @@ class Transport : private HasMachine, public hiredis::BasicTransport<System> {
         : HasMachine{Machine{network, client, time}},
           Base{endpoints_of(network.plan()), network.plan().options, System{machine}} {}
 
-    // ---- the concept, where it differs -------------------------------------------------------------
+    // ---- overrides of the Transport concept --------------------------------------------------------
 
     detail::Sent send(std::size_t node, std::string_view request) {
         machine.was_used = true;
