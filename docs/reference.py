@@ -1,10 +1,10 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""Reads headers and documents as people do, for doxygen, which runs this on each of them (INPUT_FILTER).
+"""Doxygen's input filter: rewrites each header and document so that Doxygen reads it the way a person would.
 
-In a header, declarations without an empty line between them share the comment above the first. What every class has in the
-same way (moving, assigning, comparing) is left out. In a document, headings get the names that links use, and what is no page
-of the site is no link. Lines keep their numbers.
+In a header, declarations with no empty line between them share the comment above the first. Boilerplate members (moving,
+assigning, comparing) are hidden. In a document, headings get the anchors that links use, and links to files outside the site
+become plain text. Line numbers are preserved.
 """
 
 import pathlib
@@ -20,12 +20,12 @@ COMMENT = re.compile(r"^\s*///(?!<) ?(.*)")
 
 
 def shared(comment):
-    """As a comment that stands before a declaration on its line."""
+    """Formats a comment so that it can precede a declaration on the same line."""
     return "/** " + " ".join(comment).replace("*/", "* /") + " */ "
 
 
 def read(lines):
-    scopes = [True]  # whether each block that is open has declarations in it, and no code
+    scopes = [True]  # for each open block: True if it holds declarations, False if it holds code
     comment, statement = [], ""
     has_own_comment = False
     for line in lines:
@@ -64,7 +64,7 @@ def read(lines):
 
 
 def slug(heading):
-    """As GitHub names the place of a heading."""
+    """Returns the anchor that GitHub gives a heading."""
     return re.sub(r"[^\w -]", "", heading.lower()).replace(" ", "-")
 
 
@@ -88,10 +88,10 @@ def read_document(path, text):
     for line in text.splitlines(keepends=True):
         is_code = is_code != line.lstrip().startswith("```")
         if not is_code:
-            # Outside of code, no character is a command of doxygen's.
+            # Outside code, escape anything that Doxygen would read as a command.
             parts = line.split("`")
             parts[::2] = [re.sub(r"[\\@](?=\w)", r"\\\g<0>", part) for part in parts[::2]]
-            # Within one pair of backticks it takes an apostrophe for their end.
+            # Doxygen ends a single-backtick span at an apostrophe, so double the backticks.
             if len(parts) % 2 == 1:
                 parts[1::2] = [f"``{part}``" if "'" in part else f"`{part}`" for part in parts[1::2]]
                 line = "".join(parts)
@@ -101,7 +101,7 @@ def read_document(path, text):
             if heading := re.match(r"(#+) (.*)\n", line):
                 name = name_of(path, slug(heading[2]) if names else "top")
                 names.append(name)
-                if names.count(name) > 1:  # as GitHub does it
+                if names.count(name) > 1:  # number duplicates, as GitHub does
                     name += f"_{names.count(name) - 1}"
                 line = f"{heading[1]} {heading[2]} {{#{name if name != FIRST_PAGE else 'mainpage'}}}\n"
         lines.append(line)
@@ -118,9 +118,9 @@ def main():
         if path.suffix == ".md":
             sys.stdout.writelines(read_document(path, source.read()))
             return
-        # doxygen cannot bear a specialisation in another namespace.
+        # Doxygen cannot handle a specialization in another namespace.
         header = re.sub(r"template <>\nstruct std::.*;\n", "\n\n", source.read())
-        # The reference leaves out inline namespaces: the line that opens several becomes `namespace a::b {`.
+        # The reference omits inline namespaces: a line that opens several becomes `namespace a::b {`.
         header = re.sub(r"^namespace redlock .*", flattened, header, flags=re.MULTILINE)
         header = re.sub(r"^}+(?=  // namespace redlock)", "}", header, flags=re.MULTILINE)
     sys.stdout.writelines(read(header.splitlines(keepends=True)))

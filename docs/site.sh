@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: Apache-2.0
-# Builds the site: the documents and the reference of all public names, as HTML. Whatever is undocumented, and a link that
-# leads nowhere, is an error.
+# Builds the site: the documents and the API reference, as HTML. An undocumented public name or a broken link is an
+# error.
 #
-#   docs/site.sh [DIR]    into build/site unless DIR is given
+#   docs/site.sh [DIR]    writes to DIR, or to build/site by default
 set -euo pipefail
 
 cd -- "$(dirname -- "${BASH_SOURCE[0]}")/.."
@@ -16,6 +16,6 @@ version=$(sed -n 's/^#define REDLOCK_VERSION "\(.*\)"$/\1/p' include/redlock/ver
     cat docs/Doxyfile
     printf 'PROJECT_NUMBER = %s\nOUTPUT_DIRECTORY = "%s"\n' "$version" "$out"
 } | doxygen -
-# Doxygen copies pictures of documents, but not those that only the read-me has.
+# Doxygen copies the documents' images, except those that only the README uses.
 cp -- docs/*.svg "$out"
 printf 'Written: %s/index.html\n' "$out"

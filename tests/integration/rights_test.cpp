@@ -16,11 +16,11 @@ namespace {
 
 using Texts = std::vector<std::string>;
 
-// Reads the multi-line command "ACL SETUSER locks ..." from a document.
-Texts rule_of(const std::filesystem::path& document) {
-    std::ifstream file{document};
+// Returns the words of the first "ACL SETUSER locks ..." command under a heading of docs/permissions.md.
+Texts rule_under(const std::string& heading) {
+    std::ifstream file{project_folder() / "docs" / "permissions.md"};
     const std::string text{std::istreambuf_iterator<char>{file}, {}};
-    const auto begin = std::min(text.find("ACL SETUSER "), text.size());
+    const auto begin = std::min(text.find("ACL SETUSER ", text.find("## " + heading)), text.size());
     std::istringstream rule{text.substr(begin, text.find("```", begin) - begin)};
     return {std::istream_iterator<std::string>{rule}, {}};
 }
@@ -104,10 +104,10 @@ class Rights : public ::testing::Test {
    protected:
     void SetUp() override {
         if (!knows_channel_rights()) GTEST_SKIP() << "this server has no rights for channels";
-        ASSERT_GT(rule.size(), 20U) << "docs/operations.md has no such rule";
+        ASSERT_GT(rule.size(), 20U) << "docs/permissions.md has no such rule";
     }
 
-    const Texts rule = rule_of(project_folder() / "docs" / "operations.md");
+    const Texts rule = rule_under("The recommended user");
 };
 
 TEST_F(Rights, of_the_readme_are_enough) {
@@ -168,7 +168,7 @@ class FewestRights : public ::testing::Test {
         return is_clean(user.cluster);
     }
 
-    const Texts rule = rule_of(project_folder() / "docs" / "permissions.md");
+    const Texts rule = rule_under("The minimal user");
 };
 
 TEST_F(FewestRights, of_the_document_are_enough_to_lock) {
