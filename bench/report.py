@@ -354,8 +354,7 @@ def targets_of_coroutines(results):
 
 
 def targets(results):
-    """Yields (claim, measured, limit, is_upper_limit) for the plain SET, the mode that all contenders
-    share."""
+    """Yields (claim, measured, limit, is_upper_limit) for the plain SET, which all contenders support."""
     mode = "plain"
     yield "one thread, N=5, loopback: × raw bound", latency(results, "unix", mode, 5, "ratio"), 1.15, True
     yield "one thread, N=5, 0.8 ms each way: × raw bound", latency(results, "delayed", mode, 5, "ratio"), 1.10, True

@@ -177,7 +177,7 @@ class PostgresServer(Servers):
 
 
 def clients_of(build, packages):
-    """Lists the installed clients: name, servers and their number, command and its folder."""
+    """Lists all clients: name, servers and their number, command and its folder."""
     python = [sys.executable, str(HERE / "clients.py")]
     node = ["node", str(HERE / "clients.mjs")]
     return [

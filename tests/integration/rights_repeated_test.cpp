@@ -83,7 +83,7 @@ TEST(RefusedToOneUser, R29_is_asked_anew_for_another) {
     EXPECT_TRUE(got(locks.lock("name", {.ttl = 60s, .wait = 20s})));
 }
 
-// The right is revoked and granted again, while the connection stays open.
+// The user lacks the right at first and gets it later, while the connection stays open.
 TEST(RefusedToOneUser, R25_a_node_that_may_say_again_who_it_is_votes_again) {
     RedisServer node{{.users = {"locks on >secret ~* &* +@all -info"}}};
     if (node.major_version() < 6) GTEST_SKIP() << "Redis 5 has no users";
