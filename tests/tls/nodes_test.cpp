@@ -303,8 +303,7 @@ TEST_F(TlsNodes, connections_that_are_cut_anywhere_are_made_anew) {
     ServerOptions both = with_tls();
     both.tcp = true;
     RedisServer server{both};
-    // The proxy cuts the connection after a varying number of turns: during the handshake, during the login
-    // and later.
+    // A thread keeps cutting the connection at the proxy: during the handshake, during the login and later.
     const std::string plain = with_plain_scheme(server.tls_uri());
     DelayProxy proxy{{plain}, std::chrono::nanoseconds{0}, Family::tcp};
     const std::string uri = with_tls_scheme(proxy.uris().front());
