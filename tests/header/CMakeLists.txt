@@ -1,15 +1,15 @@
 # SPDX-License-Identifier: Apache-2.0
-# Each header in a translation unit of its own, twice in a row: it needs no other include before it and may be
-# repeated. The public ones, which have all others in them, are linked into one program: that fails where a header
-# defines something that is not inline.
+# Includes each header twice in a translation unit of its own, to show that it is self-contained and guarded. The
+# public headers, which include all the others, are then linked into one program. The link fails if a header defines
+# something that is not inline.
 
 set(root "${PROJECT_SOURCE_DIR}/include")
 file(GLOB_RECURSE headers CONFIGURE_DEPENDS RELATIVE "${root}" "${root}/redlock/*.hpp")
 
-# The second halves of faces, which these include behind their declarations.
+# These hold the definitions for a public header, which includes them after its declarations.
 list(FILTER headers EXCLUDE REGEX "^redlock/impl/(async|check|endpoint|handoff|lock|mutex|observer|options|redlock|result)[.]hpp$")
 
-# Needs a library that nobody has to have.
+# Skip the headers whose optional dependency is missing.
 if(NOT TARGET redlock::prometheus)
   list(REMOVE_ITEM headers redlock/prometheus.hpp)
 endif()
@@ -36,7 +36,7 @@ foreach(header IN LISTS headers)
   else()
     list(APPEND internal "${source}")
   endif()
-  # The one must be a file's first, the other cannot be in one file with asio.hpp.
+  # src.hpp must come first in its file, and boost_asio.hpp cannot share a file with asio.hpp.
   if(NOT header MATCHES "^redlock/(src|boost_asio)[.]hpp$")
     string(APPEND all_headers "#include <${header}>\n")
   endif()
@@ -45,7 +45,7 @@ file(CONFIGURE OUTPUT "${CMAKE_CURRENT_BINARY_DIR}/all_headers.cpp" CONTENT
      "@all_headers@\nint main() {}\n" @ONLY)
 
 redlock_program(redlock_header_tests "${CMAKE_CURRENT_BINARY_DIR}/all_headers.cpp" ${public})
-# For whoever works on them, and `tests/run.sh --long`: what a user includes is tested above.
+# The internal headers are compiled only on request and by `tests/run.sh --long`.
 add_library(redlock_internal_headers OBJECT EXCLUDE_FROM_ALL ${internal})
 redlock_use(redlock_internal_headers)
 foreach(program IN ITEMS redlock_header_tests redlock_internal_headers)
@@ -54,11 +54,11 @@ foreach(program IN ITEMS redlock_header_tests redlock_internal_headers)
       target_link_libraries(${program} PRIVATE redlock::${name})
     endif()
   endforeach()
-  # This is about whether they compile at all. An optimiser's warnings are those of the targets below and of the suites.
+  # These only have to compile. The target below and the suites catch the optimiser's warnings.
   target_compile_options(${program} PRIVATE -O0 -g0)
 endforeach()
 
-# What stricter projects ask of the headers that they include, some of it seen by an optimiser alone.
+# Stricter projects turn on these warnings too. Some of them fire only with optimisation.
 if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND NOT REDLOCK_SANITIZE)
   add_library(redlock_strict_warnings OBJECT instantiated.cpp)
   target_link_libraries(redlock_strict_warnings PRIVATE redlock::redlock redlock_development)
@@ -80,10 +80,12 @@ foreach(name IN ITEMS layers namespace suspending)
 endforeach()
 add_test(NAME header.licence COMMAND "${CMAKE_COMMAND}" "-DROOT=${PROJECT_SOURCE_DIR}" -P
                                      "${CMAKE_CURRENT_SOURCE_DIR}/licence.cmake")
+add_test(NAME header.ctags COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/ctags.sh")
+set_tests_properties(header.ctags PROPERTIES LABELS header TIMEOUT 60 SKIP_RETURN_CODE 77)
 set_tests_properties(header.each_alone_and_all_linked header.layers header.namespace
                      header.suspending header.licence PROPERTIES LABELS header TIMEOUT 60)
 
-# What must not be ignored: the compiler says so of each of these calls.
+# The compiler must warn if the result of one of these calls is ignored.
 set(call_admit "admit(\"a\", 1)")
 set(call_apply "apply(\"a\", 1, [] {})")
 foreach(name IN ITEMS admit apply)
