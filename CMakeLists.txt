@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 cmake_minimum_required(VERSION 3.22)
 
-# The version stands in the header, once.
+# The header is the only source of the version.
 file(STRINGS include/redlock/version.hpp version_line REGEX "define REDLOCK_VERSION \"")
 string(REGEX MATCH "[0-9]+\\.[0-9]+\\.[0-9]+" version "${version_line}")
 
@@ -12,20 +12,19 @@ project(
   LANGUAGES CXX)
 
 option(REDLOCK_BUILD_TESTS "Build redlock's own tests" ${PROJECT_IS_TOP_LEVEL})
-option(REDLOCK_BUILD_BENCH "Build redlock's benchmarks (where Google Benchmark is installed)"
+option(REDLOCK_BUILD_BENCH "Build redlock's benchmarks (if Google Benchmark is installed)"
        ${PROJECT_IS_TOP_LEVEL})
 option(REDLOCK_BUILD_EXAMPLES "Build redlock's examples" ${PROJECT_IS_TOP_LEVEL})
-# The program `redlock`, for shells, cron jobs and operators, which needs CLI11.
-option(REDLOCK_BUILD_TOOLS "Build the command redlock" OFF)
-# A library of what a program on hiredis needs, compiled once: the target redlock::compiled. Static, or shared
-# where BUILD_SHARED_LIBS says so.
+# The `redlock` command serves shells, cron jobs and operators. It needs CLI11.
+option(REDLOCK_BUILD_TOOLS "Build the redlock command" OFF)
+# redlock::compiled is the library precompiled for hiredis. It is static unless BUILD_SHARED_LIBS is set.
 option(REDLOCK_BUILD_COMPILED "Build the compiled library too" OFF)
-# The target redlock::tls, for rediss:// nodes. AUTO: where OpenSSL is found. Nothing else needs it.
+# redlock::tls supports rediss:// nodes and is the only target that needs OpenSSL. AUTO creates it if OpenSSL is found.
 set(REDLOCK_TLS
     AUTO
-    CACHE STRING "Make the target redlock::tls, which needs OpenSSL 3.0: ON, OFF or AUTO")
-# Of another project's install, the library is a part only where that project says so.
-option(REDLOCK_INSTALL "Make install rules and a CMake package of redlock" ${PROJECT_IS_TOP_LEVEL})
+    CACHE STRING "Create the target redlock::tls, which needs OpenSSL 3.0: ON, OFF or AUTO")
+# As a subproject, redlock installs nothing unless the parent project asks for it.
+option(REDLOCK_INSTALL "Generate redlock's install rules and CMake package" ${PROJECT_IS_TOP_LEVEL})
 
 # --- What a user of the library gets: C++20, hiredis, threads, one include directory --------------
 
@@ -42,6 +41,7 @@ target_include_directories(
   redlock INTERFACE "$<BUILD_INTERFACE:${CMAKE_CURRENT_SOURCE_DIR}/include>"
                     "$<INSTALL_INTERFACE:${CMAKE_INSTALL_INCLUDEDIR}>")
 target_link_libraries(redlock INTERFACE hiredis::hiredis Threads::Threads)
+include(cmake/RedlockOncePerTarget.cmake)
 
 if(REDLOCK_TLS STREQUAL "AUTO")
   find_package(OpenSSL 3.0 QUIET)
@@ -49,7 +49,7 @@ elseif(REDLOCK_TLS)
   find_package(OpenSSL 3.0 REQUIRED)
 endif()
 if(REDLOCK_TLS AND OpenSSL_FOUND)
-  # Beside redlock::compiled too. An installed redlock makes the target itself, see redlock-config.cmake.
+  # This also works with redlock::compiled. It is not exported: redlock-config.cmake creates its own.
   add_library(redlock_tls INTERFACE)
   add_library(redlock::tls ALIAS redlock_tls)
   target_link_libraries(redlock_tls INTERFACE redlock OpenSSL::SSL OpenSSL::Crypto)
@@ -82,7 +82,7 @@ if(REDLOCK_BUILD_COMPILED)
                POSITION_INDEPENDENT_CODE ON)
 endif()
 
-# For `import redlock;`: the target redlock::module. It needs the compiled library too.
+# redlock::module provides `import redlock;`. It needs the compiled library.
 option(REDLOCK_BUILD_MODULE "Build the C++20 module" OFF)
 if(REDLOCK_BUILD_MODULE)
   if(NOT TARGET redlock_compiled)

@@ -3,19 +3,19 @@
 # Measures the cost of compiling a file that uses the library: user time and peak memory of the compiler, as
 # medians and as ratios to those of a baseline, which includes only hiredis and standard headers.
 #
-#   bench/compile_cost.sh    g++ and clang++ where installed, -O0 and -O2, header-only and compiled, five runs
-#   --runs N                 this number of runs
-#   --compiler NAME          this compiler (may be repeated)
-#   --before DIR             also with the headers of the older checkout DIR, in turn with ours; prints our cost
-#                            divided by theirs. A mode that they lack is compared with their header-only cost
+#   bench/compile_cost.sh    g++ and clang++ if installed, -O0 and -O2, header-only and compiled, five runs
+#   --runs N                 runs N times
+#   --compiler NAME          uses this compiler (may be repeated)
+#   --before DIR             also measures the older checkout DIR, alternating with ours, and prints our cost
+#                            divided by its cost. If it has no compiled mode, its header-only cost is used
 #   --at-most RATIO          with --before: fails if our header-only user time is more than RATIO times theirs
 #   --markdown               prints the table as markdown
 #
-# "Compiled" is a user of the compiled library (REDLOCK_COMPILED): it may read no header of hiredis and cost at
-# most 1.5 times the baseline. $CPPFLAGS goes to all compilers, as for a hiredis in a place of its own.
+# "Compiled" means a user of the compiled library (REDLOCK_COMPILED): it must include no hiredis header and cost at
+# most 1.5 times the baseline. $CPPFLAGS goes to all compilers, for example to find your own hiredis.
 #
-# The exit status is 2 if something needed is missing, and 1 if a program does not compile, a header of hiredis
-# was read, or a limit was exceeded; a message says which.
+# The exit status is 2 if a prerequisite is missing, and 1 if a program does not compile, includes a hiredis
+# header in compiled mode, or exceeds a limit. A message says which.
 set -euo pipefail
 
 cd -- "$(dirname -- "${BASH_SOURCE[0]}")/.."
@@ -53,7 +53,7 @@ done
 
 # --- the measurements -----------------------------------------------------------------------------------
 
-# modes_of <include directory>: the modes in which a program can use its headers.
+# modes_of <include directory>: lists the modes that these headers support.
 modes_of() {
     echo header-only
     [[ ! -e $1/redlock/src.hpp ]] || echo compiled
@@ -63,7 +63,7 @@ modes_of() {
 measure() {
     local defines=()
     [[ $5 != compiled ]] || defines=(-DREDLOCK_COMPILED)
-    # The child's own time and memory, the largest of all processes that the compiler starts.
+    # wait4 reports the total time of the compiler's processes and the peak memory of the largest.
     python3 -c '
 import os, sys
 _, status, usage = os.wait4(os.posix_spawnp(sys.argv[6], sys.argv[6:], os.environ), 0)
@@ -93,23 +93,23 @@ measure_all_once() {
     done
 }
 
-# Fails if a user of the compiled library reads a header of hiredis itself; their names end in .h.
+# Fails if a user of the compiled library includes a hiredis header (*.h, unlike ours).
 check_no_hiredis() {
     local compiler program seen
     for compiler in "${compilers[@]}"; do
         for program in "${programs[@]}"; do
             seen=$("$compiler" -std=c++20 ${flags[@]+"${flags[@]}"} -DREDLOCK_COMPILED -Iinclude -M \
                 "bench/compile_cost/$program.cpp") ||
-                fail "$compiler does not name the headers of $program.cpp"
+                fail "$compiler cannot list the headers of $program.cpp"
             seen=$(tr ' ' '\n' <<<"$seen" | grep -m 1 'hiredis/[^/]*\.h$') || continue
-            fail "compiled, $program.cpp reads $seen with $compiler"
+            fail "in compiled mode, $program.cpp includes $seen with $compiler"
         done
     done
 }
 
 # --- main -----------------------------------------------------------------------------------------------
 
-[[ $runs =~ ^[1-9][0-9]*$ ]] || refuse "--runs is '$runs', but must be a number from 1"
+[[ $runs =~ ^[1-9][0-9]*$ ]] || refuse "--runs must be a positive integer, not '$runs'"
 command -v python3 >/dev/null || refuse 'python3 is not installed'
 if [[ ${#compilers[@]} -eq 0 ]]; then
     for compiler in g++ clang++; do
@@ -125,7 +125,7 @@ mapfile -t modes < <(modes_of include)
 modes_before=()
 if [[ -n $before ]]; then
     [[ ! -e $before/include/redlock/redlock.hpp ]] || before=$before/include
-    [[ -e $before/redlock/redlock.hpp ]] || refuse "$before has no headers of this library"
+    [[ -e $before/redlock/redlock.hpp ]] || refuse "$before does not contain the redlock headers"
     mapfile -t modes_before < <(modes_of "$before")
 fi
 

@@ -1,14 +1,14 @@
 # SPDX-License-Identifier: Apache-2.0
-# Finds hiredis, whichever way it was installed, and offers it as the target hiredis::hiredis, to be
-# included as <hiredis/hiredis.h>. In this order:
+# Finds hiredis and provides the target hiredis::hiredis, whose header is <hiredis/hiredis.h>. Tries these in
+# order:
 #
 #   1. a target the project already has (hiredis::hiredis, or hiredis from add_subdirectory);
 #   2. the CMake config file of hiredis 1.x (also from vcpkg or Conan), unless hiredis_LIBRARY or
 #      hiredis_INCLUDE_DIR is set;
-#   3. the header and the library, with hints from pkg-config where it is there. Debian 12 and Ubuntu
-#      22.04 ship hiredis 0.14.1, whose HiredisConfig.cmake defines no target, so they end here.
+#   3. the header and the library, with hints from pkg-config if it is installed. Debian 12 and Ubuntu
+#      22.04 ship hiredis 0.14.1, whose HiredisConfig.cmake defines no target, so they take this route.
 #
-# Sets hiredis_FOUND and, where it is known, hiredis_VERSION.
+# Sets hiredis_FOUND and, if it is known, hiredis_VERSION.
 
 if(TARGET hiredis AND NOT TARGET hiredis::hiredis)
   add_library(hiredis::hiredis ALIAS hiredis)
@@ -54,7 +54,7 @@ endif()
 find_path(
   hiredis_INCLUDE_DIR
   NAMES hiredis/hiredis.h
-  # A hiredis.pc says .../include/hiredis, while the library is included as <hiredis/hiredis.h>.
+  # hiredis.pc names .../include/hiredis, but we include <hiredis/hiredis.h>.
   HINTS ${redlock_pc_hiredis_INCLUDEDIR} ${redlock_pc_hiredis_INCLUDE_DIRS}
         "${redlock_pc_hiredis_INCLUDEDIR}/..")
 mark_as_advanced(hiredis_INCLUDE_DIR hiredis_LIBRARY)

@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-# The targets redlock::asio, for <redlock/asio.hpp> on standalone Asio, and redlock::boost_asio, for
-# <redlock/boost_asio.hpp> on Boost.Asio: each where its library is installed. Read by the project itself, and by its
-# installed package.
+# Creates redlock::asio (for <redlock/asio.hpp>) if standalone Asio is installed, and redlock::boost_asio (for
+# <redlock/boost_asio.hpp>) if Boost.Asio is. The project and its installed package both read this file.
 
 foreach(redlock_target IN ITEMS asio boost_asio)
   set(redlock_header asio.hpp)

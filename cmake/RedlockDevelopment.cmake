@@ -1,11 +1,14 @@
 # SPDX-License-Identifier: Apache-2.0
-# For redlock's own tests, benchmarks and examples; nothing here reaches a user of the library.
+# Sets up redlock's own tests, benchmarks and examples. Nothing here reaches a user of the library.
 
 set(REDLOCK_SANITIZE
     ""
     CACHE STRING "Sanitizers for redlock's own programs: 'address,undefined' or 'thread'")
-option(REDLOCK_UNITY "Compile the test suites in a few large pieces: a third of the time, all told" OFF)
-option(REDLOCK_WERROR "Warnings in redlock's own programs are errors" OFF)
+option(REDLOCK_UNITY "Use unity builds for the test suites, which takes a third of the time" OFF)
+option(REDLOCK_WERROR "Treat warnings in redlock's own programs as errors" OFF)
+
+# Our programs either link the compiled library or test and measure the plain headers.
+set(REDLOCK_ONCE_PER_TARGET OFF)
 
 find_program(REDLOCK_CCACHE ccache)
 mark_as_advanced(REDLOCK_CCACHE)
@@ -15,14 +18,14 @@ if(PROJECT_IS_TOP_LEVEL
   set(CMAKE_CXX_COMPILER_LAUNCHER "${REDLOCK_CCACHE}")
 endif()
 
-# Warnings and sanitizers, to be linked by every program of ours.
+# All our programs link this target to get the warnings and sanitizers.
 add_library(redlock_development INTERFACE)
 target_compile_options(
   redlock_development INTERFACE -Wall -Wextra -Wpedantic -Wconversion -Wshadow
                                 $<$<BOOL:${REDLOCK_WERROR}>:-Werror>)
 if(REDLOCK_UNITY)
-  # A large piece includes its files by their full paths, which __FILE__ would repeat: another checkout's ccache
-  # would have to compile it again.
+  # A unity source includes its files by absolute path. Keep that path out of __FILE__, so that checkouts can share
+  # ccache results.
   target_compile_options(redlock_development INTERFACE "-ffile-prefix-map=${PROJECT_SOURCE_DIR}/=")
 endif()
 if(REDLOCK_SANITIZE)
@@ -30,16 +33,16 @@ if(REDLOCK_SANITIZE)
     redlock_development INTERFACE "-fsanitize=${REDLOCK_SANITIZE}" -fno-sanitize-recover=all
                                   -fno-omit-frame-pointer)
   target_link_options(redlock_development INTERFACE "-fsanitize=${REDLOCK_SANITIZE}")
-  # What sanitizers insert makes g++ see uninitialised variables where there are none; the other builds look.
+  # Instrumented code makes g++ report false uninitialised variables. The other builds keep the warning.
   target_compile_options(redlock_development
                          INTERFACE $<$<CXX_COMPILER_ID:GNU>:-Wno-maybe-uninitialized>)
   if(REDLOCK_SANITIZE MATCHES "undefined")
-    # clang++ 14 cannot compile coroutines with its check `function`, which g++ does not have.
+    # clang++ 14 cannot compile coroutines with the `function` check. g++ has no such check.
     target_compile_options(redlock_development INTERFACE $<$<CXX_COMPILER_ID:Clang>:-fno-sanitize=function>)
   endif()
 endif()
 
-# The compiled library too; it does not link the target, which would have to be exported with it.
+# The compiled library copies the flags. If it linked the target, we would have to export that too.
 if(TARGET redlock_compiled)
   target_compile_options(redlock_compiled
                          PRIVATE $<TARGET_PROPERTY:redlock_development,INTERFACE_COMPILE_OPTIONS>)
@@ -48,8 +51,8 @@ if(TARGET redlock_compiled)
   set_target_properties(redlock_compiled PROPERTIES CXX_COMPILER_LAUNCHER "${CMAKE_CXX_COMPILER_LAUNCHER}")
 endif()
 
-# redlock_use(<target> [COMPILED]): it uses redlock and is held to our warnings. COMPILED: it links the compiled
-# library where there is one, and hiredis as well, for tests of what lies behind the face; else it is header-only.
+# redlock_use(<target> [COMPILED]): links the header-only library and turns on our warnings. With COMPILED it links the
+# compiled library instead, if that is built, and also hiredis, which tests of the internal headers need.
 function(redlock_use target)
   set(library redlock::redlock)
   if("COMPILED" IN_LIST ARGN AND TARGET redlock_compiled)
@@ -59,7 +62,7 @@ function(redlock_use target)
   set_target_properties(${target} PROPERTIES CXX_EXTENSIONS OFF)
 endfunction()
 
-# redlock_program(<name> [COMPILED] <source>...): an executable that uses redlock so.
+# redlock_program(<name> [COMPILED] <source>...): adds an executable and calls redlock_use() on it.
 function(redlock_program name)
   cmake_parse_arguments(PARSE_ARGV 1 arg "COMPILED" "" "")
   add_executable(${name} ${arg_UNPARSED_ARGUMENTS})
@@ -70,8 +73,8 @@ function(redlock_program name)
   endif()
 endfunction()
 
-# redlock_use_libpq(<program>): PostgreSQL's client library, and REDLOCK_HAS_LIBPQ. Where it is not installed,
-# neither: the program says that it does without.
+# redlock_use_libpq(<program>): links PostgreSQL's client library and defines REDLOCK_HAS_LIBPQ. Does nothing if
+# libpq is not installed; the program then reports that it was built without it.
 function(redlock_use_libpq program)
   find_path(redlock_libpq_INCLUDE libpq-fe.h PATH_SUFFIXES postgresql pgsql)
   find_library(redlock_libpq_LIBRARY pq)
@@ -83,8 +86,8 @@ function(redlock_use_libpq program)
   endif()
 endfunction()
 
-# redlock_use_asio(<program>): Asio, and Boost's where it is installed. With clang++ 14 they have to be told that it knows
-# coroutines.
+# redlock_use_asio(<program>): links Asio, and Boost.Asio if it is installed. Neither detects that clang++ before 16
+# supports coroutines, so we define the macros for them.
 function(redlock_use_asio program)
   target_link_libraries(${program} PRIVATE redlock::asio)
   if(TARGET redlock::boost_asio)

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
-# Install rules: headers, CMake package, pkg-config file, licence; all in the component redlock-dev. Nothing in
-# them depends on the architecture but the compiled library, where it is built. The build tree is a CMake
-# package too: -Dredlock_DIR=<build tree>.
+# Installs the headers, the CMake package, the pkg-config files and the licence as the component redlock-dev. Only
+# the compiled library, if it is built, depends on the architecture. The build tree also works as a CMake package:
+# pass -Dredlock_DIR=<build tree>.
 
 include(CMakePackageConfigHelpers)
 
@@ -33,7 +33,7 @@ export(
 
 # redlock-config.cmake expects these files in its own directory.
 set(redlock_package_files cmake/Findhiredis.cmake cmake/RedlockAsio.cmake cmake/RedlockHiredis.cmake
-                          cmake/RedlockPrometheus.cmake)
+                          cmake/RedlockOncePerTarget.cmake cmake/RedlockPrometheus.cmake)
 
 if(TARGET redlock_compiled)
   list(APPEND redlock_package_files cmake/RedlockModule.cmake src/redlock.cppm)
@@ -82,7 +82,7 @@ install(
   DESTINATION "${CMAKE_INSTALL_DATAROOTDIR}/licenses/redlock"
   COMPONENT redlock-dev)
 
-# The way back from redlock.pc to the prefix, so that an installed tree can be moved.
+# redlock.pc finds the prefix by a relative path if possible, so that an installed tree can be moved.
 if(IS_ABSOLUTE "${REDLOCK_INSTALL_PKGCONFIGDIR}"
    OR IS_ABSOLUTE "${CMAKE_INSTALL_INCLUDEDIR}"
    OR IS_ABSOLUTE "${CMAKE_INSTALL_LIBDIR}")
@@ -103,7 +103,7 @@ endif()
 if(TARGET redlock_compiled)
   list(APPEND redlock_pc_modules redlock-compiled)
   get_target_property(redlock_compiled_type redlock_compiled TYPE)
-  # What a static library needs is linked by its user, what a shared one needs is not.
+  # Users must link hiredis themselves only if our library is static.
   if(redlock_compiled_type STREQUAL "STATIC_LIBRARY")
     set(redlock_pc_requires "Requires: hiredis")
   else()

@@ -1,9 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-# The target redlock::module, for `import redlock;`. A compiler imports only a module that it compiled itself, in the
-# same dialect. So the user's project compiles the interface, even if redlock is installed.
+# Creates redlock::module, for `import redlock;`. A compiler can import only a module that it compiled itself, in the
+# same dialect, so the user's project compiles the interface even if redlock is installed.
 cmake_policy(VERSION 3.22)
 
-# redlock_add_module(<directory of redlock.cppm> <variable>): the variable gets the reason if there can be no module.
+# redlock_add_module(<directory of redlock.cppm> <variable>): on failure, sets the variable to the reason.
 function(redlock_add_module directory error)
   set(${error} "" PARENT_SCOPE)
   if(CMAKE_VERSION VERSION_LESS 3.28
@@ -24,21 +24,10 @@ function(redlock_add_module directory error)
   endif()
 endfunction()
 
-# Lists the targets of a directory and its subdirectories.
-function(redlock_list_targets directory result)
-  get_property(targets DIRECTORY "${directory}" PROPERTY BUILDSYSTEM_TARGETS)
-  get_property(children DIRECTORY "${directory}" PROPERTY SUBDIRECTORIES)
-  foreach(child IN LISTS children)
-    redlock_list_targets("${child}" more)
-    list(APPEND targets ${more})
-  endforeach()
-  set(${result} "${targets}" PARENT_SCOPE)
-endfunction()
-
 # Gives the module the standard and the extensions of the first target that links it, directly or through interface
 # libraries.
 function(redlock_match_module_dialect)
-  redlock_list_targets("${CMAKE_SOURCE_DIR}" targets)
+  redlock_list_targets("${CMAKE_SOURCE_DIR}" targets) # from RedlockOncePerTarget.cmake
   foreach(target IN LISTS targets)
     get_property(pending TARGET ${target} PROPERTY LINK_LIBRARIES)
     get_property(features TARGET ${target} PROPERTY COMPILE_FEATURES)

@@ -2,7 +2,7 @@
 # `cpack -G DEB` makes redlock-dev; libredlock<major>.<minor> if the compiled library is shared; and redlock-tools if
 # the command is built.
 
-# Whoever builds the packages maintains them. The default address is deliberately undeliverable.
+# The maintainer is the person who builds the packages. The default address is deliberately undeliverable.
 if(NOT CPACK_PACKAGE_CONTACT)
   set(CPACK_PACKAGE_CONTACT "redlock local build <nobody@redlock.invalid>")
   if(NOT "$ENV{DEBFULLNAME}" STREQUAL "" AND NOT "$ENV{DEBEMAIL}" STREQUAL "")

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-# The target redlock::prometheus, for <redlock/prometheus.hpp>, where prometheus-cpp is found. Read by the project
-# itself, and by its installed package.
+# Creates redlock::prometheus (for <redlock/prometheus.hpp>) if prometheus-cpp is found. The project and its installed
+# package both read this file.
 
 if(NOT TARGET prometheus-cpp::core)
   find_package(prometheus-cpp CONFIG QUIET)

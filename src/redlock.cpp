@@ -1,3 +1,3 @@
 // SPDX-License-Identifier: Apache-2.0
-// The compiled library: target redlock::compiled.
+// This is the only source file of the compiled library, redlock::compiled.
 #include "redlock/src.hpp"

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The headers that a user of locks includes anyway, with hiredis. All costs are ratios to this file's cost.
+// Includes hiredis and the standard headers that a user needs anyway. All costs are relative to this file.
 #include <hiredis/hiredis.h>
 
 #include <chrono>

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The smallest use.
+// Makes one call to try_lock().
 #include <redlock/redlock.hpp>
 
 #include <chrono>

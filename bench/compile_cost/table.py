@@ -1,9 +1,9 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""Medians and ratios of what bench/compile_cost.sh measured, as a table on stdout.
+"""Prints a table of the medians and ratios that bench/compile_cost.sh measured.
 
-Reads lines of: headers (now or before), compiler, level, mode, program, user seconds, peak KiB, with tabs between.
-Exit status: 1 where a limit was exceeded.
+Each input line is tab-separated: headers (now or before), compiler, level, mode, program, user seconds, peak KiB.
+Exits with 1 if a limit was exceeded.
 """
 
 import argparse
@@ -35,7 +35,7 @@ class Costs:
         return self.medians["now", compiler, level, "-", BASELINE]
 
     def before(self, compiler, level, mode, program):
-        """Older headers may know no compiled library: then what their users paid is the header-only cost."""
+        """Returns the cost of the older headers, or their header-only cost if they have no compiled mode."""
         of_mode = self.medians.get(("before", compiler, level, mode, program))
         return of_mode or self.medians.get(("before", compiler, level, "header-only", program))
 
@@ -45,7 +45,7 @@ def ratios(costs, bases):
 
 
 def rows_of(costs):
-    """(compiler and level, program, mode, costs, ratios to the baseline, ratios to before or None)."""
+    """Yields (compiler and level, program, mode, costs, ratios to the baseline, ratios to before or None)."""
     for (headers, compiler, level, mode, program), cost in costs.medians.items():
         if headers == "now":
             to_baseline = ratios(cost, costs.baseline(compiler, level))
@@ -54,7 +54,7 @@ def rows_of(costs):
 
 
 def exceeded(rows, limit_before):
-    """A line for every limit that is exceeded."""
+    """Yields a message for each exceeded limit."""
     for build, program, mode, _, to_baseline, to_before in rows:
         time, memory = to_baseline
         checks = []
@@ -62,7 +62,7 @@ def exceeded(rows, limit_before):
             checks.append(("user time", time, "the baseline", COMPILED_LIMIT))
             checks.append(("peak memory", memory, "the baseline", COMPILED_LIMIT))
         if mode == "header-only" and to_before and limit_before:
-            checks.append(("user time", to_before[0], "that before", limit_before))
+            checks.append(("user time", to_before[0], "the old cost", limit_before))
         for what, value, base, limit in checks:
             if value > limit:
                 yield f"{build}, {PROGRAMS[program]}, {mode}: {what} is {value:.2f} × {base}, not ≤ {limit:.2f}"
@@ -79,7 +79,7 @@ def cells_of(row, has_before):
 
 def print_table(head, rows, is_markdown):
     widths = [max(len(row[i]) for row in [head, *rows]) for i in range(len(head))]
-    names = 3  # columns of text, to the left
+    names = 3  # the first columns hold text and are left-aligned
     lines = [head, *rows]
     if is_markdown:
         lines.insert(1, ["-" * width if i < names else "-" * (width - 1) + ":" for i, width in enumerate(widths)])
@@ -90,8 +90,8 @@ def print_table(head, rows, is_markdown):
 
 def main():
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
-    parser.add_argument("results", help="what bench/compile_cost.sh measured")
-    parser.add_argument("--at-most", type=float, help="limit of header-only user time divided by that before")
+    parser.add_argument("results", help="the measurements from bench/compile_cost.sh")
+    parser.add_argument("--at-most", type=float, help="the highest allowed ratio of new to old header-only user time")
     parser.add_argument("--markdown", action="store_true")
     arguments = parser.parse_args()
     with open(arguments.results, encoding="utf-8") as file:

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""What bench/compile_cost/table.py makes of measurements: medians, ratios, limits."""
+"""Tests the medians, ratios and limits of bench/compile_cost/table.py."""
 
 import contextlib
 import io
@@ -16,7 +16,7 @@ BASELINE = ("now", "-", "baseline", 1.0)
 
 
 class Program(unittest.TestCase):
-    """Its exit status and its output, on lines of (headers, mode, program, user seconds); the memory follows the time."""
+    """Runs table.py on rows of (headers, mode, program, user seconds). Memory is proportional to time."""
 
     def run_with(self, lines, *arguments):
         with tempfile.TemporaryDirectory() as directory:
@@ -51,7 +51,7 @@ class Program(unittest.TestCase):
         self.assertEqual(self.run_with(lines, "--at-most", "0.75")[0], 0)
         status, output, errors = self.run_with(lines, "--at-most", "0.6")
         self.assertEqual(status, 1)
-        self.assertIn("user time is 0.75 × that before, not ≤ 0.60", errors)
+        self.assertIn("user time is 0.75 × the old cost, not ≤ 0.60", errors)
         self.assertEqual(errors.count("exceeded"), 1)
         self.assertRegex(output, r"3\.00 +0\.75 +0\.75\n")
 

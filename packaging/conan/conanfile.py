@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The header-only library as a package of Conan 2: conan create packaging/conan"""
+"""Packages the header-only library for Conan 2: conan create packaging/conan"""
 
 import os
 import re

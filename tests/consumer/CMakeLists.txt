@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-# A user's little project, taken through every way to get at the library. check.sh says what each case is.
+# Builds a small user project in every way that the library can be consumed. check.sh describes the cases.
 
-# consumer_case(<name> [CASE <case>] [ENVIRONMENT <variable=value>...]): one run of check.sh as the test
-# consumer.<name>; the case is the name unless given.
+# consumer_case(<name> [CASE <case>] [ENVIRONMENT <variable=value>...]): adds the test consumer.<name>, which runs
+# check.sh. <case> defaults to <name>.
 function(consumer_case name)
   cmake_parse_arguments(PARSE_ARGV 1 arg "" "CASE" "ENVIRONMENT")
   if(NOT arg_CASE)
@@ -42,7 +42,8 @@ consumer_case(wrong_component)
 consumer_case(wrong_version)
 consumer_case(hiredis_target)
 consumer_case(two_hiredis)
-set(installed find_package wrong_component wrong_version hiredis_target two_hiredis)
+consumer_case(several_targets)
+set(installed find_package several_targets wrong_component wrong_version hiredis_target two_hiredis)
 
 find_program(REDLOCK_CLANG clang++)
 mark_as_advanced(REDLOCK_CLANG)
@@ -54,19 +55,18 @@ endif()
 find_program(REDLOCK_PKG_CONFIG NAMES pkg-config pkgconf)
 mark_as_advanced(REDLOCK_PKG_CONFIG)
 if(REDLOCK_PKG_CONFIG)
-  # With the compiler that the other cases do not have: one translation unit of each standard, in one program.
+  # Uses the other compiler, and links one translation unit of each standard into one program.
   consumer_case(pkg_config ENVIRONMENT "CXX=${other_compiler}" "STANDARDS=c++20,c++2b")
   list(APPEND installed pkg_config)
 endif()
 
-# With TLS.
 if(TARGET redlock::tls)
   consumer_case(tls)
   consumer_case(tls_without_openssl)
   list(APPEND installed tls tls_without_openssl)
 endif()
 
-# The module, with the newest clang++ that can build one.
+# Build the module with the newest clang++, if it supports modules.
 find_program(REDLOCK_MODULE_COMPILER NAMES clang++-20 clang++-19 clang++-18 clang++-17 clang++-16 clang++)
 mark_as_advanced(REDLOCK_MODULE_COMPILER)
 if(REDLOCK_MODULE_COMPILER)
@@ -76,7 +76,7 @@ if(REDLOCK_MODULE_COMPILER)
   endif()
 endif()
 
-# The compiled library, of each kind. All components are used with the shared one, which hides the most.
+# Test the static and the shared library. The components use the shared one, because it hides the most.
 set(compiled "REDLOCK_LINK=redlock::compiled")
 consumer_case(compiled.add_subdirectory CASE add_subdirectory ENVIRONMENT ${compiled})
 consumer_case(compiled.by_hand CASE by_hand ENVIRONMENT "CXX=${other_compiler}")

@@ -1,15 +1,15 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: Apache-2.0
-# One way of using the library from outside: check.sh <case> <scratch directory>. Run by ctest, which sets
+# Tests one way of consuming the library: check.sh <case> <scratch directory>. ctest sets these variables:
 #
-#   REDLOCK_BINARY_DIR  a configured build tree of ours, to install from
-#   REDLOCK_PREFIX      where the cases "install" and "compiled_install" put the library, for the cases after them
-#   REDLOCK_LINK        the target that is used: redlock::redlock, which is the default, or redlock::compiled
-#   SHARED              compiled_install and pkg_config only: OFF or ON, the kind of the compiled library
-#   CXX, CMAKE          the compiler and the cmake to use; and CMAKE_GENERATOR, which cmake reads itself
+#   REDLOCK_BINARY_DIR  a configured build tree of redlock to install from
+#   REDLOCK_PREFIX      where the cases "install" and "compiled_install" put the library for later cases
+#   REDLOCK_LINK        the target to link: redlock::redlock (the default) or redlock::compiled
+#   SHARED              compiled_install and pkg_config only: ON if the compiled library is shared, else OFF
+#   CXX, CMAKE          the compiler and the cmake to use; cmake itself reads CMAKE_GENERATOR
 #   STANDARDS           pkg_config only: the -std of the frozen program and, after a comma, that of other.cpp
 #   REDLOCK_HIREDIS_1   hiredis_target only, and optional: the prefix of a real hiredis 1.x to use
-#   REDIS_SERVER        optional: the program of the node
+#   REDIS_SERVER        optional: the server program to run as the node
 set -euo pipefail
 
 case_name=$1
@@ -20,7 +20,7 @@ cmake=${CMAKE:-cmake}
 link=${REDLOCK_LINK:-redlock::redlock}
 # The version that users ask for.
 minor_version=$(sed -n 's/^#define REDLOCK_VERSION "\([0-9]*[.][0-9]*\)[.].*/\1/p' "$source_dir/include/redlock/version.hpp")
-# What another project sets that wants the library among its sources, or a packager; all else is the default.
+# A packager sets these options and leaves the rest at their defaults.
 library_alone=(-DREDLOCK_BUILD_TESTS=OFF -DREDLOCK_BUILD_BENCH=OFF -DREDLOCK_BUILD_EXAMPLES=OFF)
 frozen=$source_dir/tests/compat/release_0_2.cpp
 strict=(-Wall -Wextra -Wpedantic -Wconversion -Wshadow -Werror)
@@ -33,7 +33,7 @@ fail() {
     exit 1
 }
 
-# configure <cmake argument...>: the user's project, where redlock comes from REDLOCK_FROM.
+# configure <cmake argument...>: configures the user's project. REDLOCK_FROM says how it gets redlock.
 configure() {
     "$cmake" -S "$here/project" -B "$scratch/build" -DCMAKE_BUILD_TYPE=Debug \
         -DCMAKE_CXX_FLAGS="${strict[*]}" -DREDLOCK_LINK="$link" "$@"
@@ -46,37 +46,37 @@ build_and_run() {
     [[ $link != redlock::compiled ]] || check_usage
 }
 
-# Of the compiled library a user gets one macro and one include directory; hiredis is linked, and no more.
+# A user of the compiled library must get one macro and one include directory. hiredis is only linked.
 check_usage() {
     local usage include
     usage=$(<"$scratch/build/usage.txt")
-    grep -qx 'COMPILE_DEFINITIONS=REDLOCK_COMPILED' <<<"$usage" || fail "other macros than one: $usage"
-    grep -qxE 'COMPILE_OPTIONS=(-pthread)?' <<<"$usage" || fail "compiler options: $usage"
-    # Among a project's sources the list has an empty part at its end.
+    grep -qx 'COMPILE_DEFINITIONS=REDLOCK_COMPILED' <<<"$usage" || fail "expected exactly one macro: $usage"
+    grep -qxE 'COMPILE_OPTIONS=(-pthread)?' <<<"$usage" || fail "unexpected compiler options: $usage"
+    # In a subproject the list ends with an empty element.
     include=$(sed -n 's/^INCLUDE_DIRECTORIES=\([^;]*\);*$/\1/p' <<<"$usage")
-    [[ -e $include/redlock/redlock.hpp ]] || fail "other include directories than one: $usage"
+    [[ -e $include/redlock/redlock.hpp ]] || fail "expected exactly one include directory: $usage"
 }
 
-# expect_no_compiled: the prefix has no compiled library, and a user who wants it is told so.
+# expect_no_compiled <prefix>: the prefix has no compiled library, and linking it fails with a clear message.
 expect_no_compiled() {
     local found output
     found=$(find "$1" -name '*.a' -o -name '*.so*' -o -name '*.dylib' -o -name 'redlock-compiled*')
-    [[ -z $found ]] || fail "installed unasked: $found"
+    [[ -z $found ]] || fail "installed although not requested: $found"
     if output=$(link=redlock::compiled configure -DREDLOCK_FROM=find_package -DCMAKE_PREFIX_PATH="$1" 2>&1); then
-        fail 'redlock::compiled is there and was not built'
+        fail 'redlock::compiled exists although it was not built'
     fi
-    grep -q 'there is no target redlock::compiled' <<<"$output" || fail "another reason: $output"
+    grep -q 'there is no target redlock::compiled' <<<"$output" || fail "failed for the wrong reason: $output"
     rm -rf -- "$scratch/build"
 }
 
-# hiredis_headers <source> [flag...]: the headers of hiredis itself, whose names end in .h, that it reads.
+# hiredis_headers <source> [flag...]: lists the hiredis headers (*.h, unlike ours) that the source includes.
 hiredis_headers() {
     local headers
     headers=$("$CXX" -std=c++20 "-I$source_dir/include" "${@:2}" -M "$1") || fail "$1 does not compile"
     tr ' ' '\n' <<<"$headers" | grep 'hiredis/[^/]*\.h$' || true
 }
 
-# is_usable <header>: whether what it needs besides hiredis is installed.
+# is_usable <header>: succeeds if the header's optional dependency is installed.
 is_usable() {
     local needed=
     case $1 in
@@ -87,7 +87,7 @@ is_usable() {
     [[ -z $needed ]] || "$CXX" -E -x c++ - <<<"#include <$needed>" >/dev/null 2>&1
 }
 
-# run_with_node <program>: passes it the URI of a node of its own.
+# run_with_node <program>: starts a node and runs the program with the node's URI.
 run_with_node() { "$here/../compat/with_node.sh" "$1"; }
 
 # expect_mismatch_detected <program>: preloads a hiredis whose readers look like those of the other major version.
@@ -103,16 +103,16 @@ redisReader* redisReaderCreate() {
 }
 void redisReaderFree(redisReader*) {}
 END
-    output=$(ulimit -c 0 && LD_LIBRARY_PATH=$scratch LD_PRELOAD=other_hiredis.so "$1" 2>&1) && fail 'it runs with another hiredis'
-    grep -q 'headers of hiredis [01].x but linked with hiredis [01].x' <<<"$output" || fail "another reason: $output"
+    output=$(ulimit -c 0 && LD_LIBRARY_PATH=$scratch LD_PRELOAD=other_hiredis.so "$1" 2>&1) && fail 'the mismatch went undetected'
+    grep -q 'headers of hiredis [01].x but linked with hiredis [01].x' <<<"$output" || fail "failed for the wrong reason: $output"
 }
 
-# expect_refused <version>: find_package(redlock <version>) fails, and because of the version.
+# expect_refused <version>: find_package(redlock <version>) must fail because of the version.
 expect_refused() {
     local output
     if output=$(configure -DREDLOCK_FROM=find_package -DCMAKE_PREFIX_PATH="$REDLOCK_PREFIX" \
         -DREDLOCK_WANTED="$1" 2>&1); then
-        fail "find_package(redlock $1) took a version that does not fit"
+        fail "find_package(redlock $1) accepted an incompatible version"
     fi
     grep -q "redlock-config.cmake, version: 0" <<<"$output" ||
         fail "find_package(redlock $1) failed, but not because of the version: $output"
@@ -121,27 +121,27 @@ expect_refused() {
 
 case $case_name in
 install)
-    # Installed in one place and moved to another: nothing in it may know where it was.
+    # Install and then move the tree. No installed file may refer to the old location.
     rm -rf -- "$REDLOCK_PREFIX"
     "$cmake" --install "$REDLOCK_BINARY_DIR" --prefix "$scratch/first place"
     mv -- "$scratch/first place" "$REDLOCK_PREFIX"
-    # Debug information does: not so the compiled library of the case "compiled_install".
+    # Binaries are exempt because of their debug information; "compiled_install" checks one that has none.
     if grep -rlF --exclude='libredlock.*' --exclude-dir=bin -e "$source_dir" -e "$scratch" -- "$REDLOCK_PREFIX"; then
-        fail "the installed files above name the build's directories"
+        fail "the installed files above refer to the build's directories"
     fi
     cmp -- "$source_dir/LICENSE" "$REDLOCK_PREFIX/share/licenses/redlock/LICENSE" ||
         fail 'the licence is not installed'
     for component in redlock-dev tools; do
         "$cmake" --install "$REDLOCK_BINARY_DIR" --prefix "$scratch/component" --component $component
     done
-    diff -r -- "$REDLOCK_PREFIX" "$scratch/component" || fail 'the components redlock-dev and tools are not all of it'
+    diff -r -- "$REDLOCK_PREFIX" "$scratch/component" || fail 'the components redlock-dev and tools do not add up to the full install'
     ;;
 build_tree)
-    # The build would be that of find_package; this is about what is found.
+    # Only configure: the case find_package covers the build.
     configure -DREDLOCK_FROM=find_package -Dredlock_DIR="$REDLOCK_BINARY_DIR" -DREDLOCK_WANTED="$minor_version"
     ;;
 readme)
-    # The commands of the README as they stand there, and no generator but the one that cmake takes by itself.
+    # Run the README's command verbatim, with cmake's default generator.
     unset CMAKE_GENERATOR
     cp -R -- "$source_dir"/{CMakeLists.txt,LICENSE,cmake,include} "$scratch"
     command=$(grep -m 1 '^cmake -B build ' "$source_dir/README.md")
@@ -152,15 +152,15 @@ readme)
     "$cmake" --install build --prefix "$scratch/prefix"
     ;;
 sub_project)
-    # What another project installs has nothing of ours in it unasked.
+    # By default, a parent project installs none of our files.
     "$cmake" -S "$here/parent" -B "$scratch/build" -DREDLOCK_SOURCE="$source_dir" -DREDLOCK_IN_OUR_EXPORT=ON
     "$cmake" --install "$scratch/build" --prefix "$scratch/prefix"
     if find "$scratch/prefix" -type f -not -path '*/cmake/parent/*' | grep .; then
-        fail 'the files above were installed unasked'
+        fail 'the files above were installed although not requested'
     fi
     ;;
 sub_project_install)
-    # Where the project asks for it, ours is there for those who link the project's own exported target.
+    # With REDLOCK_INSTALL, users of the parent's exported target find redlock too.
     "$cmake" -S "$here/parent" -B "$scratch/parent" -DREDLOCK_SOURCE="$source_dir" -DREDLOCK_INSTALL=ON
     "$cmake" --install "$scratch/parent" --prefix "$scratch/prefix"
     configure -DREDLOCK_FROM=find_package -DCMAKE_PREFIX_PATH="$scratch/prefix" -DREDLOCK_WANTED="$minor_version" \
@@ -170,13 +170,13 @@ add_subdirectory)
     if [[ $link == redlock::redlock ]]; then
         build_and_run -DREDLOCK_FROM=add_subdirectory -DREDLOCK_SOURCE="$source_dir"
     else
-        # The build would be that of compiled_install; this is about what a user gets.
+        # Only check the usage requirements: the case compiled_install covers the build.
         configure -DREDLOCK_FROM=add_subdirectory -DREDLOCK_SOURCE="$source_dir" -DREDLOCK_BUILD_COMPILED=ON
         check_usage
     fi
     ;;
 fetch_content)
-    # The build would be that of add_subdirectory; this is about what comes along.
+    # Only configure: the case add_subdirectory covers the build.
     configure -DREDLOCK_FROM=fetch_content -DFETCHCONTENT_SOURCE_DIR_REDLOCK="$source_dir"
     ;;
 find_package)
@@ -184,8 +184,26 @@ find_package)
         -DREDLOCK_WANTED="$minor_version" -DCMAKE_CXX_STANDARD=23
     expect_mismatch_detected "$scratch/build/consumer"
     ;;
+several_targets)
+    # Each target that benefits compiles the library once, and the user's own objects do not contain it.
+    "$cmake" -S "$here/several_targets" -B "$scratch/build" -DCMAKE_PREFIX_PATH="$REDLOCK_PREFIX" \
+        -DCMAKE_CXX_FLAGS="${strict[*]}"
+    diff <(printf '%s: objects program exported opted_in\n' source macro) "$scratch/build/chosen.txt" ||
+        fail 'the wrong targets instantiate the library'
+    # Build in two steps, so that the second target finds the instances in the compiler cache.
+    "$cmake" --build "$scratch/build" --target objects
+    "$cmake" --build "$scratch/build" --target program
+    "$scratch/build/program"
+    for name in main other; do
+        symbols=$(find "$scratch/build" -name "$name.cpp.o" -exec nm -C {} +)
+        grep -q ' U .*BasicRedlock<.*>::try_lock(' <<<"$symbols" || fail "$name.cpp has its own try_lock()"
+        if grep ' [TW] redlock::[^ (<]*\(Engine\|Algorithm\|Transport\|Connection\)\b' <<<"$symbols"; then
+            fail "$name.cpp contains the library"
+        fi
+    done
+    ;;
 tls)
-    # With either library; and by pkg-config where that is there.
+    # Works with either library. Also tests pkg-config if it is installed.
     configure -DREDLOCK_FROM=find_package -DCMAKE_PREFIX_PATH="$REDLOCK_PREFIX" -DREDLOCK_COMPONENTS=tls \
         -DCMAKE_BUILD_TYPE=Debug
     "$cmake" --build "$scratch/build" --target consumer_tls
@@ -194,16 +212,16 @@ tls)
         config=$(find "$REDLOCK_PREFIX" -name redlock-tls.pc -exec dirname {} \;)
         export PKG_CONFIG_PATH=$config${PKG_CONFIG_PATH:+:$PKG_CONFIG_PATH}
         eval "flags=($(pkg-config --cflags redlock-tls)) libraries=($(pkg-config --libs redlock-tls))"
-        # What is compiled and linked differs in nothing else from the above.
+        # Only the flags differ from the build above, so a syntax check is enough.
         "$CXX" -std=c++20 "${strict[@]}" "${flags[@]}" -DREDLOCK_COMPILED -fsyntax-only "$here/project/tls.cpp"
         [[ " ${libraries[*]} " == *' -lssl '* ]] || fail "no OpenSSL: ${libraries[*]}"
     fi
     ;;
 tls_without_openssl)
-    # Whoever asks for TLS is told what is missing; whoever does not needs no OpenSSL.
+    # Asking for TLS must report what is missing. Other users must not need OpenSSL.
     without=(-DREDLOCK_FROM=find_package -DCMAKE_PREFIX_PATH="$REDLOCK_PREFIX" -DCMAKE_DISABLE_FIND_PACKAGE_OpenSSL=ON)
-    if output=$(configure "${without[@]}" -DREDLOCK_COMPONENTS=tls 2>&1); then fail 'there is TLS without OpenSSL'; fi
-    grep -q "component tls needs OpenSSL 3.0" <<<"$(tr '\n' ' ' <<<"$output" | tr -s ' ')" || fail "another reason: $output"
+    if output=$(configure "${without[@]}" -DREDLOCK_COMPONENTS=tls 2>&1); then fail 'found tls without OpenSSL'; fi
+    grep -q "component tls needs OpenSSL 3.0" <<<"$(tr '\n' ' ' <<<"$output" | tr -s ' ')" || fail "failed for the wrong reason: $output"
     rm -rf -- "$scratch/build"
     configure "${without[@]}"
     ;;
@@ -217,10 +235,10 @@ asio)
 wrong_component)
     if output=$(configure -DREDLOCK_FROM=find_package -DCMAKE_PREFIX_PATH="$REDLOCK_PREFIX" \
         -DREDLOCK_COMPONENTS=tsl 2>&1); then
-        fail 'there is a component tsl'
+        fail 'found the misspelt component tsl'
     fi
-    grep -q "no component 'tsl'; there are asio, boost_asio, compiled, module, prometheus and tls" <<<"$(tr '\n' ' ' <<<"$output" | tr -s ' ')" ||
-        fail "another reason: $output"
+    grep -q "no component 'tsl'; the components are asio, boost_asio, compiled, module, prometheus and tls" <<<"$(tr '\n' ' ' <<<"$output" | tr -s ' ')" ||
+        fail "failed for the wrong reason: $output"
     ;;
 wrong_version)
     expect_refused 9
@@ -251,29 +269,29 @@ two_hiredis)
     fi
     ;;
 hiredis_target)
-    # hiredis 1.x brings a CMake package with the target hiredis::hiredis: that one is taken.
+    # hiredis 1.x ships a CMake package with the target hiredis::hiredis. We must use that target.
     if [[ -n ${REDLOCK_HIREDIS_1:-} ]]; then
         build_and_run -DREDLOCK_FROM=find_package -DREDLOCK_WANTED="$minor_version" \
             -DCMAKE_PREFIX_PATH="$REDLOCK_PREFIX;$REDLOCK_HIREDIS_1" \
             -DCMAKE_BUILD_RPATH="$REDLOCK_HIREDIS_1/lib" -DHIREDIS_FROM="$REDLOCK_HIREDIS_1"
     else
-        # The build would be that of find_package; this is about what is found.
+        # Only configure: the case find_package covers the build.
         configure -DREDLOCK_FROM=find_package -DREDLOCK_WANTED="$minor_version" \
             -DCMAKE_PREFIX_PATH="$REDLOCK_PREFIX" -Dhiredis_DIR="$here/hiredis-1.x" \
             -DHIREDIS_FROM="$here/hiredis-1.x"
     fi
     ;;
 default_install)
-    # Where nothing is asked for, the library is its headers.
+    # By default, the library is header-only.
     "$cmake" -S "$source_dir" -B "$scratch/library" "${library_alone[@]}"
     "$cmake" --build "$scratch/library"
     "$cmake" --install "$scratch/library" --prefix "$scratch/prefix"
     expect_no_compiled "$scratch/prefix"
-    # The build would be that of find_package; this is about what is found.
+    # Only configure: the case find_package covers the build.
     configure -DREDLOCK_FROM=find_package -DCMAKE_PREFIX_PATH="$scratch/prefix" -DREDLOCK_WANTED="$minor_version"
     ;;
 compiled_install)
-    # Moved afterwards, as in the case "install"; without a build type, so that it has no debug information.
+    # Move the tree, as in the case "install". Set no build type, so that there is no debug information.
     rm -rf -- "$REDLOCK_PREFIX"
     "$cmake" -S "$source_dir" -B "$scratch/build" "${library_alone[@]}" -DCMAKE_CXX_FLAGS="${strict[*]}" \
         -DREDLOCK_BUILD_COMPILED=ON -DBUILD_SHARED_LIBS="$SHARED"
@@ -281,12 +299,12 @@ compiled_install)
     "$cmake" --install "$scratch/build" --prefix "$scratch/first place"
     mv -- "$scratch/first place" "$REDLOCK_PREFIX"
     if grep -rlF -e "$source_dir" -e "$scratch" -- "$REDLOCK_PREFIX"; then
-        fail "the installed files above name the build's directories"
+        fail "the installed files above refer to the build's directories"
     fi
     [[ $SHARED == OFF ]] || readelf -d "$REDLOCK_PREFIX"/lib*/libredlock.so | grep -F "soname: [libredlock.so.$minor_version]"
     ;;
 module)
-    # import redlock; by CMake where it is new enough, else by hand.
+    # Build the module with CMake if it is new enough, else by hand.
     if "$cmake" --version | awk 'NR == 1 { split($3, v, "."); exit !(v[1] > 3 || v[1] == 3 && v[2] >= 28) }' &&
         command -v "clang-scan-deps-$($CXX -dumpversion | cut -d. -f1)" clang-scan-deps >/dev/null; then
         "$cmake" -G Ninja -S "$here/module" -B "$scratch/build" -DREDLOCK_SOURCE="$source_dir" \
@@ -316,13 +334,13 @@ prometheus)
     "$scratch/build/consumer_prometheus"
     ;;
 mixed)
-    # A unit of each kind in one program, which takes locks.
+    # One program takes locks from a header-only unit and from a unit that uses the compiled library.
     configure -DREDLOCK_FROM=find_package -DCMAKE_PREFIX_PATH="$REDLOCK_PREFIX"
     "$cmake" --build "$scratch/build" --target consumer_mixed
     run_with_node "$scratch/build/consumer_mixed"
     ;;
 by_hand)
-    # Without CMake: the macro for the whole program, and one more source file.
+    # Without CMake, a user defines the macro for the whole program and adds one source file.
     printf '#include <redlock/src.hpp>\n' >"$scratch/redlock.cpp"
     headers() { "$CXX" -std=c++20 "-I$source_dir/include" "$@" -MM "$scratch/redlock.cpp" | grep -o '[^ ]*[.]hpp' | sort -u; }
     diff <(headers) <(headers -DREDLOCK_COMPILED) || fail 'with REDLOCK_COMPILED src.hpp lacks the definitions above'
@@ -334,15 +352,15 @@ by_hand)
     run_with_node "$scratch/consumer"
     ;;
 no_hiredis)
-    # What users of the compiled library include needs no hiredis to be installed.
-    [[ -n $(hiredis_headers "$here/project/main.cpp") ]] || fail 'no header of hiredis is recognised'
+    # Users of the compiled library must not need the hiredis headers.
+    [[ -n $(hiredis_headers "$here/project/main.cpp") ]] || fail 'hiredis_headers finds nothing in a header-only build'
     for header in "$source_dir"/include/redlock/*.hpp; do
-        # The last one cannot be in one file with asio.hpp.
+        # boost_asio.hpp cannot share a file with asio.hpp.
         [[ $header != */src.hpp && $header != */custom.hpp && $header != */boost_asio.hpp ]] || continue
         is_usable "$header" || continue
         printf '#include <redlock/%s>\n' "$(basename -- "$header")"
-    done >"$scratch/all_faces.cpp"
-    for source in "$here"/project/{main,other}.cpp "$scratch/all_faces.cpp"; do
+    done >"$scratch/public_headers.cpp"
+    for source in "$here"/project/{main,other}.cpp "$scratch/public_headers.cpp"; do
         found=$(hiredis_headers "$source" -DREDLOCK_COMPILED)
         [[ -z $found ]] || fail "$source reads $found"
     done
@@ -353,10 +371,10 @@ pkg_config)
     config=$(find "$REDLOCK_PREFIX" -name "$package.pc" -exec dirname {} \;)
     export PKG_CONFIG_PATH=$config${PKG_CONFIG_PATH:+:$PKG_CONFIG_PATH}
     pkg-config --exists --print-errors "$package >= $minor_version"
-    # A static library names what it needs itself where it is asked.
+    # --static adds the dependencies of a static library.
     static=()
     [[ ${SHARED:-} != OFF ]] || static=(--static)
-    # As a shell reads them: pkg-config puts a backslash before a blank in a path.
+    # Use eval, because pkg-config escapes spaces in paths with a backslash.
     declare -a flags libraries
     eval "flags=($(pkg-config --cflags "$package")) libraries=($(pkg-config "${static[@]}" --libs "$package"))"
     [[ $link != redlock::compiled || " ${flags[*]} " == *' -DREDLOCK_COMPILED '* ]] || fail "no macro: ${flags[*]}"
@@ -367,17 +385,17 @@ pkg_config)
     LD_LIBRARY_PATH=$(dirname -- "$config"):${LD_LIBRARY_PATH:-} run_with_node "$scratch/consumer"
     ;;
 misuse)
-    # Each of these must not compile, for the reason in its first line; with RIGHT it does.
+    # Each file must fail to compile for the reason in its "expected:" line, and must compile with -DRIGHT.
     compile=("$CXX" -std=c++20 "${strict[@]}" -DREDLOCK_COMPILED -fsyntax-only "-I$source_dir/include")
     for source in "$here"/misuse/*.cpp; do
-        "${compile[@]}" -DRIGHT "$source" || fail "$source does not compile where it is right"
+        "${compile[@]}" -DRIGHT "$source" || fail "$source does not compile with -DRIGHT"
         if output=$("${compile[@]}" "$source" 2>&1); then fail "$source compiles"; fi
-        reason=$(sed -n '1s|^// expected: ||p' "$source")
-        grep -qE -- "$reason" <<<"$output" || fail "$source, but not because of '$reason': $output"
+        reason=$(sed -n 's|^// expected: ||p' "$source")
+        grep -qE -- "$reason" <<<"$output" || fail "$source fails, but not because of '$reason': $output"
     done
     ;;
 requirements)
-    # The first error is the one that says it, whatever header comes first.
+    # The first error must name the missing requirement, whichever header is included first.
     for header in "$source_dir"/include/redlock/*.hpp; do
         is_usable "$header" || continue
         for lack in '-std=c++20 -fno-exceptions:redlock needs exceptions' '-std=c++17:redlock needs C++20'; do

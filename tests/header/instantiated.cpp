@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// All that the templates of the face define, compiled: a warning in what nobody calls here is seen too.
+// Instantiates every member of the public templates, so that warnings show even in code that nothing calls.
 #include <chrono>
 #include <functional>
 
@@ -16,7 +16,7 @@ template class redlock::BasicLock<redlock::hiredis::Transport, redlock::LeaseClo
 template class redlock::BasicMutex<redlock::hiredis::Transport, redlock::LeaseClock>;
 template class redlock::Result<redlock::Inspection>;
 
-// A brace list of options, which ends in its user's code.
+// Options in a brace list are destroyed in the caller's code.
 int make_with_options();
 
 int make_with_options() {
@@ -44,7 +44,7 @@ int wait_for_all(redlock::Redlock& locks);
 
 int wait_for_all(redlock::Redlock& locks) { return redlock::sync_wait(await_all(locks)); }
 
-// And what is a template of its own, and what is inlined into a caller.
+// Covers the member templates and the code that is inlined into a caller.
 int use_all(redlock::Redlock& locks);
 
 int use_all(redlock::Redlock& locks) {

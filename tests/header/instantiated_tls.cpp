@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// What is inlined into a caller that sets up TLS.
+// Covers the code that is inlined into a caller that sets up TLS.
 #include <memory>
 
 #include "redlock/redlock.hpp"

@@ -1,8 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
-# The seam to the nodes, as far as includes show it: only hiredis/ includes hiredis and sockets, and no other
-# room but impl/ includes hiredis/ or the class Redlock. Only tls/ includes OpenSSL, and only tls.hpp what does so.
-# That rooms do not include each other is the test docs.picture's.
-# Called with -DROOT=<include/redlock>.
+# Checks that the includes respect the layers. Call it with -DROOT=<include/redlock>.
+#
+#   - Only hiredis/ includes hiredis and the socket headers.
+#   - No folder except impl/ and hiredis/ includes hiredis/ or redlock.hpp.
+#   - Only tls/ and tls.hpp include OpenSSL, directly or through another header.
+#
+# The test docs.picture checks that no two folders include each other.
 
 file(GLOB_RECURSE headers RELATIVE "${ROOT}" "${ROOT}/*.hpp")
 if(NOT headers)
@@ -31,5 +34,5 @@ foreach(header IN LISTS headers)
 endforeach()
 
 if(problems)
-  message(FATAL_ERROR "includes that cross the layers:\n${problems}")
+  message(FATAL_ERROR "these includes cross the layers:\n${problems}")
 endif()

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# Every source file, script and CMake file names its licence, once, in its first three lines. Called with
+# Checks that every source file, script and CMake file names its licence once, in its first three lines. Call it with
 # -DROOT=<the source tree>.
 
 set(line "SPDX-License-Identifier: ")
@@ -30,5 +30,5 @@ foreach(file IN LISTS files)
   endif()
 endforeach()
 if(problems)
-  message(FATAL_ERROR "without the one line \"${line}\" at the beginning:\n${problems}")
+  message(FATAL_ERROR "these files must contain \"${line}\" once, in their first three lines:\n${problems}")
 endif()

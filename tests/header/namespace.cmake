@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-# Everything that a header declares is in the inline namespace of its version, so that two versions can live in
-# one process. Called with -DROOT=<include/redlock>.
+# Checks that every header declares its names in the versioned inline namespace, so that two versions can coexist in
+# one process. Call it with -DROOT=<include/redlock>.
 
 file(STRINGS "${ROOT}/version.hpp" major REGEX "define REDLOCK_VERSION_MAJOR ")
 file(STRINGS "${ROOT}/version.hpp" minor REGEX "define REDLOCK_VERSION_MINOR ")
@@ -22,5 +22,5 @@ foreach(header IN LISTS headers)
 endforeach()
 
 if(problems OR count EQUAL 0)
-  message(FATAL_ERROR "${count} namespaces, of which these are not in ${wanted}:\n${problems}")
+  message(FATAL_ERROR "found ${count} namespaces; these do not start with ${wanted}:\n${problems}")
 endif()

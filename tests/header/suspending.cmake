@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-# No await_suspend() is inlined, for the reason in engine/awaitable.hpp; but a task's, which no other thread can
-# resume yet. Called with -DROOT=<include/redlock>.
+# Checks that no await_suspend() can be inlined; engine/awaitable.hpp explains why. Task's is exempt, because no other
+# thread can resume the task yet. Call it with -DROOT=<include/redlock>.
 
 set(of_a_task "std::coroutine_handle<> await_suspend\\(std::coroutine_handle<> continuation\\) noexcept {$")
 
@@ -18,5 +18,5 @@ foreach(header IN LISTS headers)
 endforeach()
 
 if(problems OR count EQUAL 0)
-  message(FATAL_ERROR "${count} declarations of await_suspend(), of which these lack gnu::noinline:\n${problems}")
+  message(FATAL_ERROR "found ${count} declarations of await_suspend(); these lack gnu::noinline:\n${problems}")
 endif()

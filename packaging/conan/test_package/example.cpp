@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Nobody listens there: the library says so.
+// Tries to lock on a closed port and prints the error.
 #include <chrono>
 #include <iostream>
 

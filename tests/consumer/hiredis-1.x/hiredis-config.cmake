@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-# What the CMake package of hiredis 1.x looks like to a user: a target hiredis::hiredis. It stands on the
-# hiredis of the system, of whatever version.
+# Imitates the CMake package of hiredis 1.x: it defines hiredis::hiredis on top of the system's hiredis, whatever
+# version that is.
 find_path(consumer_hiredis_include hiredis/hiredis.h REQUIRED)
 find_library(consumer_hiredis_library hiredis REQUIRED)
 add_library(hiredis::hiredis UNKNOWN IMPORTED)

@@ -6,6 +6,6 @@ void work() {
 #ifdef RIGHT
     const redlock::Redlock locks{"redis://a", {.client_name = "billing"}};
 #else
-    const redlock::Redlock locks{"redis://a", {"redis://b"}};  // the options, whose first is no text
+    const redlock::Redlock locks{"redis://a", {"redis://b"}};  // a URI cannot initialise Options
 #endif
 }

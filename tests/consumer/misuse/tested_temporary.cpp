@@ -9,7 +9,7 @@ int work(redlock::Redlock& locks) {
 #ifdef RIGHT
     if (auto lock = locks.try_lock("orders/42", 5s)) return 1;
 #else
-    if (locks.try_lock("orders/42", 5s)) return 1;  // without the lock, which is given up by now
+    if (locks.try_lock("orders/42", 5s)) return 1;  // the lock is already released here
 #endif
     return 0;
 }

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-# A project that imports the library: from REDLOCK_SOURCE with the compiler's default extensions, or installed and in
-# a dialect that only the program's target has.
+# Imports the module. With REDLOCK_SOURCE it builds redlock as a subproject, with the compiler's default extensions.
+# Otherwise it uses the installed package, in a dialect that only the program's target sets.
 cmake_minimum_required(VERSION 3.28)
 project(consumer_module LANGUAGES CXX)
 

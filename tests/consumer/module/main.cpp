@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// A program that imports the library, and includes nothing of it.
+// Imports the library and includes none of its headers.
 #include <chrono>
 #include <cstdio>
 #include <functional>

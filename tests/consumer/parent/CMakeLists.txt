@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-# A project that has redlock among its sources, uses it in the interface of a library, and installs that.
-# REDLOCK_IN_OUR_EXPORT: redlock is exported with the project's own targets, and REDLOCK_INSTALL is as redlock has it.
+# Adds redlock as a subproject, links it in the interface of a library, and installs that library.
+# REDLOCK_IN_OUR_EXPORT exports redlock with the project's own targets; REDLOCK_INSTALL then keeps its default.
 cmake_minimum_required(VERSION 3.22)
 project(parent LANGUAGES CXX)
 

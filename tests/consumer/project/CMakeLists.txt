@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-# A project of a user of redlock. REDLOCK_FROM says how the library gets here, REDLOCK_LINK which of its targets
-# is used: redlock::redlock (header-only), or redlock::compiled.
+# This is a user's project. REDLOCK_FROM says how it gets the library. REDLOCK_LINK names the target to link:
+# redlock::redlock (header-only) or redlock::compiled.
 cmake_minimum_required(VERSION 3.22)
 project(consumer LANGUAGES CXX)
 
@@ -16,7 +16,7 @@ elseif(REDLOCK_FROM STREQUAL "fetch_content")
 elseif(REDLOCK_FROM STREQUAL "find_package")
   find_package(redlock ${REDLOCK_WANTED} REQUIRED COMPONENTS ${REDLOCK_COMPONENTS})
   if(PARENT_TARGETS)
-    include("${PARENT_TARGETS}") # what links redlock::redlock, from a project that has it among its sources
+    include("${PARENT_TARGETS}") # the export of ../parent, which links redlock::redlock
   endif()
 else()
   message(FATAL_ERROR "REDLOCK_FROM is '${REDLOCK_FROM}'")
@@ -33,20 +33,20 @@ set(expected_targets redlock)
 if(REDLOCK_LINK STREQUAL "redlock::compiled")
   list(APPEND expected_targets redlock_compiled)
 endif()
-if(TARGET redlock_tls) # where OpenSSL is found
+if(TARGET redlock_tls) # exists if OpenSSL is found
   list(INSERT expected_targets 1 redlock_tls)
 endif()
 
-# As a part of another project, redlock is its targets and nothing else.
+# As a subproject, redlock must add its library targets and nothing else.
 if(NOT REDLOCK_FROM STREQUAL "find_package")
   get_property(targets DIRECTORY "${redlock_SOURCE_DIR}" PROPERTY BUILDSYSTEM_TARGETS)
   get_property(directories DIRECTORY "${redlock_SOURCE_DIR}" PROPERTY SUBDIRECTORIES)
   if(directories OR NOT "${targets}" STREQUAL "${expected_targets}")
-    message(FATAL_ERROR "redlock brings more than itself: ${targets} ${directories}")
+    message(FATAL_ERROR "redlock adds unexpected targets or directories: ${targets} ${directories}")
   endif()
 endif()
 
-# What redlock asks of its users: C++20, hiredis, threads.
+# redlock must require only C++20, hiredis and threads.
 get_target_property(features redlock::redlock INTERFACE_COMPILE_FEATURES)
 get_target_property(libraries redlock::redlock INTERFACE_LINK_LIBRARIES)
 get_target_property(options redlock::redlock INTERFACE_COMPILE_OPTIONS)
@@ -66,8 +66,8 @@ endif()
 
 add_executable(consumer main.cpp other.cpp)
 target_link_libraries(consumer PRIVATE $<IF:$<TARGET_EXISTS:parent::parent>,parent::parent,${REDLOCK_LINK}>)
-# -I instead of -isystem, so that warnings in redlock's headers are seen; those in hiredis' are not ours.
-# Its symbols are hidden, as in many programs: what it compares with the library's must be the library's.
+# Use -I instead of -isystem, so that warnings in redlock's headers show. The hiredis headers stay system headers.
+# Hide symbols, as many programs do. Error categories must still compare equal to the library's.
 set_target_properties(
   consumer PROPERTIES NO_SYSTEM_FROM_IMPORTED ON CXX_EXTENSIONS OFF CXX_VISIBILITY_PRESET hidden
                       VISIBILITY_INLINES_HIDDEN ON)
@@ -76,7 +76,7 @@ if(TARGET hiredis::hiredis AND REDLOCK_LINK STREQUAL "redlock::redlock")
     consumer SYSTEM PRIVATE "$<TARGET_PROPERTY:hiredis::hiredis,INTERFACE_INCLUDE_DIRECTORIES>")
 endif()
 
-# What arrives at the user's compiler: check.sh looks at it.
+# Record what reaches the user's compiler, for check.sh.
 set(usage "")
 foreach(property IN ITEMS COMPILE_DEFINITIONS COMPILE_OPTIONS INCLUDE_DIRECTORIES)
   string(APPEND usage "${property}=$<TARGET_PROPERTY:consumer,${property}>\n")
@@ -104,7 +104,7 @@ if(TARGET redlock::prometheus)
   set_target_properties(consumer_prometheus PROPERTIES CXX_EXTENSIONS OFF)
 endif()
 
-# A program of both kinds of units, and of two standards.
+# This program mixes header-only and compiled units, and two C++ standards.
 if(REDLOCK_LINK STREQUAL "redlock::compiled")
   add_library(consumer_header_only STATIC EXCLUDE_FROM_ALL mixed/header_only.cpp)
   target_link_libraries(consumer_header_only PRIVATE redlock::redlock)

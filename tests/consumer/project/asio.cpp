@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// A user with an event loop of Asio, standalone or Boost's, who asks for a lock where nobody listens.
+// Tries to lock on a closed port from an Asio event loop, standalone or Boost.
 #ifdef CONSUMER_HAS_BOOST
 #include <redlock/boost_asio.hpp>
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The smallest user: asks for a lock where nobody listens, and is told so.
+// Tries to lock on a closed port and expects errc::unreachable.
 #include <redlock/redlock.hpp>
 
 #include <chrono>
@@ -15,7 +15,7 @@ int main() {
     redlock::Redlock locks{{"redis://127.0.0.1:1"}};
     auto lock = locks.try_lock("orders/42", 10s);
     if (lock) {
-        std::cerr << "a lock from nobody\n";
+        std::cerr << "got a lock from a closed port\n";
         return 1;
     }
     std::cout << lock.error().message() << '\n' << try_it(locks, 5s) << '\n';
@@ -23,7 +23,7 @@ int main() {
         static_cast<void>(lock.value());
     } catch (const std::system_error& error) {
         if (error.code() == redlock::errc::unreachable) return 0;
-        std::cerr << "another code: " << error.code() << '\n';
+        std::cerr << "wrong error code: " << error.code() << '\n';
     }
     return 1;
 }

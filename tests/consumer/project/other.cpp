@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// A second translation unit of the same program: what the headers define must link twice.
+// This second translation unit shows that the definitions in the headers link twice.
 #include <redlock/redlock.hpp>
 
 #include <chrono>

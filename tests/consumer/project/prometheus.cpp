@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The component prometheus.
+// Uses the prometheus component.
 #include <memory>
 
 #include <prometheus/registry.h>

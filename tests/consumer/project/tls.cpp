@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// A user who wants TLS, and asks for a lock where nobody listens.
+// Tries to lock over TLS on a closed port.
 #include <redlock/redlock.hpp>
 #include <redlock/tls.hpp>
 

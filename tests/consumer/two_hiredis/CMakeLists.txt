@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-# A project with a hiredis of its own beside the system's. OWN is its prefix, which check.sh fills with a stand-in.
-# LAYOUT is the way in which the project gets it; without one redlock has to find it.
+# This project has its own hiredis besides the system's. OWN is its prefix, which check.sh fills with a stand-in.
+# LAYOUT says how the project provides it. If LAYOUT is unset, redlock has to find it.
 cmake_minimum_required(VERSION 3.22)
 project(two_hiredis LANGUAGES CXX)
 

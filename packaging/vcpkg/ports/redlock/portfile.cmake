@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# The port of this checkout: vcpkg install redlock --overlay-ports=packaging/vcpkg/ports
+# This port builds the checkout that contains it: vcpkg install redlock --overlay-ports=packaging/vcpkg/ports
 get_filename_component(SOURCE_PATH "${CURRENT_PORT_DIR}/../../../.." ABSOLUTE)
 
 vcpkg_check_features(

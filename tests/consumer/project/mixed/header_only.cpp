@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The unit that includes the library's definitions.
+// This unit includes the library's definitions.
 #include "header_only.hpp"
 
 #include <redlock/redlock.hpp>

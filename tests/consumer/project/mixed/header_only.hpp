@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// What the header-only unit of the program does for the unit that uses the compiled library.
+// The header-only unit offers these functions to the unit that uses the compiled library.
 #pragma once
 
 #include <redlock/redlock.hpp>
@@ -9,7 +9,7 @@
 
 namespace header_only {
 
-/// With a Redlock of its own, which ends before the lock does.
+/// Locks with a temporary Redlock, which the lock outlives.
 redlock::Result<redlock::Lock> acquire(const std::string& node, const std::string& resource);
 
 redlock::Result<void> extend_and_unlock(redlock::Lock lock);

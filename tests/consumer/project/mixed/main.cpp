@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// A program with units of both kinds: this one uses the compiled library, header_only.cpp does not. Each ends
-// a lock that the other took, and what one throws the other catches:  consumer_mixed NODE
+// This unit uses the compiled library and header_only.cpp does not. Each releases a lock that the other
+// acquired, and this one catches what the other throws. Usage: consumer_mixed NODE
 #include <redlock/redlock.hpp>
 
 #include <chrono>
@@ -30,7 +30,7 @@ void pass_locks(const std::string& node) {
     auto ours = locks.lock("ours", {.ttl = 30s, .wait = 10s}).value();
     header_only::extend_and_unlock(std::move(ours)).value();
     auto again = locks.try_lock("ours", 30s).value();
-    expect(again.owns_lock(), "unlocked by the other unit, it cannot be locked again");
+    expect(again.owns_lock(), "cannot lock again after the other unit unlocked");
 
     auto theirs = header_only::acquire(node, "theirs").value();
     expect(locks.try_lock("theirs", 30s).error() == redlock::errc::contended,
