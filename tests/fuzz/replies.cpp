@@ -14,8 +14,8 @@
 #include "fuzz/memory_in_use.hpp"
 #include "redlock/core/command.hpp"
 #include "redlock/core/reply.hpp"
-#include "redlock/hiredis/replies.hpp"
-#include "redlock/hiredis/reply_reader.hpp"
+#include "redlock/hiredis/refusals.hpp"
+#include "redlock/hiredis/wire.hpp"
 
 namespace redlock::test {
 namespace {
@@ -129,11 +129,11 @@ void read_all(std::string_view bytes, std::size_t piece) {
         for (;;) {
             const redisReply* reply = nullptr;
             const Next next = reader.next(reply, error);
-            must(next != Next::rubbish || !error.empty(), "rubbish has a reason");
-            if (next == Next::rubbish) return;
+            must(next != Next::malformed || !error.empty(), "rubbish has a reason");
+            if (next == Next::malformed) return;
             must(memory_in_use() <= before + stated, "a reply takes no more memory than is stated");
             if (next == Next::none) break;
-            must(count_elements(*reply) <= hiredis::ReplyArena::most_elements,
+            must(count_elements(*reply) <= hiredis::ReplyReader::max_elements,
                  "a reply has no more elements than allowed");
             vote_on(*reply);
         }

@@ -4,7 +4,7 @@
 
 #include "integration/connection_parts.hpp"
 #include "redlock/hiredis/login.hpp"
-#include "redlock/hiredis/reply_reader.hpp"
+#include "redlock/hiredis/wire.hpp"
 
 namespace redlock::test {
 namespace {

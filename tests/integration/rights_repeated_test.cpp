@@ -138,8 +138,8 @@ TEST(RefusalMemory, R29_holds_for_a_while_and_for_one_server_process) {
     EXPECT_FALSE(refusals.forbid(Question::id, now));
     refusals.on_server("one");
     refusals.note(Question::id, now);
-    EXPECT_TRUE(refusals.forbid(Question::id, now + Refusals::a_while - 1ms));
-    EXPECT_FALSE(refusals.forbid(Question::id, now + Refusals::a_while)) << "a right may have been given";
+    EXPECT_TRUE(refusals.forbid(Question::id, now + Refusals::retry_after - 1ms));
+    EXPECT_FALSE(refusals.forbid(Question::id, now + Refusals::retry_after)) << "a right may have been given";
     EXPECT_FALSE(refusals.forbid(Question::info, now));
     refusals.on_server("one");
     refusals.on_server("");

@@ -60,7 +60,7 @@ class Pair {
         const Endpoint node{uri};
         auto session = tls_->connect(node.host(), node.port(), error);
         ASSERT_NE(session, nullptr) << error;
-        stream_.emplace(WireEnd{wire_}, std::move(session));
+        stream_.emplace(end_, std::move(session));
         server_.accept(wire_);
     }
 
@@ -113,6 +113,7 @@ class Pair {
     Wire wire_;
     MemoryServer server_;
     std::shared_ptr<const Tls> tls_;
+    WireEnd end_{wire_};
     std::optional<Stream> stream_;
     std::size_t piece_;
     std::vector<std::string> ends_;
@@ -365,7 +366,8 @@ class FailsToWrite final : public TlsSession {
 
 TEST(TlsStream, what_could_not_be_encrypted_is_not_taken_for_sent) {
     Wire wire;
-    Stream stream{WireEnd{wire}, std::make_unique<FailsToWrite>()};
+    WireEnd end{wire};
+    Stream stream{end, std::make_unique<FailsToWrite>()};
     EXPECT_EQ(stream.send("x"), -1);
 }
 

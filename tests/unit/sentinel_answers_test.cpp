@@ -19,7 +19,7 @@ class SentinelAnswersOfThree : public ::testing::Test {
     void says(const std::string& sentinel, const std::string& host, std::int64_t epoch,
               std::chrono::seconds since = {}) {
         Master answer;
-        answer.place = {host, 6379};
+        answer.server = {host, 6379};
         answer.epoch = epoch;
         answer.since = since;
         answer.sentinel = sentinel;
@@ -29,7 +29,7 @@ class SentinelAnswersOfThree : public ::testing::Test {
     [[nodiscard]] std::string believed() {
         const std::optional<Master> master = answers.decide();
         answers.begin();
-        return master ? master->place.host : "";
+        return master ? master->server.host : "";
     }
 
     hiredis::SentinelAnswers answers{3};

@@ -7,6 +7,7 @@
 #include <memory>
 #include <stdexcept>
 #include <string>
+#include <string_view>
 
 #include "redlock/hiredis/upstream.hpp"
 #include "redlock/version.hpp"
@@ -18,6 +19,10 @@ struct FreeReply {
     void operator()(redisReply* reply) const noexcept { freeReplyObject(reply); }
 };
 using ReplyPtr = std::unique_ptr<redisReply, FreeReply>;
+
+[[nodiscard]] inline std::string_view text_of(const redisReply& reply) noexcept {
+    return reply.str == nullptr ? std::string_view{} : std::string_view{reply.str, reply.len};
+}
 
 }}}  // namespace redlock::hiredis
 

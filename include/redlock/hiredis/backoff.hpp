@@ -4,9 +4,19 @@
 
 #include <algorithm>
 #include <chrono>
+#include <cstddef>
 #include <cstdint>
 
+#include "redlock/core/reply.hpp"
+
 namespace redlock { inline namespace v0_3 { namespace hiredis {
+
+/// A node that refuses locks still answers these, so they must not end the backoff (R22).
+[[nodiscard]] inline bool is_time_or_role(const detail::Reply& reply) noexcept {
+    if (reply.text.starts_with("# Replication")) return true;
+    const auto is_text = [&](std::size_t i) { return reply.elements[i].kind == detail::Reply::Kind::text; };
+    return reply.elements.size() == 2 && is_text(0) && is_text(1);
+}
 
 /// The delay before the next try doubles with each failure, with jitter, until a request was answered (R22).
 class Backoff {
@@ -32,7 +42,7 @@ class Backoff {
     /// moment ago. One that ended after the login and before any answer counts as a failure (R22), unless it
     /// lasted for long; so do several in a row that did not last.
     void on_end(TimePoint up_since, TimePoint now, bool has_answered) {
-        short_ones_ = now - up_since < well ? short_ones_ + 1 : 0;
+        short_lived_ = now - up_since < stable_after ? short_lived_ + 1 : 0;
         if (!has_answered || is_flapping(up_since, now)) grow(up_since);
     }
 
@@ -47,17 +57,17 @@ class Backoff {
     }
 
    private:
-    static constexpr std::chrono::seconds well{1};  ///< a connection that lasts so long
+    static constexpr std::chrono::seconds stable_after{1};  ///< a connection that lasts so long
 
     /// A node that answers something and hangs up, again and again, is not well.
     [[nodiscard]] bool is_flapping(TimePoint up_since, TimePoint now) const noexcept {
-        return short_ones_ > 3 && now - up_since < well;
+        return short_lived_ > 3 && now - up_since < stable_after;
     }
 
     std::chrono::milliseconds min_;
     std::chrono::milliseconds max_;
     unsigned failures_ = 0;
-    unsigned short_ones_ = 0;  ///< connections in a row that did not last
+    unsigned short_lived_ = 0;  ///< connections in a row that did not last
     std::uint32_t jitter_;
     TimePoint until_{};
 };

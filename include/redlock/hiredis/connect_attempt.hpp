@@ -15,12 +15,8 @@
 #include <vector>
 
 #include "redlock/endpoint.hpp"
-#include "redlock/hiredis/addresses.hpp"
-#include "redlock/hiredis/credentials.hpp"
 #include "redlock/hiredis/login.hpp"
-#include "redlock/hiredis/reason.hpp"
-#include "redlock/hiredis/refusals.hpp"
-#include "redlock/hiredis/reply_reader.hpp"
+#include "redlock/hiredis/route.hpp"
 #include "redlock/hiredis/sentinel/sentinels.hpp"
 #include "redlock/hiredis/stream.hpp"
 #include "redlock/hiredis/system.hpp"
@@ -32,56 +28,6 @@
 
 namespace redlock { inline namespace v0_3 { namespace hiredis {
 
-/// What both connections of a node remember of it: the one for requests and the subscription.
-template <class System>
-struct NodeMemory {
-    Refusals refusals{};
-    std::optional<Master> master{};                      ///< that sentinels named last
-    typename System::CredentialsPtr credentials_call{};  ///< that is under way, or was ended too late
-};
-
-/// How a node is reached, and what is remembered of that from one connect to the next.
-template <class System>
-struct Route {
-    Route(System& machine, Endpoint node, const Options& how,
-          const std::shared_ptr<typename System::WakeUp>& wake_up, std::string subscribed_channel,
-          std::shared_ptr<NodeMemory<System>> known)
-        : system{machine},
-          endpoint{std::move(node)},
-          options{how},
-          channel{std::move(subscribed_channel)},
-          memory{std::move(known)},
-          addresses{machine, place_of(endpoint), wake_up},
-          credentials{machine, endpoint, options, memory->credentials_call, wake_up} {
-        if (endpoint.scheme() != Endpoint::Scheme::sentinel) return;
-        sentinels = std::make_unique<Sentinels<System>>(machine, endpoint, options, wake_up);
-    }
-    Route(const Route&) = delete;
-    Route& operator=(const Route&) = delete;
-
-    System& system;
-    const Endpoint endpoint;
-    const Options& options;
-    const std::string channel;  ///< empty: for requests
-    const std::shared_ptr<NodeMemory<System>> memory;
-    Addresses<System> addresses;
-    std::unique_ptr<Sentinels<System>> sentinels{};  ///< of a node that is found through them, else none
-    CredentialsSource<System> credentials;
-    FormerConnections former{};
-
-    /// A connection that was ready is of no use.
-    void on_useless() {
-        addresses.on_useless();
-        if (sentinels) sentinels->cancel();
-    }
-
-   private:
-    [[nodiscard]] static Place place_of(const Endpoint& node) {
-        if (node.scheme() == Endpoint::Scheme::unix_socket) return {node.path()};
-        return {node.host(), node.port()};
-    }
-};
-
 /// Where there are sentinels, they are asked first where the master is. Ends as `ready` or `failed`, at the
 /// latest when connect_timeout is over. After a failure at one address it tries the next at once; an address
 /// that is silent has its share of the time.
@@ -92,8 +38,9 @@ class ConnectAttempt {
     enum class Stage : std::uint8_t { asking, looking_up, connecting, logging_in, ready, failed };
 
     explicit ConnectAttempt(Route<System>& route)
-        : route_{route}, until_{now() + route.options.connect_timeout} {
-        route_.credentials.begin();
+        : route_{route},
+          until_{now() + route.options.connect_timeout},
+          credentials_call_{route.ask_for_credentials()} {
         if (route_.sentinels) {
             stage_ = Stage::asking;
             route_.sentinels->ask(until_);
@@ -110,7 +57,7 @@ class ConnectAttempt {
 
     [[nodiscard]] Stage stage() const noexcept { return stage_; }
     /// Why the attempt failed: of all reasons the most telling one. Only of an attempt that failed.
-    [[nodiscard]] const Reason& reason() const noexcept { return *reason_; }
+    [[nodiscard]] detail::Fault fault() const noexcept { return fault_.view(); }
     [[nodiscard]] const Login& login() const noexcept { return *login_; }
     /// What the node says of itself; where it is the master of sentinels, they are believed no more than it
     /// is: it has its data for no longer than it runs, and than it is known to be the master.
@@ -135,7 +82,7 @@ class ConnectAttempt {
                master.is_replaced_by(*route_.sentinels->master());
     }
     /// Only of an attempt that is ready.
-    [[nodiscard]] Stream<ByteStream> take_stream() { return *std::move(stream_); }
+    [[nodiscard]] std::unique_ptr<Stream<ByteStream>> take_stream() noexcept { return std::move(stream_); }
     /// Whether the former connection is as good as ended.
     [[nodiscard]] bool has_ended_previous() const noexcept {
         return stage_ >= Stage::logging_in && login_ && login_->has_ended_previous();
@@ -143,9 +90,7 @@ class ConnectAttempt {
 
     [[nodiscard]] pollfd interest() const noexcept {
         if (stage_ == Stage::asking) return route_.sentinels->interest();
-        if (!stream_) return {-1, 0, 0};
-        const bool wants_to_write = stage_ == Stage::connecting || stream_->has_unwritten();
-        return {stream_->fd(), static_cast<short>(wants_to_write ? POLLIN | POLLOUT : POLLIN), 0};
+        return stream_ ? stream_->interest(stage_ == Stage::connecting) : pollfd{-1, 0, 0};
     }
     [[nodiscard]] SteadyTime deadline() const noexcept {
         if (stage_ == Stage::asking) return std::min(until_, route_.sentinels->deadline());
@@ -174,13 +119,13 @@ class ConnectAttempt {
         }
         if (stage_ == Stage::ready || stage_ == Stage::failed) return;
         if (when >= until_) {
-            note({Vote::timeout, within(route_.options.connect_timeout), cause_of_lateness()});
+            note({Vote::timeout, within(route_.options.connect_timeout), cause_of_timeout()});
             fail();
         } else if (stage_ >= Stage::connecting && when >= address_until_) {
             const auto share =
                 std::chrono::duration_cast<std::chrono::milliseconds>(address_until_ - opened_);
             note({Vote::timeout, detail::joined({within(share), " at ", route_.addresses.current()}),
-                  cause_of_lateness()});
+                  cause_of_timeout()});
             try_next();
         }
     }
@@ -188,7 +133,7 @@ class ConnectAttempt {
    private:
     [[nodiscard]] SteadyTime now() const { return route_.system.now(); }
 
-    [[nodiscard]] detail::Cause cause_of_lateness() const {
+    [[nodiscard]] detail::Cause cause_of_timeout() const {
         using detail::Cause;
         if (stage_ == Stage::asking) return Cause::sentinels;
         if (stage_ == Stage::looking_up)
@@ -197,7 +142,7 @@ class ConnectAttempt {
     }
 
     [[nodiscard]] std::string within(std::chrono::milliseconds limit) const {
-        const detail::Cause cause = cause_of_lateness();
+        const detail::Cause cause = cause_of_timeout();
         if (cause == detail::Cause::tls) return no_handshake_within(limit);
         const char* what = cause == detail::Cause::credentials ? "credentials" : "connection";
         return detail::joined({"no ", what, " within ", limit.count(), " ms"});
@@ -211,14 +156,14 @@ class ConnectAttempt {
             Sentinels<System>& sentinels = *route_.sentinels;
             if (sentinels.is_asking()) return;
             if (!sentinels.master()) {
-                if (!reason_) reason_ = sentinels.reason();
+                if (!std::exchange(has_fault_, true)) fault_.set(sentinels.fault());
                 return fail();
             }
             note_master(*sentinels.master());
-            const Place& place = sentinels.master()->place;
-            if (std::find(tried_.begin(), tried_.end(), place) == tried_.end()) {
-                tried_.push_back(place);
-                route_.addresses.move_to(place);
+            const HostPort& server = sentinels.master()->server;
+            if (std::find(tried_.begin(), tried_.end(), server) == tried_.end()) {
+                tried_.push_back(server);
+                route_.addresses.move_to(server);
                 return look_up();
             }
             if (!sentinels.ask_next()) return fail();
@@ -255,10 +200,10 @@ class ConnectAttempt {
             if (route_.addresses.left() == 0)
                 note({Vote::unreachable, detail::joined({"host name: ", error})});
         }
-        if (route_.addresses.left() > 0 && route_.credentials.is_asking()) {
-            if (!route_.credentials.take(error)) return;
+        if (route_.addresses.left() > 0 && credentials_call_) {
+            if (!route_.take_credentials(credentials_call_, error)) return;
             if (!error.empty()) {
-                note({Vote::unreachable, std::move(error), detail::Cause::credentials});
+                note({Vote::unreachable, error, detail::Cause::credentials});
                 return fail();
             }
         }
@@ -269,7 +214,7 @@ class ConnectAttempt {
         stream_.reset();
         while (route_.addresses.left() > 0) {
             const auto share = static_cast<std::int64_t>(route_.addresses.left());
-            place_ = route_.addresses.next();
+            server_ = route_.addresses.next();
             opened_ = now();
             address_until_ = opened_ + std::max(SteadyTime::duration::zero(), until_ - opened_) / share;
             if (open()) return;
@@ -280,12 +225,12 @@ class ConnectAttempt {
     /// Begins to connect to the current address.
     bool open(std::unique_ptr<TlsSession> session = nullptr) {
         std::string fault;
-        if (!session) session = begin_tls(route_.endpoint, route_.options, route_.addresses.place(), fault);
+        if (!session) session = begin_tls(route_.endpoint, route_.options, route_.addresses.server(), fault);
         if (!fault.empty()) {
-            note({Vote::refused, std::move(fault), detail::Cause::tls});
+            note({Vote::refused, fault, detail::Cause::tls});
             return false;
         }
-        stream_.emplace(TlsStream{route_.system.connect(place_), std::move(session)});
+        stream_ = std::make_unique<Stream<ByteStream>>(route_.system.connect(server_), std::move(session));
         if (stream_->error().empty()) {
             stage_ = Stage::connecting;
             return true;
@@ -297,27 +242,27 @@ class ConnectAttempt {
 
     void finish_connect() {
         const bool is_connected = stream_->finish_connect();
-        route_.memory->refusals.on_user(route_.credentials.known().current().user);
-        login_.emplace(route_.endpoint, route_.credentials.known(), route_.options, route_.channel,
-                       route_.former, route_.memory->refusals, now());
+        route_.memory->refusals.on_user(route_.credentials.current().user);
+        login_.emplace(route_.endpoint, route_.credentials, route_.options, route_.channel, route_.former,
+                       route_.memory->refusals, now());
         stage_ = Stage::logging_in;
         if (is_connected) {
             if (has_hung_up_at_scripts_) login_->leave_out_scripts();
             login_->begin(stream_->out());
             stream_->flush();
-            return accept_where_nothing_is_left();
+            return accept_if_done();
         }
         const std::string why = stream_->error();
-        if (!has_said_why()) hang_up({Vote::unreachable, why}, false);
+        if (!take_early_error()) hang_up({Vote::unreachable, why}, false);
     }
 
     /// Whether the peer has ended the connection before we sent anything, and said why: that is the reason.
-    bool has_said_why() {
+    bool take_early_error() {
         const redisReply* reply = nullptr;
         if (stream_->receive() != Received::Kind::bytes || stream_->next(reply) != ReplyReader::Next::reply)
             return false;
         if (reply->type != REDIS_REPLY_ERROR) return false;
-        hang_up({Vote::refused, route_.credentials.known().scrubbed(text_of(*reply))});
+        hang_up({Vote::refused, route_.credentials.scrubbed(text_of(*reply))});
         return true;
     }
 
@@ -325,16 +270,15 @@ class ConnectAttempt {
         do {
             const Received::Kind received = stream_->receive();
             if (received == Received::Kind::nothing) break;
-            if (received == Received::Kind::end) return hang_up(reason_of_end());
+            if (received == Received::Kind::end) return on_end();
             if (!take_replies()) return;
         } while (stream_->may_hold_more());
-        if (stream_->is_broken())
-            return hang_up(last_text({Vote::unreachable, "the node closed the connection"}));
-        accept_where_nothing_is_left();
+        if (stream_->is_broken()) return hang_up(last_error_or({Vote::unreachable, closed_by_node}));
+        accept_if_done();
     }
 
     /// A login that has nothing to say is over before the TLS handshake is.
-    void accept_where_nothing_is_left() {
+    void accept_if_done() {
         if (login_->is_over() && !stream_->is_in_handshake()) accept();
     }
 
@@ -344,12 +288,12 @@ class ConnectAttempt {
         for (;;) {
             switch (stream_->next(reply)) {
                 case ReplyReader::Next::none: return true;
-                case ReplyReader::Next::rubbish: return refuse_rubbish();
+                case ReplyReader::Next::malformed: return refuse(stream_->fault_of_malformed_reply());
                 case ReplyReader::Next::reply: break;
             }
-            if (login_->is_over()) return refuse("it sent a reply that nobody asked for");
+            if (login_->is_over()) return refuse(unexpected_reply);
             switch (login_->take(*reply, stream_->out())) {
-                case Login::Outcome::going_on: stream_->flush(); break;
+                case Login::Outcome::in_progress: stream_->flush(); break;
                 case Login::Outcome::done: return accept();
                 case Login::Outcome::failed: return refuse(login_->text());
             }
@@ -359,7 +303,7 @@ class ConnectAttempt {
     /// A node that cannot be used is refused: at another address there may be one that can.
     bool accept() {
         const detail::NodeInfo& info = login_->info();
-        if (!info.is_master) return refuse(std::string{detail::not_a_master.text});
+        if (!info.is_master) return refuse(detail::not_a_master);
         if (info.scripts == detail::Scripts::never && route_.addresses.left() > 0) {
             return refuse(detail::joined({detail::no_scripts, info.scripts_refusal}));
         }
@@ -367,33 +311,28 @@ class ConnectAttempt {
         return false;
     }
 
-    bool refuse(std::string text, detail::Cause cause = detail::Cause::other) {
-        note({Vote::refused, text.empty() ? "an error without a text" : std::move(text), cause});
+    bool refuse(std::string_view text) { return refuse({Vote::refused, text.empty() ? empty_error : text}); }
+    bool refuse(const detail::Fault& fault) {
+        note(fault);
         try_next();
         return false;
     }
 
     /// The reason is the last error that the server sent before it hung up, if any.
-    [[nodiscard]] Reason last_text(Reason otherwise) const {
+    [[nodiscard]] detail::Fault last_error_or(const detail::Fault& otherwise) const {
         if (!login_->text().empty()) return {Vote::refused, login_->text()};
         return otherwise;
     }
 
-    [[nodiscard]] Reason reason_of_end() const {
-        if (stream_->is_refusal()) return {Vote::refused, stream_->error(), detail::Cause::tls};
-        if (stream_->is_in_handshake()) return {Vote::unreachable, stream_->error(), detail::Cause::tls};
-        const bool may_want_tls = !route_.endpoint.uses_tls() && place_.port != 0;
-        return last_text({Vote::unreachable, may_want_tls ? stream_->error_of_plain() : stream_->error()});
-    }
-
-    bool refuse_rubbish() {
-        if (!stream_->wants_tls()) return refuse(stream_->error());
-        return refuse(std::string{detail::tls_fault::plain_client}, detail::Cause::tls);
+    void on_end() {
+        const std::string text = server_.port != 0 ? stream_->error_with_tls_hint() : stream_->error();
+        const detail::Fault fault = stream_->fault_at_end(text);
+        hang_up(fault.cause == detail::Cause::tls ? fault : last_error_or(fault));
     }
 
     /// A server that hangs up at the questions about scripts is not asked them again for a while, and in this
     /// attempt not even where it is another server each time.
-    void hang_up(Reason reason, bool was_connected = true) {
+    void hang_up(const detail::Fault& fault, bool was_connected = true) {
         if (auto session = was_connected ? stream_->without_resumption() : nullptr) {
             if (open(std::move(session))) return;
         } else if (login_->is_at_scripts()) {
@@ -401,21 +340,23 @@ class ConnectAttempt {
             route_.memory->refusals.note(Refusals::Question::scripts, now());
             if (open()) return;
         } else {
-            note(std::move(reason));
+            note(fault);
         }
         try_next();
     }
 
-    void note(Reason reason) {
+    /// Keeps the most informative fault: a refusal over a timeout, and a timeout over an unreachable address.
+    [[gnu::noinline]] void note(const detail::Fault& fault) {
         const auto weight = [](Vote vote) {
             return vote == Vote::refused ? 2 : vote == Vote::timeout ? 1 : 0;
         };
-        if (reason_ && weight(reason.vote) <= weight(reason_->vote)) return;
-        reason_ = std::move(reason);
+        if (has_fault_ && weight(fault.vote) <= weight(fault_.vote)) return;
+        fault_.set(fault);
+        has_fault_ = true;
         if (stage_ == Stage::asking || !route_.sentinels || !route_.sentinels->master()) return;
         const Master& master = *route_.sentinels->master();
-        reason_->text = detail::joined({reason_->text, " (", master.place.host, ":", master.place.port,
-                                        detail::named_by_sentinel, master.sentinel, ")"});
+        fault_.text = detail::joined({fault_.text, " (", master.server.host, ":", master.server.port,
+                                      detail::named_by_sentinel, master.sentinel, ")"});
     }
 
     void fail() {
@@ -425,15 +366,17 @@ class ConnectAttempt {
 
     Route<System>& route_;
     SteadyTime until_;
+    typename System::CredentialsPtr credentials_call_;  ///< null unless it is awaited
     SteadyTime opened_{};
     SteadyTime address_until_{};
     Stage stage_ = Stage::looking_up;
-    Place place_;               ///< that it connects to
-    std::vector<Place> tried_;  ///< masters that sentinels have named
-    std::optional<Stream<ByteStream>> stream_;
+    HostPort server_;              ///< that it connects to
+    std::vector<HostPort> tried_;  ///< masters that sentinels have named
+    std::unique_ptr<Stream<ByteStream>> stream_;
     std::optional<Login> login_;
     bool has_hung_up_at_scripts_ = false;
-    std::optional<Reason> reason_;
+    bool has_fault_ = false;
+    StoredFault fault_;
 };
 
 }}}  // namespace redlock::hiredis

@@ -15,17 +15,14 @@
 #include <utility>
 #include <vector>
 
-#include "redlock/core/command.hpp"
 #include "redlock/endpoint.hpp"
 #include "redlock/hiredis/backoff.hpp"
 #include "redlock/hiredis/connect_attempt.hpp"
-#include "redlock/hiredis/reason.hpp"
-#include "redlock/hiredis/replies.hpp"
-#include "redlock/hiredis/reply_reader.hpp"
+#include "redlock/hiredis/route.hpp"
 #include "redlock/hiredis/sentinel/master_watch.hpp"
 #include "redlock/hiredis/stream.hpp"
 #include "redlock/hiredis/system.hpp"
-#include "redlock/hiredis/traffic.hpp"
+#include "redlock/hiredis/wire.hpp"
 #include "redlock/nodes/eligibility.hpp"
 #include "redlock/nodes/transport.hpp"
 #include "redlock/options.hpp"
@@ -39,29 +36,30 @@ template <class System>
 class Connection {
    public:
     /// With a channel it subscribes to that, keeps it so, and takes no requests.
-    Connection(System& system, Endpoint endpoint, const Options& options,
+    Connection(System& system, std::size_t node, Endpoint endpoint, const Options& options,
                const std::shared_ptr<typename System::WakeUp>& wake_up,
                std::shared_ptr<NodeMemory<System>> memory = std::make_shared<NodeMemory<System>>(),
                std::string channel = {})
-        : name_{endpoint.display()},
+        : node_{node},
+          name_{endpoint.display()},
           route_{system, std::move(endpoint), options, wake_up, std::move(channel), std::move(memory)},
           backoff_{options.reconnect_min, options.reconnect_max, system.now()},
           is_wanted_{is_subscription()},
-          traffic_{std::max<std::chrono::milliseconds>(std::chrono::seconds{2}, 10 * options.node_timeout)} {
+          silence_limit_{
+              std::max<std::chrono::milliseconds>(std::chrono::seconds{2}, 10 * options.node_timeout)} {
         if (route_.sentinels) watch_.emplace(*route_.sentinels, options.connect_timeout);
     }
 
     [[nodiscard]] const std::string& name() const noexcept { return name_; }
-    [[nodiscard]] const Endpoint& endpoint() const noexcept { return route_.endpoint; }
-    [[nodiscard]] const std::shared_ptr<NodeMemory<System>>& memory() const noexcept { return route_.memory; }
-    [[nodiscard]] bool is_up() const noexcept { return stream_.has_value(); }
-    [[nodiscard]] detail::Fault fault() const noexcept { return {fault_.vote, fault_.text, fault_.cause}; }
+    [[nodiscard]] const Route<System>& route() const noexcept { return route_; }
+    [[nodiscard]] bool is_up() const noexcept { return stream_ != nullptr; }
+    [[nodiscard]] detail::Fault fault() const noexcept { return fault_.view(); }
     [[nodiscard]] bool is_promising() const noexcept {
         return is_held_ || (attempt_ && !stream_ && backoff_.is_clear());
     }
 
     void drop(const detail::Fault& fault) {
-        fault_ = {fault.vote, std::string{fault.text}, fault.cause};
+        fault_.set(fault);
         attempt_.reset();
         close_stream();
         route_.on_useless();
@@ -72,9 +70,9 @@ class Connection {
 
     /// Begins to connect where there is no connection, unless the backoff forbids it.
     detail::Sent connect() {
-        if (stream_ && (has_ended_idle() || is_to_be_asked_again())) end_stream();
+        if (stream_ && (has_ended_idle() || needs_new_login())) end_stream();
         if (is_held_) return detail::Sent::connecting;
-        if (stream_) return is_confirmed() ? detail::Sent::accepted : ask_whether_confirmed();
+        if (stream_) return watch_ ? confirm_master() : detail::Sent::accepted;
         if (!attempt_ && now() >= next_try()) begin_attempt();
         return attempt_ ? detail::Sent::connecting : detail::Sent::down;
     }
@@ -82,7 +80,7 @@ class Connection {
     detail::Sent send(std::string_view request) {
         if (!stream_) return connect();
         stream_->out().append(request);
-        traffic_.on_request(now());
+        if (unanswered_++ == 0) asked_at_ = now();
         return detail::Sent::accepted;
     }
 
@@ -107,9 +105,7 @@ class Connection {
         watched_stream_ = stream_serial_;
         watched_attempt_ = attempt_serial_;
         is_sentinel_watched_ = is_watching();
-        watched.push_back(
-            {stream_ ? stream_->fd() : -1,
-             static_cast<short>(stream_ && stream_->has_unwritten() ? POLLIN | POLLOUT : POLLIN), 0});
+        watched.push_back(stream_ ? stream_->interest() : pollfd{-1, 0, 0});
         watched.push_back(attempt_               ? attempt_->interest()
                           : is_sentinel_watched_ ? route_.sentinels->interest()
                                                  : pollfd{-1, 0, 0});
@@ -129,20 +125,19 @@ class Connection {
     /// Goes as far as it can without waiting, and reports events. Their receiver may call drop(), connect()
     /// and send() at once: after each event this may be another stream or attempt than before, as the serial
     /// numbers tell.
-    void advance(const pollfd* ready, std::size_t node, detail::TransportEvents& events) {
+    void advance(const pollfd* ready, detail::TransportEvents& events) {
         if (stream_ && watched_stream_ == stream_serial_ &&
             ((ready[0].revents & ~POLLOUT) != 0 || stream_->is_broken())) {
-            receive(node, events);
+            receive(events);
         }
         if (!stream_ && !attempt_) return;
         const SteadyTime when = now();
         if (attempt_) {
-            advance_attempt(watched_attempt_ == attempt_serial_ ? ready[1].revents : short{0}, when, node,
-                            events);
+            advance_attempt(watched_attempt_ == attempt_serial_ ? ready[1].revents : short{0}, when, events);
         } else {
             check_silence(when);
             if (is_watching())
-                advance_watch(is_sentinel_watched_ ? ready[1].revents : short{0}, when, node, events);
+                advance_watch(is_sentinel_watched_ ? ready[1].revents : short{0}, when, events);
         }
     }
 
@@ -155,8 +150,8 @@ class Connection {
     }
 
    private:
-    using Attempt = ConnectAttempt<System>;
-    using Stage = typename Attempt::Stage;
+    using Next = ReplyReader::Next;
+    using Stage = typename ConnectAttempt<System>::Stage;
 
     [[nodiscard]] SteadyTime now() const { return route_.system.now(); }
     [[nodiscard]] bool is_subscription() const noexcept { return !route_.channel.empty(); }
@@ -169,46 +164,37 @@ class Connection {
 
     // ---- idle --------------------------------------------------------------------------------------
 
-    /// A server that closes idle connections, or was restarted, must not cost the next round its vote.
-    [[nodiscard]] bool has_ended_idle() {
-        constexpr auto recently = std::chrono::milliseconds{5};
-        if (is_subscription() || traffic_.has_requests() || stream_->has_unwritten()) return false;
-        return now() - traffic_.heard_at() >= recently && stream_->has_news() && !was_of_the_login();
+    [[nodiscard]] bool has_requests() const noexcept { return unanswered_ > login_replies_; }
+    [[nodiscard]] bool is_idle() const noexcept {
+        return !is_subscription() && !has_requests() && !stream_->has_unwritten();
     }
 
-    /// One that did not say which process it is may be permitted to by now, which only a login finds out.
-    [[nodiscard]] bool is_to_be_asked_again() const {
-        if (is_subscription() || traffic_.has_requests() || stream_->has_unwritten()) return false;
-        return detail::needs_run_id(route_.options) && info_.run_id.empty() &&
+    /// Detects an idle timeout or a restart of the server before it costs the next round a vote.
+    [[nodiscard]] bool has_ended_idle() {
+        constexpr auto recently = std::chrono::milliseconds{5};
+        return is_idle() && now() - heard_at_ >= recently && stream_->has_news() && !drain_login_replies();
+    }
+
+    /// A node that refused to report its run ID may allow it by now. Only a new login can find out.
+    [[nodiscard]] bool needs_new_login() const {
+        return is_idle() && detail::needs_run_id(route_.options) && info_.run_id.empty() &&
                now() - up_since_ >= route_.options.reconnect_max;
     }
 
-    /// Reads what has arrived while no request is unanswered. Whether that was no more than replies that
-    /// follow the login; else the reason is noted why the connection has to end.
-    [[nodiscard]] bool was_of_the_login() {
+    /// Reads an idle stream. Returns false and sets the fault if it holds anything but replies to the login.
+    [[nodiscard]] bool drain_login_replies() {
         Received::Kind received = stream_->receive();
         for (; received == Received::Kind::bytes; received = stream_->receive()) {
-            traffic_.on_heard(now());
+            heard_at_ = now();
             const redisReply* reply = nullptr;
-            for (;;) {
-                const ReplyReader::Next next = stream_->next(reply);
-                if (next == ReplyReader::Next::none) break;
-                if (next == ReplyReader::Next::rubbish) return note_end({Vote::refused, stream_->error()});
-                if (!traffic_.take_following()) return note_end(unasked(*reply));
+            for (auto next = stream_->next(reply); next != Next::none; next = stream_->next(reply)) {
+                if (next == Next::reply && take_login_reply()) continue;
+                note_bad_reply(next, reply);
+                return false;
             }
         }
-        if (received == Received::Kind::nothing) return true;
-        return note_end({Vote::unreachable, "the node closed the connection"});
-    }
-
-    bool note_end(Reason reason) {
-        fault_ = std::move(reason);
-        return false;
-    }
-
-    [[nodiscard]] Reason unasked(const redisReply& reply) const {
-        if (reply.type != REDIS_REPLY_ERROR) return {Vote::refused, "it sent a reply that nobody asked for"};
-        return {Vote::refused, route_.credentials.known().scrubbed(text_of(reply))};
+        if (received == Received::Kind::end) fault_.set({Vote::unreachable, closed_by_node});
+        return received == Received::Kind::nothing;
     }
 
     // ---- attempts ----------------------------------------------------------------------------------
@@ -221,29 +207,31 @@ class Connection {
     }
 
     void end_attempt() {
-        if (!stream_) fault_ = attempt_->reason();
+        if (!stream_) fault_.set(attempt_->fault());
         attempt_.reset();
         backoff_.grow(now());
     }
 
-    void advance_attempt(short ready, SteadyTime when, std::size_t node, detail::TransportEvents& events) {
+    void advance_attempt(short ready, SteadyTime when, detail::TransportEvents& events) {
         attempt_->advance(ready, when);
-        if (stream_ && watch_ && attempt_->has_other_master(watch_->followed())) {
-            const std::uint64_t serial = attempt_serial_;
-            end_replaced(node, events);
-            if (!attempt_ || attempt_serial_ != serial) return;
-        }
-        if (attempt_->stage() == Stage::ready) return come_up(node, events);
+        const bool is_replaced = stream_ && watch_ && attempt_->has_other_master(watch_->followed());
+        if (is_replaced && !retire_stream(master_replaced, events)) return;
+        if (attempt_->stage() == Stage::ready) return come_up(events);
         if (attempt_->stage() != Stage::failed) return;
         end_attempt();
-        if (!stream_) tell_down(node, events);
+        if (!stream_) report_down(events);
     }
 
-    void come_up(std::size_t node, detail::TransportEvents& events) {
-        if (stream_ && !replace_stream(node, events)) return;
+    void come_up(detail::TransportEvents& events) {
+        if (stream_) {  // it was silent, and the new one replaces it
+            const auto seconds = std::chrono::duration_cast<std::chrono::seconds>(now() - silent_since());
+            if (!retire_stream({Vote::timeout, detail::joined({"no answer for ", seconds.count(), " s"})},
+                               events))
+                return;
+        }
         info_ = attempt_->info();
-        up_since_ = now();
-        traffic_.begin(attempt_->login().following(), up_since_);
+        up_since_ = heard_at_ = asked_at_ = now();
+        unanswered_ = login_replies_ = attempt_->login().trailing_replies();
         has_spoken_ = attempt_->login().was_answered();
         route_.former.add(attempt_->login().identity());
         route_.addresses.on_success();
@@ -251,73 +239,54 @@ class Connection {
         attempt_.reset();
         const std::uint64_t serial = ++stream_serial_;
         if (watch_) watch_->begin(up_since_);
-        if (!is_subscription()) events.on_up(node, info_);
-        if (stream_serial_ != serial || !take_replies(node, events)) return;
+        if (!is_subscription()) events.on_up(node_, info_);
+        if (stream_serial_ != serial || !take_replies(events)) return;
         stream_->flush();
-    }
-
-    /// The old stream has been silent and the new one is ready. There is none while the event is reported.
-    /// False when its receiver has dropped the connection.
-    bool replace_stream(std::size_t node, detail::TransportEvents& events) {
-        const auto seconds =
-            std::chrono::duration_cast<std::chrono::seconds>(now() - traffic_.silent_since());
-        fault_ = {Vote::timeout, detail::joined({"no answer for ", seconds.count(), " s"})};
-        close_stream();
-        const std::uint64_t serial = attempt_serial_;
-        tell_down(node, events);
-        return attempt_ && attempt_serial_ == serial;
     }
 
     // ---- sentinels ---------------------------------------------------------------------------------
 
     [[nodiscard]] bool is_watching() const noexcept { return watch_ && stream_ && !attempt_; }
 
-    /// Not after a while in which nobody drove: what is connected may not be the master any more.
-    [[nodiscard]] bool is_confirmed() const {
-        return !watch_ || is_subscription() || !watch_->is_stale(now());
-    }
-
-    /// Is held, as while a connection is being made, until a sentinel has answered or none of them does. Who
-    /// calls again and again has to wait for that, or nobody would read the answer.
-    detail::Sent ask_whether_confirmed() {
+    /// If no thread has run the I/O for a while, the server may have stopped being the master. Requests are
+    /// then
+    /// held back, as during a connect, until a sentinel answers or all have failed to. Callers must wait for
+    /// that: if they only retried, no thread would read the answer.
+    detail::Sent confirm_master() {
+        if (is_subscription() || !watch_->is_stale(now())) return detail::Sent::accepted;
         is_held_ = is_watching();
         if (is_held_) {
             watch_->ask(now());
             return detail::Sent::connecting;
         }
-        fault_ = {Vote::unreachable, "a sentinel has yet to say that it is still the master"};
+        fault_.set(master_unconfirmed);
         return detail::Sent::down;
     }
 
-    void advance_watch(short ready, SteadyTime when, std::size_t node, detail::TransportEvents& events) {
-        using Verdict = typename MasterWatch<System>::Verdict;
-        const Verdict verdict = watch_->advance(ready, when);
-        if (verdict == Verdict::none) return;
+    void advance_watch(short ready, SteadyTime when, detail::TransportEvents& events) {
+        const MasterState state = watch_->advance(ready, when);
+        if (state == MasterState::unknown) return;
         const bool was_held = std::exchange(is_held_, false);
-        if (verdict == Verdict::same) {
+        if (state == MasterState::same) {
             if (info_.promotion) info_.promotion->clear();  // the engine may know a later one
-            if (was_held) events.on_up(node, info_);
+            if (was_held) events.on_up(node_, info_);
             if (stream_) stream_->flush();
             return;
         }
-        if (!was_held || traffic_.has_requests()) return end_replaced(node, events);
+        if (!was_held || has_requests()) return static_cast<void>(retire_stream(master_replaced, events));
         close_stream();
         begin_attempt();
-        if (!attempt_) tell_down(node, events);
-    }
-
-    void end_replaced(std::size_t node, detail::TransportEvents& events) {
-        fault_ = {Vote::unreachable, "the sentinels name another master, or there was a failover"};
-        close_stream();
-        tell_down(node, events);
+        if (!attempt_) report_down(events);
     }
 
     // ---- silence -----------------------------------------------------------------------------------
 
+    [[nodiscard]] SteadyTime silent_since() const noexcept { return std::max(heard_at_, asked_at_); }
+
     /// Until when the silence of the stream needs no action (R19).
     [[nodiscard]] std::optional<SteadyTime> silent_until() const noexcept {
-        if (traffic_.has_unanswered()) return std::max(traffic_.silent_until(), backoff_.until());
-        if (is_subscription()) return traffic_.silent_until();
+        if (unanswered_ > 0) return std::max(silent_since() + silence_limit_, backoff_.until());
+        if (is_subscription()) return heard_at_ + silence_limit_;
         return std::nullopt;
     }
 
@@ -326,102 +295,117 @@ class Connection {
     void check_silence(SteadyTime when) {
         const auto until = silent_until();
         if (!until || when < *until) return;
-        if (traffic_.has_unanswered()) return begin_attempt();
-        detail::RequestWriter writer{2};
-        writer.arg("SUBSCRIBE").arg(route_.channel);
-        stream_->out().append(std::move(writer).take());
+        if (unanswered_ > 0) return begin_attempt();
+        stream_->out().append_command({"SUBSCRIBE", route_.channel});
         stream_->flush();
-        traffic_.on_request(when);
+        unanswered_ = 1;
+        asked_at_ = when;
     }
 
     void note_sign_of_life() {
-        traffic_.on_heard(now());
+        heard_at_ = now();
         // The attempt is not needed any more, unless it has ended the stream at the server already.
         if (attempt_ && !attempt_->has_ended_previous()) attempt_.reset();
         if (!is_subscription()) return;
-        traffic_.clear();
+        unanswered_ = login_replies_ = 0;
         note_answer();
     }
 
     void note_answer() {
         has_answered_ = true;
-        backoff_.on_answer(up_since_, traffic_.heard_at());
+        backoff_.on_answer(up_since_, heard_at_);
     }
 
     // ---- reading -----------------------------------------------------------------------------------
 
-    void receive(std::size_t node, detail::TransportEvents& events) {
+    void receive(detail::TransportEvents& events) {
         do {
             const Received::Kind received = stream_->receive();
             if (received == Received::Kind::nothing) break;
-            if (received == Received::Kind::end) return fail(reason_of_end(stream_->error()), node, events);
+            if (received == Received::Kind::end) return on_closed(stream_->error(), events);
             note_sign_of_life();
-            if (!take_replies(node, events)) return;
+            if (!take_replies(events)) return;
         } while (stream_->may_hold_more());
-        if (stream_->is_broken()) fail(reason_of_end("the node closed the connection"), node, events);
+        if (stream_->is_broken()) on_closed(closed_by_node, events);
     }
 
     /// A server that takes no more clients says so in the first reply, and nothing after it (R29). Requests
     /// that were sent may have run.
-    [[nodiscard]] Reason reason_of_end(std::string_view otherwise) const {
-        return {Vote::unreachable, std::string{refusal_.empty() ? otherwise : refusal_}};
+    void on_closed(std::string_view error, detail::TransportEvents& events) {
+        fault_.set({Vote::unreachable, refusal_.empty() ? error : refusal_});
+        end_stream();
+        report_down(events);
     }
 
     /// False: the stream has ended meanwhile.
-    bool take_replies(std::size_t node, detail::TransportEvents& events) {
+    bool take_replies(detail::TransportEvents& events) {
         const std::uint64_t serial = stream_serial_;
         const redisReply* reply = nullptr;
         while (stream_serial_ == serial) {
-            const ReplyReader::Next next = stream_->next(reply);
-            if (next == ReplyReader::Next::none) return true;
-            if (next == ReplyReader::Next::rubbish) {
-                fail({Vote::refused, stream_->error()}, node, events);
+            const Next next = stream_->next(reply);
+            if (next == Next::none) return true;
+            if (next == Next::malformed || (!is_subscription() && unanswered_ == 0)) {
+                note_bad_reply(next, reply);
+                end_stream();
+                report_down(events);
             } else if (is_subscription()) {
-                take_message(*reply, node, events);
-            } else if (!traffic_.has_unanswered()) {
-                fail(unasked(*reply), node, events);
-            } else if (!traffic_.take_following()) {
-                traffic_.on_answer();
-                detail::Reply plain = plain_of(*reply, elements_);
-                const auto secrets = route_.credentials.known().secrets();
-                plain.secrets = secrets;
-                refusal_.clear();
-                if (!std::exchange(has_spoken_, true) && plain.kind == detail::Reply::Kind::error)
-                    refusal_ = route_.credentials.known().scrubbed(plain.text);
-                if (plain.kind != detail::Reply::Kind::error && !is_time_or_role(plain)) note_answer();
-                events.on_reply(node, plain);
+                // A notice is ["message", channel, payload].
+                const bool is_message = reply->type == REDIS_REPLY_ARRAY && reply->elements == 3;
+                if (is_message && reply->element[2]->str != nullptr)
+                    events.on_message(node_, text_of(*reply->element[2]));
+            } else if (!take_login_reply()) {
+                take_answer(*reply, events);
             }
         }
         return false;
     }
 
-    /// A node that refuses locks still answers these, so they must not end the backoff (R22).
-    [[nodiscard]] static bool is_time_or_role(const detail::Reply& reply) noexcept {
-        if (reply.text.starts_with("# Replication")) return true;
-        const auto is_text = [](const detail::Reply& one) { return one.kind == detail::Reply::Kind::text; };
-        return reply.elements.size() == 2 &&
-               std::all_of(reply.elements.begin(), reply.elements.end(), is_text);
+    /// Returns true if the reply just read belongs to the login, and counts it.
+    [[nodiscard]] bool take_login_reply() noexcept {
+        if (login_replies_ == 0) return false;
+        --login_replies_;
+        --unanswered_;
+        return true;
     }
 
-    /// "message", channel, payload.
-    static void take_message(const redisReply& reply, std::size_t node, detail::TransportEvents& events) {
-        if (reply.type != REDIS_REPLY_ARRAY || reply.elements != 3 || reply.element[2]->str == nullptr)
-            return;
-        events.on_message(node, text_of(*reply.element[2]));
+    void take_answer(const redisReply& reply, detail::TransportEvents& events) {
+        --unanswered_;
+        detail::Reply plain = plain_of(reply, elements_);
+        refusal_.clear();
+        const bool is_first = !std::exchange(has_spoken_, true);
+        if (plain.kind != detail::Reply::Kind::error) {
+            if (!is_time_or_role(plain)) note_answer();
+            return events.on_reply(node_, plain);
+        }
+        const auto secrets = route_.credentials.secrets();
+        plain.secrets = secrets;
+        if (is_first) refusal_ = route_.credentials.scrubbed(plain.text);
+        events.on_reply(node_, plain);
+    }
+
+    /// Sets the fault for a reply that is malformed or answers no request.
+    void note_bad_reply(Next next, const redisReply* reply) {
+        if (next == Next::malformed) return fault_.set({Vote::refused, stream_->error()});
+        if (reply->type != REDIS_REPLY_ERROR) return fault_.set({Vote::refused, unexpected_reply});
+        fault_.set({Vote::refused, route_.credentials.scrubbed(text_of(*reply))});
     }
 
     // ---- ending ------------------------------------------------------------------------------------
 
-    void fail(Reason reason, std::size_t node, detail::TransportEvents& events) {
-        fault_ = std::move(reason);
-        end_stream();
-        tell_down(node, events);
+    /// Closes the stream without a backoff and reports that. Returns true if the current attempt is still
+    /// running.
+    bool retire_stream(const detail::Fault& fault, detail::TransportEvents& events) {
+        fault_.set(fault);
+        close_stream();
+        const std::uint64_t serial = attempt_serial_;
+        report_down(events);
+        return attempt_ && attempt_serial_ == serial;
     }
 
-    void tell_down(std::size_t node, detail::TransportEvents& events) {
+    void report_down(detail::TransportEvents& events) {
         if (is_subscription()) return;
-        const Reason reason = fault_;  // what this decides may connect anew at once, and note another fault
-        events.on_down(node, {reason.vote, reason.text, reason.cause});
+        const StoredFault fault = fault_;  // the receiver may reconnect at once and overwrite fault_
+        events.on_down(node_, fault.view());
     }
 
     void end_stream() {
@@ -432,38 +416,42 @@ class Connection {
     void close_stream() noexcept {
         ++stream_serial_;
         stream_.reset();
-        traffic_.clear();
+        unanswered_ = login_replies_ = 0;
         has_answered_ = false;
         refusal_.clear();
         is_held_ = false;
     }
 
+    std::size_t node_;
     std::string name_;
     Route<System> route_;
     Backoff backoff_;
     bool is_wanted_;  ///< poll() is to connect by itself
 
-    std::optional<Attempt> attempt_;
+    std::optional<ConnectAttempt<System>> attempt_;
     std::uint64_t attempt_serial_ = 0;
     std::uint64_t watched_attempt_ = 0;  ///< the one that poll was asked about
-    Reason fault_{Vote::unreachable, "not connected yet"};
+    StoredFault fault_{Vote::unreachable, "not connected yet"};
 
-    std::optional<Stream<typename System::ByteStream>> stream_;
+    std::unique_ptr<Stream<typename System::ByteStream>> stream_;
     std::uint64_t stream_serial_ = 0;  ///< a new one with every beginning and end
     std::uint64_t watched_stream_ = 0;
     SteadyTime up_since_{};
-    Traffic traffic_;
-    bool has_answered_ = false;  ///< a request, on this stream
-    bool has_spoken_ = false;    ///< the node, on this stream or before it
-    std::string refusal_;        ///< its first reply, where that is an error and the last one too
+    std::chrono::milliseconds silence_limit_;  ///< a stream that is silent for longer may be dead (R19)
+    SteadyTime heard_at_{};                    ///< when the last bytes arrived
+    SteadyTime asked_at_{};                    ///< when unanswered_ last rose from zero
+    std::size_t unanswered_ = 0;               ///< requests in flight
+    std::size_t login_replies_ = 0;            ///< how many of them are the login's; their replies come first
+    bool has_answered_ = false;                ///< a request, on this stream
+    bool has_spoken_ = false;                  ///< the node, on this stream or before it
+    std::string refusal_;  ///< its first reply, where that is an error and the last one too
     std::vector<detail::Reply> elements_;
 
     detail::NodeInfo info_;  ///< of the stream
 
-    // of a node that is found through sentinels
-    std::optional<MasterWatch<System>> watch_;
-    bool is_sentinel_watched_ = false;  ///< poll was asked about it
-    bool is_held_ = false;              ///< the stream is used when a sentinel has confirmed it
+    std::optional<MasterWatch<System>> watch_;  ///< set if the node is found through sentinels
+    bool is_sentinel_watched_ = false;          ///< poll was asked about it
+    bool is_held_ = false;                      ///< the stream is used when a sentinel has confirmed it
 };
 
 }}}  // namespace redlock::hiredis

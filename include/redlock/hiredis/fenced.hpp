@@ -17,8 +17,8 @@
 
 #include "redlock/fencing.hpp"
 #include "redlock/hiredis/api.hpp"
-#include "redlock/hiredis/replies.hpp"
 #include "redlock/result.hpp"
+#include "redlock/text/printable.hpp"
 #include "redlock/text/scrub.hpp"
 
 namespace redlock { inline namespace v0_3 { namespace hiredis {
@@ -112,18 +112,18 @@ namespace redlock { inline namespace v0_3 { namespace detail {
     }
     hiredis::ReplyPtr reply = ask(connection, arguments);
     if (!reply) return Failure{errc::unknown, connection.errstr};
-    const std::string_view words_of_node = hiredis::text_of(*reply);
-    if (reply->type == REDIS_REPLY_STATUS && words_of_node == "QUEUED") return refuse_transaction(connection);
+    const std::string_view node_text = hiredis::text_of(*reply);
+    if (reply->type == REDIS_REPLY_STATUS && node_text == "QUEUED") return refuse_transaction(connection);
     if (is_rounded(*reply)) {
         return Failure{errc::unknown, "INEXACT the script ran, but Lua rounds integer replies from 2^53 on"};
     }
     if (reply->type != REDIS_REPLY_ERROR) return reply;
     constexpr std::string_view refusal = "FENCED ";
-    if (words_of_node.starts_with(refusal)) {
-        return fenced_off(fence, token, std::string{words_of_node.substr(refusal.size())});
+    if (node_text.starts_with(refusal)) {
+        return fenced_off(fence, token, std::string{node_text.substr(refusal.size())});
     }
     secrets.push_back(fence);
-    return Failure{errc::unknown, scrubbed(words_of_node, secrets)};
+    return Failure{errc::unknown, scrubbed(node_text, secrets)};
 }
 
 }}}  // namespace redlock::detail

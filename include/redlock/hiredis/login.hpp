@@ -3,6 +3,7 @@
 #pragma once
 
 #include <algorithm>
+#include <array>
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
@@ -16,9 +17,8 @@
 #include "redlock/core/command.hpp"
 #include "redlock/endpoint.hpp"
 #include "redlock/hiredis/credentials.hpp"
-#include "redlock/hiredis/out_buffer.hpp"
 #include "redlock/hiredis/refusals.hpp"
-#include "redlock/hiredis/replies.hpp"
+#include "redlock/hiredis/wire.hpp"
 #include "redlock/nodes/eligibility.hpp"
 #include "redlock/nodes/transport.hpp"
 #include "redlock/options.hpp"
@@ -26,16 +26,16 @@
 
 namespace redlock { inline namespace v0_3 { namespace hiredis {
 
-/// A connection as its server knows it: the id means that connection only in the same server process.
-struct Identity {
-    std::int64_t id = 0;
-    std::string run_id;
-};
-
 /// The last connection of a node that was ready, for each of the server processes that the node led to: its
 /// name may lead to one server, to another, and back.
 class FormerConnections {
    public:
+    /// A client ID identifies a connection only within one server process.
+    struct Identity {
+        std::int64_t id = 0;
+        std::string run_id;
+    };
+
     void add(Identity identity) {
         constexpr std::size_t most = 4;
         if (identity.id == 0) return;  // it may not be asked for
@@ -66,7 +66,7 @@ class FormerConnections {
 /// while ago is left out (R29).
 class Login {
    public:
-    enum class Outcome : std::uint8_t { going_on, done, failed };
+    enum class Outcome : std::uint8_t { in_progress, done, failed };
 
     /// Of a subscription, where there is a channel. One of the former connections is ended first (R20).
     Login(const Endpoint& endpoint, const KnownCredentials& credentials, const Options& options,
@@ -86,17 +86,17 @@ class Login {
     void begin(OutBuffer& out) {
         const auto& [user, password] = credentials_.current();
         if (!user.empty()) {
-            say(out, Step::auth, {"AUTH", user, password});
+            send(out, Step::auth, {"AUTH", user, password});
         } else if (!password.empty()) {
-            say(out, Step::auth, {"AUTH", password});
+            send(out, Step::auth, {"AUTH", password});
         }
         if (may_ask(Question::info)) {
-            say(out, Step::info_server, {"INFO", "server"});
-            say(out, Step::info_replication, {"INFO", "replication"});
+            send(out, Step::info_server, {"INFO", "server"});
+            send(out, Step::info_replication, {"INFO", "replication"});
         }
-        if (may_ask(Question::id)) say(out, Step::id, {"CLIENT", "ID"});
+        if (may_ask(Question::id)) send(out, Step::id, {"CLIENT", "ID"});
         if (channel_.empty()) prepare_for_requests(out);
-        if (former_.empty() || is_over()) say_rest(out);
+        if (former_.empty() || is_over()) send_rest(out);
     }
 
     /// Takes the reply to the first question that has none. Where it failed, text() says why.
@@ -109,27 +109,27 @@ class Login {
         }
         note(step, reply);
         if (step == Step::info_replication && info_.is_promotion_recent)
-            say(out, Step::info_stats, {"INFO", "stats"});
+            send(out, Step::info_stats, {"INFO", "stats"});
         if (is_sentinel_) {
             text_ = detail::a_sentinel.text;
             return Outcome::failed;
         }
-        if (is_over() && !has_said_rest_) {
+        if (is_over() && !has_sent_rest_) {
             end_previous(out);
-            say_rest(out);
+            send_rest(out);
         }
-        if (!is_over()) return Outcome::going_on;
+        if (!is_over()) return Outcome::in_progress;
         keep_refusals();
         load_rest(out);
         return Outcome::done;
     }
 
     /// How many replies come before that to the first request, and are of no interest.
-    [[nodiscard]] std::size_t following() const noexcept { return following_; }
+    [[nodiscard]] std::size_t trailing_replies() const noexcept { return trailing_replies_; }
 
     /// The last reply, where it was an error: the reason, should the server hang up now (R29).
     [[nodiscard]] const std::string& text() const noexcept { return text_; }
-    [[nodiscard]] bool is_over() const noexcept { return answered_ == steps_.size(); }
+    [[nodiscard]] bool is_over() const noexcept { return answered_ == sent_; }
     [[nodiscard]] bool was_answered() const noexcept { return answered_ > 0; }
     /// Whether only questions about scripts are left unanswered. Some servers take these for an attack.
     [[nodiscard]] bool is_at_scripts() const noexcept {
@@ -138,7 +138,7 @@ class Login {
     /// Whether it has begun to end the last connection that was ready.
     [[nodiscard]] bool has_ended_previous() const noexcept { return has_ended_previous_; }
     [[nodiscard]] const detail::NodeInfo& info() const noexcept { return info_; }
-    [[nodiscard]] Identity identity() const { return {id_, info_.run_id}; }
+    [[nodiscard]] FormerConnections::Identity identity() const { return {id_, info_.run_id}; }
 
    private:
     using Question = Refusals::Question;
@@ -182,32 +182,30 @@ class Login {
         return options_.ask_nodes && (is_needed || !refusals_.forbid(question, now_));
     }
 
-    void say(OutBuffer& out, Step step, std::initializer_list<std::string_view> text) {
-        detail::RequestWriter writer{text.size()};
-        for (const std::string_view word : text) writer.arg(word);
-        out.append(std::move(writer).take());
-        steps_.push_back(step);
+    void send(OutBuffer& out, Step step, std::initializer_list<std::string_view> command) {
+        out.append_command(command);
+        steps_[sent_++] = step;
     }
 
     /// SELECT is confirmed before the first request goes out.
     void prepare_for_requests(OutBuffer& out) {
         if (!options_.client_name.empty() && may_ask(Question::set_name))
-            say(out, Step::set_name, {"CLIENT", "SETNAME", options_.client_name});
-        if (endpoint_.db() != 0) say(out, Step::select, {"SELECT", detail::joined({endpoint_.db()})});
+            send(out, Step::set_name, {"CLIENT", "SETNAME", options_.client_name});
+        if (endpoint_.db() != 0) send(out, Step::select, {"SELECT", detail::joined({endpoint_.db()})});
     }
 
     /// Sends what has to wait until the former connection has been ended.
-    void say_rest(OutBuffer& out) {
-        has_said_rest_ = true;
-        if (!channel_.empty()) return say(out, Step::subscribe, {"SUBSCRIBE", channel_});
+    void send_rest(OutBuffer& out) {
+        has_sent_rest_ = true;
+        if (!channel_.empty()) return send(out, Step::subscribe, {"SUBSCRIBE", channel_});
         if (refusals_.forbid(Question::by_name, now_)) info_.scripts = detail::Scripts::by_text;
         info_.loads_scripts = may_ask(Question::scripts) && may_ask(Question::load);
         if (!may_ask(Question::scripts)) return;
-        if (info_.loads_scripts) say(out, Step::load, {"SCRIPT", "LOAD", detail::release_script.text});
+        if (info_.loads_scripts) send(out, Step::load, {"SCRIPT", "LOAD", detail::release_script.text});
         // Without keys neither does anything, and no right to keys is needed. Some proxies want an argument.
         if (info_.scripts == detail::Scripts::by_name)
-            say(out, Step::by_name, {"EVALSHA", detail::sha1_of(detail::release_script), "0", "-"});
-        say(out, Step::by_text, {"EVAL", "return 1", "0", "-"});
+            send(out, Step::by_name, {"EVALSHA", detail::sha1_of(detail::release_script), "0", "-"});
+        send(out, Step::by_text, {"EVAL", "return 1", "0", "-"});
     }
 
     /// The login has loaded one script. The others are loaded while the connection is in use, before the
@@ -217,20 +215,22 @@ class Login {
         for (const detail::Script* script : detail::loaded_scripts) {
             if (script == &detail::release_script) continue;
             out.append(detail::load_command(*script).bytes());
-            ++following_;
+            ++trailing_replies_;
         }
     }
 
     /// A login that failed says nothing of rights: a server that is full says so to any question.
     void keep_refusals() {
-        for (const Question question : refused_) refusals_.note(question, now_);
+        for (std::size_t i = 0; i < refused_.size(); ++i) {
+            if (refused_[i]) refusals_.note(static_cast<Question>(i), now_);
+        }
     }
 
     /// Ends the connection before this one: requests that are still queued there must not run later.
     void end_previous(OutBuffer& out) {
         const std::optional<std::int64_t> id = former_.id_at(info_.run_id);
         if (!id || !may_ask(Question::kill)) return;
-        say(out, Step::kill, {"CLIENT", "KILL", "ID", detail::joined({*id})});
+        send(out, Step::kill, {"CLIENT", "KILL", "ID", detail::joined({*id})});
         has_ended_previous_ = former_.was_last_at(info_.run_id);
     }
 
@@ -284,10 +284,10 @@ class Login {
     void note_refusal(Step step, std::string_view text) {
         if (step == Step::load) info_.loads_scripts = false;  // for whatever reason
         if (step == Step::by_name || step == Step::by_text) note_script_refusal(step, text);
-        const bool is_by_name_all_the_same =
-            step == Step::by_name && info_.scripts == detail::Scripts::by_name;
+        const bool can_use_evalsha = step == Step::by_name && info_.scripts == detail::Scripts::by_name;
         const auto question = question_of(step);
-        if (question && is_about_rights(text) && !is_by_name_all_the_same) refused_.push_back(*question);
+        if (question && is_about_rights(text) && !can_use_evalsha)
+            refused_[static_cast<std::size_t>(*question)] = true;
     }
 
     [[nodiscard]] Outcome fail(Step step, std::string_view text) {
@@ -318,18 +318,19 @@ class Login {
     const FormerConnections& former_;
     Refusals& refusals_;
     SteadyTime now_;
-    std::vector<Step> steps_;   ///< all that was said
-    std::size_t answered_ = 0;  ///< of them
+    std::array<Step, 12> steps_{};  ///< in the order sent; each step occurs at most once
+    std::size_t sent_ = 0;
+    std::size_t answered_ = 0;
     detail::NodeInfo info_;
     std::int64_t id_ = 0;
     std::string text_;
     bool is_sentinel_ = false;
     bool has_ended_previous_ = false;
-    bool has_said_rest_ = false;
+    bool has_sent_rest_ = false;
     bool leaves_out_scripts_ = false;
     bool has_loaded_ = false;
-    std::size_t following_ = 0;
-    std::vector<Question> refused_;
+    std::size_t trailing_replies_ = 0;
+    std::array<bool, Refusals::question_count> refused_{};
 };
 
 }}}  // namespace redlock::hiredis

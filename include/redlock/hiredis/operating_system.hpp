@@ -1,29 +1,163 @@
 // SPDX-License-Identifier: Apache-2.0
-// The machine as it is: sockets, threads for name look-ups, poll and the steady clock.
+// The real System: sockets, poll(), the steady clock, and threads for calls that block.
 #pragma once
 
+#include <fcntl.h>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <poll.h>
 #include <signal.h>
+#include <sys/socket.h>
 #include <time.h>
 #include <unistd.h>
 
 #include <cerrno>
 #include <chrono>
+#include <cstddef>
 #include <memory>
 #include <optional>
 #include <span>
 #include <string>
+#include <string_view>
 #include <system_error>
+#include <utility>
 #include <vector>
 
 #include "redlock/endpoint.hpp"
+#include "redlock/hiredis/api.hpp"
 #include "redlock/hiredis/credentials.hpp"
 #include "redlock/hiredis/outer_handle.hpp"
 #include "redlock/hiredis/resolver.hpp"
-#include "redlock/hiredis/socket.hpp"
 #include "redlock/hiredis/system.hpp"
+#include "redlock/hiredis/wake_up.hpp"
 
 namespace redlock { inline namespace v0_3 { namespace hiredis {
+
+/// A ByteStream. hiredis makes the connection; sending and receiving are done here, since its own functions
+/// raise SIGPIPE in version 0.14.
+class Socket {
+   public:
+    [[nodiscard]] static Socket to_path(const std::string& path) {
+        errno = 0;  // not every error of hiredis sets it
+        Socket socket{redisConnectUnixNonBlock(path.c_str())};
+        // Such a connection is made at once or not at all; some versions of hiredis take EAGAIN for one that
+        // is under way.
+        const bool is_refused = socket.fd() < 0 ? errno == EAGAIN : !socket.has_peer();
+        if (is_refused) socket.error_ = "the server's queue of new connections is full";
+        return socket;
+    }
+    [[nodiscard]] static Socket to_address(const std::string& address, int port) {
+        Socket socket{redisConnectNonBlock(address.c_str(), port)};
+        if (socket.error().empty()) set_options(socket.fd());
+        return socket;
+    }
+
+    Socket(Socket&& other) noexcept
+        : fd_{std::exchange(other.fd_, -1)}, error_{std::move(other.error_)}, outer_{other.outer_} {}
+    Socket& operator=(Socket&& other) noexcept {
+        std::swap(fd_, other.fd_);
+        std::swap(error_, other.error_);
+        std::swap(outer_, other.outer_);
+        return *this;
+    }
+    ~Socket() {
+        if (fd_ < 0) return;
+        if (OuterHandle* outer = outer_ != nullptr ? outer_->get() : nullptr) outer->forget(fd_);
+        ::close(fd_);
+    }
+
+    /// The slot, which outlives it, holds what may watch it.
+    void set_outer(const OuterHandleSlot& outer) noexcept { outer_ = &outer; }
+
+    [[nodiscard]] const std::string& error() const noexcept { return error_; }
+    [[nodiscard]] int fd() const noexcept { return fd_; }
+    void abandon() const noexcept { ::close(fd_); }
+
+    [[nodiscard]] int connect_error() noexcept {
+        int error = 0;
+        socklen_t size = sizeof error;
+        return ::getsockopt(fd_, SOL_SOCKET, SO_ERROR, &error, &size) != 0 ? errno : error;
+    }
+
+    [[nodiscard]] std::ptrdiff_t send(std::string_view bytes) noexcept {
+        const auto size = retry_on_eintr(
+            [&] { return ::send(fd_, bytes.data(), bytes.size(), MSG_NOSIGNAL | MSG_DONTWAIT); });
+        return size < 0 && would_block(errno) ? 0 : size;
+    }
+
+    [[nodiscard]] Received receive(std::span<char> buffer) noexcept {
+        const auto size =
+            retry_on_eintr([&] { return ::recv(fd_, buffer.data(), buffer.size(), MSG_DONTWAIT); });
+        if (size > 0) return {Received::Kind::bytes, static_cast<std::size_t>(size)};
+        if (size == 0) return {Received::Kind::end};
+        if (would_block(errno)) return {};
+        return {Received::Kind::end, 0, errno};
+    }
+
+    [[nodiscard]] bool has_news() const noexcept {
+        char byte = 0;
+        const auto size = retry_on_eintr([&] { return ::recv(fd_, &byte, 1, MSG_PEEK | MSG_DONTWAIT); });
+        return size >= 0 || !would_block(errno);
+    }
+
+   private:
+    explicit Socket(redisContext* context) {
+        if (context == nullptr) {
+            error_ = "out of memory";
+            return;
+        }
+        if (context->err != 0) {
+            error_ = context->errstr;
+            redisFree(context);
+            return;
+        }
+        fd_ = redisFreeKeepFd(context);
+        ::fcntl(fd_, F_SETFD, FD_CLOEXEC);  // what the application executes must not hold it open
+    }
+
+    template <class Function>
+    [[nodiscard]] static ssize_t retry_on_eintr(Function call) noexcept {
+        ssize_t size = -1;
+        do {
+            size = call();
+        } while (size < 0 && errno == EINTR);
+        return size;
+    }
+
+    /// The two names stand for one number on most systems, and g++ warns where one condition has both.
+    [[nodiscard]] static bool would_block(int error) noexcept {
+        if (error == EAGAIN) return true;
+        return error == EWOULDBLOCK;
+    }
+
+    [[nodiscard]] bool has_peer() const noexcept {
+        sockaddr_storage name{};
+        socklen_t size = sizeof name;
+        return ::getpeername(fd_, reinterpret_cast<sockaddr*>(&name), &size) == 0;
+    }
+
+    /// Has the kernel send each request at once, which hiredis 1.x does not ask for here, and end the
+    /// connection to a peer that has vanished. A peer that is only slow has long.
+    static void set_options(int fd) noexcept {
+        const auto set = [fd](int level, int name, int value) {
+            ::setsockopt(fd, level, name, &value, sizeof value);
+        };
+        set(IPPROTO_TCP, TCP_NODELAY, 1);
+        set(SOL_SOCKET, SO_KEEPALIVE, 1);
+#ifdef TCP_KEEPIDLE
+        set(IPPROTO_TCP, TCP_KEEPIDLE, 15);
+        set(IPPROTO_TCP, TCP_KEEPINTVL, 5);
+        set(IPPROTO_TCP, TCP_KEEPCNT, 3);
+#endif
+#ifdef TCP_USER_TIMEOUT
+        set(IPPROTO_TCP, TCP_USER_TIMEOUT, 30'000);
+#endif
+    }
+
+    int fd_ = -1;
+    std::string error_;  ///< why there is none
+    const OuterHandleSlot* outer_ = nullptr;
+};
 
 /// See IsSystem.
 struct OperatingSystem {
@@ -34,9 +168,9 @@ struct OperatingSystem {
 
     [[nodiscard]] static SteadyTime now() noexcept { return std::chrono::steady_clock::now(); }
 
-    [[nodiscard]] Socket connect(const Place& place) const {
+    [[nodiscard]] Socket connect(const HostPort& server) const {
         Socket socket =
-            place.port == 0 ? Socket::to_path(place.host) : Socket::to_address(place.host, place.port);
+            server.port == 0 ? Socket::to_path(server.host) : Socket::to_address(server.host, server.port);
         socket.set_outer(*outer);
         return socket;
     }
@@ -47,7 +181,7 @@ struct OperatingSystem {
 
     [[nodiscard]] static CredentialsPtr ask_for_credentials(const CredentialsFunction& credentials,
                                                             const Endpoint& endpoint) {
-        return begin_call(credentials, endpoint);
+        return start_credentials_call(credentials, endpoint);
     }
 
     static void wait(std::vector<pollfd>& watched, std::optional<std::chrono::nanoseconds> timeout) noexcept {

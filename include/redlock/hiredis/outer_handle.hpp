@@ -18,8 +18,8 @@
 #include <utility>
 #include <vector>
 
-#include "redlock/hiredis/resolver.hpp"
 #include "redlock/hiredis/system.hpp"
+#include "redlock/hiredis/wake_up.hpp"
 
 namespace redlock { inline namespace v0_3 { namespace hiredis {
 

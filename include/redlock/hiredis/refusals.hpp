@@ -11,10 +11,27 @@
 #include <string>
 #include <string_view>
 
-#include "redlock/hiredis/replies.hpp"
 #include "redlock/hiredis/system.hpp"
 
 namespace redlock { inline namespace v0_3 { namespace hiredis {
+
+[[nodiscard]] inline bool begins_with_any(std::string_view text,
+                                          std::initializer_list<std::string_view> codes) noexcept {
+    for (const std::string_view code : codes) {
+        if (text.starts_with(code) && (text.size() == code.size() || text[code.size()] == ' ')) return true;
+    }
+    return false;
+}
+
+/// An error that says "you may not" or "I do not know that", and will say so again. Any other code (BUSY,
+/// LOADING, MASTERDOWN) is about the state of the server and is no answer. Proxies leave the code out.
+[[nodiscard]] inline bool is_lasting_refusal(std::string_view text) noexcept {
+    if (begins_with_any(text, {"NOPERM", "ERR"})) return true;
+    for (const char character : text.substr(0, text.find(' '))) {
+        if (character < 'A' || character > 'Z') return true;
+    }
+    return false;
+}
 
 /// Whether an error is about rights or about what the server or a proxy can do at all. Other errors may pass,
 /// also those with the code ERR: too many clients, a proxy that does not reach its server.
@@ -33,16 +50,17 @@ namespace redlock { inline namespace v0_3 { namespace hiredis {
 class Refusals {
    public:
     enum class Question : std::uint8_t { info, id, set_name, kill, load, by_name, scripts, subscribe };
+    static constexpr std::size_t question_count = 8;
 
     /// A node that was given a right is asked again after this time, or when its server process is another.
-    static constexpr std::chrono::minutes a_while{10};
+    static constexpr std::chrono::minutes retry_after{10};
 
     [[nodiscard]] bool forbid(Question question, SteadyTime now) const noexcept {
         return now < until(question);
     }
     [[nodiscard]] SteadyTime until(Question question) const noexcept { return until_[index_of(question)]; }
 
-    void note(Question question, SteadyTime now) noexcept { until_[index_of(question)] = now + a_while; }
+    void note(Question question, SteadyTime now) noexcept { until_[index_of(question)] = now + retry_after; }
 
     /// A server process has said which it is. What another has refused does not hold for it.
     void on_server(const std::string& run_id) {
@@ -66,7 +84,7 @@ class Refusals {
         return static_cast<std::size_t>(question);
     }
 
-    std::array<SteadyTime, 8> until_{};
+    std::array<SteadyTime, question_count> until_{};
     std::string run_id_;
     std::string user_;
 };

@@ -1,106 +1,41 @@
 // SPDX-License-Identifier: Apache-2.0
-// Looking up host names without making anyone wait, and waking up whoever does wait.
+// Resolves host names without blocking, and chooses the order in which to try their addresses.
 #pragma once
 
 #include <netdb.h>
-#include <sys/eventfd.h>
 #include <sys/socket.h>
-#include <unistd.h>
 
 #include <algorithm>
 #include <array>
 #include <atomic>
-#include <cerrno>
-#include <cstdint>
+#include <cstddef>
 #include <exception>
 #include <memory>
 #include <mutex>
 #include <new>
-#include <optional>
 #include <string>
-#include <system_error>
 #include <utility>
 #include <vector>
 
+#include "redlock/hiredis/system.hpp"
+#include "redlock/hiredis/wake_up.hpp"
 #include "redlock/support/fork.hpp"
 #include "redlock/support/threads.hpp"
+#include "redlock/text/ip_address.hpp"
 #include "redlock/text/printable.hpp"
-#include "redlock/version.hpp"
 
 namespace redlock { inline namespace v0_3 { namespace hiredis {
-
-/// A file descriptor that becomes readable when wake() is called, from any thread.
-class WakeUp {
-   public:
-    WakeUp() : fd_{::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)} {
-        if (fd_ < 0) throw std::system_error{errno, std::generic_category(), "redlock: eventfd"};
-    }
-    WakeUp(const WakeUp&) = delete;
-    WakeUp& operator=(const WakeUp&) = delete;
-    ~WakeUp() { ::close(fd_); }
-
-    [[nodiscard]] int fd() const noexcept { return fd_; }
-
-    void wake() const noexcept {
-        const std::uint64_t one = 1;
-        [[maybe_unused]] const auto written = ::write(fd_, &one, sizeof one);  // full is readable too
-    }
-
-    void clear() const noexcept {
-        std::uint64_t count = 0;
-        [[maybe_unused]] const auto size = ::read(fd_, &count, sizeof count);
-    }
-
-   private:
-    int fd_;
-};
-
-/// What a thread is to find out, shared by that thread and all connections that wait for it.
-template <class Result>
-class Awaited {
-   public:
-    /// Nothing until it has ended.
-    [[nodiscard]] std::optional<Result> outcome() const {
-        const std::lock_guard lock{mutex_};
-        return outcome_;
-    }
-
-    /// Has `wake_up` woken when it ends, or at once where it has ended; unless it is gone by then.
-    void tell(const std::shared_ptr<WakeUp>& wake_up) {
-        const std::lock_guard lock{mutex_};
-        if (outcome_) return wake_up->wake();
-        const auto is_listed = [&](const std::weak_ptr<WakeUp>& one) { return one.lock() == wake_up; };
-        if (std::any_of(listeners_.begin(), listeners_.end(), is_listed)) return;
-        std::erase_if(listeners_, [](const std::weak_ptr<WakeUp>& one) { return one.expired(); });
-        listeners_.push_back(wake_up);
-    }
-
-    void end(Result outcome) {
-        const std::lock_guard lock{mutex_};
-        outcome_ = std::move(outcome);
-        for (const auto& listener : listeners_) {
-            if (const auto wake_up = listener.lock()) wake_up->wake();
-        }
-    }
-
-   private:
-    mutable std::mutex mutex_;
-    std::optional<Result> outcome_;
-    std::vector<std::weak_ptr<WakeUp>> listeners_;
-};
 
 /// What a look-up has come to.
 struct LookupOutcome {
     std::vector<std::string> addresses{};  ///< numeric, in the system's order of preference
     std::string error{};                   ///< why there are none
-    bool may_pass = false;                 ///< the error is not about the name: a later look-up may find some
+    bool is_transient = false;             ///< the error is not about the name: a later look-up may find some
 };
 
 /// The state of a look-up.
 class LookupState : public Awaited<LookupOutcome> {
    public:
-    using Outcome = LookupOutcome;
-
     explicit LookupState(std::string host) : host_{std::move(host)} {}
 
     [[nodiscard]] const std::string& host() const noexcept { return host_; }
@@ -132,14 +67,14 @@ class Lookups {
     /// Where the system gives no thread, or memory runs out, it has ended when this returns.
     [[nodiscard]] StatePtr begin(const std::string& host) {
         const std::lock_guard lock{mutex_};
-        for (const StatePtr& known : under_way_) {
+        for (const StatePtr& known : in_progress_) {
             if (known->host() == host) return known;
         }
         auto state = std::make_shared<LookupState>(host);
-        under_way_.push_back(state);
+        in_progress_.push_back(state);
         try {
             detail::start_thread([this, state] {
-                LookupState::Outcome outcome = ask(state->host());
+                LookupOutcome outcome = ask(state->host());
                 forget(state);
                 state->end(std::move(outcome));
             }).detach();
@@ -157,19 +92,19 @@ class Lookups {
     }
 
     void erase(const StatePtr& state) {
-        for (StatePtr& known : under_way_) {
+        for (StatePtr& known : in_progress_) {
             if (known != state) continue;
-            known.swap(under_way_.back());
-            return under_way_.pop_back();
+            known.swap(in_progress_.back());
+            return in_progress_.pop_back();
         }
     }
 
-    static LookupState::Outcome ask(const std::string& host) try {
+    static LookupOutcome ask(const std::string& host) try {
         addrinfo hints{};
         hints.ai_socktype = SOCK_STREAM;
         addrinfo* list = nullptr;
         const int error = ::getaddrinfo(host.c_str(), nullptr, &hints, &list);
-        LookupState::Outcome outcome;
+        LookupOutcome outcome;
         for (const addrinfo* entry = list; entry != nullptr; entry = entry->ai_next) {
             std::array<char, NI_MAXHOST> text{};
             if (::getnameinfo(entry->ai_addr, entry->ai_addrlen, text.data(), text.size(), nullptr, 0,
@@ -180,15 +115,108 @@ class Lookups {
         if (list != nullptr) ::freeaddrinfo(list);
         if (!outcome.addresses.empty()) return outcome;
         outcome.error = error != 0 ? ::gai_strerror(error) : "no address";
-        outcome.may_pass = error == EAI_AGAIN || error == EAI_SYSTEM || error == EAI_MEMORY;
+        outcome.is_transient = error == EAI_AGAIN || error == EAI_SYSTEM || error == EAI_MEMORY;
         return outcome;
     } catch (const std::bad_alloc&) {
         return {{}, "out of memory", true};
     }
 
     std::mutex mutex_;
-    std::vector<StatePtr> under_way_;
+    std::vector<StatePtr> in_progress_;
     detail::ForkMark fork_mark_;
+};
+
+/// A name is looked up anew for every connect, and one connect tries all its addresses (R22): first the one
+/// that worked last time, last those that were of no use, in turn. While the look-up fails, only the one that
+/// worked last time is tried.
+template <class System>
+class Addresses {
+   public:
+    using WakeUp = typename System::WakeUp;
+
+    Addresses(System& system, HostPort server, std::shared_ptr<WakeUp> wake_up)
+        : system_{system}, server_{std::move(server)}, wake_up_{std::move(wake_up)} {}
+
+    /// By its name.
+    [[nodiscard]] const HostPort& server() const noexcept { return server_; }
+
+    /// The server is elsewhere: what was found out of the place before does not count.
+    void move_to(const HostPort& server) {
+        if (server == server_) return;
+        server_ = server;
+        lookup_ = {};
+        proven_.clear();
+        useless_.clear();
+    }
+
+    /// For a new connect.
+    [[gnu::noinline]] void begin() {
+        found_.clear();
+        tried_ = 0;
+        if (server_.port == 0 || detail::is_ip_address(server_.host)) {
+            found_.push_back(server_.host);
+        } else if (!lookup_) {
+            // One that was too slow for an earlier connect goes on: its answer is as good.
+            lookup_ = system_.look_up(server_.host);
+        }
+        if (lookup_) lookup_->wake_when_done(wake_up_);
+    }
+
+    [[nodiscard]] bool is_looking_up() const { return lookup_ != nullptr; }
+
+    /// Whether the look-up has ended; then they are known, or `error` says why there are none.
+    [[nodiscard]] bool take(std::string& error) {
+        const auto found = lookup_->outcome();
+        if (!found) return false;
+        const auto lookup = std::move(lookup_);  // keeps `found` alive
+        error = found->error;
+        found_ = found->addresses;
+        std::erase_if(useless_, [this](const std::string& address) {  // they may change all the time
+            return !found_.empty() && std::find(found_.begin(), found_.end(), address) == found_.end();
+        });
+        // An insertion sort: stable, and far less code than std::stable_sort.
+        for (std::size_t i = 1; i < found_.size(); ++i) {
+            for (std::size_t j = i; j > 0 && rank_of(found_[j]) < rank_of(found_[j - 1]); --j)
+                found_[j].swap(found_[j - 1]);
+        }
+        if (found_.empty() && found->is_transient && !proven_.empty()) found_.push_back(proven_);
+        return true;
+    }
+
+    /// How many are still to be tried.
+    [[nodiscard]] std::size_t left() const noexcept { return found_.size() - tried_; }
+    HostPort next() {
+        current_ = found_[tried_++];
+        return {current_, server_.port};
+    }
+    [[nodiscard]] const std::string& current() const noexcept { return current_; }
+
+    /// A connection to the current one is ready.
+    void on_success() { proven_ = current_; }
+    /// The connection was ready, but turned out to be of no use.
+    void on_useless() {
+        if (proven_.empty()) return;
+        std::erase(useless_, proven_);
+        useless_.push_back(std::exchange(proven_, {}));
+    }
+
+   private:
+    /// Its place in the order of trying.
+    [[nodiscard]] std::ptrdiff_t rank_of(const std::string& address) const noexcept {
+        if (address == proven_) return -2;
+        const auto at = std::find(useless_.begin(), useless_.end(), address);
+        return at == useless_.end() ? -1 : at - useless_.begin();
+    }
+
+    System& system_;
+    HostPort server_;
+    std::shared_ptr<WakeUp> wake_up_;
+    typename System::LookupPtr lookup_;
+    std::vector<std::string> found_;  ///< in the order of trying
+    std::size_t tried_ = 0;           ///< of them
+    std::string current_;
+    std::string proven_;
+    std::vector<std::string> useless_;  ///< the last that proved so is the last
 };
 
 }}}  // namespace redlock::hiredis

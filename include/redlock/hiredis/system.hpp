@@ -25,10 +25,10 @@ namespace redlock { inline namespace v0_3 { namespace hiredis {
 using SteadyTime = std::chrono::steady_clock::time_point;
 
 /// Where a server listens.
-struct Place {
+struct HostPort {
     std::string host;        ///< or the path of a unix socket
     std::uint16_t port = 0;  ///< 0: it is a path
-    bool operator==(const Place&) const = default;
+    bool operator==(const HostPort&) const = default;
 };
 
 /// What one look at a stream's incoming bytes has given.
@@ -62,14 +62,14 @@ concept IsByteStream = std::movable<T> &&
 
 /// The machine that a transport runs on. Nothing blocks but wait().
 template <class T>
-concept IsSystem = requires(T& system, const T& view, const Place& place, const Endpoint& endpoint,
+concept IsSystem = requires(T& system, const T& view, const HostPort& server, const Endpoint& endpoint,
                             const std::string& name, std::vector<pollfd>& watched,
                             std::optional<std::chrono::nanoseconds> timeout, std::span<unsigned char> bytes,
                             const CredentialsFunction& credentials) {
     requires IsByteStream<typename T::ByteStream>;
     { view.now() } -> std::same_as<SteadyTime>;
     /// Begins to connect to a place, whose host is a numeric address or a path.
-    { system.connect(place) } -> std::same_as<typename T::ByteStream>;
+    { system.connect(server) } -> std::same_as<typename T::ByteStream>;
     /// Begins to look up the addresses of a host name. The outcome is nothing until that has ended.
     { system.look_up(name) } -> std::same_as<typename T::LookupPtr>;
     /// Begins to call Options::credentials. The outcome is nothing until that has ended.

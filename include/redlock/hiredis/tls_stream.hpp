@@ -6,7 +6,6 @@
 #include <chrono>
 #include <cstddef>
 #include <memory>
-#include <new>
 #include <optional>
 #include <span>
 #include <string>
@@ -14,8 +13,8 @@
 #include <utility>
 
 #include "redlock/endpoint.hpp"
-#include "redlock/hiredis/out_buffer.hpp"
 #include "redlock/hiredis/system.hpp"
+#include "redlock/hiredis/wire.hpp"
 #include "redlock/options.hpp"
 #include "redlock/text/printable.hpp"
 #include "redlock/text/tls_faults.hpp"
@@ -26,7 +25,7 @@ namespace redlock { inline namespace v0_3 { namespace hiredis {
 /// For a new connection to `peer`, by its name; none where `node` is not reached over TLS. Where there should
 /// be one and cannot, `fault` says why: then nothing may be sent.
 [[nodiscard]] inline std::unique_ptr<TlsSession> begin_tls(const Endpoint& node, const Options& options,
-                                                           const Place& peer, std::string& fault) {
+                                                           const HostPort& peer, std::string& fault) {
     if (!node.uses_tls()) return nullptr;
     auto session = options.tls->connect(peer.host, peer.port, fault);
     if (session) {
@@ -43,33 +42,21 @@ namespace redlock { inline namespace v0_3 { namespace hiredis {
         {"no TLS handshake within ", limit.count(), " ms: ", detail::tls_fault::plain_server});
 }
 
-/// A ByteStream over another. Without a session it is the other. With one it takes all plain bytes at once:
-/// they wait for the end of the handshake, and what is encrypted for the socket.
+/// Encrypts a ByteStream, which must outlive it. send() always accepts all bytes: plaintext is buffered until
+/// the handshake ends, and ciphertext until the socket takes it.
 template <IsByteStream Bytes>
 class TlsStream {
    public:
-    explicit TlsStream(Bytes bytes, std::unique_ptr<TlsSession> session = nullptr)
-        : bytes_{std::move(bytes)}, session_{std::move(session)} {
-        if (session_) take_outgoing();
+    TlsStream(Bytes& bytes, std::unique_ptr<TlsSession> session)
+        : bytes_{bytes}, session_{std::move(session)} {
+        take_outgoing();
     }
 
-    /// Why there is none; or why TLS has ended, where that was no more than the end of the bytes.
-    [[nodiscard]] const std::string& error() const noexcept {
-        return error_.empty() ? bytes_.error() : error_;
-    }
-    /// Whether one of the two peers has refused the other.
-    [[nodiscard]] bool is_refusal() const noexcept {
-        return session_ && session_->state() == TlsSession::State::failed;
-    }
-    [[nodiscard]] int fd() const noexcept { return bytes_.fd(); }
-    void abandon() const noexcept { bytes_.abandon(); }
-    [[nodiscard]] int connect_error() noexcept { return bytes_.connect_error(); }
-
-    [[nodiscard]] bool is_in_handshake() const noexcept {
-        return session_ && session_->state() == TlsSession::State::handshaking;
-    }
-
-    /// Null without TLS.
+    /// Why TLS ended. Empty after an orderly close or a socket error.
+    [[nodiscard]] const std::string& error() const noexcept { return error_; }
+    /// Returns true if one side rejected the other.
+    [[nodiscard]] bool is_refusal() const noexcept { return session_->state() == State::failed; }
+    [[nodiscard]] bool is_in_handshake() const noexcept { return session_->state() == State::handshaking; }
     [[nodiscard]] const TlsSession* session() const noexcept { return session_.get(); }
 
     /// Whether encrypted bytes wait for the socket. Plain ones that wait for the handshake do not count.
@@ -87,10 +74,9 @@ class TlsStream {
     }
 
     [[nodiscard]] std::ptrdiff_t send(std::string_view plain) {
-        if (!session_) return bytes_.send(plain);
         if (is_in_handshake()) {
             unencrypted_.append(plain);
-        } else if (session_->state() == TlsSession::State::open) {
+        } else if (session_->state() == State::open) {
             session_->write(plain);
             take_outgoing();
             if (session_->state() != State::open) return -1;  // what it was not able to encrypt is lost
@@ -101,10 +87,9 @@ class TlsStream {
     }
 
     [[nodiscard]] Received receive(std::span<char> buffer) {
-        if (!session_) return bytes_.receive(buffer);
         std::size_t size = session_->read(buffer);
         bool is_more = true;
-        for (int reads = 0; reads < most_reads && is_more && size < buffer.size() && !has_ended(); ++reads) {
+        for (int reads = 0; reads < max_reads && is_more && size < buffer.size() && !has_ended(); ++reads) {
             is_more = receive_wire();
             size += session_->read(buffer.subspan(size));
         }
@@ -117,10 +102,9 @@ class TlsStream {
 
     /// What TLS says for itself, such as a ticket for the next session, is no news.
     [[nodiscard]] bool has_news() {
-        if (!session_) return bytes_.has_news();
         if (has_plain_or_end()) return true;
         if (!bytes_.has_news()) return false;
-        for (int reads = 0; reads < most_reads && receive_wire() && !has_plain_or_end(); ++reads) {
+        for (int reads = 0; reads < max_reads && receive_wire() && !has_plain_or_end(); ++reads) {
         }
         return has_plain_or_end();
     }
@@ -129,7 +113,7 @@ class TlsStream {
     using State = TlsSession::State;
 
     /// A peer may send for ever what gives no plain bytes: who calls is to come back to the others.
-    static constexpr int most_reads = 16;
+    static constexpr int max_reads = 16;
 
     [[nodiscard]] bool has_ended() const noexcept {
         return end_ || session_->state() == State::closed || session_->state() == State::failed;
@@ -174,7 +158,7 @@ class TlsStream {
         }
     }
 
-    Bytes bytes_;
+    Bytes& bytes_;
     std::unique_ptr<TlsSession> session_;
     std::string unencrypted_;      ///< until the handshake is over
     std::string outgoing_;         ///< on its way into the next, whose memory is kept

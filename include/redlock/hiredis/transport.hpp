@@ -37,7 +37,8 @@ class BasicTransport {
         detail::check_hiredis_version();
         for (Endpoint& node : nodes) {
             check(node);
-            connections_.push_back(std::make_unique<Node>(system_, std::move(node), options_, wake_up_));
+            connections_.push_back(std::make_unique<Connection<System>>(system_, connections_.size(),
+                                                                        std::move(node), options_, wake_up_));
         }
     }
     BasicTransport(const BasicTransport&) = delete;
@@ -87,9 +88,8 @@ class BasicTransport {
         if (!events.on_awake()) return false;
         if (sockets[1].revents != 0) wake_up_->clear();
         for (std::size_t i = 0; i < connections_.size() + subscribers_.size(); ++i) {
-            const std::size_t node = i % connections_.size();
-            Node& connection = *(i == node ? connections_ : subscribers_)[node];
-            connection.advance(&sockets[2 + i * Node::sockets], node, events);
+            const auto& connection = i < size() ? connections_[i] : subscribers_[i - size()];
+            connection->advance(&sockets[2 + i * Connection<System>::sockets], events);
         }
         return true;
     }
@@ -143,7 +143,6 @@ class BasicTransport {
     static constexpr std::chrono::nanoseconds longest_wait = std::chrono::hours{24 * 365};
 
    private:
-    using Node = Connection<System>;
     using WakeUp = typename System::WakeUp;
 
     void check(const Endpoint& node) const {
@@ -165,10 +164,11 @@ class BasicTransport {
     void subscribe() {
         channel_ = wanted_channel_;
         subscribers_.clear();
+        if (channel_.empty()) return;
         for (const auto& node : connections_) {
-            if (channel_.empty()) continue;
-            subscribers_.push_back(std::make_unique<Node>(system_, node->endpoint(), options_, wake_up_,
-                                                          node->memory(), channel_));
+            subscribers_.push_back(
+                std::make_unique<Connection<System>>(system_, subscribers_.size(), node->route().endpoint,
+                                                     options_, wake_up_, node->route().memory, channel_));
         }
     }
 
@@ -197,10 +197,10 @@ class BasicTransport {
     [[no_unique_address]] System system_;
     Options options_;
     std::shared_ptr<WakeUp> wake_up_ = std::make_shared<WakeUp>();
-    std::vector<std::unique_ptr<Node>> connections_;
+    std::vector<std::unique_ptr<Connection<System>>> connections_;
     std::string channel_;
-    std::string wanted_channel_;                      ///< from the next poll on
-    std::vector<std::unique_ptr<Node>> subscribers_;  ///< none, or one per node
+    std::string wanted_channel_;                                    ///< from the next poll on
+    std::vector<std::unique_ptr<Connection<System>>> subscribers_;  ///< none, or one per node
     std::shared_ptr<PollSet> poll_set_ = std::make_shared<PollSet>();
 };
 

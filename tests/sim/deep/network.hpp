@@ -35,14 +35,14 @@ namespace redlock::sim::deep {
 
 /// A host name lookup. An event completes it.
 struct Lookup {
-    using Outcome = hiredis::LookupState::Outcome;
+    using Outcome = hiredis::LookupOutcome;
     std::uint32_t client;
     std::uint32_t node;
     std::optional<Outcome> result{};
 
     [[nodiscard]] const std::optional<Outcome>& outcome() const noexcept { return result; }
     template <class WakeUp>
-    void tell(const WakeUp& /*unused: the world steps the client*/) const noexcept {}
+    void wake_when_done(const WakeUp& /*unused: the world steps the client*/) const noexcept {}
 };
 
 class Network {
@@ -366,7 +366,7 @@ class Network {
         Lookup::Outcome outcome;
         if (now_ < unknown_until_[lookup.node]) {
             outcome.error = "Temporary failure in name resolution";
-            outcome.may_pass = true;
+            outcome.is_transient = true;
         } else {
             for (std::size_t i = 0; i < node.decoys.size(); ++i) {
                 outcome.addresses.push_back(address_of(lookup.node, i + 1));

@@ -115,7 +115,7 @@ class System {
         hiredis::CredentialsAnswer answer;
         [[nodiscard]] std::optional<hiredis::CredentialsAnswer> outcome() const { return answer; }
         template <class WakeUp>
-        void tell(const WakeUp& /*unused*/) const noexcept {}
+        void wake_when_done(const WakeUp& /*unused*/) const noexcept {}
     };
     using CredentialsPtr = std::shared_ptr<Credentials>;
     /// There is only one thread, so there is no one to wake.
@@ -128,14 +128,14 @@ class System {
     explicit System(Machine& machine) : machine_{&machine} {}
 
     [[nodiscard]] hiredis::SteadyTime now() const { return machine_->now(); }
-    [[nodiscard]] ByteStream connect(const hiredis::Place& place) { return {*machine_, place.host}; }
+    [[nodiscard]] ByteStream connect(const hiredis::HostPort& server) { return {*machine_, server.host}; }
     [[nodiscard]] LookupPtr look_up(const std::string& host) {
         return machine_->network.look_up(machine_->client, host);
     }
 
     [[nodiscard]] CredentialsPtr ask_for_credentials(const CredentialsFunction& credentials,
                                                      const Endpoint& endpoint) {
-        auto answer = hiredis::answer_of(credentials, endpoint);
+        auto answer = hiredis::call_credentials(credentials, endpoint);
         answer.at = now();
         return std::make_shared<Credentials>(Credentials{std::move(answer)});
     }

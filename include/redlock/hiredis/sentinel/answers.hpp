@@ -27,19 +27,19 @@ class SentinelAnswers {
     /// A new question: forgets the answers, not what was believed.
     void begin() noexcept {
         answers_.clear();
-        is_newest_said_ = false;
+        is_newest_reported_ = false;
     }
 
     /// A sentinel with two addresses may answer twice: the later answer counts.
     void add(Master answer) {
         std::erase_if(answers_, [&](const Master& other) { return other.sentinel == answer.sentinel; });
-        if (answer.epoch >= 0 && !is_behind(answer)) is_newest_said_ = true;
+        if (answer.epoch >= 0 && !is_behind(answer)) is_newest_reported_ = true;
         answers_.push_back(std::move(answer));
     }
 
     /// The master there was of no use.
-    void forget(const Place& place) {
-        std::erase_if(answers_, [&](const Master& answer) { return answer.place == place; });
+    void forget(const HostPort& server) {
+        std::erase_if(answers_, [&](const Master& answer) { return answer.server == server; });
     }
 
     [[nodiscard]] const std::vector<Master>& all() const noexcept { return answers_; }
@@ -72,7 +72,7 @@ class SentinelAnswers {
    private:
     [[nodiscard]] static bool agree(const Master& one, const Master& other) {
         const bool may_be_same = one.epoch == other.epoch || one.epoch < 0 || other.epoch < 0;
-        return one.place == other.place && may_be_same;
+        return one.server == other.server && may_be_same;
     }
     [[nodiscard]] std::size_t agreeing_with(const Master& one) const {
         return static_cast<std::size_t>(std::count_if(
@@ -98,13 +98,14 @@ class SentinelAnswers {
 
     [[nodiscard]] bool is_believed(const Master& master) const {
         if (!is_behind(master)) return true;
-        return !is_newest_said_ && (is_majority(agreeing_with(master)) || answers_.size() >= sentinel_count_);
+        return !is_newest_reported_ &&
+               (is_majority(agreeing_with(master)) || answers_.size() >= sentinel_count_);
     }
 
     std::size_t sentinel_count_;
     std::vector<Master> answers_;
-    bool is_newest_said_ = false;     ///< by one that is not behind, though its master be of no use
-    std::int64_t newest_epoch_ = -1;  ///< believed
+    bool is_newest_reported_ = false;  ///< by one that is not behind, though its master be of no use
+    std::int64_t newest_epoch_ = -1;   ///< believed
 };
 
 }}}  // namespace redlock::hiredis

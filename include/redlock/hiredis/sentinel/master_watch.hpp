@@ -11,16 +11,26 @@
 
 #include "redlock/hiredis/sentinel/sentinels.hpp"
 #include "redlock/hiredis/system.hpp"
+#include "redlock/nodes/transport.hpp"
 
 namespace redlock { inline namespace v0_3 { namespace hiredis {
+
+inline constexpr detail::Fault master_replaced{Vote::unreachable,
+                                               "the sentinels name another master, or there was a failover"};
+inline constexpr detail::Fault master_unconfirmed{Vote::unreachable,
+                                                  "a sentinel has yet to say that it is still the master"};
+
+enum class MasterState : std::uint8_t {
+    unknown,  ///< no query has just ended
+    same,     ///< the sentinels name the same master, or none of them answered
+    replaced,
+};
 
 /// Asks the sentinels again and again while there is a connection to the master. A master that is cut
 /// off from the sentinels goes on answering; nothing else tells that another has taken its place.
 template <class System>
 class MasterWatch {
    public:
-    enum class Verdict : std::uint8_t { none, same, replaced };
-
     MasterWatch(Sentinels<System>& sentinels, std::chrono::milliseconds connect_timeout)
         : sentinels_{sentinels},
           time_limit_{std::min<std::chrono::milliseconds>(connect_timeout, interval)} {}
@@ -59,11 +69,11 @@ class MasterWatch {
         return sentinels_.is_asking() ? sentinels_.deadline() : ask_at_;
     }
 
-    [[nodiscard]] Verdict advance(short ready, SteadyTime when) {
+    [[nodiscard]] MasterState advance(short ready, SteadyTime when) {
         sentinels_.advance(ready, when);
-        if (!is_asked_ || sentinels_.is_asking()) return Verdict::none;
+        if (!is_asked_ || sentinels_.is_asking()) return MasterState::unknown;
         const auto& master = sentinels_.master();
-        if (master && followed_.is_replaced_by(*master)) return Verdict::replaced;
+        if (master && followed_.is_replaced_by(*master)) return MasterState::replaced;
         if (master) {
             confirm(when);
         } else {
@@ -71,7 +81,7 @@ class MasterWatch {
             ask_at_ = when + interval;
             fresh_until_ = ask_at_ + freshness;
         }
-        return Verdict::same;
+        return MasterState::same;
     }
 
    private:

@@ -8,7 +8,6 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
-#include <iterator>
 #include <memory>
 #include <optional>
 #include <string>
@@ -17,10 +16,7 @@
 #include <vector>
 
 #include "redlock/endpoint.hpp"
-#include "redlock/hiredis/addresses.hpp"
-#include "redlock/hiredis/reason.hpp"
-#include "redlock/hiredis/replies.hpp"
-#include "redlock/hiredis/reply_reader.hpp"
+#include "redlock/hiredis/resolver.hpp"
 #include "redlock/hiredis/sentinel/answers.hpp"
 #include "redlock/hiredis/sentinel/question.hpp"
 #include "redlock/hiredis/stream.hpp"
@@ -28,7 +24,6 @@
 #include "redlock/hiredis/tls_stream.hpp"
 #include "redlock/options.hpp"
 #include "redlock/text/printable.hpp"
-#include "redlock/text/tls_faults.hpp"
 
 namespace redlock { inline namespace v0_3 { namespace hiredis {
 
@@ -49,14 +44,16 @@ class Sentinels {
         : system_{system},
           node_{node},
           options_{options},
+          sentinels_(node.sentinels().size()),
+          order_(node.sentinels().size()),
           question_{node},
           answers_{node.sentinels().size()} {
-        sentinels_.reserve(node.sentinels().size());
-        for (const Endpoint::Sentinel& sentinel : node.sentinels()) {
-            order_.push_back(sentinels_.size());
-            sentinels_.push_back({Addresses<System>{system, Place{sentinel.host, sentinel.port}, wake_up}});
+        const std::size_t count = sentinels_.size();
+        for (std::size_t i = 0; i < count; ++i) {
+            const Endpoint::Sentinel& sentinel = node.sentinels()[i];
+            sentinels_[i] = std::make_unique<Peer>(system, HostPort{sentinel.host, sentinel.port}, wake_up);
+            order_[(i + 1) % count] = i;  // the first ask() rotates sentinel 0 to the front
         }
-        std::rotate(order_.begin(), std::prev(order_.end()), order_.end());  // ask() takes the next
     }
     Sentinels(const Sentinels&) = delete;
     Sentinels& operator=(const Sentinels&) = delete;
@@ -65,12 +62,9 @@ class Sentinels {
         cancel();
         until_ = until;
         left_ = order_.size();
-        std::rotate(order_.begin(), std::next(order_.begin()), order_.end());
-        std::stable_partition(order_.begin(), order_.end(), [this, when = now()](std::size_t i) {
-            return sentinels_[i].avoided_until <= when;
-        });
+        reorder();
         turn_to_next();
-        reasons_.clear();
+        fault_.set({Vote::unreachable, {}, detail::Cause::sentinels});
         answers_.begin();
         begin_share();
         begin();
@@ -79,7 +73,7 @@ class Sentinels {
     /// The master was of no use: goes by what is said of others, and asks those that were not asked yet.
     /// False: there is nothing more.
     [[nodiscard]] bool ask_next() {
-        answers_.forget(master_->place);
+        answers_.forget(master_->server);
         master_.reset();
         if (left_ > 0) {
             begin_share();
@@ -102,7 +96,7 @@ class Sentinels {
     }
     /// The outcome; nothing: none of them is believed, see reason().
     [[nodiscard]] const std::optional<Master>& master() const noexcept { return master_; }
-    [[nodiscard]] const Reason& reason() const noexcept { return reason_; }
+    [[nodiscard]] detail::Fault fault() const noexcept { return fault_.view(); }
     /// When the first of those that answered was asked.
     [[nodiscard]] SteadyTime asked_at() const noexcept { return asked_at_; }
 
@@ -111,8 +105,7 @@ class Sentinels {
     [[nodiscard]] pollfd interest() noexcept {
         watched_ = serial_;
         if (!stream() || (!is_asking() && current().late_replies > 0)) return {-1, 0, 0};
-        const bool wants_to_write = state_ == State::connecting || stream()->has_unwritten();
-        return {stream()->fd(), static_cast<short>(wants_to_write ? POLLIN | POLLOUT : POLLIN), 0};
+        return stream()->interest(state_ == State::connecting);
     }
     /// Only while it is asking.
     [[nodiscard]] SteadyTime deadline() const noexcept {
@@ -122,8 +115,8 @@ class Sentinels {
         if (state_ == State::asking) stream()->flush();
     }
     void abandon() const noexcept {
-        for (const Known& sentinel : sentinels_) {
-            if (sentinel.stream) sentinel.stream->abandon();
+        for (const auto& sentinel : sentinels_) {
+            if (sentinel->stream) sentinel->stream->abandon();
         }
     }
 
@@ -140,23 +133,39 @@ class Sentinels {
         } else if (!is_asking() && stream() && is_readable && stream()->has_news()) {
             stream().reset();  // it has ended, or says something that nobody asked for
         }
-        if (is_asking() && when >= share_until_) be_late();
+        if (is_asking() && when >= share_until_) on_timeout();
     }
 
    private:
     enum class State : std::uint8_t { idle, looking_up, connecting, asking };
-    using Slot = std::optional<Stream<typename System::ByteStream>>;
-    struct Known {
+    using StreamPtr = std::unique_ptr<Stream<typename System::ByteStream>>;
+    struct Peer {
+        Peer(System& system, HostPort server, const std::shared_ptr<WakeUp>& wake_up)
+            : addresses{system, std::move(server), wake_up} {}
+
         Addresses<System> addresses;
-        Slot stream{};
+        StreamPtr stream{};
         std::size_t late_replies = 0;  ///< that are still to come there, to a question that was given up
         SteadyTime avoided_until{};    ///< it was of no use
     };
 
     [[nodiscard]] SteadyTime now() const { return system_.now(); }
-    [[nodiscard]] Known& current() noexcept { return sentinels_[current_]; }
-    [[nodiscard]] Slot& stream() noexcept { return sentinels_[current_].stream; }
-    [[nodiscard]] const Slot& stream() const noexcept { return sentinels_[current_].stream; }
+    [[nodiscard]] Peer& current() const noexcept { return *sentinels_[current_]; }
+    [[nodiscard]] StreamPtr& stream() const noexcept { return current().stream; }
+
+    /// Rotates the order by one, then moves the sentinels that failed recently to the end, keeping their
+    /// order.
+    void reorder() {
+        for (std::size_t i = 1; i < order_.size(); ++i) std::swap(order_[i - 1], order_[i]);
+        const auto is_healthy = [this, when = now()](std::size_t at) {
+            return sentinels_[order_[at]]->avoided_until <= when;
+        };
+        for (std::size_t i = 1; i < order_.size(); ++i) {
+            for (std::size_t j = i; j > 0 && is_healthy(j) && !is_healthy(j - 1); --j)
+                std::swap(order_[j - 1], order_[j]);
+        }
+    }
+
     void turn_to_next() noexcept {
         if (left_ > 0) current_ = order_[order_.size() - left_];
         ++serial_;
@@ -179,20 +188,17 @@ class Sentinels {
         share_until_ = share_began_ + left / static_cast<std::int64_t>(parts);
     }
 
-    void be_late() {
-        const Reason reason = reason_of_lateness();
+    void on_timeout() {
+        const auto share = std::chrono::duration_cast<std::chrono::milliseconds>(share_until_ - share_began_);
+        const bool is_tls = state_ == State::asking && stream()->is_in_handshake();
+        const std::string text =
+            is_tls ? no_handshake_within(share) : detail::joined({"no answer within ", share.count(), " ms"});
+        const detail::Fault fault{Vote::timeout, text, is_tls ? detail::Cause::tls : detail::Cause::other};
         const bool may_be_far = state_ == State::asking && !is_reused_ && current().addresses.left() == 0;
-        if (!may_be_far) return leave_address(reason);
-        note(reason);
+        if (!may_be_far) return leave_address(fault);
+        note(fault);
         current().late_replies = question_.unanswered();
         leave();
-    }
-
-    [[nodiscard]] Reason reason_of_lateness() const {
-        const auto share = std::chrono::duration_cast<std::chrono::milliseconds>(share_until_ - share_began_);
-        if (state_ == State::asking && stream()->is_in_handshake())
-            return {Vote::timeout, no_handshake_within(share), detail::Cause::tls};
-        return {Vote::timeout, detail::joined({"no answer within ", share.count(), " ms"})};
     }
 
     // ---- connecting --------------------------------------------------------------------------------
@@ -201,7 +207,7 @@ class Sentinels {
         if (!stream()) return look_up();
         is_reused_ = true;
         begin_part(sentinel_until_, current().addresses.left() + 1);
-        say(false);
+        send(false);
     }
 
     void look_up() {
@@ -224,9 +230,9 @@ class Sentinels {
     void connect_next() {
         while (current().addresses.left() > 0) {
             std::string fault;
-            auto session = begin_tls(node_, options_, current().addresses.place(), fault);
+            auto session = begin_tls(node_, options_, current().addresses.server(), fault);
             if (!fault.empty()) {
-                note({Vote::refused, std::move(fault), detail::Cause::tls});
+                note({Vote::refused, fault, detail::Cause::tls});
                 return leave();
             }
             begin_part(sentinel_until_, current().addresses.left());
@@ -235,9 +241,10 @@ class Sentinels {
         leave_address({Vote::unreachable, std::exchange(connect_error_, {})});
     }
 
-    [[nodiscard]] bool open(const Place& place, std::unique_ptr<TlsSession> session) {
+    [[nodiscard]] bool open(const HostPort& server, std::unique_ptr<TlsSession> session) {
         ++serial_;
-        stream().emplace(TlsStream{system_.connect(place), std::move(session)});
+        stream() = std::make_unique<Stream<typename System::ByteStream>>(system_.connect(server),
+                                                                         std::move(session));
         current().late_replies = 0;
         is_reused_ = false;
         state_ = State::connecting;
@@ -247,17 +254,17 @@ class Sentinels {
     }
 
     void finish_connect() {
-        if (stream()->finish_connect()) return say(true);
+        if (stream()->finish_connect()) return send(true);
         connect_error_ = stream()->error();
         connect_next();
     }
 
     // ---- asking ------------------------------------------------------------------------------------
 
-    void say(bool with_login) {
+    void send(bool with_login) {
         state_ = State::asking;
         if (answers_.all().empty()) asked_at_ = now();
-        question_.say(stream()->out(), with_login);
+        question_.send(stream()->out(), with_login);
         stream()->flush();
     }
 
@@ -265,27 +272,21 @@ class Sentinels {
         do {
             const Received::Kind received = stream()->receive();
             if (received == Received::Kind::nothing) break;
-            if (received == Received::Kind::end) {
-                return on_end(node_.uses_tls() ? stream()->error() : stream()->error_of_plain());
-            }
+            if (received == Received::Kind::end) return on_end(stream()->error_with_tls_hint());
             if (!take_replies()) return;
         } while (stream()->may_hold_more());
         if (stream()->is_broken()) on_end("it closed the connection");
     }
 
     /// A sentinel that closes idle connections is asked on a new one.
-    void on_end(std::string text) {
+    void on_end(std::string_view text) {
         if (is_reused_ && !question_.has_answers()) return look_up();
         if (auto session = stream()->without_resumption()) {
-            const Place place{current().addresses.current(), current().addresses.place().port};
-            if (!open(place, std::move(session))) connect_next();
+            const HostPort server{current().addresses.current(), current().addresses.server().port};
+            if (!open(server, std::move(session))) connect_next();
             return;
         }
-        if (stream()->is_refusal())
-            return leave_address({Vote::refused, std::move(text), detail::Cause::tls});
-        const bool is_of_tls = stream()->is_in_handshake();
-        leave_address(
-            {Vote::unreachable, std::move(text), is_of_tls ? detail::Cause::tls : detail::Cause::other});
+        leave_address(stream()->fault_at_end(text));
     }
 
     /// False when the sentinel has answered or has been left.
@@ -295,7 +296,8 @@ class Sentinels {
         for (;;) {
             const ReplyReader::Next found = stream()->next(reply);
             if (found == ReplyReader::Next::none) return true;
-            if (found == ReplyReader::Next::rubbish) return leave_address(reason_of_rubbish()), false;
+            if (found == ReplyReader::Next::malformed)
+                return leave_address(stream()->fault_of_malformed_reply()), false;
             if (current().late_replies > 0) {
                 --current().late_replies;
                 continue;
@@ -304,11 +306,6 @@ class Sentinels {
             if (outcome == Outcome::failed) return leave_address({Vote::refused, question_.text()}), false;
             if (outcome == Outcome::answered) return on_answer(), false;
         }
-    }
-
-    [[nodiscard]] Reason reason_of_rubbish() const {
-        if (!stream()->wants_tls()) return {Vote::refused, stream()->error()};
-        return {Vote::refused, std::string{detail::tls_fault::plain_client}, detail::Cause::tls};
     }
 
     void on_answer() {
@@ -324,18 +321,26 @@ class Sentinels {
 
     // ---- one after the other -----------------------------------------------------------------------
 
-    void leave_address(const Reason& reason) {
-        note(reason);
+    void leave_address(const detail::Fault& fault) {
+        note(fault);
         stream().reset();
         if (current().addresses.left() > 0) return connect_next();
         leave();
     }
 
-    void note(const Reason& reason) {
+    void note(const detail::Fault& fault) {
         current().avoided_until = now() + std::chrono::minutes{1};
-        reasons_.push_back(
-            {reason.vote, detail::joined({name_of_current(), ": ", reason.text}), reason.cause});
-        are_unknown_ = (reasons_.size() == 1 || are_unknown_) && reason.text == SentinelQuestion::unknown;
+        add_fault(name_of_current(), fault);
+    }
+
+    /// Appends one sentinel's fault to the overall one. A refusal outranks a timeout, which outranks the
+    /// rest.
+    [[gnu::noinline]] void add_fault(std::string_view sentinel, const detail::Fault& fault) {
+        const bool is_first = fault_.text.empty();
+        fault_.text += detail::joined({is_first ? "" : "; ", sentinel, ": ", fault.text});
+        are_unknown_ = (is_first || are_unknown_) && fault.text == SentinelQuestion::unknown;
+        if (fault_.vote != Vote::refused && fault.vote != Vote::unreachable) fault_.vote = fault.vote;
+        if (fault.cause == detail::Cause::tls) fault_.cause = detail::Cause::tls;
     }
 
     void leave() {
@@ -354,30 +359,20 @@ class Sentinels {
 
     void give_up() {
         for (const Master& answer : answers_.all()) {
-            reasons_.push_back(
-                {Vote::refused, detail::joined({answer.sentinel, ": it is behind another sentinel"})});
-            are_unknown_ = false;
+            add_fault(answer.sentinel, {Vote::refused, "it is behind another sentinel"});
         }
-        reason_ = {Vote::unreachable, {}, detail::Cause::sentinels};
-        for (const Reason& reason : reasons_) {
-            if (reason.vote == Vote::timeout && reason_.vote == Vote::unreachable)
-                reason_.vote = Vote::timeout;
-            if (reason.vote == Vote::refused) reason_.vote = Vote::refused;
-            if (reason.cause == detail::Cause::tls) reason_.cause = detail::Cause::tls;
-            reason_.text.append(reason_.text.empty() ? "" : "; ").append(reason.text);
-        }
-        const bool has_answer = reason_.vote == Vote::refused;
+        const bool has_answer = fault_.vote == Vote::refused;
         const std::string name = detail::in_quotes(node_.master_name());
-        reason_.text = detail::joined({!has_answer    ? "no sentinel answers: "
-                                       : are_unknown_ ? "no sentinel knows a master named "
-                                                      : "no sentinel names the master ",
-                                       has_answer ? name : "", has_answer ? ": " : "", reason_.text});
+        fault_.text = detail::joined({!has_answer    ? "no sentinel answers: "
+                                      : are_unknown_ ? "no sentinel knows a master named "
+                                                     : "no sentinel names the master ",
+                                      has_answer ? name : "", has_answer ? ": " : "", fault_.text});
     }
 
     System& system_;
     const Endpoint& node_;
     const Options& options_;
-    std::vector<Known> sentinels_;
+    std::vector<std::unique_ptr<Peer>> sentinels_;
     std::vector<std::size_t> order_;  ///< in which they are asked
     std::size_t current_ = 0;         ///< of sentinels_
     std::size_t left_ = 0;            ///< to ask this time, the one that is being asked included
@@ -396,9 +391,8 @@ class Sentinels {
 
     std::optional<Master> master_;
     SentinelAnswers answers_;
-    std::vector<Reason> reasons_;  ///< of each that was of no use
-    bool are_unknown_ = false;     ///< all of them know no such master
-    Reason reason_;
+    StoredFault fault_;         ///< collects the fault of every sentinel that failed
+    bool are_unknown_ = false;  ///< every failure so far was "no such master"
 };
 
 }}}  // namespace redlock::hiredis

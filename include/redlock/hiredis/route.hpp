@@ -1,0 +1,110 @@
+// SPDX-License-Identifier: Apache-2.0
+// How to reach a node, and what to remember about it from one connect to the next.
+#pragma once
+
+#include <chrono>
+#include <memory>
+#include <optional>
+#include <string>
+#include <utility>
+
+#include "redlock/endpoint.hpp"
+#include "redlock/hiredis/credentials.hpp"
+#include "redlock/hiredis/login.hpp"
+#include "redlock/hiredis/refusals.hpp"
+#include "redlock/hiredis/resolver.hpp"
+#include "redlock/hiredis/sentinel/sentinels.hpp"
+#include "redlock/hiredis/system.hpp"
+#include "redlock/options.hpp"
+#include "redlock/text/printable.hpp"
+
+namespace redlock { inline namespace v0_3 { namespace hiredis {
+
+/// Shared by both connections of a node: the one for requests and the subscription.
+template <class System>
+struct NodeMemory {
+    Refusals refusals{};
+    std::optional<Master> master{};  ///< the one that the sentinels named last
+    typename System::CredentialsPtr
+        credentials_call{};  ///< in progress, or finished too late for its connect
+};
+
+/// Belongs to one Connection and outlives its connect attempts.
+template <class System>
+struct Route {
+    using WakeUpPtr = std::shared_ptr<typename System::WakeUp>;
+
+    Route(System& machine, Endpoint node, const Options& settings, WakeUpPtr driver,
+          std::string subscribed_channel, std::shared_ptr<NodeMemory<System>> shared)
+        : system{machine},
+          endpoint{std::move(node)},
+          options{settings},
+          wake_up{std::move(driver)},
+          channel{std::move(subscribed_channel)},
+          memory{std::move(shared)},
+          addresses{machine, host_port_of(endpoint), wake_up},
+          credentials{{endpoint.user(), endpoint.password()}} {
+        if (endpoint.scheme() != Endpoint::Scheme::sentinel) return;
+        sentinels = std::make_unique<Sentinels<System>>(machine, endpoint, options, wake_up);
+    }
+    Route(const Route&) = delete;
+    Route& operator=(const Route&) = delete;
+
+    System& system;
+    const Endpoint endpoint;
+    const Options& options;
+    const WakeUpPtr wake_up;
+    const std::string channel;  ///< empty unless the connection is a subscription
+    const std::shared_ptr<NodeMemory<System>> memory;
+    Addresses<System> addresses;
+    std::unique_ptr<Sentinels<System>> sentinels{};  ///< null unless the node is found through sentinels
+    KnownCredentials credentials;
+    FormerConnections former{};
+
+    /// Call when an established connection turns out to be unusable.
+    void on_useless() {
+        addresses.on_useless();
+        if (sentinels) sentinels->cancel();
+    }
+
+    /// Starts a call of Options::credentials, or joins the node's current one: a node has one call at a time,
+    /// however long it takes. Returns null if the option is not set.
+    [[nodiscard]] typename System::CredentialsPtr ask_for_credentials() {
+        if (!options.credentials) return nullptr;
+        auto& call = memory->credentials_call;
+        if (!call || !is_usable(call)) call = system.ask_for_credentials(options.credentials, endpoint);
+        call->wake_when_done(wake_up);
+        return call;
+    }
+
+    /// Returns false while `call` is in progress. Otherwise resets it, and updates `credentials` or sets
+    /// `error`.
+    [[nodiscard]] bool take_credentials(typename System::CredentialsPtr& call, std::string& error) {
+        const auto answer = call->outcome();
+        if (!answer) return false;
+        const auto finished = std::move(call);  // keeps `answer` alive
+        if (memory->credentials_call == finished) memory->credentials_call.reset();
+        if (answer->error.empty()) {
+            credentials.replace(answer->credentials);
+        } else {
+            error = detail::joined({"credentials: ", credentials.scrubbed(answer->error)});
+        }
+        return true;
+    }
+
+   private:
+    [[nodiscard]] static HostPort host_port_of(const Endpoint& node) {
+        if (node.scheme() == Endpoint::Scheme::unix_socket) return {node.path()};
+        return {node.host(), node.port()};
+    }
+
+    /// Credentials that arrived too late for one connect serve the next, which may come minutes later. If
+    /// they have expired by then, that login fails and the next one asks again.
+    [[nodiscard]] bool is_usable(const typename System::CredentialsPtr& call) const {
+        constexpr std::chrono::minutes max_age{10};
+        const auto answer = call->outcome();
+        return !answer || (answer->error.empty() && system.now() - answer->at <= max_age);
+    }
+};
+
+}}}  // namespace redlock::hiredis

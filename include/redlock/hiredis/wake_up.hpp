@@ -1,0 +1,83 @@
+// SPDX-License-Identifier: Apache-2.0
+// How other threads wake the driver: directly, or by delivering a result that it waits for.
+#pragma once
+
+#include <sys/eventfd.h>
+#include <unistd.h>
+
+#include <cerrno>
+#include <cstdint>
+#include <memory>
+#include <mutex>
+#include <optional>
+#include <system_error>
+#include <utility>
+#include <vector>
+
+#include "redlock/version.hpp"
+
+namespace redlock { inline namespace v0_3 { namespace hiredis {
+
+/// A file descriptor that becomes readable when wake() is called, from any thread.
+class WakeUp {
+   public:
+    WakeUp() : fd_{::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)} {
+        if (fd_ < 0) throw std::system_error{errno, std::generic_category(), "redlock: eventfd"};
+    }
+    WakeUp(const WakeUp&) = delete;
+    WakeUp& operator=(const WakeUp&) = delete;
+    ~WakeUp() { ::close(fd_); }
+
+    [[nodiscard]] int fd() const noexcept { return fd_; }
+
+    void wake() const noexcept {
+        const std::uint64_t one = 1;
+        [[maybe_unused]] const auto written = ::write(fd_, &one, sizeof one);  // full is readable too
+    }
+
+    void clear() const noexcept {
+        std::uint64_t count = 0;
+        [[maybe_unused]] const auto size = ::read(fd_, &count, sizeof count);
+    }
+
+   private:
+    int fd_;
+};
+
+/// What a thread is to find out, shared by that thread and all connections that wait for it.
+template <class Result>
+class Awaited {
+   public:
+    /// Nothing until it has ended.
+    [[nodiscard]] const Result* outcome() const {
+        const std::lock_guard lock{mutex_};
+        return outcome_ ? &*outcome_ : nullptr;
+    }
+
+    /// Has `wake_up` woken when it ends, or at once where it has ended; unless it is gone by then.
+    void wake_when_done(const std::shared_ptr<WakeUp>& wake_up) {
+        const std::lock_guard lock{mutex_};
+        if (outcome_) return wake_up->wake();
+        std::weak_ptr<WakeUp>* free_slot = nullptr;
+        for (auto& listener : listeners_) {
+            if (listener.lock() == wake_up) return;
+            if (listener.expired()) free_slot = &listener;
+        }
+        (free_slot != nullptr ? *free_slot : listeners_.emplace_back()) = wake_up;
+    }
+
+    void end(Result outcome) {
+        const std::lock_guard lock{mutex_};
+        outcome_ = std::move(outcome);
+        for (const auto& listener : listeners_) {
+            if (const auto wake_up = listener.lock()) wake_up->wake();
+        }
+    }
+
+   private:
+    mutable std::mutex mutex_;
+    std::optional<Result> outcome_;
+    std::vector<std::weak_ptr<WakeUp>> listeners_;
+};
+
+}}}  // namespace redlock::hiredis
