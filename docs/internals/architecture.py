@@ -26,14 +26,14 @@ BOX_WIDTH, BOX_HEIGHT, COLUMN, ROW_GAP, MARGIN = 150, 28, 172, 44, 20
 
 
 class Wrong(Exception):
-    """What makes this script fail, in words."""
+    """An error whose message is shown to the user."""
 
 
 # ---- folders -----------------------------------------------------------------------------------------------
 
 
 def read_includes(root):
-    """What each header includes of the library, by their paths below include/redlock."""
+    """Maps each header to the library headers that it includes. Paths are relative to include/redlock."""
     headers = root / "include" / "redlock"
     includes = {}
     for path in sorted(headers.rglob("*.hpp")):
@@ -46,7 +46,7 @@ def directory_of(header):
 
 
 def folders_of(includes):
-    """The folder of each header."""
+    """Maps each header to its box: its folder, the vocabulary types, or the public headers."""
     types = set()
     fresh = {used for header, all_used in includes.items() for used in all_used
              if directory_of(header) not in ("", DEFINITIONS) and not directory_of(used)}
@@ -57,7 +57,7 @@ def folders_of(includes):
 
 
 def arrows_of(includes, folders):
-    """For each folder those that it includes."""
+    """Maps each folder to the folders that it includes directly."""
     arrows = {folder: set() for folder in sorted(set(folders.values()))}
     for header, all_used in includes.items():
         for used in all_used:
@@ -72,9 +72,9 @@ def arrows_of(includes, folders):
 
 
 def all_below(arrows, folder, path=()):
-    """Every folder that one includes, also by way of others."""
+    """Returns all folders that a folder includes, directly or indirectly."""
     if folder in path:
-        raise Wrong("folders that include each other: " + " -> ".join([*path[path.index(folder):], folder]))
+        raise Wrong("these folders include each other: " + " -> ".join([*path[path.index(folder):], folder]))
     below = set(arrows[folder])
     for other in arrows[folder]:
         below |= all_below(arrows, other, (*path, folder))
@@ -82,16 +82,16 @@ def all_below(arrows, folder, path=()):
 
 
 def reduced(arrows):
-    """Without the arrows that follow from others."""
+    """Removes the arrows that follow from other arrows."""
     below = {folder: all_below(arrows, folder) for folder in arrows}
     return {folder: sorted(used - {far for near in used for far in below[near]}) for folder, used in arrows.items()}
 
 
-# ---- places ----------------------------------------------------------------------------------------------
+# ---- layout ----------------------------------------------------------------------------------------------
 
 
 def floors_of(arrows):
-    """Each folder above all that it includes, and as low as that lets it be; the lowest is 0."""
+    """Puts each folder on the lowest row that is above everything that it includes. The bottom row is 0."""
     floors = {}
 
     def floor_of(folder):
@@ -105,7 +105,7 @@ def floors_of(arrows):
 
 
 def lines_of(arrows, floors):
-    """Per arrow its points, a (floor, name) each: on the floors between, a place to pass through."""
+    """Returns the points of each arrow as (floor, name), with a waypoint on every row that it crosses."""
     lines = []
     for folder, all_used in arrows.items():
         for used in all_used:
@@ -115,7 +115,7 @@ def lines_of(arrows, floors):
 
 
 def order_of(floors, lines):
-    """The places of each floor from left to right, so that few lines cross."""
+    """Orders the boxes and waypoints of each row from left to right, so that few lines cross."""
     rows = collections.defaultdict(list)
     for place in sorted({(floor, folder) for folder, floor in floors.items()} | {p for line in lines for p in line}):
         rows[place[0]].append(place)
@@ -191,7 +191,7 @@ def main():
         if not is_check:
             file.write_text(drawn, encoding="utf-8")
         elif not file.is_file() or file.read_text(encoding="utf-8") != drawn:
-            raise Wrong(f"{file} is not what the includes make it: run docs/internals/architecture.py")
+            raise Wrong(f"{file} is out of date: run docs/internals/architecture.py")
     except Wrong as wrong:
         print(wrong)
         return 1

@@ -1,9 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-# Whether the documents name what is there, and whether these tests would notice if not.
+# Checks the documents against the code, and tests those checks.
 find_program(REDLOCK_PYTHON3 python3)
 mark_as_advanced(REDLOCK_PYTHON3)
 if(NOT REDLOCK_PYTHON3)
-  message(STATUS "The tests of the documents are left out: there is no python3")
+  message(STATUS "Skipping the documentation tests: python3 was not found")
   return()
 endif()
 

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""What docs/internals/architecture.py makes of includes."""
+"""Tests how docs/internals/architecture.py turns includes into a picture."""
 
 import pathlib
 import sys
@@ -23,7 +23,7 @@ def arrows(includes):
 
 
 class Architecture(unittest.TestCase):
-    def test_headers_in_no_folder_are_public_headers_or_what_folders_include(self):
+    def test_a_top_level_header_is_a_vocabulary_type_if_a_folder_includes_it(self):
         folders = architecture.folders_of(INCLUDES)
         self.assertEqual((folders["public.hpp"], folders["options.hpp"]), (architecture.PUBLIC, architecture.TYPES))
 
@@ -36,7 +36,7 @@ class Architecture(unittest.TestCase):
         with self.assertRaisesRegex(architecture.Wrong, "include each other: .*lower/"):
             arrows({**INCLUDES, "lower/b.hpp": ["upper/a.hpp"]})
 
-    def test_an_include_of_nothing_is_an_error(self):
+    def test_an_include_of_a_missing_header_is_an_error(self):
         with self.assertRaisesRegex(architecture.Wrong, "which does not exist"):
             arrows({**INCLUDES, "lower/b.hpp": ["gone.hpp"]})
 

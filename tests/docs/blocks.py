@@ -1,13 +1,16 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""Whether every piece of C++ in the documents compiles.
+"""Checks that every C++ block in the documents compiles.
 
   blocks.py COMPILER [OPTION...]
 
-A block of code becomes a coroutine of its own, which has the names that documents use without saying where they are from:
-see GIVEN. On the line before a block, `<!-- given: DECLARATIONS -->` has more of them, and `local:` behind those has what
-must be a local variable; `<!-- as TYPE, given: ... -->` has the type of the coroutine. Blocks behind
-`<!-- examples/... -->` are compared with the examples by another test.
+Each block becomes the body of a coroutine. GIVEN declares the names that the documents use without introducing them.
+A comment on the line before a block changes how the block is compiled:
+
+  <!-- given: DECLARATIONS -->               adds declarations
+  <!-- given: ... local: DECLARATIONS -->    also adds local variables
+  <!-- as TYPE, given: ... -->               sets the coroutine's return type
+  <!-- examples/... -->                      skips the block; another test compares it with the example
 """
 
 import pathlib
@@ -29,7 +32,7 @@ HEADERS = ("async", "check", "events", "fencing", "leader", "mutex", "observer",
 
 
 def unit(path, line, marker, code):
-    """A source file with the block in it, whose errors name the document."""
+    """Wraps a block in a source file whose compiler errors point into the document."""
     if "int main(" in code:
         return f"#line {line} \"{path}\"\n{code}"
     own = "\n".join(re.findall(r"^ *#include.*$", code, re.MULTILINE))
@@ -38,7 +41,7 @@ def unit(path, line, marker, code):
     given, _, local = given.partition("local:")
     kind = kind.removeprefix("as ").strip(", ") or "redlock::Task<>"
     includes = "".join(f"#include <redlock/{name}.hpp>\n" for name in HEADERS)
-    # The names of GIVEN may be declared anew within the block.
+    # The inner braces let the block redeclare the names in GIVEN.
     return (f"#include <iostream>\n#include <memory>\n#include <string>\n{includes}{own}\n{GIVEN}\n{given}\n"
             f"{kind} block() {{\n{local}\n{{\n#line {line} \"{path}\"\n{code}\n}}\nco_return;\n}}\n")
 
@@ -55,7 +58,7 @@ def blocks():
 
 def main():
     compiler = [*sys.argv[1:], "-std=c++20", "-fsyntax-only", f"-I{ROOT}/include", "-DREDLOCK_COMPILED",
-                # With clang++ 14 Asio has to be told that it knows coroutines.
+                # Asio does not detect that clang++ 14 supports coroutines.
                 "-DASIO_HAS_CO_AWAIT=1", "-DASIO_HAS_STD_COROUTINE=1"]
     count = failed = 0
     with tempfile.TemporaryDirectory() as folder:
@@ -64,14 +67,14 @@ def main():
             source.write_text(unit(path, line, marker, code), encoding="utf-8")
             result = subprocess.run([*compiler, str(source)], capture_output=True, text=True, check=False)
             if missing := re.search(r"fatal error: '?([^' :]*)'?(: No such file| file not found)", result.stderr):
-                print(f"{path}:{line}: left out, since there is no {missing[1]} here")
+                print(f"{path}:{line}: skipped, because {missing[1]} is not installed")
                 continue
             count += 1
             if result.returncode:
                 failed += 1
                 errors = [text for text in result.stderr.splitlines() if "error" in text][:4]
-                print(f"{path}:{line}: this does not compile\n  " + "\n  ".join(errors))
-    print(f"{count} pieces of code, of which {failed} do not compile")
+                print(f"{path}:{line}: the block does not compile\n  " + "\n  ".join(errors))
+    print(f"{count} code blocks checked, {failed} do not compile")
     sys.exit(1 if failed or not count else 0)
 
 

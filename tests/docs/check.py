@@ -1,11 +1,13 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""Do docs/internals/rules.md and docs/internals/architecture.md say what is there?
+"""Checks docs/internals/rules.md and docs/internals/architecture.md against the code.
 
-  check.py [ROOT]    prints what is wrong, and fails where anything is
+  check.py [ROOT]    prints the problems, and fails if there are any
 
-A rule that a comment, a test, a mutant or a document names is defined. What a rule or a walk names exists, in whatever
-file: the function, the test, the mutant, which is one of that rule. Every folder is in the table of folders.
+- Every rule that a comment, test, mutant or document refers to is defined.
+- Every function, test and mutant that a rule or a walkthrough names exists, in any file.
+- Every mutant that is listed under a rule breaks that rule.
+- The table of folders lists exactly the folders of include/redlock.
 """
 
 import dataclasses
@@ -33,7 +35,7 @@ QUOTED = re.compile(r"`([^`]+)`")
 
 
 def read_tree(root):
-    """Every text of the project by its path."""
+    """Returns the text of each of the project's files, keyed by path."""
     paths = [path for folder in SOURCES for path in sorted((root / folder).rglob("*"))] + sorted(root.glob("*.md"))
     texts = {}
     for path in paths:
@@ -55,7 +57,7 @@ class Rule:
 
 
 def read_rules(text):
-    """A line that is indented and begins nothing new goes on with the one before."""
+    """Parses the rules. An indented line that starts no new field continues the previous field."""
     rules = []
     field = None
     for line in text.splitlines():
@@ -87,7 +89,7 @@ def undefined_rules(texts, rules):
 
 
 def read_mutants(text):
-    """The rule, or whatever stands in its place, of each mutant."""
+    """Maps each mutant's name to its rule, or to its topic if it has no rule."""
     blocks = re.split(r"\n\s*\n", re.sub(r"^#.*\n", "", text, flags=re.MULTILINE))
     lines = [block.strip().splitlines() for block in blocks if block.strip()]
     return {block[0].split()[0]: block[1].split(":")[0] for block in lines if len(block) > 1}
@@ -95,13 +97,13 @@ def read_mutants(text):
 
 @functools.cache
 def words_in(text):
-    """But for those in comments."""
+    """Returns the words of a source text, ignoring comments."""
     return frozenset(re.findall(r"\w+", re.sub(r"//.*", "", text)))
 
 
 @functools.cache
 def types_in(text):
-    """The classes and concepts that it defines."""
+    """Returns the classes and concepts that a source text defines."""
     return frozenset(re.findall(r"^ *(?:class|struct|concept) (?:\[\[.*?\]\] )?(\w+)\b[^;]*$", text, re.MULTILINE))
 
 
@@ -111,7 +113,7 @@ def tests_in(text):
 
 
 def headers_with(texts, reference):
-    """The paths below the headers where `name`, or `Class::name`, may be defined."""
+    """Returns the headers that may define `name` or `Class::name`, relative to include/redlock."""
     owner, _, name = reference.rpartition("::")
     headers = {path.removeprefix(HEADERS): text for path, text in texts.items() if path.startswith(HEADERS)}
     if not owner:
@@ -138,12 +140,12 @@ def wrong_rule(texts, rule, mutants):
         yield from missing_test(texts, reference)
     for name in references["mutants"]:
         if name not in mutants:
-            yield f"{MUTANTS} has no {name}"
+            yield f"{MUTANTS} has no mutant {name}"
         elif mutants[name] != f"R{rule.number}":
-            yield f"the mutant {name} is one of {mutants[name]}"
+            yield f"the mutant {name} belongs to {mutants[name]}"
     for field, found in references.items():
         if not found and not re.match(r"none, since \w", getattr(rule, field)):
-            yield f"{field}: neither one nor \"none, since …\""
+            yield f"{field}: expected a name or \"none, since …\""
 
 
 def wrong_rules(texts):
@@ -160,25 +162,25 @@ def wrong_rules(texts):
 
 
 def sections(text):
-    """The text below each heading, by the heading."""
+    """Maps each heading to the text below it."""
     parts = re.split(r"^#+ (.*)$", text, flags=re.MULTILINE)
     return dict(zip(parts[1::2], parts[2::2]))
 
 
 def rows(text):
-    """The first cell of every row of a table, but for its head."""
+    """Returns the first cell of each row of a table, without the table's header."""
     cells = re.findall(r"^\| *([^|]*?) *\|", text, flags=re.MULTILINE)
     return cells[2:]
 
 
 def folder_of(path):
-    """The folder of a header; those that are in none are the public headers."""
+    """Returns the folder of a header, or an empty string for a public header."""
     folder, slash, _ = path.partition("/")
     return folder if slash else ""
 
 
 def wrong_walk(texts, title, text):
-    """A numbered list of what a call passes; each step begins with a function."""
+    """Checks a walkthrough of a call: a numbered list in which each step begins with a function."""
     steps = re.findall(r"^\d+\. `([^`]+)`", text, flags=re.MULTILINE)
     if not steps:
         yield f"{title}: no steps"
@@ -187,7 +189,7 @@ def wrong_walk(texts, title, text):
             yield from (f"{title}: {problem}" for problem in missing_name(texts, reference))
     folders = {folder_of(path) for step in steps for path in headers_with(texts, step)[:1]}
     if len(folders) > FOLDERS_MAX:
-        yield f"{title}: it passes {len(folders)} folders, more than {FOLDERS_MAX}"
+        yield f"{title}: the call passes through {len(folders)} folders, more than {FOLDERS_MAX}"
 
 
 def wrong_folders(texts, text):
@@ -203,12 +205,12 @@ def wrong_architecture(texts):
     problems = list(wrong_folders(texts, parts.get("Folders", "")))
     walks = {title: text for title, text in parts.items() if title.startswith("What happens in ")}
     if len(walks) < 6:
-        problems.append(f"only {len(walks)} walks")
+        problems.append(f"only {len(walks)} walkthroughs, expected at least 6")
     for title, text in walks.items():
         problems += wrong_walk(texts, title, text)
     words = len(rows(parts.get("Glossary", "")))
     if not 0 < words <= GLOSSARY_MAX:
-        problems.append(f"the glossary has {words} words, not 1 to {GLOSSARY_MAX}")
+        problems.append(f"the glossary has {words} terms, expected 1 to {GLOSSARY_MAX}")
     return [f"{ARCHITECTURE}: {problem}" for problem in problems]
 
 

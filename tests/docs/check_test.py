@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""Does check.py notice? Each test makes one thing wrong in a copy of the texts of the project."""
+"""Tests check.py. Each test breaks one thing in a copy of the project's texts and expects check.py to report it."""
 
 import pathlib
 import unittest
@@ -13,7 +13,7 @@ FIRST = RULES[0]
 
 
 def first_of(field):
-    """What the first rule names there."""
+    """Returns the first name that the first rule lists in a field."""
     return check.QUOTED.findall(getattr(FIRST, field))[0]
 
 
@@ -25,7 +25,7 @@ class Notices(unittest.TestCase):
     def notices(self, problem, path, old, new):
         self.assertIn(problem, "\n".join(self.wrong_with(path, old, new)))
 
-    def test_nothing_where_nothing_is_wrong(self):
+    def test_the_project_has_no_problems(self):
         self.assertEqual(check.problems_of(TEXTS), [])
 
     def test_a_rule_that_is_named_and_not_defined(self):
@@ -34,47 +34,49 @@ class Notices(unittest.TestCase):
             more = {**TEXTS, path: TEXTS[path] + f"\n# {unknown}_is_kept\nx: {unknown}\n"}
             self.assertIn(f"{path}: {unknown} is not defined", "\n".join(check.problems_of(more)))
 
-    def test_a_rule_that_is_missing_and_one_that_is_there_twice(self):
+    def test_a_rule_that_is_missing_or_defined_twice(self):
         self.notices("R1 is defined 0 times", check.RULES, "- **R1** ", "- ")
         self.notices("R1 is defined 2 times", check.RULES, "- **R2** ", "- **R1** ")
 
-    def test_a_rule_without_places(self):
+    def test_a_rule_that_lacks_a_list(self):
         for field in ("code", "tests", "mutants"):
-            self.notices(f"R1: {field}: neither", check.RULES, f"  - {field}: ", "  - ")
+            self.notices(f"R1: {field}: expected", check.RULES, f"  - {field}: ", "  - ")
 
-    def test_code_that_is_not_there(self):
+    def test_code_that_does_not_exist(self):
         owner, _, name = first_of("code").partition("::")
         self.notices("Gone::name is not in include/redlock/", check.RULES, f"{owner}::{name}", "Gone::name")
         self.notices(f"{owner}::gone is not in include/redlock/", check.RULES, f"{owner}::{name}", f"{owner}::gone")
 
-    def test_nothing_where_code_was_moved(self):
+    def test_moving_code_is_no_problem(self):
         path = check.HEADERS + "core/lease.hpp"
         moved = {other: text for other, text in TEXTS.items() if other != path}
         moved[check.HEADERS + "engine/elsewhere.hpp"] = TEXTS[path]
         self.assertEqual(check.problems_of(moved), [])
 
-    def test_a_test_that_is_not_there(self):
+    def test_a_test_that_does_not_exist(self):
         reference = first_of("tests")
         self.notices("there is no test Gone.test", check.RULES, reference, "Gone.test")
 
-    def test_a_mutant_that_is_not_there_or_breaks_another_rule(self):
+    def test_a_mutant_that_does_not_exist_or_breaks_another_rule(self):
         name = first_of("mutants")
-        self.notices("has no gone", check.RULES, f"`{name}`", "`gone`")
+        self.notices("has no mutant gone", check.RULES, f"`{name}`", "`gone`")
         other = next(found for found, rule in check.read_mutants(TEXTS[check.MUTANTS]).items() if rule == "R2")
-        self.notices(f"the mutant {other} is one of R2", check.RULES, f"`{name}`", f"`{other}`")
+        self.notices(f"the mutant {other} belongs to R2", check.RULES, f"`{name}`", f"`{other}`")
 
-    def test_a_folder_that_is_not_in_the_table_and_one_that_is_there_alone(self):
+    def test_a_folder_that_is_missing_from_the_table_or_from_the_code(self):
         more = {**TEXTS, "include/redlock/attic/box.hpp": ""}
         self.assertIn(f"{check.ARCHITECTURE}: the folder attic/ is not in the table", check.problems_of(more))
         self.notices("there is no folder attic/", check.ARCHITECTURE, "| `engine/` |", "| `attic/` |")
 
-    def test_a_walk_through_what_is_not_there_or_through_too_much(self):
+    def test_a_walkthrough_with_an_unknown_name_or_too_many_folders(self):
         self.notices("no_such_name is not in", check.ARCHITECTURE, "`BasicRedlock::try_lock`", "`no_such_name`")
         step = "1. `BasicRedlock::try_lock`"
-        others = ("Endpoint", "Waiting", "Renewer", "Lease", "Engine", "Node", "Connection", "RedlockImpl")
-        long = "".join(f"{number}. `{name}`\n" for number, name in enumerate(others)) + step
-        self.notices("folders, more than 6", check.ARCHITECTURE, step, long)
-        self.notices("only 5 walks", check.ARCHITECTURE, "## What happens in a release", "## A release")
+        numbers = range(check.FOLDERS_MAX + 1)
+        more = {**TEXTS, **{f"{check.HEADERS}extra{n}/step.hpp": f"struct Extra{n} {{" for n in numbers}}
+        steps = "".join(f"{n}. `Extra{n}`\n" for n in numbers)
+        more[check.ARCHITECTURE] = TEXTS[check.ARCHITECTURE].replace(step, steps + step)
+        self.assertIn(f"folders, more than {check.FOLDERS_MAX}", "\n".join(check.problems_of(more)))
+        self.notices("only 5 walkthroughs", check.ARCHITECTURE, "## What happens in a release", "## A release")
 
     def test_a_glossary_that_is_too_long(self):
         more = {**TEXTS, check.ARCHITECTURE: TEXTS[check.ARCHITECTURE] + "| a | b |\n" * (check.GLOSSARY_MAX + 1)}

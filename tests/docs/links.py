@@ -1,7 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""Whether every link from one document to another leads somewhere: the file is there, and so is the heading. And whether the
-README is short enough to be read."""
+"""Checks that every link between documents points to an existing file and heading, and that the README stays short."""
 
 import pathlib
 import re
@@ -17,7 +16,7 @@ def without_code(text):
 
 
 def headings(path):
-    """As GitHub names them."""
+    """Returns the anchors of a document's headings, as GitHub forms them."""
     text = re.sub(r"^ *```.*?^ *```", "", path.read_text(encoding="utf-8"), flags=re.MULTILINE | re.DOTALL)
     found = re.findall(r"^#+ (.*)$", text, flags=re.MULTILINE)
     return {re.sub(r"[^\w -]", "", heading.lower()).replace(" ", "-") for heading in found}
@@ -32,7 +31,7 @@ def problems():
             file, _, place = target.partition("#")
             other = (path.parent / file).resolve() if file else path
             if not other.exists():
-                yield f"{path.relative_to(ROOT)}: there is no {target}"
+                yield f"{path.relative_to(ROOT)}: {target} does not exist"
             elif place and other.suffix == ".md" and place not in headings(other):
                 yield f"{path.relative_to(ROOT)}: {other.relative_to(ROOT)} has no heading #{place}"
     words = len((ROOT / "README.md").read_text(encoding="utf-8").split())

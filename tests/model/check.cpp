@@ -320,7 +320,7 @@ std::vector<Variant> adoption_variants() {
          holds,
          {.acquisitions = 4, .adopters = 2, .extend = true},
          true},
-        {"two adopt by one token and commit the largest value they were given",
+        {"two adopt by one token and commit the largest value granted",
          Expect::tokens_wrong,
          {.adopters = 2, .adopt_commits_above = false}},
     };
@@ -357,7 +357,7 @@ std::vector<Variant> block_variants() {
         {"blocks, extend writes the holder's own number",
          tokens_wrong,
          {.block_max = 2, .extend_writes_number = true, .extend = true}},
-        {"blocks for those who adopt",
+        {"blocks, also for adopters",
          tokens_wrong,
          {.adopters = 2, .block_max = 2, .adopters_take_blocks = true}},
     };
@@ -413,7 +413,7 @@ std::vector<Variant> forgetting_and_put_back_variants() {
     constexpr auto reseeded = Forgetting::sits_out_and_reseeded;
     constexpr auto clock = Forgetting::clock_and_sits_out;
     return {
-        {"forgets; sits out from acquires only, is re-seeded; put-back as it is",
+        {"forgets; sits out from acquires only, is re-seeded; put-back unchanged",
          too_late,
          {.acquisitions = 2,
           .extend = true,
@@ -428,11 +428,11 @@ std::vector<Variant> forgetting_and_put_back_variants() {
           .forgetting = reseeded,
           .away_from_acquires_only = true},
          true},
-        {"forgets; sits out from acquires only, is re-seeded; put-back as it is, no extend",
+        {"forgets; sits out from acquires only, is re-seeded; put-back unchanged, no extend",
          holds,
          {.put_back = any_time, .forgetting = reseeded, .away_from_acquires_only = true},
          true},
-        {"forgets; perfect clocks, sits out from acquires only; put-back as it is, no extend",
+        {"forgets; perfect clocks, sits out from acquires only; put-back unchanged, no extend",
          holds,
          {.put_back = any_time, .forgetting = clock, .away_from_acquires_only = true},
          true},
@@ -440,7 +440,7 @@ std::vector<Variant> forgetting_and_put_back_variants() {
          Expect::tokens_wrong,
          {.forgetting = Forgetting::clock}},
         {"forgets; perfect clocks, sits out", holds, {.extend = true, .forgetting = clock}},
-        {"forgets; perfect clocks, sits out from acquires only; put-back as it is",
+        {"forgets; perfect clocks, sits out from acquires only; put-back unchanged",
          too_late,
          {.acquisitions = 2,
           .extend = true,

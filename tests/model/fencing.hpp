@@ -183,7 +183,7 @@ struct Step {
     const std::string node = "node " + std::to_string(step.node + 1);
     const std::string value = std::to_string(step.value);
     const std::string gone =
-        step.evicted == nobody ? "" : name_of(step.evicted) + "'s key is gone from " + node + "; ";
+        step.evicted == nobody ? "" : name_of(step.evicted) + "'s key vanishes from " + node + "; ";
     switch (step.kind) {
         case Kind::begin: return who + " begins" + (step.value > 1 ? ", for " + value + " numbers" : "");
         case Kind::grant: return gone + node + " grants " + who + " the value " + value;

@@ -98,7 +98,7 @@ prove() {
 if ((${#markdown[@]})); then
     echo '# Results'
     echo
-    echo "Printed by \`tests/model/run.sh ${long[*]:+${long[*]} }--markdown\`; not edited. What the words mean: README.md."
+    echo "This page is the output of \`tests/model/run.sh ${long[*]:+${long[*]} }--markdown\`. [README.md](README.md) explains the terms."
 fi
 
 heading 'Induction: any number of clients, any numbers'

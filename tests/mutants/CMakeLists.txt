@@ -1,9 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-# Deliberate defects, and whether anybody notices: run.py builds and runs what it needs by itself.
+# Checks that the tests catch deliberate defects. run.py builds and runs everything that it needs.
 find_program(REDLOCK_PYTHON3 python3)
 mark_as_advanced(REDLOCK_PYTHON3)
 if(NOT REDLOCK_PYTHON3)
-  message(STATUS "The mutants are left out: there is no python3")
+  message(STATUS "Skipping the mutants: python3 was not found")
   return()
 endif()
 
@@ -15,5 +15,5 @@ endfunction()
 
 redlock_mutants_test(mutants.list mutants 30 --check)
 redlock_mutants_test(mutants.quick mutants 900 --quick)
-set_tests_properties(mutants.quick PROPERTIES COST 100) # as the test model
+set_tests_properties(mutants.quick PROPERTIES COST 100) # the same as the test "model"
 redlock_mutants_test(mutants.long long 7200)

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Compiles the program of one catcher, against the library or against a mutant of it, and runs it."""
+"""Builds and runs a catcher's program, against the unchanged library or against a mutant."""
 
 import fcntl
 import functools
@@ -16,18 +16,18 @@ TESTS = ROOT / "tests"
 SIMULATORS = {"simulator": "messages", "deep simulator": "streams"}
 SIMULATIONS = {"messages": "sim/run.cpp", "streams": "sim/deep/run.cpp"}
 SCHEDULES_MAX = 20_000
-# Of the unchanged library: the suite sim runs more of them.
+# The unchanged library gets fewer schedules here, because the suite sim runs many more on it.
 SCHEDULES_OF_THE_LIBRARY = 1_000
 
-# On a busy machine a test may fail for no fault of the library: it counts if it fails every time.
+# On a busy machine a test may fail spuriously, so a failure counts only if it happens in every run.
 RUNS = 3
-# A mutant may never end. These are far beyond what the programs take: seconds without output, and of processor time.
+# A mutant may hang. These limits, on seconds without output and on CPU seconds, are far above normal run times.
 PATIENCE_S = {"test": 30, "simulator": 600}
 CPU_TIME_S = {"test": 60, "simulator": 400}
 
 
 def find_compiler():
-    """clang++ takes a third of the time for these programs."""
+    """Prefers clang++, which compiles these programs in a third of the time."""
     compiler = os.environ.get("CXX") or shutil.which("clang++") or "c++"
     launcher = shutil.which("ccache")
     return [launcher, compiler] if launcher else [compiler]
@@ -35,18 +35,18 @@ def find_compiler():
 
 @functools.cache
 def file_of(test):
-    """The source file that defines a test, `Suite.name`."""
+    """Returns the source file that defines the test `Suite.name`."""
     suite, _, name = test.partition(".")
     macro = re.compile(rf"^(TYPED_)?TEST(_F|_P)?\(\s*{re.escape(suite)}\s*,\s*{re.escape(name)}\s*\)", re.MULTILINE)
     found = [path for path in TESTS.rglob("*_test.cpp") if macro.search(path.read_text(encoding="utf-8"))]
     if len(found) != 1:
-        raise Wrong(f"there are {len(found)} tests called {test}, not one")
+        raise Wrong(f"there are {len(found)} tests called {test}, expected one")
     return found[0]
 
 
 @functools.cache
 def sources_of(*tests):
-    """The source files of tests, and those of all parts that they include; but for support/, which knows no redlock."""
+    """Returns the tests' sources and those of the parts that they include, except support/, which no mutant changes."""
     files = [*tests]
     for file in files:
         text = file.read_text(encoding="utf-8")
@@ -57,8 +57,8 @@ def sources_of(*tests):
 
 
 class Workshop:
-    """Each program is one translation unit, with the library in it as headers: what a catcher does not use is not
-    compiled."""
+    """Builds the catchers' programs. Each is one translation unit that uses the library header-only, so code that a
+    catcher does not use is not compiled."""
 
     def __init__(self, parent):
         self.folder = parent.resolve() / "run"
@@ -67,13 +67,13 @@ class Workshop:
         try:
             fcntl.flock(self.in_use, fcntl.LOCK_EX | fcntl.LOCK_NB)
         except BlockingIOError:
-            raise Wrong(f"another run works in {parent}: choose another folder by --build") from None
+            raise Wrong(f"another run is using {parent}: choose a different folder with --build") from None
         shutil.rmtree(self.folder, ignore_errors=True)
         self.folder.mkdir()
         self.compiler = find_compiler()
         self.locks = {}
         self.lock = threading.Lock()
-        # What clang++ makes of the headers of others can be read again; ccache has to be told that this is fine.
+        # clang++ precompiles the third-party headers. ccache needs this setting to work with precompiled headers.
         os.environ.setdefault("CCACHE_SLOPPINESS", "pch_defines,time_macros")
         self.prefix = []
         if "clang" in self.compiler[-1]:
@@ -85,11 +85,11 @@ class Workshop:
         done = subprocess.run(command, capture_output=True, text=True, check=False)
         if done.returncode != 0:
             errors = [line for line in done.stderr.splitlines() if re.search("error|undefined|multiple", line)]
-            raise Wrong("this does not compile:\n" + "\n".join(errors[:5] or [done.stderr[-500:]]))
+            raise Wrong("the build failed:\n" + "\n".join(errors[:5] or [done.stderr[-500:]]))
 
     def compile(self, source, target, folder, is_simulator):
-        """Headers in the folder take the place of those of the project. A test holds the simulator's model of Redis
-        against real nodes: for it, the model stays as it is."""
+        """Compiles one source. Headers in `folder` override the project's. Only simulators get the mutated model of
+        Redis, because a test that compares the model with real nodes needs the original."""
         includes = [folder / "include", *([folder / "tests"] if is_simulator else []), ROOT / "include", TESTS]
         flags = ["-std=c++20", "-w", f'-DREDLOCK_PROJECT_FOLDER="{ROOT}"', '-DREDLOCK_CLOCK_SHIM=""']
         flags += ["-O1"] if is_simulator else ["-O0", *self.prefix]
@@ -98,8 +98,8 @@ class Workshop:
 
     @functools.cache
     def archive(self, name):
-        """What no mutant changes, compiled once: `support`, or both `simulations` of the unchanged library."""
-        # The shim takes the place of the system's clock in servers; here it would do so in the test.
+        """Compiles, once, code that no mutant changes: `support`, or both `simulations` of the unchanged library."""
+        # The shim replaces the system clock in servers. If linked here, it would replace the test's clock.
         support = [f"support/{path.name}" for path in sorted((TESTS / "support").glob("*.cpp"))]
         support.remove("support/clock_shim.cpp")
         names = SIMULATIONS.values() if name == "simulations" else support
@@ -115,7 +115,7 @@ class Workshop:
             return self.archive(name)
 
     def lock_of(self, thing):
-        """Several threads may want the same."""
+        """Returns the lock that keeps two threads from building the same thing."""
         with self.lock:
             return self.locks.setdefault(thing, threading.Lock())
 
@@ -123,7 +123,7 @@ class Workshop:
         return self.program([TESTS / "mutants" / "schedules.cpp", TESTS / SIMULATIONS[depth]], mutant, depth)
 
     def tests(self, files, mutant=None):
-        """All tests of the files."""
+        """Builds one program with all tests in the files."""
         return self.program(sources_of(*files), mutant)
 
     def program(self, sources, mutant, depth=None):
@@ -158,7 +158,7 @@ class Workshop:
 
 
 def output_of(command, kind):
-    """And whether the program came to its own end."""
+    """Runs a program. Returns its output, and whether it exited normally."""
     limited = ["sh", "-c", f'ulimit -c 0; ulimit -t {CPU_TIME_S[kind]}; exec "$@"', "sh", *command]
     output = b""
     with subprocess.Popen(limited, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL) as process:
@@ -174,22 +174,22 @@ def output_of(command, kind):
 
 
 def simulate(program, depth, count):
-    """After how many schedules a property was violated, or nothing."""
+    """Says after how many schedules a property was violated, or returns an empty string if none was."""
     output, has_ended = output_of([program, depth, str(count)], "simulator")
     found = re.fullmatch(r"(\d+) (\w)\n", output)
     if found:
         return f"after {found[1]} schedules ({found[2]})"
-    return "" if has_ended else "crashes or never ends"
+    return "" if has_ended else "crashes or hangs"
 
 
 def fails(program, test):
-    """How a test fails each time, or nothing. A test that the program does not have is no result."""
+    """Says how a test fails in every run, or returns an empty string if it passes. Raises if the test is missing."""
     suite, _, name = test.partition(".")
     selection = f"{test}:*/{test}/*:{suite}/*.{name}:*/{suite}/*.{name}/*"
     for _ in range(RUNS):
         output, has_ended = output_of([program, f"--gtest_filter={selection}"], "test")
         if not has_ended:
-            return "crashes or never ends"
+            return "crashes or hangs"
         if "[ RUN " not in output:
             raise Wrong(f"{program.name} has no test {test}")
         if "[  FAILED  ]" not in output:
@@ -198,7 +198,7 @@ def fails(program, test):
 
 
 def notices(workshop, catcher, mutant=None):
-    """What a catcher says of the mutant, or of the unchanged library; an empty text if it finds nothing wrong."""
+    """Runs a catcher on a mutant or on the unchanged library. Returns an empty string if it finds nothing wrong."""
     depth = SIMULATORS.get(catcher)
     if depth:
         count = SCHEDULES_MAX if mutant else SCHEDULES_OF_THE_LIBRARY
@@ -207,11 +207,11 @@ def notices(workshop, catcher, mutant=None):
 
 
 def find(workshop, mutant, pattern):
-    """Of the files below tests/ that fit the pattern, the tests that fail with the mutant. One that crashes hides those
-    after it."""
+    """Returns the tests that fail on the mutant, from the files in tests/ that match the pattern. A test that crashes
+    hides the tests after it."""
     files = sorted(TESTS.glob(pattern))
     if not files:
-        raise Wrong(f"no file in tests/ fits {pattern!r}")
+        raise Wrong(f"no file in tests/ matches {pattern!r}")
     output, _ = output_of([workshop.tests(files, mutant)], "test")
     begun = re.findall(r"^\[ RUN +\] (\S+)$", output, re.MULTILINE)
     passed = re.findall(r"^\[ +(?:OK|SKIPPED) +\] ([\w./]+)", output, re.MULTILINE)

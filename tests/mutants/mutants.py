@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Reads mutants.list, and makes the changes that it asks for."""
+"""Reads mutants.list and applies its edits."""
 
 import dataclasses
 import functools
@@ -15,7 +15,7 @@ MODEL = "tests/sim"
 
 
 class Wrong(Exception):
-    """What makes a script here fail, in words."""
+    """An error whose message is shown to the user."""
 
 
 @dataclasses.dataclass
@@ -35,7 +35,7 @@ class Mutant:
     edits: list
 
     def files(self):
-        """The texts that it changes, by path."""
+        """Returns the mutated text of each file that the mutant changes, keyed by path."""
         texts = {}
         for edit in self.edits:
             path, begin, end = place_of(edit, texts, self.name)
@@ -63,13 +63,13 @@ def parse_block(lines):
     about = re.fullmatch(r"(.+?): (.+)", lines[1]) if len(lines) > 1 else None
     caught = re.fullmatch(r"caught by: (.+)", lines[2]) if len(lines) > 2 else None
     if not head or not about or not caught:
-        raise Wrong("a mutant begins with its name, its rule and what catches it, but this one does not:\n"
+        raise Wrong("a mutant must begin with its name, its rule and its catchers, but this one does not:\n"
                     + "\n".join(lines[:3]))
     return Mutant(head[1], bool(head[2]), about[1], about[2], caught[1].split(", "), parse_edits(lines[3:], head[1]))
 
 
 def parse_edits(lines, name):
-    """The lines marked "-" are replaced by those marked "+"; the next "-" begins the next edit."""
+    """Parses the edits. Lines marked "+" replace the lines marked "-" before them; the next "-" starts a new edit."""
     edits = []
     folder = LIBRARY
     for before, line in zip(["", *lines], lines):
@@ -82,7 +82,7 @@ def parse_edits(lines, name):
         elif line.startswith("+") and before[:1] in ("-", "+"):
             edits[-1].new.append(line[1:])
         else:
-            raise Wrong(f"{name}: neither - nor + nor model: in {line!r}")
+            raise Wrong(f"{name}: expected '-', '+' or 'model:', got {line!r}")
     if not edits or not all("".join(edit.old).strip() for edit in edits):
         raise Wrong(f"{name} does not say what it replaces")
     return edits
@@ -99,12 +99,12 @@ def headers_in(folder):
 
 @functools.cache
 def squeezed(text):
-    """The text without white space, so that a snippet is found however its lines are broken and indented."""
+    """Removes all whitespace, so that a snippet matches regardless of line breaks and indentation."""
     return "".join(text.split())
 
 
 def place_of(edit, changed, name):
-    """The one place where the edit's old text stands: its path, and where it begins and ends there."""
+    """Finds the only occurrence of the edit's old text, and returns its path, start and end."""
     old = squeezed("\n".join(edit.old))
     texts = {path: changed.get(path, text) for path, text in headers_in(edit.folder).items()}
     paths = [path for path, text in texts.items() if old in squeezed(text)]
@@ -112,7 +112,7 @@ def place_of(edit, changed, name):
     if not old or count != 1:
         where = f" ({', '.join(paths)})" if paths else ""
         old = "\n".join(edit.old)
-        raise Wrong(f"{name}: its text stands {count} times in {edit.folder}/{where}, not once:\n{old}")
+        raise Wrong(f"{name}: its text occurs {count} times in {edit.folder}/{where}, expected once:\n{old}")
     text = texts[paths[0]]
     first = squeezed(text).index(old)
     solid = [at for at, character in enumerate(text) if not character.isspace()]

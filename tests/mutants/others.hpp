@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The headers of others that most tests include: compiled once for all mutants.
+// The third-party headers that most tests include. They are precompiled once for all mutants.
 #pragma once
 
 #include <gmock/gmock.h>

@@ -1,16 +1,16 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""Puts one deliberate defect at a time into a copy of the library, and fails if a test does not notice.
+"""Puts one deliberate defect at a time into a copy of the library, and fails if the tests miss it.
 
-mutants.list has the defects, and who catches each: a test by its name, "simulator" or "deep simulator". Each of them
-must notice the mutant, and must find nothing wrong with the unchanged library.
+mutants.list has the defects and their catchers. A catcher is a test's name, "simulator" or "deep simulator". Each
+catcher must fail on its mutant and pass on the unchanged library.
 
-  run.py                  all mutants
-  run.py --quick          those marked (quick)
-  run.py --only NAME...   these
-  run.py --find 'unit/*_test.cpp' NAME...   which tests of these files would notice?
-  run.py --check          builds nothing: does each mutant have its place in the library, and each test exist?
-  run.py --table          prints all mutants, with their rules, places and catchers, as Markdown
+  run.py                  runs all mutants
+  run.py --quick          runs the mutants marked (quick)
+  run.py --only NAME...   runs the named mutants
+  run.py --find 'unit/*_test.cpp' NAME...   lists the tests in these files that catch the named mutants
+  run.py --check          checks, without building, that each mutant matches the library and each catcher exists
+  run.py --table          prints all mutants with their rules, files and catchers, as Markdown
 """
 
 import argparse
@@ -26,7 +26,7 @@ from mutants import ROOT, Wrong
 
 
 def examine(workshop, mutant):
-    """What each of its catchers says; the longest simulation last."""
+    """Runs each of a mutant's catchers, and returns what each one found."""
     try:
         return {catcher: catchers.notices(workshop, catcher, mutant) for catcher in mutant.catchers}
     finally:
@@ -34,7 +34,7 @@ def examine(workshop, mutant):
 
 
 def in_parallel(jobs, call, things):
-    """Yields each thing with what the call gave for it, or with the Wrong that it raised, as they come."""
+    """Yields each item with the call's result, or with the Wrong that it raised, in order of completion."""
     pool = concurrent.futures.ThreadPoolExecutor(jobs)
     try:
         futures = {pool.submit(call, thing): thing for thing in things}
@@ -48,13 +48,13 @@ def in_parallel(jobs, call, things):
 
 
 def acquit(workshop, chosen, jobs):
-    """Every catcher finds the unchanged library innocent: otherwise the rest would prove nothing."""
+    """Checks that every catcher passes on the unchanged library. Otherwise a failure would prove nothing."""
     needed = sorted({catcher for mutant in chosen for catcher in mutant.catchers})
     began = time.monotonic()
     for catcher, said in in_parallel(jobs, lambda name: catchers.notices(workshop, name), needed):
         if said:
-            raise Wrong(f"{catcher} finds the unchanged library guilty: {said}")
-    print(f"{len(needed)} catchers find the unchanged library innocent, after {time.monotonic() - began:.0f} s",
+            raise Wrong(f"{catcher} does not pass on the unchanged library: {said}")
+    print(f"{len(needed)} catchers pass on the unchanged library, after {time.monotonic() - began:.0f} s",
           flush=True)
 
 
@@ -68,7 +68,7 @@ def run(chosen, folder, jobs):
         if isinstance(said, Wrong):
             said = {str(said): ""}
         is_caught = all(said.values())
-        words = "; ".join(f"{catcher} {found or 'NOTICES NOTHING'}" for catcher, found in said.items())
+        words = "; ".join(f"{catcher} {found or 'DOES NOT CATCH IT'}" for catcher, found in said.items())
         print(f"[{number}/{len(chosen)}, {time.monotonic() - began:.0f} s] {mutant.name}: {words}", flush=True)
         if not is_caught:
             missed.append(f"{mutant.name} ({mutant.what}): {words}")
@@ -89,11 +89,11 @@ def check(chosen):
         for catcher in mutant.catchers:
             if catcher not in catchers.SIMULATORS:
                 catchers.file_of(catcher)
-    print(f"{len(chosen)} mutants: each has its place in the library, and its catchers exist")
+    print(f"{len(chosen)} mutants: each matches the library once, and its catchers exist")
 
 
 def print_table(chosen):
-    print("| mutant | what is wrong | rule | place | caught by |\n|---|---|---|---|---|")
+    print("| mutant | defect | rule | file | caught by |\n|---|---|---|---|---|")
     for mutant in chosen:
         places = ", ".join(f"`{path}`" for path in mutant.files())
         names = ", ".join(f"`{name}`" for name in mutant.catchers)

@@ -1,14 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// A simulator for a mutant: schedules until the first that violates a property, and no story about it.
-#include <cstdint>
-#include <cstdio>
-#include <cstdlib>
-#include <string_view>
-
-#include "sim/run.hpp"
-
-// With two arguments: the depth, and how many. Prints "<schedules> <property>" when it finds a violation, and
-// nothing when it does not.
+// Runs schedules against a mutant until one violates a property. The arguments are the depth and the number
+// of schedules. Prints "<schedules> <property>" if it finds a violation, and nothing otherwise.
 int main(int argc, char** argv) {
     using namespace redlock::sim;
     if (argc != 3) return 2;
