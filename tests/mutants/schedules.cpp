@@ -1,6 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
-// Runs schedules against a mutant until one violates a property. The arguments are the depth and the number
-// of schedules. Prints "<schedules> <property>" if it finds a violation, and nothing otherwise.
+// Runs schedules against a mutant until one violates a property. It prints no timeline.
+#include <cstdint>
+#include <cstdio>
+#include <cstdlib>
+#include <string_view>
+
+#include "sim/run.hpp"
+
+// The arguments are the depth and the number of schedules. Prints "<schedules> <property>" if it finds a
+// violation, and nothing otherwise.
 int main(int argc, char** argv) {
     using namespace redlock::sim;
     if (argc != 3) return 2;
