@@ -154,7 +154,7 @@ TEST(ConnectionLogin, R29_an_error_without_a_text_has_a_reason_too) {
     DrivenTransport driven{{node.uri()}, tries_often()};
     ASSERT_FALSE(driven.comes_up());
     EXPECT_EQ(driven.downs.at(0).vote, Vote::refused);
-    EXPECT_EQ(driven.downs[0].text, "an error without a text");
+    EXPECT_EQ(driven.downs[0].text, "an error without a message");
 }
 
 TEST(ConnectionLogin, R29_also_in_life_to_nobodys_question) {

@@ -502,7 +502,7 @@ TEST(Sentinel, an_answer_that_is_no_address_is_refused) {
         FakeNode sentinel = scripted_node([&](const Request&) { return Answer{reply}; }, Family::tcp);
         DrivenTransport driven{{sentinel_uri({sentinel.uri().substr(8)})}, waits_long()};
         EXPECT_FALSE(driven.comes_up());
-        EXPECT_NE(fault_of(driven).find("no address"), std::string::npos) << fault_of(driven);
+        EXPECT_NE(fault_of(driven).find("not an address"), std::string::npos) << fault_of(driven);
     }
 }
 

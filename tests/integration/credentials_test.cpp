@@ -196,8 +196,8 @@ TEST(CredentialsTrouble, what_is_thrown_is_the_reason_of_the_node) {
         EXPECT_EQ(lock->nodes()[2].detail, "credentials: " + text);
     };
     expect([]() -> Credentials { throw std::runtime_error{"the vault is sealed"}; }, "the vault is sealed");
-    expect([]() -> Credentials { throw std::runtime_error{""}; }, "an exception without a text");
-    expect([]() -> Credentials { throw 42; }, "an exception that is no std::exception");
+    expect([]() -> Credentials { throw std::runtime_error{""}; }, "an exception without a message");
+    expect([]() -> Credentials { throw 42; }, "an exception that is not a std::exception");
     expect([]() -> Credentials { throw std::bad_alloc{}; }, "std::bad_alloc");
     expect([] { return Credentials{"alice", ""}; }, "there is a user without a password");
     expect([] { return Credentials{"", std::string{"a\0b", 3}}; }, "the password contains a NUL byte");

@@ -147,7 +147,7 @@ TEST(Misbehaviour, a_reply_without_an_end_does_not_fill_the_memory) {
     const NodeReport report = report_of(good, uri, options);
     babbler.join();
     EXPECT_EQ(report.vote, Vote::refused);
-    EXPECT_NE(report.detail.find("without an end"), std::string::npos) << report.detail;
+    EXPECT_NE(report.detail.find("a reply that is too long"), std::string::npos) << report.detail;
     EXPECT_LT(taken, std::size_t{64} << 20U);
 }
 

@@ -256,7 +256,7 @@ TEST_F(ShortageOfTheSystem, No_thread_for_a_name_look_up_is_no_answer_that_lasts
             const Refused refused{SystemCall::pthread_create, EAGAIN};
             const auto lock = locks.try_lock(own_name(), 10s);
             checks.hold(!lock && lock.error().code() == errc::unreachable);
-            checks.hold(!lock && lock.error().message().find("no thread") != std::string::npos);
+            checks.hold(!lock && lock.error().message().find("start a thread") != std::string::npos);
             checks.hold(refused.has_refused());
         }
         checks.hold(works(locks));

@@ -86,14 +86,14 @@ TEST_F(TlsFiles, a_message_names_the_field_the_file_and_what_is_wrong) {
     expect({.ca_file = missing}, "ca_file", missing, unreadable);
     expect({.ca_file = directory}, "ca_file", directory, "which is a directory");
     for (const std::string& bad : {path("empty"), rubbish, key}) {
-        expect({.ca_file = bad}, "ca_file", bad, "which holds no certificates in PEM");
+        expect({.ca_file = bad}, "ca_file", bad, "which contains no PEM certificates");
         expect({.cert_file = bad, .key_file = key}, "cert_file", bad,
-               "which holds no certificate in PEM that can be used");
+               "which contains no usable PEM certificate");
     }
     expect({.cert_file = missing, .key_file = key}, "cert_file", missing, unreadable);
     expect({.cert_file = cert, .key_file = missing}, "key_file", missing, unreadable);
     for (const std::string& bad : {path("empty"), rubbish, cert}) {
-        expect({.cert_file = cert, .key_file = bad}, "key_file", bad, "which holds no private key in PEM");
+        expect({.cert_file = cert, .key_file = bad}, "key_file", bad, "which contains no PEM private key");
     }
     for (const std::string& bad : {path("other key"), path("other kind")}) {
         expect({.cert_file = cert, .key_file = bad}, "key_file", bad,
@@ -105,9 +105,9 @@ TEST_F(TlsFiles, a_message_names_the_field_the_file_and_what_is_wrong) {
     expect({.key_file = key}, "key_file", key, "but TlsOptions::cert_file is not set");
     expect({.ca_directory = missing}, "ca_directory", missing, unreadable);
     expect({.ca_directory = "/a:/b"}, "ca_directory", "/a:/b",
-           "which has a ':' in it: to OpenSSL that is two");
+           "which contains a ':'; OpenSSL would read it as two directories");
     expect({.ca_directory = directory}, "ca_directory", directory,
-           "where no certificate has a name that `openssl rehash` gives it");
+           "which has no certificate with a name from `openssl rehash`");
 }
 
 TEST_F(TlsFiles, R31_no_message_holds_what_is_in_a_file) {
@@ -135,7 +135,7 @@ TEST_F(TlsFiles, a_directory_of_certificates_is_one_by_their_hashes) {
     ASSERT_EQ(::mkfifo(entry.c_str(), 0600), 0);
     EXPECT_EQ(complaint_about({.ca_directory = directory}),
               "redlock: TlsOptions::ca_directory is '" + directory + "', where '" +
-                  std::filesystem::path{entry}.filename().string() + "' is no regular file");
+                  std::filesystem::path{entry}.filename().string() + "' is not a regular file");
 }
 
 // Opening a pipe would block until it has a writer.
@@ -143,7 +143,7 @@ TEST_F(TlsFiles, a_pipe_is_refused) {
     const std::string pipe = path("pipe");
     ASSERT_EQ(::mkfifo(pipe.c_str(), 0600), 0);
     const auto complaint = [&](const std::string& field) {
-        return "redlock: TlsOptions::" + field + " is '" + pipe + "', which is no regular file";
+        return "redlock: TlsOptions::" + field + " is '" + pipe + "', which is not a regular file";
     };
     EXPECT_EQ(complaint_about({.ca_file = pipe}), complaint("ca_file"));
     EXPECT_EQ(complaint_about({.cert_file = pipe, .key_file = path("key")}), complaint("cert_file"));
@@ -159,7 +159,7 @@ TEST_F(TlsFiles, a_path_is_not_cut_at_a_nul) {
           TlsOptions{.cert_file = path("cert") + end, .key_file = path("key")},
           TlsOptions{.cert_file = path("cert"), .key_file = path("key") + end}}) {
         const std::string complaint = complaint_about(options);
-        EXPECT_TRUE(complaint.ends_with("', which has a NUL in it")) << complaint;
+        EXPECT_TRUE(complaint.ends_with("', which contains a NUL byte")) << complaint;
     }
 }
 
@@ -176,7 +176,7 @@ TEST_F(TlsFiles, a_stricter_version_of_the_system_stays) {
           "openssl_conf = all\n[all]\nssl_conf = ssl\n[ssl]\nsystem_default = here\n"
           "[here]\nMinProtocol = TLSv1.3\n");
     ASSERT_EQ(::CONF_modules_load_file(path("openssl.cnf").c_str(), nullptr, 0), 1);
-    const auto context = redlock::detail::OpensslContextMaker{{}}.make();
+    const auto context = redlock::detail::OpensslContextLoader{{}}.make();
     ::CONF_modules_finish();
     EXPECT_EQ(SSL_CTX_get_min_proto_version(context.get()), TLS1_3_VERSION);
 }

@@ -153,7 +153,8 @@ TEST_F(TlsNodes, every_version_that_is_allowed) {
         EXPECT_EQ(reason(server.tls_uri(), tls()), "") << version;
         const std::string at_least_1_3 = reason(
             server.tls_uri(), openssl_tls({.ca_file = path("ca"), .min_version = TlsVersion::tls_1_3}));
-        EXPECT_EQ(at_least_1_3, version == "TLSv1.3" ? "" : "TLS: it refuses us (protocol version)");
+        EXPECT_EQ(at_least_1_3,
+                  version == "TLSv1.3" ? "" : "TLS: it refuses the connection (protocol version)");
     }
 }
 
@@ -168,13 +169,13 @@ TEST_F(TlsNodes, certificates_of_the_server_that_are_not_accepted) {
     };
     EXPECT_EQ(reason_with(ca_.issue()), "");
     EXPECT_EQ(reason_with(ca_.issue({.until = -1min})),
-              "TLS: its certificate, or that of a CA of it, has expired");
+              "TLS: its certificate, or a CA certificate in its chain, has expired");
     EXPECT_EQ(reason_with(ca_.issue({.from = 1h})), "TLS: its certificate is not valid yet");
     EXPECT_EQ(reason_with(ca_.issue({.names = "DNS:redis.example"})),
               "TLS: its certificate is not for '127.0.0.1' (its subjectAltName has no such IP address)");
     for (const Certificate& other : {CertificateAuthority::self_signed(), CertificateAuthority{}.issue()}) {
         EXPECT_NE(reason_with(other).find(
-                      "TLS: its certificate is of no CA that is trusted, TlsOptions::ca_file ("),
+                      "TLS: its certificate is not signed by a trusted CA; see TlsOptions::ca_file ("),
                   std::string::npos);
     }
 }
@@ -202,7 +203,7 @@ TEST_F(TlsNodes, a_node_that_is_asked_nothing_is_up_when_the_handshake_is_over) 
         EXPECT_EQ(failure_with(server.tls_uri(), "ca", asks, 10s).vote, Vote::granted);
         const NodeReport refused = failure_with(server.tls_uri(), "other", asks, 10s);
         EXPECT_EQ(refused.vote, Vote::refused);
-        EXPECT_TRUE(refused.detail.starts_with("TLS: its certificate is of no CA")) << refused.detail;
+        EXPECT_TRUE(refused.detail.starts_with("TLS: its certificate is not signed by")) << refused.detail;
         const NodeReport late = failure_with(hung, "ca", asks, 300ms);
         EXPECT_EQ(late.vote, Vote::timeout);
         EXPECT_EQ(late.detail, "no TLS handshake within 300 ms: a plain server?");
@@ -212,7 +213,7 @@ TEST_F(TlsNodes, a_node_that_is_asked_nothing_is_up_when_the_handshake_is_over) 
 TEST_F(TlsNodes, a_ca_of_ones_own_is_not_trusted_where_the_systems_are) {
     RedisServer server{with_tls()};
     EXPECT_NE(reason(server.tls_uri(), openssl_tls())
-                  .find("TLS: its certificate is of no CA that is trusted, TlsOptions::ca_file ("),
+                  .find("TLS: its certificate is not signed by a trusted CA; see TlsOptions::ca_file ("),
               std::string::npos);
 }
 
@@ -220,7 +221,7 @@ TEST_F(TlsNodes, mutual_tls) {
     RedisServer server{with_tls(true)};
     EXPECT_EQ(reason(server.tls_uri(), openssl_tls(mutual())), "");
     EXPECT_EQ(reason(server.tls_uri(), tls()),
-              "TLS: it wants a certificate of ours, TlsOptions::cert_file (certificate required)");
+              "TLS: it requires a client certificate; see TlsOptions::cert_file (certificate required)");
     write("client", CertificateAuthority::self_signed());
     EXPECT_EQ(reason(server.tls_uri(), openssl_tls(mutual())),
               "TLS: it refuses our certificate (unknown CA)");
@@ -232,7 +233,7 @@ TEST_F(TlsNodes, mutual_tls_of_version_1_2) {
     RedisServer server{options};
     EXPECT_EQ(reason(server.tls_uri(), openssl_tls(mutual())), "");
     EXPECT_EQ(reason(server.tls_uri(), tls()),
-              "TLS: it wants a certificate of ours, TlsOptions::cert_file (handshake failure)");
+              "TLS: it requires a client certificate; see TlsOptions::cert_file (handshake failure)");
 }
 
 TEST_F(TlsNodes, the_wrong_scheme_is_named) {
@@ -266,7 +267,7 @@ TEST_F(TlsNodes, a_server_that_answers_in_tls_or_not_at_all) {
     EXPECT_EQ(reason(with_tls_scheme(says("-ERR what is that\r\n").uri()), tls()),
               "it does not speak TLS: a plain server?");
     EXPECT_EQ(reason(with_tls_scheme(says({"\x15\x03\x03\x00\x02\x02\x28", 7}).uri()), tls()),
-              "TLS: it refuses us (handshake failure)");
+              "TLS: it refuses the connection (handshake failure)");
     EXPECT_EQ(reason(with_tls_scheme(closing_node(Family::tcp).uri()), tls()),
               "the node closed the connection in the TLS handshake");
 }
@@ -280,7 +281,8 @@ TEST_F(TlsNodes, where_tls_cannot_begin_nothing_is_sent_in_plain) {
         }
     };
     const FakeNode node = silent_node(Family::tcp);
-    EXPECT_EQ(reason(with_tls_scheme(node.uri()), std::make_shared<Unable>()), "TLS: it cannot begin");
+    EXPECT_EQ(reason(with_tls_scheme(node.uri()), std::make_shared<Unable>()),
+              "TLS: could not create a session");
     EXPECT_EQ(node.bytes_received(), 0U);
 }
 

@@ -100,7 +100,7 @@ TEST_F(TlsSentinels, what_is_wrong_with_tls_is_the_reason) {
     const Finding distrusted =
         finding("rediss+sentinel://" + place + "/main", openssl_tls({.ca_file = path("other")}));
     EXPECT_EQ(distrusted.code, Finding::Code::tls_failed);
-    EXPECT_THAT(distrusted.what, HasSubstr(place + ": TLS: its certificate is of no CA that is trusted"));
+    EXPECT_THAT(distrusted.what, HasSubstr(place + ": TLS: its certificate is not signed by a trusted CA"));
     EXPECT_THAT(distrusted.remedy, HasSubstr("TlsOptions::ca_file"));
 }
 

@@ -413,17 +413,19 @@ TEST(TlsStream, a_dns_name_does_not_stand_for_an_address) {
 
 TEST(TlsStream, a_certificate_must_be_of_a_trusted_ca_and_of_today) {
     EXPECT_EQ(end_with(ca().issue({.until = -std::chrono::minutes{1}})),
-              "TLS: its certificate, or that of a CA of it, has expired");
+              "TLS: its certificate, or a CA certificate in its chain, has expired");
     EXPECT_EQ(end_with(ca().issue({.from = std::chrono::hours{1}})), "TLS: its certificate is not valid yet");
+    EXPECT_EQ(end_with(CertificateAuthority::self_signed()),
+              "TLS: its certificate is not signed by a trusted CA; see TlsOptions::ca_file (self-signed "
+              "certificate)");
     EXPECT_EQ(
-        end_with(CertificateAuthority::self_signed()),
-        "TLS: its certificate is of no CA that is trusted, TlsOptions::ca_file (self-signed certificate)");
-    EXPECT_EQ(end_with(CertificateAuthority{}.issue()),
-              "TLS: its certificate is of no CA that is trusted, TlsOptions::ca_file (unable to get local "
-              "issuer certificate)");
-    EXPECT_EQ(end_with(CertificateAuthority{ca().name()}.issue()),
-              "TLS: its certificate is of no CA that is trusted, TlsOptions::ca_file (certificate signature "
-              "failure)");
+        end_with(CertificateAuthority{}.issue()),
+        "TLS: its certificate is not signed by a trusted CA; see TlsOptions::ca_file (unable to get local "
+        "issuer certificate)");
+    EXPECT_EQ(
+        end_with(CertificateAuthority{ca().name()}.issue()),
+        "TLS: its certificate is not signed by a trusted CA; see TlsOptions::ca_file (certificate signature "
+        "failure)");
 }
 
 TEST(TlsStream, a_certificate_may_be_trusted_itself) {
@@ -469,7 +471,7 @@ TEST(TlsStream, versions_before_the_least_are_not_used) {
     pair.set_tls(openssl_tls({.ca_file = pair.files().file("ca"), .min_version = TlsVersion::tls_1_3}));
     pair.connect();
     pair.turn();
-    EXPECT_EQ(pair.end(), "TLS: it refuses us (protocol version)");
+    EXPECT_EQ(pair.end(), "TLS: it refuses the connection (protocol version)");
 }
 
 TEST(TlsStream, a_server_that_wants_our_certificate_says_so_early_or_late) {
@@ -477,7 +479,7 @@ TEST(TlsStream, a_server_that_wants_our_certificate_says_so_early_or_late) {
         Pair pair{{.max_version = version, .asks_for_certificate = true}};
         static_cast<void>(pair.stream().send("a request"));
         pair.turn();
-        EXPECT_NE(pair.end().find("TLS: it wants a certificate of ours, TlsOptions::cert_file ("),
+        EXPECT_NE(pair.end().find("TLS: it requires a client certificate; see TlsOptions::cert_file ("),
                   std::string::npos)
             << pair.end();
         EXPECT_TRUE(pair.stream().is_refusal());
@@ -533,7 +535,7 @@ TEST(TlsStream, a_session_is_not_resumed_when_the_certificate_has_expired) {
             return !pair.end().empty();
         });
         EXPECT_TRUE(is_noticed);
-        EXPECT_EQ(pair.end(), "TLS: its certificate, or that of a CA of it, has expired");
+        EXPECT_EQ(pair.end(), "TLS: its certificate, or a CA certificate in its chain, has expired");
     }
 }
 
@@ -569,8 +571,9 @@ TEST(TlsStream, a_session_ends_with_the_files_that_it_was_made_with) {
     write_file(pair.files().file("ca"), CertificateAuthority{}.certificate());
     pair.connect();
     pair.turn();
-    EXPECT_NE(pair.end().find("TLS: its certificate is of no CA that is trusted, TlsOptions::ca_file ("),
-              std::string::npos)
+    EXPECT_NE(
+        pair.end().find("TLS: its certificate is not signed by a trusted CA; see TlsOptions::ca_file ("),
+        std::string::npos)
         << pair.end();
 }
 
@@ -590,7 +593,7 @@ TEST(TlsStream, a_certificate_in_a_directory_may_be_written_over) {
     std::filesystem::last_write_time(file, written + std::chrono::seconds{1});
     pair.connect();
     pair.turn();
-    EXPECT_NE(pair.end().find("TLS: its certificate is of no CA that is trusted"), std::string::npos)
+    EXPECT_NE(pair.end().find("TLS: its certificate is not signed by a trusted CA"), std::string::npos)
         << pair.end();
 }
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The C API of hiredis: an owner for its replies, and a check of its version.
+// Helpers for the C API of hiredis: an owning pointer to a reply, and a version check.
 #pragma once
 
 #include <cstddef>

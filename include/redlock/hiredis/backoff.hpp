@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// When a node may be tried again.
+// Decides when a node may be tried again.
 #pragma once
 
 #include <algorithm>
@@ -18,35 +18,35 @@ namespace redlock { inline namespace v0_3 { namespace hiredis {
     return reply.elements.size() == 2 && is_text(0) && is_text(1);
 }
 
-/// The delay before the next try doubles with each failure, with jitter, until a request was answered (R22).
+/// Doubles the reconnect delay with each failure, with jitter, until a request is answered (R22).
 class Backoff {
    public:
     using TimePoint = std::chrono::steady_clock::time_point;
 
-    /// `now`: clients that were made at different times spread their tries differently.
+    /// `now` seeds the jitter, so that clients created at different times retry at different times.
     Backoff(std::chrono::milliseconds min, std::chrono::milliseconds max, TimePoint now)
         : min_{min}, max_{max}, jitter_{static_cast<std::uint32_t>(now.time_since_epoch().count())} {}
 
-    /// Whether nothing has failed since a request was last answered, if one ever was.
+    /// Returns true if nothing has failed since the last answer, or since the start.
     [[nodiscard]] bool is_clear() const noexcept { return failures_ == 0; }
     [[nodiscard]] TimePoint until() const noexcept { return until_; }
 
-    /// A request was answered on a connection that is up since then.
+    /// Call when a request is answered.
     void on_answer(TimePoint up_since, TimePoint now) noexcept {
         if (is_flapping(up_since, now)) return;
         failures_ = 0;
         until_ = {};
     }
 
-    /// A connection has ended. Where it has answered a request, the next try is at once: the node was well a
-    /// moment ago. One that ended after the login and before any answer counts as a failure (R22), unless it
-    /// lasted for long; so do several in a row that did not last.
+    /// Call when a connection ends. If it answered a request, the node was healthy a moment ago, and the next
+    /// try is immediate. A connection that ended before any answer counts as a failure (R22), and so does a
+    /// series of short-lived ones. The delay counts from `up_since`, so a long-lived connection causes none.
     void on_end(TimePoint up_since, TimePoint now, bool has_answered) {
         short_lived_ = now - up_since < stable_after ? short_lived_ + 1 : 0;
         if (!has_answered || is_flapping(up_since, now)) grow(up_since);
     }
 
-    /// After a failure. The delay counts from `since`.
+    /// Records a failure. The delay counts from `since`.
     void grow(TimePoint since) {
         constexpr unsigned doublings = 20;
         const std::int64_t longest = std::min<std::int64_t>(min_.count() << failures_, max_.count());
@@ -57,9 +57,9 @@ class Backoff {
     }
 
    private:
-    static constexpr std::chrono::seconds stable_after{1};  ///< a connection that lasts so long
+    static constexpr std::chrono::seconds stable_after{1};  ///< shorter connections are short-lived
 
-    /// A node that answers something and hangs up, again and again, is not well.
+    /// Detects a node that keeps answering once and hanging up.
     [[nodiscard]] bool is_flapping(TimePoint up_since, TimePoint now) const noexcept {
         return short_lived_ > 3 && now - up_since < stable_after;
     }
@@ -67,7 +67,7 @@ class Backoff {
     std::chrono::milliseconds min_;
     std::chrono::milliseconds max_;
     unsigned failures_ = 0;
-    unsigned short_lived_ = 0;  ///< connections in a row that did not last
+    unsigned short_lived_ = 0;  ///< consecutive short-lived connections
     std::uint32_t jitter_;
     TimePoint until_{};
 };

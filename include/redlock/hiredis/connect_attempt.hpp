@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// One connect to a node: over all its addresses, each with a login.
+// One attempt to connect to a node: tries each of its addresses until a login succeeds.
 #pragma once
 
 #include <poll.h>
@@ -28,9 +28,9 @@
 
 namespace redlock { inline namespace v0_3 { namespace hiredis {
 
-/// Where there are sentinels, they are asked first where the master is. Ends as `ready` or `failed`, at the
-/// latest when connect_timeout is over. After a failure at one address it tries the next at once; an address
-/// that is silent has its share of the time.
+/// Asks the sentinels for the master first, if the node has any. Ends as `ready` or `failed` within
+/// connect_timeout. If an address fails, the next one is tried at once; a silent address gets its share of
+/// the time.
 template <class System>
 class ConnectAttempt {
    public:
@@ -56,11 +56,11 @@ class ConnectAttempt {
     }
 
     [[nodiscard]] Stage stage() const noexcept { return stage_; }
-    /// Why the attempt failed: of all reasons the most telling one. Only of an attempt that failed.
+    /// Returns the most informative fault. Precondition: the attempt has failed.
     [[nodiscard]] detail::Fault fault() const noexcept { return fault_.view(); }
     [[nodiscard]] const Login& login() const noexcept { return *login_; }
-    /// What the node says of itself; where it is the master of sentinels, they are believed no more than it
-    /// is: it has its data for no longer than it runs, and than it is known to be the master.
+    /// Returns what the login found. For a master named by sentinels, the uptime is capped at the time for
+    /// which they have known it as the master: it may have had its data no longer than that.
     [[nodiscard]] detail::NodeInfo info() const {
         detail::NodeInfo info = login_->info();
         info.certificate = stream_->peer_certificate();
@@ -68,7 +68,7 @@ class ConnectAttempt {
             info.history.reset();
             return info;
         }
-        // The server gives its data another name by itself too, an hour after its last replica has left.
+        // Prefer the epoch: a server also changes its replication ID an hour after its last replica left.
         const Master& master = *route_.sentinels->master();
         info.history =
             master.epoch >= 0 ? detail::joined({"epoch ", master.epoch}) : info.history.value_or("");
@@ -76,14 +76,14 @@ class ConnectAttempt {
         info.uptime = std::min(info.uptime, since);
         return info;
     }
-    /// Whether the sentinels name another than `master`.
+    /// Returns true if the sentinels name a master that replaces `master`.
     [[nodiscard]] bool has_other_master(const Master& master) const {
         return route_.sentinels && stage_ > Stage::asking && route_.sentinels->master() &&
                master.is_replaced_by(*route_.sentinels->master());
     }
-    /// Only of an attempt that is ready.
+    /// Precondition: the attempt is ready.
     [[nodiscard]] std::unique_ptr<Stream<ByteStream>> take_stream() noexcept { return std::move(stream_); }
-    /// Whether the former connection is as good as ended.
+    /// Returns true if the login has already sent CLIENT KILL for the previous connection.
     [[nodiscard]] bool has_ended_previous() const noexcept {
         return stage_ >= Stage::logging_in && login_ && login_->has_ended_previous();
     }
@@ -105,7 +105,7 @@ class ConnectAttempt {
         if (stream_) stream_->abandon();
     }
 
-    /// Goes as far as it can without waiting. `ready`: the events that poll() returned for the socket.
+    /// Makes progress without blocking. `ready` holds the events that poll() returned for the socket.
     void advance(short ready, SteadyTime when) {
         if (stage_ == Stage::asking) {
             route_.sentinels->advance(std::exchange(ready, short{0}), when);
@@ -150,7 +150,7 @@ class ConnectAttempt {
 
     // ---- sentinels ---------------------------------------------------------------------------------
 
-    /// Goes where the sentinels say that the master is, unless this attempt was there before.
+    /// Connects to the master that the sentinels name, unless this attempt has already tried it.
     void take_master() {
         for (;;) {
             Sentinels<System>& sentinels = *route_.sentinels;
@@ -170,14 +170,14 @@ class ConnectAttempt {
         }
     }
 
-    /// One that may not say which process it is, is not asked for it again; another may be.
+    /// A new master may allow commands that the old one refused, such as INFO.
     void note_master(const Master& master) {
         std::optional<Master>& last = route_.memory->master;
         if (last && last->is_replaced_by(master)) route_.memory->refusals.forget();
         last = master;
     }
 
-    /// Where that was of no use, other sentinels may name another master.
+    /// Call when the master proves unusable: other sentinels may name a different one.
     void ask_next_sentinel() {
         if (!route_.sentinels || !route_.sentinels->ask_next()) return fail();
         stage_ = Stage::asking;
@@ -192,7 +192,7 @@ class ConnectAttempt {
         take_answers();
     }
 
-    /// Goes on once it is known where to connect to and how to log in there.
+    /// Continues once both the addresses and the credentials are known.
     void take_answers() {
         std::string error;
         if (route_.addresses.is_looking_up()) {
@@ -222,7 +222,7 @@ class ConnectAttempt {
         ask_next_sentinel();
     }
 
-    /// Begins to connect to the current address.
+    /// Starts connecting to the current address. Returns false if that fails at once.
     bool open(std::unique_ptr<TlsSession> session = nullptr) {
         std::string fault;
         if (!session) session = begin_tls(route_.endpoint, route_.options, route_.addresses.server(), fault);
@@ -256,7 +256,7 @@ class ConnectAttempt {
         if (!take_early_error()) hang_up({Vote::unreachable, why}, false);
     }
 
-    /// Whether the peer has ended the connection before we sent anything, and said why: that is the reason.
+    /// Returns true if the server sent an error and hung up before we sent anything. That error is the fault.
     bool take_early_error() {
         const redisReply* reply = nullptr;
         if (stream_->receive() != Received::Kind::bytes || stream_->next(reply) != ReplyReader::Next::reply)
@@ -277,12 +277,12 @@ class ConnectAttempt {
         accept_if_done();
     }
 
-    /// A login that has nothing to say is over before the TLS handshake is.
+    /// A login without commands is over before the TLS handshake is.
     void accept_if_done() {
         if (login_->is_over() && !stream_->is_in_handshake()) accept();
     }
 
-    /// False when the login has ended, in whatever way.
+    /// Returns false once the login has succeeded or failed.
     bool take_replies() {
         const redisReply* reply = nullptr;
         for (;;) {
@@ -300,7 +300,7 @@ class ConnectAttempt {
         }
     }
 
-    /// A node that cannot be used is refused: at another address there may be one that can.
+    /// Rejects an unusable server, because another address may lead to a usable one. Always returns false.
     bool accept() {
         const detail::NodeInfo& info = login_->info();
         if (!info.is_master) return refuse(detail::not_a_master);
@@ -318,7 +318,7 @@ class ConnectAttempt {
         return false;
     }
 
-    /// The reason is the last error that the server sent before it hung up, if any.
+    /// Prefers the error that the server sent just before it hung up, if there is one.
     [[nodiscard]] detail::Fault last_error_or(const detail::Fault& otherwise) const {
         if (!login_->text().empty()) return {Vote::refused, login_->text()};
         return otherwise;
@@ -330,8 +330,8 @@ class ConnectAttempt {
         hang_up(fault.cause == detail::Cause::tls ? fault : last_error_or(fault));
     }
 
-    /// A server that hangs up at the questions about scripts is not asked them again for a while, and in this
-    /// attempt not even where it is another server each time.
+    /// If a server hangs up on the script probes, they are skipped for a while, and for the rest of this
+    /// attempt even if it reaches a different server.
     void hang_up(const detail::Fault& fault, bool was_connected = true) {
         if (auto session = was_connected ? stream_->without_resumption() : nullptr) {
             if (open(std::move(session))) return;
@@ -370,8 +370,8 @@ class ConnectAttempt {
     SteadyTime opened_{};
     SteadyTime address_until_{};
     Stage stage_ = Stage::looking_up;
-    HostPort server_;              ///< that it connects to
-    std::vector<HostPort> tried_;  ///< masters that sentinels have named
+    HostPort server_;              ///< the address being tried
+    std::vector<HostPort> tried_;  ///< the masters tried so far
     std::unique_ptr<Stream<ByteStream>> stream_;
     std::optional<Login> login_;
     bool has_hung_up_at_scripts_ = false;

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The connection to one node: makes it, uses it, makes it anew when it ends. Never blocks.
+// The connection to one node: connects, carries requests and replies, and reconnects. Never blocks.
 #pragma once
 
 #include <poll.h>
@@ -30,12 +30,12 @@
 
 namespace redlock { inline namespace v0_3 { namespace hiredis {
 
-/// It has a stream that is in use, or an attempt to connect, or neither; or both, where the stream has been
-/// silent for so long that it may be dead. See detail::IsTransport for what the functions promise.
+/// Has a stream in use, a connect attempt, or neither. It has both if the stream has been silent for so long
+/// that it may be dead. detail::IsTransport documents the public functions.
 template <class System>
 class Connection {
    public:
-    /// With a channel it subscribes to that, keeps it so, and takes no requests.
+    /// If `channel` is set, the connection stays subscribed to it and takes no requests.
     Connection(System& system, std::size_t node, Endpoint endpoint, const Options& options,
                const std::shared_ptr<typename System::WakeUp>& wake_up,
                std::shared_ptr<NodeMemory<System>> memory = std::make_shared<NodeMemory<System>>(),
@@ -68,7 +68,6 @@ class Connection {
 
     void keep_trying(bool is_wanted) noexcept { is_wanted_ = is_wanted; }
 
-    /// Begins to connect where there is no connection, unless the backoff forbids it.
     detail::Sent connect() {
         if (stream_ && (has_ended_idle() || needs_new_login())) end_stream();
         if (is_held_) return detail::Sent::connecting;
@@ -84,10 +83,8 @@ class Connection {
         return detail::Sent::accepted;
     }
 
-    /// Whether there are bytes to write, or a connection is being made.
     [[nodiscard]] bool unfinished() const noexcept {
-        if (is_held_) return true;
-        return stream_ ? stream_->has_unwritten() : attempt_.has_value();
+        return is_held_ || (stream_ ? stream_->has_unwritten() : attempt_.has_value());
     }
 
     void flush() {
@@ -97,7 +94,7 @@ class Connection {
 
     // ---- for poll ----------------------------------------------------------------------------------
 
-    /// Before poll() waits: does what needs no event, and adds the sockets to wait for.
+    /// Call before waiting. Does the work that needs no event, and adds the sockets to wait for.
     void prepare(std::vector<pollfd>& watched) {
         if (is_wanted_ && !stream_ && !attempt_) connect();
         if (is_watching()) watch_->prepare(now());
@@ -110,9 +107,9 @@ class Connection {
                           : is_sentinel_watched_ ? route_.sentinels->interest()
                                                  : pollfd{-1, 0, 0});
     }
-    static constexpr std::size_t sockets = 2;  ///< that prepare() adds
+    static constexpr std::size_t sockets = 2;  ///< how many prepare() adds
 
-    /// When to look again though nothing happens.
+    /// Returns when advance() is due even if no socket is ready.
     [[nodiscard]] std::optional<SteadyTime> deadline() const noexcept {
         if (stream_ && stream_->is_broken()) return SteadyTime{};
         if (attempt_) return attempt_->deadline();
@@ -122,27 +119,21 @@ class Connection {
         return std::nullopt;
     }
 
-    /// Goes as far as it can without waiting, and reports events. Their receiver may call drop(), connect()
-    /// and send() at once: after each event this may be another stream or attempt than before, as the serial
-    /// numbers tell.
+    /// Makes progress without blocking, and reports events. The receiver may call drop(), connect() or send()
+    /// at once, so any event may replace the stream or the attempt; the serial numbers detect that.
     void advance(const pollfd* ready, detail::TransportEvents& events) {
-        if (stream_ && watched_stream_ == stream_serial_ &&
-            ((ready[0].revents & ~POLLOUT) != 0 || stream_->is_broken())) {
+        const bool is_readable = (ready[0].revents & ~POLLOUT) != 0;
+        if (stream_ && watched_stream_ == stream_serial_ && (is_readable || stream_->is_broken()))
             receive(events);
-        }
         if (!stream_ && !attempt_) return;
         const SteadyTime when = now();
-        if (attempt_) {
-            advance_attempt(watched_attempt_ == attempt_serial_ ? ready[1].revents : short{0}, when, events);
-        } else {
-            check_silence(when);
-            if (is_watching())
-                advance_watch(is_sentinel_watched_ ? ready[1].revents : short{0}, when, events);
-        }
+        const auto ready_if = [&](bool is_watched) { return is_watched ? ready[1].revents : short{0}; };
+        if (attempt_) return advance_attempt(ready_if(watched_attempt_ == attempt_serial_), when, events);
+        check_silence(when);
+        if (is_watching()) advance_watch(ready_if(is_sentinel_watched_), when, events);
     }
 
-    /// In a forked child: closes its copy of the sockets, and touches nothing that another thread may have
-    /// been changing when the process was forked.
+    /// Closes a forked child's sockets. Touches nothing that another thread could be changing at the fork.
     void abandon() const noexcept {
         if (stream_) stream_->abandon();
         if (attempt_) attempt_->abandon();
@@ -156,7 +147,7 @@ class Connection {
     [[nodiscard]] SteadyTime now() const { return route_.system.now(); }
     [[nodiscard]] bool is_subscription() const noexcept { return !route_.channel.empty(); }
 
-    /// Nothing is begun before. A subscription that was refused is of no use for a while.
+    /// Returns the earliest time for the next attempt. A refused subscription is not retried for a while.
     [[nodiscard]] SteadyTime next_try() const noexcept {
         if (!is_subscription()) return backoff_.until();
         return std::max(backoff_.until(), route_.memory->refusals.until(Refusals::Question::subscribe));
@@ -225,9 +216,8 @@ class Connection {
     void come_up(detail::TransportEvents& events) {
         if (stream_) {  // it was silent, and the new one replaces it
             const auto seconds = std::chrono::duration_cast<std::chrono::seconds>(now() - silent_since());
-            if (!retire_stream({Vote::timeout, detail::joined({"no answer for ", seconds.count(), " s"})},
-                               events))
-                return;
+            const std::string text = detail::joined({"no answer for ", seconds.count(), " s"});
+            if (!retire_stream({Vote::timeout, text}, events)) return;
         }
         info_ = attempt_->info();
         up_since_ = heard_at_ = asked_at_ = now();
@@ -240,18 +230,15 @@ class Connection {
         const std::uint64_t serial = ++stream_serial_;
         if (watch_) watch_->begin(up_since_);
         if (!is_subscription()) events.on_up(node_, info_);
-        if (stream_serial_ != serial || !take_replies(events)) return;
-        stream_->flush();
+        if (stream_serial_ == serial && take_replies(events)) stream_->flush();
     }
 
     // ---- sentinels ---------------------------------------------------------------------------------
 
     [[nodiscard]] bool is_watching() const noexcept { return watch_ && stream_ && !attempt_; }
 
-    /// If no thread has run the I/O for a while, the server may have stopped being the master. Requests are
-    /// then
-    /// held back, as during a connect, until a sentinel answers or all have failed to. Callers must wait for
-    /// that: if they only retried, no thread would read the answer.
+    /// If no thread has run the I/O for a while, the master may have changed. Holds requests back until a
+    /// sentinel answers or all have failed to. Callers must wait, or no thread would read the answer.
     detail::Sent confirm_master() {
         if (is_subscription() || !watch_->is_stale(now())) return detail::Sent::accepted;
         is_held_ = is_watching();
@@ -283,15 +270,15 @@ class Connection {
 
     [[nodiscard]] SteadyTime silent_since() const noexcept { return std::max(heard_at_, asked_at_); }
 
-    /// Until when the silence of the stream needs no action (R19).
+    /// Returns when the stream's silence calls for action (R19).
     [[nodiscard]] std::optional<SteadyTime> silent_until() const noexcept {
         if (unanswered_ > 0) return std::max(silent_since() + silence_limit_, backoff_.until());
         if (is_subscription()) return heard_at_ + silence_limit_;
         return std::nullopt;
     }
 
-    /// Makes a second connection beside the stream, which stays in use: it may only be slow. On a
-    /// subscription a request is sent first that every subscriber may send and the server is sure to answer.
+    /// Opens a second connection, but keeps using the first, which may only be slow. A subscription is first
+    /// probed with SUBSCRIBE, which every subscriber may send and the server always answers.
     void check_silence(SteadyTime when) {
         const auto until = silent_until();
         if (!until || when < *until) return;
@@ -304,7 +291,7 @@ class Connection {
 
     void note_sign_of_life() {
         heard_at_ = now();
-        // The attempt is not needed any more, unless it has ended the stream at the server already.
+        // Cancel the second connection, unless it has already killed this one on the server.
         if (attempt_ && !attempt_->has_ended_previous()) attempt_.reset();
         if (!is_subscription()) return;
         unanswered_ = login_replies_ = 0;
@@ -329,15 +316,14 @@ class Connection {
         if (stream_->is_broken()) on_closed(closed_by_node, events);
     }
 
-    /// A server that takes no more clients says so in the first reply, and nothing after it (R29). Requests
-    /// that were sent may have run.
+    /// A full server says so in its first reply and then hangs up (R29). Sent requests may have run.
     void on_closed(std::string_view error, detail::TransportEvents& events) {
         fault_.set({Vote::unreachable, refusal_.empty() ? error : refusal_});
         end_stream();
         report_down(events);
     }
 
-    /// False: the stream has ended meanwhile.
+    /// Returns false if the stream ended along the way.
     bool take_replies(detail::TransportEvents& events) {
         const std::uint64_t serial = stream_serial_;
         const redisReply* reply = nullptr;
@@ -349,10 +335,7 @@ class Connection {
                 end_stream();
                 report_down(events);
             } else if (is_subscription()) {
-                // A notice is ["message", channel, payload].
-                const bool is_message = reply->type == REDIS_REPLY_ARRAY && reply->elements == 3;
-                if (is_message && reply->element[2]->str != nullptr)
-                    events.on_message(node_, text_of(*reply->element[2]));
+                if (const auto payload = payload_of(*reply)) events.on_message(node_, *payload);
             } else if (!take_login_reply()) {
                 take_answer(*reply, events);
             }
@@ -392,8 +375,7 @@ class Connection {
 
     // ---- ending ------------------------------------------------------------------------------------
 
-    /// Closes the stream without a backoff and reports that. Returns true if the current attempt is still
-    /// running.
+    /// Closes the stream without a backoff. Returns true if the attempt survives the report.
     bool retire_stream(const detail::Fault& fault, detail::TransportEvents& events) {
         fault_.set(fault);
         close_stream();
@@ -426,15 +408,15 @@ class Connection {
     std::string name_;
     Route<System> route_;
     Backoff backoff_;
-    bool is_wanted_;  ///< poll() is to connect by itself
+    bool is_wanted_;  ///< poll() connects without being asked
 
     std::optional<ConnectAttempt<System>> attempt_;
     std::uint64_t attempt_serial_ = 0;
-    std::uint64_t watched_attempt_ = 0;  ///< the one that poll was asked about
+    std::uint64_t watched_attempt_ = 0;  ///< the serial number that prepare() saw
     StoredFault fault_{Vote::unreachable, "not connected yet"};
 
     std::unique_ptr<Stream<typename System::ByteStream>> stream_;
-    std::uint64_t stream_serial_ = 0;  ///< a new one with every beginning and end
+    std::uint64_t stream_serial_ = 0;  ///< changes whenever a stream opens or closes
     std::uint64_t watched_stream_ = 0;
     SteadyTime up_since_{};
     std::chrono::milliseconds silence_limit_;  ///< a stream that is silent for longer may be dead (R19)
@@ -442,16 +424,15 @@ class Connection {
     SteadyTime asked_at_{};                    ///< when unanswered_ last rose from zero
     std::size_t unanswered_ = 0;               ///< requests in flight
     std::size_t login_replies_ = 0;            ///< how many of them are the login's; their replies come first
-    bool has_answered_ = false;                ///< a request, on this stream
-    bool has_spoken_ = false;                  ///< the node, on this stream or before it
-    std::string refusal_;  ///< its first reply, where that is an error and the last one too
+    bool has_answered_ = false;                ///< this stream has had a useful reply
+    bool has_spoken_ = false;                  ///< this stream has had any reply, even in the login
+    std::string refusal_;                      ///< the stream's only reply, if that is an error
     std::vector<detail::Reply> elements_;
-
-    detail::NodeInfo info_;  ///< of the stream
+    detail::NodeInfo info_;  ///< what the stream's login found
 
     std::optional<MasterWatch<System>> watch_;  ///< set if the node is found through sentinels
-    bool is_sentinel_watched_ = false;          ///< poll was asked about it
-    bool is_held_ = false;                      ///< the stream is used when a sentinel has confirmed it
+    bool is_sentinel_watched_ = false;          ///< prepare() added a sentinel's socket
+    bool is_held_ = false;                      ///< requests wait for confirm_master()
 };
 
 }}}  // namespace redlock::hiredis

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// By which user and password a node is logged in to: those of its URI, or what Options::credentials gives.
+// The user and password for a node: from its URI, or from Options::credentials.
 #pragma once
 
 #include <array>
@@ -22,14 +22,14 @@
 
 namespace redlock { inline namespace v0_3 { namespace hiredis {
 
-/// What one call of Options::credentials has come to.
+/// The result of one call of Options::credentials.
 struct CredentialsAnswer {
     Credentials credentials{};
-    std::string error{};  ///< why there are none
+    std::string error{};  ///< empty on success
     SteadyTime at{};      ///< when the call ended
 };
 
-/// Why they cannot be right; empty: they may be.
+/// Returns why the credentials are invalid, or an empty string.
 [[nodiscard]] inline std::string_view problem_with(const Credentials& credentials) noexcept {
     constexpr std::size_t longest = detail::credential_max;
     if (credentials.user.size() > longest) return "the user has more than 16384 bytes";
@@ -41,7 +41,7 @@ struct CredentialsAnswer {
     return {};
 }
 
-/// Makes the call, on this thread. `at` is left to the caller.
+/// Calls `credentials` on this thread. The caller sets `at`.
 [[nodiscard]] inline CredentialsAnswer call_credentials(const CredentialsFunction& credentials,
                                                         const Endpoint& endpoint) try {
     CredentialsAnswer answer;
@@ -50,9 +50,9 @@ struct CredentialsAnswer {
         answer.error = problem_with(answer.credentials);
     } catch (const std::exception& error) {
         answer.error = error.what();
-        if (answer.error.empty()) answer.error = "an exception without a text";
+        if (answer.error.empty()) answer.error = "an exception without a message";
     } catch (...) {
-        answer.error = "an exception that is no std::exception";
+        answer.error = "an exception that is not a std::exception";
     }
     return answer;
 } catch (const std::bad_alloc&) {
@@ -61,8 +61,8 @@ struct CredentialsAnswer {
 
 using CredentialsCall = Awaited<CredentialsAnswer>;
 
-/// The callable may take long, or hang: each call has a thread, which is detached and owns all that it
-/// touches. Where the system gives no thread, or memory runs out, it has ended when this returns.
+/// Calls `credentials` on a detached thread that owns everything it touches, because the call may be slow or
+/// hang. If no thread can be started, the returned call has already failed.
 [[nodiscard]] inline std::shared_ptr<CredentialsCall> start_credentials_call(
     const CredentialsFunction& credentials, const Endpoint& endpoint) {
     auto call = std::make_shared<CredentialsCall>();
@@ -75,12 +75,12 @@ using CredentialsCall = Awaited<CredentialsAnswer>;
             end(*call, call_credentials(credentials, endpoint));
         }).detach();
     } catch (const std::exception& error) {
-        end(*call, {{}, detail::joined({"no thread to ask for them: ", error.what()}), {}});
+        end(*call, {{}, detail::joined({"could not start a thread for the call: ", error.what()}), {}});
     }
     return call;
 }
 
-/// Those that a node was given last, and those before: a server may repeat them in its errors.
+/// A node's current credentials, and the previous ones, which a server may still echo in its errors.
 class KnownCredentials {
    public:
     explicit KnownCredentials(Credentials first) : current_{std::move(first)} {}
@@ -91,7 +91,7 @@ class KnownCredentials {
     [[nodiscard]] std::array<std::string_view, 4> secrets() const noexcept {
         return {current_.password, current_.user, before_.password, before_.user};
     }
-    /// The error text of a server, which may repeat our arguments (R31).
+    /// Removes the credentials from a server's error text, which may echo our arguments (R31).
     [[nodiscard, gnu::noinline]] std::string scrubbed(std::string_view text) const {
         return detail::scrubbed(text, secrets());
     }

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Fenced writes on a Redis data node, through a hiredis connection of the user's.
+// Fenced writes to a Redis data node, over your own hiredis connection.
 #pragma once
 
 #include <pthread.h>
@@ -23,7 +23,7 @@
 
 namespace redlock { inline namespace v0_3 { namespace hiredis {
 
-/// Keeps SIGPIPE from the application while a thread writes through hiredis, whose version 0.14 can raise it.
+/// Suppresses SIGPIPE on this thread while it lives. hiredis 0.14 can raise that signal on a write.
 class NoSigpipe {
    public:
     NoSigpipe() {
@@ -55,7 +55,7 @@ class NoSigpipe {
 
 namespace redlock { inline namespace v0_3 { namespace detail {
 
-/// Nothing where the connection failed.
+/// Runs one command. Returns null if the connection failed.
 [[nodiscard]] inline hiredis::ReplyPtr ask(redisContext& connection,
                                            const std::vector<std::string>& arguments) {
     std::vector<const char*> texts;
@@ -69,17 +69,16 @@ namespace redlock { inline namespace v0_3 { namespace detail {
         redisCommandArgv(&connection, static_cast<int>(arguments.size()), texts.data(), sizes.data()))};
 }
 
-/// EXEC runs what stands beside a late script, so the transaction must not run: a command that the node
-/// cannot queue, since it lacks its arguments, has EXEC refuse all of it.
+/// Makes the open transaction fail: EXEC would run its other commands even if the script found the token
+/// stale. A command without its arguments cannot be queued, and that makes EXEC discard them all.
 [[nodiscard]] inline Failure refuse_transaction(redisContext& connection) {
     static_cast<void>(ask(connection, {"EVAL"}));
-    return Failure{
-        errc::invalid_argument,
-        "the connection is within MULTI, where a late token keeps nothing else from being written; "
-        "EXEC will refuse this transaction"};
+    return Failure{errc::invalid_argument,
+                   "the connection is inside MULTI, where a stale token would not stop the other writes; "
+                   "EXEC will refuse this transaction"};
 }
 
-/// Whether the reply has an integer that Lua, whose numbers are doubles, may have rounded.
+/// Returns true if the reply has an integer that Lua, whose numbers are doubles, may have rounded.
 [[nodiscard]] inline bool is_rounded(const redisReply& reply) noexcept {
     constexpr auto exact_max = static_cast<long long>(fencing_token_max);
     if (reply.type == REDIS_REPLY_INTEGER) return reply.integer > exact_max || reply.integer < -exact_max;
@@ -89,7 +88,7 @@ namespace redlock { inline namespace v0_3 { namespace detail {
     return false;
 }
 
-/// The integer reply with these digits. hiredis frees it, so hiredis has to allocate it.
+/// Builds an integer reply from `digits`. hiredis will free it, so hiredis has to allocate it.
 [[nodiscard]] inline Result<hiredis::ReplyPtr> integer_reply(std::string_view digits) {
     const std::string bytes = joined({":", digits, "\r\n"});
     const std::unique_ptr<redisReader, decltype(&redisReaderFree)> reader{redisReaderCreate(),
@@ -102,13 +101,13 @@ namespace redlock { inline namespace v0_3 { namespace detail {
     return hiredis::ReplyPtr{static_cast<redisReply*>(reply)};
 }
 
-/// Runs an EVAL that begins with the fence. No message repeats what is in `secrets`.
+/// Runs an EVAL that checks the fence first. Error messages never contain `secrets`.
 [[nodiscard]] inline Result<hiredis::ReplyPtr> run_fenced(redisContext& connection, std::string_view fence,
                                                           std::uint64_t token,
                                                           const std::vector<std::string>& arguments,
                                                           std::vector<std::string_view> secrets) {
     if ((connection.flags & REDIS_BLOCK) == 0) {
-        return Failure{errc::invalid_argument, "the connection does not block"};
+        return Failure{errc::invalid_argument, "the connection is non-blocking, but must be blocking"};
     }
     hiredis::ReplyPtr reply = ask(connection, arguments);
     if (!reply) return Failure{errc::unknown, connection.errstr};
@@ -130,21 +129,25 @@ namespace redlock { inline namespace v0_3 { namespace detail {
 
 namespace redlock { inline namespace v0_3 { namespace hiredis {
 
-/// Runs one command, such as {"SET", key, value}, unless the token is late; gives its reply. The key of the
-/// command is its first argument; `fence` is the key that remembers the largest token, on the same node.
+/// Runs one command, such as {"SET", key, value}, unless the fencing token is stale, and returns its reply.
+/// The command's first argument is its key. `fence` is the key, on the same node, that stores the largest
+/// token seen so far.
 ///
-/// errc::fenced: it did not run, a larger token came before. errc::unknown: the connection failed, or the
-/// node refused. errc::invalid_argument: it did not run, since what is asked can never be right: no command,
-/// 0 or a number above fencing_token_max for a token, a fence that is the key of the data, a connection that
-/// does not block, or one within MULTI, whose EXEC is then refused too (see docs/fencing.md for
-/// transactions).
+/// Errors:
+/// - errc::fenced: a larger token came first. The command did not run.
+/// - errc::unknown: the connection failed, or the node returned an error.
+/// - errc::invalid_argument: the command did not run, because
+///   - it is empty, or too long for fenced_command(); nothing is sent;
+///   - the token is 0 or above fencing_token_max;
+///   - `fence` is the key of the data;
+///   - the connection is non-blocking; or
+///   - the connection is inside MULTI. EXEC then fails too; see docs/fencing.md for transactions.
 ///
 /// INCR, INCRBY, DECR, DECRBY and HINCRBY return exact 64-bit integers. Any other integer with a magnitude of
-/// 2^53 or more is errc::unknown ("INEXACT"), although the command ran. A command that is too long for
-/// fenced_command() is errc::invalid_argument, and nothing is sent.
+/// 2^53 or more gives errc::unknown ("INEXACT"), although the command ran.
 ///
-/// No other reply may be outstanding on the connection. Blocks as the connection does; of one within MULTI,
-/// for a second round trip. Thread-safe for different connections.
+/// No other reply may be outstanding on the connection. Blocks for one round trip, or two inside MULTI,
+/// subject to the connection's timeout. Thread-safe for different connections.
 [[nodiscard]] inline Result<ReplyPtr> fenced(redisContext& connection, std::string_view fence,
                                              std::uint64_t token, const std::vector<std::string>& command) {
     if (command.empty()) return Failure{errc::invalid_argument, "the command is empty"};
@@ -160,7 +163,8 @@ namespace redlock { inline namespace v0_3 { namespace hiredis {
     return reply;
 }
 
-/// The same for a script: it sees its own keys and arguments, and may change no key of the fence's name.
+/// Runs a Lua script unless the fencing token is stale; otherwise like fenced(). The script sees only its own
+/// keys and arguments, and must not change the fence's key.
 [[nodiscard]] inline Result<ReplyPtr> fenced_eval(redisContext& connection, std::string_view fence,
                                                   std::uint64_t token, const LuaScript& script) {
     const std::string objection = detail::objection_to(fence, token, script.keys);

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// What is said on a new connection before it may be used, and what the node says of itself.
+// The handshake on a new connection: AUTH, INFO, SELECT, and probes for scripts.
 #pragma once
 
 #include <algorithm>
@@ -26,8 +26,8 @@
 
 namespace redlock { inline namespace v0_3 { namespace hiredis {
 
-/// The last connection of a node that was ready, for each of the server processes that the node led to: its
-/// name may lead to one server, to another, and back.
+/// Remembers the node's last established connection to each server process. The node's name may resolve to
+/// one server, then to another, and then to the first again.
 class FormerConnections {
    public:
     /// A client ID identifies a connection only within one server process.
@@ -38,14 +38,14 @@ class FormerConnections {
 
     void add(Identity identity) {
         constexpr std::size_t most = 4;
-        if (identity.id == 0) return;  // it may not be asked for
+        if (identity.id == 0) return;  // CLIENT ID was skipped or refused
         std::erase_if(list_, [&](const Identity& other) { return other.run_id == identity.run_id; });
         if (list_.size() == most) list_.erase(list_.begin());
         list_.push_back(std::move(identity));
     }
 
     [[nodiscard]] bool empty() const noexcept { return list_.empty(); }
-    /// Nothing where there was none, or it is not known which process this is.
+    /// Returns nothing if there was no connection to that process, or if `run_id` is empty.
     [[nodiscard]] std::optional<std::int64_t> id_at(std::string_view run_id) const {
         for (const Identity& identity : list_) {
             if (!run_id.empty() && identity.run_id == run_id) return identity.id;
@@ -61,14 +61,14 @@ class FormerConnections {
     std::vector<Identity> list_;
 };
 
-/// Everything is sent in one write. Where there was a connection before, it takes two: the one to this server
-/// process is ended first, as soon as the first replies say which that is. What the node has refused a short
-/// while ago is left out (R29).
+/// Sends all commands in one write. After an earlier connection it takes two: the first replies identify the
+/// server process, and the old connection to that process is killed before the rest is sent. Skips commands
+/// that the node refused recently (R29).
 class Login {
    public:
     enum class Outcome : std::uint8_t { in_progress, done, failed };
 
-    /// Of a subscription, where there is a channel. One of the former connections is ended first (R20).
+    /// If `channel` is set, the login also subscribes. It kills one of the `former` connections first (R20).
     Login(const Endpoint& endpoint, const KnownCredentials& credentials, const Options& options,
           std::string_view channel, const FormerConnections& former, Refusals& refusals, SteadyTime now)
         : endpoint_{endpoint},
@@ -79,10 +79,10 @@ class Login {
           refusals_{refusals},
           now_{now} {}
 
-    /// Before it begins.
+    /// Call before begin().
     void leave_out_scripts() noexcept { leaves_out_scripts_ = true; }
 
-    /// Where there is nothing to say it is over with that.
+    /// Writes the first commands. If none are needed, the login is over at once.
     void begin(OutBuffer& out) {
         const auto& [user, password] = credentials_.current();
         if (!user.empty()) {
@@ -99,7 +99,7 @@ class Login {
         if (former_.empty() || is_over()) send_rest(out);
     }
 
-    /// Takes the reply to the first question that has none. Where it failed, text() says why.
+    /// Takes the reply to the oldest unanswered command. If the login fails, text() says why.
     [[nodiscard]] Outcome take(const redisReply& reply, OutBuffer& out) {
         const Step step = steps_[answered_++];
         text_.clear();
@@ -124,18 +124,18 @@ class Login {
         return Outcome::done;
     }
 
-    /// How many replies come before that to the first request, and are of no interest.
+    /// Returns how many replies to the login are still to come after it is done. They can be ignored.
     [[nodiscard]] std::size_t trailing_replies() const noexcept { return trailing_replies_; }
 
-    /// The last reply, where it was an error: the reason, should the server hang up now (R29).
+    /// Returns the last reply if it was an error. If the server hangs up next, that is the reason (R29).
     [[nodiscard]] const std::string& text() const noexcept { return text_; }
     [[nodiscard]] bool is_over() const noexcept { return answered_ == sent_; }
     [[nodiscard]] bool was_answered() const noexcept { return answered_ > 0; }
-    /// Whether only questions about scripts are left unanswered. Some servers take these for an attack.
+    /// Returns true if only script probes are unanswered. Some servers treat those as an attack.
     [[nodiscard]] bool is_at_scripts() const noexcept {
         return !is_over() && is_about_scripts(steps_[answered_]);
     }
-    /// Whether it has begun to end the last connection that was ready.
+    /// Returns true if CLIENT KILL was sent for the most recent connection.
     [[nodiscard]] bool has_ended_previous() const noexcept { return has_ended_previous_; }
     [[nodiscard]] const detail::NodeInfo& info() const noexcept { return info_; }
     [[nodiscard]] FormerConnections::Identity identity() const { return {id_, info_.run_id}; }
@@ -161,7 +161,7 @@ class Login {
         return step == Step::load || step == Step::by_name || step == Step::by_text;
     }
 
-    /// What the refusal of a step is remembered as; nothing where the node is of no use then.
+    /// Returns the key under which a refusal of `step` is remembered, if it is.
     [[nodiscard]] static std::optional<Question> question_of(Step step) noexcept {
         switch (step) {
             case Step::info_server:
@@ -194,7 +194,7 @@ class Login {
         if (endpoint_.db() != 0) send(out, Step::select, {"SELECT", detail::joined({endpoint_.db()})});
     }
 
-    /// Sends what has to wait until the former connection has been ended.
+    /// Sends the commands that must come after CLIENT KILL.
     void send_rest(OutBuffer& out) {
         has_sent_rest_ = true;
         if (!channel_.empty()) return send(out, Step::subscribe, {"SUBSCRIBE", channel_});
@@ -202,14 +202,13 @@ class Login {
         info_.loads_scripts = may_ask(Question::scripts) && may_ask(Question::load);
         if (!may_ask(Question::scripts)) return;
         if (info_.loads_scripts) send(out, Step::load, {"SCRIPT", "LOAD", detail::release_script.text});
-        // Without keys neither does anything, and no right to keys is needed. Some proxies want an argument.
+        // Without keys, both probes do nothing and need no key permissions. Some proxies need an argument.
         if (info_.scripts == detail::Scripts::by_name)
             send(out, Step::by_name, {"EVALSHA", detail::sha1_of(detail::release_script), "0", "-"});
         send(out, Step::by_text, {"EVAL", "return 1", "0", "-"});
     }
 
-    /// The login has loaded one script. The others are loaded while the connection is in use, before the
-    /// first request.
+    /// The login has loaded one script. This queues the others ahead of the first request, without waiting.
     void load_rest(OutBuffer& out) {
         if (!has_loaded_ || info_.scripts != detail::Scripts::by_name) return;
         for (const detail::Script* script : detail::loaded_scripts) {
@@ -219,14 +218,14 @@ class Login {
         }
     }
 
-    /// A login that failed says nothing of rights: a server that is full says so to any question.
+    /// Not called if the login fails: a full server refuses every command, whatever the permissions.
     void keep_refusals() {
         for (std::size_t i = 0; i < refused_.size(); ++i) {
             if (refused_[i]) refusals_.note(static_cast<Question>(i), now_);
         }
     }
 
-    /// Ends the connection before this one: requests that are still queued there must not run later.
+    /// Kills the previous connection, so that requests still queued on it cannot run later.
     void end_previous(OutBuffer& out) {
         const std::optional<std::int64_t> id = former_.id_at(info_.run_id);
         if (!id || !may_ask(Question::kill)) return;
@@ -234,11 +233,11 @@ class Login {
         has_ended_previous_ = former_.was_last_at(info_.run_id);
     }
 
-    /// Whether the connection can be used though the node has answered this step with that error.
+    /// Returns true if the connection is usable even though the node answered `step` with this error.
     [[nodiscard]] static bool may_be_refused(Step step, std::string_view text) noexcept {
         if (step == Step::auth || step == Step::select || step == Step::subscribe) return false;
         if (is_lasting_refusal(text)) return true;
-        // A script that may be run, but not at the moment, or that is not known yet.
+        // These errors mean that scripts are allowed, but this one is unknown or cannot run right now.
         return is_about_scripts(step) &&
                begins_with_any(text, {"NOSCRIPT", "OOM", "MISCONF", "READONLY", "NOREPLICAS"});
     }
@@ -254,7 +253,7 @@ class Login {
             info_.run_id = detail::info_field(text, "run_id");
             refusals_.on_server(info_.run_id);
             const std::string_view uptime = detail::info_field(text, "uptime_in_seconds");
-            std::uint64_t seconds = 0;  // where it is negative too: the clock was set back
+            std::uint64_t seconds = 0;  // also for a negative uptime: the clock was set back
             if (!detail::read_number(uptime, seconds)) seconds = 0;
             info_.uptime = std::chrono::seconds{static_cast<std::int64_t>(seconds)};
         } else if (step == Step::info_replication) {
@@ -270,8 +269,8 @@ class Login {
         }
     }
 
-    /// A server does not say when it was promoted. With a backlog and no replicas it drops the trace after
-    /// repl-backlog-ttl. Otherwise the trace stays for good, and must not delay every new client.
+    /// A server does not report when it was promoted. With a backlog and no replicas, it drops the evidence
+    /// after repl-backlog-ttl. Otherwise the evidence stays forever, and must not delay every new client.
     void note_promotion(std::string_view text) {
         if (!detail::needs_run_id(options_) || detail::info_field(text, "second_repl_offset").empty()) return;
         const std::string_view promotion = detail::promotion_of(text);
@@ -292,12 +291,12 @@ class Login {
 
     [[nodiscard]] Outcome fail(Step step, std::string_view text) {
         if (step != Step::subscribe) return Outcome::failed;
-        note_refusal(step, text);  // nothing else was left to be said
+        note_refusal(step, text);  // SUBSCRIBE is the last command
         keep_refusals();
         return Outcome::failed;
     }
 
-    /// An error about the number of keys or arguments says nothing of scripts that have keys.
+    /// An error about the number of keys or arguments does not mean that scripts with keys will fail.
     void note_script_refusal(Step step, std::string_view text) {
         const bool is_about_form =
             text.find("key") != std::string_view::npos || text.find("argument") != std::string_view::npos;

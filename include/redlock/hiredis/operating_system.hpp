@@ -33,15 +33,14 @@
 
 namespace redlock { inline namespace v0_3 { namespace hiredis {
 
-/// A ByteStream. hiredis makes the connection; sending and receiving are done here, since its own functions
-/// raise SIGPIPE in version 0.14.
+/// A non-blocking socket; see IsByteStream. hiredis only connects it, because the I/O functions of hiredis
+/// 0.14 raise SIGPIPE.
 class Socket {
    public:
     [[nodiscard]] static Socket to_path(const std::string& path) {
         errno = 0;  // not every error of hiredis sets it
         Socket socket{redisConnectUnixNonBlock(path.c_str())};
-        // Such a connection is made at once or not at all; some versions of hiredis take EAGAIN for one that
-        // is under way.
+        // A unix socket connects at once or never, but some hiredis versions take EAGAIN for "in progress".
         const bool is_refused = socket.fd() < 0 ? errno == EAGAIN : !socket.has_peer();
         if (is_refused) socket.error_ = "the server's queue of new connections is full";
         return socket;
@@ -66,7 +65,7 @@ class Socket {
         ::close(fd_);
     }
 
-    /// The slot, which outlives it, holds what may watch it.
+    /// `outer` holds the epoll instance that may watch this socket. It must outlive the socket.
     void set_outer(const OuterHandleSlot& outer) noexcept { outer_ = &outer; }
 
     [[nodiscard]] const std::string& error() const noexcept { return error_; }
@@ -112,7 +111,7 @@ class Socket {
             return;
         }
         fd_ = redisFreeKeepFd(context);
-        ::fcntl(fd_, F_SETFD, FD_CLOEXEC);  // what the application executes must not hold it open
+        ::fcntl(fd_, F_SETFD, FD_CLOEXEC);  // child programs must not keep it open
     }
 
     template <class Function>
@@ -124,7 +123,7 @@ class Socket {
         return size;
     }
 
-    /// The two names stand for one number on most systems, and g++ warns where one condition has both.
+    /// The two codes are equal on most systems, and g++ warns if one condition tests both.
     [[nodiscard]] static bool would_block(int error) noexcept {
         if (error == EAGAIN) return true;
         return error == EWOULDBLOCK;
@@ -136,8 +135,8 @@ class Socket {
         return ::getpeername(fd_, reinterpret_cast<sockaddr*>(&name), &size) == 0;
     }
 
-    /// Has the kernel send each request at once, which hiredis 1.x does not ask for here, and end the
-    /// connection to a peer that has vanished. A peer that is only slow has long.
+    /// Sets TCP_NODELAY, which hiredis 1.x omits here, and makes the kernel close the connection if the peer
+    /// vanishes. The limits are generous, so that a slow peer is not cut off.
     static void set_options(int fd) noexcept {
         const auto set = [fd](int level, int name, int value) {
             ::setsockopt(fd, level, name, &value, sizeof value);
@@ -155,7 +154,7 @@ class Socket {
     }
 
     int fd_ = -1;
-    std::string error_;  ///< why there is none
+    std::string error_;  ///< why the connect could not start
     const OuterHandleSlot* outer_ = nullptr;
 };
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// One descriptor for an event loop of the application's own, behind which are all that a transport waits for.
+// One descriptor that stands for all of a transport's sockets and timers, for the application's event loop.
 #pragma once
 
 #include <poll.h>
@@ -23,8 +23,8 @@
 
 namespace redlock { inline namespace v0_3 { namespace hiredis {
 
-/// An epoll instance. A socket must be forgotten before it is closed: a forked child may have a copy of it,
-/// and then the kernel would go on watching what nobody can remove any more.
+/// An epoll instance. Call forget() before closing a socket: if a forked child has a copy, the kernel would
+/// keep watching it, and there would be no way to remove it.
 class OuterHandle {
    public:
     OuterHandle()
@@ -44,11 +44,11 @@ class OuterHandle {
 
     [[nodiscard]] int fd() const noexcept { return epoll_; }
 
-    /// Makes it readable until clear(). Thread-safe.
+    /// Makes fd() readable until clear(). Thread-safe.
     void signal() const noexcept { signal_.wake(); }
     void clear() const noexcept { signal_.clear(); }
 
-    /// From now on it is readable when one of the sockets is ready, or at that time; sooner does no harm.
+    /// Makes fd() readable when a socket is ready or at `until`. It may become readable earlier.
     void watch(const std::vector<pollfd>& sockets, std::optional<SteadyTime> until) {
         const std::lock_guard lock{mutex_};
         for (Watched& known : watched_) known.is_wanted = false;
@@ -62,7 +62,7 @@ class OuterHandle {
         set_timer(until);
     }
 
-    /// Before the socket is closed.
+    /// Stops watching a socket.
     void forget(int fd) noexcept {
         const std::lock_guard lock{mutex_};
         const auto has_fd = [fd](const Watched& known) { return known.fd == fd; };
@@ -91,17 +91,17 @@ class OuterHandle {
 
     void control(int operation, int fd, short events) const noexcept {
         epoll_event event{};
-        event.events = static_cast<std::uint32_t>(events);  // the numbers are those of poll()
+        event.events = static_cast<std::uint32_t>(events);  // epoll uses the same bits as poll()
         ::epoll_ctl(epoll_, operation, fd, &event);
     }
 
-    /// One that is set for a sooner time stays: it is set anew when that has come.
+    /// Leaves the timer alone if it is set for an earlier time; it is set again after it fires.
     void set_timer(std::optional<SteadyTime> until) noexcept {
         const SteadyTime now = std::chrono::steady_clock::now();
         if (set_for_ ? *set_for_ > now && (!until || *set_for_ <= *until) : !until) return;
         set_for_ = until ? std::max(*until, now + std::chrono::nanoseconds{1}) : until;
         const std::chrono::nanoseconds since = set_for_.value_or(SteadyTime{}).time_since_epoch();
-        itimerspec when{};  // zero: it is not set, and not readable
+        itimerspec when{};  // zero disarms the timer and makes it unreadable
         when.it_value.tv_sec = since.count() / 1'000'000'000;
         when.it_value.tv_nsec = since.count() % 1'000'000'000;
         ::timerfd_settime(timer_, TFD_TIMER_ABSTIME, &when, nullptr);
@@ -112,15 +112,15 @@ class OuterHandle {
         if (timer_ >= 0) ::close(timer_);
     }
 
-    std::mutex mutex_;  ///< sockets are closed by the thread that drives, and watched by the one that polls
-    WakeUp signal_;     // first, since it may throw
+    std::mutex mutex_;  ///< the driver closes sockets, and another thread may call watch()
+    WakeUp signal_;     // first, because its constructor may throw
     int epoll_;
     int timer_;
     std::vector<Watched> watched_;
-    std::optional<SteadyTime> set_for_;  ///< what the timer is set for
+    std::optional<SteadyTime> set_for_;  ///< when the timer fires
 };
 
-/// Made when it is first asked for.
+/// Creates the OuterHandle on first use.
 class OuterHandleSlot {
    public:
     OuterHandleSlot() = default;
@@ -128,7 +128,7 @@ class OuterHandleSlot {
     OuterHandleSlot& operator=(const OuterHandleSlot&) = delete;
     ~OuterHandleSlot() { delete get(); }
 
-    /// None: it was not asked for. Thread-safe.
+    /// Returns null before open(). Thread-safe.
     [[nodiscard]] OuterHandle* get() const noexcept { return handle_.load(std::memory_order_acquire); }
 
     [[nodiscard]] OuterHandle& open() {

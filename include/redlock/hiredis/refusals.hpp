@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// What a node has refused for good, and is not asked again with every connection.
+// Remembers the commands that a node refuses, so that not every login sends them again.
 #pragma once
 
 #include <algorithm>
@@ -23,8 +23,8 @@ namespace redlock { inline namespace v0_3 { namespace hiredis {
     return false;
 }
 
-/// An error that says "you may not" or "I do not know that", and will say so again. Any other code (BUSY,
-/// LOADING, MASTERDOWN) is about the state of the server and is no answer. Proxies leave the code out.
+/// Returns true for an error that means "not allowed" or "unknown", and so will recur. Other codes (BUSY,
+/// LOADING, MASTERDOWN) describe a passing state of the server. Proxies leave the code out.
 [[nodiscard]] inline bool is_lasting_refusal(std::string_view text) noexcept {
     if (begins_with_any(text, {"NOPERM", "ERR"})) return true;
     for (const char character : text.substr(0, text.find(' '))) {
@@ -33,8 +33,8 @@ namespace redlock { inline namespace v0_3 { namespace hiredis {
     return false;
 }
 
-/// Whether an error is about rights or about what the server or a proxy can do at all. Other errors may pass,
-/// also those with the code ERR: too many clients, a proxy that does not reach its server.
+/// Returns true if an error is about permissions, or about what the server or a proxy supports. Other errors
+/// may be transient even if their code is ERR: too many clients, or a proxy that cannot reach its server.
 [[nodiscard]] inline bool is_about_rights(std::string_view text) noexcept {
     constexpr std::array<std::string_view, 9> phrases{"unknown",       "Unknown",       "unsupported",
                                                       "not supported", "not allowed",   "not permitted",
@@ -52,7 +52,7 @@ class Refusals {
     enum class Question : std::uint8_t { info, id, set_name, kill, load, by_name, scripts, subscribe };
     static constexpr std::size_t question_count = 8;
 
-    /// A node that was given a right is asked again after this time, or when its server process is another.
+    /// A refused command is tried again after this time, or as soon as the server process changes.
     static constexpr std::chrono::minutes retry_after{10};
 
     [[nodiscard]] bool forbid(Question question, SteadyTime now) const noexcept {
@@ -62,21 +62,21 @@ class Refusals {
 
     void note(Question question, SteadyTime now) noexcept { until_[index_of(question)] = now + retry_after; }
 
-    /// A server process has said which it is. What another has refused does not hold for it.
+    /// Call with the run ID of each login. Forgets the refusals of a different server process.
     void on_server(const std::string& run_id) {
         if (run_id.empty() || run_id == run_id_) return;
         if (!run_id_.empty()) forget();
         run_id_ = run_id;
     }
 
-    /// Whoever logs in. What another user was refused does not hold for this one.
+    /// Call with the user of each login. Forgets the refusals of a different user.
     void on_user(const std::string& user) {
         if (user == user_) return;
         forget();
         user_ = user;
     }
 
-    /// Another server has taken the place, or may have.
+    /// Call if the server may have been replaced.
     void forget() noexcept { until_.fill({}); }
 
    private:

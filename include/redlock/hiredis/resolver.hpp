@@ -26,14 +26,13 @@
 
 namespace redlock { inline namespace v0_3 { namespace hiredis {
 
-/// What a look-up has come to.
 struct LookupOutcome {
     std::vector<std::string> addresses{};  ///< numeric, in the system's order of preference
-    std::string error{};                   ///< why there are none
-    bool is_transient = false;             ///< the error is not about the name: a later look-up may find some
+    std::string error{};                   ///< why there are no addresses
+    bool is_transient = false;             ///< a later lookup may succeed
 };
 
-/// The state of a look-up.
+/// One lookup, in progress or finished.
 class LookupState : public Awaited<LookupOutcome> {
    public:
     explicit LookupState(std::string host) : host_{std::move(host)} {}
@@ -44,16 +43,15 @@ class LookupState : public Awaited<LookupOutcome> {
     const std::string host_;
 };
 
-/// The look-ups of a process that are under way. getaddrinfo() can block for many seconds and cannot be
-/// cancelled, so each has a thread, which is detached and owns all that it touches. Nothing waits for that
-/// thread: not the look-up of another name, nor the end of a Redlock or of the program. A name that is being
-/// looked up already is not looked up twice: there are at most as many threads as there are names of nodes in
-/// the process, and none when no connection is being made.
+/// The lookups in progress in this process. getaddrinfo() can block for many seconds and cannot be cancelled,
+/// so each lookup runs on a detached thread that owns everything it touches. Nothing waits for that thread:
+/// not other lookups, not ~Redlock, and not the exit of the program. Lookups of the same name are shared, so
+/// there is at most one thread per host name, and none unless a node is connecting.
 class Lookups {
    public:
     using StatePtr = std::shared_ptr<LookupState>;
 
-    /// In a forked child it is another one: the threads of the first do not exist there.
+    /// A forked child gets a new instance, because it has none of the parent's threads.
     [[nodiscard]] static Lookups& of_process() {
         static std::atomic<Lookups*> current{nullptr};
         Lookups* known = current.load(std::memory_order_acquire);
@@ -61,10 +59,10 @@ class Lookups {
             auto fresh = std::make_unique<Lookups>();
             if (current.compare_exchange_strong(known, fresh.get())) known = fresh.release();
         }
-        return *known;  // never destroyed: the threads may outlive all else
+        return *known;  // never destroyed: the threads may outlive everything else
     }
 
-    /// Where the system gives no thread, or memory runs out, it has ended when this returns.
+    /// If no thread can be started, the returned lookup has already failed.
     [[nodiscard]] StatePtr begin(const std::string& host) {
         const std::lock_guard lock{mutex_};
         for (const StatePtr& known : in_progress_) {
@@ -80,7 +78,8 @@ class Lookups {
             }).detach();
         } catch (const std::exception& error) {
             erase(state);
-            state->end({{}, detail::joined({"no thread to look it up: ", error.what()}), true});
+            state->end(
+                {{}, detail::joined({"could not start a thread for the lookup: ", error.what()}), true});
         }
         return state;
     }
@@ -126,9 +125,9 @@ class Lookups {
     detail::ForkMark fork_mark_;
 };
 
-/// A name is looked up anew for every connect, and one connect tries all its addresses (R22): first the one
-/// that worked last time, last those that were of no use, in turn. While the look-up fails, only the one that
-/// worked last time is tried.
+/// The addresses of one server. Every connect resolves the name again and tries all addresses (R22). The one
+/// that last worked comes first; those that proved unusable come last, in rotation. If the lookup fails with
+/// a transient error, only the one that last worked is tried.
 template <class System>
 class Addresses {
    public:
@@ -137,10 +136,10 @@ class Addresses {
     Addresses(System& system, HostPort server, std::shared_ptr<WakeUp> wake_up)
         : system_{system}, server_{std::move(server)}, wake_up_{std::move(wake_up)} {}
 
-    /// By its name.
+    /// Returns the server, with its host name unresolved.
     [[nodiscard]] const HostPort& server() const noexcept { return server_; }
 
-    /// The server is elsewhere: what was found out of the place before does not count.
+    /// Switches to another server, and forgets what was learned about the previous one.
     void move_to(const HostPort& server) {
         if (server == server_) return;
         server_ = server;
@@ -149,14 +148,14 @@ class Addresses {
         useless_.clear();
     }
 
-    /// For a new connect.
+    /// Call at the start of each connect.
     [[gnu::noinline]] void begin() {
         found_.clear();
         tried_ = 0;
         if (server_.port == 0 || detail::is_ip_address(server_.host)) {
             found_.push_back(server_.host);
         } else if (!lookup_) {
-            // One that was too slow for an earlier connect goes on: its answer is as good.
+            // A lookup that was too slow for an earlier connect is reused: its answer is just as good.
             lookup_ = system_.look_up(server_.host);
         }
         if (lookup_) lookup_->wake_when_done(wake_up_);
@@ -164,14 +163,14 @@ class Addresses {
 
     [[nodiscard]] bool is_looking_up() const { return lookup_ != nullptr; }
 
-    /// Whether the look-up has ended; then they are known, or `error` says why there are none.
+    /// Returns false while the lookup is in progress. If it found no address, sets `error`.
     [[nodiscard]] bool take(std::string& error) {
         const auto found = lookup_->outcome();
         if (!found) return false;
         const auto lookup = std::move(lookup_);  // keeps `found` alive
         error = found->error;
         found_ = found->addresses;
-        std::erase_if(useless_, [this](const std::string& address) {  // they may change all the time
+        std::erase_if(useless_, [this](const std::string& address) {  // DNS may keep changing
             return !found_.empty() && std::find(found_.begin(), found_.end(), address) == found_.end();
         });
         // An insertion sort: stable, and far less code than std::stable_sort.
@@ -183,7 +182,7 @@ class Addresses {
         return true;
     }
 
-    /// How many are still to be tried.
+    /// Returns how many addresses are still to be tried.
     [[nodiscard]] std::size_t left() const noexcept { return found_.size() - tried_; }
     HostPort next() {
         current_ = found_[tried_++];
@@ -191,9 +190,9 @@ class Addresses {
     }
     [[nodiscard]] const std::string& current() const noexcept { return current_; }
 
-    /// A connection to the current one is ready.
+    /// Call when a login at the current address succeeds.
     void on_success() { proven_ = current_; }
-    /// The connection was ready, but turned out to be of no use.
+    /// Call when an established connection turns out to be unusable.
     void on_useless() {
         if (proven_.empty()) return;
         std::erase(useless_, proven_);
@@ -201,7 +200,7 @@ class Addresses {
     }
 
    private:
-    /// Its place in the order of trying.
+    /// Addresses of a lower rank are tried first.
     [[nodiscard]] std::ptrdiff_t rank_of(const std::string& address) const noexcept {
         if (address == proven_) return -2;
         const auto at = std::find(useless_.begin(), useless_.end(), address);
@@ -212,11 +211,11 @@ class Addresses {
     HostPort server_;
     std::shared_ptr<WakeUp> wake_up_;
     typename System::LookupPtr lookup_;
-    std::vector<std::string> found_;  ///< in the order of trying
-    std::size_t tried_ = 0;           ///< of them
+    std::vector<std::string> found_;  ///< in the order to try them
+    std::size_t tried_ = 0;           ///< how many of found_ were tried
     std::string current_;
     std::string proven_;
-    std::vector<std::string> useless_;  ///< the last that proved so is the last
+    std::vector<std::string> useless_;  ///< the most recent failure comes last
 };
 
 }}}  // namespace redlock::hiredis

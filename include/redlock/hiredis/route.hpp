@@ -24,7 +24,7 @@ namespace redlock { inline namespace v0_3 { namespace hiredis {
 template <class System>
 struct NodeMemory {
     Refusals refusals{};
-    std::optional<Master> master{};  ///< the one that the sentinels named last
+    std::optional<Master> master{};  ///< the master that the sentinels last named
     typename System::CredentialsPtr
         credentials_call{};  ///< in progress, or finished too late for its connect
 };
@@ -77,8 +77,7 @@ struct Route {
         return call;
     }
 
-    /// Returns false while `call` is in progress. Otherwise resets it, and updates `credentials` or sets
-    /// `error`.
+    /// Returns false while `call` runs. Otherwise resets it, and updates `credentials` or sets `error`.
     [[nodiscard]] bool take_credentials(typename System::CredentialsPtr& call, std::string& error) {
         const auto answer = call->outcome();
         if (!answer) return false;

@@ -39,13 +39,12 @@ struct StoredFault {
 
 inline constexpr std::string_view closed_by_node = "the node closed the connection";
 inline constexpr std::string_view unexpected_reply = "it sent a reply that nobody asked for";
-inline constexpr std::string_view empty_error = "an error without a text";
+inline constexpr std::string_view empty_error = "an error without a message";
 
 template <class ByteStream>
 class Stream {
    public:
-    /// `bytes` is still connecting; if it could not even start, error() says why. `session` is null without
-    /// TLS.
+    /// If `bytes` could not start connecting, error() says why. `session` is null without TLS.
     [[gnu::noinline]] Stream(ByteStream bytes, std::unique_ptr<TlsSession> session)
         : bytes_{std::move(bytes)}, error_{bytes_.error()} {
         if (session) tls_ = std::make_unique<TlsStream<ByteStream>>(bytes_, std::move(session));
@@ -134,8 +133,7 @@ class Stream {
         return tls_ && !first_byte_ ? tls_->session()->without_resumption() : nullptr;
     }
 
-    /// Returns error(), with a hint if a plain stream ended before its first byte: most TLS servers just hang
-    /// up.
+    /// Returns error(), plus a hint if a plain stream ended without a byte: most TLS servers just hang up.
     [[nodiscard]] std::string error_with_tls_hint() const {
         if (tls_ || first_byte_) return error_;
         return detail::joined({error_, ", and said nothing: ", detail::tls_fault::silent_end});

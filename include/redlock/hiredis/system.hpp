@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The seam below the connections: what they ask of the machine. Behind it are sockets, or a simulation of
-// them.
+// What the connections need from the machine. Implemented by real sockets and by the deep simulator.
 #pragma once
 
 #include <poll.h>
@@ -27,40 +26,39 @@ using SteadyTime = std::chrono::steady_clock::time_point;
 /// Where a server listens.
 struct HostPort {
     std::string host;        ///< or the path of a unix socket
-    std::uint16_t port = 0;  ///< 0: it is a path
+    std::uint16_t port = 0;  ///< 0 for a unix socket
     bool operator==(const HostPort&) const = default;
 };
 
-/// What one look at a stream's incoming bytes has given.
+/// The result of one read from a ByteStream.
 struct Received {
     enum class Kind : std::uint8_t { nothing, bytes, end };
     Kind kind = Kind::nothing;
-    std::size_t size = 0;     ///< of the bytes
-    int error = 0;            ///< an errno, at an end that is a failure
-    bool holds_more = false;  ///< there is more to receive, though the buffer is not full
+    std::size_t size = 0;     ///< how many bytes were read
+    int error = 0;            ///< errno, if the stream ended with an error
+    bool holds_more = false;  ///< read again, even though the buffer is not full
 };
 
-/// A connection, or one that is being made, that carries bytes in both directions. It closes with the object.
-/// Nothing blocks and nothing throws.
+/// A two-way connection, possibly still connecting. The destructor closes it. Nothing blocks or throws.
 template <class T>
 concept IsByteStream = std::movable<T> &&
     requires(T& stream, const T& view, std::string_view bytes, std::span<char> buffer) {
-    /// Why not even the beginning of a connect was possible; empty where it was.
+    /// Why the connect could not start; empty if it did.
     { view.error() } -> std::convertible_to<const std::string&>;
-    /// What System::wait() is to be asked about.
+    /// The descriptor to pass to System::wait().
     { view.fd() } -> std::same_as<int>;
-    /// After it has become writable for the first time: 0 where it is connected, or an errno.
+    /// Call when the stream first becomes writable. Returns 0 if it is connected, or else an errno.
     { stream.connect_error() } -> std::same_as<int>;
-    /// How many of the bytes were taken; -1: none can be any more.
+    /// Returns how many bytes were accepted, or -1 if the stream is broken.
     { stream.send(bytes) } -> std::same_as<std::ptrdiff_t>;
     { stream.receive(buffer) } -> std::same_as<Received>;
-    /// Whether the peer has ended it, or bytes have arrived, as far as one sees without reading.
+    /// Returns true if the peer has sent something or closed the stream. Consumes nothing.
     { stream.has_news() } -> std::same_as<bool>;
-    /// In a forked child: closes its copy.
+    /// Closes a forked child's copy.
     view.abandon();
 };
 
-/// The machine that a transport runs on. Nothing blocks but wait().
+/// The machine that a transport runs on. Only wait() blocks.
 template <class T>
 concept IsSystem = requires(T& system, const T& view, const HostPort& server, const Endpoint& endpoint,
                             const std::string& name, std::vector<pollfd>& watched,
@@ -68,15 +66,15 @@ concept IsSystem = requires(T& system, const T& view, const HostPort& server, co
                             const CredentialsFunction& credentials) {
     requires IsByteStream<typename T::ByteStream>;
     { view.now() } -> std::same_as<SteadyTime>;
-    /// Begins to connect to a place, whose host is a numeric address or a path.
+    /// Starts connecting. The host is a numeric address or a path.
     { system.connect(server) } -> std::same_as<typename T::ByteStream>;
-    /// Begins to look up the addresses of a host name. The outcome is nothing until that has ended.
+    /// Starts resolving a host name. The result's outcome() is empty until that ends.
     { system.look_up(name) } -> std::same_as<typename T::LookupPtr>;
-    /// Begins to call Options::credentials. The outcome is nothing until that has ended.
+    /// Starts a call of Options::credentials. The result's outcome() is empty until that ends.
     { system.ask_for_credentials(credentials, endpoint) } -> std::same_as<typename T::CredentialsPtr>;
-    /// Until one of the events has happened, or the time is over; fills in the events.
+    /// Waits for an event or the timeout, and fills in `revents`.
     system.wait(watched, timeout);
-    /// Random bytes; thread-safe.
+    /// Fills `bytes` with random data. Thread-safe.
     view.random(bytes);
 };
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The bytes of a connection, encrypted where its node wants TLS.
+// The layer between a Stream and its socket for nodes that use TLS.
 #pragma once
 
 #include <array>
@@ -22,8 +22,8 @@
 
 namespace redlock { inline namespace v0_3 { namespace hiredis {
 
-/// For a new connection to `peer`, by its name; none where `node` is not reached over TLS. Where there should
-/// be one and cannot, `fault` says why: then nothing may be sent.
+/// Creates the session for a new connection to `peer`, or returns null if `node` does not use TLS. Sets
+/// `fault` on failure; the caller must then send nothing.
 [[nodiscard]] inline std::unique_ptr<TlsSession> begin_tls(const Endpoint& node, const Options& options,
                                                            const HostPort& peer, std::string& fault) {
     if (!node.uses_tls()) return nullptr;
@@ -31,12 +31,12 @@ namespace redlock { inline namespace v0_3 { namespace hiredis {
     if (session) {
         fault = session->error();
     } else if (fault.empty()) {
-        fault = "TLS: it cannot begin";
+        fault = "TLS: could not create a session";
     }
     return session;
 }
 
-/// What a plain server makes of a handshake is silence.
+/// A server without TLS usually ignores the handshake, so the text suggests that cause.
 [[nodiscard]] inline std::string no_handshake_within(std::chrono::milliseconds limit) {
     return detail::joined(
         {"no TLS handshake within ", limit.count(), " ms: ", detail::tls_fault::plain_server});
@@ -59,10 +59,10 @@ class TlsStream {
     [[nodiscard]] bool is_in_handshake() const noexcept { return session_->state() == State::handshaking; }
     [[nodiscard]] const TlsSession* session() const noexcept { return session_.get(); }
 
-    /// Whether encrypted bytes wait for the socket. Plain ones that wait for the handshake do not count.
+    /// Returns true if ciphertext waits for the socket. Plaintext that waits for the handshake is ignored.
     [[nodiscard]] bool has_unsent() const noexcept { return !wire_.empty(); }
 
-    /// Sends what waits for the socket. False: nothing can be sent any more.
+    /// Writes pending ciphertext. Returns false if the socket is broken.
     [[nodiscard]] bool flush() {
         while (!wire_.empty()) {
             const auto size = bytes_.send(wire_.pending());
@@ -79,7 +79,7 @@ class TlsStream {
         } else if (session_->state() == State::open) {
             session_->write(plain);
             take_outgoing();
-            if (session_->state() != State::open) return -1;  // what it was not able to encrypt is lost
+            if (session_->state() != State::open) return -1;  // the plaintext is lost
         } else {
             return -1;
         }
@@ -93,14 +93,14 @@ class TlsStream {
             is_more = receive_wire();
             size += session_->read(buffer.subspan(size));
         }
-        // What comes after the last bytes is not seen by a look at the socket, where it was read already.
+        // If the end has already been read, poll() will not report it, so ask the caller to read again.
         if (size > 0) return {Received::Kind::bytes, size, 0, has_ended()};
         if (!has_ended()) return {};
         note_end();
         return {Received::Kind::end, 0, end_ ? end_->error : 0};
     }
 
-    /// What TLS says for itself, such as a ticket for the next session, is no news.
+    /// TLS's own messages, such as session tickets, do not count.
     [[nodiscard]] bool has_news() {
         if (has_plain_or_end()) return true;
         if (!bytes_.has_news()) return false;
@@ -112,19 +112,19 @@ class TlsStream {
    private:
     using State = TlsSession::State;
 
-    /// A peer may send for ever what gives no plain bytes: who calls is to come back to the others.
+    /// A peer could send records without plaintext forever, and the driver has other nodes to serve.
     static constexpr int max_reads = 16;
 
     [[nodiscard]] bool has_ended() const noexcept {
         return end_ || session_->state() == State::closed || session_->state() == State::failed;
     }
 
-    /// In this order: an end is seen when what comes before it has been read.
+    /// The order matters: the session notices an end only after it has read what precedes it.
     [[nodiscard]] bool has_plain_or_end() { return session_->has_plain() || has_ended(); }
 
-    /// Reads once from the socket. Whether it may hold more.
+    /// Reads once from the socket. Returns true if there may be more.
     bool receive_wire() {
-        // A record is not much longer. Filling it would cost more than reading into it.
+        // Fits about one TLS record. Zeroing the buffer would cost more than the read.
         std::array<char, 17408> wire;  // NOLINT(cppcoreguidelines-pro-type-member-init)
         const Received received = bytes_.receive(wire);
         if (received.kind == Received::Kind::nothing) return false;
@@ -137,7 +137,7 @@ class TlsStream {
             session_->write(std::exchange(unencrypted_, {}));
         }
         take_outgoing();
-        // Where it fails, a look at the socket says so, or the next flush.
+        // If this fails, the next poll() or flush() reports it.
         static_cast<void>(flush());
         return received.size == wire.size();
     }
@@ -160,10 +160,10 @@ class TlsStream {
 
     Bytes& bytes_;
     std::unique_ptr<TlsSession> session_;
-    std::string unencrypted_;      ///< until the handshake is over
-    std::string outgoing_;         ///< on its way into the next, whose memory is kept
-    OutBuffer wire_;               ///< encrypted, to be sent
-    std::optional<Received> end_;  ///< of the bytes beneath
+    std::string unencrypted_;      ///< waits for the end of the handshake
+    std::string outgoing_;         ///< scratch space, kept to avoid allocations
+    OutBuffer wire_;               ///< ciphertext to send
+    std::optional<Received> end_;  ///< set once the socket has ended
     std::string error_;
 };
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// N nodes under one poll.
+// The default transport: the connections to all nodes, served by one poll().
 #pragma once
 
 #include <poll.h>
@@ -28,7 +28,7 @@
 
 namespace redlock { inline namespace v0_3 { namespace hiredis {
 
-/// One non-blocking connection per node. See detail::IsTransport for what each function promises.
+/// Keeps one non-blocking connection per node. detail::IsTransport documents the functions.
 template <class System>
 class BasicTransport {
    public:
@@ -76,7 +76,7 @@ class BasicTransport {
     [[nodiscard]] bool poll(detail::TransportEvents& events,
                             std::optional<std::chrono::nanoseconds> timeout) {
         if (channel_ != wanted_channel_) subscribe();
-        const auto poll_set = poll_set_;  // no other thread's, whoever drives afterwards
+        const auto poll_set = poll_set_;  // a thread that takes over makes its own
         auto& sockets = poll_set->sockets;
         sockets.clear();
         sockets.push_back({poll_set->eviction.fd(), POLLIN, 0});
@@ -95,15 +95,15 @@ class BasicTransport {
     }
 
     [[nodiscard]] bool take_over() {
-        constexpr std::chrono::milliseconds lateness{1};  // of a timer
+        constexpr std::chrono::milliseconds lateness{1};  // how late a timer may normally fire
         const std::shared_ptr<PollSet> poll_set = poll_set_;
         const bool is_late = poll_set->until && system_.now() - *poll_set->until > lateness;
-        std::vector<pollfd> sockets;  // a copy: the kernel writes to the other
+        std::vector<pollfd> sockets;  // a copy, because the kernel writes to the original
         for (const pollfd& socket : poll_set->sockets) sockets.push_back({socket.fd, socket.events, 0});
         if (!is_late && ::poll(sockets.data(), sockets.size(), 0) <= 0) return false;
         try {
             poll_set_ = std::make_shared<PollSet>();
-        } catch (const std::system_error&) {  // no more descriptors
+        } catch (const std::system_error&) {  // out of file descriptors
             return false;
         }
         poll_set->eviction.wake();
@@ -131,7 +131,7 @@ class BasicTransport {
     [[nodiscard]] System& system() noexcept { return system_; }
     [[nodiscard]] const System& system() const noexcept { return system_; }
 
-    /// Adds all that has to be waited for; returns how long at most.
+    /// Adds every descriptor to wait for, and returns the longest time to wait.
     [[nodiscard]] std::optional<std::chrono::nanoseconds> prepare(
         std::vector<pollfd>& sockets, std::optional<std::chrono::nanoseconds> timeout) {
         sockets.push_back({wake_up_->fd(), POLLIN, 0});
@@ -153,7 +153,7 @@ class BasicTransport {
                             "<redlock/tls.hpp>"})};
     }
 
-    /// Its copies call the same object.
+    /// Makes all copies of Options::credentials call the same object.
     [[nodiscard]] static Options with_one_callable(Options options) {
         if (!options.credentials) return options;
         const auto shared = std::make_shared<const CredentialsFunction>(std::move(options.credentials));
@@ -172,7 +172,7 @@ class BasicTransport {
         }
     }
 
-    /// The timeout, shortened where a connection must be looked at before.
+    /// Shortens the timeout to the earliest deadline of any connection.
     [[nodiscard]] std::optional<std::chrono::nanoseconds> shorten(
         std::optional<std::chrono::nanoseconds> timeout) const {
         std::optional<SteadyTime> earliest;
@@ -187,7 +187,7 @@ class BasicTransport {
         return std::max(std::chrono::nanoseconds{0}, std::min(timeout.value_or(left), left));
     }
 
-    /// What one thread waits for; one that takes over makes another.
+    /// What one thread waits for. A thread that takes over creates a new set, and evicts the old thread.
     struct PollSet {
         std::vector<pollfd> sockets;
         std::optional<SteadyTime> until;
@@ -199,12 +199,12 @@ class BasicTransport {
     std::shared_ptr<WakeUp> wake_up_ = std::make_shared<WakeUp>();
     std::vector<std::unique_ptr<Connection<System>>> connections_;
     std::string channel_;
-    std::string wanted_channel_;                                    ///< from the next poll on
-    std::vector<std::unique_ptr<Connection<System>>> subscribers_;  ///< none, or one per node
+    std::string wanted_channel_;                                    ///< takes effect at the next poll()
+    std::vector<std::unique_ptr<Connection<System>>> subscribers_;  ///< empty, or one per node
     std::shared_ptr<PollSet> poll_set_ = std::make_shared<PollSet>();
 };
 
-/// Over sockets.
+/// The transport over real sockets.
 class Transport : public BasicTransport<OperatingSystem> {
    public:
     using BasicTransport::BasicTransport;

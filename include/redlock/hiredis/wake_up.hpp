@@ -32,7 +32,8 @@ class WakeUp {
 
     void wake() const noexcept {
         const std::uint64_t one = 1;
-        [[maybe_unused]] const auto written = ::write(fd_, &one, sizeof one);  // full is readable too
+        [[maybe_unused]] const auto written =
+            ::write(fd_, &one, sizeof one);  // a full counter is readable too
     }
 
     void clear() const noexcept {
@@ -44,17 +45,17 @@ class WakeUp {
     int fd_;
 };
 
-/// What a thread is to find out, shared by that thread and all connections that wait for it.
+/// A result that another thread computes, shared by that thread and the connections that wait for it.
 template <class Result>
 class Awaited {
    public:
-    /// Nothing until it has ended.
+    /// Returns null until the result is there. After that it never changes.
     [[nodiscard]] const Result* outcome() const {
         const std::lock_guard lock{mutex_};
         return outcome_ ? &*outcome_ : nullptr;
     }
 
-    /// Has `wake_up` woken when it ends, or at once where it has ended; unless it is gone by then.
+    /// Wakes `wake_up` when the result arrives, or now if it has. Does not keep `wake_up` alive.
     void wake_when_done(const std::shared_ptr<WakeUp>& wake_up) {
         const std::lock_guard lock{mutex_};
         if (outcome_) return wake_up->wake();

@@ -11,6 +11,7 @@
 #include <memory>
 #include <memory_resource>
 #include <new>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -22,8 +23,8 @@
 
 namespace redlock { inline namespace v0_3 { namespace hiredis {
 
-/// A queue of bytes. What is left is moved only when at least as much has gone before it, so that a long
-/// backlog costs time in proportion to its length, however small the pieces that the socket takes.
+/// A queue of bytes. The rest is moved to the front only after at least as much has been consumed, so a long
+/// backlog takes linear time however little the socket accepts per write.
 class OutBuffer {
    public:
     [[nodiscard]] bool empty() const noexcept { return bytes_.size() == consumed_; }
@@ -74,17 +75,16 @@ class ReplyReader {
     ReplyReader(const ReplyReader&) = delete;
     ReplyReader& operator=(const ReplyReader&) = delete;
 
-    /// False: there was no memory for it.
+    /// Returns false if the reader could not be allocated.
     [[nodiscard]] bool is_usable() const noexcept { return reader_ != nullptr; }
 
-    /// Where there is no memory for them, next() says so.
+    /// If memory runs out, next() reports it.
     void feed(std::string_view bytes) {
         redisReaderFeed(reader_.get(), bytes.data(), bytes.size());
         unfinished_reply_ += bytes.size();
     }
 
-    /// The next reply of what was fed, which is there until the next call. Where it is none, `error` says
-    /// what it is.
+    /// Takes the next reply, which stays valid until the next call. If the input is malformed, sets `error`.
     [[nodiscard]] Next next(const redisReply*& reply, std::string& error) {
         if (std::exchange(has_given_, false)) {
             memory_.release();
@@ -92,13 +92,13 @@ class ReplyReader {
         }
         void* raw = nullptr;
         if (redisReaderGetReply(reader_.get(), &raw) != REDIS_OK) {
-            error = is_exceeded_                    ? "not Redis: an array of too many elements"
+            error = is_exceeded_                    ? "not Redis: an array with too many elements"
                     : reader_->err == REDIS_ERR_OOM ? "out of memory"
                                                     : std::string{"not Redis: "} + reader_->errstr;
             return Next::malformed;
         }
         if (raw == nullptr && unfinished_reply_ > reply_max) {
-            error = "not Redis: a reply without an end";
+            error = "not Redis: a reply that is too long";
             return Next::malformed;
         }
         if (raw == nullptr) return Next::none;
@@ -113,14 +113,14 @@ class ReplyReader {
         void operator()(redisReader* reader) const noexcept { redisReaderFree(reader); }
     };
 
-    static constexpr std::size_t reply_max = std::size_t{1} << 20U;  // a call has a name, of 64 KiB at most
+    static constexpr std::size_t reply_max = std::size_t{1} << 20U;  // names have at most 64 KiB
 
     [[nodiscard]] static redisReplyObjectFunctions& functions() {
         static redisReplyObjectFunctions all = make_functions<redisReplyObjectFunctions>();
         return all;
     }
 
-    /// Newer versions know types that no server sends unasked: without an object the reader stops.
+    /// Newer hiredis knows RESP3 types, which no server sends unasked. Returning null stops the reader.
     template <class Functions>
     [[nodiscard]] static Functions make_functions() {
         Functions all{};
@@ -136,7 +136,7 @@ class ReplyReader {
         all.createInteger = [](const redisReadTask* task, long long value) {
             return make(task, [&](ReplyReader&, redisReply& reply) { reply.integer = value; });
         };
-        all.createNil = [](const redisReadTask* task) {  // whose type is that of what there is none of
+        all.createNil = [](const redisReadTask* task) {  // task->type is string or array here
             return make(task, [](ReplyReader&, redisReply& reply) { reply.type = REDIS_REPLY_NIL; });
         };
         if constexpr (requires { all.createDouble; }) {
@@ -163,7 +163,7 @@ class ReplyReader {
         });
     }
 
-    /// Null where there is no memory: the reader stops with an error.
+    /// Returns null if memory runs out; the reader then stops with an error.
     template <class Fill>
     [[nodiscard]] static void* make(const redisReadTask* task, Fill fill) noexcept try {
         auto& self = *static_cast<ReplyReader*>(task->privdata);
@@ -207,7 +207,14 @@ class ReplyReader {
     return plain;
 }
 
-/// A reply and, in `elements`, what it is made of.
+/// Returns the payload of a published message, which arrives as ["message", channel, payload].
+[[nodiscard]] inline std::optional<std::string_view> payload_of(const redisReply& reply) noexcept {
+    if (reply.type != REDIS_REPLY_ARRAY || reply.elements != 3 || reply.element[2]->str == nullptr)
+        return std::nullopt;
+    return text_of(*reply.element[2]);
+}
+
+/// Converts a reply, and stores the elements of an array in `elements`.
 [[nodiscard]] inline detail::Reply plain_of(const redisReply& reply, std::vector<detail::Reply>& elements) {
     detail::Reply plain = plain_of(reply);
     elements.clear();

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// OpenSSL itself: its objects with an owner, and its queue of errors, which is left as it was found (R21).
+// Includes OpenSSL, wraps its objects in owning pointers, and preserves its error queue (R21).
 #pragma once
 
 #include "redlock/version.hpp"
@@ -37,8 +37,8 @@ struct FreeOpenssl {
 template <class T>
 using OpensslPtr = std::unique_ptr<T, FreeOpenssl>;
 
-/// While it lives, this thread's queue of OpenSSL errors is ours, and empty at first. Then it is again what
-/// it was: the application, which may use OpenSSL too, finds its own errors there and none of ours.
+/// Empties this thread's OpenSSL error queue, and restores it on destruction. An application that also uses
+/// OpenSSL finds its own errors there, and none of ours.
 class OpensslErrors {
    public:
     OpensslErrors() {
@@ -47,7 +47,7 @@ class OpensslErrors {
     OpensslErrors(const OpensslErrors&) = delete;
     OpensslErrors& operator=(const OpensslErrors&) = delete;
     ~OpensslErrors() {
-        if (ERR_peek_error() != 0) ERR_clear_error();  // which costs more than a look
+        if (ERR_peek_error() != 0) ERR_clear_error();  // clearing costs more than peeking
         for (const Error& error : saved_) {
             ERR_new();
             ERR_set_debug(error.file.c_str(), error.line, error.function.c_str());
@@ -59,16 +59,16 @@ class OpensslErrors {
         }
     }
 
-    /// The last, which the others led to. 0: none.
+    /// Returns the most recent error, or 0.
     [[nodiscard]] static unsigned long last() noexcept { return ERR_peek_last_error(); }
     [[nodiscard]] static bool is_out_of_memory() noexcept {
         return ERR_GET_REASON(ERR_peek_error()) == ERR_R_MALLOC_FAILURE;
     }
 
-    /// In words.
+    /// Returns the text of last().
     [[nodiscard]] static std::string text() {
         const unsigned long code = last();
-        if (code == 0) return "an error without a text";
+        if (code == 0) return "an error without a message";
         const char* reason = ERR_reason_error_string(code);
         return reason != nullptr ? reason : "error " + std::to_string(code);
     }
@@ -96,7 +96,7 @@ class OpensslErrors {
     std::vector<Error> saved_;
 };
 
-/// A new object of OpenSSL's, which has no other reason to fail.
+/// Takes ownership of a new OpenSSL object. Null can only mean that memory ran out.
 template <class T>
 [[nodiscard]] OpensslPtr<T> owned(T* object) {
     if (object == nullptr) throw std::bad_alloc{};

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// What all connections share that were made with the same files: whom to trust, our certificate, and the
-// sessions to resume.
+// What connections made with the same files share: the trusted CAs, the client certificate, and the sessions
+// to resume.
 #pragma once
 
 #include <fcntl.h>
@@ -38,7 +38,7 @@
 
 namespace redlock { inline namespace v0_3 { namespace detail {
 
-/// Which file it is and in what state. A file that was replaced or written to has another.
+/// Identifies one version of a file. Replacing or writing the file changes it.
 struct FileState {
     dev_t device{};
     ino_t inode{};
@@ -51,16 +51,12 @@ struct FileState {
     [[nodiscard]] static FileState of(const std::string& path) noexcept {
         struct stat found {};
         if (path.empty() || ::stat(path.c_str(), &found) != 0) return {};
-#ifdef __APPLE__
-        const timespec modified = found.st_mtimespec;
-#else
         const timespec modified = found.st_mtim;
-#endif
         return {found.st_dev, found.st_ino, found.st_size, modified.tv_sec, modified.tv_nsec};
     }
 };
 
-/// Whether OpenSSL takes it for a certificate in a directory, as 0a1b2c3d.0.
+/// Returns true for a name like 0a1b2c3d.0, which OpenSSL looks for in a directory of certificates.
 [[nodiscard]] inline bool is_hashed_name(std::string_view name) noexcept {
     return name.size() > 9 && name.find_first_not_of("0123456789abcdef") == 8 && name[8] == '.' &&
            name.find_first_not_of("0123456789", 9) == std::string_view::npos;
@@ -69,20 +65,20 @@ struct FileState {
 [[nodiscard]] inline bool has_whole_certificate(const std::string& file) {
     const OpensslErrors errors;
     const OpensslPtr<BIO> bio{BIO_new_file(file.c_str(), "r")};
-    char no_passphrase = 0;  // or OpenSSL would ask at the terminal
+    char no_passphrase = 0;  // otherwise OpenSSL would prompt on the terminal
     return bio && OpensslPtr<X509>{PEM_read_bio_X509_AUX(bio.get(), nullptr, nullptr, &no_passphrase)};
 }
 
-/// Of all that a context is made of. A certificate in a directory may be written over in place, which the
-/// state of the directory does not show.
+/// The versions of all files behind a context. The certificates in a directory are listed one by one, because
+/// overwriting one in place does not change the directory.
 struct FileStates {
     std::array<FileState, 3> files{};
-    std::map<std::string, FileState> certificates{};  ///< in directories, which are there too, by their paths
+    std::map<std::string, FileState> certificates{};  ///< by path, including the directories
 
     friend bool operator==(const FileStates&, const FileStates&) = default;
 
-    /// Whether a file of trusted certificates was truncated since `before`. OpenSSL accepts that silently in
-    /// a directory and in the system's store.
+    /// Returns true if a file of trusted certificates was truncated since `before`. OpenSSL accepts that
+    /// silently in a directory and in the system's store.
     [[nodiscard]] bool has_truncated_ca(const FileStates& before) const {
         for (const auto& [path, state] : certificates) {
             const auto old = before.certificates.find(path);
@@ -111,14 +107,14 @@ struct FileStates {
 
 [[nodiscard]] inline FileStates file_states(const TlsOptions& options) {
     std::string file = options.ca_file;
-    std::string directories = options.ca_directory;  // the system's may be several
+    std::string directories = options.ca_directory;  // the system may have several
     if (trusts_the_system(options)) {
-        const auto place = [](const char* variable, const char* otherwise) {
+        const auto env_or = [](const char* variable, const char* otherwise) {
             const char* set = std::getenv(variable);
             return set != nullptr ? set : otherwise;
         };
-        file = place(X509_get_default_cert_file_env(), X509_get_default_cert_file());
-        directories = place(X509_get_default_cert_dir_env(), X509_get_default_cert_dir());
+        file = env_or(X509_get_default_cert_file_env(), X509_get_default_cert_file());
+        directories = env_or(X509_get_default_cert_dir_env(), X509_get_default_cert_dir());
     }
     FileStates states{
         .files = {FileState::of(file), FileState::of(options.cert_file), FileState::of(options.key_file)}};
@@ -130,27 +126,27 @@ struct FileStates {
     return states;
 }
 
-/// Reads the files into a new SSL_CTX. Throws std::invalid_argument that names the field and the file.
-class OpensslContextMaker {
+/// Reads the files into a new SSL_CTX. Throws std::invalid_argument, naming the field and the file.
+class OpensslContextLoader {
    public:
-    explicit OpensslContextMaker(const TlsOptions& options) : options_{options} {}
+    explicit OpensslContextLoader(const TlsOptions& options) : options_{options} {}
 
     [[nodiscard]] OpensslPtr<SSL_CTX> make() {
         const OpensslErrors errors;
         context_ = owned(SSL_CTX_new(TLS_client_method()));
         const long version = options_.min_version == TlsVersion::tls_1_3 ? TLS1_3_VERSION : TLS1_2_VERSION;
-        // The system's configuration may ask for more.
+        // The system's configuration may require a newer version.
         if (SSL_CTX_get_min_proto_version(context_.get()) < version) {
             SSL_CTX_set_min_proto_version(context_.get(), version);
         }
         SSL_CTX_set_options(context_.get(), SSL_OP_NO_RENEGOTIATION);
         SSL_CTX_set_mode(context_.get(), SSL_MODE_ACCEPT_MOVING_WRITE_BUFFER);
         SSL_CTX_set_verify(context_.get(), SSL_VERIFY_PEER, nullptr);
-        // One copy of what has arrived, in place of one for each header and each record.
+        // Copies all received bytes at once, instead of once per header and once per record.
         SSL_CTX_set_read_ahead(context_.get(), 1);
-        // Whatever stands in ca_file is trusted: an intermediate CA, or a node's certificate itself.
+        // Trusts anything in ca_file, even an intermediate CA or a node's own certificate.
         X509_VERIFY_PARAM_set_flags(SSL_CTX_get0_param(context_.get()), X509_V_FLAG_PARTIAL_CHAIN);
-        // Without this it would ask at the terminal for the password of a key.
+        // Otherwise OpenSSL would prompt on the terminal for the password of a key.
         SSL_CTX_set_default_passwd_cb(context_.get(), [](char*, int, int, void* is_encrypted) {
             *static_cast<bool*>(is_encrypted) = true;
             return -1;
@@ -167,14 +163,14 @@ class OpensslContextMaker {
    private:
     void trust() {
         if (trusts_the_system(options_)) {
-            // A system without certificates trusts nobody, which every handshake says.
+            // If the system has no CA certificates, every handshake fails and says so.
             SSL_CTX_set_default_verify_paths(context_.get());
             return;
         }
         if (!options_.ca_file.empty()) {
             check_readable("ca_file", options_.ca_file);
             if (SSL_CTX_load_verify_file(context_.get(), options_.ca_file.c_str()) != 1) {
-                fail("ca_file", options_.ca_file, "which holds no certificates in PEM");
+                fail("ca_file", options_.ca_file, "which contains no PEM certificates");
             }
         }
         if (options_.ca_directory.empty()) return;
@@ -193,26 +189,26 @@ class OpensslContextMaker {
         check_readable("cert_file", certificate);
         check_readable("key_file", key);
         if (SSL_CTX_use_certificate_chain_file(context_.get(), certificate.c_str()) != 1) {
-            fail("cert_file", certificate, "which holds no certificate in PEM that can be used");
+            fail("cert_file", certificate, "which contains no usable PEM certificate");
         }
         const bool is_taken = SSL_CTX_use_PrivateKey_file(context_.get(), key.c_str(), SSL_FILETYPE_PEM) == 1;
-        // A key of another kind than the certificate's is taken, and never used.
+        // OpenSSL accepts a key of a different type than the certificate's, and then never uses it.
         if (is_taken && SSL_CTX_check_private_key(context_.get()) == 1) return;
         if (is_taken || ERR_GET_LIB(OpensslErrors::last()) == ERR_LIB_X509) {
             fail("key_file", key, "which is not the key of the certificate in TlsOptions::cert_file");
         }
         fail("key_file", key,
-             is_encrypted_ ? "which is encrypted; it must not be" : "which holds no private key in PEM");
+             is_encrypted_ ? "which is encrypted; it must not be" : "which contains no PEM private key");
     }
 
-    /// Before it is opened: to open a pipe may block.
+    /// Checks a file without opening it, because opening a pipe can block.
     static void check_readable(std::string_view field, const std::string& path) {
         check_path(field, path);
         std::error_code error;
         const std::filesystem::file_status status = std::filesystem::status(path, error);
         if (std::filesystem::is_directory(status)) fail(field, path, "which is a directory");
         if (std::filesystem::exists(status) && !std::filesystem::is_regular_file(status)) {
-            fail(field, path, "which is no regular file");
+            fail(field, path, "which is not a regular file");
         }
         if (::faccessat(AT_FDCWD, path.c_str(), R_OK, AT_EACCESS) != 0) {
             fail(field, path, joined({"which cannot be read: ", std::strerror(errno)}));
@@ -220,14 +216,15 @@ class OpensslContextMaker {
     }
 
     static void check_path(std::string_view field, const std::string& path) {
-        if (path.find('\0') != std::string::npos) fail(field, path, "which has a NUL in it");
+        if (path.find('\0') != std::string::npos) fail(field, path, "which contains a NUL byte");
     }
 
-    /// OpenSSL looks into it by names alone, and would trust nobody without a word.
+    /// OpenSSL finds certificates only by their hashed names. Without any, it would silently trust no CA.
     void check_directory() const {
         check_path("ca_directory", options_.ca_directory);
         if (options_.ca_directory.find(':') != std::string::npos) {
-            fail("ca_directory", options_.ca_directory, "which has a ':' in it: to OpenSSL that is two");
+            fail("ca_directory", options_.ca_directory,
+                 "which contains a ':'; OpenSSL would read it as two directories");
         }
         bool has_certificate = false;
         std::error_code error;
@@ -238,14 +235,14 @@ class OpensslContextMaker {
             if (!is_hashed_name(name) || !entry->exists(not_there)) continue;
             if (!entry->is_regular_file(not_there)) {
                 fail("ca_directory", options_.ca_directory,
-                     joined({"where ", in_quotes(name), " is no regular file"}));
+                     joined({"where ", in_quotes(name), " is not a regular file"}));
             }
             has_certificate = true;
         }
         if (!error && has_certificate) return;
         fail("ca_directory", options_.ca_directory,
              error ? joined({"which cannot be read: ", error.message()})
-                   : "where no certificate has a name that `openssl rehash` gives it");
+                   : "which has no certificate with a name from `openssl rehash`");
     }
 
     [[noreturn]] static void fail(std::string_view field, const std::string& path, std::string_view why) {
@@ -256,10 +253,10 @@ class OpensslContextMaker {
 
     const TlsOptions& options_;
     OpensslPtr<SSL_CTX> context_;
-    bool is_encrypted_ = false;  ///< the key
+    bool is_encrypted_ = false;  ///< the key asked for a password
 };
 
-/// The dates of whichever expires first: `leaf` or a certificate of `chain`. Both may be null.
+/// Returns the dates of whichever expires first: `leaf` or a certificate of `chain`. Both may be null.
 [[nodiscard]] inline std::optional<CertificateDates> dates_of(const X509* leaf,
                                                               const STACK_OF(X509) * chain) {
     const auto time_of = [](const ASN1_TIME* time) {
@@ -278,18 +275,18 @@ class OpensslContextMaker {
     return first;
 }
 
-/// The last session of each node. Thread-safe. A lock that is not to be had at once is done without: then
-/// there is no session to resume.
+/// Keeps the last session of each node. Thread-safe, and never blocks: if the mutex is taken, the session is
+/// simply not stored or resumed.
 class OpensslSessions {
    public:
-    /// `peer`: the chain that verified the session. `was_refused`: the node has just refused to resume one,
-    /// so it is offered none for ten minutes.
+    /// `peer` has the dates of the chain that verified the session. If `was_refused`, the node has just
+    /// refused a resumption, and is offered none for ten minutes.
     void store(const std::string& node, OpensslPtr<SSL_SESSION> session, const CertificateDates& peer,
                bool was_refused) {
         const std::unique_lock lock{mutex_, std::try_to_lock};
         if (!lock) return;
-        if (sessions_.size() >= most && sessions_.count(node) == 0) sessions_.erase(sessions_.begin());
-        Kept& kept = sessions_[node];
+        if (sessions_.size() >= max_size && sessions_.count(node) == 0) sessions_.erase(sessions_.begin());
+        Entry& kept = sessions_[node];
         kept.session = std::move(session);
         kept.peer = peer;
         if (was_refused) kept.paused_until = std::chrono::steady_clock::now() + std::chrono::minutes{10};
@@ -307,7 +304,7 @@ class OpensslSessions {
         if (!lock) return std::nullopt;
         const auto found = sessions_.find(node);
         if (found == sessions_.end()) return std::nullopt;
-        const Kept& kept = found->second;
+        const Entry& kept = found->second;
         const bool has_expired = kept.peer.not_after.time_since_epoch().count() <= std::time(nullptr);
         if (has_expired || std::chrono::steady_clock::now() < kept.paused_until) return std::nullopt;
         if (SSL_SESSION_is_resumable(kept.session.get()) != 1) return std::nullopt;
@@ -316,19 +313,19 @@ class OpensslSessions {
     }
 
    private:
-    struct Kept {
+    struct Entry {
         OpensslPtr<SSL_SESSION> session{};
         CertificateDates peer{};
         std::chrono::steady_clock::time_point paused_until{};
     };
 
-    static constexpr std::size_t most = 1024;
+    static constexpr std::size_t max_size = 1024;
 
     std::mutex mutex_;
-    std::map<std::string, Kept> sessions_;
+    std::map<std::string, Entry> sessions_;
 };
 
-/// The sessions end with the files that they were made with.
+/// One loaded version of the files. Its sessions are dropped when the files change.
 struct OpensslContext {
     OpensslContext(FileStates states, OpensslPtr<SSL_CTX> context)
         : files{std::move(states)}, ssl{std::move(context)} {}
@@ -337,7 +334,7 @@ struct OpensslContext {
     OpensslPtr<SSL_CTX> ssl;
     OpensslSessions sessions{};
 
-    /// The states are those before the reading, so that a file that changes meanwhile is read once more.
+    /// Records the files' states before reading them, so that a file that changes meanwhile is read again.
     [[nodiscard]] static std::shared_ptr<OpensslContext> read(const TlsOptions& options);
 };
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The TLS of one connection, on OpenSSL.
+// Implements TlsSession with OpenSSL.
 #pragma once
 
 #include <algorithm>
@@ -22,17 +22,17 @@
 
 namespace redlock { inline namespace v0_3 { namespace detail {
 
-/// Whom a certificate must be for: a DNS name, or an IP address.
+/// The DNS name or IP address that a certificate must have.
 class PeerName {
    public:
-    /// The host of a URI: without the dot that ends a full name, and without the zone of an IPv6 address.
+    /// Strips the final dot of a fully qualified name, and the zone of an IPv6 address.
     explicit PeerName(std::string_view host) : text_{host.substr(0, host.find('%'))} {
         if (text_.size() > 1 && text_.ends_with('.')) text_.pop_back();
     }
 
     [[nodiscard]] const std::string& text() const noexcept { return text_; }
 
-    /// An empty name would be as good as none, and any certificate would do.
+    /// Fails for an empty name, which would make OpenSSL accept any certificate.
     [[nodiscard]] bool set(SSL& connection) const {
         X509_VERIFY_PARAM* wanted = SSL_get0_param(&connection);
         if (text_.empty()) return false;
@@ -47,10 +47,10 @@ class PeerName {
     std::string text_;
 };
 
-/// Over memory BIOs.
+/// Runs OpenSSL over memory BIOs.
 class OpensslSession final : public TlsSession {
    public:
-    /// `node`: by which name its sessions are kept. `is_retry`: see without_resumption().
+    /// `node` is the key in the session cache. For `is_retry`, see without_resumption().
     OpensslSession(std::shared_ptr<OpensslContext> context, std::string node, PeerName name,
                    bool is_retry = false)
         : context_{std::move(context)}, node_{std::move(node)}, name_{std::move(name)}, is_retry_{is_retry} {
@@ -63,15 +63,15 @@ class OpensslSession final : public TlsSession {
         SSL_set_ex_data(ssl_.get(), 0, this);
         SSL_set_connect_state(ssl_.get());
         if (!name_.set(*ssl_)) {
-            fail(joined({"TLS: no certificate can be for ", in_quotes(name_.text())}));
+            fail(joined({"TLS: not a valid name for a certificate: ", in_quotes(name_.text())}));
             return;
         }
         if (!is_retry_) offered_ = context_->sessions.resume(node_, *ssl_);
-        shake_hands();
+        continue_handshake();
     }
 
-    /// An end without a word is no reason to do without the session next time, unless the handshake was
-    /// unfinished: the session may be why the peer did not answer.
+    /// If the peer closes without close_notify, the session is still resumed next time. But if the handshake
+    /// was unfinished, the session is dropped: it may be why the peer did not answer.
     ~OpensslSession() override {
         if (offered_ && state_ == State::handshaking) context_->sessions.forget(node_);
         if (state_ != State::failed) SSL_set_shutdown(ssl_.get(), SSL_SENT_SHUTDOWN | SSL_RECEIVED_SHUTDOWN);
@@ -80,7 +80,7 @@ class OpensslSession final : public TlsSession {
     OpensslSession(const OpensslSession&) = delete;
     OpensslSession& operator=(const OpensslSession&) = delete;
 
-    /// What its connections tell the context.
+    /// Installs the callbacks that all sessions of `context` need.
     static void set_callbacks(SSL_CTX& context) {
         SSL_CTX_sess_set_new_cb(&context, &on_session);
         SSL_CTX_set_client_cert_cb(&context, &on_certificate_request);
@@ -88,7 +88,7 @@ class OpensslSession final : public TlsSession {
 
     [[nodiscard]] State state() const noexcept override { return state_; }
     [[nodiscard]] const std::string& error() const noexcept override { return error_; }
-    /// Whether the handshake was the short one.
+    /// Returns true if the handshake resumed an earlier session.
     [[nodiscard]] bool is_resumed() const noexcept { return SSL_session_reused(ssl_.get()) == 1; }
 
     [[nodiscard]] std::optional<CertificateDates> peer_certificate() const override {
@@ -108,7 +108,7 @@ class OpensslSession final : public TlsSession {
             return fail("out of memory");
         }
         is_drained_ = false;
-        if (state_ == State::handshaking) shake_hands();
+        if (state_ == State::handshaking) continue_handshake();
         if (state_ == State::open && !unwritten_.empty()) write(std::exchange(unwritten_, {}));
     }
 
@@ -120,7 +120,7 @@ class OpensslSession final : public TlsSession {
         BIO_read(outgoing_, wire.data() + before, static_cast<int>(size));
     }
 
-    /// Where a message of TLS has arrived by half, such as a ticket, nothing can be written before its end.
+    /// While a TLS message such as a ticket has only partly arrived, OpenSSL cannot write, so this buffers.
     void write(std::string_view plain) override {
         if (plain.empty()) return;
         if (unwritten_.empty()) {
@@ -158,7 +158,7 @@ class OpensslSession final : public TlsSession {
         return *static_cast<OpensslSession*>(SSL_get_ex_data(ssl, 0));
     }
 
-    /// 1: it is kept, and ours to free.
+    /// Returns 1 if it takes ownership of `session`.
     static int on_session(SSL* ssl, SSL_SESSION* session) noexcept {
         const OpensslSession& self = of(ssl);
         OpensslPtr<SSL_SESSION> owner{session};
@@ -166,19 +166,19 @@ class OpensslSession final : public TlsSession {
             self.context_->sessions.store(self.node_, std::move(owner),
                                           self.peer_certificate().value_or(CertificateDates{}),
                                           self.is_retry_);
-        } catch (const std::bad_alloc&) {  // the next handshake is a long one
+        } catch (const std::bad_alloc&) {  // the next handshake is a full one
             if (owner) return static_cast<void>(owner.release()), 0;
         }
         return 1;
     }
 
-    /// Only where there is no certificate of ours.
+    /// OpenSSL calls this only if there is no client certificate.
     static int on_certificate_request(SSL* ssl, X509** /*certificate*/, EVP_PKEY** /*key*/) noexcept {
         of(ssl).lacks_certificate_ = true;
         return 0;
     }
 
-    void shake_hands() {
+    void continue_handshake() {
         if (SSL_do_handshake(ssl_.get()) == 1) {
             state_ = State::open;
         } else {
@@ -186,7 +186,7 @@ class OpensslSession final : public TlsSession {
         }
     }
 
-    /// After a call that has not succeeded, perhaps only because there are no more bytes.
+    /// Call after an OpenSSL function fails, which may only mean that it needs more bytes.
     void note_failure() {
         switch (SSL_get_error(ssl_.get(), 0)) {
             case SSL_ERROR_WANT_READ:
@@ -208,9 +208,9 @@ class OpensslSession final : public TlsSession {
         const int number = ERR_GET_REASON(code);
         if (OpensslErrors::is_out_of_memory()) return "out of memory";
         if (ERR_GET_LIB(code) != ERR_LIB_SSL) return joined({"TLS: ", OpensslErrors::text()});
-        if (number == SSL_R_CERTIFICATE_VERIFY_FAILED) return reason_of_distrust();
+        if (number == SSL_R_CERTIFICATE_VERIFY_FAILED) return verification_error();
         if (number > SSL_AD_REASON_OFFSET && number <= SSL_AD_REASON_OFFSET + 0xFF) {
-            return reason_of_alert(number - SSL_AD_REASON_OFFSET);
+            return alert_error(number - SSL_AD_REASON_OFFSET);
         }
         if (number == SSL_R_WRONG_VERSION_NUMBER || number == SSL_R_HTTP_REQUEST) {
             return joined({"it does not speak TLS: ", tls_fault::plain_server});
@@ -219,9 +219,9 @@ class OpensslSession final : public TlsSession {
         return joined({"TLS: ", OpensslErrors::text()});
     }
 
-    [[nodiscard]] std::string reason_of_distrust() const {
+    [[nodiscard]] std::string verification_error() const {
         const long result = SSL_get_verify_result(ssl_.get());
-        const char* words = X509_verify_cert_error_string(result);
+        const char* description = X509_verify_cert_error_string(result);
         switch (result) {
             case X509_V_ERR_CERT_HAS_EXPIRED: return std::string{tls_fault::expired};
             case X509_V_ERR_CERT_NOT_YET_VALID: return std::string{tls_fault::not_yet_valid};
@@ -236,26 +236,25 @@ class OpensslSession final : public TlsSession {
             case X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT:
             case X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT_LOCALLY:
             case X509_V_ERR_UNABLE_TO_VERIFY_LEAF_SIGNATURE:
-                return joined(
-                    {"TLS: its certificate is of no CA that is trusted, TlsOptions::ca_file (", words, ")"});
-            default: return joined({"TLS: its certificate is not accepted (", words, ")"});
+                return joined({tls_fault::unknown_ca, "; see TlsOptions::ca_file (", description, ")"});
+            default: return joined({"TLS: its certificate is not accepted (", description, ")"});
         }
     }
 
-    /// What the node has sent before it hung up.
-    [[nodiscard]] std::string reason_of_alert(int alert) const {
-        // Of alert 116 OpenSSL 3.0 has no words.
-        const std::string_view words =
+    /// Describes the alert that the node sent before it hung up.
+    [[nodiscard]] std::string alert_error(int alert) const {
+        // OpenSSL 3.0 has no text for alert 116.
+        const std::string_view description =
             alert == SSL_AD_CERTIFICATE_REQUIRED ? "certificate required" : SSL_alert_desc_string_long(alert);
         if (lacks_certificate_) {
-            return joined({tls_fault::wants_certificate, ", TlsOptions::cert_file (", words, ")"});
+            return joined({tls_fault::wants_certificate, "; see TlsOptions::cert_file (", description, ")"});
         }
         constexpr std::array about_ours{SSL_AD_BAD_CERTIFICATE,     SSL_AD_UNSUPPORTED_CERTIFICATE,
                                         SSL_AD_CERTIFICATE_REVOKED, SSL_AD_CERTIFICATE_EXPIRED,
                                         SSL_AD_CERTIFICATE_UNKNOWN, SSL_AD_UNKNOWN_CA};
         const bool is_about_ours = std::find(about_ours.begin(), about_ours.end(), alert) != about_ours.end();
-        return joined(
-            {is_about_ours ? tls_fault::refuses_certificate : "TLS: it refuses us", " (", words, ")"});
+        return joined({is_about_ours ? tls_fault::refuses_certificate : "TLS: it refuses the connection",
+                       " (", description, ")"});
     }
 
     std::shared_ptr<OpensslContext> context_;
@@ -263,19 +262,19 @@ class OpensslSession final : public TlsSession {
     PeerName name_;
     bool is_retry_;
     OpensslPtr<SSL> ssl_;
-    BIO* incoming_ = nullptr;                  ///< of ssl_
-    BIO* outgoing_ = nullptr;                  ///< of ssl_
+    BIO* incoming_ = nullptr;                  ///< owned by ssl_
+    BIO* outgoing_ = nullptr;                  ///< owned by ssl_
     std::optional<CertificateDates> offered_;  ///< set if it offered a session to resume
     State state_ = State::handshaking;
-    std::string unwritten_;           ///< until more has arrived
-    bool is_drained_ = false;         ///< there is nothing to read until more has arrived
-    bool lacks_certificate_ = false;  ///< though it was asked for one
+    std::string unwritten_;           ///< waits until more bytes arrive
+    bool is_drained_ = false;         ///< nothing to read until more bytes arrive
+    bool lacks_certificate_ = false;  ///< the node asked for one, and there is none
     std::string error_;
 };
 
 inline std::shared_ptr<OpensslContext> OpensslContext::read(const TlsOptions& options) {
     FileStates files = file_states(options);
-    OpensslPtr<SSL_CTX> ssl = OpensslContextMaker{options}.make();
+    OpensslPtr<SSL_CTX> ssl = OpensslContextLoader{options}.make();
     OpensslSession::set_callbacks(*ssl);
     return std::make_shared<OpensslContext>(std::move(files), std::move(ssl));
 }

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Makes the TLS of connections on OpenSSL, with the newest files that can be loaded.
+// Implements Tls with OpenSSL, using the newest files that can be loaded.
 #pragma once
 
 #include <algorithm>
@@ -32,15 +32,15 @@ class OpensslTls final : public Tls {
     explicit OpensslTls(TlsOptions options) : options_{std::move(options)} {
         check_server_name();
         check_version();
-        auto made = std::make_unique<Made>();
-        made->context = OpensslContext::read(options_);
-        made_ = made.release();
+        auto state = std::make_unique<ProcessState>();
+        state->context = OpensslContext::read(options_);
+        state_ = state.release();
     }
     OpensslTls(const OpensslTls&) = delete;
     OpensslTls& operator=(const OpensslTls&) = delete;
     ~OpensslTls() override {
-        Made* made = made_;
-        if (!made->mark.is_forked()) delete made;
+        ProcessState* state = state_;
+        if (!state->mark.is_forked()) delete state;
     }
 
     [[nodiscard]] std::unique_ptr<TlsSession> connect(const std::string& host, std::uint16_t port,
@@ -74,9 +74,9 @@ class OpensslTls final : public Tls {
     }
 
    private:
-    /// By one process. Another thread may hold any lock in it when the process is forked, and in the child
-    /// that lock is held for ever: there it is neither used nor freed.
-    struct Made {
+    /// The state of one process. Another thread may hold one of its locks during a fork, and the child would
+    /// never see that lock released, so the child neither uses nor frees the parent's state.
+    struct ProcessState {
         const ForkMark mark{};
         std::mutex mutex{};
         std::shared_ptr<OpensslContext> context{};  ///< guarded by the mutex
@@ -90,11 +90,10 @@ class OpensslTls final : public Tls {
                               ", but must be a DNS name or an IP address"}))};
     }
 
-    /// Labels with dots between them, and one at the end or not. One that is a number at the end is of an
-    /// address.
+    /// Accepts dot-separated labels with an optional final dot. A numeric last label would be an IP address.
     [[nodiscard]] static bool is_dns_name(std::string_view name) noexcept {
         constexpr std::string_view digits = "0123456789";
-        constexpr std::string_view letters =
+        constexpr std::string_view allowed =
             "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_";
         if (name.ends_with('.')) name.remove_suffix(1);
         if (name.size() > 253) return false;
@@ -102,7 +101,7 @@ class OpensslTls final : public Tls {
             const std::size_t end = std::min(name.find('.'), name.size());
             const std::string_view label = name.substr(0, end);
             if (label.empty() || label.size() > 63) return false;
-            if (label.find_first_not_of(letters) != std::string_view::npos) return false;
+            if (label.find_first_not_of(allowed) != std::string_view::npos) return false;
             if (end == name.size()) return label.find_first_not_of(digits) != std::string_view::npos;
             name.remove_prefix(end + 1);
         }
@@ -118,11 +117,11 @@ class OpensslTls final : public Tls {
     /// Reloads the files if they have changed. If that fails, as in the middle of a rotation, sets `error`
     /// and returns the last context that loaded. A forked child may have none.
     [[nodiscard]] std::shared_ptr<OpensslContext> current(std::string& error) const {
-        Made& made = made_here();
+        ProcessState& state = process_state();
         std::shared_ptr<OpensslContext> context;
         {
-            const std::lock_guard lock{made.mutex};
-            context = made.context;
+            const std::lock_guard lock{state.mutex};
+            context = state.context;
         }
         if (context && context->files == file_states(options_)) return context;
         try {
@@ -140,21 +139,21 @@ class OpensslTls final : public Tls {
             if (error.starts_with(prefix)) error.erase(0, prefix.size());
             return context;
         }
-        const std::lock_guard lock{made.mutex};
-        made.context = context;
+        const std::lock_guard lock{state.mutex};
+        state.context = context;
         return context;
     }
 
-    [[nodiscard]] Made& made_here() const {
-        Made* made = made_;
-        if (!made->mark.is_forked()) return *made;
-        auto fresh = std::make_unique<Made>();
-        // Of two threads of the child one is the first.
-        return made_.compare_exchange_strong(made, fresh.get()) ? *fresh.release() : *made;
+    [[nodiscard]] ProcessState& process_state() const {
+        ProcessState* state = state_;
+        if (!state->mark.is_forked()) return *state;
+        auto fresh = std::make_unique<ProcessState>();
+        // Two threads of the child may race here; the first one wins.
+        return state_.compare_exchange_strong(state, fresh.get()) ? *fresh.release() : *state;
     }
 
     const TlsOptions options_;
-    mutable std::atomic<Made*> made_{nullptr};
+    mutable std::atomic<ProcessState*> state_{nullptr};
 };
 
 }}}  // namespace redlock::detail

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// What can be set for TLS.
+// The options of openssl_tls().
 #pragma once
 
 #include <cstdint>
@@ -11,27 +11,27 @@ namespace redlock { inline namespace v0_3 {
 
 enum class TlsVersion : std::uint8_t { tls_1_2, tls_1_3 };
 
-/// How openssl_tls() reaches nodes over TLS, and sentinels. All files are in PEM, and are read
-/// anew for the next connection after they have changed.
+/// Configures TLS to nodes and sentinels. All files are PEM. If one changes, the next connection reloads
+/// them.
 ///
-/// A node's certificate is always verified: its chain up to a CA that is trusted, its dates, and its name.
-/// The name is an entry of its SAN: a DNS name, or an IP address where the host is one. Where it has no DNS
-/// name there, its common name (CN) counts as one.
-/// For a certificate of your own making, name your CA, or the certificate itself, in `ca_file`.
+/// A node's certificate is always verified: its chain to a trusted CA, its dates, and its name. The name must
+/// match a subjectAltName entry: a DNS name, or an IP address if the host is one. If the certificate lists no
+/// DNS name, its common name (CN) counts as one. For a certificate that you issued yourself, put your CA, or
+/// the certificate itself, in `ca_file`.
 struct TlsOptions {
-    /// The certificates of the CAs that are trusted, one or more.
+    /// A file with one or more trusted CA certificates.
     std::string ca_file{};
-    /// A directory of such certificates under the names that `openssl rehash` gives them. Where neither this
-    /// nor `ca_file` is set, what the system trusts is trusted; else that is not.
+    /// A directory of trusted certificates, named by `openssl rehash`. The system's CAs are trusted only if
+    /// neither this nor `ca_file` is set.
     std::string ca_directory{};
-    /// Our certificate, for nodes that ask for one (mutual TLS), with the intermediate ones behind it.
+    /// The client certificate for mutual TLS, followed by any intermediate certificates.
     std::string cert_file{};
-    /// Its key, not encrypted; both are set, or none.
+    /// The unencrypted key of `cert_file`. Set both or neither.
     std::string key_file{};
-    /// The name that the nodes' certificates must have, where it is not the host of the URI: a DNS name or an
-    /// IP address. A name is also sent to the node (SNI).
+    /// The DNS name or IP address that the nodes' certificates must have, instead of the host in the URI. A
+    /// DNS name is also sent to the node (SNI).
     std::string server_name{};
-    /// The oldest version that is used. Versions before 1.2 never are.
+    /// The oldest version to accept. Versions before 1.2 are never used.
     TlsVersion min_version = TlsVersion::tls_1_2;
 };
 

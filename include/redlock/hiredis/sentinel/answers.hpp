@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Whom of the sentinels of a node to believe.
+// Decides which sentinel's answer to trust.
 #pragma once
 
 #include <algorithm>
@@ -13,18 +13,18 @@
 
 namespace redlock { inline namespace v0_3 { namespace hiredis {
 
-/// What the sentinels in a list answer to one question after another.
+/// Collects the answers of a node's sentinels, one query after another.
 ///
-/// A majority of the list is heard, and the newest answer believed. One alone may be cut off from the others,
-/// with a master that is not theirs any more. Where fewer answer, they are believed too, unless they are
-/// behind what was believed before: then only if a majority of the list agrees on the older, or all of them
-/// answer, and nobody says the newer any more. They have lost their memory, or the one that was ahead was
-/// wrong.
+/// A query waits for a majority and trusts the newest answer, because a single sentinel may be cut off from
+/// the others and still name an old master. If fewer answer, they are trusted too, unless their epoch is
+/// older than one trusted before. An older epoch is accepted only if no sentinel reports the newer one, and
+/// either a majority agrees on it or all sentinels have answered. In that case they have lost their state, or
+/// the one that was ahead was wrong.
 class SentinelAnswers {
    public:
     explicit SentinelAnswers(std::size_t sentinel_count) : sentinel_count_{sentinel_count} {}
 
-    /// A new question: forgets the answers, not what was believed.
+    /// Starts a new query. Forgets the answers, but not the newest trusted epoch.
     void begin() noexcept {
         answers_.clear();
         is_newest_reported_ = false;
@@ -37,32 +37,32 @@ class SentinelAnswers {
         answers_.push_back(std::move(answer));
     }
 
-    /// The master there was of no use.
+    /// Drops the answers that name `server`, which proved unusable.
     void forget(const HostPort& server) {
         std::erase_if(answers_, [&](const Master& answer) { return answer.server == server; });
     }
 
     [[nodiscard]] const std::vector<Master>& all() const noexcept { return answers_; }
-    /// Behind what was believed before.
+    /// Returns true if the answer's epoch is older than one trusted before.
     [[nodiscard]] bool is_behind(const Master& answer) const noexcept {
         return answer.epoch >= 0 && answer.epoch < newest_epoch_;
     }
 
-    /// Whether there is no need to ask the others.
+    /// Returns true if there is no need to ask the remaining sentinels.
     [[nodiscard]] bool is_settled() const {
         if (!is_majority(answers_.size())) return false;
         const Master& best_one = best();
         return have_epochs() ? !is_behind(best_one) : is_majority(agreeing_with(best_one));
     }
 
-    /// Nothing: none of them is believed.
+    /// Returns the master, or nothing if no answer can be trusted.
     [[nodiscard]] std::optional<Master> decide() {
         if (answers_.empty() || !is_believed(best())) return std::nullopt;
         Master master = best();
         for (const Master& other : answers_) {
             if (!agree(master, other)) continue;
             master.epoch = std::max(master.epoch, other.epoch);
-            master.since = std::max(master.since, other.since);  // one that was restarted knows less
+            master.since = std::max(master.since, other.since);  // a restarted sentinel knows less
             if (master.run_id.empty()) master.run_id = other.run_id;
         }
         if (master.epoch >= 0) newest_epoch_ = master.epoch;
@@ -80,13 +80,13 @@ class SentinelAnswers {
     }
     [[nodiscard]] bool is_majority(std::size_t count) const noexcept { return count > sentinel_count_ / 2; }
 
-    /// Where one does not tell its epoch it cannot be told which are cut off.
+    /// If any answer lacks its epoch, there is no telling which sentinels are cut off.
     [[nodiscard]] bool have_epochs() const {
         return std::all_of(answers_.begin(), answers_.end(),
                            [](const Master& answer) { return answer.epoch >= 0; });
     }
 
-    /// Of the newest answers that on which most agree. Only where there are answers.
+    /// Returns the newest answer; among equals, the one that most agree on. Precondition: there is an answer.
     [[nodiscard]] const Master& best() const {
         const auto rank = [this, by_epoch = have_epochs()](const Master& one) {
             return std::pair{by_epoch ? one.epoch : -1, agreeing_with(one)};
@@ -104,8 +104,8 @@ class SentinelAnswers {
 
     std::size_t sentinel_count_;
     std::vector<Master> answers_;
-    bool is_newest_reported_ = false;  ///< by one that is not behind, though its master be of no use
-    std::int64_t newest_epoch_ = -1;   ///< believed
+    bool is_newest_reported_ = false;  ///< some answer was not behind, even if it was dropped
+    std::int64_t newest_epoch_ = -1;   ///< the last trusted epoch
 };
 
 }}}  // namespace redlock::hiredis

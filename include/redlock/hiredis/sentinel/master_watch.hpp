@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Whether the server that a node is connected to is still the master by the sentinels.
+// Checks that the sentinels still regard the connected server as the master.
 #pragma once
 
 #include <poll.h>
@@ -17,8 +17,8 @@ namespace redlock { inline namespace v0_3 { namespace hiredis {
 
 inline constexpr detail::Fault master_replaced{Vote::unreachable,
                                                "the sentinels name another master, or there was a failover"};
-inline constexpr detail::Fault master_unconfirmed{Vote::unreachable,
-                                                  "a sentinel has yet to say that it is still the master"};
+inline constexpr detail::Fault master_unconfirmed{
+    Vote::unreachable, "waiting for a sentinel to confirm that it is still the master"};
 
 enum class MasterState : std::uint8_t {
     unknown,  ///< no query has just ended
@@ -26,8 +26,8 @@ enum class MasterState : std::uint8_t {
     replaced,
 };
 
-/// Asks the sentinels again and again while there is a connection to the master. A master that is cut
-/// off from the sentinels goes on answering; nothing else tells that another has taken its place.
+/// Queries the sentinels periodically while the master is connected. A master that is cut off from them keeps
+/// answering, so nothing else reveals that it has been replaced.
 template <class System>
 class MasterWatch {
    public:
@@ -35,7 +35,7 @@ class MasterWatch {
         : sentinels_{sentinels},
           time_limit_{std::min<std::chrono::milliseconds>(connect_timeout, interval)} {}
 
-    /// There is a connection to the master that the sentinels have just named.
+    /// Call after connecting to the master that the sentinels have just named.
     void begin(SteadyTime when) {
         followed_ = *sentinels_.master();
         confirm(when);
@@ -43,11 +43,12 @@ class MasterWatch {
 
     [[nodiscard]] const Master& followed() const noexcept { return followed_; }
 
-    /// Whether they were asked so long ago that they have to be asked again before the master is asked for a
-    /// vote. Where none of them answers, the master is not kept waiting for longer than one question lasts.
+    /// Returns true if the last answer is too old for the master to vote without a new query. If no sentinel
+    /// answers, the master is held back only for the length of that query.
     [[nodiscard]] bool is_stale(SteadyTime when) const noexcept { return when > fresh_until_; }
 
-    /// A question whose time was over before anybody looked says nothing of the sentinels: it is put anew.
+    /// Starts a query. Restarts one that timed out while no thread was polling: it says nothing about the
+    /// sentinels.
     void ask(SteadyTime when) {
         if (!sentinels_.is_asking() || when > asks_until_) {
             asks_until_ = when + time_limit_;
@@ -56,7 +57,7 @@ class MasterWatch {
         is_asked_ = true;
     }
 
-    /// A connect asks them by itself.
+    /// Call when a connect starts, which queries the sentinels itself.
     void suspend() noexcept { is_asked_ = false; }
 
     // ---- for poll ----------------------------------------------------------------------------------
@@ -86,8 +87,7 @@ class MasterWatch {
 
    private:
     static constexpr auto interval = std::chrono::seconds{1};
-    static constexpr auto freshness =
-        2 * interval;  // while driven, no answer is older: they have one interval
+    static constexpr auto freshness = 2 * interval;  // between queries + per query
 
     void confirm(SteadyTime when) {
         is_asked_ = false;
@@ -96,10 +96,10 @@ class MasterWatch {
     }
 
     Sentinels<System>& sentinels_;
-    std::chrono::milliseconds time_limit_;  ///< for all of them together
+    std::chrono::milliseconds time_limit_;  ///< per query, for all sentinels together
     Master followed_;
     SteadyTime ask_at_{};
-    SteadyTime asks_until_{};   ///< the question that is under way, or was the last
+    SteadyTime asks_until_{};   ///< the deadline of the latest query
     SteadyTime fresh_until_{};  ///< see is_stale()
     bool is_asked_ = false;
 };

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// What one sentinel is asked, and what it says.
+// The commands that ask one sentinel for the master, and the parsing of its replies.
 #pragma once
 
 #include <array>
@@ -18,16 +18,16 @@
 
 namespace redlock { inline namespace v0_3 { namespace hiredis {
 
-/// What a sentinel says of the master.
+/// One sentinel's description of the master.
 struct Master {
     HostPort server;
-    std::int64_t epoch = -1;             ///< grows with each failover; -1: not told
-    std::chrono::milliseconds since{0};  ///< for so long at least it has been the master, by its own clock
-    std::string run_id{};                ///< of the server process there; empty: not told
-    std::string sentinel;                ///< that says so
+    std::int64_t epoch = -1;             ///< grows with each failover; -1 if unknown
+    std::chrono::milliseconds since{0};  ///< minimum time as master, by the sentinel's clock
+    std::string run_id{};                ///< empty if unknown
+    std::string sentinel;                ///< who gave this answer
 
-    /// Whether `other` is another master, or the same after a failover or two. One server process may be
-    /// known to two sentinels by two names.
+    /// Returns true if `other` is a different server, or the same one after a failover. Two sentinels may
+    /// know one server process by different names.
     [[nodiscard]] bool is_replaced_by(const Master& other) const noexcept {
         const bool has_epochs = epoch >= 0 && other.epoch >= 0;
         if (has_epochs && epoch != other.epoch) return true;
@@ -35,7 +35,7 @@ struct Master {
     }
 };
 
-/// The question and the answer that one sentinel is asked, on a connection that is ready.
+/// One exchange with one sentinel, on an open connection.
 class SentinelQuestion {
    public:
     enum class Outcome : std::uint8_t { in_progress, answered, failed };
@@ -65,19 +65,20 @@ class SentinelQuestion {
         const bool is_error = reply.type == REDIS_REPLY_ERROR;
         if (is_error && step != Step::details) return fail(without_secrets(text_of(reply)));
         if (step == Step::address && reply.type == REDIS_REPLY_NIL) return fail(unknown);
-        if (step == Step::address && !take_address(reply)) return fail("it sent a reply that is no address");
+        if (step == Step::address && !take_address(reply))
+            return fail("it sent a reply that is not an address");
         if (step == Step::details && !is_error) take_details(reply);
         return is_over() ? Outcome::answered : Outcome::in_progress;
     }
 
     [[nodiscard]] bool is_over() const noexcept { return unanswered_ == 0; }
     [[nodiscard]] bool has_answers() const noexcept { return has_answers_; }
-    /// How many replies are still to come.
+    /// Returns how many replies are still to come.
     [[nodiscard]] std::size_t unanswered() const noexcept { return unanswered_; }
     [[nodiscard]] const Master& master() const noexcept { return master_; }
     [[nodiscard]] const std::string& text() const noexcept { return text_; }
 
-    /// The error text of a sentinel, which may repeat our arguments (R31).
+    /// Removes the credentials from a sentinel's error text, which may echo our arguments (R31).
     [[nodiscard]] std::string without_secrets(std::string_view text) const {
         const std::array<std::string_view, 2> secrets{node_.sentinel_password(), node_.sentinel_user()};
         std::string shown = detail::scrubbed(text, secrets);
@@ -110,8 +111,8 @@ class SentinelQuestion {
         return true;
     }
 
-    /// Names and values in turn. In a failover they may still be those of the master before: then it has not
-    /// been the master for any time, but the epoch is that of the failover.
+    /// Reads alternating names and values. During a failover they may still describe the old master; then
+    /// `since` stays zero, but the epoch is already the new one.
     void take_details(const redisReply& reply) {
         if (reply.type != REDIS_REPLY_ARRAY) return;
         HostPort server;

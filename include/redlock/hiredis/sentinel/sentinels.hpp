@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Asks the sentinels of a node where its master is. Never blocks.
+// Asks a node's sentinels for the address of its master. Never blocks.
 #pragma once
 
 #include <poll.h>
@@ -27,13 +27,14 @@
 
 namespace redlock { inline namespace v0_3 { namespace hiredis {
 
-/// Asks one sentinel after the other, until it is clear whom to believe; see SentinelAnswers.
+/// Asks one sentinel after another until SentinelAnswers can decide.
 ///
-/// Each time another is the first, so that all are heard. One that was of no use is the last for a minute.
+/// The order rotates with each query, so that every sentinel is heard. A sentinel that failed is tried last
+/// for the next minute.
 ///
-/// Each has its share of the time, and a share is left for the connection to the master. All addresses of a
-/// sentinel's name are tried. Connections to sentinels that answered stay, for the next time; and so does,
-/// once, a new one where the answer is late: the sentinel may only be far away.
+/// Each sentinel gets a share of the time, and one share is left for connecting to the master. All addresses
+/// of a sentinel's name are tried. Connections to sentinels that answered are kept for the next query. A new
+/// connection whose answer is late is also kept, once: the sentinel may just be far away.
 template <class System>
 class Sentinels {
    public:
@@ -70,8 +71,8 @@ class Sentinels {
         begin();
     }
 
-    /// The master was of no use: goes by what is said of others, and asks those that were not asked yet.
-    /// False: there is nothing more.
+    /// Call if the master proved unusable. Asks the remaining sentinels, or falls back on answers that name
+    /// another master. Returns false if there is nothing left to try.
     [[nodiscard]] bool ask_next() {
         answers_.forget(master_->server);
         master_.reset();
@@ -84,7 +85,7 @@ class Sentinels {
         return is_asking() || master_;
     }
 
-    /// Ends the question, if there is one.
+    /// Cancels the query in progress, if any.
     void cancel() {
         if (!is_asking()) return;
         stream().reset();
@@ -94,10 +95,10 @@ class Sentinels {
     [[nodiscard]] bool is_asking() const noexcept {
         return state_ == State::looking_up || state_ == State::connecting || state_ == State::asking;
     }
-    /// The outcome; nothing: none of them is believed, see reason().
+    /// Returns the result of the query. If it is empty, fault() says why.
     [[nodiscard]] const std::optional<Master>& master() const noexcept { return master_; }
     [[nodiscard]] detail::Fault fault() const noexcept { return fault_.view(); }
-    /// When the first of those that answered was asked.
+    /// Returns when the first sentinel that answered was asked.
     [[nodiscard]] SteadyTime asked_at() const noexcept { return asked_at_; }
 
     // ---- for poll ----------------------------------------------------------------------------------
@@ -107,7 +108,7 @@ class Sentinels {
         if (!stream() || (!is_asking() && current().late_replies > 0)) return {-1, 0, 0};
         return stream()->interest(state_ == State::connecting);
     }
-    /// Only while it is asking.
+    /// Precondition: is_asking().
     [[nodiscard]] SteadyTime deadline() const noexcept {
         return stream() && stream()->is_broken() ? SteadyTime{} : share_until_;
     }
@@ -120,7 +121,7 @@ class Sentinels {
         }
     }
 
-    /// Goes as far as it can without waiting. `ready`: the events that poll() returned for the socket.
+    /// Makes progress without blocking. `ready` holds the events that poll() returned for the socket.
     void advance(short ready, SteadyTime when) {
         if (watched_ != serial_) ready = 0;
         const bool is_readable = (ready & ~POLLOUT) != 0;
@@ -131,7 +132,7 @@ class Sentinels {
         } else if (state_ == State::asking && (is_readable || stream()->is_broken())) {
             receive();
         } else if (!is_asking() && stream() && is_readable && stream()->has_news()) {
-            stream().reset();  // it has ended, or says something that nobody asked for
+            stream().reset();  // it was closed, or sent an unexpected reply
         }
         if (is_asking() && when >= share_until_) on_timeout();
     }
@@ -145,16 +146,15 @@ class Sentinels {
 
         Addresses<System> addresses;
         StreamPtr stream{};
-        std::size_t late_replies = 0;  ///< that are still to come there, to a question that was given up
-        SteadyTime avoided_until{};    ///< it was of no use
+        std::size_t late_replies = 0;  ///< replies still due to an abandoned query
+        SteadyTime avoided_until{};    ///< set after a failure
     };
 
     [[nodiscard]] SteadyTime now() const { return system_.now(); }
     [[nodiscard]] Peer& current() const noexcept { return *sentinels_[current_]; }
     [[nodiscard]] StreamPtr& stream() const noexcept { return current().stream; }
 
-    /// Rotates the order by one, then moves the sentinels that failed recently to the end, keeping their
-    /// order.
+    /// Rotates the order by one, then stably moves the sentinels that failed recently to the end.
     void reorder() {
         for (std::size_t i = 1; i < order_.size(); ++i) std::swap(order_[i - 1], order_[i]);
         const auto is_healthy = [this, when = now()](std::size_t at) {
@@ -175,13 +175,13 @@ class Sentinels {
         return detail::joined({sentinel.host, ":", sentinel.port});
     }
 
-    /// The next sentinel's; one more is for the master.
+    /// Gives the next sentinel its share of the time, and reserves one share for the master.
     void begin_share() {
         begin_part(until_, left_ + 1);
         sentinel_until_ = share_until_;
     }
 
-    /// One of so many parts of the time until then.
+    /// Starts a share that lasts 1/`parts` of the time left before `until`.
     void begin_part(SteadyTime until, std::size_t parts) {
         share_began_ = now();
         const auto left = std::max(SteadyTime::duration::zero(), until - share_began_);
@@ -211,7 +211,7 @@ class Sentinels {
     }
 
     void look_up() {
-        stream().reset();  // one that has ended would have poll() return at once
+        stream().reset();  // a closed socket would make poll() return at once
         ++serial_;
         state_ = State::looking_up;
         is_reused_ = false;
@@ -278,7 +278,7 @@ class Sentinels {
         if (stream()->is_broken()) on_end("it closed the connection");
     }
 
-    /// A sentinel that closes idle connections is asked on a new one.
+    /// If the sentinel has closed an idle connection, asks again on a new one.
     void on_end(std::string_view text) {
         if (is_reused_ && !question_.has_answers()) return look_up();
         if (auto session = stream()->without_resumption()) {
@@ -289,7 +289,7 @@ class Sentinels {
         leave_address(stream()->fault_at_end(text));
     }
 
-    /// False when the sentinel has answered or has been left.
+    /// Returns false once the sentinel has answered or failed.
     [[nodiscard]] bool take_replies() {
         using Outcome = SentinelQuestion::Outcome;
         const redisReply* reply = nullptr;
@@ -315,7 +315,7 @@ class Sentinels {
         current().addresses.on_success();
         current().avoided_until = {};
         answers_.add(std::move(answer));
-        if (is_behind && current().addresses.left() > 0) return connect_next();  // it may be another one
+        if (is_behind && current().addresses.left() > 0) return connect_next();  // may be another sentinel
         leave();
     }
 
@@ -333,8 +333,7 @@ class Sentinels {
         add_fault(name_of_current(), fault);
     }
 
-    /// Appends one sentinel's fault to the overall one. A refusal outranks a timeout, which outranks the
-    /// rest.
+    /// Adds one sentinel's fault to fault_. A refusal outranks a timeout, which outranks `unreachable`.
     [[gnu::noinline]] void add_fault(std::string_view sentinel, const detail::Fault& fault) {
         const bool is_first = fault_.text.empty();
         fault_.text += detail::joined({is_first ? "" : "; ", sentinel, ": ", fault.text});
@@ -373,20 +372,20 @@ class Sentinels {
     const Endpoint& node_;
     const Options& options_;
     std::vector<std::unique_ptr<Peer>> sentinels_;
-    std::vector<std::size_t> order_;  ///< in which they are asked
-    std::size_t current_ = 0;         ///< of sentinels_
-    std::size_t left_ = 0;            ///< to ask this time, the one that is being asked included
+    std::vector<std::size_t> order_;  ///< indices into sentinels_, in the order of asking
+    std::size_t current_ = 0;         ///< an index into sentinels_
+    std::size_t left_ = 0;            ///< sentinels left in this query, including the current one
     SteadyTime until_{};
-    SteadyTime sentinel_until_{};  ///< its share
-    SteadyTime share_began_{};     ///< of one address
+    SteadyTime sentinel_until_{};  ///< the end of the current sentinel's share
+    SteadyTime share_began_{};     ///< the share of the current address
     SteadyTime share_until_{};
     SteadyTime asked_at_{};
 
     State state_ = State::idle;
     SentinelQuestion question_;
-    bool is_reused_ = false;     ///< the stream is from an earlier question
-    std::uint64_t serial_ = 0;   ///< of the current stream
-    std::uint64_t watched_ = 0;  ///< the one that poll was asked about
+    bool is_reused_ = false;     ///< the stream is left from an earlier query
+    std::uint64_t serial_ = 0;   ///< changes with the current stream
+    std::uint64_t watched_ = 0;  ///< the serial number that interest() saw
     std::string connect_error_;
 
     std::optional<Master> master_;
