@@ -24,11 +24,11 @@ using Code = Finding::Code;
 // Returns the facts of a healthy node.
 detail::NodeFacts good_node() {
     detail::NodeFacts facts{"memory://a", true, Vote::granted, {}};
-    facts.server = {false, "# Server\r\nredis_version:7.2.4\r\nredis_mode:standalone\r\nrun_id:a\r\n"};
-    facts.memory = {false, "maxmemory:0\r\nmaxmemory_policy:noeviction\r\n"};
-    facts.persistence = {false, "aof_enabled:1\r\n"};
-    facts.replication = {false, "role:master\r\nconnected_slaves:0\r\n"};
-    facts.fsync = {false, "appendfsync\nalways\n"};
+    facts.server = "# Server\r\nredis_version:7.2.4\r\nredis_mode:standalone\r\nrun_id:a\r\n";
+    facts.memory = "maxmemory:0\r\nmaxmemory_policy:noeviction\r\n";
+    facts.persistence = "aof_enabled:1\r\n";
+    facts.replication = "role:master\r\nconnected_slaves:0\r\n";
+    facts.fsync = "appendfsync\nalways\n";
     facts.latency = 1ms;
     facts.clock_offset = 0us;
     return facts;
@@ -52,7 +52,7 @@ TEST_F(Findings, There_are_none_where_nothing_is_wrong) {
     EXPECT_TRUE(report().findings.empty()) << report();
     EXPECT_EQ(report().nodes[0].product, "Redis");
     EXPECT_EQ(report().nodes[0].version, "7.2.4");
-    nodes[0].server.text += "valkey_version:8.1.0\r\n";
+    nodes[0].server += "valkey_version:8.1.0\r\n";
     EXPECT_EQ(report().nodes[0].product, "Valkey");
     EXPECT_EQ(report().nodes[0].version, "8.1.0");
 }
@@ -101,7 +101,7 @@ TEST_F(Findings, Of_two_clocks_that_differ_the_one_like_ours_is_right) {
 }
 
 TEST_F(Findings, Replicas_are_told_unless_a_failover_to_them_is_noticed) {
-    nodes[0].replication.text = "role:master\r\nconnected_slaves:2\r\n";
+    nodes[0].replication = "role:master\r\nconnected_slaves:2\r\n";
     for (const auto quarantine : {0s, 10s}) {
         options.restart_quarantine = quarantine;
         EXPECT_EQ(only().code, Code::replicated);
@@ -133,10 +133,10 @@ TEST_F(Findings, A_jump_is_told_for_good) {
 TEST_F(Findings, A_sentinel_and_a_node_of_a_cluster_are_no_masters) {
     for (const std::string name : {"redis_mode", "server_mode"}) {  // Valkey uses the second name
         nodes[0].write_refusal.clear();
-        nodes[0].server.text = "redis_version:7.2.4\r\n" + name + ":sentinel\r\n";
+        nodes[0].server = "redis_version:7.2.4\r\n" + name + ":sentinel\r\n";
         EXPECT_EQ(only().code, Code::not_a_master);
         EXPECT_THAT(only().remedy, HasSubstr("redis+sentinel://"));
-        nodes[0].server.text = "redis_version:7.2.4\r\n" + name + ":cluster\r\n";
+        nodes[0].server = "redis_version:7.2.4\r\n" + name + ":cluster\r\n";
         nodes[0].write_refusal = "CLUSTERDOWN Hash slot not served";
         EXPECT_EQ(only().code, Code::cluster_mode);
     }
@@ -144,7 +144,7 @@ TEST_F(Findings, A_sentinel_and_a_node_of_a_cluster_are_no_masters) {
 
 TEST_F(Findings, Versions_are_numbers) {
     const auto of_version = [&](const std::string& version) {
-        nodes[0].server.text = "redis_version:" + version + "\r\nredis_mode:standalone\r\n";
+        nodes[0].server = "redis_version:" + version + "\r\nredis_mode:standalone\r\n";
         const auto all = report().findings;
         return all.empty() ? std::nullopt : std::optional{all.front().severity};
     };
@@ -159,13 +159,14 @@ TEST_F(Findings, Versions_are_numbers) {
 
 TEST_F(Findings, What_is_not_said_is_not_known) {
     for (auto* said : {&nodes[0].memory, &nodes[0].persistence, &nodes[0].replication, &nodes[0].fsync}) {
-        *said = {true, "NOPERM this user has no permissions to run the 'info' command"};
+        *said = "NOPERM this user has no permissions to run the 'info' command";
     }
     EXPECT_EQ(only().code, Code::durability_unknown);
     EXPECT_EQ(only().severity, Severity::note);
     options.restart_quarantine = 10s;
     EXPECT_TRUE(report().findings.empty()) << "then it does not matter";
-    nodes[0].server = {true, "NOPERM this user has no permissions to run the 'info' command"};
+    nodes[0].server = "NOPERM this user has no permissions to run the 'info' command";
+    nodes[0].info = detail::Denial::command;
     EXPECT_EQ(only().code, Code::missing_rights);
     EXPECT_EQ(only().severity, Severity::error) << "with a quarantine it is needed";
 }
@@ -214,10 +215,10 @@ TEST_F(Findings, Why_a_login_failed_decides_the_remedy) {
 
 TEST_F(Findings, A_quarantine_is_more_than_a_note_where_nothing_is_locked) {
     options.restart_quarantine = 10s;
-    nodes[0].objection = {"it restarted", 6200ms};
+    nodes[0].quarantine = {"it restarted", 6200ms};
     EXPECT_EQ(only().severity, Severity::note);
     EXPECT_EQ(only().what, "it restarted, for 6.2 s more");
-    nodes[1].objection = nodes[0].objection;
+    nodes[1].quarantine = nodes[0].quarantine;
     const CheckReport all = report();
     ASSERT_EQ(all.findings.size(), 2U) << all;
     EXPECT_EQ(all.worst(), Severity::error);
@@ -236,9 +237,9 @@ TEST_F(Findings, The_quarantine_of_nodes_behind_sentinels_is_told_with_what_it_i
 }
 
 TEST_F(Findings, A_command_that_the_server_does_not_know_is_not_granted) {
-    const std::vector<detail::RightProbe> probes{{"evalsha", detail::Need::more, {}, "one"},
-                                                 {"eval", detail::Need::more, {}, "two"},
-                                                 {"publish", detail::Need::more, {}, "three"}};
+    const std::vector<detail::RightProbe> probes{{"evalsha", Severity::warning, {}, "one"},
+                                                 {"eval", Severity::warning, {}, "two"},
+                                                 {"publish", Severity::warning, {}, "three"}};
     nodes[0].rights = {detail::Denial::command, detail::Denial::unknown_command, detail::Denial::none};
     const auto findings = detail::report_of(nodes, probes, options, 0).findings;
     ASSERT_EQ(findings.size(), 1U);

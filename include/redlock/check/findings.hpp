@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// What is wrong with one node, by what it said.
+// Turns the facts about one node into findings.
 #pragma once
 
 #include <algorithm>
@@ -13,8 +13,6 @@
 #include <vector>
 
 #include "redlock/check.hpp"
-#include "redlock/check/missing_rights.hpp"
-#include "redlock/check/node_facts.hpp"
 #include "redlock/check/questions.hpp"
 #include "redlock/check/remedies.hpp"
 #include "redlock/nodes/clock_watch.hpp"
@@ -29,7 +27,88 @@
 
 namespace redlock { inline namespace v0_3 { namespace detail {
 
-/// The findings on one node.
+/// Collects the rights that a user lacks on one node into one finding.
+class MissingRights {
+   public:
+    /// `loss` describes the consequence.
+    void lacks(std::string_view right, Denial denial, Severity severity, std::string_view loss) {
+        if (denial == Denial::none || denial == Denial::key) return;
+        worst_ = std::max(worst_, severity);
+        add(losses_, std::string{loss});
+        if (denial == Denial::unknown_command) return add(unknown_, std::string{right});
+        const bool is_channel = denial == Denial::channel;
+        add(missing_, is_channel ? "the channels redlock:*" : std::string{right});
+        add(grants_, is_channel ? "&redlock:*" : joined({"+", right}));
+    }
+    void lacks_key(const std::string& key) {
+        worst_ = Severity::error;
+        lacks_keys_ = true;
+        add(losses_, "this resource is not locked there");
+        add(missing_, joined({"the key ", in_quotes(key)}));
+        add(grants_, joined({"~", pattern_of(key)}));
+    }
+
+    [[nodiscard]] bool empty() const noexcept { return losses_.empty(); }
+    [[nodiscard]] Severity worst() const noexcept { return worst_; }
+    [[nodiscard]] std::string what() const {
+        return both(missing_.empty() ? "" : joined({"the user has no rights to ", list_of(missing_, ", ")}),
+                    unknown_.empty() ? "" : joined({"it does not know ", list_of(unknown_, ", ")}));
+    }
+    [[nodiscard]] std::string why() const { return joined({"as it is, ", list_of(losses_, "; ")}); }
+    [[nodiscard]] std::string remedy() const {
+        const std::string_view patterns = "; for all names of a kind by patterns, as ~orders/* ~{orders/*";
+        return both(grants_.empty()
+                        ? ""
+                        : joined({"ACL SETUSER <user> ", list_of(grants_, " "), lacks_keys_ ? patterns : ""}),
+                    unknown_.empty() ? "" : "do not rename or disable these commands");
+    }
+
+   private:
+    static void add(std::vector<std::string>& list, std::string word) {
+        if (std::find(list.begin(), list.end(), word) == list.end()) list.push_back(std::move(word));
+    }
+
+    [[nodiscard]] static std::string list_of(const std::vector<std::string>& words,
+                                             std::string_view separator) {
+        std::string list;
+        for (const std::string& word : words) list.append(list.empty() ? "" : separator).append(word);
+        return list;
+    }
+
+    [[nodiscard]] static std::string both(const std::string& one, const std::string& other) {
+        return joined({one, one.empty() || other.empty() ? "" : "; ", other});
+    }
+
+    /// Returns an ACL pattern that matches `key` and is safe to type. A space would start a new ACL rule.
+    [[nodiscard]] static std::string pattern_of(std::string_view key) {
+        std::string pattern;
+        for (const char c : key) {
+            if (c <= ' ' || c > '~' || c == '\'' || c == '"') {
+                pattern.push_back('?');
+                continue;
+            }
+            if (std::string_view{"*?[]\\"}.find(c) != std::string_view::npos) pattern.push_back('\\');
+            pattern.push_back(c);
+        }
+        return pattern;
+    }
+
+    Severity worst_ = Severity::note;
+    bool lacks_keys_ = false;
+    std::vector<std::string> missing_{};
+    std::vector<std::string> unknown_{};  ///< commands that the server does not know
+    std::vector<std::string> grants_{};
+    std::vector<std::string> losses_{};
+};
+
+/// Returns true if a clock offset is large enough to report.
+[[nodiscard]] inline bool is_clock_wrong(std::chrono::microseconds offset,
+                                         std::chrono::microseconds latency) {
+    constexpr std::chrono::microseconds limit = std::chrono::seconds{1};
+    return offset > limit + latency || offset < -limit - latency;
+}
+
+/// Appends the findings for one node.
 class NodeExamination {
    public:
     using Code = Finding::Code;
@@ -44,11 +123,10 @@ class NodeExamination {
           options_{options},
           findings_{findings} {}
 
-    /// `true_offset`: of the wall clocks of most nodes to ours. `is_quorum_lost`: so many nodes are in
-    /// quarantine or not usable that nothing can be locked.
+    /// `true_offset` is the nodes' median clock offset. `is_quorum_lost` means that too few nodes can vote.
     void run(std::chrono::microseconds true_offset, bool is_quorum_lost) {
         if (!facts_.has_answered) return examine_absence();
-        examine_vote(is_quorum_lost);
+        examine_quarantine(is_quorum_lost);
         examine_server();
         examine_memory();
         examine_persistence();
@@ -75,51 +153,55 @@ class NodeExamination {
         if (fault.starts_with(not_a_master.text) || fault.starts_with("READONLY")) return found_replica();
         if (fault.starts_with(a_sentinel.text)) return found_sentinel();
         if (facts_.same_server_as && fault == same_server.text) return found_same_server();
-        if (is_of_cluster(fault)) return found_cluster();
+        if (is_cluster_error(fault)) return found_cluster();
         if (fault.starts_with(no_release) || fault.starts_with(no_scripts)) return found_no_scripts();
-        if (facts_.cause == Cause::tls) return lost(Code::tls_failed, tls_remedy(fault));
+        if (facts_.cause == Cause::tls) return found_unusable(Code::tls_failed, tls_remedy(fault));
         if (facts_.cause == Cause::credentials) {
-            return lost(
+            return found_unusable(
                 Code::login_refused,
                 "see why Options::credentials gives none: it is called for each login, with the node, "
                 "and has connect_timeout");
         }
         if (facts_.vote == Vote::refused)
-            return lost(Code::login_refused, login_remedy(fault, facts_.cause == Cause::sentinels));
+            return found_unusable(Code::login_refused, login_remedy(fault, facts_.cause == Cause::sentinels));
         if (fault.find(tls_fault::silent_end) != std::string_view::npos)
-            return lost(Code::unreachable, silent_end_remedy);
+            return found_unusable(Code::unreachable, silent_end_remedy);
         if (facts_.cause == Cause::sentinels) {
-            return lost(facts_.vote == Vote::timeout ? Code::no_answer : Code::unreachable,
-                        "start the sentinels, or correct their hosts and ports in the URI, or the firewall");
+            return found_unusable(
+                facts_.vote == Vote::timeout ? Code::no_answer : Code::unreachable,
+                "start the sentinels, or correct their hosts and ports in the URI, or the firewall");
         }
         if (fault.starts_with(backlog_full)) {
-            return lost(Code::no_answer, "raise Options::backlog, or call less at once");
+            return found_unusable(Code::no_answer, "raise Options::backlog, or call less at once");
         }
         if (fault.starts_with(no_descriptors)) {
-            return lost(Code::unreachable,
-                        "raise the limit of this process (ulimit -n), or see what it leaves open");
+            return found_unusable(Code::unreachable,
+                                  "raise the limit of this process (ulimit -n), or see what it leaves open");
         }
         if (facts_.vote == Vote::timeout) {
-            return lost(Code::no_answer,
-                        "see whether the server hangs or runs slow commands (SLOWLOG GET), or whether the "
-                        "network drops what is sent; then raise connect_timeout and node_timeout");
+            return found_unusable(
+                Code::no_answer,
+                "see whether the server hangs or runs slow commands (SLOWLOG GET), or whether the "
+                "network drops what is sent; then raise connect_timeout and node_timeout");
         }
         if (facts_.endpoint.starts_with("unix:")) {
-            return lost(Code::unreachable,
-                        "start the server, or correct the URI or the server's unixsocket and unixsocketperm");
+            return found_unusable(
+                Code::unreachable,
+                "start the server, or correct the URI or the server's unixsocket and unixsocketperm");
         }
-        lost(Code::unreachable,
-             "start the server, or correct the URI, the server's bind and protected-mode, or the firewall");
+        found_unusable(
+            Code::unreachable,
+            "start the server, or correct the URI, the server's bind and protected-mode, or the firewall");
     }
 
-    void lost(Code code, std::string_view remedy) {
+    void found_unusable(Code code, std::string_view remedy) {
         found(Severity::error, code, facts_.fault, no_vote, std::string{remedy});
     }
 
     void found_replica() {
-        const bool is_told = facts_.fault.starts_with(not_a_master.text);  // and where it is
-        found(Severity::error, Code::not_a_master, is_told ? facts_.fault : std::string{not_a_master.text},
-              no_vote,
+        const bool has_details = facts_.fault.starts_with(not_a_master.text);  // the fault names its master
+        found(Severity::error, Code::not_a_master,
+              has_details ? facts_.fault : std::string{not_a_master.text}, no_vote,
               "name its master in the URI, or redis+sentinel:// where sentinels look after it; promote it "
               "only after it has been a replica for the longest ttl");
     }
@@ -129,10 +211,10 @@ class NodeExamination {
               "host and the port of a server");
     }
     void found_no_scripts() {
-        const bool is_right = denial_of(facts_.fault) != Denial::unknown_command;
-        found(Severity::error, is_right ? Code::missing_rights : Code::login_refused, facts_.fault, no_vote,
-              is_right ? "ACL SETUSER <user> +eval +evalsha"
-                       : "do not rename or disable EVAL and EVALSHA; is it a Redis server?");
+        const bool is_denied = denial_of(facts_.fault) != Denial::unknown_command;
+        found(Severity::error, is_denied ? Code::missing_rights : Code::login_refused, facts_.fault, no_vote,
+              is_denied ? "ACL SETUSER <user> +eval +evalsha"
+                        : "do not rename or disable EVAL and EVALSHA; is it a Redis server?");
     }
     void found_same_server() {
         found(Severity::error, Code::same_server,
@@ -149,13 +231,13 @@ class NodeExamination {
 
     // ---- what INFO says ----------------------------------------------------------------------------
 
-    [[nodiscard]] bool is_cluster() const { return mode_of(facts_.server.text) == "cluster"; }
+    [[nodiscard]] bool is_cluster() const { return mode_of(facts_.server) == "cluster"; }
 
     void examine_server() {
         if (is_cluster()) found_cluster();
-        if (mode_of(facts_.server.text) == "sentinel") found_sentinel();
-        const std::string version{info_field(facts_.server.text, "redis_version")};
-        const std::uint64_t number = number_of(version);
+        if (mode_of(facts_.server) == "sentinel") found_sentinel();
+        const std::string version{info_field(facts_.server, "redis_version")};
+        const std::uint64_t number = version_number(version);
         if (number != 0 && number < 5'00) {
             found(Severity::error, Code::too_old, joined({"it is Redis ", version}),
                   "the library is made for Redis 5 and later; before, a script may not write after it has "
@@ -168,9 +250,9 @@ class NodeExamination {
         if (!is_cluster()) examine_writes();
     }
 
-    /// The reasons to refuse writes that INFO shows.
+    /// Returns a reason to refuse writes that is visible in INFO, or nothing.
     [[nodiscard]] std::string_view refusal_in_info() const {
-        const std::string_view memory = facts_.memory.text;
+        const std::string_view memory = facts_.memory;
         const auto bytes = [memory](std::string_view field) {
             std::uint64_t number = 0;
             return read_number(info_field(memory, field), number) ? number : 0;
@@ -179,7 +261,7 @@ class NodeExamination {
             bytes("used_memory") > bytes("maxmemory") + bytes("mem_not_counted_for_evict")) {
             return "it uses more memory than maxmemory";
         }
-        const bool lacks_replicas = info_field(facts_.replication.text, "min_slaves_good_slaves") == "0";
+        const bool lacks_replicas = info_field(facts_.replication, "min_slaves_good_slaves") == "0";
         return lacks_replicas ? "it has fewer replicas than min-replicas-to-write" : "";
     }
 
@@ -193,18 +275,18 @@ class NodeExamination {
                   why, "check(name), with the name of a resource");
         }
         if (refusal.empty()) return;
-        if (refusal.starts_with("READONLY")) return found_replica();  // where INFO may not be asked
-        if (is_of_cluster(refusal)) return found_cluster();
+        if (refusal.starts_with("READONLY")) return found_replica();  // reached if INFO is denied
+        if (is_cluster_error(refusal)) return found_cluster();
         found(Severity::error, Code::writes_refused, std::string{refusal}, why,
               "remove the reason that it gives; see also the server's log");
     }
 
-    [[nodiscard]] static bool is_of_cluster(std::string_view error) noexcept {
+    [[nodiscard]] static bool is_cluster_error(std::string_view error) noexcept {
         return error.starts_with("MOVED") || error.starts_with("ASK") || error.starts_with("CLUSTERDOWN");
     }
 
-    /// "7.0.15" is 700, "6.2.1" is 602; 0: it is not known.
-    [[nodiscard]] static std::uint64_t number_of(std::string_view version) {
+    /// Maps "7.0.15" to 700 and "6.2.1" to 602. Returns 0 if it cannot parse the version.
+    [[nodiscard]] static std::uint64_t version_number(std::string_view version) {
         const std::size_t dot = version.find('.');
         if (dot == std::string_view::npos) return 0;
         std::uint64_t major = 0;
@@ -216,7 +298,7 @@ class NodeExamination {
     }
 
     void examine_memory() {
-        const std::string_view info = facts_.memory.text;
+        const std::string_view info = facts_.memory;
         const std::string_view policy = info_field(info, "maxmemory_policy");
         std::uint64_t most = 0;
         std::uint64_t used = 0;
@@ -246,10 +328,10 @@ class NodeExamination {
             "after a restart it may have forgotten a lock that is held, and give it to another";
         const std::string remedy =
             "appendonly yes and appendfsync always; or Options::restart_quarantine, at least the longest ttl";
-        const std::string_view aof = info_field(facts_.persistence.text, "aof_enabled");
-        const std::string_view lines = facts_.fsync.text;  // "appendfsync\nalways\n"
+        const std::string_view aof = info_field(facts_.persistence, "aof_enabled");
+        const std::string_view lines = facts_.fsync;  // "appendfsync\nalways\n"
         const std::size_t first = lines.find('\n');
-        const std::string_view fsync = facts_.fsync.is_error || first == std::string_view::npos
+        const std::string_view fsync = first == std::string_view::npos
                                            ? std::string_view{}
                                            : lines.substr(first + 1, lines.find('\n', first + 1) - first - 1);
         if (aof == "0") return found(Severity::warning, Code::not_durable, "appendonly is no", why, remedy);
@@ -270,7 +352,7 @@ class NodeExamination {
         const bool is_followed = facts_.endpoint.find("+sentinel://") != std::string::npos;
         std::uint64_t replicas = 0;
         if (!(is_followed && has_quarantine()) && !is_cluster() &&
-            read_number(info_field(facts_.replication.text, "connected_slaves"), replicas) && replicas > 0) {
+            read_number(info_field(facts_.replication, "connected_slaves"), replicas) && replicas > 0) {
             found(Severity::warning, Code::replicated,
                   joined({"it has ", replicas, replicas == 1 ? " replica" : " replicas"}),
                   "a replica that is promoted may lack the newest locks, and give them to others",
@@ -279,8 +361,7 @@ class NodeExamination {
         }
     }
 
-    /// Whether it is in quarantine.
-    void examine_vote(bool is_quorum_lost) {
+    void examine_quarantine(bool is_quorum_lost) {
         if (!facts_.quarantine) return;
         const bool is_lasting = facts_.quarantine->left.count() <= 0;
         const Severity severity = is_lasting || is_quorum_lost ? Severity::error : Severity::note;
@@ -300,15 +381,12 @@ class NodeExamination {
         MissingRights rights;
         for (std::size_t i = 0; i < facts_.rights.size(); ++i) {
             const RightProbe& probe = probes_[i];
-            const bool is_needed = probe.need == Need::locks;
-            rights.lacks(probe.right, facts_.rights[i], is_needed ? Severity::error : Severity::warning,
-                         probe.loss);
+            rights.lacks(probe.right, facts_.rights[i], probe.severity, probe.loss);
         }
         rights.lacks("time", facts_.time, options_.fencing ? Severity::error : Severity::warning,
                      options_.fencing ? "nothing is locked there, as fencing tokens need it"
                                       : "jumps of its clock are not noticed");
-        const Denial info = facts_.server.is_error ? denial_of(facts_.server.text) : Denial::none;
-        rights.lacks("info", info, has_quarantine() ? Severity::error : Severity::warning,
+        rights.lacks("info", facts_.info, has_quarantine() ? Severity::error : Severity::warning,
                      has_quarantine()
                          ? "restarts are not noticed, and it does not vote in acquires"
                          : "two URIs that lead to one server have two votes, and a replica is noticed late");
@@ -332,7 +410,7 @@ class NodeExamination {
     }
 
     void examine_clock(std::chrono::microseconds true_offset) {
-        if (facts_.clock_offset && is_wrong(*facts_.clock_offset - true_offset, facts_.latency)) {
+        if (facts_.clock_offset && is_clock_wrong(*facts_.clock_offset - true_offset, facts_.latency)) {
             found(Severity::warning, Code::clock_offset,
                   joined({"its wall clock is ", signed_time(*facts_.clock_offset - true_offset),
                           all_.size() > 1 ? " from that of most nodes" : " from ours"}),
@@ -352,14 +430,6 @@ class NodeExamination {
                   : "let the clock be slewed and not stepped while locks are held");
     }
 
-   public:
-    /// Whether a clock is so far from another that somebody has to see to it.
-    [[nodiscard]] static bool is_wrong(std::chrono::microseconds offset, std::chrono::microseconds latency) {
-        constexpr std::chrono::microseconds limit = std::chrono::seconds{1};
-        return offset > limit + latency || offset < -limit - latency;
-    }
-
-   private:
     const std::vector<NodeFacts>& all_;
     const NodeFacts& facts_;
     std::size_t index_;

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// What follows from the answers of the nodes to a peek at one resource.
+// Builds the result of Redlock::inspect() from the nodes' ballots.
 #pragma once
 
 #include <algorithm>
@@ -23,7 +23,7 @@
 
 namespace redlock { inline namespace v0_3 { namespace detail {
 
-/// Where the node has no key, its vote is the one it would give on an attempt, as far as that is known.
+/// If the node has no key, its vote is the one that an attempt would get, as far as we can tell.
 [[nodiscard]] inline Inspection::Node inspected_node(NodeReport report, const Ballot& ballot,
                                                      const Options& options) {
     Inspection::Node node{std::move(report), {}, {}, {}, 0};
@@ -43,7 +43,7 @@ namespace redlock { inline namespace v0_3 { namespace detail {
     return node;
 }
 
-/// The ttls on the nodes that answered and have this holder; where it is empty, on those without a key.
+/// Returns the ttls on the nodes that have `holder`'s key, or that have no key if `holder` is empty.
 [[nodiscard]] inline std::vector<std::chrono::milliseconds> ttls_of(
     const std::vector<Inspection::Node>& nodes, const std::string& holder) {
     std::vector<std::chrono::milliseconds> ttls;
@@ -54,7 +54,7 @@ namespace redlock { inline namespace v0_3 { namespace detail {
     return ttls;
 }
 
-/// Sets the state by what a quorum agrees on: one token, or none.
+/// Sets the state if a quorum agrees on one token, or on there being no key.
 inline void conclude(Inspection& inspection) {
     const std::size_t quorum = quorum_of(inspection.nodes.size());
     for (const Inspection::Node& candidate : inspection.nodes) {

@@ -1,23 +1,30 @@
 // SPDX-License-Identifier: Apache-2.0
-// What a node is asked about itself and about our rights there, without changing anything.
+// The harmless questions that check() asks about a server and our rights on it, and the facts that it
+// collects.
 #pragma once
 
 #include <array>
+#include <chrono>
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
 #include <vector>
 
+#include "redlock/check.hpp"
 #include "redlock/core/claim.hpp"
 #include "redlock/core/scripts.hpp"
+#include "redlock/nodes/eligibility.hpp"
+#include "redlock/nodes/transport.hpp"
 #include "redlock/options.hpp"
+#include "redlock/result.hpp"
 #include "redlock/token.hpp"
 
 namespace redlock { inline namespace v0_3 { namespace detail {
 
-/// What a node says of itself: sections of INFO, and what these lack.
+/// Indexes self_questions().
 struct SelfQuestion {
     enum Index : std::size_t { server, memory, persistence, replication, fsync, count };
 };
@@ -30,27 +37,21 @@ struct SelfQuestion {
             {"CONFIG", "GET", "appendfsync"}};
 }
 
-/// What a right is needed for.
-enum class Need : std::uint8_t {
-    locks,  ///< to lock, extend and release
-    more,   ///< for what can be done without
-};
-
-/// A request that a user with that right is refused for another reason, if at all, and that does nothing: it
-/// reads, is of a key that does not exist, or has a syntax error that is looked for after the rights.
+/// A harmless request that fails with NOPERM only if the user lacks the right. It reads, names a key that
+/// does not exist, or has a syntax error that the server finds only after checking the rights.
 struct RightProbe {
     std::string_view right;  ///< as ACL SETUSER names it, without the plus
-    Need need{};
+    Severity severity{};     ///< of the finding if the right is missing
     std::vector<std::string> words;
-    std::string_view loss;  ///< what is so without it
+    std::string_view loss;  ///< the consequence if the right is missing
 };
 
-/// Without CLIENT ID or KILL.
+/// The consequence of lacking CLIENT ID or CLIENT KILL.
 inline constexpr std::string_view late_request =
     "a request that a lost connection delays past its release may leave a key there until its ttl is over";
 
-/// `nowhere`: a key that does not exist; `channel`: one that nobody listens to.
-[[nodiscard]] inline std::vector<RightProbe> right_probes(const std::string& nowhere,
+/// `unused` is a key that does not exist, and `channel` has no subscribers.
+[[nodiscard]] inline std::vector<RightProbe> right_probes(const std::string& unused,
                                                           const std::string& channel,
                                                           const Options& options) {
     const std::string release_sha1{sha1_of(release_script)};
@@ -58,45 +59,48 @@ inline constexpr std::string_view late_request =
     constexpr std::string_view no_extension = "what is locked there cannot be extended";
     constexpr std::string_view polling = "waiters poll";
     std::vector<RightProbe> probes{
-        {"set", Need::locks, {"SET", nowhere, "-", "NX", "XX", "PX", "1"}, no_lock},  // never both
-        {"get", Need::locks, {"GET", nowhere}, "nothing is locked or released there"},
+        {"set",
+         Severity::error,
+         {"SET", unused, "-", "NX", "XX", "PX", "1"},
+         no_lock},  // NX with XX: a syntax error
+        {"get", Severity::error, {"GET", unused}, "nothing is locked or released there"},
         {"del",
-         Need::locks,
-         {"DEL", nowhere},
+         Severity::error,
+         {"DEL", unused},
          "what is locked there cannot be released before its ttl is over"},
         {"exists",
-         Need::locks,
-         {"EXISTS", nowhere},
+         Severity::error,
+         {"EXISTS", unused},
          options.fencing ? no_lock : "several resources are not locked at once there"},
-        {"pttl", Need::locks, {"PTTL", nowhere}, no_extension},
-        {"pexpire", Need::locks, {"PEXPIRE", nowhere, "1"}, no_extension},
-        {"evalsha", Need::more, {"EVALSHA", release_sha1, "0", "-"}, "every script is sent as text"},
+        {"pttl", Severity::error, {"PTTL", unused}, no_extension},
+        {"pexpire", Severity::error, {"PEXPIRE", unused, "1"}, no_extension},
+        {"evalsha", Severity::warning, {"EVALSHA", release_sha1, "0", "-"}, "every script is sent as text"},
         {"eval",
-         Need::more,
+         Severity::warning,
          {"EVAL", "return 1", "0", "-"},
          "a script that the server does not know cannot be run, as after SCRIPT FLUSH"},
         {"script|load",
-         Need::more,
+         Severity::warning,
          {"SCRIPT", "LOAD", std::string{release_script.text}},
          "the first use of each script on a connection sends its text"},
-        {"client|id", Need::more, {"CLIENT", "ID"}, late_request},
-        {"client|kill", Need::more, {"CLIENT", "KILL", "ID", "0"}, late_request},  // ids begin at 1
+        {"client|id", Severity::warning, {"CLIENT", "ID"}, late_request},
+        {"client|kill", Severity::warning, {"CLIENT", "KILL", "ID", "0"}, late_request},  // ids begin at 1
     };
     if (!options.client_name.empty()) {
         probes.push_back({"client|setname",
-                          Need::more,
+                          Severity::warning,
                           {"CLIENT", "SETNAME", options.client_name},
                           "CLIENT LIST does not show who it is"});
     }
     if (options.notify) {
-        probes.push_back({"zadd", Need::more, {"ZADD", nowhere, "XX", "0", "-"}, polling});
-        probes.push_back({"zrank", Need::more, {"ZRANK", nowhere, "-"}, polling});
-        probes.push_back({"zrange", Need::more, {"ZRANGE", nowhere, "0", "0"}, polling});
-        probes.push_back({"zrem", Need::more, {"ZREM", nowhere, "-"}, polling});
-        probes.push_back({"publish", Need::more, {"PUBLISH", channel, ""}, polling});
-        // This connection must not subscribe. Where the server cannot say it, nothing is found. Redis 8 does
-        // not say it of the command alone: there the answer to PUBLISH tells whether the channel is what is
-        // refused.
+        probes.push_back({"zadd", Severity::warning, {"ZADD", unused, "XX", "0", "-"}, polling});
+        probes.push_back({"zrank", Severity::warning, {"ZRANK", unused, "-"}, polling});
+        probes.push_back({"zrange", Severity::warning, {"ZRANGE", unused, "0", "0"}, polling});
+        probes.push_back({"zrem", Severity::warning, {"ZREM", unused, "-"}, polling});
+        probes.push_back({"publish", Severity::warning, {"PUBLISH", channel, ""}, polling});
+        // This connection must not subscribe, so a script asks instead; old servers cannot tell and pass.
+        // Redis 8 cannot check the command without a channel, so there PUBLISH shows whether the channel is
+        // at fault.
         const char* may_subscribe =
             "if redis.acl_check_cmd == nil then return 1 end "
             "local is_told, may = pcall(redis.acl_check_cmd, 'SUBSCRIBE') "
@@ -107,17 +111,17 @@ inline constexpr std::string_view late_request =
             "end "
             "if may then return redis.error_reply('NOPERM subscribe to this channel') end "
             "return redis.error_reply('NOPERM run the subscribe command')";
-        probes.push_back({"subscribe", Need::more, {"EVAL", may_subscribe, "0", channel}, polling});
+        probes.push_back({"subscribe", Severity::warning, {"EVAL", may_subscribe, "0", channel}, polling});
     }
     return probes;
 }
 
-/// A request for a key that may exist: it reads, or is refused after the rights are looked at.
+/// Probes the rights to a key that may exist: a read, and a write with a syntax error.
 [[nodiscard]] inline std::array<std::vector<std::string>, 2> key_probes(const std::string& key) {
     return {{{"EXISTS", key}, {"SET", key, "-", "NX", "XX", "PX", "1"}}};
 }
 
-/// Whether an error says that the user may not do this at all, or not with this key or channel.
+/// What an error message denies to the user.
 enum class Denial : std::uint8_t { none, command, key, channel, unknown_command };
 
 [[nodiscard]] inline Denial denial_of(std::string_view error) noexcept {
@@ -128,5 +132,37 @@ enum class Denial : std::uint8_t { none, command, key, channel, unknown_command 
     if (says("channel")) return Denial::channel;
     return says("key") ? Denial::key : Denial::command;
 }
+
+/// Everything that a survey found out about one node.
+struct NodeFacts {
+    std::string endpoint;
+    bool has_answered = false;
+
+    // Set if the node did not answer.
+    Vote vote = Vote::pending;
+    std::string fault;
+    Cause cause = Cause::other;
+    std::optional<std::size_t> same_server_as{};
+
+    // Set if the node answered.
+    std::string server{};  ///< this and the next three: sections of INFO
+    std::string memory{};
+    std::string persistence{};
+    std::string replication{};
+    std::string fsync{};  ///< the reply to CONFIG GET appendfsync; empty after an error
+    Denial info = Denial::none;
+    Denial time = Denial::none;
+    std::vector<Denial> rights{};        ///< one per RightProbe
+    std::vector<std::string> no_keys{};  ///< the resource's keys that the user may not access
+    std::string write_refusal{};         ///< why the node refuses writes; empty if it accepts them
+    bool is_write_unknown = false;       ///< true if the user may not write to the probed key
+    std::chrono::microseconds latency{0};
+    std::optional<std::chrono::microseconds> clock_offset{};
+    std::optional<std::chrono::microseconds> jump{};
+    std::chrono::nanoseconds jump_age{0};
+    bool jump_is_of_another_server = false;
+    std::optional<Quarantine> quarantine{};  ///< set if the node may not vote on acquisitions
+    std::optional<CertificateDates> certificate{};
+};
 
 }}}  // namespace redlock::detail

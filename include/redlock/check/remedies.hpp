@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// What to do where there is no connection to a node, by the words of the reason.
+// Picks the remedy for a failed connection by matching the text of the fault.
 #pragma once
 
 #include <array>
@@ -12,7 +12,7 @@
 
 namespace redlock { inline namespace v0_3 { namespace detail {
 
-/// Words in the reason, and what to do then.
+/// `text` applies if the fault contains `words`.
 struct Remedy {
     std::string_view words;
     std::string_view text;
@@ -31,7 +31,7 @@ inline constexpr std::string_view silent_end_remedy =
     "see "
     "that it runs, and its log";
 
-/// Of a master whose address is what a sentinel says, and not in the URI.
+/// For a master whose address comes from a sentinel, not from the URI.
 [[nodiscard]] inline std::string_view tls_remedy_of_master(std::string_view fault,
                                                            std::string_view otherwise) noexcept {
     constexpr std::array remedies{
@@ -46,8 +46,8 @@ inline constexpr std::string_view silent_end_remedy =
     return remedy_for(fault, remedies, otherwise);
 }
 
-/// By what tls_faults.hpp says, and by the names of options. Of several sentinels each may have a reason of
-/// its own: what is certain comes first.
+/// Matches the texts of tls_faults.hpp and option names. A fault may list one reason per sentinel, so the
+/// most certain matches come first.
 [[nodiscard]] inline std::string_view tls_remedy(std::string_view fault) noexcept {
     constexpr std::array remedies{
         Remedy{tls_fault::other_name,
@@ -82,11 +82,11 @@ inline constexpr std::string_view silent_end_remedy =
     return is_master ? tls_remedy_of_master(fault, remedy) : remedy;
 }
 
-/// `is_of_sentinels`: the sentinels, not the server, have refused it.
-[[nodiscard]] inline std::string_view login_remedy(std::string_view fault, bool is_of_sentinels) noexcept {
+/// `is_from_sentinels` is true if the sentinels refused the login, false if the server did.
+[[nodiscard]] inline std::string_view login_remedy(std::string_view fault, bool is_from_sentinels) noexcept {
     constexpr std::string_view no_password =
         "remove sentinel_password from the URI: the sentinels have no password";
-    constexpr std::array of_sentinels{
+    constexpr std::array sentinel_remedies{
         Remedy{"NOAUTH", "…?sentinel_password=… in the URI, and sentinel_user=… where they have users"},
         Remedy{"WRONGPASS",
                "correct sentinel_password and sentinel_user in the URI; remove both if the sentinels have no "
@@ -102,11 +102,11 @@ inline constexpr std::string_view silent_end_remedy =
             "NOPERM",
             "ACL SETUSER <user> +auth +sentinel|get-master-addr-by-name +sentinel|master, at the sentinels"},
     };
-    if (is_of_sentinels) {
-        return remedy_for(fault, of_sentinels,
+    if (is_from_sentinels) {
+        return remedy_for(fault, sentinel_remedies,
                           "correct the master's name, and the hosts and ports of the sentinels, in the URI");
     }
-    constexpr std::array of_servers{
+    constexpr std::array server_remedies{
         Remedy{"NOAUTH", "the user and the password in the URI, or Options::credentials"},
         Remedy{
             "WRONGPASS",
@@ -124,7 +124,7 @@ inline constexpr std::string_view silent_end_remedy =
         Remedy{"LOADING", "wait until the server has loaded its data"},
         Remedy{"BUSY", "see which script runs for so long there; SCRIPT KILL ends it"},
     };
-    return remedy_for(fault, of_servers,
+    return remedy_for(fault, server_remedies,
                       "correct the host and the port in the URI: is it a Redis server? See also its log");
 }
 

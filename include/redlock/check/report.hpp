@@ -14,15 +14,36 @@
 
 #include "redlock/check.hpp"
 #include "redlock/check/findings.hpp"
-#include "redlock/check/node_facts.hpp"
 #include "redlock/check/questions.hpp"
-#include "redlock/check/tls_findings.hpp"
+#include "redlock/core/quorum.hpp"
 #include "redlock/options.hpp"
 #include "redlock/text/info.hpp"
 #include "redlock/text/printable.hpp"
 #include "redlock/text/times.hpp"
+#include "redlock/tls/session.hpp"
 
 namespace redlock { inline namespace v0_3 { namespace detail {
+
+/// Returns true if fewer than a quorum of nodes can vote on acquisitions.
+[[nodiscard]] inline bool is_quorum_lost(const std::vector<NodeFacts>& all) {
+    const auto votes = [](const NodeFacts& facts) { return facts.has_answered && !facts.quarantine; };
+    const auto count = std::count_if(all.begin(), all.end(), votes);
+    return static_cast<std::size_t>(count) < quorum_of(all.size());
+}
+
+/// Returns the median clock offset, or zero unless a quorum of at least two nodes reported one. Of two middle
+/// values, the one closer to our own clock wins.
+[[nodiscard]] inline std::chrono::microseconds median_offset(const std::vector<NodeFacts>& all) {
+    std::vector<std::chrono::microseconds> offsets;
+    for (const NodeFacts& facts : all) {
+        if (facts.clock_offset) offsets.push_back(*facts.clock_offset);
+    }
+    if (offsets.size() < std::max<std::size_t>(2, quorum_of(all.size()))) return {};
+    std::sort(offsets.begin(), offsets.end());
+    const std::chrono::microseconds low = offsets[(offsets.size() - 1) / 2];
+    const std::chrono::microseconds high = offsets[offsets.size() / 2];
+    return std::chrono::abs(low) < std::chrono::abs(high) ? low : high;
+}
 
 inline void examine_node_count(std::size_t count, std::vector<Finding>& findings) {
     const auto found = [&](std::string what, std::string_view why, std::string_view remedy) {
@@ -41,7 +62,8 @@ inline void examine_node_count(std::size_t count, std::vector<Finding>& findings
           "use an odd number");
 }
 
-/// What the length of a quarantine must cover is not known here: the longest ttl.
+/// Always reports a finding for sentinel nodes: we cannot know the longest ttl that the quarantine must
+/// cover.
 inline void examine_failovers(const std::vector<NodeFacts>& all, const Options& options,
                               std::vector<Finding>& findings) {
     const bool has_sentinels = std::any_of(all.begin(), all.end(), [](const NodeFacts& facts) {
@@ -49,7 +71,7 @@ inline void examine_failovers(const std::vector<NodeFacts>& all, const Options& 
     });
     if (!has_sentinels) return;
     const std::chrono::milliseconds quarantine = quarantine_of(options);
-    constexpr std::chrono::seconds least{5};  // clients may take so long to leave the old master
+    constexpr std::chrono::seconds least{5};  // clients may take this long to leave the old master
     findings.push_back(
         {quarantine > least ? Severity::note : Severity::warning,
          Finding::Code::failover,
@@ -62,12 +84,12 @@ inline void examine_failovers(const std::vector<NodeFacts>& all, const Options& 
          "and 5 s (docs/sentinel.md)"});
 }
 
-/// Where most nodes agree on another time than this machine's.
+/// Reports this machine's clock if most nodes agree on a different time.
 inline void examine_own_clock(const std::vector<NodeFacts>& all, std::chrono::microseconds true_offset,
                               std::vector<Finding>& findings) {
     std::chrono::microseconds latency{0};
     for (const NodeFacts& facts : all) latency = std::max(latency, facts.latency);
-    if (!NodeExamination::is_wrong(true_offset, latency)) return;
+    if (!is_clock_wrong(true_offset, latency)) return;
     findings.push_back({Severity::warning,
                         Finding::Code::clock_offset,
                         std::nullopt,
@@ -79,19 +101,61 @@ inline void examine_own_clock(const std::vector<NodeFacts>& all, std::chrono::mi
                         "synchronise the clock of this machine (NTP)"});
 }
 
+[[nodiscard]] inline std::string expiry_text(std::chrono::seconds left) {
+    using namespace std::chrono_literals;
+    if (left <= 0s) return "has expired";
+    if (left < 2h) return "expires in less than 2 hours";
+    if (left < 48h) return joined({"expires in ", left / 1h, " hours"});
+    return joined({"expires in ", (left + 12h) / 24h, " days"});
+}
+
+/// Examines a node's certificate, or ours if `node` is empty. A short-lived certificate is always close to
+/// expiry, so it gets only a note until the last quarter of its life.
+inline void examine_certificate(const std::optional<CertificateDates>& dates, std::chrono::sys_seconds now,
+                                std::optional<std::size_t> node, const std::string& endpoint,
+                                std::vector<Finding>& findings) {
+    if (!dates) return;
+    const auto left = dates->not_after - now;
+    if (left > std::chrono::days{14}) return;
+    const auto life = dates->not_after - dates->not_before;
+    const bool is_routine = life < std::chrono::days{4} && left > life / 4;
+    findings.push_back(
+        {is_routine ? Severity::note : Severity::warning, Finding::Code::certificate_expires, node, endpoint,
+         joined({node ? "its" : "our", " certificate chain ", expiry_text(left)}),
+         "new connections fail once a certificate has expired",
+         node ? "renew the server's certificate or its CA; an open connection shows the old one until it ends"
+              : "renew the certificates in TlsOptions::cert_file"});
+}
+
+inline void examine_own_tls(const std::vector<NodeFacts>& all, const Options& options,
+                            std::chrono::sys_seconds now, std::vector<Finding>& findings) {
+    const auto uses_tls = [](const NodeFacts& facts) { return facts.endpoint.starts_with("rediss"); };
+    if (!options.tls || std::none_of(all.begin(), all.end(), uses_tls)) return;
+    examine_certificate(options.tls->own_certificate(), now, std::nullopt, {}, findings);
+    std::string error = options.tls->reload_error();
+    if (error.empty()) return;
+    findings.push_back({Severity::warning,
+                        Finding::Code::tls_files_unusable,
+                        std::nullopt,
+                        {},
+                        std::move(error),
+                        "this process uses the last files that it could load; a new process cannot connect",
+                        "finish the rotation, or restore the file"});
+}
+
 [[nodiscard]] inline CheckReport report_of(const std::vector<NodeFacts>& all,
                                            const std::vector<RightProbe>& probes, const Options& options,
                                            std::int64_t wall_us) {
     CheckReport report;
     const std::chrono::sys_seconds now{std::chrono::seconds{wall_us / 1'000'000}};
-    const std::chrono::microseconds true_offset = offset_of_most(all);
+    const std::chrono::microseconds true_offset = median_offset(all);
     examine_node_count(all.size(), report.findings);
     examine_failovers(all, options, report.findings);
     examine_own_clock(all, true_offset, report.findings);
     examine_own_tls(all, options, now, report.findings);
     for (std::size_t i = 0; i < all.size(); ++i) {
         const NodeFacts& facts = all[i];
-        const std::string_view info = facts.server.text;
+        const std::string_view info = facts.server;
         const std::string_view valkey = info_field(info, "valkey_version");
         const std::string_view redis = info_field(info, "redis_version");
         CheckReport::Node node{facts.endpoint, facts.has_answered, {},        {},

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The health of the nodes, from what they answered to one question and what the engine knows of them.
+// Builds the result of Redlock::nodes() from each node's reply to TIME and the engine's state.
 #pragma once
 
 #include <chrono>
@@ -16,12 +16,12 @@
 
 namespace redlock { inline namespace v0_3 { namespace detail {
 
-[[nodiscard]] inline NodeStatus::Role role_by(std::string_view fault) noexcept {
+[[nodiscard]] inline NodeStatus::Role role_from_fault(std::string_view fault) noexcept {
     if (fault == not_a_master.text) return NodeStatus::Role::replica;
     return fault == a_sentinel.text ? NodeStatus::Role::sentinel : NodeStatus::Role::unknown;
 }
 
-/// `ballot`: its answer, or why there is none. In the driver's turn only.
+/// `ballot` is the node's answer to TIME. Only the driver may call this.
 template <class EngineType>
 [[nodiscard]] NodeStatus status_of(EngineType& engine, std::size_t i, const Ballot& ballot) {
     using State = NodeStatus::State;
@@ -35,7 +35,7 @@ template <class EngineType>
     status.last_fault = node.last_fault;
     if (!node.is_up || node.is_duplicate) {
         status.detail = ballot.text.empty() ? fault : ballot.text;
-        status.role = role_by(status.detail);
+        status.role = role_from_fault(status.detail);
         return status;
     }
     status.role = NodeStatus::Role::master;

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Asks all nodes about themselves, for check().
+// Queries all nodes for check().
 #pragma once
 
 #include <algorithm>
@@ -24,7 +24,7 @@
 
 namespace redlock { inline namespace v0_3 { namespace detail {
 
-/// One survey. Changes nothing on the nodes.
+/// Runs one check(). Changes nothing on the nodes.
 template <class Transport, class Clock>
 class Survey {
    public:
@@ -32,18 +32,18 @@ class Survey {
     using TimePoint = typename Clock::time_point;
     using RoundPtr = typename EngineType::RoundPtr;
 
-    /// `resource`: whose keys are to be asked about too; empty: none.
+    /// If `resource` is not empty, the rights to its keys are probed too.
     Survey(EngineType& engine, const Token& random, const std::string& resource)
         : engine_{engine},
-          probes_{right_probes(nowhere(random, resource), "redlock:" + random.str(), options())} {
+          probes_{right_probes(unused_key(random, resource), "redlock:" + random.str(), options())} {
         if (resource.empty()) return;
         keys_.push_back(resource);
         if (options().fencing) keys_.push_back(fence_key(resource, options().fence_suffix));
         if (options().notify) keys_.push_back(queue_key(resource, options().queue_suffix));
     }
 
-    /// First TIME, for which connections are made; then the questions, all at once where the backlog has room
-    /// for them, to the nodes that have answered. Takes at most connect_timeout and node_timeout together.
+    /// Sends TIME to make the connections, then sends the questions to the nodes that answered, in batches
+    /// that fit the backlog. Takes at most connect_timeout + node_timeout.
     Task<CheckReport> run() {
         const TimePoint began = engine_.now();
         const TimePoint connect_by = began + options().connect_timeout;
@@ -57,13 +57,13 @@ class Survey {
         wall_us_ = engine_.wall_us();
         until_ = connect_by + options().node_timeout;
         const std::vector<Words> questions = all_questions();
-        // Each node answers in order: when it has answered the last of a batch, it has answered all.
-        const std::size_t batch = options().backlog / 4;  // there is room for other calls too
+        // Nodes answer in order, so it is enough to wait for the last question of a batch.
+        const std::size_t batch = options().backlog / 4;  // leave room for other calls
         time_ = ask(time_command());
         for (const Words& words : questions) {
             answers_.push_back(round_of(question_command(words)));
             if (answers_.size() % batch == 0) {
-                // A node that hangs must not take the time of the others.
+                // A hung node must not use up the time of the others.
                 const RoundPtr end_of_batch = answers_.back();
                 const TimePoint batch_until =
                     engine_.now() + std::chrono::nanoseconds{options().node_timeout};
@@ -86,12 +86,12 @@ class Survey {
 
     [[nodiscard]] const Options& options() const noexcept { return engine_.options(); }
 
-    /// A key that does not exist, and that whoever may use the resource's key is likely to have rights to.
-    [[nodiscard]] static std::string nowhere(const Token& random, const std::string& resource) {
+    /// Returns a key that does not exist, and that the ACL pattern for `resource` probably covers.
+    [[nodiscard]] static std::string unused_key(const Token& random, const std::string& resource) {
         return (resource.empty() ? "redlock-check" : resource) + ":" + random.str();
     }
 
-    /// Who has not answered is asked nothing more.
+    /// Marks the nodes that did not answer `round`, so that they are not asked again.
     void note_absent(const RoundPtr& round) {
         for (std::size_t i = 0; i < engine_.size(); ++i) {
             if (!absent_since_[i] && !has_answered(*round, i)) absent_since_[i] = round;
@@ -100,7 +100,7 @@ class Survey {
 
     // ---- asking ------------------------------------------------------------------------------------
 
-    /// It answers with an error where it does not permit TIME.
+    /// An error counts as an answer: the node may simply not permit TIME.
     [[nodiscard]] bool has_answered(const Round<TimePoint>& time, std::size_t node) const {
         const Vote vote = time.ballots[node].vote;
         if (vote == Vote::granted) return true;
@@ -115,8 +115,8 @@ class Survey {
         }
         return round;
     }
-    /// A connect began a little later than the survey, and ends later too: only then does it say why it
-    /// failed.
+    /// Waits for the connects still in progress. They started slightly after the survey, so they time out
+    /// later, and only then is the reason known.
     [[nodiscard]] RoundPtr late_connects() {
         RoundPtr round = engine_.make_round(time_command(), asked_at_, until_);
         round->wants_all = true;
@@ -132,7 +132,7 @@ class Survey {
         return round;
     }
 
-    /// About itself, about rights, and two about each key.
+    /// Returns the questions about the server, then the right probes, then two probes per key.
     [[nodiscard]] std::vector<Words> all_questions() const {
         std::vector<Words> all = self_questions();
         for (const RightProbe& probe : probes_) all.push_back(probe.words);
@@ -153,18 +153,18 @@ class Survey {
 
     // ---- answers -----------------------------------------------------------------------------------
 
-    /// Why there was no answer is no answer.
-    [[nodiscard]] static Said said(const RoundPtr& round, std::size_t node) {
+    /// Returns the node's reply or error message. Empty if it did not answer.
+    [[nodiscard]] static std::string reply_text(const RoundPtr& round, std::size_t node) {
         const Ballot& ballot = round->ballots[node];
-        const bool is_said = ballot.vote == Vote::granted || ballot.vote == Vote::refused;
-        return {ballot.vote != Vote::granted, is_said ? ballot.text : std::string{}};
+        const bool has_replied = ballot.vote == Vote::granted || ballot.vote == Vote::refused;
+        return has_replied ? ballot.text : std::string{};
     }
     [[nodiscard]] static Denial denial(const RoundPtr& round, std::size_t node) {
-        const Said answer = said(round, node);
-        return answer.is_error ? denial_of(answer.text) : Denial::none;
+        const Ballot& ballot = round->ballots[node];
+        return ballot.vote == Vote::refused ? denial_of(ballot.text) : Denial::none;
     }
 
-    /// The one that is asked by a script may be refused for the script.
+    /// SUBSCRIBE is probed through a script. If EVAL itself is denied, that says nothing about SUBSCRIBE.
     [[nodiscard]] Denial denial_of_right(std::size_t right, std::size_t node) const {
         const bool is_own = probes_[right].right != "subscribe" ||
                             answer_on_right(right)->ballots[node].text.find("subscribe") != std::string::npos;
@@ -193,7 +193,7 @@ class Survey {
         return facts;
     }
 
-    /// The connection may know more than that there was no answer in time.
+    /// Replaces a bare timeout by the connection's own fault, if that is more specific.
     void add_cause(std::size_t i, NodeFacts& facts) const {
         const Fault fault = engine_.transport().fault(i);
         if (engine_.node(i).is_up || fault.cause == Cause::other) return;
@@ -204,11 +204,13 @@ class Survey {
 
     [[nodiscard]] NodeFacts facts_of(std::size_t i) const {
         NodeFacts facts{std::string{engine_.transport().endpoint(i)}, true, Vote::granted, {}};
-        facts.server = said(answer_on_self(SelfQuestion::server), i);
-        facts.memory = said(answer_on_self(SelfQuestion::memory), i);
-        facts.persistence = said(answer_on_self(SelfQuestion::persistence), i);
-        facts.replication = said(answer_on_self(SelfQuestion::replication), i);
-        facts.fsync = said(answer_on_self(SelfQuestion::fsync), i);
+        facts.server = reply_text(answer_on_self(SelfQuestion::server), i);
+        facts.memory = reply_text(answer_on_self(SelfQuestion::memory), i);
+        facts.persistence = reply_text(answer_on_self(SelfQuestion::persistence), i);
+        facts.replication = reply_text(answer_on_self(SelfQuestion::replication), i);
+        const Ballot& fsync = answer_on_self(SelfQuestion::fsync)->ballots[i];
+        if (fsync.vote == Vote::granted) facts.fsync = fsync.text;
+        facts.info = denial(answer_on_self(SelfQuestion::server), i);
         facts.time = denial(time_, i);
         for (std::size_t k = 0; k < probes_.size(); ++k) facts.rights.push_back(denial_of_right(k, i));
         for (std::size_t k = 0; k < keys_.size(); ++k) {
@@ -229,12 +231,14 @@ class Survey {
         return facts;
     }
 
-    /// A write that is well but for its syntax is refused for its syntax; but first for its key.
+    /// The write probe has a deliberate syntax error. The server checks the key's permissions first and the
+    /// syntax last, so a syntax error means that it accepts writes.
     void add_write_refusal(std::size_t i, NodeFacts& facts) const {
-        const bool is_other_key = denial(answer_on_right(0), i) == Denial::key;
-        facts.is_write_unknown = is_other_key && keys_.empty();
-        const Said write = said(is_other_key && !keys_.empty() ? answer_on_key(0, 1) : answer_on_right(0), i);
-        if (!write.is_error || write.text.empty() || write.text.starts_with("ERR") ||
+        const bool is_key_denied = denial(answer_on_right(0), i) == Denial::key;
+        facts.is_write_unknown = is_key_denied && keys_.empty();
+        const Ballot& write =
+            (is_key_denied && !keys_.empty() ? answer_on_key(0, 1) : answer_on_right(0))->ballots[i];
+        if (write.vote != Vote::refused || write.text.empty() || write.text.starts_with("ERR") ||
             denial_of(write.text) != Denial::none)
             return;
         facts.write_refusal = write.text;
@@ -250,14 +254,14 @@ class Survey {
 
     EngineType& engine_;
     std::vector<RightProbe> probes_;
-    std::vector<std::string> keys_;  ///< of the resource
+    std::vector<std::string> keys_;  ///< the resource's keys
     RoundPtr contact_;
-    std::vector<RoundPtr> absent_since_;  ///< of each node: what it did not answer
+    std::vector<RoundPtr> absent_since_;  ///< per node: the first round that it did not answer
     TimePoint asked_at_{};
     TimePoint until_{};
-    std::int64_t wall_us_ = 0;  ///< at asked_at_
+    std::int64_t wall_us_ = 0;  ///< the wall clock at asked_at_
     RoundPtr time_;
-    std::vector<RoundPtr> answers_;  ///< to all_questions()
+    std::vector<RoundPtr> answers_;  ///< one per entry of all_questions()
     RoundPtr last_;
 };
 
