@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-// The library as a C++20 module: `import redlock;` in place of the headers. Macros, TLS, Asio and metrics are not in
-// it: their headers may be included beside it. Compiled with REDLOCK_COMPILED, and linked with redlock.cpp: so its
-// users compile nothing of it. With clang++ before 17 a program that awaits includes <coroutine> itself.
+// The library as a C++20 module: `import redlock;` replaces the headers. It omits the macros, TLS, Asio and
+// metrics, whose headers you can include alongside it. It is compiled with REDLOCK_COMPILED and linked with
+// redlock.cpp, so importers compile no library code. With clang++ before 17, a program that uses co_await
+// must include <coroutine> itself.
 module;
 
 #include <redlock/async.hpp>
@@ -30,7 +31,7 @@ using redlock::Redlock;
 using redlock::Resources;
 using redlock::Token;
 
-// what can be set
+// options
 using redlock::Credentials;
 using redlock::CredentialsFunction;
 using redlock::Endpoint;
@@ -52,7 +53,7 @@ using redlock::to_json;
 using redlock::to_string;
 using redlock::Vote;
 
-// looking at nodes
+// inspecting nodes
 using redlock::CheckReport;
 using redlock::Finding;
 using redlock::Inspection;
@@ -62,10 +63,10 @@ using redlock::Severity;
 
 // fencing
 using redlock::fence_prologue;
-using redlock::FenceGuard;
 using redlock::fenced_command;
 using redlock::fenced_eval;
 using redlock::fenced_script;
+using redlock::FenceGuard;
 using redlock::fencing_token_max;
 using redlock::LuaScript;
 using redlock::postgres_fence;

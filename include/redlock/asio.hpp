@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-// Asynchronous calls in the event loop of Asio, with its completion tokens.
+// Asynchronous calls for Asio's event loop and completion tokens.
 //
-// This is for standalone Asio; <redlock/boost_asio.hpp> is the same for Boost.Asio.
+// This header is for standalone Asio; use <redlock/boost_asio.hpp> for Boost.Asio.
 #pragma once
 
 #include "redlock/version.hpp"  // first: it says what the compiler lacks
@@ -70,16 +70,16 @@ namespace detail {
 /// Names redlock::Redlock even if REDLOCK_0_1_NAMES makes that a template.
 using Blocking = redlock::BasicRedlock<hiredis::Transport, LeaseClock>;
 
-/// Polls a Redlock in the event loop, while asynchronous calls are under way.
+/// Polls a Redlock from the event loop while asynchronous calls are in progress.
 class Pump : public std::enable_shared_from_this<Pump> {
    public:
-    /// As long as one is alive, the loop has work. Thread-safe.
-    class Work {
+    /// Keeps the pump polling, and so the event loop running, while it exists. Thread-safe.
+    class WorkGuard {
        public:
-        explicit Work(std::shared_ptr<Pump> pump) : pump_{std::move(pump)} { pump_->begin_work(); }
-        Work(Work&&) noexcept = default;
-        Work& operator=(Work&&) = delete;
-        ~Work() {
+        explicit WorkGuard(std::shared_ptr<Pump> pump) : pump_{std::move(pump)} { pump_->begin_work(); }
+        WorkGuard(WorkGuard&&) noexcept = default;
+        WorkGuard& operator=(WorkGuard&&) = delete;
+        ~WorkGuard() {
             if (pump_) pump_->end_work();
         }
 
@@ -98,15 +98,15 @@ class Pump : public std::enable_shared_from_this<Pump> {
 
     [[nodiscard]] net::any_io_executor executor() const { return strand_.get_inner_executor(); }
 
-    /// Gives up the Redlock: another thread may still be polling it. Thread-safe.
+    /// Drops the reference to the Redlock, which another thread may still be polling. Thread-safe.
     void close() {
         const std::shared_ptr<Blocking> last = take_locks();
         net::post(strand_, [self = shared_from_this()] { self->descriptor_.cancel(); });
     }
 
    private:
-    /// A handler for the event loop. Where it is destroyed uncalled, the loop is gone: then the Redlock ends,
-    /// and with it all calls, whose handlers may own it.
+    /// A handler that polls. If it is destroyed without being called, the loop is gone. It then destroys the
+    /// Redlock to end all calls, because their handlers may own that Redlock.
     class Turn {
        public:
         explicit Turn(std::shared_ptr<Pump> pump) noexcept : pump_{std::move(pump)} {}
@@ -120,7 +120,7 @@ class Pump : public std::enable_shared_from_this<Pump> {
         void operator()(const Error&... /*error*/) {
             const std::shared_ptr<Pump> pump = std::exchange(pump_, nullptr);
             if constexpr (sizeof...(Error) > 0) pump->is_waiting_ = false;
-            pump->poll();  // also where the wait was cancelled: another call may have begun since
+            pump->poll();  // even if the wait was cancelled: another call may have started since
         }
 
        private:
@@ -131,11 +131,11 @@ class Pump : public std::enable_shared_from_this<Pump> {
     using Descriptor = net::posix::basic_stream_descriptor<Strand>;
 
     void begin_work() {
-        if (works_.fetch_add(1) == 0) net::post(strand_, Turn{shared_from_this()});
+        if (guard_count_.fetch_add(1) == 0) net::post(strand_, Turn{shared_from_this()});
     }
     void end_work() {
         const net::executor_work_guard<net::any_io_executor> guard{executor()};  // see Operation::on_end
-        if (works_.fetch_sub(1) != 1) return;
+        if (guard_count_.fetch_sub(1) != 1) return;
         net::post(strand_, [self = shared_from_this()] { self->stop_if_idle(); });
     }
 
@@ -150,7 +150,7 @@ class Pump : public std::enable_shared_from_this<Pump> {
 
     void poll() {
         const auto polled = locks();
-        if (!polled || works_ == 0) return;
+        if (!polled || guard_count_ == 0) return;
         polled->poll();
         if (std::exchange(is_waiting_, true)) return;
         descriptor_.async_wait(Descriptor::wait_read, Turn{shared_from_this()});
@@ -160,22 +160,22 @@ class Pump : public std::enable_shared_from_this<Pump> {
         if (const auto last = take_locks()) const Blocking ended{std::move(*last)};
     }
 
-    /// The event loop may end now: what is left to do is done without it.
+    /// Lets the event loop end. The library finishes any remaining work itself.
     void stop_if_idle() {
-        if (works_ > 0) return;
+        if (guard_count_ > 0) return;
         descriptor_.cancel();
         if (const auto polled = locks()) polled->end_polling();
     }
 
     Strand strand_;
     mutable std::mutex mutex_;
-    std::shared_ptr<Blocking> locks_;  ///< null: closed
+    std::shared_ptr<Blocking> locks_;  ///< null once closed
     Descriptor descriptor_;
-    std::atomic<std::size_t> works_{0};
+    std::atomic<std::size_t> guard_count_{0};
     bool is_waiting_ = false;
 };
 
-/// A call whose end is told to a handler, in the memory that the handler's allocator gives.
+/// An asynchronous call that completes an Asio handler. It is allocated with the handler's allocator.
 template <class T, class Handler>
 class Operation {
    public:
@@ -183,10 +183,10 @@ class Operation {
     using allocator_type = net::associated_allocator_t<Handler>;
     using executor_type = net::associated_executor_t<Handler, net::any_io_executor>;
     // NOLINTEND(readability-identifier-naming)
-    using Call = redlock::detail::Ref<redlock::detail::AsyncCall<T>>;
+    using CallPtr = redlock::detail::Ref<redlock::detail::AsyncCall<T>>;
 
     template <class Given>
-    Operation(Pump::Work&& work, Call call, Given&& handler)
+    Operation(Pump::WorkGuard&& work, CallPtr call, Given&& handler)
         : work_{std::move(work)},
           call_{std::move(call)},
           handler_{std::forward<Given>(handler)},
@@ -197,15 +197,15 @@ class Operation {
     }
     [[nodiscard]] executor_type get_executor() const noexcept { return guard_.get_executor(); }
 
-    /// The handler is never called within this.
+    /// Starts the call. Never invokes the handler inline.
     static void start(Operation&& operation) {
-        const Call call = operation.call_;
+        const CallPtr call = operation.call_;
         operation.allow_cancellation();
         Operation* const self = to_heap(std::move(operation));
         if (!call->start({&on_end, self})) on_end(self);
     }
 
-    /// The call has ended.
+    /// Invokes the handler once the call has finished.
     void operator()() {
 #ifdef REDLOCK_ASIO_CANCELS
         if (auto slot = net::get_associated_cancellation_slot(handler_); slot.is_connected()) slot.clear();
@@ -235,13 +235,15 @@ class Operation {
 
     static void on_end(void* self) noexcept {
         Operation operation = from_heap(static_cast<Operation*>(self));
-        const Pump::Work work = std::move(operation.work_);  // whose loop may end before the handler's
-        // Its loop may run the handler, end and be destroyed while this thread is still within post().
+        const Pump::WorkGuard work =
+            std::move(operation.work_);  // the pump's loop may end before the handler's
+        // Otherwise the loop could run the handler, end and be destroyed while this thread is still in
+        // post().
         const net::executor_work_guard<executor_type> guard{operation.get_executor()};
         net::post(guard.get_executor(), std::move(operation));
     }
 
-    /// What the blocking call would throw is a failure here: a handler has to be called.
+    /// Turns exceptions into failures, because the handler must be called.
     [[nodiscard]] T take() const {
         try {
             return call_->take();
@@ -257,7 +259,7 @@ class Operation {
         auto slot = net::get_associated_cancellation_slot(handler_);
         if (!slot.is_connected()) return;
         using Type = net::cancellation_type;
-        // An unlock or an extension that has begun may take effect all the same.
+        // An unlock or extension that has started may still take effect, so `total` cannot be promised.
         constexpr Type accepted = redlock::detail::holds_lock<T>
                                       ? Type::terminal | Type::partial | Type::total
                                       : Type::terminal | Type::partial;
@@ -267,8 +269,8 @@ class Operation {
 #endif
     }
 
-    Pump::Work work_;
-    Call call_;
+    Pump::WorkGuard work_;
+    CallPtr call_;
     Handler handler_;
     net::executor_work_guard<executor_type> guard_;
 };
@@ -277,32 +279,32 @@ class Operation {
 
 // NOLINTBEGIN(readability-identifier-naming): here too
 
-/// A Redlock in the event loop of an executor: each function takes a completion token (a callback,
-/// use_awaitable, use_future, deferred, as_tuple…) for the signature `void(Result<Lock>)`, or
-/// `void(Result<void>)`. The executor, allocator and cancellation slot of the handler are honoured: a
-/// cancellation ends the call with errc::cancelled, and a lock leaves no key (with Asio 1.19, Boost 1.77, or
-/// later; LockOptions::stop does it with any). What the blocking call would throw is errc::unknown here.
+/// A Redlock that runs in an executor's event loop. Each call takes a completion token (a callback,
+/// use_awaitable, use_future, deferred, as_tuple…) for `void(Result<Lock>)` or `void(Result<void>)`, and
+/// honours the handler's executor, allocator and cancellation slot. A cancelled call fails with
+/// errc::cancelled, and a cancelled acquisition leaves no key. Cancellation slots need Asio 1.19 or Boost
+/// 1.77; LockOptions::stop works with any version. Exceptions are reported as errc::unknown.
 ///
-/// Thread-safe, but for moving and destroying it. Its event loop has work only while these calls are under
-/// way. When it is destroyed they end with errc::cancelled; the Locks stay.
+/// Thread-safe, except for moving and destroying. It keeps the event loop running only while calls are in
+/// progress. Destroying it ends them with errc::cancelled; existing Locks stay valid.
 template <class Executor = net::any_io_executor>
 class BasicRedlock {
     using DefaultToken = typename net::default_completion_token<Executor>::type;
-    /// Else a completion token is missing in the call, as asio::use_awaitable.
+    /// If this fails, the call lacks a completion token such as asio::use_awaitable.
     template <class Token>
     static constexpr bool has_token = !std::is_void_v<Token>;
 
    public:
-    /// What its calls are completed on.
+    /// The type of the executor that completes the calls.
     using executor_type = Executor;
 
-    /// For use_awaitable.as_default_on() and the like.
+    /// Supports use_awaitable.as_default_on() and the like.
     template <class Other>
     struct rebind_executor {
         using other = BasicRedlock<Other>;
     };
 
-    /// Throws as redlock::Redlock does.
+    /// Creates a client for `nodes`. Throws what the constructor of redlock::Redlock throws.
     explicit BasicRedlock(const Executor& executor, const Endpoints& nodes,
                           const Options& options = Options::defaults())
         : executor_{executor},
@@ -314,14 +316,14 @@ class BasicRedlock {
                           const Options& options = Options::defaults())
         : BasicRedlock{Executor{context.get_executor()}, nodes, options} {}
 
-    /// For use_awaitable.as_default_on(Redlock{...}).
+    /// Converts the executor type, for use_awaitable.as_default_on(Redlock{...}).
     template <class Other>
     // NOLINTNEXTLINE(google-explicit-constructor)
     requires std::convertible_to<Other, Executor> BasicRedlock(BasicRedlock<Other>&& other)
         : executor_{other.executor_},
           locks_{std::exchange(other.locks_, nullptr)},
           pump_{std::exchange(other.pump_, nullptr)} {}
-    /// The other one may only be destroyed then.
+    /// A moved-from object may only be destroyed.
     BasicRedlock(BasicRedlock&&) noexcept = default;
     BasicRedlock& operator=(BasicRedlock&&) = delete;
     ~BasicRedlock() {
@@ -329,15 +331,16 @@ class BasicRedlock {
         if (pump_) pump_->close();
     }
 
-    /// What its calls are completed on.
+    /// Returns the executor that completes the calls.
     [[nodiscard]] const Executor& get_executor() const noexcept { return executor_; }
 
-    /// For all that blocks, as inspect() and check(). Its own asynchronous calls are not driven by this.
+    /// Returns the underlying Redlock, for blocking calls such as inspect() and check(). The event loop does
+    /// not run asynchronous calls made directly on it.
     [[nodiscard]] redlock::BasicRedlock<hiredis::Transport, LeaseClock>& blocking() noexcept {
         return *locks_;
     }
 
-    /// As those of redlock::Redlock, completed by an Asio token: `void(Result<Lock>)`.
+    /// Like the calls of redlock::Redlock, completing an Asio token with `void(Result<Lock>)`.
     template <class Token = DefaultToken>
     requires has_token<Token>
     auto async_try_lock(const Resources& resources, std::chrono::milliseconds ttl,
@@ -361,7 +364,7 @@ class BasicRedlock {
         return start<Token>(locks_->async_adopt(resources, lock_token, how), token);
     }
 
-    /// Of a Lock from this Redlock, else errc::invalid_argument.
+    /// Extend or release a Lock. Fail with errc::invalid_argument if it came from another Redlock.
     template <class Token = DefaultToken>
     requires has_token<Token>
     auto async_extend(Lock& lock, std::chrono::milliseconds ttl, Token&& token = DefaultToken{}) {
@@ -374,7 +377,7 @@ class BasicRedlock {
     }
 
    private:
-    /// Whoever waits for the handler learns of the executor from this.
+    /// Starts an operation, and exposes the executor to completion tokens that need it.
     struct Initiation {
         using executor_type = Executor;
 
@@ -386,7 +389,7 @@ class BasicRedlock {
         template <class Handler, class T>
         void operator()(Handler&& handler, Async<T> call) const {
             using Operation = detail::Operation<T, std::decay_t<Handler>>;
-            Operation::start({detail::Pump::Work{pump}, redlock::detail::call_of(std::move(call)),
+            Operation::start({detail::Pump::WorkGuard{pump}, redlock::detail::call_of(std::move(call)),
                               std::forward<Handler>(handler)});
         }
     };

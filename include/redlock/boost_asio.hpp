@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// <redlock/asio.hpp> on Boost.Asio, with the same names. A file can include one of the two.
+// <redlock/asio.hpp> for Boost.Asio, with the same names. A source file can include only one of the two.
 #pragma once
 
 #if defined(REDLOCK_ASIO) && !defined(REDLOCK_BOOST_ASIO)

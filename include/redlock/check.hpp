@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Whether the nodes are set up as the library needs them, for operators, start-up checks and monitoring.
+// The report of Redlock::check(), for operators, startup checks and monitoring.
 #pragma once
 
 #include <algorithm>
@@ -18,77 +18,76 @@ namespace redlock { inline namespace v0_3 {
 
 /// How bad a finding is.
 enum class Severity : std::uint8_t {
-    note,     ///< nothing has to be done
-    warning,  ///< locks work, but something is missing, or may make them less safe
-    error,    ///< the node gives no locks, or may give one away twice
+    note,     ///< no action is needed
+    warning,  ///< locks work, but a feature is missing or safety is reduced
+    error,    ///< the node grants no locks, or may grant one twice
 };
 
-/// Something about the nodes that is not as it should be.
+/// Describes one problem with the nodes.
 struct Finding {
-    /// What was found; the names, as to_string() gives them, stay as they are from version to version.
+    /// The kind of problem. The names that to_string() returns are stable across versions.
     enum class Code : std::uint8_t {
-        unreachable,          ///< there is no connection to the node
-        no_answer,            ///< it did not answer in time
-        login_refused,        ///< a wrong password or database, or no Redis; or there are no credentials
-        not_a_master,         ///< it is a replica or a sentinel
-        cluster_mode,         ///< it is a node of a Redis Cluster
-        same_server,          ///< it leads to the server of another of the nodes
-        evicts,               ///< it may evict locks when its memory is full
-        memory_nearly_full,   ///< it will soon refuse locks
-        writes_refused,       ///< it refuses writes at the moment
-        writes_unknown,       ///< whether that is so cannot be told without a resource's name
+        unreachable,          ///< the node cannot be reached
+        no_answer,            ///< the node did not answer in time
+        login_refused,        ///< wrong password or database, no credentials, or not a Redis server
+        not_a_master,         ///< the node is a replica or a sentinel
+        cluster_mode,         ///< the node belongs to a Redis Cluster
+        same_server,          ///< two nodes lead to the same server
+        evicts,               ///< the node may evict locks when its memory is full
+        memory_nearly_full,   ///< the node will soon refuse locks
+        writes_refused,       ///< the node currently refuses writes
+        writes_unknown,       ///< testing writes needs a resource name
         not_durable,          ///< a restart may forget locks, and restart_quarantine is off
-        durability_unknown,   ///< whether that is so may not be asked
+        durability_unknown,   ///< the user may not read the persistence settings
         replicated,           ///< a failover to its replica may forget locks
-        quarantined,          ///< it may have forgotten locks and does not vote in acquires for a while
-        clock_offset,         ///< its wall clock, or ours, is wrong
-        clock_jumped,         ///< its wall clock has jumped since we know it
-        too_old,              ///< its version
+        quarantined,          ///< the node may have forgotten locks and cannot vote on acquisitions yet
+        clock_offset,         ///< the node's wall clock, or ours, is wrong
+        clock_jumped,         ///< this Redlock saw the node's wall clock jump
+        too_old,              ///< the server version is too old
         missing_rights,       ///< the user may not run all commands that the library sends
-        slow,                 ///< its answers take too long for node_timeout
-        node_count,           ///< one node, or an even number
-        tls_failed,           ///< TLS with it failed, or one of both sides speaks it and the other does not
+        slow,                 ///< the node is too slow for node_timeout
+        node_count,           ///< there is only one node, or an even number
+        tls_failed,           ///< TLS failed, or only one side uses it
         failover,             ///< nodes are found through sentinels; restart_quarantine must be long enough
-        certificate_expires,  ///< its certificate, or ours, expires within 14 days
+        certificate_expires,  ///< the node's certificate, or ours, expires within 14 days
         tls_files_unusable,   ///< the TLS files have changed and cannot be loaded
     };
 
     Severity severity = Severity::note;  ///< how bad it is
     Code code = Code::unreachable;       ///< what it is
-    std::optional<std::size_t>
-        node;              ///< its index in the configuration; none: it is of all, or of this machine
-    std::string endpoint;  ///< the node's URI, without user and password; empty where there is no node
-    std::string what;      ///< what was seen
-    std::string why;       ///< why it matters
-    std::string remedy;    ///< what to set or to do
+    std::optional<std::size_t> node;     ///< index in the configuration; empty if not about one node
+    std::string endpoint;                ///< the node's URI without user and password, or empty
+    std::string what;                    ///< what was seen
+    std::string why;                     ///< why it matters
+    std::string remedy;                  ///< how to fix it
 };
 
-/// What the nodes said when they were asked.
+/// The result of Redlock::check().
 struct CheckReport {
     struct Node {
         std::string endpoint;  ///< the URI, without user and password
-        /// As a node that can be used; else there is a finding that says why. The rest is known only then,
-        /// and as far as the node says it.
+        /// True if the node is usable; otherwise a finding says why not. The fields below are set only if
+        /// this is true and the node reports them.
         bool has_answered = false;
         std::string product;  ///< "Redis", "Valkey"
         std::string version;
-        std::chrono::microseconds latency{0};  ///< of one round trip, beside the load of this process
-        /// The node's wall clock less ours, exact to half of the latency.
+        std::chrono::microseconds latency{0};  ///< one round trip, including local scheduling delays
+        /// The node's wall clock minus the local one, accurate to half the latency.
         std::optional<std::chrono::microseconds> clock_offset;
-        /// The last jump of its wall clock that was seen by this Redlock.
+        /// The last jump of the node's wall clock that this Redlock saw.
         std::optional<std::chrono::microseconds> clock_jump;
     };
 
-    std::vector<Node> nodes;        ///< in the order of the configuration
-    std::vector<Finding> findings;  ///< of all nodes first, then node by node
+    std::vector<Node> nodes;        ///< in configuration order
+    std::vector<Finding> findings;  ///< general findings first, then node by node
 
-    /// Of the worst finding; none: there are no findings.
+    /// Returns the highest severity, or nothing if there are no findings.
     [[nodiscard]] std::optional<Severity> worst() const noexcept {
         std::optional<Severity> worst;
         for (const Finding& finding : findings) worst = std::max(worst, std::optional{finding.severity});
         return worst;
     }
-    /// Whether nothing was found but notes.
+    /// Returns true if there are no warnings or errors.
     [[nodiscard]] bool is_fit() const noexcept { return worst() <= Severity::note; }
     [[nodiscard]] explicit operator bool() const noexcept { return is_fit(); }
 };
@@ -102,7 +101,7 @@ struct CheckReport {
     return "unspecified";
 }
 
-/// Its name, as it is written in code.
+/// Returns the enumerator's name.
 [[nodiscard]] constexpr std::string_view to_string(Finding::Code code) noexcept {
     using Code = Finding::Code;
     switch (code) {
@@ -134,12 +133,12 @@ struct CheckReport {
     return "unspecified";
 }
 
-/// For people: a line for each node and for each finding, with why it matters and what to set. Printable
-/// text; ends with a newline. No passwords, users, tokens.
+/// Formats the report for people: each node, then each finding with its reason and remedy. The text is
+/// printable, ends with a newline, and contains no passwords, user names or tokens.
 [[nodiscard]] std::string to_string(const CheckReport& report);
 
-/// For programs: one JSON object, {"fit", "worst", "nodes", "findings"}, in one line of UTF-8. Times are in
-/// microseconds; what is not known is null.
+/// Formats the report as a one-line UTF-8 JSON object with the keys "fit", "worst", "nodes" and "findings".
+/// Times are in microseconds, and unknown values are null.
 [[nodiscard]] std::string to_json(const CheckReport& report);
 
 template <class Traits>

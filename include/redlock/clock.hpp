@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The time that leases are measured in.
+// The clock that measures leases.
 #pragma once
 
 #include <time.h>
@@ -15,10 +15,10 @@
 
 namespace redlock { inline namespace v0_3 {
 
-/// A clock gives now(). `later - earlier` is the elapsed time, rounded up where the clock cannot tell
-/// exactly, and negative where `later` is to come. So `now - end >= 0` means that the end may have come,
-/// which is right for what must end in time; `end - now <= 0` that it has come for certain, which is right
-/// for what must not begin early.
+/// The requirements on a lease clock. `later - earlier` is the elapsed time, rounded up if the clock is
+/// unsure, and negative if `later` is in fact earlier. So `now - end >= 0` means that `end` may have passed:
+/// use it for things that must stop in time. `end - now <= 0` means that it has certainly passed: use it for
+/// things that must not start early.
 template <class C>
 concept Clock = std::copyable<C> &&
     requires(const C& clock, typename C::time_point t, std::chrono::nanoseconds d) {
@@ -29,10 +29,9 @@ concept Clock = std::copyable<C> &&
     { t < t } -> std::convertible_to<bool>;
 };
 
-/// Counts the time in which the machine is suspended, and does not trust a slewed clock: a point in time
-/// is a pair of readings, CLOCK_BOOTTIME (counts suspend, is slewed by NTP) and CLOCK_MONOTONIC_RAW (is
-/// not slewed, stands still in suspend), and the time between two points is the larger of the two
-/// differences. Thread-safe; never blocks.
+/// A clock that keeps counting during suspend and cannot be slowed by NTP. A time point holds two readings:
+/// CLOCK_BOOTTIME (counts suspend, but is slewed) and CLOCK_MONOTONIC_RAW (is not slewed, but stops during
+/// suspend). The time between two points is the larger of the two differences. Thread-safe; never blocks.
 class LeaseClock {
    public:
     using duration = std::chrono::nanoseconds;
@@ -40,28 +39,29 @@ class LeaseClock {
     using period = duration::period;
     static constexpr bool is_steady = true;
 
-    /// Two readings, see LeaseClock.
+    /// A pair of clock readings; see LeaseClock.
     class time_point {
        public:
-        /// How many readings it has.
+        /// The number of readings in a time point.
         static constexpr std::size_t reading_count = 2;
 
         constexpr time_point() = default;
-        /// By the two clocks.
+        /// Combines the readings of the two clocks.
         constexpr time_point(duration boot, duration raw) noexcept : boot_{boot}, raw_{raw} {}
 
-        /// A reading of one of the two clocks.
+        /// Returns reading `i`: 0 for CLOCK_BOOTTIME, 1 for CLOCK_MONOTONIC_RAW.
         [[nodiscard]] constexpr duration reading(std::size_t i) const noexcept {
             return i == 0 ? boot_ : raw_;
         }
 
-        /// The point that has passed as soon as either of the two has. It may equal neither of them, since
-        /// each may come first by one of the two readings.
+        /// Returns the point that has passed as soon as `a` or `b` has. It may equal neither, because each
+        /// can be earlier on a different reading.
         friend constexpr time_point earlier(time_point a, time_point b) noexcept {
             return {std::min(a.boot_, b.boot_), std::min(a.raw_, b.raw_)};
         }
 
-        /// The larger of the two differences; and points before and after another.
+        /// The difference of two points is the larger of the two differences. A duration shifts both
+        /// readings.
         friend constexpr duration operator-(time_point later, time_point earlier) noexcept {
             return std::max(later.boot_ - earlier.boot_, later.raw_ - earlier.raw_);
         }
@@ -79,7 +79,7 @@ class LeaseClock {
         duration raw_{0};
     };
 
-    /// The present time.
+    /// Returns the current time.
     [[nodiscard]] static time_point now() noexcept {
 #if defined(CLOCK_BOOTTIME) && defined(CLOCK_MONOTONIC_RAW)
         return {read(CLOCK_BOOTTIME), read(CLOCK_MONOTONIC_RAW)};
@@ -88,8 +88,8 @@ class LeaseClock {
 #endif
     }
 
-    /// The wall clock in microseconds since 1970. It proposes fencing tokens, orders waiters, and serves
-    /// reports of clock offsets and certificates. It never measures a lease (R27).
+    /// Returns the wall clock in microseconds since 1970. It is used to propose fencing tokens, order
+    /// waiters, and report on clock offsets and certificates, but never to measure a lease (R27).
     [[nodiscard]] static std::int64_t wall_us() noexcept {
         return std::chrono::duration_cast<std::chrono::microseconds>(read(CLOCK_REALTIME)).count();
     }
@@ -106,10 +106,10 @@ static_assert(Clock<LeaseClock>);
 
 namespace detail {
 
-/// The longest wait that is counted, so that adding it to a point in time cannot overflow.
+/// Caps every wait, so that adding it to a time point cannot overflow.
 inline constexpr std::chrono::milliseconds ages = std::chrono::hours{24 * 365 * 100};
 
-/// Any duration in nanoseconds, rounded up, from 0 to `ages`. A plain conversion overflows at 292 years.
+/// Converts to nanoseconds, rounded up and clamped to [0, `ages`]. A plain cast overflows at 292 years.
 template <class Rep, class Period>
 [[nodiscard]] constexpr std::chrono::nanoseconds clamped(std::chrono::duration<Rep, Period> time) noexcept {
     using Wide = std::chrono::duration<long double, std::nano>;
@@ -131,11 +131,11 @@ struct AnyDuration {
     std::chrono::nanoseconds value{0};
 };
 
-/// Whether time passes by itself. Of any other clock only the transport knows how to wait.
+/// True if the clock advances by itself. With any other clock, only the transport knows how to wait.
 template <class C>
 inline constexpr bool is_real_time = std::derived_from<C, LeaseClock>;
 
-/// How many readings a point in time consists of. One has passed when it has by any of them.
+/// The number of readings in a time point. A point has passed once any of its readings has.
 template <class TimePoint>
 inline constexpr std::size_t reading_count = 1;
 template <class TimePoint>
@@ -151,7 +151,7 @@ template <class TimePoint>
     }
 }
 
-/// The point that has passed as soon as either of the two has.
+/// Returns the point that has passed as soon as `a` or `b` has.
 template <class TimePoint>
 [[nodiscard]] constexpr TimePoint first_of(const TimePoint& a, const TimePoint& b) noexcept {
     if constexpr (reading_count<TimePoint> == 1) {

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// For a Transport or a Clock of your own: BasicRedlock, BasicLock and BasicMutex with their definitions.
-// Header-only programs include these anyway; programs with the compiled library need this header for them.
+// Defines BasicRedlock, BasicLock and BasicMutex for a custom Transport or Clock. Needed only with the
+// compiled library; header-only programs get the definitions anyway.
 #pragma once
 
 #include "redlock/async.hpp"

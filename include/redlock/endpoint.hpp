@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Where one node is: redis://, rediss://, unix://, redis+sentinel:// and rediss+sentinel:// URIs.
+// Node addresses: redis://, rediss://, unix://, redis+sentinel:// and rediss+sentinel:// URIs.
 #pragma once
 
 #include <concepts>
@@ -22,7 +22,7 @@ namespace detail {
 template <class T>
 concept StringLike = std::convertible_to<const T&, std::string_view>;
 
-/// A range of values that an Element can be made of. A string does not count as a range.
+/// A range whose values can construct an Element. A string does not count as a range.
 template <class T, class Element>
 concept RangeOf =
     !StringLike<T> && std::constructible_from<Element, decltype(*std::begin(std::declval<const T&>()))>;
@@ -34,31 +34,30 @@ class UriParser;
 
 }  // namespace detail
 
-/// The address of one node and how to log in to it.
+/// The address and login of one node. A plain value that converts from any string and does no name lookup.
 ///
 ///   redis://[[user]:password@]host[:port][/db]      port 6379, db 0 by default; [::1] for IPv6
-///   rediss://[[user]:password@]host[:port][/db]     the same over TLS: Options::tls says how
+///   rediss://[[user]:password@]host[:port][/db]     the same over TLS; needs Options::tls
 ///   unix://[[user]:password@]/path/to.sock[?db=n]
 ///   redis+sentinel://[[user]:password@]host[:port][,host[:port]…]/master-name[/db]
 ///       [?sentinel_user=…&sentinel_password=…]
 ///   rediss+sentinel://…                             the same with TLS to the sentinels and to the master
 ///
-/// The last two are the master of that name, wherever it is: the sentinels at these addresses (port 26379 by
-/// default) are asked, and it is followed through failovers. `user:password@` logs in at the master, the
-/// values behind the '?' at the sentinels. In this form a comma, a '/', a '?', a '#' or an '&' in a secret is
-/// written %XX.
+/// The sentinel forms ask the listed sentinels (port 26379 by default) for the named master and follow it
+/// through failovers. `user:password@` is the master's login; the query holds the sentinels' login. Schemes
+/// are case-insensitive, and `valkey` may replace `redis`, as in valkeys://. A password without a user
+/// belongs to the default user; a user without a password is an error.
 ///
-/// The scheme may be in any case, and may have `valkey` in place of `redis`, as in valkeys://.
+/// User, password and path may contain %XX escapes. You must escape:
+/// - spaces, control characters and `://` everywhere;
+/// - '#' and '?' in a user or password, except in unix://;
+/// - also ',', '/' and '&' in the secrets of a sentinel URI.
 ///
-/// Without a user the password is the default user's; a user without a password is refused. User, password
-/// and path may hold %XX escapes, and must where they have a blank, a control character or `://`; a user or a
-/// password of TCP also where it has a '#' or a '?'. Converts from any string, and throws
-/// std::invalid_argument where the URI is bad. Its message says what is wrong, and shows no more of the URI
-/// than the scheme, the (first) host and the path of a unix socket, since the rest may be a secret. Looks up
-/// no name. A value: copies are independent.
+/// A bad URI throws std::invalid_argument. The message says what is wrong, but shows only the scheme, the
+/// first host or the socket path, because the rest may be secret.
 class Endpoint {
    public:
-    /// How the node is reached; `sentinel`: through the sentinels that name it.
+    /// How the node is reached. `sentinel` means that sentinels supply its address.
     enum class Scheme : std::uint8_t { tcp, tls, unix_socket, sentinel };
 
     /// Where a sentinel listens.
@@ -68,18 +67,18 @@ class Endpoint {
         bool operator==(const Sentinel&) const = default;
     };
 
-    /// From a URI, see above.
+    /// Parses a URI; see above.
     template <detail::StringLike String>
     // NOLINTNEXTLINE(google-explicit-constructor): lists of URIs are lists of endpoints
     Endpoint(const String& uri) {
         parse(std::string_view{uri});
     }
 
-    /// What stands before the `://`.
+    /// Returns the URI's scheme.
     [[nodiscard]] Scheme scheme() const noexcept { return scheme_; }
-    /// Whether it is reached over TLS: `tls`, and `sentinel` where the URI says so.
+    /// Returns true for rediss:// and rediss+sentinel://.
     [[nodiscard]] bool uses_tls() const noexcept { return uses_tls_; }
-    /// Empty for unix:// and masters of sentinels.
+    /// Return the parts of the URI. host() is empty for unix:// and sentinel URIs.
     [[nodiscard]] const std::string& host() const noexcept { return host_; }
     [[nodiscard]] std::uint16_t port() const noexcept { return port_; }
     [[nodiscard]] const std::string& path() const noexcept { return path_; }  ///< of the unix socket
@@ -87,18 +86,17 @@ class Endpoint {
     [[nodiscard]] const std::string& password() const noexcept { return password_; }
     [[nodiscard]] std::uint32_t db() const noexcept { return db_; }
 
-    /// Of a master of sentinels, else empty.
+    /// Return the parts of a sentinel URI. Empty for other schemes.
     [[nodiscard]] const std::vector<Sentinel>& sentinels() const noexcept { return sentinels_; }
     [[nodiscard]] const std::string& master_name() const noexcept { return master_name_; }
     [[nodiscard]] const std::string& sentinel_user() const noexcept { return sentinel_user_; }
     [[nodiscard]] const std::string& sentinel_password() const noexcept { return sentinel_password_; }
 
-    /// The URI without users and passwords, printable: for logs and reports.
+    /// Returns the URI as printable text without users and passwords, for logs and reports.
     [[nodiscard]] std::string display() const;
 
-    /// Whether both name one server, by what is written (a server has one quorum vote, whatever the db, with
-    /// TLS or without). Two masters of sentinels are one where their names and one of the sentinels are the
-    /// same.
+    /// Returns true if both URIs spell the same server, ignoring database and TLS: a server has only one
+    /// vote. Two sentinel URIs match if they have the same master name and share a sentinel.
     [[nodiscard]] bool same_server(const Endpoint& other) const noexcept {
         return without_dot(host_) == without_dot(other.host_) && port_ == other.port_ &&
                path_ == other.path_ && master_name_ == other.master_name_ &&
@@ -120,7 +118,7 @@ class Endpoint {
         return false;
     }
 
-    /// A dot at the end says that a name is a full one.
+    /// A trailing dot only marks a name as fully qualified.
     [[nodiscard]] static std::string_view without_dot(std::string_view host) noexcept {
         if (host.ends_with('.')) host.remove_suffix(1);
         return host;
@@ -140,13 +138,12 @@ class Endpoint {
     std::string sentinel_password_;
 };
 
-/// The nodes of a Redlock. Converts from a string of URIs with commas between them (a comma within a URI
-/// is written %2C, except those between …+sentinel:// and the next '/'), a brace list of URIs, and any
-/// range of URIs. Throws std::invalid_argument when there are none, when a URI is bad (and says which), and
-/// when a node is there twice.
+/// The nodes of a Redlock. Converts from a comma-separated string of URIs, a brace list of URIs or any range
+/// of URIs. In the string, write a comma inside a URI as %2C, except between sentinel hosts. Throws
+/// std::invalid_argument if the list is empty, a node appears twice, or a URI is bad (saying which).
 class Endpoints {
    public:
-    /// An item of a brace list. Its URI is read when its place in the list is known.
+    /// An element of a brace list. It is parsed later, so that an error can give its position.
     struct Item {
         template <detail::StringLike String>
         Item(const String& text) : uri{text} {}          // NOLINT(google-explicit-constructor)
@@ -156,17 +153,17 @@ class Endpoints {
         const Endpoint* endpoint = nullptr;
     };
 
-    /// From a string, a brace list or a range, see above.
+    /// Parses a comma-separated list of URIs.
     template <detail::StringLike String>
     // NOLINTNEXTLINE(google-explicit-constructor)
     Endpoints(const String& comma_separated_uris) {
         split(std::string_view{comma_separated_uris});
     }
 
-    /// The same.
+    /// Takes a brace list of URIs or endpoints.
     Endpoints(std::initializer_list<Item> list);
 
-    /// The same.
+    /// Takes any range of URIs or endpoints.
     template <detail::RangeOf<Endpoint> Range>
     // NOLINTNEXTLINE(google-explicit-constructor)
     Endpoints(const Range& uris) {
@@ -181,16 +178,16 @@ class Endpoints {
         check();
     }
 
-    /// All nodes of several lists, as one list.
+    /// Concatenates several lists.
     [[nodiscard]] static Endpoints all_of(std::initializer_list<Endpoints> lists);
 
-    /// The nodes, in order.
+    /// Returns the nodes, in order.
     [[nodiscard]] const std::vector<Endpoint>& list() const noexcept { return list_; }
 
    private:
     void split(std::string_view uris);
 
-    /// `count`: how many nodes the list will have.
+    /// `count` is the final length of the list, for error messages.
     void add(const Item& item, std::size_t count);
     void check() const;
 
@@ -199,7 +196,7 @@ class Endpoints {
 
 namespace detail {
 
-/// What can only name nodes: a string, a range of URIs, or an Endpoints.
+/// Anything that lists nodes: a string, a range of URIs, or Endpoints.
 template <class T>
 concept NodesLike = StringLike<T> || RangeOf<T, Endpoint> || std::same_as<T, Endpoints>;
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// What an observer is told of a Redlock, its locks and its nodes.
+// The events that a Redlock reports about itself, its locks and its nodes.
 #pragma once
 
 #include <chrono>
@@ -14,68 +14,69 @@
 
 namespace redlock { inline namespace v0_3 {
 
-/// What all events say. They hold no password, no user and no Token; fencing tokens are no secret.
+/// The base of all events. Events never contain a password, user name or Token; fencing tokens are not
+/// secret.
 struct Event {
-    std::chrono::steady_clock::time_point at{};  ///< when it happened; it is told some milliseconds later
-    const void* redlock = nullptr;               ///< tells several Redlocks of one observer apart
-    std::size_t waiting = 0;                     ///< how many calls of that Redlock wait for a lock by now
-    std::size_t held = 0;                        ///< how many leases it holds
+    std::chrono::steady_clock::time_point at{};  ///< when it happened; delivery takes a few milliseconds
+    const void* redlock = nullptr;               ///< identifies the Redlock, if several share an observer
+    std::size_t waiting = 0;                     ///< number of its calls now waiting for a lock
+    std::size_t held = 0;                        ///< number of leases that it holds
 };
 
-/// Of a lock, or of a call that is to get one.
+/// An event about a lock, or about a call that tries to acquire one.
 struct ResourceEvent : Event {
     std::span<const std::string> resources{};  ///< valid until the observer returns
 };
 
-/// One attempt to acquire: one round, and seldom a second for the fencing token. After a split vote, each
-/// further request for the lock is an event of its own.
+/// An attempt to acquire a lock finished: one round, or rarely two for the fencing token. After a split vote,
+/// each further request for the lock is a separate event.
 struct AttemptEvent : ResourceEvent {
-    std::optional<errc> failure{};      ///< none: a quorum has granted
-    std::vector<NodeReport> nodes{};    ///< as far as they had voted when that was decided
-    std::chrono::microseconds took{0};  ///< until then
+    std::optional<errc> failure{};      ///< empty if a quorum granted the lock
+    std::vector<NodeReport> nodes{};    ///< the votes at the time of the verdict
+    std::chrono::microseconds took{0};  ///< time until the verdict
 };
 
 /// A node answered an attempt that had been decided without it.
 struct LateVoteEvent : Event {
     NodeReport node{};
-    bool had_timed_out = false;  ///< the attempt counted it as Vote::timeout; else it was still pending
+    bool had_timed_out = false;  ///< true if it was counted as Vote::timeout, false if still pending
 };
 
-/// A lock() has to wait: for others of this process, or of another.
+/// A lock() has to wait for a holder in this process or another.
 struct WaitingEvent : ResourceEvent {};
 
-/// The release by another process has notified a waiter, which tries at once.
+/// A waiter was notified of another process's release, and retries at once.
 struct NotifiedEvent : ResourceEvent {};
 
-/// A call got a lock.
+/// A call acquired a lock.
 struct AcquiredEvent : ResourceEvent {
     enum class Way : std::uint8_t {
         granted,    ///< by the nodes
-        passed_on,  ///< by another call of this process, without a message
-        adopted,    ///< from whoever had handed it over
+        passed_on,  ///< by another call in this process, without contacting the nodes
+        adopted,    ///< from the client that handed it over
     };
     Way way = Way::granted;
-    std::chrono::microseconds took{0};  ///< the whole call, with all its waiting
+    std::chrono::microseconds took{0};  ///< duration of the whole call, including waiting
     std::chrono::microseconds remaining{0};
-    std::uint64_t fencing_token = 0;  ///< of the first resource; 0: without fencing
+    std::uint64_t fencing_token = 0;  ///< of the first resource; 0 if fencing is off
 };
 
-/// A call got none.
+/// A call failed to acquire the lock.
 struct NotAcquiredEvent : ResourceEvent {
     Failure failure{errc::unknown};
     std::chrono::microseconds took{0};
 };
 
-/// An extension has ended, by extend() or by the renewal.
+/// An extension finished, from extend() or from renewal.
 struct ExtendedEvent : ResourceEvent {
-    std::optional<errc> failure{};  ///< none: it lasts as long as was asked
+    std::optional<errc> failure{};  ///< empty on success
     bool is_renewal = false;
     std::chrono::microseconds took{0};
     std::chrono::microseconds remaining{0};
 };
 
-/// Renewals have failed for so long that less than a third of the validity is left. Told once until one
-/// succeeds.
+/// Renewals have failed for so long that less than a third of the validity is left. Not repeated until a
+/// renewal has succeeded.
 struct RenewalLateEvent : ResourceEvent {
     std::chrono::microseconds remaining{0};
 };
@@ -83,15 +84,15 @@ struct RenewalLateEvent : ResourceEvent {
 /// A lock was lost while its holder still had it. An expiry is reported when the validity ends.
 struct LostEvent : ResourceEvent {
     enum class Reason : std::uint8_t {
-        expired,      ///< its validity is over: it was not extended in time
-        revoked,      ///< a quorum of the nodes says that it is not ours any more
+        expired,      ///< it was not extended in time
+        revoked,      ///< a quorum of nodes no longer has it
         renew_limit,  ///< it was renewed up to LockOptions::renew_limit
     };
     Reason reason = Reason::expired;
     std::chrono::microseconds held_for{0};
 };
 
-/// A holder has given its lock up in time.
+/// A holder gave up its lock before it expired.
 struct ReleasedEvent : ResourceEvent {
     enum class Way : std::uint8_t {
         unlocked,
@@ -99,29 +100,29 @@ struct ReleasedEvent : ResourceEvent {
         handed_over  ///< by detach()
     };
     Way way = Way::unlocked;
-    std::optional<errc> failure{};  ///< of the unlock; errc::unknown: its keys may last until the ttl ends
+    std::optional<errc> failure{};  ///< errc::unknown: the keys may remain until they expire
     std::chrono::microseconds held_for{0};
-    std::chrono::microseconds remaining{0};  ///< of the validity when that began
+    std::chrono::microseconds remaining{0};  ///< validity left when the release began
 };
 
-/// Of one node.
+/// An event about one node.
 struct NodeEvent : Event {
     std::size_t node = 0;    ///< its index in the configuration
     std::string endpoint{};  ///< its URI, without user and password
-    std::string detail{};    ///< why; empty where there is nothing to say
+    std::string detail{};    ///< the reason, if there is one
 };
 
-/// A node may have forgotten locks, and does not vote in acquires for a while.
+/// A node may have forgotten locks, and does not vote on acquisitions for a while.
 struct QuarantinedEvent : NodeEvent {
-    std::chrono::milliseconds remaining{0};  ///< 0: not known, since the node does not say when it started
+    std::chrono::milliseconds remaining{0};  ///< 0 if the node does not report its uptime
 };
 
 /// The wall clock of a node has jumped.
 struct ClockJumpedEvent : NodeEvent {
-    std::chrono::microseconds by{0};  ///< below 0: it was set back
+    std::chrono::microseconds by{0};  ///< negative if the clock was set back
 };
 
-/// The observer was too slow for all events: these were left out.
+/// The observer fell behind, and `count` events were dropped.
 struct MissedEvent : Event {
     std::size_t count = 0;
 };
@@ -143,16 +144,15 @@ struct StatusEvent : Event {
     std::chrono::microseconds oldest_lock_age{0};  ///< 0 if no lock is held
 };
 
-/// Base of what watches one Redlock or several: see Options::observer. Each function is for one kind of event
-/// and does nothing unless it is overridden.
+/// The base class for Options::observer. Override the functions for the events that you want.
 ///
-/// They are called one after another, in the order of the events, on a thread that the Redlock has for this
-/// alone, with none of its mutexes held: they may take their time, and call whatever they like, the same
-/// Redlock too. Where 10,000 events wait to be told, more are left out, and on_missed() says how many. What
-/// they throw is ignored. An observer of several Redlocks is called by a thread of each.
+/// Each Redlock delivers its events in order, one at a time, on a dedicated thread with no mutex held. The
+/// functions may block and may call anything, including that Redlock; their exceptions are ignored. If 10,000
+/// events are queued, further ones are dropped and on_missed() says how many. An observer shared by several
+/// Redlocks is called concurrently by the thread of each.
 ///
-/// At its end a Redlock waits until all is told, for at most one more node_timeout, but where the observer
-/// itself ends it. One that takes longer goes on after that, so it must own what it uses.
+/// A Redlock's destructor waits up to one extra node_timeout for the remaining events, unless the observer
+/// itself is destroying it. A slower observer keeps running afterwards, so it must own everything it uses.
 class Observer {
    public:
     Observer() = default;
@@ -160,7 +160,7 @@ class Observer {
     Observer& operator=(const Observer&) = delete;
     virtual ~Observer() = default;
 
-    /// Each is told of what its event describes.
+    /// Each function receives one kind of event.
     virtual void on_attempt(const AttemptEvent& /*event*/) {}
     virtual void on_late_vote(const LateVoteEvent& /*event*/) {}
     virtual void on_waiting(const WaitingEvent& /*event*/) {}
@@ -172,7 +172,7 @@ class Observer {
     virtual void on_lost(const LostEvent& /*event*/) {}
     virtual void on_released(const ReleasedEvent& /*event*/) {}
 
-    /// A connection to a node is logged in, or a node that hung or refused votes again.
+    /// A connection to a node has logged in, or a node that hung or refused is voting again.
     virtual void on_node_up(const NodeEvent& /*event*/) {}
     /// The node has no connection (repeated if the reason changes), or it refused an attempt or an extension,
     /// or left one unanswered for node_timeout.
@@ -180,7 +180,7 @@ class Observer {
     virtual void on_node_quarantined(const QuarantinedEvent& /*event*/) {}
     virtual void on_clock_jumped(const ClockJumpedEvent& /*event*/) {}
 
-    /// The observer has been too slow.
+    /// The observer fell behind, and events were dropped.
     virtual void on_missed(const MissedEvent& /*event*/) {}
     /// The last event of a Redlock: it and its locks are gone.
     virtual void on_closed(const Event& /*event*/) {}

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-// How the resource that a lock protects uses a fencing token: it refuses late holders.
+// Helpers that let a protected resource reject late holders by their fencing token.
 //
-// A holder may be paused beyond its lock and write afterwards. No lock can prevent that; the resource can,
-// if every write carries the fencing token of its lock and the resource remembers the largest it has seen.
-// Check and write must be one atomic step there, and what it remembers must not be forgotten.
+// A holder may be paused until its lock has expired, and write afterwards. No lock can prevent that, but the
+// resource can, if every write carries a fencing token and the resource remembers the largest one it has
+// seen. The check and the write must be one atomic step, and the remembered token must be durable.
 #pragma once
 
 #include <algorithm>
@@ -35,15 +35,14 @@ namespace detail {
                                      ", later than " + std::to_string(token)};
 }
 
-/// Why the number is no token; empty where it is one.
-[[nodiscard]] inline std::string objection_to(std::uint64_t token) {
+/// Returns why `token` is not a valid fencing token, or an empty string.
+[[nodiscard]] inline std::string fence_error(std::uint64_t token) {
     if (token == 0) return "0 is no fencing token";
     if (token <= fencing_token_max) return {};
     return std::to_string(token) + " is no fencing token, which is below 2^53";
 }
 
-/// The type of what FenceGuard::apply() gives for an action that gives a T: Result<T>, or T where T is a
-/// Result.
+/// The return type of FenceGuard::apply() for an action that returns T: Result<T>, or T if it is a Result.
 template <class T>
 struct GuardedResult {
     using Type = Result<std::remove_cvref_t<T>>;
@@ -55,31 +54,31 @@ struct GuardedResult<Result<T>> {
 
 }  // namespace detail
 
-/// Guards resources inside this process, such as a file that only it writes. Thread-safe: a call waits for
-/// the actions of other threads, however long they take. Remembers one number per resource for as long as
-/// it lives, or until told to forget.
+/// Fences resources inside this process, such as a file that no other process writes. Remembers one token per
+/// resource until it is destroyed or forget() is called.
 ///
-/// An action may call the same guard. It must not wait for another thread that does.
+/// Thread-safe: a call waits for other threads' actions, however long they take. An action may call the same
+/// guard, but must not wait for another thread that does.
 class FenceGuard {
    public:
-    /// Notes the token; errc::fenced when a larger one came before. The same token may come often.
-    /// errc::invalid_argument: the token is 0 or above fencing_token_max; or an action that runs for the same
-    /// resource has a smaller token, and what it still writes would be late.
+    /// Records the token unless a larger one came before. The same token may be used any number of times.
+    /// - errc::fenced: a larger token came before.
+    /// - errc::invalid_argument: the token is 0 or above fencing_token_max, or the call comes from an action
+    ///   on the same resource with a smaller token, whose remaining writes would be late.
     [[nodiscard]] Result<void> admit(std::string_view resource, std::uint64_t token) {
         return apply(resource, token, [] {});
     }
 
-    /// Runs `action` if the token is admitted. No call of another thread, for any resource, comes in between:
-    /// check and write are one step. Returns a Result of what the action returns, or that itself where it is
-    /// a Result; or the Failure of admit(). An exception of the action goes to the caller. The token stays
-    /// noted then, since the action may have written before it threw: a smaller one is late, the same one may
-    /// try again.
+    /// Runs `action` if admit() accepts the token. The check and the action are atomic with respect to all
+    /// other threads' calls, on any resource. Returns the action's value as a Result (unchanged if it already
+    /// is one), or the Failure of admit(). If the action throws, the exception propagates and the token stays
+    /// recorded, since the action may have written: smaller tokens are late, and the same one may retry.
     template <class Action>
     [[nodiscard]] auto apply(std::string_view resource, std::uint64_t token, Action action) ->
         typename detail::GuardedResult<std::invoke_result_t<Action>>::Type {
         const std::lock_guard lock{mutex_};
         if (auto refusal = note(resource, token)) return *std::move(refusal);
-        const UnderWay this_action{actions_, {resource, token}};
+        const RunningAction this_action{actions_, {resource, token}};
         if constexpr (std::is_void_v<std::invoke_result_t<Action>>) {
             std::move(action)();
             return {};
@@ -88,7 +87,7 @@ class FenceGuard {
         }
     }
 
-    /// The largest token seen; 0: none.
+    /// Returns the largest token seen, or 0.
     [[nodiscard]] std::uint64_t largest(std::string_view resource) const {
         const std::lock_guard lock{mutex_};
         const auto entry = largest_.find(resource);
@@ -107,23 +106,23 @@ class FenceGuard {
         std::uint64_t token;
     };
 
-    /// An action that runs, perhaps within another action of the same guard.
-    class UnderWay {
+    /// Records an action while it runs. Actions of one guard can nest.
+    class RunningAction {
        public:
-        UnderWay(std::vector<Entry>& actions, Entry action) : actions_{actions} {
+        RunningAction(std::vector<Entry>& actions, Entry action) : actions_{actions} {
             actions_.push_back(action);
         }
-        UnderWay(const UnderWay&) = delete;
-        UnderWay& operator=(const UnderWay&) = delete;
-        ~UnderWay() { actions_.pop_back(); }
+        RunningAction(const RunningAction&) = delete;
+        RunningAction& operator=(const RunningAction&) = delete;
+        ~RunningAction() { actions_.pop_back(); }
 
        private:
         std::vector<Entry>& actions_;
     };
 
     [[nodiscard]] std::optional<Failure> note(std::string_view resource, std::uint64_t token) {
-        if (auto objection = detail::objection_to(token); !objection.empty()) {
-            return Failure{errc::invalid_argument, std::move(objection)};
+        if (auto error = detail::fence_error(token); !error.empty()) {
+            return Failure{errc::invalid_argument, std::move(error)};
         }
         for (const Entry& action : actions_) {
             if (action.resource != resource || action.token >= token) continue;
@@ -139,16 +138,16 @@ class FenceGuard {
     }
 
     mutable std::recursive_mutex mutex_;  // an action may call the guard
-    std::vector<Entry> actions_;          // that run now, all on the thread that has the mutex
+    std::vector<Entry> actions_;          // the running actions, all on the thread that holds the mutex
     std::map<std::string, std::uint64_t, std::less<>> largest_;
 };
 
-/// The beginning of any Lua script that is to be fenced on a Redis data node; it stands behind the line
-/// "#!lua", where there is one. The script's last key is the one that remembers the largest token, and its
-/// last argument is the token: they are taken from KEYS and ARGV, which hold the script's own afterwards. A
-/// late token ends it with the error "FENCED <largest token seen>". A key that holds no number below 2^53 is
-/// another's: it ends with "FOREIGN <why>". What is no token from 1 to 2^53 - 1, or a fence that is one of
-/// the script's other keys, ends it with "INVALID <why>". An error has changed nothing.
+/// Lua that fences a script on a Redis data node. Put it first, after the "#!lua" line if there is one. Pass
+/// the fence key, which stores the largest token, as the last key, and the token as the last argument; the
+/// prologue removes both from KEYS and ARGV. It changes nothing if it ends the script with an error:
+/// - "FENCED <largest token seen>": the token is late.
+/// - "FOREIGN <why>": the fence key holds something other than a number below 2^53.
+/// - "INVALID <why>": the token is not from 1 to 2^53 - 1, or the fence key is also one of the other keys.
 inline constexpr std::string_view fence_prologue = R"(
 do
   local fence, token = table.remove(KEYS), table.remove(ARGV)
@@ -173,8 +172,8 @@ do
 end
 )";
 
-/// A script with the prologue before it. One with the flag no-writes cannot be fenced: Redis refuses to note
-/// its token. fenced_eval() brings the key of the fence and the token as well.
+/// Returns `body` with fence_prologue inserted. A script with the no-writes flag cannot be fenced, because
+/// Redis refuses to record its token. fenced_eval() also adds the fence key and the token.
 [[nodiscard]] inline std::string fenced_script(std::string_view body) {
     std::string script;
     if (body.starts_with("#!")) {
@@ -185,7 +184,7 @@ end
     return script.append(fence_prologue).append(body);
 }
 
-/// A Lua script of the user's, and what it sees as KEYS and ARGV.
+/// A Lua script with its KEYS and ARGV.
 struct LuaScript {
     std::string body;
     std::vector<std::string> keys{};
@@ -194,25 +193,25 @@ struct LuaScript {
 
 namespace detail {
 
-/// Why a fence cannot guard these keys; empty where it can.
-[[nodiscard]] inline std::string objection_to(std::string_view fence, std::uint64_t token,
-                                              std::span<const std::string> keys) {
+/// Returns why `fence` and `token` cannot guard these keys, or an empty string.
+[[nodiscard]] inline std::string fence_error(std::string_view fence, std::uint64_t token,
+                                             std::span<const std::string> keys) {
     const bool is_data = std::find(keys.begin(), keys.end(), fence) != keys.end();
     if (is_data) return "the key of the fence is that of data too";
-    return objection_to(token);
+    return fence_error(token);
 }
 
-/// Whether the command has one of these upper-case names, in any case.
+/// Returns true if the command has one of these upper-case names, ignoring its case.
 [[nodiscard]] inline bool is_command(const std::vector<std::string>& command,
                                      std::initializer_list<std::string_view> names) {
     std::string name = command.empty() ? "" : command.front();
-    for (char& letter : name) {
-        if (letter >= 'a' && letter <= 'z') letter = static_cast<char>(letter - 'a' + 'A');
+    for (char& c : name) {
+        if (c >= 'a' && c <= 'z') c = static_cast<char>(c - 'a' + 'A');
     }
     return std::find(names.begin(), names.end(), name) != names.end();
 }
 
-/// Whether the command replies with the integer that it has stored.
+/// Returns true if the command replies with the integer that it stored.
 [[nodiscard]] inline bool is_increment(const std::vector<std::string>& command) {
     return is_command(command, {"INCR", "INCRBY", "DECR", "DECRBY", "HINCRBY"});
 }
@@ -267,8 +266,8 @@ return reply
 /// The most values that Lua's unpack() returns: its stack has 8,000 slots, and its arguments take three.
 inline constexpr std::size_t unpack_max = 7'997;
 
-/// Lua that runs a long command in batches. Only commands whose later batches cannot fail once the first has
-/// run qualify, since Redis undoes nothing. Throws std::invalid_argument for all others.
+/// Returns Lua that runs a long command in batches. Redis has no rollback, so this accepts only commands
+/// whose later batches cannot fail once the first has run. Throws std::invalid_argument for all others.
 [[nodiscard]] inline LuaScript in_batches(const std::vector<std::string>& command) {
     const bool is_sum = is_command(command, {"SADD", "SREM", "HSET", "HDEL", "ZREM", "DEL", "UNLINK"});
     if (!is_sum && !is_command(command, {"RPUSH", "LPUSH", "RPUSHX", "LPUSHX", "HMSET", "MSET"})) {
@@ -296,15 +295,15 @@ inline constexpr std::size_t unpack_max = 7'997;
 
 }  // namespace detail
 
-/// The arguments of an EVAL that runs the script unless the token is late, for any client; hiredis/fenced.hpp
-/// runs it on hiredis. `fence` is the key that remembers, on the same node. The script may change no key of
-/// that name. Throws std::invalid_argument for what is no token (0, or above fencing_token_max), and for a
-/// fence that is one of the script's keys. Not for use within MULTI: EXEC runs what stands beside a late
-/// script.
+/// Builds an EVAL command that runs the script unless the token is late. Any client can send it;
+/// hiredis/fenced.hpp does so with hiredis. `fence` names the key, on the same node, that stores the largest
+/// token; the script must not modify it. Do not use it inside MULTI, because EXEC still runs the other
+/// commands if the token is late. Throws std::invalid_argument if the token is 0 or above fencing_token_max,
+/// or if `fence` is one of the script's keys.
 [[nodiscard]] inline std::vector<std::string> fenced_eval(std::string_view fence, std::uint64_t token,
                                                           const LuaScript& script) {
-    const std::string objection = detail::objection_to(fence, token, script.keys);
-    if (!objection.empty()) throw std::invalid_argument{objection};
+    const std::string error = detail::fence_error(fence, token, script.keys);
+    if (!error.empty()) throw std::invalid_argument{error};
     std::vector<std::string> words{"EVAL", fenced_script(script.body),
                                    std::to_string(script.keys.size() + 1)};
     words.insert(words.end(), script.keys.begin(), script.keys.end());
@@ -314,13 +313,12 @@ inline constexpr std::size_t unpack_max = 7'997;
     return words;
 }
 
-/// The same for one command, such as SET or HSET, whose key is its first argument. A command that changes the
-/// key of the fence in another way ends in an error when it has run, and the token is put back.
-///
-/// From a magnitude of 2^53 on, INCR, INCRBY, DECR, DECRBY and HINCRBY reply with their exact digits as a
-/// string; any other command that returns such an integer runs and ends with the error "INEXACT". A command
-/// of more than 7,997 words throws std::invalid_argument, unless it is one of the bulk writes that
-/// docs/fencing.md lists.
+/// Like fenced_eval(), for a single command whose first argument is its key, such as SET or HSET.
+/// - If the command modifies the fence key, it still runs; the token is then restored and an error returned.
+/// - From a magnitude of 2^53, INCR, INCRBY, DECR, DECRBY and HINCRBY reply with their exact digits as a
+///   string. Any other command that returns such an integer runs, and then fails with "INEXACT".
+/// - A command of more than 7,997 words throws std::invalid_argument, unless it is one of the bulk writes
+///   listed in docs/fencing.md.
 [[nodiscard]] inline std::vector<std::string> fenced_command(std::string_view fence, std::uint64_t token,
                                                              const std::vector<std::string>& command) {
     LuaScript script =
@@ -332,9 +330,10 @@ inline constexpr std::size_t unpack_max = 7'997;
     return fenced_eval(fence, token, script);
 }
 
-/// For PostgreSQL: creates the fence table, unless the search_path already leads to one. Only creating it
-/// needs a right. It may run at any time, within a transaction or not, and in several sessions at once.
-/// Warns if it creates the table although a schema outside the search_path has one: the two share no tokens.
+/// PostgreSQL statement that creates the fence table, unless the search_path already has one. It needs a
+/// privilege only to create the table. Safe to run at any time, inside or outside a transaction, and from
+/// several sessions at once. Warns if a schema outside the search_path has such a table too, because the two
+/// share no tokens.
 inline constexpr std::string_view postgres_fence_table =
     "DO $$ BEGIN "
     "PERFORM pg_advisory_xact_lock(hashtext('redlock_fence')); "
@@ -350,16 +349,15 @@ inline constexpr std::string_view postgres_fence_table =
     "token bigint NOT NULL CHECK (token BETWEEN 1 AND 9007199254740991)); "
     "END; END $$";
 
-/// One statement: $1 the resource, $2 the token. It gives one row when the token is admitted and none when
-/// it is late. Run it first in the transaction that does the write: it locks the resource's row until the
-/// commit, so that check and write are one step.
-///
-/// Errors of PostgreSQL, none of which admits the token: 40001, only at REPEATABLE READ and SERIALIZABLE,
-/// when another's commit came in between (run the whole transaction again); 40P01, of a transaction that
-/// fences several resources in another order than the next one (likewise); 23514, the token is 0 or above
-/// fencing_token_max; 22021, the name is not in the encoding of the database; 54000, the name is too long,
-/// from about 2,600 bytes on. Most clients cut a name at its first NUL: of a name that holds one always pass
-/// a digest.
+/// PostgreSQL statement that checks and records a token: $1 is the resource, $2 the token. Returns one row if
+/// the token is admitted and none if it is late. Run it first in the transaction that writes: it locks the
+/// resource's row until commit, which makes check and write atomic. Most clients cut a name at its first NUL,
+/// so always pass a digest of such a name. None of these errors admits the token:
+/// - 40001: a concurrent commit, at REPEATABLE READ or SERIALIZABLE. Retry the whole transaction.
+/// - 40P01: transactions fenced several resources in different orders. Retry likewise.
+/// - 23514: the token is 0 or above fencing_token_max.
+/// - 22021: the name is not valid in the database's encoding.
+/// - 54000: the name is too long (from about 2,600 bytes).
 inline constexpr std::string_view postgres_fence =
     "INSERT INTO redlock_fence AS f (resource, token) VALUES ($1, $2) "
     "ON CONFLICT (resource) DO UPDATE SET token = EXCLUDED.token WHERE f.token <= EXCLUDED.token "

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The names of the library, for headers that only mention them.
+// Forward declarations of the public types.
 #pragma once
 
 #include "redlock/version.hpp"
@@ -40,7 +40,7 @@ template <class Transport, class Clock>
 class BasicMutex;
 
 #ifndef REDLOCK_0_1_NAMES
-/// On hiredis, by the clock that counts suspended time.
+/// The standard instantiations: hiredis for the transport, and a clock that keeps counting during suspend.
 using Redlock = BasicRedlock<hiredis::Transport, LeaseClock>;
 using Mutex = BasicMutex<hiredis::Transport, LeaseClock>;
 #else

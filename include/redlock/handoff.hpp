@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Handing a lock on to another thread or process.
+// Handing a lock over to another thread or process.
 #pragma once
 
 #include <chrono>
@@ -12,33 +12,34 @@
 
 namespace redlock { inline namespace v0_3 {
 
-/// Lock::detach() returns it and Redlock::adopt() takes it. Anyone who knows it can hold, extend and unlock:
-/// send it as you would send a password, and adopt it once. Two clients that adopt it both hold the lock,
-/// with the same fencing tokens. Where that could happen, hand over the token alone: each client then gets
-/// fencing tokens of its own. Copyable; holds nothing itself.
+/// Carries a lock from Lock::detach() to Redlock::adopt(). It is a plain copyable value and owns nothing.
+///
+/// Anyone who has it can hold, extend and unlock the lock, so send it like a password and adopt it only once.
+/// Two clients that adopt it both hold the lock, with the same fencing tokens. If that could happen, hand
+/// over only the token: each client then gets its own fencing tokens.
 struct Handoff {
     std::vector<std::string> resources;
     Token token;
-    /// One per resource. Empty without fencing, and where the adopting client must take new ones.
+    /// One per resource. Empty if fencing is off or the adopter must take new ones.
     std::vector<std::uint64_t> fencing_tokens;
     /// The validity that was left at detach(). Only the nodes know what is left now.
     std::chrono::milliseconds remaining{0};
 
-    /// Whether it hands a lock on: the Lock that it came from was held.
+    /// Returns true if it carries a lock, that is, if the detached Lock was still held.
     [[nodiscard]] explicit operator bool() const noexcept { return !resources.empty(); }
 
-    /// Its token, for adopt() by the name of the resource.
-    // NOLINTNEXTLINE(google-explicit-constructor): what is handed on is the token
+    /// Converts to the token, for the adopt() overloads that take resource names.
+    // NOLINTNEXTLINE(google-explicit-constructor): the token is what is handed over
     [[nodiscard]] operator const Token&() const noexcept { return token; }
 
-    /// As text, which is printable where the resources are printable. parse() accepts exactly the texts of
-    /// non-empty results of Lock::detach(), and str() of the parsed Handoff is the same text again.
+    /// Serializes to text, which is printable if the resource names are. The text of any non-empty result of
+    /// Lock::detach() survives a round trip through parse() unchanged.
     [[nodiscard]] std::string str() const;
 
-    /// Throws std::invalid_argument when str() did not write the text.
+    /// Parses the output of str(). Throws std::invalid_argument for any other text, or an empty Handoff's.
     [[nodiscard]] static Handoff parse(std::string_view text);
 
-    /// The name that 0.1 has for fencing_token_max.
+    /// An alias of fencing_token_max, for programs written for 0.1.
     static constexpr std::uint64_t largest_fence = fencing_token_max;
 };
 

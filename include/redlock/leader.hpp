@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Leader election: of many processes one does the work, and another takes over when it is gone.
+// Leader election: one of many processes does the work, and another takes over if it dies.
 #pragma once
 
 #include <unistd.h>
@@ -27,11 +27,11 @@ namespace redlock { inline namespace v0_3 {
 
 /// How long a candidate leads, and how soon a dead leader is replaced.
 struct LeaderOptions {
-    /// How long the others wait after a leader has died. Renewals need time: at least 4 × node_timeout and
-    /// the drift.
+    /// How long the others wait after a leader dies. To leave time for renewals, it must be at least 4 ×
+    /// node_timeout plus the drift.
     std::chrono::milliseconds ttl = std::chrono::seconds{10};
-    /// How long one candidate leads at a time; then another may. At least the ttl; `forever`: as long as it
-    /// works.
+    /// How long a candidate leads before another gets a chance. At least `ttl`; `forever`: until its work
+    /// returns.
     std::chrono::milliseconds term = forever;
 };
 
@@ -40,18 +40,19 @@ struct LeaderOptions {
 ///     redlock::LeaderElection election{locks, "billing/leader", work};
 ///     election.run(stop);
 ///
-/// Set Options::owner of the Redlock, so that leader() can say who it is. Thread-safe; the Redlock must
-/// outlive it.
+/// Set the Redlock's Options::owner so that leader() can name the leader. Thread-safe. The Redlock must
+/// outlive the election.
 template <class Transport, class Clock>
 class BasicLeaderElection {
    public:
     using lock_type = BasicLock<Transport, Clock>;
-    /// Leads, and returns soon after `lost` is triggered: the lock was lost, the term is over, or run() is to
-    /// stop. Another may lead by then: send the fencing token with what must not be done twice.
+    /// The leader's work. It must return soon after `lost` fires, which happens if the lock is lost, the term
+    /// ends or run() is stopped. Another candidate may already lead by then, so send the fencing token with
+    /// anything that must not happen twice.
     using Work = std::function<void(const lock_type& lock, std::stop_token lost)>;
 
-    /// Throws std::invalid_argument for what can never work: no work, an empty name, a ttl that leaves no
-    /// time for renewals, a term below the ttl.
+    /// Creates a candidate. Throws std::invalid_argument if `work` or `resource` is empty, the ttl leaves no
+    /// time for renewals, or the term is shorter than the ttl.
     BasicLeaderElection(BasicRedlock<Transport, Clock>& locks, std::string_view resource, Work work,
                         const LeaderOptions& options = {})
         : locks_{locks}, resource_{resource}, work_{std::move(work)}, options_{options} {
@@ -61,10 +62,11 @@ class BasicLeaderElection {
     BasicLeaderElection& operator=(const BasicLeaderElection&) = delete;
     ~BasicLeaderElection() = default;
 
-    /// Waits for the lock, has the work done on this thread, releases the lock, and begins anew, until a stop
-    /// is requested. After its work it lets others come first, for a node_timeout. While no quorum of the
-    /// nodes answers it goes on trying. Throws what the work throws, when the lock has been released, and
-    /// std::system_error where the process has no thread left.
+    /// Waits for the lock, runs the work on this thread, releases the lock, and repeats until a stop is
+    /// requested. After each term it pauses for one node_timeout to let others go first. Keeps trying while
+    /// no quorum answers. Throws:
+    /// - whatever the work throws, after releasing the lock.
+    /// - std::system_error: a thread cannot be started.
     void run(const std::stop_token& stop) {
         const LockOptions how{
             .ttl = options_.ttl, .wait = forever, .renew = true, .renew_limit = options_.term, .stop = stop};
@@ -72,7 +74,7 @@ class BasicLeaderElection {
             auto lock = locks_.lock(resource_, how);
             if (lock) {
                 lead(*lock, stop);
-                static_cast<void>(lock->unlock());  // what is not confirmed ends by the ttl
+                static_cast<void>(lock->unlock());  // unconfirmed keys expire with their ttl
             } else if (lock.error() == errc::invalid_argument) {
                 throw Error{std::move(lock).error()};
             }
@@ -80,8 +82,8 @@ class BasicLeaderElection {
         }
     }
 
-    /// Whether this candidate leads: a run() is doing the work, and its lock is valid at this moment. Local:
-    /// no I/O, never blocks. A forked child does not inherit it.
+    /// Returns true if a run() is doing the work and its lock is still valid. Does no I/O and never blocks. A
+    /// forked child does not inherit leadership.
     [[nodiscard]] bool is_leader() const noexcept {
         if (process_ != ::getpid()) return false;
         const std::lock_guard guard{mutex_};
@@ -91,9 +93,9 @@ class BasicLeaderElection {
         return false;
     }
 
-    /// Who leads, as a quorum of the nodes says: the Options::owner of the leader's Redlock, or where it has
-    /// none a digest of its token. Empty: nobody does. errc::unreachable: no quorum agrees on that. Blocks at
-    /// most node_timeout, as Redlock::inspect().
+    /// Returns the leader according to a quorum: the Options::owner of its Redlock, or a digest of its token
+    /// if it has no owner. The string is empty if nobody leads. Fails with errc::unreachable if no quorum
+    /// agrees. Blocks at most node_timeout, like Redlock::inspect().
     [[nodiscard]] Result<std::string> leader() const {
         auto seen = locks_.inspect(resource_);
         if (!seen) return std::move(seen).error();
@@ -105,7 +107,7 @@ class BasicLeaderElection {
     }
 
    private:
-    /// While it lives, the candidate leads, unless the lock is lost.
+    /// Registers a lock in working_ for the duration of the work.
     class Leading {
        public:
         Leading(BasicLeaderElection& election, const lock_type& lock) : election_{election}, lock_{lock} {
@@ -167,7 +169,7 @@ class BasicLeaderElection {
     const LeaderOptions options_;
     mutable std::mutex mutex_;
     std::vector<const lock_type*> working_;  ///< one per run() that is doing the work; at most one is valid
-    std::atomic<pid_t> process_{0};          ///< in which those run
+    std::atomic<pid_t> process_{0};          ///< the process that working_ belongs to
 };
 
 using LeaderElection = BasicLeaderElection<hiredis::Transport, LeaseClock>;

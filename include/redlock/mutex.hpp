@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Mutex: a resource for the standard library's locks.
+// Mutex: a distributed lock for std::unique_lock, std::scoped_lock and friends.
 #pragma once
 
 #include <chrono>
@@ -20,17 +20,17 @@ namespace redlock { inline namespace v0_3 {
 namespace detail {
 
 class Occupancy;
-struct EndOccupancy {
+struct OccupancyDeleter {
     void operator()(Occupancy* occupancy) const noexcept;
 };
 
-/// The time left until a point in time, rounded up, and at most a year.
+/// Returns the time left until `when`, rounded up and capped at a year.
 template <class AnyClock, class Duration>
 [[nodiscard]] std::chrono::nanoseconds left_until(const std::chrono::time_point<AnyClock, Duration>& when) {
     using Seconds = std::chrono::duration<long double>;
     constexpr std::chrono::nanoseconds longest = std::chrono::hours{24 * 365};
     const auto now = AnyClock::now();
-    // The exact difference of what is far apart need not fit into a duration; that of two numbers does.
+    // The exact difference of distant points may overflow a duration, so compare in floating point first.
     const Seconds left = Seconds{when.time_since_epoch()} - Seconds{now.time_since_epoch()};
     if (left >= Seconds{longest}) return longest;
     if (!(left > Seconds{-1})) return std::chrono::nanoseconds{0};
@@ -40,42 +40,41 @@ template <class AnyClock, class Duration>
 
 }  // namespace detail
 
-/// Meets the standard's Lockable and TimedLockable requirements: for std::unique_lock, std::lock_guard,
-/// std::scoped_lock and std::lock. One object is a mutex between the threads of this process too. The
-/// Redlock must outlive it, and may not be moved meanwhile. Not recursive; the thread that locked it must
-/// unlock it. Two Mutexes of one resource are two contenders for it: a std::scoped_lock over both, in which
-/// each keeps the other out, tries for ever.
+/// A distributed mutex that meets the Lockable and TimedLockable requirements, for std::unique_lock,
+/// std::lock_guard, std::scoped_lock and std::lock. It excludes other threads of this process too, and is as
+/// thread-safe as a standard mutex.
 ///
-/// Thread-safe as a standard mutex is. In a forked child lock() and the tries throw, and unlock(), for a
-/// guard that ends there, does nothing: the parent still holds it.
-///
-/// A lease ends by its ttl whether or not it was unlocked: use `.renew = true` where the work may take
-/// longer, and watch lost().
+/// - It is not recursive, and the thread that locked it must unlock it.
+/// - The Redlock must outlive it and must not be moved.
+/// - Two Mutexes for one resource compete with each other, so a std::scoped_lock over both never returns.
+/// - The lease expires with its ttl even if you have not unlocked. If the work may take longer, set `.renew =
+///   true` and watch lost().
+/// - In a forked child, locking throws and unlock() does nothing, because the parent still holds the lock.
 template <class Transport, class Clock>
 class BasicMutex {
    public:
     using lock_type = BasicLock<Transport, Clock>;
 
-    /// LockOptions::wait bounds lock(); 0 there means that it waits as long as another holds the resource,
-    /// and throws when for a second no quorum could be reached. Throws std::invalid_argument for what
-    /// Redlock::lock() would refuse: then no call of this Mutex could ever work.
+    /// Creates an unlocked mutex. LockOptions::wait limits lock(); if it is 0, lock() waits as long as
+    /// someone else holds the resource, but throws once no quorum has answered for a second. Throws
+    /// std::invalid_argument for arguments that Redlock::lock() would reject.
     BasicMutex(BasicRedlock<Transport, Clock>& locks, Resources resources, LockOptions how = {});
     BasicMutex(const BasicMutex&) = delete;
     BasicMutex& operator=(const BasicMutex&) = delete;
     ~BasicMutex();
 
-    /// Waits for its turn among the threads of this process, and then as Redlock::lock() does. Throws
-    /// redlock::Error where it cannot, and when a stop is requested.
+    /// Locks the mutex, waiting for other threads of this process and then as Redlock::lock() does. Throws
+    /// redlock::Error if that fails or a stop is requested.
     void lock();
 
-    /// One attempt: blocks as Redlock::try_lock() does. False when another holds it, here or elsewhere, or it
-    /// cannot be decided: last_failure() says why. Throws redlock::Error{invalid_argument} where it can never
-    /// be had, as after a fork; so do the two below.
+    /// Tries once, and blocks as Redlock::try_lock() does. Returns false if another thread or process holds
+    /// the lock or the nodes cannot decide; last_failure() says why. All three try functions throw
+    /// redlock::Error with errc::invalid_argument if locking can never work, as after a fork.
     [[nodiscard]] bool try_lock();
 
-    /// Goes on trying until the time is over, and returns false then; sooner only where a stop is requested,
-    /// or Options::retry or LockOptions::wait_unreachable give up. Blocks for at most that time, or as long
-    /// as try_lock() does where that is longer.
+    /// Keeps trying for `timeout`, then returns false. Gives up earlier only on a stop request, or as
+    /// Options::retry or LockOptions::wait_unreachable dictate. Blocks at most `timeout`, or as long as
+    /// try_lock() if that is longer.
     template <class Rep, class Period>
     [[nodiscard]] bool try_lock_for(const std::chrono::duration<Rep, Period>& timeout) {
         const Nanoseconds left = detail::clamped(timeout);
@@ -83,40 +82,41 @@ class BasicMutex {
         return try_lock_until(std::chrono::steady_clock::now() + left);
     }
 
-    /// The same until a time point of any clock, which is read again when the time that was left has passed.
+    /// Like try_lock_for(), with a deadline on any clock. Reads that clock again before it gives up.
     template <class AnyClock, class Duration>
     [[nodiscard]] bool try_lock_until(const std::chrono::time_point<AnyClock, Duration>& when) {
         for (;;) {
-            const Attempt attempt = attempt_for(detail::left_until(when));
-            if (attempt == Attempt::had_no_time && detail::left_until(when) > Nanoseconds::zero()) continue;
-            return attempt == Attempt::got;
+            const Outcome outcome = attempt_for(detail::left_until(when));
+            if (outcome == Outcome::timed_out && detail::left_until(when) > Nanoseconds::zero()) continue;
+            return outcome == Outcome::acquired;
         }
     }
 
-    /// Why the last try_lock(), try_lock_for() or try_lock_until(), of whichever thread, gave false; none
-    /// when it gave true, and before the first. Thread-safe; never blocks for long.
+    /// Returns why the most recent try function, on any thread, returned false. Empty if it succeeded or
+    /// there was none. Thread-safe; blocks only briefly.
     [[nodiscard]] std::optional<Failure> last_failure() const;
 
-    /// As the destructor of a Lock. Never throws: what could not be confirmed ends by the ttl.
+    /// Releases the lock as ~BasicLock() does. If the release is not confirmed, the keys expire with their
+    /// ttl.
     void unlock() noexcept;
 
-    /// The lock held, for its fencing token, remaining time and lost(). Only between lock() and unlock().
+    /// Returns the held lock, for its fencing token, remaining time and lost(). Valid only while locked.
     [[nodiscard]] lock_type& held() noexcept { return *lock_; }
 
    private:
     using Nanoseconds = std::chrono::nanoseconds;
     using SteadyTime = std::chrono::steady_clock::time_point;
-    enum class Attempt : std::uint8_t { got, had_no_time, gave_up };
+    enum class Outcome : std::uint8_t { acquired, timed_out, gave_up };
 
     [[nodiscard]] Result<void> enter(LockOptions& how, const std::optional<SteadyTime>& end);
-    [[nodiscard]] Attempt attempt_for(Nanoseconds left);
+    [[nodiscard]] Outcome attempt_for(Nanoseconds left);
     void check() const;
 
     BasicRedlock<Transport, Clock>& locks_;
     const Resources resources_;
     const LockOptions how_;
-    const std::unique_ptr<detail::Occupancy, detail::EndOccupancy> occupancy_;
-    std::optional<lock_type> lock_;  ///< of the thread that is within
+    const std::unique_ptr<detail::Occupancy, detail::OccupancyDeleter> occupancy_;
+    std::optional<lock_type> lock_;  ///< belongs to the thread that has locked the mutex
 };
 
 #ifdef REDLOCK_0_1_NAMES

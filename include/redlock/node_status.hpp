@@ -12,25 +12,25 @@
 
 namespace redlock { inline namespace v0_3 {
 
-/// One node, as Redlock::nodes() found it.
+/// The health of one node, as reported by Redlock::nodes().
 struct NodeStatus {
     enum class State : std::uint8_t {
-        up,           ///< it answers, and votes
-        quarantined,  ///< it answers, but may have forgotten locks: it does not vote in acquires
-        silent,       ///< it is connected, but does not answer in time
-        down,         ///< there is no connection
+        up,           ///< answers and votes
+        quarantined,  ///< answers, but may have forgotten locks, so it does not vote on acquisitions
+        silent,       ///< connected, but does not answer in time
+        down,         ///< not connected
     };
     enum class Role : std::uint8_t { unknown, master, replica, sentinel };
 
-    std::string endpoint;                     ///< its URI, without user and password
-    State state = State::down;                ///< whether it can be used
-    Role role = Role::unknown;                ///< what the server is
-    std::string detail;                       ///< why it is not up; empty where it is
-    std::chrono::milliseconds quarantine{0};  ///< until it votes; 0: there is none, or no time ends it
-    std::chrono::microseconds latency{0};     ///< of the answer that it just gave; 0: it gave none
-    std::size_t unanswered = 0;               ///< requests, of all calls
-    std::size_t pending_releases = 0;         ///< that it has not confirmed, and will be sent again
-    std::string last_fault;                   ///< why the connection before ended; empty: none has
+    std::string endpoint;                     ///< the URI, without user and password
+    State state = State::down;                ///< says whether the node is usable
+    Role role = Role::unknown;                ///< the server's role
+    std::string detail;                       ///< why the node is not up; otherwise empty
+    std::chrono::milliseconds quarantine{0};  ///< quarantine time left; 0 if none or indefinite
+    std::chrono::microseconds latency{0};     ///< of the reply to this call; 0 if there was none
+    std::size_t unanswered = 0;               ///< requests in flight, over all calls
+    std::size_t pending_releases = 0;         ///< unconfirmed releases that will be sent again
+    std::string last_fault;                   ///< why the previous connection ended, if there was one
 };
 
 [[nodiscard]] constexpr std::string_view to_string(NodeStatus::State state) noexcept {

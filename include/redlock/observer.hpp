@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Observers for Options::observer: one of your own, or the events as lines of a log.
+// Observers for Options::observer: the base class, and one that writes log lines.
 #pragma once
 
 #include <cstdint>
@@ -11,12 +11,12 @@
 
 namespace redlock { inline namespace v0_3 {
 
-/// How much a line of the log matters.
+/// The severity of a log line.
 enum class Level : std::uint8_t {
-    debug,    ///< each attempt, lock and release
-    info,     ///< nodes that come back; leases that end as they were meant to
-    warning,  ///< something is wrong, and no lock was harmed: a node, a clock, a late renewal
-    error,    ///< a lock was lost, or could not be got for want of nodes
+    debug,    ///< every attempt, acquisition and release
+    info,     ///< a node came back, or a lease reached its renew_limit
+    warning,  ///< a problem that cost no lock: a node, a clock or a late renewal
+    error,    ///< a lock was lost, or too few nodes were available to acquire one
 };
 
 [[nodiscard]] constexpr std::string_view to_string(Level level) noexcept {
@@ -29,13 +29,12 @@ enum class Level : std::uint8_t {
     return "unspecified";
 }
 
-/// Writes each event of at least that level as one line of printable text, without a newline, and without
-/// passwords, users and the tokens that prove ownership:
+/// Returns an observer that logs each event of level `least` or higher as one printable line, without a
+/// newline. Lines never contain passwords, user names or ownership tokens.
 ///
 ///     options.observer = redlock::log_to([](redlock::Level, std::string_view text) { log(text); });
 ///
-/// The function is called by one thread at a time, also where several Redlocks have the same observer. What
-/// it throws is ignored.
+/// Calls to `log` never overlap, even if several Redlocks share the observer. Its exceptions are ignored.
 [[nodiscard]] std::shared_ptr<Observer> log_to(std::function<void(Level level, std::string_view text)> log,
                                                Level least = Level::debug);
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Metrics of locks and nodes, on prometheus-cpp: find_package(redlock COMPONENTS prometheus), target
+// Lock and node metrics for prometheus-cpp. Use find_package(redlock COMPONENTS prometheus) and link
 // redlock::prometheus.
 #pragma once
 
@@ -30,18 +30,18 @@
 
 namespace redlock { inline namespace v0_3 {
 
-/// What the metrics are labelled with. A value that is not UTF-8 is written with hex escapes.
+/// Sets the labels of the metrics. Values that are not valid UTF-8 are hex-escaped.
 struct PrometheusOptions {
-    /// On every metric, as {"service", "billing"}. If a metric has a label of the same name, such as `node`,
-    /// yours gets the prefix `impl_` on that metric.
+    /// Labels added to every metric, such as {"service", "billing"}. If a metric already has a label of that
+    /// name, such as `node`, yours gets the prefix `impl_` on that metric.
     ::prometheus::Labels labels{};
-    /// Gives the label `resource` of what concerns locks. Each value is a time series of its own, for good:
-    /// let it be one of few, as "orders" for "orders/42". Called by one thread at a time; if it throws, the
-    /// event counts with an empty label. Without a function there is no such label.
+    /// Maps a resource to the `resource` label of the lock metrics; if empty, there is no such label. Each
+    /// value creates permanent time series, so return only a few, such as "orders" for "orders/42". Calls
+    /// never overlap. If it throws, the event is counted with an empty label.
     std::function<std::string(std::string_view resource)> resource_label{};
 };
 
-/// Counts events into a registry, which an exporter of prometheus-cpp serves:
+/// Records events as metrics in a prometheus-cpp registry, for an exporter to serve:
 ///
 ///     auto registry = std::make_shared<prometheus::Registry>();
 ///     options.observer = std::make_shared<redlock::PrometheusObserver>(registry);
@@ -51,9 +51,9 @@ struct PrometheusOptions {
 ///   | redlock_calls_total               | counter   | outcome: granted, passed_on, adopted, or |
 ///   |                                   |           | the errc                                 |
 ///   | redlock_attempt_seconds           | histogram | –                                        |
-///   | redlock_wait_seconds              | histogram | – ; of calls that got a lock             |
+///   | redlock_wait_seconds              | histogram | – (successful calls only)                |
 ///   | redlock_hold_seconds              | histogram | –                                        |
-///   | redlock_validity_left_seconds     | histogram | – ; when a lock was unlocked             |
+///   | redlock_validity_left_seconds     | histogram | – (measured at unlock)                   |
 ///   | redlock_extensions_total          | counter   | outcome: extended, or the errc           |
 ///   | redlock_renewals_late_total       | counter   | –                                        |
 ///   | redlock_losses_total              | counter   | reason: expired, revoked, renew_limit    |
@@ -68,11 +68,12 @@ struct PrometheusOptions {
 ///   | redlock_node_clock_jumps_total    | counter   | node                                     |
 ///   | redlock_events_missed_total       | counter   | –                                        |
 ///
-/// All but those of nodes, the gauges and the last also have the label `resource`, where there is one.
+/// With PrometheusOptions::resource_label, the first eight metrics also have the label `resource`.
 /// Give one observer to all Redlocks of the process: two on one registry would overwrite each other's gauges.
 class PrometheusObserver final : public Observer {
    public:
-    /// Throws std::invalid_argument without a registry, and what prometheus-cpp throws for bad labels.
+    /// Registers the metrics. Throws std::invalid_argument if `registry` is null; prometheus-cpp throws for
+    /// bad labels.
     explicit PrometheusObserver(const std::shared_ptr<::prometheus::Registry>& registry,
                                 PrometheusOptions options = {})
         : registry_{checked(registry)}, options_{std::move(options)} {
@@ -82,9 +83,9 @@ class PrometheusObserver final : public Observer {
             .Set(1);
     }
 
-    /// Counts the event.
+    /// Each of these updates the metrics for its event.
     void on_attempt(const AttemptEvent& event) override {
-        observe(attempt_seconds_, of(event), event.took);
+        observe(attempt_seconds_, labels_of(event), event.took);
         for (const NodeReport& node : event.nodes) {
             add_node(event, node.endpoint);
             if (node.vote != Vote::pending) count_vote(node);
@@ -102,36 +103,36 @@ class PrometheusObserver final : public Observer {
         const char* outcome = event.way == Way::granted     ? "granted"
                               : event.way == Way::passed_on ? "passed_on"
                                                             : "adopted";
-        const Labels labels = of(event);
+        const Labels labels = labels_of(event);
         calls_.Add(with(labels, "outcome", outcome)).Increment();
         observe(wait_seconds_, labels, event.took);
         note_gauges(event);
     }
     void on_not_acquired(const NotAcquiredEvent& event) override {
-        calls_.Add(with(of(event), "outcome", to_string(event.failure.code()))).Increment();
+        calls_.Add(with(labels_of(event), "outcome", to_string(event.failure.code()))).Increment();
         note_gauges(event);
     }
     void on_extended(const ExtendedEvent& event) override {
         const std::string_view outcome = event.failure ? to_string(*event.failure) : "extended";
-        extensions_.Add(with(of(event), "outcome", outcome)).Increment();
+        extensions_.Add(with(labels_of(event), "outcome", outcome)).Increment();
         note_gauges(event);
     }
     void on_renewal_late(const RenewalLateEvent& event) override {
-        late_renewals_.Add(of(event)).Increment();
+        late_renewals_.Add(labels_of(event)).Increment();
     }
     void on_lost(const LostEvent& event) override {
         using Reason = LostEvent::Reason;
         const char* reason = event.reason == Reason::expired   ? "expired"
                              : event.reason == Reason::revoked ? "revoked"
                                                                : "renew_limit";
-        losses_.Add(with(of(event), "reason", reason)).Increment();
-        observe(hold_seconds_, of(event), event.held_for);
+        losses_.Add(with(labels_of(event), "reason", reason)).Increment();
+        observe(hold_seconds_, labels_of(event), event.held_for);
         note_gauges(event);
     }
     void on_released(const ReleasedEvent& event) override {
-        observe(hold_seconds_, of(event), event.held_for);
+        observe(hold_seconds_, labels_of(event), event.held_for);
         if (event.way == ReleasedEvent::Way::unlocked) {
-            observe(validity_left_seconds_, of(event), event.remaining);
+            observe(validity_left_seconds_, labels_of(event), event.remaining);
         }
         note_gauges(event);
     }
@@ -158,18 +159,18 @@ class PrometheusObserver final : public Observer {
     /// The status keeps the gauges current while there are no events.
     [[nodiscard]] bool wants_status() const noexcept override { return true; }
     void on_status(const StatusEvent& event) override {
-        for (const Node& node : event.nodes) add_node(event, node.endpoint);
+        for (const NodeState& node : event.nodes) add_node(event, node.endpoint);
         const std::lock_guard lock{mutex_};
-        Redlock& redlock = redlocks_[event.redlock];
+        RedlockState& redlock = redlocks_[event.redlock];
         redlock.oldest_lock_age = event.oldest_lock_age;
-        for (const Node& node : event.nodes) redlock.nodes[node.endpoint] = node;
+        for (const NodeState& node : event.nodes) redlock.nodes[node.endpoint] = node;
         advance(redlock, event);
-        for (const Node& node : event.nodes) update_node(node.endpoint);
+        for (const NodeState& node : event.nodes) update_node(node.endpoint);
     }
 
    private:
     using Instant = std::chrono::steady_clock::time_point;
-    using Node = StatusEvent::Node;
+    using NodeState = StatusEvent::Node;
     using Labels = ::prometheus::Labels;
     using Names = std::initializer_list<const char*>;
     template <class Metric>
@@ -178,13 +179,13 @@ class PrometheusObserver final : public Observer {
     using Gauges = Family<::prometheus::Gauge>;
     using Histograms = Family<::prometheus::Histogram>;
 
-    /// What one Redlock said last.
-    struct Redlock {
+    /// The last reported state of one Redlock.
+    struct RedlockState {
         std::size_t waiting = 0;
         std::size_t held = 0;
         std::chrono::microseconds oldest_lock_age{0};
         Instant at{};
-        std::map<std::string, Node> nodes{};
+        std::map<std::string, NodeState> nodes{};
     };
 
     [[nodiscard]] static std::shared_ptr<::prometheus::Registry> checked(
@@ -203,7 +204,7 @@ class PrometheusObserver final : public Observer {
         return value;
     }
 
-    /// The user's labels for a metric that has the labels `own`. A series cannot have a name twice.
+    /// Returns the user's labels, renaming any that collide with the metric's `own` labels.
     [[nodiscard]] Labels constant_labels(Names own) const {
         Labels labels;
         for (const auto& [name, value] : options_.labels) labels.emplace(name, as_utf8(value));
@@ -240,7 +241,7 @@ class PrometheusObserver final : public Observer {
             .Register(*registry_);
     }
 
-    /// From a round trip on loopback to the longest leases.
+    /// The buckets range from a loopback round trip to the longest leases.
     [[nodiscard]] static const ::prometheus::Histogram::BucketBoundaries& buckets() {
         static const ::prometheus::Histogram::BucketBoundaries seconds{
             0.0001, 0.00025, 0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1,
@@ -256,8 +257,8 @@ class PrometheusObserver final : public Observer {
         labels.emplace(name, value);
         return labels;
     }
-    /// The labels of what concerns a lock; of several resources the first counts.
-    [[nodiscard]] Labels of(const ResourceEvent& event) {
+    /// Returns the labels of a lock event. If the lock has several resources, the first one is used.
+    [[nodiscard]] Labels labels_of(const ResourceEvent& event) {
         if (!options_.resource_label) return {};
         const std::lock_guard lock{mutex_};
         std::string value;
@@ -291,7 +292,7 @@ class PrometheusObserver final : public Observer {
         late_renewals_.Add(labels);
     }
 
-    /// The same for a node that this Redlock names for the first time.
+    /// Creates a node's series at 0, the first time that this Redlock mentions it.
     void add_node(const Event& event, const std::string& endpoint) {
         const std::lock_guard lock{mutex_};
         if (!redlocks_[event.redlock].nodes.try_emplace(endpoint).second) return;
@@ -319,14 +320,14 @@ class PrometheusObserver final : public Observer {
     void note_node(const NodeEvent& event, bool is_up, Instant quarantined_until = {}) {
         add_node(event, event.endpoint);
         const std::lock_guard lock{mutex_};
-        Node& node = redlocks_[event.redlock].nodes[event.endpoint];
+        NodeState& node = redlocks_[event.redlock].nodes[event.endpoint];
         node.is_up = is_up;
         node.quarantined_until = quarantined_until;
         update_node(event.endpoint);
     }
 
     // The functions below need the mutex.
-    void advance(Redlock& redlock, const Event& event) {
+    void advance(RedlockState& redlock, const Event& event) {
         redlock.waiting = event.waiting;
         redlock.held = event.held;
         if (event.held == 0) redlock.oldest_lock_age = {};
@@ -349,7 +350,7 @@ class PrometheusObserver final : public Observer {
         held_.Set(static_cast<double>(held));
         oldest_lock_age_.Set(std::chrono::duration<double>{age}.count());
     }
-    /// A node is up, or in quarantine, if it is so for any Redlock. The newest clock offset counts. A node
+    /// A node counts as up, or as quarantined, if any Redlock says so. The newest clock offset wins. A node
     /// that no Redlock uses has no gauges.
     void update_node(const std::string& endpoint) {
         std::optional<bool> is_up;
@@ -359,7 +360,7 @@ class PrometheusObserver final : public Observer {
         for (const auto& [id, redlock] : redlocks_) {
             const auto found = redlock.nodes.find(endpoint);
             if (found == redlock.nodes.end()) continue;
-            const Node& node = found->second;
+            const NodeState& node = found->second;
             const bool may_vote = node.quarantined_until <= redlock.at;
             is_up = is_up.value_or(false) || (node.is_up && may_vote);
             is_quarantined = is_quarantined.value_or(false) || !may_vote;
@@ -419,8 +420,8 @@ class PrometheusObserver final : public Observer {
         counters("redlock_events_missed_total", "Events that are in no other metric", {}).Add({});
 
     std::mutex mutex_;
-    std::map<const void*, Redlock> redlocks_;
-    std::set<std::string> resource_labels_;  ///< those whose series exist
+    std::map<const void*, RedlockState> redlocks_;
+    std::set<std::string> resource_labels_;  ///< the values whose series exist
 };
 
 }}  // namespace redlock

@@ -231,6 +231,7 @@ class BasicRedlock {
     /// your event loop.
     void poll();
     /// Tells the library that you have stopped calling poll(), so that it finishes the remaining work itself.
+    /// You may resume polling later.
     void end_polling() noexcept;
     /// Returns a file descriptor that is readable whenever poll() has work, or -1 if the Transport has none.
     /// It stays the same across reconnects. The Redlock owns it: only wait on it. Blocks briefly if another

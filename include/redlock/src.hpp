@@ -14,7 +14,7 @@
 #include "redlock/observer.hpp"
 #include "redlock/redlock.hpp"
 
-// With REDLOCK_COMPILED no header includes its definitions. custom.hpp includes all but this one.
+// With REDLOCK_COMPILED, headers do not include their definitions. custom.hpp includes all the others.
 #include "redlock/impl/observer.hpp"
 
 template class redlock::BasicRedlock<redlock::hiredis::Transport, redlock::LeaseClock>;

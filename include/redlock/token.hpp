@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The random value that proves ownership of one acquisition, and the range of the number that orders them.
+// Token, the random value that proves ownership of a lock, and the upper limit of fencing tokens.
 #pragma once
 
 #include <array>
@@ -14,18 +14,19 @@
 
 namespace redlock { inline namespace v0_3 {
 
-/// The largest fencing token there can be: numbers up to it are exact in Lua and JavaScript too.
+/// The largest possible fencing token. Numbers up to this one are exact in Lua and JavaScript too.
 inline constexpr std::uint64_t fencing_token_max = (std::uint64_t{1} << 53U) - 1;
 
-/// 20 random bytes as 40 hex digits, anew for every attempt; behind Options::owner and a colon, where that is
-/// set. A type of its own, so that a token cannot be passed where a resource is meant.
+/// Proves ownership of a lock: 20 random bytes as 40 hex digits, fresh for every attempt, prefixed with
+/// Options::owner and a colon if that is set. It is a distinct type so that it cannot be passed as a
+/// resource.
 class Token {
    public:
     static constexpr std::size_t byte_count = 20;
 
     Token() = default;
 
-    /// Of random bytes.
+    /// Builds a token from random bytes.
     explicit Token(std::span<const unsigned char, byte_count> bytes, std::string_view owner = {}) {
         text_.reserve(owner.size() + 1 + 2 * byte_count);
         if (!owner.empty()) text_.append(owner).push_back(':');
@@ -35,11 +36,11 @@ class Token {
         }
     }
 
-    /// A token as str() gave it, here or elsewhere. Throws std::invalid_argument for anything but
-    /// printable ASCII without blanks, 1 to 128 characters (other Redlock clients have other forms).
+    /// Parses the output of str(), or the token of another Redlock library. Throws std::invalid_argument
+    /// unless `text` is 1 to 128 printable ASCII characters without spaces.
     [[nodiscard]] static Token parse(std::string_view text) {
         bool good = !text.empty() && text.size() <= 128;
-        for (const char letter : text) good = good && letter > ' ' && letter <= '~';
+        for (const char c : text) good = good && c > ' ' && c <= '~';
         if (!good) {
             throw std::invalid_argument{"redlock: a token has 1 to 128 printable characters without blanks"};
         }
@@ -48,11 +49,11 @@ class Token {
         return token;
     }
 
-    /// Its text.
+    /// Returns the token as text.
     [[nodiscard]] const std::string& str() const noexcept { return text_; }
     [[nodiscard]] explicit operator std::string_view() const noexcept { return text_; }
     friend bool operator==(const Token&, const Token&) = default;
-    /// Whether that is its text.
+    /// Compares the token's text.
     friend bool operator==(const Token& token, std::string_view text) noexcept { return token.text_ == text; }
 
    private:

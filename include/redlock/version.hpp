@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The version of the library, and what it needs of the compiler. Included by all that throws.
+// The library's version and its compiler requirements. Every header that throws includes this.
 #pragma once
 
 #if __cplusplus < 202002L

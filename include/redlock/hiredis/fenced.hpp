@@ -167,7 +167,7 @@ namespace redlock { inline namespace v0_3 { namespace hiredis {
 /// keys and arguments, and must not change the fence's key.
 [[nodiscard]] inline Result<ReplyPtr> fenced_eval(redisContext& connection, std::string_view fence,
                                                   std::uint64_t token, const LuaScript& script) {
-    const std::string objection = detail::objection_to(fence, token, script.keys);
+    const std::string objection = detail::fence_error(fence, token, script.keys);
     if (!objection.empty()) return Failure{errc::invalid_argument, objection};
     std::vector<std::string_view> secrets{script.keys.begin(), script.keys.end()};
     secrets.insert(secrets.end(), script.arguments.begin(), script.arguments.end());

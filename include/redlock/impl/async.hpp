@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The definitions of the asynchronous calls. Included by async.hpp, behind the declarations.
+// The definitions of the asynchronous calls. Included at the end of async.hpp.
 #pragma once
 
 #include <chrono>

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The texts of a CheckReport. Included by check.hpp, behind the declarations.
+// Formats a CheckReport as text and as JSON. Included at the end of check.hpp.
 #pragma once
 
 #include <chrono>
@@ -14,12 +14,12 @@
 
 namespace redlock { inline namespace v0_3 { namespace detail {
 
-/// As a string of JSON.
+/// Returns `text` as a JSON string.
 [[nodiscard]] inline std::string json_of(std::string_view text) {
     std::string json = "\"";
-    for (const char letter : printable(text)) {  // valid UTF-8, without control characters
-        if (letter == '"' || letter == '\\') json.push_back('\\');
-        json.push_back(letter);
+    for (const char c : printable(text)) {  // valid UTF-8, without control characters
+        if (c == '"' || c == '\\') json.push_back('\\');
+        json.push_back(c);
     }
     return json.append("\"");
 }

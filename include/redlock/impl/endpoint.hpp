@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Parses URIs. Included by endpoint.hpp, behind the declarations.
+// Parses URIs. Included at the end of endpoint.hpp.
 #pragma once
 
 #include <algorithm>
@@ -38,19 +38,19 @@ class UriParser {
         const std::string scheme = scheme_of(uri);
         const std::string_view rest = uri.substr(scheme.empty() ? 0 : uri.find("://") + 3);
         if (scheme == "redis") {
-            check_letters(uri, rest);
+            check_characters(uri, rest);
             parse_tcp(uri, rest);
         } else if (scheme == "unix") {
-            check_letters(uri, rest);
+            check_characters(uri, rest);
             parse_unix(uri, rest);
         } else if (scheme == "rediss") {
             endpoint_.scheme_ = Endpoint::Scheme::tls;
             endpoint_.uses_tls_ = true;
-            check_letters(uri, rest);
+            check_characters(uri, rest);
             parse_tcp(uri, rest);
         } else if (scheme == "redis+sentinel" || scheme == "rediss+sentinel") {
             endpoint_.uses_tls_ = scheme.starts_with("rediss");
-            check_letters(uri, rest);
+            check_characters(uri, rest);
             parse_sentinel(uri, rest);
         } else {
             fail_scheme(uri, scheme);
@@ -64,7 +64,7 @@ class UriParser {
    private:
     [[noreturn]] static void fail_scheme(std::string_view uri, std::string_view scheme) {
         const std::size_t end = uri.find("://");
-        // What other clients call them.
+        // Scheme names that other Redis clients use.
         struct Name {
             std::string_view theirs;
             std::string_view ours;
@@ -81,10 +81,10 @@ class UriParser {
                           example, " (a comma within a URI is written %2C)"}));
     }
 
-    /// Detects several URIs in one text, where all but the last would be taken for a password.
-    static void check_letters(std::string_view uri, std::string_view rest) {
-        for (const char letter : rest) {
-            if (static_cast<unsigned char>(letter) <= ' ' || letter == '\x7F') {
+    /// Rejects several URIs run together; all but the last would otherwise be read as a password.
+    static void check_characters(std::string_view uri, std::string_view rest) {
+        for (const char c : rest) {
+            if (static_cast<unsigned char>(c) <= ' ' || c == '\x7F') {
                 fail(uri,
                      "a blank or control character is written %XX, as in %20; the URIs of a list have commas "
                      "between them");
@@ -99,7 +99,7 @@ class UriParser {
 
     void parse_tcp(std::string_view uri, std::string_view rest) {
         const std::size_t mark = rest.find_first_of("?#");
-        if (mark < credentials_end(rest)) fail(uri, marks_in_secrets);
+        if (mark < credentials_end(rest)) fail(uri, unescaped_secret);
         if (mark != std::string_view::npos)
             fail(uri,
                  "redis:// and rediss:// take no '?' or '#', which in a password are written %3F and %23; a "
@@ -114,11 +114,11 @@ class UriParser {
         parse_host(uri, rest, endpoint_.host_, endpoint_.port_);
     }
 
-    /// host[:port]. The port stays as it is where none is given.
+    /// Parses host[:port]. Leaves the port unchanged if there is none.
     static void parse_host(std::string_view uri, std::string_view rest, std::string& host,
                            std::uint16_t& number_of_port) {
         std::string_view port;
-        if (rest.find(';') != std::string_view::npos) fail(uri, letters_of_hosts);
+        if (rest.find(';') != std::string_view::npos) fail(uri, bad_host);
         if (rest.starts_with('[')) {
             const std::size_t close = rest.find(']');
             if (close == std::string_view::npos) fail(uri, "the '[' of an IPv6 address has no ']'");
@@ -135,7 +135,7 @@ class UriParser {
             }
         }
         if (host.empty()) fail(uri, "the host is missing");
-        if (!rest.starts_with('[') && !is_host(host)) fail(uri, letters_of_hosts);
+        if (!rest.starts_with('[') && !is_host(host)) fail(uri, bad_host);
         to_lower(host);
         if (!port.empty()) {
             number_of_port = static_cast<std::uint16_t>(number(uri, port.substr(1), "port", 1, 65535));
@@ -147,7 +147,7 @@ class UriParser {
     void parse_sentinel(std::string_view uri, std::string_view rest) {
         endpoint_.scheme_ = Endpoint::Scheme::sentinel;
         if (rest.find_first_of("?#") < credentials_end(rest.substr(0, rest.find('/')))) {
-            fail(uri, marks_in_secrets);
+            fail(uri, unescaped_secret);
         }
         if (rest.find('#') != std::string_view::npos) {
             fail(uri, "a URI with sentinels takes no '#', which in a password is written %23");
@@ -163,7 +163,7 @@ class UriParser {
         parse_sentinels(uri, rest.substr(0, slash));
     }
 
-    /// name[/db]
+    /// Parses name[/db].
     void parse_master(std::string_view uri, std::string_view rest) {
         if (rest.find_first_of("@,:&=") != std::string_view::npos) {
             fail(uri,
@@ -230,11 +230,11 @@ class UriParser {
         rest = take_credentials(uri, rest);
         if (!rest.starts_with('/')) fail(uri, "the path must be absolute, as in unix:///run/redis.sock");
         endpoint_.path_ = decode(uri, rest);
-        constexpr std::size_t longest = 107;  // sun_path, less its final NUL
+        constexpr std::size_t longest = 107;  // sun_path minus its final NUL
         if (endpoint_.path_.size() > longest) fail(uri, "the path of a unix socket has at most 107 bytes");
     }
 
-    /// Where a '/' or '?' may count again: a password may hold them.
+    /// Returns where the credentials end. A '/' or '?' before that point is part of the password.
     [[nodiscard]] static std::size_t credentials_end(std::string_view rest) noexcept {
         if (rest.starts_with('/')) return 0;  // a unix path without credentials may hold '@'
         const std::size_t at = rest.rfind('@');
@@ -253,15 +253,15 @@ class UriParser {
         return rest.substr(at + 1);
     }
 
-    /// By its letters. What is not ASCII is left to the name look-up.
+    /// Checks only the characters. Non-ASCII ones are left to the resolver.
     [[nodiscard]] static bool is_host(std::string_view host) noexcept {
-        for (const char letter : host) {
-            if (!is_of_a_host(letter) && static_cast<unsigned char>(letter) < 0x80) return false;
+        for (const char c : host) {
+            if (!is_host_character(c) && static_cast<unsigned char>(c) < 0x80) return false;
         }
         return true;
     }
 
-    /// By its letters; a zone may follow, as in fe80::1%eth0.
+    /// Checks only the characters. A zone may follow, as in fe80::1%eth0.
     [[nodiscard]] static bool is_ipv6(std::string_view host) noexcept {
         const std::string_view address = host.substr(0, host.find('%'));
         return address.find(':') != std::string_view::npos &&
@@ -272,18 +272,18 @@ class UriParser {
                                 std::uint32_t min, std::uint32_t max) {
         std::uint64_t value = 0;
         if (!read_number(text, value) || value < min || value > max) {
-            // The text may be a password, where the '@' is missing.
+            // Do not show the text: if the '@' is missing, it may be a password.
             fail(uri, joined({"the ", name, " is no number from ", min, " to ", max,
                               "; credentials end with an '@'"}));
         }
         return static_cast<std::uint32_t>(value);
     }
 
-    /// The value of a hex digit; 16: it is none.
-    [[nodiscard]] static unsigned hex_digit(char letter) noexcept {
-        if (letter >= '0' && letter <= '9') return static_cast<unsigned>(letter - '0');
-        if (letter >= 'a' && letter <= 'f') return static_cast<unsigned>(letter - 'a') + 10;
-        if (letter >= 'A' && letter <= 'F') return static_cast<unsigned>(letter - 'A') + 10;
+    /// Returns the value of a hex digit, or 16 for any other character.
+    [[nodiscard]] static unsigned hex_digit(char c) noexcept {
+        if (c >= '0' && c <= '9') return static_cast<unsigned>(c - '0');
+        if (c >= 'a' && c <= 'f') return static_cast<unsigned>(c - 'a') + 10;
+        if (c >= 'A' && c <= 'F') return static_cast<unsigned>(c - 'A') + 10;
         return 16;
     }
 
@@ -310,10 +310,10 @@ class UriParser {
         throw std::invalid_argument{printable(joined({"redlock: bad URI ", shown, ": ", why}))};
     }
 
-    static constexpr std::string_view letters_of_hosts =
+    static constexpr std::string_view bad_host =
         "a host has letters, digits, '.', '-' and '_'; the URIs of a list, and the sentinels of a URI, have "
         "commas between them";
-    static constexpr std::string_view marks_in_secrets =
+    static constexpr std::string_view unescaped_secret =
         "a '#' in a user or a password is written %23, a '?' %3F";
 
     Endpoint& endpoint_;
@@ -359,8 +359,8 @@ REDLOCK_INLINE Endpoints Endpoints::all_of(std::initializer_list<Endpoints> list
 
 namespace detail {
 
-/// Where the first URI of a list ends: at a comma, which between …+sentinel:// and the next '/' belongs
-/// to the URI. A '/' of another URI shows that the name of the master is missing.
+/// Returns the comma that ends the first URI of a list. Commas between …+sentinel:// and the next '/' belong
+/// to the URI, unless that '/' is part of the next URI's "://" because the master name is missing.
 [[nodiscard]] inline std::size_t end_of_first(std::string_view uris) {
     constexpr auto none = std::string_view::npos;
     const std::size_t first = std::min(uris.find_first_not_of(' '), uris.size());

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// A Handoff as text. Included by handoff.hpp, behind the declarations.
+// Serializes and parses a Handoff. Included at the end of handoff.hpp.
 #pragma once
 
 #include <chrono>

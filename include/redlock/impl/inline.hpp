@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// A function that a header defines is inline; in the compiled library, which defines it once, it is not.
+// REDLOCK_INLINE marks definitions that are inline in header-only use, but not in the compiled library.
 #pragma once
 
 #ifdef REDLOCK_SOURCE

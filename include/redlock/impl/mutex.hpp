@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The definitions of BasicMutex. Included by mutex.hpp, behind the declarations.
+// The definitions of BasicMutex. Included at the end of mutex.hpp.
 #pragma once
 
 #include <algorithm>
@@ -21,11 +21,10 @@ namespace redlock { inline namespace v0_3 {
 
 namespace detail {
 
-/// Whether a thread of this process is between lock() and unlock(), and how the last attempt failed.
-/// Thread-safe.
+/// Keeps the threads of this process apart, and remembers why the last attempt failed. Thread-safe.
 ///
-/// The Redlock's own queue decides who is next. But a lease may end while its holder still works: the next
-/// one then has the lock and may not go in yet.
+/// The Redlock's own queue decides who is next. But a lease may expire while its holder is still working; the
+/// next thread then has the lock, yet must not enter.
 class Occupancy {
    public:
     using SteadyTime = std::chrono::steady_clock::time_point;
@@ -34,25 +33,25 @@ class Occupancy {
         const std::lock_guard lock{mutex_};
         return is_taken_;
     }
-    /// False: a thread is within.
-    [[nodiscard]] bool take() {
+    /// Returns false if another thread is inside.
+    [[nodiscard]] bool try_enter() {
         const std::lock_guard lock{mutex_};
         return !std::exchange(is_taken_, true);
     }
-    void give() noexcept {
-        if (fork_mark_.is_forked()) return;  // a thread that does not exist here may hold the mutex
+    void leave() noexcept {
+        if (fork_mark_.is_forked()) return;  // one of the parent's threads may hold the mutex
         const std::lock_guard lock{mutex_};
         is_taken_ = false;
         freed_.notify_all();
     }
-    /// Until nobody is within. False when a stop was requested, or the time was over, first.
+    /// Waits until no thread is inside. Returns false on a stop request or timeout.
     [[nodiscard]] bool wait(const std::stop_token& stop, std::optional<SteadyTime> until) {
         std::unique_lock lock{mutex_};
         const auto is_free = [this] { return !is_taken_; };
         return until ? freed_.wait_until(lock, stop, *until, is_free) : freed_.wait(lock, stop, is_free);
     }
 
-    void note(std::optional<Failure> failure) {
+    void set_last_failure(std::optional<Failure> failure) {
         const std::lock_guard lock{mutex_};
         last_failure_ = std::move(failure);
     }
@@ -72,9 +71,8 @@ class Occupancy {
     ForkMark fork_mark_;
 };
 
-/// In a forked child they stay: a condition variable cannot be destroyed while threads wait for it, also
-/// where these do not exist.
-inline void EndOccupancy::operator()(Occupancy* occupancy) const noexcept {
+/// Leaks in a forked child: a condition variable cannot be destroyed while it counts the parent's waiters.
+inline void OccupancyDeleter::operator()(Occupancy* occupancy) const noexcept {
     if (!occupancy->is_forked()) delete occupancy;
 }
 
@@ -120,16 +118,16 @@ bool BasicMutex<Transport, Clock>::try_lock() {
     return try_lock_until(SteadyTime{});
 }
 
-/// Gets the lock until then, and goes in when nobody of this process is within.
+/// Acquires the lock by `end`, and enters once no other thread of this process is inside.
 template <class Transport, class Clock>
 Result<void> BasicMutex<Transport, Clock>::enter(LockOptions& how, const std::optional<SteadyTime>& end) {
     for (;;) {
         how.wait = end ? std::chrono::ceil<std::chrono::milliseconds>(detail::left_until(*end)) : forever;
-        // Without time to wait a call of the Redlock asks the nodes.
+        // With no time to wait, Redlock::lock() would ask the nodes instead of queueing.
         if (how.wait.count() == 0 && occupancy_->is_taken()) return detail::held_here(resources_, how_);
         auto lock = locks_.lock(resources_, how);
         if (!lock) return std::move(lock).error();
-        if (occupancy_->take()) {
+        if (occupancy_->try_enter()) {
             lock_.emplace(*std::move(lock));
             return {};
         }
@@ -139,27 +137,27 @@ Result<void> BasicMutex<Transport, Clock>::enter(LockOptions& how, const std::op
 }
 
 template <class Transport, class Clock>
-auto BasicMutex<Transport, Clock>::attempt_for(Nanoseconds left) -> Attempt {
+auto BasicMutex<Transport, Clock>::attempt_for(Nanoseconds left) -> Outcome {
     check();
     LockOptions how = how_;
     const auto began = locks_.impl_->now();
     const Result<void> result = enter(how, std::chrono::steady_clock::now() + left);
     if (result) {
-        occupancy_->note(std::nullopt);
-        return Attempt::got;
+        occupancy_->set_last_failure(std::nullopt);
+        return Outcome::acquired;
     }
     const Failure& failure = result.error();
-    occupancy_->note(failure);
+    occupancy_->set_last_failure(failure);
     if (failure == errc::invalid_argument) throw Error{failure};
-    if (failure == errc::cancelled) return Attempt::gave_up;
+    if (failure == errc::cancelled) return Outcome::gave_up;
     const bool was_short = locks_.impl_->now() - began < left;
-    // A wait may end before its time by what the user has set.
+    // The user's options can end a wait early.
     const RetryPolicy& retry = locks_.impl_->options().retry;
     const bool may_give_up = retry.decide || retry.max_attempts != 0 || how_.wait_unreachable != forever;
-    return was_short && may_give_up ? Attempt::gave_up : Attempt::had_no_time;
+    return was_short && may_give_up ? Outcome::gave_up : Outcome::timed_out;
 }
 
-/// Before it waits for a thread that a forked child does not have.
+/// Rejects a bad call up front, so that a forked child does not wait for one of its parent's threads.
 template <class Transport, class Clock>
 void BasicMutex<Transport, Clock>::check() const {
     if (auto bad = detail::check_call(locks_.impl_, resources_.names(), how_)) throw Error{*std::move(bad)};
@@ -172,9 +170,9 @@ std::optional<Failure> BasicMutex<Transport, Clock>::last_failure() const {
 
 template <class Transport, class Clock>
 void BasicMutex<Transport, Clock>::unlock() noexcept {
-    const auto lock =
-        std::exchange(lock_, std::nullopt);  // the next thread comes in as soon as it has the lock
-    occupancy_->give();
+    // Leave first and release afterwards, so that the next thread can enter as soon as it has the lock.
+    const auto lock = std::exchange(lock_, std::nullopt);
+    occupancy_->leave();
 }
 
 }}  // namespace redlock

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Events as lines of a log. Included by observer.hpp, behind the declarations.
+// Formats events as log lines. Included at the end of observer.hpp.
 #pragma once
 
 #include <functional>

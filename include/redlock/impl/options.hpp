@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Validates Options. Included by options.hpp, behind the declarations.
+// Validates Options. Included at the end of options.hpp.
 #pragma once
 
 #include <chrono>
@@ -21,8 +21,8 @@ namespace detail {
 }
 
 [[nodiscard]] inline bool is_word(std::string_view text) noexcept {
-    for (const char letter : text) {
-        if (letter <= ' ' || letter > '~') return false;
+    for (const char c : text) {
+        if (c <= ' ' || c > '~') return false;
     }
     return true;
 }
@@ -33,7 +33,7 @@ inline void check_suffix(std::string_view field, std::string_view value) {
     bad_option(field, in_quotes(value), "1 to 64 characters of printable ASCII without blanks and braces");
 }
 
-/// `name_of_min`: of the other field that the lower bound is.
+/// If the lower bound is another field, `name_of_min` names it.
 inline void check_range(std::string_view field, std::chrono::milliseconds value,
                         std::chrono::milliseconds min, std::chrono::milliseconds max,
                         std::string_view name_of_min = {}) {

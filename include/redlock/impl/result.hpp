@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The text of a Failure. Included by result.hpp, behind the declarations.
+// Formats a Failure. Included at the end of result.hpp.
 #pragma once
 
 #include <cstddef>
@@ -14,7 +14,7 @@
 
 namespace redlock { inline namespace v0_3 {
 
-// Out of line, so that a program that hides its symbols has no category beside the compiled library's.
+// Defined out of line so that a program with hidden symbols shares the compiled library's category.
 REDLOCK_INLINE const std::error_category& error_category() noexcept {
     static const detail::ErrorCategory category;
     return category;

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Reads what INFO says.
+// Parses the reply to INFO.
 #pragma once
 
 #include <cstddef>
@@ -9,7 +9,7 @@
 
 namespace redlock { inline namespace v0_3 { namespace detail {
 
-/// The value of a line "name:value" of INFO; empty: there is none.
+/// Returns the value of the line "name:value", or an empty string.
 [[nodiscard]] inline std::string_view info_field(std::string_view info, std::string_view name) noexcept {
     for (std::size_t at = info.find(name); at != std::string_view::npos; at = info.find(name, at + 1)) {
         const std::size_t begin = at + name.size();
@@ -19,21 +19,21 @@ namespace redlock { inline namespace v0_3 { namespace detail {
     return {};
 }
 
-/// "standalone", "cluster" or "sentinel". Valkey has another name for the field.
+/// Returns "standalone", "cluster" or "sentinel". Valkey uses a different field name.
 [[nodiscard]] inline std::string_view mode_of(std::string_view info) noexcept {
     const std::string_view mode = info_field(info, "redis_mode");
     return mode.empty() ? info_field(info, "server_mode") : mode;
 }
 
-/// From INFO replication. A server that gives no role counts as a master.
+/// Reads INFO replication. A server that reports no role counts as a master.
 [[nodiscard]] inline bool is_master(std::string_view info) noexcept {
     const std::string_view role = info_field(info, "role");
     return role.empty() || role == "master";
 }
 
-/// From INFO replication: an id of the server's last promotion, or empty if it shows none. A promotion draws
+/// Returns an id of the server's last promotion from INFO replication, or an empty string. A promotion draws
 /// a new master_replid and sets second_repl_offset. The first replica and a freed backlog also change the id,
-/// but reset that offset to -1.
+/// but they reset that offset to -1.
 [[nodiscard]] inline std::string_view promotion_of(std::string_view info) noexcept {
     const std::string_view offset = info_field(info, "second_repl_offset");
     return offset.empty() || offset == "-1" ? std::string_view{} : info_field(info, "master_replid");

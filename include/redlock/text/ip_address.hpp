@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Telling addresses from names.
+// Distinguishes IP addresses from host names.
 #pragma once
 
 #include <arpa/inet.h>
@@ -11,10 +11,10 @@
 
 namespace redlock { inline namespace v0_3 { namespace detail {
 
-/// Whether a text is an IPv4 or IPv6 address as inet_pton(3) reads it.
+/// Returns true if inet_pton(3) accepts `text` as an IPv4 or IPv6 address.
 [[nodiscard]] inline bool is_ip_address(const std::string& text) noexcept {
     if (text.find('\0') != std::string::npos) return false;
-    std::array<unsigned char, 16> address{};  // as long as the longer one
+    std::array<unsigned char, 16> address{};  // large enough for IPv6
     return ::inet_pton(AF_INET, text.c_str(), address.data()) == 1 ||
            ::inet_pton(AF_INET6, text.c_str(), address.data()) == 1;
 }

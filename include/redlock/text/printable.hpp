@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Texts for logs: each is one line, and holds nothing that drives a terminal or cannot be seen.
+// Builds messages that are safe to log: one line, with no control or invisible characters.
 #pragma once
 
 #include <algorithm>
@@ -13,7 +13,7 @@
 
 namespace redlock { inline namespace v0_3 { namespace detail {
 
-/// The first `longest` bytes at most, cut between two characters where the text is UTF-8.
+/// Returns at most `longest` bytes, without splitting a UTF-8 character.
 [[nodiscard]] inline std::string_view cut_to(std::string_view text, std::size_t longest) noexcept {
     if (text.size() <= longest) return text;
     std::size_t end = longest;
@@ -21,7 +21,7 @@ namespace redlock { inline namespace v0_3 { namespace detail {
     return text.substr(0, end);
 }
 
-/// A text, or a whole number in decimal digits: a part of a text that is joined.
+/// An argument of joined(): a string, or an integer to be written in decimal.
 class Part {
    public:
     Part(std::string_view text) noexcept : text_{text} {}    // NOLINT(google-explicit-constructor)
@@ -49,38 +49,38 @@ class Part {
         text_ = {digits_ + begin, sizeof digits_ - begin};
     }
 
-    char digits_[21]{};  // of a number
+    char digits_[21]{};  // holds the text of a number
     std::string_view text_;
 };
 
-/// One text of many parts. There are many messages: a chain of operator+, or a std::string for each number,
-/// would cost the compiler several times as much.
+/// Concatenates the parts. With this many messages, chains of operator+ and std::to_string would take several
+/// times as long to compile.
 [[nodiscard, gnu::noinline]] inline std::string joined(std::initializer_list<Part> parts) {
     std::string whole;
     for (const Part& part : parts) whole.append(part.text());
     return whole;
 }
 
-/// Reads a whole number. False: the text is not decimal digits alone, or the number is 2^64 or more.
+/// Parses an unsigned decimal number. Returns false if `digits` has other characters or the value overflows.
 [[nodiscard]] inline bool read_number(std::string_view digits, std::uint64_t& number) noexcept {
     constexpr std::uint64_t most = ~std::uint64_t{0};
     number = 0;
-    for (const char letter : digits) {
-        if (letter < '0' || letter > '9') return false;
-        const auto digit = static_cast<std::uint64_t>(letter - '0');
+    for (const char c : digits) {
+        if (c < '0' || c > '9') return false;
+        const auto digit = static_cast<std::uint64_t>(c - '0');
         if (number > (most - digit) / 10) return false;
         number = number * 10 + digit;
     }
     return !digits.empty();
 }
 
-/// A name within a sentence: a long one is cut.
+/// Quotes a name for a message, truncating a long one.
 [[nodiscard]] inline std::string in_quotes(std::string_view name) {
     const std::string_view shown = cut_to(name, 64);
     return joined({"'", shown, shown.size() < name.size() ? "…'" : "'"});
 }
 
-/// The first three names of a list, and how many more there are.
+/// Quotes the first three names and says how many more there are.
 [[nodiscard]] inline std::string in_quotes(std::span<const std::string> names) {
     constexpr std::size_t longest = 3;
     std::string text;
@@ -91,14 +91,14 @@ class Part {
     return text;
 }
 
-/// The first character of a text.
+/// One decoded UTF-8 character.
 struct Character {
     char32_t code = 0;
     std::size_t size = 1;  ///< in bytes
-    bool is_valid = true;  ///< false: one byte that is not UTF-8
+    bool is_valid = true;  ///< false for a single byte that is not valid UTF-8
 };
 
-/// The text must not be empty.
+/// Decodes the first character. Precondition: `text` is not empty.
 [[nodiscard]] inline Character first_character(std::string_view text) noexcept {
     const auto byte = [&](std::size_t at) { return static_cast<unsigned char>(text[at]); };
     if (byte(0) < 0x80U) return {byte(0), 1, true};
@@ -115,8 +115,7 @@ struct Character {
     return {code, size, true};
 }
 
-/// Whether it breaks a line, drives a terminal, changes the direction of what stands around it, or cannot be
-/// seen.
+/// Returns true if the character breaks a line, controls a terminal, changes text direction or is invisible.
 [[nodiscard]] inline bool is_control(char32_t code) noexcept {
     struct Range {
         char32_t first;
@@ -130,7 +129,7 @@ struct Character {
         {0x61C, 0x61C},      // direction
         {0x115F, 0x1160},    // fillers
         {0x180E, 0x180E},    // separator
-        {0x200B, 0x200B},    // space without width; its two neighbours are part of words
+        {0x200B, 0x200B},    // zero-width space; 200C and 200D are used within words
         {0x200E, 0x200F},    // direction
         {0x2028, 0x202E},    // line, paragraph, direction
         {0x2060, 0x206F},    // joiner, direction
@@ -146,7 +145,7 @@ struct Character {
     return false;
 }
 
-/// The bytes of controls, and those that are not UTF-8, are written as \xNN.
+/// Returns `text` with control characters and invalid UTF-8 escaped as \xNN.
 [[nodiscard]] inline std::string printable(std::string_view text) {
     std::string plain;
     while (!text.empty()) {
@@ -157,8 +156,8 @@ struct Character {
             plain.append(bytes);
             continue;
         }
-        for (const char letter : bytes) {
-            const auto byte = static_cast<unsigned char>(letter);
+        for (const char c : bytes) {
+            const auto byte = static_cast<unsigned char>(c);
             plain.append("\\x").append({"0123456789abcdef"[byte >> 4U], "0123456789abcdef"[byte & 0xFU]});
         }
     }

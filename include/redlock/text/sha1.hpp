@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// SHA-1: EVALSHA names a script by it. (Nothing here is secret; it is no security hash.)
+// SHA-1, which EVALSHA uses to identify a script. It is not used for security.
 #pragma once
 
 #include <array>
@@ -10,7 +10,7 @@
 
 namespace redlock { inline namespace v0_3 { namespace detail {
 
-/// One round of FIPS 180-4 over the 64 bytes of a block.
+/// Processes one 64-byte block (FIPS 180-4).
 inline void sha1_block(std::array<std::uint32_t, 5>& state, const std::array<std::uint8_t, 64>& block) {
     std::array<std::uint32_t, 80> w{};
     for (std::size_t i = 0; i < 64; ++i) w[i / 4] = (w[i / 4] << 8) | block[i];
@@ -40,7 +40,7 @@ inline void sha1_block(std::array<std::uint32_t, 5>& state, const std::array<std
     state = {state[0] + a, state[1] + b, state[2] + c, state[3] + d, state[4] + e};
 }
 
-/// The 40 lowercase hex digits of a text's SHA-1.
+/// Returns the SHA-1 of `text` as 40 lowercase hex digits.
 [[nodiscard]] inline std::array<char, 40> sha1_hex(std::string_view text) {
     std::array<std::uint32_t, 5> state{0x67452301, 0xEFCDAB89, 0x98BADCFE, 0x10325476, 0xC3D2E1F0};
     const std::uint64_t bits = std::uint64_t{text.size()} * 8;

@@ -13,7 +13,7 @@
 
 namespace redlock { inline namespace v0_3 { namespace detail {
 
-/// The length of the leading components of `path` that exist.
+/// Returns the length of the leading components of `path` that exist.
 [[nodiscard]] inline std::size_t existing_length(const std::string& path) {
     std::size_t length = 0;
     while (length < path.size()) {
@@ -25,8 +25,8 @@ namespace redlock { inline namespace v0_3 { namespace detail {
     return length;
 }
 
-/// In quotes. Keys come in too many encodings to recognise, so this shows only what cannot be one: the part
-/// that exists, and the rest if it is too short. A key has at least 32 bytes, or 64 in lower case (hex).
+/// Quotes a path for a message. Keys have too many encodings to recognize, so this shows only the part that
+/// exists, plus the rest if it is too short for a key: under 32 bytes, or under 64 in lower case (hex).
 [[nodiscard]] inline std::string shown_path(const std::string& path) {
     const std::size_t known = existing_length(path);
     const std::size_t rest = path.size() - known;

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// What of a URI that cannot be parsed may be shown.
+// Decides how much of an invalid URI an error message may show.
 #pragma once
 
 #include <cstddef>
@@ -11,24 +11,24 @@
 
 namespace redlock { inline namespace v0_3 { namespace detail {
 
-[[nodiscard]] inline bool is_of_a_host(char letter) noexcept {
-    return (letter >= '0' && letter <= '9') || (letter >= 'A' && letter <= 'Z') ||
-           (letter >= 'a' && letter <= 'z') || letter == '.' || letter == '-' || letter == '_';
+[[nodiscard]] inline bool is_host_character(char c) noexcept {
+    return (c >= '0' && c <= '9') || (c >= 'A' && c <= 'Z') || (c >= 'a' && c <= 'z') || c == '.' ||
+           c == '-' || c == '_';
 }
 
 inline void to_lower(std::string& text) noexcept {
-    for (char& letter : text) {
-        if (letter >= 'A' && letter <= 'Z') letter = static_cast<char>(letter - 'A' + 'a');
+    for (char& c : text) {
+        if (c >= 'A' && c <= 'Z') c = static_cast<char>(c - 'A' + 'a');
     }
 }
 
-/// The part of an invalid URI that may be shown (R31). The text may be anything, such as half a password:
-/// only a known scheme is shown, and a host where it is certainly a host.
+/// Redacts an invalid URI (R31). The text may be anything, even half a password, so this shows only a known
+/// scheme, and a host only if it is certainly a host.
 class ShownUri {
    public:
     explicit ShownUri(std::string_view uri) : rest_{uri} {}
 
-    /// Of one without a scheme: how it would begin with one, where it is certainly a host; else an example.
+    /// Suggests a URI for text without a scheme: the text's own host if it is certainly one, or an example.
     [[nodiscard]] std::string with_scheme() const {
         const std::string_view host = host_of(rest_);
         if (is_address(host) && rest_.find('@') == std::string_view::npos) return joined({"redis://", host});
@@ -39,7 +39,7 @@ class ShownUri {
         const std::string scheme = take_scheme();
         const bool is_known = !scheme.empty() && scheme.front() != '*';
         if (scheme == "unix://") {  // there is no host
-            // Where it is more than one URI, what is behind the first path is anything.
+            // If several URIs were run together, anything may follow the first path.
             const bool is_path =
                 rest_.starts_with('/') && rest_.find_first_of(":@") == std::string_view::npos;
             return joined({scheme, is_path ? rest_.substr(0, rest_.find_first_of("?#")) : "***"});
@@ -77,20 +77,20 @@ class ShownUri {
         return text.substr(0, text.find_first_of(":/?#,"));
     }
 
-    /// Whether it is nothing but an address.
+    /// Returns true for "localhost" and for literal IP addresses.
     [[nodiscard]] static bool is_address(std::string_view host) noexcept {
         constexpr auto none = std::string_view::npos;
         if (host == "localhost") return true;
         if (host.starts_with('[')) return host.find_first_not_of("[]:.0123456789abcdefABCDEF") == none;
         std::size_t dots = 0;
-        for (const char letter : host) dots += letter == '.' ? 1 : 0;
+        for (const char c : host) dots += c == '.' ? 1 : 0;
         return dots == 3 && host.find_first_not_of(".0123456789") == none;
     }
 
     [[nodiscard]] static std::string_view shown(std::string_view host) noexcept {
         if (is_address(host)) return host;
-        for (const char letter : host) {
-            if (!is_of_a_host(letter)) return "***";
+        for (const char c : host) {
+            if (!is_host_character(c)) return "***";
         }
         return host;
     }

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Times for people.
+// Formats durations for messages.
 #pragma once
 
 #include <chrono>
@@ -10,7 +10,7 @@
 
 namespace redlock { inline namespace v0_3 { namespace detail {
 
-/// A difference of clocks: "+61.0 s", "-0.3 s", "+25 ms".
+/// Formats a clock offset: "+61.0 s", "-0.3 s", "+25 ms".
 [[nodiscard]] inline std::string signed_time(std::chrono::microseconds time) {
     const std::int64_t size_us = time.count() < 0 ? -time.count() : time.count();
     const char* sign = time.count() < 0 && size_us >= 500 ? "-" : "+";
@@ -19,7 +19,7 @@ namespace redlock { inline namespace v0_3 { namespace detail {
     return joined({sign, tenths / 10, ".", tenths % 10, " s"});
 }
 
-/// A length of time: "1.25 ms".
+/// Formats a duration: "1.25 ms".
 [[nodiscard]] inline std::string in_ms(std::chrono::microseconds time) {
     const std::int64_t hundredths = time.count() / 10;
     return joined({hundredths / 100, ".", hundredths / 10 % 10, hundredths % 10, " ms"});
