@@ -250,7 +250,7 @@ class Operation {
         } catch (const std::exception& error) {
             return Failure{errc::unknown, error.what()};
         } catch (...) {
-            return Failure{errc::unknown, "an exception that is no std::exception"};
+            return Failure{errc::unknown, "an exception that is not a std::exception"};
         }
     }
 

@@ -3,7 +3,7 @@
 #pragma once
 
 #if defined(REDLOCK_ASIO) && !defined(REDLOCK_BOOST_ASIO)
-#error "a file can include one of <redlock/asio.hpp> and <redlock/boost_asio.hpp>"
+#error "a file can include only one of <redlock/asio.hpp> and <redlock/boost_asio.hpp>"
 #endif
 #ifndef REDLOCK_BOOST_ASIO
 #define REDLOCK_BOOST_ASIO

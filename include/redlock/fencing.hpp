@@ -37,9 +37,9 @@ namespace detail {
 
 /// Returns why `token` is not a valid fencing token, or an empty string.
 [[nodiscard]] inline std::string fence_error(std::uint64_t token) {
-    if (token == 0) return "0 is no fencing token";
+    if (token == 0) return "0 is not a fencing token";
     if (token <= fencing_token_max) return {};
-    return std::to_string(token) + " is no fencing token, which is below 2^53";
+    return std::to_string(token) + " is not a fencing token: it must be below 2^53";
 }
 
 /// The return type of FenceGuard::apply() for an action that returns T: Result<T>, or T if it is a Result.
@@ -272,12 +272,13 @@ inline constexpr std::size_t unpack_max = 7'997;
     const bool is_sum = is_command(command, {"SADD", "SREM", "HSET", "HDEL", "ZREM", "DEL", "UNLINK"});
     if (!is_sum && !is_command(command, {"RPUSH", "LPUSH", "RPUSHX", "LPUSHX", "HMSET", "MSET"})) {
         throw std::invalid_argument{"the command has " + std::to_string(command.size()) +
-                                    " words, but Lua passes on at most " + std::to_string(unpack_max) +
+                                    " words, but Lua can pass at most " + std::to_string(unpack_max) +
                                     ": split it, or loop in a script with fenced_eval()"};
     }
     const std::size_t head = is_command(command, {"MSET", "DEL", "UNLINK"}) ? 1 : 2;
     const std::size_t step = is_command(command, {"MSET", "HSET", "HMSET"}) ? 2 : 1;
-    if ((command.size() - head) % step != 0) throw std::invalid_argument{"the command lacks its last value"};
+    if ((command.size() - head) % step != 0)
+        throw std::invalid_argument{"the command is missing its last value"};
     LuaScript script{"local head, is_sum = " + std::to_string(head) + (is_sum ? ", true" : ", false")};
     script.body.append(fenced_batches);
     // Redis checks the rights and the slots of declared keys before the script starts.

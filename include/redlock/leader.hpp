@@ -130,7 +130,7 @@ class BasicLeaderElection {
 
     void check() const {
         const Options& options = locks_.options();
-        if (!work_) throw std::invalid_argument{"redlock: a LeaderElection needs work to be done"};
+        if (!work_) throw std::invalid_argument{"redlock: a LeaderElection needs a work function"};
         if (resource_.empty()) throw std::invalid_argument{"redlock: a LeaderElection needs a resource"};
         const auto drift = std::chrono::duration<double, std::milli>{options_.ttl} * options.drift_factor;
         const auto least = 4 * options.node_timeout + options.drift_floor +
@@ -138,7 +138,7 @@ class BasicLeaderElection {
         if (options_.ttl < least) {
             throw std::invalid_argument{detail::joined(
                 {"redlock: LeaderOptions::ttl is ", options_.ttl.count(), " ms, but must be at least ",
-                 least.count(), " ms: 4 × Options::node_timeout and the drift"})};
+                 least.count(), " ms: 4 × Options::node_timeout plus the drift"})};
         }
         if (options_.term < options_.ttl) {
             throw std::invalid_argument{

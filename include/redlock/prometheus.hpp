@@ -385,28 +385,27 @@ class PrometheusObserver final : public Observer {
     const PrometheusOptions options_;
 
     Counters& calls_ =
-        counters("redlock_calls_total", "Calls for a lock, by how they ended", {"resource", "outcome"});
+        counters("redlock_calls_total", "Calls to acquire a lock, by outcome", {"resource", "outcome"});
     Histograms& attempt_seconds_ =
-        histograms("redlock_attempt_seconds", "Time until the nodes had decided an attempt");
+        histograms("redlock_attempt_seconds", "Time for the nodes to decide an attempt");
     Histograms& wait_seconds_ =
-        histograms("redlock_wait_seconds", "Time of a call that got a lock, with all its waiting");
-    Histograms& hold_seconds_ = histograms("redlock_hold_seconds", "Time for which a lock was held");
+        histograms("redlock_wait_seconds", "Duration of successful calls, including waiting");
+    Histograms& hold_seconds_ = histograms("redlock_hold_seconds", "How long locks were held");
     Histograms& validity_left_seconds_ =
-        histograms("redlock_validity_left_seconds", "Validity that was left when a lock was unlocked");
+        histograms("redlock_validity_left_seconds", "Validity left at unlock");
     Counters& extensions_ =
         counters("redlock_extensions_total", "Extensions and renewals, by outcome", {"resource", "outcome"});
     Counters& late_renewals_ = counters("redlock_renewals_late_total",
                                         "Renewals with less than a third of the validity left", {"resource"});
-    Counters& losses_ =
-        counters("redlock_losses_total", "Locks that were lost while they were held", {"resource", "reason"});
-    ::prometheus::Gauge& waiting_ = gauges("redlock_waiting", "Calls that wait for a lock").Add({});
-    ::prometheus::Gauge& held_ = gauges("redlock_held", "Locks that are held").Add({});
+    Counters& losses_ = counters("redlock_losses_total", "Locks lost while held", {"resource", "reason"});
+    ::prometheus::Gauge& waiting_ = gauges("redlock_waiting", "Calls waiting for a lock").Add({});
+    ::prometheus::Gauge& held_ = gauges("redlock_held", "Locks currently held").Add({});
     ::prometheus::Gauge& oldest_lock_age_ =
         gauges("redlock_oldest_lock_age_seconds", "How long the oldest lock has been held; 0 if none is held")
             .Add({});
     Counters& votes_ = counters("redlock_node_votes_total", "Votes of a node on attempts", {"node", "vote"});
-    Histograms& latency_seconds_ = histograms("redlock_node_latency_seconds",
-                                              "Time until a node had answered an attempt", {"node", "le"});
+    Histograms& latency_seconds_ =
+        histograms("redlock_node_latency_seconds", "Time for a node to answer an attempt", {"node", "le"});
     Gauges& node_up_ =
         gauges("redlock_node_up", "1: a node votes; 0: it is unreachable, hangs, refuses or is in quarantine",
                {"node"});
@@ -417,7 +416,8 @@ class PrometheusObserver final : public Observer {
     Counters& clock_jumps_ =
         counters("redlock_node_clock_jumps_total", "Jumps of a node's wall clock", {"node"});
     ::prometheus::Counter& missed_ =
-        counters("redlock_events_missed_total", "Events that are in no other metric", {}).Add({});
+        counters("redlock_events_missed_total", "Events dropped because the observer fell behind", {})
+            .Add({});
 
     std::mutex mutex_;
     std::map<const void*, RedlockState> redlocks_;

@@ -42,7 +42,8 @@ class Token {
         bool good = !text.empty() && text.size() <= 128;
         for (const char c : text) good = good && c > ' ' && c <= '~';
         if (!good) {
-            throw std::invalid_argument{"redlock: a token has 1 to 128 printable characters without blanks"};
+            throw std::invalid_argument{
+                "redlock: a token must be 1 to 128 printable characters without spaces"};
         }
         Token token;
         token.text_ = text;

@@ -3,11 +3,11 @@
 #pragma once
 
 #if __cplusplus < 202002L
-#error "redlock needs C++20, as with -std=c++20; all further errors come of that"
+#error "redlock needs C++20, for example -std=c++20; this causes all the errors below"
 #endif
 
 #ifndef __cpp_exceptions
-#error "redlock needs exceptions, which -fno-exceptions forbids; all further errors come of that"
+#error "redlock needs exceptions, which -fno-exceptions disables; this causes all the errors below"
 #endif
 
 #define REDLOCK_VERSION_MAJOR 0

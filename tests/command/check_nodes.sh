@@ -86,11 +86,11 @@ refuses 2 'not text' "$a\n\0"
 refuses 1001 'more than 1000 nodes' "$(seq -f "$a%g" 1001)"
 
 # The message about a duplicate shows how an address was read, without a connection to it.
-refuses 2 'redis://localhost:6379 is there twice' 'localhost\nlocalhost:6379'
-refuses 1 'redis://\[::1\]:1 is there twice' '[::1]:1;[::1]:1'
-refuses 1 'rediss://\[::1\]:6379 is there twice' '[REDIS://[::1], valkeys://[::1]]'
-refuses 2 'redis://a:1 is there twice' "redis://a:1\nredis://:hunter;'\"]=\$secret@a:1"
-refuses 2 'sentinel://a:1,b:2,c:3/m is there twice' 'redis+sentinel://a:1/m\nredis+sentinel://a:1,b:2,\n# and/or\n c:3/m'
+refuses 2 'redis://localhost:6379 is listed twice' 'localhost\nlocalhost:6379'
+refuses 1 'redis://\[::1\]:1 is listed twice' '[::1]:1;[::1]:1'
+refuses 1 'rediss://\[::1\]:6379 is listed twice' '[REDIS://[::1], valkeys://[::1]]'
+refuses 2 'redis://a:1 is listed twice' "redis://a:1\nredis://:hunter;'\"]=\$secret@a:1"
+refuses 2 'sentinel://a:1,b:2,c:3/m is listed twice' 'redis+sentinel://a:1/m\nredis+sentinel://a:1,b:2,\n# and/or\n c:3/m'
 
 REDLOCK_NODES="$a,,$b" expect 125 'REDLOCK_NODES, line 1: ' inspect x
 expect 125 'names no nodes' --nodes '[]' inspect x

@@ -34,7 +34,7 @@ expect 42 "another client holds 'orders/1': held by .*:$wrapper," -v run --nonbl
 
 # A signal ends the wait as it would end any program.
 start waiter.out -vv run orders/1 true
-await 'it does not wait' grep -q "waits for 'orders/1'" "$directory/waiter.out"
+await 'it does not wait' grep -q "must wait for 'orders/1'" "$directory/waiter.out"
 kill -TERM "$wrapper"
 ends_with 143
 
@@ -45,7 +45,7 @@ ends_with 143
 ) >"$directory/nohup.out" 2>&1 &
 wrapper=$!
 pids+=("$wrapper")
-await 'it does not wait' grep -q "waits for 'orders/1'" "$directory/nohup.out"
+await 'it does not wait' grep -q "must wait for 'orders/1'" "$directory/nohup.out"
 for signal in HUP INT USR1 TERM; do kill -"$signal" "$wrapper"; done
 ends_with 143
 

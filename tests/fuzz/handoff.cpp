@@ -40,8 +40,8 @@ constexpr std::size_t huge = std::size_t{1} << 18U;
         const std::string_view why = error.what();
         constexpr std::array<std::string_view, 3> reasons{
             "redlock: this is not the text of a Handoff",
-            "redlock: this is the text of an empty Handoff: nothing was held any more",
-            "redlock: a token has 1 to 128 printable characters without blanks"};
+            "redlock: this is the text of an empty Handoff: the lock was no longer held",
+            "redlock: a token must be 1 to 128 printable characters without spaces"};
         must(std::find(reasons.begin(), reasons.end(), why) != reasons.end(), "an error repeats nothing",
              why);
         return std::nullopt;

@@ -389,7 +389,7 @@ TEST_F(CheckedRights, Keys_and_channels_are_looked_at_too) {
     EXPECT_EQ(channels.severity, Severity::warning);
     EXPECT_EQ(channels.what, "the user has no rights to the channels redlock:*");
     EXPECT_EQ(channels.remedy, "ACL SETUSER <user> &redlock:*") << "what the locks are called is not known";
-    EXPECT_EQ(channels.why, "as it is, waiters poll");
+    EXPECT_EQ(channels.why, "as a result, waiters poll");
     const Finding missing = found(check("orders/4*"), Code::missing_rights, 0);
     EXPECT_EQ(missing.severity, Severity::error);
     EXPECT_THAT(missing.remedy, HasSubstr("&redlock:*"));
@@ -430,10 +430,10 @@ TEST_F(CheckedRights, What_is_lost_is_told_of_each) {
         return found(check(), Code::missing_rights, 0).why;
     };
     EXPECT_THAT(why_without("-info"), HasSubstr("one server have two votes"));
-    EXPECT_THAT(why_without("-client|kill"), HasSubstr("may leave a key there"));
-    EXPECT_THAT(why_without("-del"), HasSubstr("cannot be released"));
-    EXPECT_THAT(why_without("-pexpire"), HasSubstr("cannot be extended"));
-    EXPECT_EQ(why_without("-evalsha"), "as it is, every script is sent as text");
+    EXPECT_THAT(why_without("-client|kill"), HasSubstr("leave a key until"));
+    EXPECT_THAT(why_without("-del"), HasSubstr("cannot release"));
+    EXPECT_THAT(why_without("-pexpire"), HasSubstr("cannot extend"));
+    EXPECT_EQ(why_without("-evalsha"), "as a result, every script is sent as text");
 }
 
 TEST_F(CheckedRights, A_user_with_no_rights_is_told_all_of_them) {

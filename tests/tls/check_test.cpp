@@ -66,7 +66,7 @@ TEST_F(CheckedTls, Our_certificate) {
                 StartsWith("tls_failed: TlsOptions::cert_file and key_file; or"));
     write("client", CertificateAuthority::self_signed());
     EXPECT_THAT(advice(server.tls_uri(), openssl_tls(mutual())),
-                StartsWith("tls_failed: TlsOptions::cert_file and key_file: a certificate that is valid"));
+                StartsWith("tls_failed: TlsOptions::cert_file and key_file: a valid certificate"));
 }
 
 TEST_F(CheckedTls, A_server_without_tls) {

@@ -60,7 +60,7 @@ Row options(std::string given, std::function<void(Options&)> change,
                 Options options;
                 change(options);
                 const Redlock locks{nodes, options};
-                return "taken";
+                return "accepted";
             }};
 }
 template <class T>
@@ -83,10 +83,10 @@ Row names(std::string given, std::vector<std::string> list) {
                 [list = std::move(list)](Redlock& locks) { return text_of(locks.try_lock(list, 10s)); });
 }
 Row token(std::string text) {
-    return {text, [=]() -> std::string { return static_cast<void>(Token::parse(text)), "taken"; }};
+    return {text, [=]() -> std::string { return static_cast<void>(Token::parse(text)), "accepted"; }};
 }
 Row handoff(std::string text) {
-    return {text, [=]() -> std::string { return static_cast<void>(Handoff::parse(text)), "taken"; }};
+    return {text, [=]() -> std::string { return static_cast<void>(Handoff::parse(text)), "accepted"; }};
 }
 
 // ---- the table -----------------------------------------------------------------------------------------
@@ -191,7 +191,7 @@ Section all_options() {
               Options given;
               given.credentials = no_credentials;
               const Redlock locks{"redis://:hunter2@a", given};
-              return "taken";
+              return "accepted";
           }}}};
 }
 
@@ -205,29 +205,29 @@ Section lock_options() {
          lock("renew_limit = -1ms", {.renew_limit = -1ms}),
          call("a Mutex with ttl = 0ms", [](Redlock& locks) -> std::string {
              const Mutex mutex{locks, "a", {.ttl = 0ms}};
-             return "taken";
+             return "accepted";
          })}};
 }
 
 Section resources() {
-    return {"Names of resources",
+    return {"Resource names",
             {names("\"\"", {""}), names("no name", {}), names("\"a\", \"\"", {"a", ""}),
              names("\"a\", \"b\", \"a\"", {"a", "b", "a"}), names("65,537 bytes", {std::string(65'537, 'x')}),
              names("1,025 names", std::vector<std::string>(1'025, "a")),
              call("inspect(\"\")", [](Redlock& locks) { return text_of(locks.inspect("")); })}};
 }
 
-Section hand_overs() {
+Section handoffs() {
     return {
-        "Tokens and hand-overs",
-        {token(""), token("with blanks"), token(std::string(129, 'x')), handoff(""), handoff("redlock1"),
+        "Tokens and handoffs",
+        {token(""), token("with spaces"), token(std::string(129, 'x')), handoff(""), handoff("redlock1"),
          handoff("redlock1  0"), handoff("redlock2 token 1 0 1:a"), handoff("redlock1 token x 0 1:a"),
          handoff("redlock1 token 1 0 2:a"), handoff("redlock1 token 1 01 1:a"),
          handoff("redlock1 token 1 0 1:a "), handoff("redlock1 token 1 9007199254740992 1:a"),
          call("adopt(Handoff{}, ttl)", [](Redlock& locks) { return text_of(locks.adopt(Handoff{}, 10s)); }),
          call("adopt(\"a\", Token{}, ttl)",
               [](Redlock& locks) { return text_of(locks.adopt("a", Token{}, 10s)); }),
-         call("adopt of one fencing token for two resources", [](Redlock& locks) {
+         call("adopt with one fencing token for two resources", [](Redlock& locks) {
              return text_of(locks.adopt(Handoff{{"a", "b"}, Token::parse("x"), {7}, 1s}, 10s));
          })}};
 }
@@ -236,30 +236,28 @@ Section hand_overs() {
 
 std::string in_code(std::string_view text) {
     std::string code;
-    for (const char letter : text.substr(0, 60)) {
-        if (letter == '\n') {
+    for (const char c : text.substr(0, 60)) {
+        if (c == '\n') {
             code += "\\n";
-        } else if (letter == '|') {
+        } else if (c == '|') {
             code += "\\|";
         } else {
-            code += letter;
+            code += c;
         }
     }
-    if (code.empty()) return "(nothing)";
+    if (code.empty()) return "(empty)";
     return "`" + code + (text.size() > 60 ? "…`" : "`");
 }
 
 std::string document() {
     std::string text =
-        "# What bad input gets\n\n"
-        "Constructors and `parse` functions throw `std::invalid_argument` with this text; calls return a "
-        "`Failure` of\n"
-        "`errc::invalid_argument` with this message, before any node is asked. No text repeats a password. A "
-        "test writes\n"
-        "this page, and fails when it is not what happens: `tests/unit/bad_inputs_test.cpp`.\n";
-    for (const Section& section :
-         {uris(), lists(), all_options(), lock_options(), resources(), hand_overs()}) {
-        text += "\n## " + section.title + "\n\n| given | what it gets |\n|---|---|\n";
+        "# Errors for bad input\n\n"
+        "Constructors and `parse` functions throw `std::invalid_argument` with the text shown. Calls return "
+        "it in a `Failure`\n"
+        "with `errc::invalid_argument`, without contacting any node. No message repeats a password.\n"
+        "`tests/unit/bad_inputs_test.cpp` generates this page, and fails if it is out of date.\n";
+    for (const Section& section : {uris(), lists(), all_options(), lock_options(), resources(), handoffs()}) {
+        text += "\n## " + section.title + "\n\n| input | error |\n|---|---|\n";
         for (const Row& row : section.rows) {
             std::string outcome = outcome_of(row.outcome);
             for (auto at = outcome.find('|'); at != std::string::npos; at = outcome.find('|', at + 2)) {
@@ -293,8 +291,7 @@ TEST(BadInputs, are_as_in_their_document) {
 }
 
 TEST(BadInputs, get_an_error_that_says_why_and_no_password) {
-    for (const Section& section :
-         {uris(), lists(), all_options(), lock_options(), resources(), hand_overs()}) {
+    for (const Section& section : {uris(), lists(), all_options(), lock_options(), resources(), handoffs()}) {
         for (const Row& row : section.rows) {
             const std::string outcome = outcome_of(row.outcome);
             const bool is_error =

@@ -131,10 +131,10 @@ TEST(Endpoint, every_malformed_uri_is_named_and_explained) {
         {"redis+tls://h", "begin with rediss://"},
         {"TCP://h", "begin with redis://"},
         {"tcp://h:1", "begin with redis://"},
-        {"redis://:pa#ss@h", "a '#' in a user or a password is written %23"},
-        {"redis://:pa?ss@h", "a '?' %3F"},
-        {"redis+sentinel://:pa#ss@s1/orders", "a '#' in a user or a password is written %23"},
-        {"redis+sentinel://:pa?ss@s1/orders", "a '?' %3F"},
+        {"redis://:pa#ss@h", "write '#' as %23"},
+        {"redis://:pa?ss@h", "'?' as %3F"},
+        {"redis+sentinel://:pa#ss@s1/orders", "write '#' as %23"},
+        {"redis+sentinel://:pa?ss@s1/orders", "'?' as %3F"},
         {"redis+sentinel://s1/orders#1", "%23"},
         {"redis+sentinel://a:1;b:2/orders", "commas"},
         {"redis+sentinel://a;b/orders", "commas"},
@@ -148,16 +148,16 @@ TEST(Endpoint, every_malformed_uri_is_named_and_explained) {
         {"redis://h:-1", "port"},
         {"redis://h:+1", "port"},
         {"redis://h:6379x", "port"},
-        {"redis://h: 6379", "blank"},
+        {"redis://h: 6379", "a space"},
         {"redis://us er:p@h", "%20"},
         {"redis://u:pa ss@h", "%20"},
         {"redis://u:p\t@h", "control character"},
         {"redis://u:p\x7F@h", "control character"},
-        {"redis://h;", "a host has"},
-        {"redis://a;b", "a host has"},
-        {"redis://a|b", "a host has"},
-        {"redis://a\\b", "a host has"},
-        {"redis://a%20b", "a host has"},
+        {"redis://h;", "a host name may contain"},
+        {"redis://a;b", "a host name may contain"},
+        {"redis://a|b", "a host name may contain"},
+        {"redis://a\\b", "a host name may contain"},
+        {"redis://a%20b", "a host name may contain"},
         {"unix:///a b", "%20"},
         {"redis://h:99999999999999999999", "port"},
         {"redis://h/x", "db"},
@@ -166,8 +166,8 @@ TEST(Endpoint, every_malformed_uri_is_named_and_explained) {
         {"redis://h/1000001", "db"},
         {"redis://h?db=1", "'?'"},
         {"redis://h#1", "'#'"},
-        {"redis://a b", "blank"},
-        {"redis://h\r\n", "blank"},
+        {"redis://a b", "a space"},
+        {"redis://h\r\n", "a space"},
         {"redis://::1", "[]"},
         {"redis://fe80::1:6379", "[]"},
         {"redis://[::1", "]"},
@@ -291,7 +291,7 @@ TEST(Endpoint, a_list_that_a_password_splits_shows_no_part_of_it) {
     }
     const std::string complaint = complaint_about_list("redis://alice:1,ter2@h,redis://b");
     EXPECT_NE(complaint.find("redlock: node 2 of 3: bad URI '***@h': "), std::string::npos) << complaint;
-    EXPECT_NE(complaint.find("a comma within a URI is written %2C"), std::string::npos) << complaint;
+    EXPECT_NE(complaint.find("write a comma within a URI as %2C"), std::string::npos) << complaint;
     EXPECT_NE(complaint_about_list(std::vector{"redis://a", "redis://b:x"}).find("node 2 of 2: "),
               std::string::npos);
     try {
@@ -318,8 +318,7 @@ TEST(Endpoint, a_list_with_other_separators_is_refused_and_the_comma_named) {
                 } catch (const std::invalid_argument& error) {
                     complaint = error.what();
                 }
-                EXPECT_NE(complaint.find("commas between them"), std::string::npos)
-                    << list << ": " << complaint;
+                EXPECT_NE(complaint.find("with commas"), std::string::npos) << list << ": " << complaint;
                 EXPECT_EQ(complaint.find("hunter2"), std::string::npos) << complaint;
             }
         }

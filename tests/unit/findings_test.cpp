@@ -207,7 +207,7 @@ TEST_F(Findings, Why_a_login_failed_decides_the_remedy) {
     EXPECT_THAT(of_fault(Vote::unreachable, "no sentinel answers", Cause::sentinels),
                 HasSubstr("unreachable: start the sentinels"));
     EXPECT_THAT(of_fault(Vote::unreachable, "credentials: none", Cause::credentials),
-                HasSubstr("login_refused: see why Options::credentials"));
+                HasSubstr("login_refused: check Options::credentials"));
     EXPECT_THAT(of_fault(Vote::refused, std::string{detail::a_sentinel.text}), HasSubstr("not_a_master: "));
     EXPECT_THAT(of_fault(Vote::refused, "it is a replica, not a master (a:1, the master by the sentinel s)"),
                 HasSubstr("not_a_master: "));
@@ -222,7 +222,7 @@ TEST_F(Findings, A_quarantine_is_more_than_a_note_where_nothing_is_locked) {
     const CheckReport all = report();
     ASSERT_EQ(all.findings.size(), 2U) << all;
     EXPECT_EQ(all.worst(), Severity::error);
-    EXPECT_THAT(all.findings[0].why, HasSubstr("nothing is locked"));
+    EXPECT_THAT(all.findings[0].why, HasSubstr("no lock can be acquired"));
 }
 
 TEST_F(Findings, The_quarantine_of_nodes_behind_sentinels_is_told_with_what_it_is_for) {
@@ -245,7 +245,7 @@ TEST_F(Findings, A_command_that_the_server_does_not_know_is_not_granted) {
     ASSERT_EQ(findings.size(), 1U);
     EXPECT_EQ(findings[0].severity, Severity::warning);
     EXPECT_EQ(findings[0].what, "the user has no rights to evalsha; it does not know eval");
-    EXPECT_EQ(findings[0].why, "as it is, one; two");
+    EXPECT_EQ(findings[0].why, "as a result, one; two");
     EXPECT_EQ(findings[0].remedy, "ACL SETUSER <user> +evalsha; do not rename or disable these commands");
 }
 

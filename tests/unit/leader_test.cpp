@@ -35,7 +35,7 @@ std::string refusal(const LeaderOptions& options, const Election::Work& work,
 TEST(LeaderElection, refuses_what_can_never_work) {
     const auto work = [](const ScriptedLock&, const std::stop_token&) {};
     EXPECT_EQ(refusal({}, work), "none");
-    EXPECT_NE(refusal({}, {}).find("needs work"), std::string::npos);
+    EXPECT_NE(refusal({}, {}).find("needs a work function"), std::string::npos);
     EXPECT_NE(refusal({}, work, "").find("needs a resource"), std::string::npos);
     // This ttl leaves no time for a renewal, which may take a node_timeout.
     const std::string too_short = refusal({.ttl = 100ms}, work);

@@ -95,25 +95,25 @@ TEST(SentinelEndpoint, every_malformed_uri_is_explained) {
         {"redis+sentinel://s1,s2:65536/m", "port"},
         {"redis+sentinel://::1/m", "[]"},
         {"redis+sentinel://[::1/m", "]"},
-        {"redis+sentinel://s1;s2/m", "a host has"},
-        {"redis+sentinel://s1, s2/m", "blank"},
+        {"redis+sentinel://s1;s2/m", "a host name may contain"},
+        {"redis+sentinel://s1, s2/m", "a space"},
         {"redis+sentinel://s1,S1:26379/m", "twice"},
         {"redis+sentinel://s1/m/x", "db"},
         {"redis+sentinel://s1/m/1/2", "db"},
         {"redis+sentinel://s1/m#1", "'#'"},
-        {"redis+sentinel://s1/m?", "behind the '?'"},
-        {"redis+sentinel://s1/m?db=1", "behind the '?'"},
-        {"redis+sentinel://s1/m?sentinel_password", "behind the '?'"},
-        {"redis+sentinel://s1/m?sentinel_password=", "behind the '?'"},
+        {"redis+sentinel://s1/m?", "may follow the '?'"},
+        {"redis+sentinel://s1/m?db=1", "may follow the '?'"},
+        {"redis+sentinel://s1/m?sentinel_password", "may follow the '?'"},
+        {"redis+sentinel://s1/m?sentinel_password=", "may follow the '?'"},
         {"redis+sentinel://s1/m?sentinel_password=x&sentinel_password=y", "once each"},
         {"redis+sentinel://s1/m?sentinel_user=x", "needs a sentinel_password"},
         {"redis+sentinel://s1/m?sentinel_password=%4", "hex"},
         {"redis+sentinel://u@s1/m", "password"},
-        {"redis+sentinel://u:a/b@s1/m", "written %XX"},
+        {"redis+sentinel://u:a/b@s1/m", "as %XX"},
         {"redis+sentinel://u:a,b@s1/m", "%2C"},
         {"redis+sentinel://s1,u:p@s2/m", "%2C"},
-        {"redis+sentinel://s1/a:b", "written %XX"},
-        {"redis+sentinel://s1/m&sentinel_password=x", "behind a '?'"},
+        {"redis+sentinel://s1/a:b", "as %XX"},
+        {"redis+sentinel://s1/m&sentinel_password=x", "after a '?'"},
         {"redis+sentinel://s1/m,redis://b", "'://'"},
         {"sentinel://s1/m", "begin with"},
         {"rediss+sentinel://s1", "name of the master is missing"},
@@ -202,7 +202,7 @@ TEST(SentinelEndpoint, two_are_the_same_node_where_the_name_and_one_sentinel_are
     EXPECT_FALSE(node.same_server(Endpoint{"redis+sentinel://s2/m"}));
     EXPECT_FALSE(node.same_server(Endpoint{"redis://s1"}));
     EXPECT_NE(
-        why_refused(std::string{"redis+sentinel://s1,s2/m,redis+sentinel://s2,s3/m"}).find("there twice"),
+        why_refused(std::string{"redis+sentinel://s1,s2/m,redis+sentinel://s2,s3/m"}).find("listed twice"),
         std::string::npos);
 }
 

@@ -43,7 +43,7 @@ class MissingRights {
     void lacks_key(const std::string& key) {
         worst_ = Severity::error;
         lacks_keys_ = true;
-        add(losses_, "this resource is not locked there");
+        add(losses_, "it cannot lock this resource");
         add(missing_, joined({"the key ", in_quotes(key)}));
         add(grants_, joined({"~", pattern_of(key)}));
     }
@@ -54,9 +54,9 @@ class MissingRights {
         return both(missing_.empty() ? "" : joined({"the user has no rights to ", list_of(missing_, ", ")}),
                     unknown_.empty() ? "" : joined({"it does not know ", list_of(unknown_, ", ")}));
     }
-    [[nodiscard]] std::string why() const { return joined({"as it is, ", list_of(losses_, "; ")}); }
+    [[nodiscard]] std::string why() const { return joined({"as a result, ", list_of(losses_, "; ")}); }
     [[nodiscard]] std::string remedy() const {
-        const std::string_view patterns = "; for all names of a kind by patterns, as ~orders/* ~{orders/*";
+        const std::string_view patterns = "; to cover many names, use patterns such as ~orders/* ~{orders/*";
         return both(grants_.empty()
                         ? ""
                         : joined({"ACL SETUSER <user> ", list_of(grants_, " "), lacks_keys_ ? patterns : ""}),
@@ -145,7 +145,7 @@ class NodeExamination {
     // ---- no answer ---------------------------------------------------------------------------------
 
     static constexpr std::string_view no_vote =
-        "it has no vote; where a majority of the nodes is in such a state, nothing is locked";
+        "it cannot vote; if a majority of the nodes cannot, no lock can be acquired";
     static constexpr std::string_view no_descriptors = "Too many open files";  // EMFILE
 
     void examine_absence() {
@@ -157,10 +157,9 @@ class NodeExamination {
         if (fault.starts_with(no_release) || fault.starts_with(no_scripts)) return found_no_scripts();
         if (facts_.cause == Cause::tls) return found_unusable(Code::tls_failed, tls_remedy(fault));
         if (facts_.cause == Cause::credentials) {
-            return found_unusable(
-                Code::login_refused,
-                "see why Options::credentials gives none: it is called for each login, with the node, "
-                "and has connect_timeout");
+            return found_unusable(Code::login_refused,
+                                  "check Options::credentials: it is called with the node for each login, "
+                                  "and must return within connect_timeout");
         }
         if (facts_.vote == Vote::refused)
             return found_unusable(Code::login_refused, login_remedy(fault, facts_.cause == Cause::sentinels));
@@ -172,17 +171,17 @@ class NodeExamination {
                 "start the sentinels, or correct their hosts and ports in the URI, or the firewall");
         }
         if (fault.starts_with(backlog_full)) {
-            return found_unusable(Code::no_answer, "raise Options::backlog, or call less at once");
+            return found_unusable(Code::no_answer, "raise Options::backlog, or make fewer concurrent calls");
         }
         if (fault.starts_with(no_descriptors)) {
-            return found_unusable(Code::unreachable,
-                                  "raise the limit of this process (ulimit -n), or see what it leaves open");
+            return found_unusable(
+                Code::unreachable,
+                "raise the limit of this process (ulimit -n), or look for leaked descriptors");
         }
         if (facts_.vote == Vote::timeout) {
-            return found_unusable(
-                Code::no_answer,
-                "see whether the server hangs or runs slow commands (SLOWLOG GET), or whether the "
-                "network drops what is sent; then raise connect_timeout and node_timeout");
+            return found_unusable(Code::no_answer,
+                                  "check whether the server hangs or runs slow commands (SLOWLOG GET), or "
+                                  "the network drops packets; then raise connect_timeout and node_timeout");
         }
         if (facts_.endpoint.starts_with("unix:")) {
             return found_unusable(
@@ -202,13 +201,13 @@ class NodeExamination {
         const bool has_details = facts_.fault.starts_with(not_a_master.text);  // the fault names its master
         found(Severity::error, Code::not_a_master,
               has_details ? facts_.fault : std::string{not_a_master.text}, no_vote,
-              "name its master in the URI, or redis+sentinel:// where sentinels look after it; promote it "
-              "only after it has been a replica for the longest ttl");
+              "put its master in the URI, or use redis+sentinel:// if sentinels manage it; promote it only "
+              "after it has been a replica for the longest ttl");
     }
     void found_sentinel() {
         found(Severity::error, Code::not_a_master, std::string{a_sentinel.text}, no_vote,
-              "redis+sentinel:// and all sentinels of that master in the URI, with the master's name; or the "
-              "host and the port of a server");
+              "use redis+sentinel:// with all sentinels and the master's name, or the host and port of a "
+              "server");
     }
     void found_no_scripts() {
         const bool is_denied = denial_of(facts_.fault) != Denial::unknown_command;
@@ -219,14 +218,14 @@ class NodeExamination {
     void found_same_server() {
         found(Severity::error, Code::same_server,
               joined({"it is the same server as ", all_[*facts_.same_server_as].endpoint}),
-              "one server has one vote: when it is down, two nodes are",
-              "let each URI lead to a server of its own");
+              "one server has one vote, and if it is down, two nodes are down",
+              "point each URI at a different server");
     }
     void found_cluster() {
         found(Severity::error, Code::cluster_mode, "it is a node of a Redis Cluster",
-              "a cluster has keys on some of its servers only, and fails over to replicas that may not have "
-              "them",
-              "cluster-enabled no, on a server of its own");
+              "a cluster keeps each key on only some of its servers, and fails over to replicas that may not "
+              "have it",
+              "cluster-enabled no, on a standalone server");
     }
 
     // ---- what INFO says ----------------------------------------------------------------------------
@@ -240,12 +239,12 @@ class NodeExamination {
         const std::uint64_t number = version_number(version);
         if (number != 0 && number < 5'00) {
             found(Severity::error, Code::too_old, joined({"it is Redis ", version}),
-                  "the library is made for Redis 5 and later; before, a script may not write after it has "
-                  "read the time",
+                  "the library needs Redis 5 or later; in older versions a script may not write after "
+                  "reading the time",
                   "upgrade the server");
         } else if (number != 0 && number < 6'02) {
             found(Severity::note, Code::too_old, joined({"it is Redis ", version}),
-                  "it has no rights for channels, and gets no security fixes any more", "upgrade the server");
+                  "it has no channel ACLs, and no longer gets security fixes", "upgrade the server");
         }
         if (!is_cluster()) examine_writes();
     }
@@ -267,18 +266,18 @@ class NodeExamination {
 
     void examine_writes() {
         const std::string_view refusal = facts_.is_write_unknown ? refusal_in_info() : facts_.write_refusal;
-        constexpr std::string_view why = "it gives no locks while it refuses writes";
+        constexpr std::string_view why = "it grants no locks while it refuses writes";
         if (facts_.is_write_unknown) {
-            found(Severity::note, Code::writes_unknown,
-                  "whether it accepts writes is not known: the user may not write to the key that check() "
-                  "takes",
-                  why, "check(name), with the name of a resource");
+            found(
+                Severity::note, Code::writes_unknown,
+                "cannot tell whether it accepts writes: the user may not write to the key that check() tries",
+                why, "check(name), with the name of a resource");
         }
         if (refusal.empty()) return;
         if (refusal.starts_with("READONLY")) return found_replica();  // reached if INFO is denied
         if (is_cluster_error(refusal)) return found_cluster();
         found(Severity::error, Code::writes_refused, std::string{refusal}, why,
-              "remove the reason that it gives; see also the server's log");
+              "fix the cause that it reports; see also the server's log");
     }
 
     [[nodiscard]] static bool is_cluster_error(std::string_view error) noexcept {
@@ -308,7 +307,7 @@ class NodeExamination {
             return found(
                 Severity::error, Code::evicts,
                 joined({"maxmemory is ", limit, ", maxmemory-policy ", policy}),
-                "when its memory is full it evicts keys, and may give a lock that is held to another",
+                "when its memory is full it evicts keys, and may grant a held lock to a second client",
                 "maxmemory-policy noeviction");
         }
         const bool is_known = read_number(info_field(info, "used_memory"), used);
@@ -316,7 +315,7 @@ class NodeExamination {
             found(Severity::warning, Code::memory_nearly_full,
                   joined({"it uses ", info_field(info, "used_memory_human"), " of ", limit}),
                   "when its memory is full it refuses locks (OOM)",
-                  "raise maxmemory, or lower fence_ttl, for which a counter stays after its last use");
+                  "raise maxmemory, or lower fence_ttl, the time that a counter is kept after its last use");
         }
     }
 
@@ -325,7 +324,7 @@ class NodeExamination {
     void examine_persistence() {
         if (has_quarantine()) return;
         constexpr std::string_view why =
-            "after a restart it may have forgotten a lock that is held, and give it to another";
+            "after a restart it may forget a held lock and grant it to a second client";
         const std::string remedy =
             "appendonly yes and appendfsync always; or Options::restart_quarantine, at least the longest ttl";
         const std::string_view aof = info_field(facts_.persistence, "aof_enabled");
@@ -343,7 +342,7 @@ class NodeExamination {
             found(Severity::note, Code::durability_unknown,
                   aof.empty() ? "INFO does not say whether it has an append-only file"
                               : "CONFIG GET appendfsync is not permitted",
-                  why, joined({"see that it has ", remedy}));
+                  why, joined({"make sure that it has ", remedy}));
         }
     }
 
@@ -355,7 +354,7 @@ class NodeExamination {
             read_number(info_field(facts_.replication, "connected_slaves"), replicas) && replicas > 0) {
             found(Severity::warning, Code::replicated,
                   joined({"it has ", replicas, replicas == 1 ? " replica" : " replicas"}),
-                  "a replica that is promoted may lack the newest locks, and give them to others",
+                  "a promoted replica may lack the newest locks and grant them to other clients",
                   "no automatic failover; or redis+sentinel:// and Options::restart_quarantine "
                   "(docs/sentinel.md)");
         }
@@ -367,11 +366,10 @@ class NodeExamination {
         const Severity severity = is_lasting || is_quorum_lost ? Severity::error : Severity::note;
         found(severity, Code::quarantined, facts_.quarantine->text(),
               is_quorum_lost
-                  ? "it does not vote in acquires meanwhile, and too few nodes are left: nothing is locked"
-                  : "it does not vote in acquires meanwhile",
-              is_lasting ? "permit INFO, which it is asked for again every few seconds; without "
-                           "restart_quarantine it would vote, and might give a lock that it has forgotten to "
-                           "another"
+                  ? "it cannot grant locks meanwhile, and too few nodes are left: no lock can be acquired"
+                  : "it cannot grant locks meanwhile",
+              is_lasting ? "permit INFO, which is retried every few seconds; without restart_quarantine it "
+                           "would vote, and might grant a forgotten lock to a second client"
                          : "wait until it is over");
     }
 
@@ -384,11 +382,11 @@ class NodeExamination {
             rights.lacks(probe.right, facts_.rights[i], probe.severity, probe.loss);
         }
         rights.lacks("time", facts_.time, options_.fencing ? Severity::error : Severity::warning,
-                     options_.fencing ? "nothing is locked there, as fencing tokens need it"
-                                      : "jumps of its clock are not noticed");
+                     options_.fencing ? "it cannot grant locks, because fencing tokens need TIME"
+                                      : "jumps of its clock go unnoticed");
         rights.lacks("info", facts_.info, has_quarantine() ? Severity::error : Severity::warning,
                      has_quarantine()
-                         ? "restarts are not noticed, and it does not vote in acquires"
+                         ? "restarts go unnoticed, so it may not grant locks"
                          : "two URIs that lead to one server have two votes, and a replica is noticed late");
         for (const std::string& key : facts_.no_keys) rights.lacks_key(key);
         if (rights.empty()) return;
@@ -404,8 +402,8 @@ class NodeExamination {
         found(is_late ? Severity::error : Severity::warning, Code::slow,
               joined({"it answered after ", facts_.latency.count() / 1000, " ms; node_timeout is ",
                       options_.node_timeout.count(), " ms"}),
-              is_late ? "an answer that comes after node_timeout is no vote"
-                      : "a slower moment makes its answer come after node_timeout, and then it is no vote",
+              is_late ? "an answer that comes after node_timeout does not count"
+                      : "under more load its answer may come after node_timeout, and then it does not count",
               "raise Options::node_timeout, or use a node that is nearer or less loaded");
     }
 
@@ -414,8 +412,8 @@ class NodeExamination {
             found(Severity::warning, Code::clock_offset,
                   joined({"its wall clock is ", signed_time(*facts_.clock_offset - true_offset),
                           all_.size() > 1 ? " from that of most nodes" : " from ours"}),
-                  "when it is corrected by a step, the locks there end early or late",
-                  "synchronise the clock (NTP), by slewing and not by steps while locks are held");
+                  "if the clock is stepped to correct it, the node's locks expire early or late",
+                  "synchronise the clock (NTP), and slew it rather than step it while locks are held");
         }
         if (!facts_.jump) return;
         const auto age = std::chrono::duration_cast<std::chrono::seconds>(facts_.jump_age);
@@ -423,11 +421,11 @@ class NodeExamination {
         found(age < old ? Severity::warning : Severity::note, Code::clock_jumped,
               joined({words_of_jump(*facts_.jump, facts_.jump_is_of_another_server), ", noticed ",
                       age.count(), " s ago"}),
-              "ttls are counted on that clock: locks may have ended early there; the node does not count in "
-              "extensions of leases from before",
+              "ttls are counted on that clock: its locks may have expired early, and it does not count "
+              "toward extending older leases",
               facts_.jump_is_of_another_server
-                  ? "synchronise the clocks of the servers (NTP), so that a failover changes none"
-                  : "let the clock be slewed and not stepped while locks are held");
+                  ? "synchronise the clocks of the servers (NTP), so that a failover does not change the time"
+                  : "slew the clock rather than step it while locks are held");
     }
 
     const std::vector<NodeFacts>& all_;

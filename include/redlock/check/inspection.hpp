@@ -38,7 +38,7 @@ namespace redlock { inline namespace v0_3 { namespace detail {
     const std::int64_t counter = ballot.values[1];
     node.fence = static_cast<std::uint64_t>(std::max<std::int64_t>(0, counter));
     if (ballot.vote != Vote::granted || (counter >= 0 && node.fence < fencing_token_max)) return node;
-    node.report.detail = "its fencing counter is no number, or has no room below 2^53";
+    node.report.detail = "its fencing counter is not a number, or has reached the limit of 2^53";
     if (node.holder.empty() && options.fencing) node.report.vote = Vote::refused;
     return node;
 }

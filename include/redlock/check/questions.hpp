@@ -48,37 +48,32 @@ struct RightProbe {
 
 /// The consequence of lacking CLIENT ID or CLIENT KILL.
 inline constexpr std::string_view late_request =
-    "a request that a lost connection delays past its release may leave a key there until its ttl is over";
+    "a request delayed on a lost connection may arrive after its release and leave a key until the ttl "
+    "expires";
 
 /// `unused` is a key that does not exist, and `channel` has no subscribers.
 [[nodiscard]] inline std::vector<RightProbe> right_probes(const std::string& unused,
                                                           const std::string& channel,
                                                           const Options& options) {
     const std::string release_sha1{sha1_of(release_script)};
-    constexpr std::string_view no_lock = "nothing is locked there";
-    constexpr std::string_view no_extension = "what is locked there cannot be extended";
+    constexpr std::string_view no_lock = "it cannot grant locks";
+    constexpr std::string_view no_extension = "it cannot extend locks";
     constexpr std::string_view polling = "waiters poll";
     std::vector<RightProbe> probes{
-        {"set",
-         Severity::error,
-         {"SET", unused, "-", "NX", "XX", "PX", "1"},
-         no_lock},  // NX with XX: a syntax error
-        {"get", Severity::error, {"GET", unused}, "nothing is locked or released there"},
-        {"del",
-         Severity::error,
-         {"DEL", unused},
-         "what is locked there cannot be released before its ttl is over"},
+        {"set", Severity::error, {"SET", unused, "-", "NX", "XX", "PX", "1"}, no_lock},  // bad syntax
+        {"get", Severity::error, {"GET", unused}, "it cannot grant or release locks"},
+        {"del", Severity::error, {"DEL", unused}, "it cannot release locks before they expire"},
         {"exists",
          Severity::error,
          {"EXISTS", unused},
-         options.fencing ? no_lock : "several resources are not locked at once there"},
+         options.fencing ? no_lock : "it cannot lock several resources at once"},
         {"pttl", Severity::error, {"PTTL", unused}, no_extension},
         {"pexpire", Severity::error, {"PEXPIRE", unused, "1"}, no_extension},
         {"evalsha", Severity::warning, {"EVALSHA", release_sha1, "0", "-"}, "every script is sent as text"},
         {"eval",
          Severity::warning,
          {"EVAL", "return 1", "0", "-"},
-         "a script that the server does not know cannot be run, as after SCRIPT FLUSH"},
+         "scripts fail if the server has not cached them, for example after SCRIPT FLUSH"},
         {"script|load",
          Severity::warning,
          {"SCRIPT", "LOAD", std::string{release_script.text}},
@@ -90,7 +85,7 @@ inline constexpr std::string_view late_request =
         probes.push_back({"client|setname",
                           Severity::warning,
                           {"CLIENT", "SETNAME", options.client_name},
-                          "CLIENT LIST does not show who it is"});
+                          "CLIENT LIST does not show the client's name"});
     }
     if (options.notify) {
         probes.push_back({"zadd", Severity::warning, {"ZADD", unused, "XX", "0", "-"}, polling});

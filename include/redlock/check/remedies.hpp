@@ -27,18 +27,16 @@ template <std::size_t Count>
 }
 
 inline constexpr std::string_view silent_end_remedy =
-    "where it wants TLS: rediss:// in the URI (with sentinels rediss+sentinel://), and Options::tls; else "
-    "see "
-    "that it runs, and its log";
+    "if it requires TLS: rediss:// in the URI (with sentinels rediss+sentinel://), and Options::tls; "
+    "otherwise check that it is running, and read its log";
 
 /// For a master whose address comes from a sentinel, not from the URI.
 [[nodiscard]] inline std::string_view tls_remedy_of_master(std::string_view fault,
                                                            std::string_view otherwise) noexcept {
     constexpr std::array remedies{
-        Remedy{
-            tls_fault::plain_server,
-            "the sentinels name a port without TLS: tls-replication yes for servers and sentinels, and the "
-            "master's tls-port in sentinel monitor"},
+        Remedy{tls_fault::plain_server,
+               "the sentinels name a port without TLS: tls-replication yes for servers and sentinels, and "
+               "the master's tls-port in sentinel monitor"},
         Remedy{tls_fault::other_name,
                "a certificate for the address that the sentinels name; or have them name a host "
                "(resolve-hostnames, announce-hostnames), or set TlsOptions::server_name"},
@@ -51,15 +49,15 @@ inline constexpr std::string_view silent_end_remedy =
 [[nodiscard]] inline std::string_view tls_remedy(std::string_view fault) noexcept {
     constexpr std::array remedies{
         Remedy{tls_fault::other_name,
-               "name the host in the URI as the certificate does (subjectAltName), or set "
-               "TlsOptions::server_name to a name that it has; or a certificate for this host"},
-        Remedy{tls_fault::expired, "a new certificate for the server, or of its CA"},
+               "use the certificate's host name (subjectAltName) in the URI or in TlsOptions::server_name, "
+               "or issue a certificate for this host"},
+        Remedy{tls_fault::expired, "a new certificate for the server, or for its CA"},
         Remedy{tls_fault::not_yet_valid,
                "correct the wall clock of this machine; or a new certificate for the server"},
         Remedy{tls_fault::wants_certificate,
                "TlsOptions::cert_file and key_file; or tls-auth-clients no on the server"},
         Remedy{tls_fault::refuses_certificate,
-               "TlsOptions::cert_file and key_file: a certificate that is valid and of a CA in the server's "
+               "TlsOptions::cert_file and key_file: a valid certificate signed by a CA in the server's "
                "tls-ca-cert-file"},
         Remedy{tls_fault::unknown_ca,
                "TlsOptions::ca_file: the file of the CA that signed the server's certificate"},
@@ -68,16 +66,16 @@ inline constexpr std::string_view silent_end_remedy =
                "the server may have too many clients, which it cannot report over TLS: see maxclients and "
                "rejected_connections in INFO; otherwise check its log, and that the URI has its tls-port"},
         Remedy{tls_fault::plain_server,
-               "redis:// in the URI (with sentinels redis+sentinel://), where the server has no TLS; or its "
-               "tls-port"},
+               "redis:// in the URI (with sentinels redis+sentinel://) if the server has no TLS; otherwise "
+               "its tls-port"},
         Remedy{tls_fault::plain_client,
                "rediss:// in the URI (with sentinels rediss+sentinel://), and Options::tls"},
     };
     const std::string_view remedy =
         remedy_for(fault, remedies,
-                   "see that the server's tls-port is in the URI and its log; a server without TLS needs "
-                   "redis://; its certificate must be of a CA in TlsOptions::ca_file, and for the host "
-                   "of the URI or TlsOptions::server_name");
+                   "check the server's log, and that the URI has its tls-port; a server without TLS needs "
+                   "redis://; its certificate must be signed by a CA in TlsOptions::ca_file, and match the "
+                   "URI's host or TlsOptions::server_name");
     const bool is_master = fault.find(named_by_sentinel) != std::string_view::npos;
     return is_master ? tls_remedy_of_master(fault, remedy) : remedy;
 }
@@ -87,7 +85,7 @@ inline constexpr std::string_view silent_end_remedy =
     constexpr std::string_view no_password =
         "remove sentinel_password from the URI: the sentinels have no password";
     constexpr std::array sentinel_remedies{
-        Remedy{"NOAUTH", "…?sentinel_password=… in the URI, and sentinel_user=… where they have users"},
+        Remedy{"NOAUTH", "…?sentinel_password=… in the URI, and sentinel_user=… if they have users"},
         Remedy{"WRONGPASS",
                "correct sentinel_password and sentinel_user in the URI; remove both if the sentinels have no "
                "password"},
@@ -100,7 +98,7 @@ inline constexpr std::string_view silent_end_remedy =
         Remedy{"max number of clients", "raise maxclients on the sentinels, or close connections"},
         Remedy{
             "NOPERM",
-            "ACL SETUSER <user> +auth +sentinel|get-master-addr-by-name +sentinel|master, at the sentinels"},
+            "ACL SETUSER <user> +auth +sentinel|get-master-addr-by-name +sentinel|master, on the sentinels"},
     };
     if (is_from_sentinels) {
         return remedy_for(fault, sentinel_remedies,
@@ -110,19 +108,19 @@ inline constexpr std::string_view silent_end_remedy =
         Remedy{"NOAUTH", "the user and the password in the URI, or Options::credentials"},
         Remedy{
             "WRONGPASS",
-            "correct the user and the password in the URI, or what Options::credentials gives; or create "
+            "correct the user and the password in the URI, or what Options::credentials returns; or create "
             "the user on this server: replicas do not get it, nor does a restart keep it without ACL SAVE"},
-        Remedy{"invalid password", "correct the password in the URI, or what Options::credentials gives"},
+        Remedy{"invalid password", "correct the password in the URI, or what Options::credentials returns"},
         Remedy{"protected mode",
                "set a password on the server and in the URI, or protected-mode no behind a firewall"},
-        Remedy{"'auth'", "leave the user out of the URI: the server knows none, as before Redis 6"},
-        Remedy{"AUTH", "leave the user or the password out of the URI, where the server has none"},
-        Remedy{"DB index", "a database in the URI that the server has (its option databases)"},
+        Remedy{"'auth'", "leave the user out of the URI: the server has no users (before Redis 6)"},
+        Remedy{"AUTH", "leave the user or the password out of the URI if the server has none"},
+        Remedy{"DB index", "a database in the URI that exists (see the server's databases setting)"},
         Remedy{"select", "ACL SETUSER <user> +select, or no database in the URI"},
         Remedy{"SELECT", "no database in the URI: the server has none"},
         Remedy{"max number of clients", "raise maxclients on the server, or close connections"},
         Remedy{"LOADING", "wait until the server has loaded its data"},
-        Remedy{"BUSY", "see which script runs for so long there; SCRIPT KILL ends it"},
+        Remedy{"BUSY", "find the long-running script; SCRIPT KILL ends it"},
     };
     return remedy_for(fault, server_remedies,
                       "correct the host and the port in the URI: is it a Redis server? See also its log");

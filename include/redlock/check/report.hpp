@@ -56,9 +56,9 @@ inline void examine_node_count(std::size_t count, std::vector<Finding>& findings
                             std::string{remedy}});
     };
     if (count == 1)
-        return found("there is one node", "when it is down, nothing is locked", "use three nodes");
+        return found("there is one node", "if it is down, no lock can be acquired", "use three nodes");
     if (count % 2 == 1) return;
-    found(joined({"there are ", count, " nodes"}), "they survive no more failures than one node less would",
+    found(joined({"there are ", count, " nodes"}), "they survive no more failures than one node fewer would",
           "use an odd number");
 }
 
@@ -78,10 +78,10 @@ inline void examine_failovers(const std::vector<NodeFacts>& all, const Options& 
          std::nullopt,
          {},
          joined({"nodes are found through sentinels, and restart_quarantine is ", quarantine.count(), " ms"}),
-         "after a failover the new master may lack the newest locks, and gives them to others "
-         "where they last longer than the quarantine",
-         "Options::restart_quarantine: at least the longest ttl in use, extensions included, "
-         "and 5 s (docs/sentinel.md)"});
+         "after a failover the new master may lack the newest locks, and grants them to other clients if "
+         "they outlast the quarantine",
+         "Options::restart_quarantine: at least the longest ttl in use, extensions included, plus 5 s "
+         "(docs/sentinel.md)"});
 }
 
 /// Reports this machine's clock if most nodes agree on a different time.
@@ -96,8 +96,8 @@ inline void examine_own_clock(const std::vector<NodeFacts>& all, std::chrono::mi
                         {},
                         joined({"the wall clock of this machine is ", signed_time(-true_offset),
                                 " from that of most nodes"}),
-                        "fencing tokens may be given in another order after a counter was forgotten, and "
-                        "waiters are served in another order",
+                        "fencing tokens may be issued out of order after a counter is lost, and waiters are "
+                        "served out of order",
                         "synchronise the clock of this machine (NTP)"});
 }
 

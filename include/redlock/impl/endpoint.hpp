@@ -58,7 +58,7 @@ class UriParser {
         const std::size_t longest =
             std::max({endpoint_.user_.size(), endpoint_.password_.size(), endpoint_.sentinel_user_.size(),
                       endpoint_.sentinel_password_.size()});
-        if (longest > credential_max) fail(uri, "Redis takes no user or password of more than 16384 bytes");
+        if (longest > credential_max) fail(uri, "Redis limits a user or password to 16384 bytes");
     }
 
    private:
@@ -78,7 +78,7 @@ class UriParser {
             end == std::string_view::npos ? ShownUri{uri}.with_scheme() : "redis://host:6379";
         fail(uri, joined({"it must begin with redis://, rediss://, unix://, redis+sentinel:// or "
                           "rediss+sentinel://, as in ",
-                          example, " (a comma within a URI is written %2C)"}));
+                          example, " (write a comma within a URI as %2C)"}));
     }
 
     /// Rejects several URIs run together; all but the last would otherwise be read as a password.
@@ -86,14 +86,11 @@ class UriParser {
         for (const char c : rest) {
             if (static_cast<unsigned char>(c) <= ' ' || c == '\x7F') {
                 fail(uri,
-                     "a blank or control character is written %XX, as in %20; the URIs of a list have commas "
-                     "between them");
+                     "write a space or control character as %XX, such as %20; separate URIs with commas");
             }
         }
         if (rest.find("://") != std::string_view::npos) {
-            fail(uri,
-                 "there is a second '://', whose colon is written %3A; the URIs of a list have commas "
-                 "between them");
+            fail(uri, "there is a second '://': write its colon as %3A, or separate URIs with commas");
         }
     }
 
@@ -102,8 +99,8 @@ class UriParser {
         if (mark < credentials_end(rest)) fail(uri, unescaped_secret);
         if (mark != std::string_view::npos)
             fail(uri,
-                 "redis:// and rediss:// take no '?' or '#', which in a password are written %3F and %23; a "
-                 "database is written /1");
+                 "redis:// and rediss:// take no '?' or '#': in a password write them as %3F and %23; select "
+                 "a database with /1");
         const std::size_t slash = rest.find('/', credentials_end(rest));
         if (slash != std::string_view::npos) {
             const std::string_view db = rest.substr(slash + 1);
@@ -123,7 +120,7 @@ class UriParser {
             const std::size_t close = rest.find(']');
             if (close == std::string_view::npos) fail(uri, "the '[' of an IPv6 address has no ']'");
             host = rest.substr(1, close - 1);
-            if (!is_ipv6(host)) fail(uri, "only an IPv6 address stands in []");
+            if (!is_ipv6(host)) fail(uri, "only an IPv6 address may be in []");
             port = rest.substr(close + 1);
             if (!port.empty() && port.front() != ':') fail(uri, "only ':port' may follow ']'");
         } else {
@@ -150,12 +147,11 @@ class UriParser {
             fail(uri, unescaped_secret);
         }
         if (rest.find('#') != std::string_view::npos) {
-            fail(uri, "a URI with sentinels takes no '#', which in a password is written %23");
+            fail(uri, "a sentinel URI takes no '#': in a password write it as %23");
         }
         const std::size_t slash = rest.find('/');
         if (rest.substr(0, slash).find('?') != std::string_view::npos || slash == std::string_view::npos) {
-            fail(uri,
-                 "the name of the master is missing, which stands behind the sentinels, as in s1,s2,s3/name");
+            fail(uri, "the name of the master is missing; put it after the sentinels, as in s1,s2,s3/name");
         }
         const std::size_t question = rest.find('?');
         parse_master(uri, rest.substr(slash + 1, question - std::min(question, slash + 1)));
@@ -167,8 +163,8 @@ class UriParser {
     void parse_master(std::string_view uri, std::string_view rest) {
         if (rest.find_first_of("@,:&=") != std::string_view::npos) {
             fail(uri,
-                 "behind the '/' is the name of the master; '/', ',', ':', '@', '&' and '=' in it, and in a "
-                 "user or a password, are written %XX; sentinel_password=… stands behind a '?'");
+                 "the name of the master must follow the '/'; write '/', ',', ':', '@', '&' and '=' as %XX "
+                 "in a name, user or password; put sentinel_password=… after a '?'");
         }
         const std::size_t slash = rest.find('/');
         endpoint_.master_name_ = decode(uri, rest.substr(0, slash));
@@ -181,7 +177,7 @@ class UriParser {
         const std::size_t at = rest.rfind('@');
         const bool has_login = at != std::string_view::npos;
         if (has_login && rest.find(',') < at) {
-            fail(uri, "a comma in a user or a password is written %2C, and both stand before the first host");
+            fail(uri, "write a comma in a user or password as %2C, and put both before the first host");
         }
         if (has_login) rest = take_credentials(uri, rest);
         for (bool is_last = false; !is_last;) {
@@ -190,7 +186,7 @@ class UriParser {
             Endpoint::Sentinel sentinel;
             parse_host(uri, rest.substr(0, comma), sentinel.host, sentinel.port);
             for (const Endpoint::Sentinel& earlier : endpoint_.sentinels_) {
-                if (earlier == sentinel) fail(uri, "a sentinel is there twice");
+                if (earlier == sentinel) fail(uri, "a sentinel is listed twice");
             }
             endpoint_.sentinels_.push_back(std::move(sentinel));
             if (!is_last) rest.remove_prefix(comma + 1);
@@ -209,8 +205,8 @@ class UriParser {
             if (name == "sentinel_password") value = &endpoint_.sentinel_password_;
             if (value == nullptr || !value->empty() || equals + 1 >= field.size()) {
                 fail(uri,
-                     "behind the '?' may be sentinel_user=… and sentinel_password=…, once each, with an '&' "
-                     "between them");
+                     "only sentinel_user=… and sentinel_password=… may follow the '?', once each, separated "
+                     "by '&'");
             }
             *value = decode(uri, field.substr(equals + 1));
             if (!is_last) rest.remove_prefix(end + 1);
@@ -231,7 +227,7 @@ class UriParser {
         if (!rest.starts_with('/')) fail(uri, "the path must be absolute, as in unix:///run/redis.sock");
         endpoint_.path_ = decode(uri, rest);
         constexpr std::size_t longest = 107;  // sun_path minus its final NUL
-        if (endpoint_.path_.size() > longest) fail(uri, "the path of a unix socket has at most 107 bytes");
+        if (endpoint_.path_.size() > longest) fail(uri, "the path of a unix socket is limited to 107 bytes");
     }
 
     /// Returns where the credentials end. A '/' or '?' before that point is part of the password.
@@ -273,7 +269,7 @@ class UriParser {
         std::uint64_t value = 0;
         if (!read_number(text, value) || value < min || value > max) {
             // Do not show the text: if the '@' is missing, it may be a password.
-            fail(uri, joined({"the ", name, " is no number from ", min, " to ", max,
+            fail(uri, joined({"the ", name, " is not a number from ", min, " to ", max,
                               "; credentials end with an '@'"}));
         }
         return static_cast<std::uint32_t>(value);
@@ -311,10 +307,10 @@ class UriParser {
     }
 
     static constexpr std::string_view bad_host =
-        "a host has letters, digits, '.', '-' and '_'; the URIs of a list, and the sentinels of a URI, have "
-        "commas between them";
+        "a host name may contain letters, digits, '.', '-' and '_'; separate URIs, and the sentinels of a "
+        "URI, with commas";
     static constexpr std::string_view unescaped_secret =
-        "a '#' in a user or a password is written %23, a '?' %3F";
+        "write '#' as %23 and '?' as %3F in a user or password";
 
     Endpoint& endpoint_;
 };
@@ -410,7 +406,7 @@ REDLOCK_INLINE void Endpoints::check() const {
         for (auto earlier = list_.begin(); earlier != node; ++earlier) {
             if (!earlier->same_server(*node)) continue;
             throw std::invalid_argument{
-                detail::joined({"redlock: the node ", node->display(), " is there twice"})};
+                detail::joined({"redlock: the node ", node->display(), " is listed twice"})};
         }
     }
 }

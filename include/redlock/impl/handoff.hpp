@@ -53,7 +53,7 @@ REDLOCK_INLINE Handoff Handoff::parse(std::string_view text) {
     Handoff handoff;
     if (detail::take_word(text, ' ') != "redlock1") detail::not_a_handoff();
     if (text.starts_with(' '))
-        detail::not_a_handoff("this is the text of an empty Handoff: nothing was held any more");
+        detail::not_a_handoff("this is the text of an empty Handoff: the lock was no longer held");
     handoff.token = Token::parse(detail::take_word(text, ' '));
     const bool has_resources = text.find(' ') != std::string_view::npos;
     handoff.remaining =

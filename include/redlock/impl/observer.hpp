@@ -39,16 +39,16 @@ class LogObserver final : public Observer {
               {node.endpoint, " answered late: ", to_string(node.vote), " after ", in_ms(node.latency)});
     }
     void on_waiting(const WaitingEvent& event) override {
-        write(Level::debug, {"waits for ", in_quotes(event.resources)});
+        write(Level::debug, {"must wait for ", in_quotes(event.resources)});
     }
     void on_notified(const NotifiedEvent& event) override {
-        write(Level::debug, {"was notified of a release of ", in_quotes(event.resources)});
+        write(Level::debug, {"notified of a release of ", in_quotes(event.resources)});
     }
     void on_acquired(const AcquiredEvent& event) override {
         using Way = AcquiredEvent::Way;
         const std::string_view how = event.way == Way::granted   ? "acquired "
                                      : event.way == Way::adopted ? "adopted "
-                                                                 : "was passed on ";
+                                                                 : "received ";
         const std::string token =
             event.fencing_token == 0 ? "" : joined({", fencing token ", event.fencing_token});
         write(Level::debug, {how, in_quotes(event.resources), " after ", in_ms(event.took), token});
@@ -57,26 +57,26 @@ class LogObserver final : public Observer {
         const errc code = event.failure.code();
         const bool is_usual = code == errc::contended || code == errc::cancelled;
         write(is_usual ? Level::debug : Level::error,
-              {"got no lock in ", in_ms(event.took), ": ", event.failure.message()});
+              {"failed to lock after ", in_ms(event.took), ": ", event.failure.message()});
     }
     void on_extended(const ExtendedEvent& event) override {
         const std::string_view what = event.is_renewal ? "renewal" : "extension";
         if (!event.failure) {
-            return write(Level::debug, {what, " of ", in_quotes(event.resources), ": it lasts ",
+            return write(Level::debug, {what, " of ", in_quotes(event.resources), ": valid for ",
                                         in_ms(event.remaining), " more"});
         }
         write(Level::warning, {what, " of ", in_quotes(event.resources), " failed: ",
-                               to_string(*event.failure), "; ", in_ms(event.remaining), " are left"});
+                               to_string(*event.failure), "; ", in_ms(event.remaining), " left"});
     }
     void on_renewal_late(const RenewalLateEvent& event) override {
-        write(Level::warning, {"the renewal of ", in_quotes(event.resources),
-                               " is late: ", in_ms(event.remaining), " are left"});
+        write(Level::warning,
+              {"the renewal of ", in_quotes(event.resources), " is late: ", in_ms(event.remaining), " left"});
     }
     void on_lost(const LostEvent& event) override {
         using Reason = LostEvent::Reason;
-        const std::string_view why = event.reason == Reason::expired ? "its validity is over"
+        const std::string_view why = event.reason == Reason::expired ? "it expired"
                                      : event.reason == Reason::revoked
-                                         ? "a quorum of the nodes says that it is not ours any more"
+                                         ? "a quorum of the nodes no longer has it"
                                          : "it was renewed up to its renew_limit";
         write(event.reason == Reason::renew_limit ? Level::info : Level::error,
               {"lost ", in_quotes(event.resources), " after ", in_ms(event.held_for), ": ", why});
@@ -86,7 +86,7 @@ class LogObserver final : public Observer {
         const std::string_view how = event.way == Way::unlocked    ? "unlocked "
                                      : event.way == Way::passed_on ? "passed on "
                                                                    : "handed over ";
-        const std::string_view doubt = event.failure ? "; no quorum has confirmed it" : "";
+        const std::string_view doubt = event.failure ? "; no quorum confirmed it" : "";
         write(event.failure ? Level::warning : Level::debug,
               {how, in_quotes(event.resources), " after ", in_ms(event.held_for), doubt});
     }
@@ -102,7 +102,7 @@ class LogObserver final : public Observer {
         write(Level::warning, {event.endpoint, ": ", event.detail});
     }
     void on_missed(const MissedEvent& event) override {
-        write(Level::warning, {event.count, " events were left out: the log is too slow for them"});
+        write(Level::warning, {event.count, " events were dropped: the log is too slow"});
     }
 
    private:

@@ -30,7 +30,7 @@ namespace detail {
 inline void check_suffix(std::string_view field, std::string_view value) {
     const bool has_brace = value.find_first_of("{}") != std::string_view::npos;
     if (is_word(value) && !has_brace && !value.empty() && value.size() <= 64) return;
-    bad_option(field, in_quotes(value), "1 to 64 characters of printable ASCII without blanks and braces");
+    bad_option(field, in_quotes(value), "1 to 64 characters of printable ASCII without spaces or braces");
 }
 
 /// If the lower bound is another field, `name_of_min` names it.
@@ -83,22 +83,21 @@ REDLOCK_INLINE void Options::validate() const {
     }
     if (!detail::is_word(client_name)) {
         detail::bad_option("Options::client_name", detail::in_quotes(client_name),
-                           "printable ASCII without blanks");
+                           "printable ASCII without spaces");
     }
     if (!detail::is_word(owner) || owner.size() > 1'024) {
         detail::bad_option("Options::owner", detail::in_quotes(owner),
-                           "up to 1024 characters of printable ASCII without blanks");
+                           "up to 1024 characters of printable ASCII without spaces");
     }
     detail::check_suffix("Options::fence_suffix", fence_suffix);
     detail::check_suffix("Options::queue_suffix", queue_suffix);
     if (fence_suffix == queue_suffix) {
         detail::bad_option("Options::queue_suffix", detail::in_quotes(queue_suffix),
-                           "another than Options::fence_suffix");
+                           "different from Options::fence_suffix");
     }
     if (!ask_nodes && restart_quarantine.value_or(0ms) > 0ms) {
-        detail::bad_option(
-            "Options::ask_nodes", "false",
-            "true where there is an Options::restart_quarantine, since no node would ever vote");
+        detail::bad_option("Options::ask_nodes", "false",
+                           "true if Options::restart_quarantine is set, or no node would ever vote");
     }
     retry.validate();
 }

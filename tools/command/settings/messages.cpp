@@ -20,12 +20,13 @@ namespace {
 
 /// The first match wins. An unqualified option needs the words around it, because it could also be a name.
 constexpr auto phrases = std::to_array<std::pair<std::string_view, std::string_view>>({
-    {"see why Options::credentials gives none: it is called for each login, with the node, and has "
+    {"check Options::credentials: it is called with the node for each login, and must return within "
      "connect_timeout",
      "check --password-file: it is read for each login, within --connect-timeout"},
-    {"what Options::credentials gives", "--user and --password-file (REDLOCK_USER, REDLOCK_PASSWORD)"},
+    {"what Options::credentials returns", "--user and --password-file (REDLOCK_USER, REDLOCK_PASSWORD)"},
     {"Options::credentials", "--user and --password-file (REDLOCK_USER, REDLOCK_PASSWORD)"},
-    {"raise Options::backlog, or call less at once", "find out why the node is slow, or name fewer locks"},
+    {"raise Options::backlog, or make fewer concurrent calls",
+     "find out why the node is slow, or name fewer locks"},
     {"Options::connect_timeout", "--connect-timeout"},
     {"Options::node_timeout", "--node-timeout"},
     {"Options::restart_quarantine", "--quarantine"},
@@ -44,9 +45,9 @@ constexpr auto phrases = std::to_array<std::pair<std::string_view, std::string_v
     {"come after node_timeout", "come after --node-timeout"},
     {"without restart_quarantine it", "without --quarantine it"},
     {"and restart_quarantine is", "and --quarantine is"},
-    {"or lower fence_ttl, for which a counter stays after its last use",
+    {"or lower fence_ttl, the time that a counter is kept after its last use",
      "or use fewer lock names: each leaves a counter for a day after its last use"},
-    {"the key that check() takes", "the key that redlock check tries"},
+    {"the key that check() tries", "the key that redlock check tries"},
     {"check(name), with the name of a resource", "redlock check NAME, with the name of a lock"},
 });
 

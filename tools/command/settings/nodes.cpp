@@ -284,7 +284,7 @@ class NodesParser {
                                "the password goes before the path, as in unix://:PASSWORD@/run/redis.sock");
         }
         if (std::ranges::count_if(nodes_, [&](const auto& other) { return other.same_server(node); }) > 1) {
-            throw input_.error(start, "the node " + node.display() + " is there twice");
+            throw input_.error(start, "the node " + node.display() + " is listed twice");
         }
     }
 

@@ -50,7 +50,7 @@ std::shared_ptr<redlock::Observer> log_of(const Settings& settings, std::string 
             if (text.starts_with("acquired") || text.starts_with("unlocked"))
                 level = std::max(level, Level::info);
             // run() itself says why it got no lock.
-            if (level >= least && !text.starts_with("got no lock")) say(std::string{text});
+            if (level >= least && !text.starts_with("failed to lock")) say(std::string{text});
             if (level == Level::warning && !hint.empty() && is_refused_login(text)) {
                 say("a node refused the login: " + std::exchange(hint, {}));
             }
