@@ -237,8 +237,7 @@ class Operation {
         Operation operation = from_heap(static_cast<Operation*>(self));
         const Pump::WorkGuard work =
             std::move(operation.work_);  // the pump's loop may end before the handler's
-        // Otherwise the loop could run the handler, end and be destroyed while this thread is still in
-        // post().
+        // Otherwise the loop could run the handler and be destroyed while this thread is in post().
         const net::executor_work_guard<executor_type> guard{operation.get_executor()};
         net::post(guard.get_executor(), std::move(operation));
     }

@@ -60,8 +60,7 @@ class LeaseClock {
             return {std::min(a.boot_, b.boot_), std::min(a.raw_, b.raw_)};
         }
 
-        /// The difference of two points is the larger of the two differences. A duration shifts both
-        /// readings.
+        /// Subtracting points gives the larger of the two differences. A duration shifts both readings.
         friend constexpr duration operator-(time_point later, time_point earlier) noexcept {
             return std::max(later.boot_ - earlier.boot_, later.raw_ - earlier.raw_);
         }

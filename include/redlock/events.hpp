@@ -14,8 +14,7 @@
 
 namespace redlock { inline namespace v0_3 {
 
-/// The base of all events. Events never contain a password, user name or Token; fencing tokens are not
-/// secret.
+/// The base of all events. None contains a password, user name or Token; fencing tokens are not secret.
 struct Event {
     std::chrono::steady_clock::time_point at{};  ///< when it happened; delivery takes a few milliseconds
     const void* redlock = nullptr;               ///< identifies the Redlock, if several share an observer

@@ -30,8 +30,7 @@ struct LeaderOptions {
     /// How long the others wait after a leader dies. To leave time for renewals, it must be at least 4 ×
     /// node_timeout plus the drift.
     std::chrono::milliseconds ttl = std::chrono::seconds{10};
-    /// How long a candidate leads before another gets a chance. At least `ttl`; `forever`: until its work
-    /// returns.
+    /// How long a candidate leads before another may. At least `ttl`; `forever`: until its work returns.
     std::chrono::milliseconds term = forever;
 };
 

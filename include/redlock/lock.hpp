@@ -74,8 +74,7 @@ class BasicLock {
     [[nodiscard]] std::string_view resource() const noexcept;
     [[nodiscard]] std::span<const std::string> resources() const noexcept;
 
-    /// Returns the value that proves ownership on the nodes. Keep it out of logs: anyone who knows it can
-    /// unlock.
+    /// Returns the value that proves ownership. Keep it out of logs: anyone who knows it can unlock.
     [[nodiscard]] const Token& token() const noexcept;
 
     /// Returns the first resource's fencing token, which the guarded resource checks. 0 if fencing is off.

@@ -96,8 +96,7 @@ class BasicMutex {
     /// there was none. Thread-safe; blocks only briefly.
     [[nodiscard]] std::optional<Failure> last_failure() const;
 
-    /// Releases the lock as ~BasicLock() does. If the release is not confirmed, the keys expire with their
-    /// ttl.
+    /// Releases the lock as the destructor of a Lock does. Unconfirmed keys expire with their ttl.
     void unlock() noexcept;
 
     /// Returns the held lock, for its fencing token, remaining time and lost(). Valid only while locked.

@@ -41,8 +41,7 @@ struct Member : T {
         T::operator=(static_cast<T&&>(other));
         return *this;
     }
-    // Without these, a T or a non-const Member would be wrapped as a callable, and the copy would never be
-    // empty.
+    // Without these, a T or a non-const Member would be wrapped as a callable and never be empty.
     Member(const T& other) : T(other) {}                  // NOLINT(google-explicit-*)
     Member(T& other) : T(std::as_const(other)) {}         // NOLINT(google-explicit-*)
     Member(T&& other) noexcept : T(std::move(other)) {}   // NOLINT(google-explicit-*)
@@ -83,8 +82,7 @@ using CredentialsFunction = std::function<Credentials(const Endpoint& node)>;
 /// Sets the delay between attempts: exponential backoff with full jitter, so that contenders spread out. The
 /// delay before attempt n + 1 is uniform between zero and min(cap, base × multiplier^(n-1)).
 struct RetryPolicy {
-    /// Upper bound of the first delay; raised to twice the last round's duration if that is more. 1 ms to 1
-    /// h.
+    /// Upper bound of the first delay, or twice the last round's duration if that is more. 1 ms to 1 h.
     std::chrono::milliseconds base{25};
     /// Upper bound of every delay. From `base` to 1 h.
     std::chrono::milliseconds cap{500};
@@ -154,11 +152,9 @@ struct Options {
     /// answers a request again. 1 ms to 1 h.
     std::chrono::milliseconds reconnect_min{10};
     std::chrono::milliseconds reconnect_max{2000};
-    /// Maximum unanswered requests per node. Beyond that, the node is skipped and votes `timeout`. 16 to
-    /// 1,000,000.
+    /// Maximum unanswered requests per node; beyond that it is skipped and votes `timeout`. 16 to 1,000,000.
     std::uint32_t backlog = 4096;
-    /// Maximum concurrent asynchronous calls. Further calls fail at once with errc::unreachable. 1 to
-    /// 100,000,000.
+    /// Maximum concurrent asynchronous calls; more fail at once with errc::unreachable. 1 to 100,000,000.
     std::uint32_t async_calls = 1'000'000;
     /// Runs all I/O on a dedicated thread, started by the constructor. Use it if waiting threads may be
     /// stopped, starved or throttled, or to make asynchronous calls without run(). Adds two context switches

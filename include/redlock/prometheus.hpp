@@ -72,8 +72,7 @@ struct PrometheusOptions {
 /// Give one observer to all Redlocks of the process: two on one registry would overwrite each other's gauges.
 class PrometheusObserver final : public Observer {
    public:
-    /// Registers the metrics. Throws std::invalid_argument if `registry` is null; prometheus-cpp throws for
-    /// bad labels.
+    /// Throws std::invalid_argument if `registry` is null, and whatever prometheus-cpp throws for bad labels.
     explicit PrometheusObserver(const std::shared_ptr<::prometheus::Registry>& registry,
                                 PrometheusOptions options = {})
         : registry_{checked(registry)}, options_{std::move(options)} {

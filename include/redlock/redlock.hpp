@@ -227,8 +227,7 @@ class BasicRedlock {
     /// Like run(), but returns after `time` at the latest. Accepts any duration, including `forever`.
     void run_for(detail::AnyDuration time);
 
-    /// Does the I/O that is ready and resumes coroutines whose calls have finished. Never waits. Call it from
-    /// your event loop.
+    /// Does the I/O that is ready and resumes coroutines whose calls have finished, without ever waiting.
     void poll();
     /// Tells the library that you have stopped calling poll(), so that it finishes the remaining work itself.
     /// You may resume polling later.

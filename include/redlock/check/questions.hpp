@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The harmless questions that check() asks about a server and our rights on it, and the facts that it
-// collects.
+// The harmless questions that check() asks about a server and our rights, and the facts that it collects.
 #pragma once
 
 #include <array>

@@ -62,8 +62,7 @@ inline void examine_node_count(std::size_t count, std::vector<Finding>& findings
           "use an odd number");
 }
 
-/// Always reports a finding for sentinel nodes: we cannot know the longest ttl that the quarantine must
-/// cover.
+/// Always reports sentinel nodes, because we cannot know the longest ttl that the quarantine must cover.
 inline void examine_failovers(const std::vector<NodeFacts>& all, const Options& options,
                               std::vector<Finding>& findings) {
     const bool has_sentinels = std::any_of(all.begin(), all.end(), [](const NodeFacts& facts) {
