@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
-// Asynchronous calls: what Redlock::async_lock() and its like give, for any coroutine.
+// Asynchronous calls for any coroutine: the type that Redlock::async_lock() and similar calls return,
+// sync_wait() and spawn().
 #pragma once
 
-#include "redlock/version.hpp"  // first: it says what the compiler lacks
+#include "redlock/version.hpp"  // first, because it reports what the compiler lacks
 
 #include <coroutine>
-#include <exception>
 #include <utility>
 
 #include "redlock/async/async_call.hpp"
@@ -24,7 +24,7 @@ inline constexpr bool holds_lock = false;
 template <class T>
 inline constexpr bool holds_lock<Result<T>> = is_held_by_scope<T>;
 
-/// For event loops that call functions.
+/// Unwraps the call, for event loops that use callbacks.
 template <class T>
 [[nodiscard]] Ref<AsyncCall<T>> call_of(Async<T>&& call) {
     return std::exchange(call.call_, {});
@@ -32,16 +32,18 @@ template <class T>
 
 }  // namespace detail
 
-/// An asynchronous call, to be awaited once, in any coroutine that may await what is not its own kind:
-/// `co_await locks.async_lock("a", how)`. It begins then, and gives what the blocking call returns, and
-/// throws what that throws. It may be destroyed at any time, with the coroutine that awaits it: then it is
-/// cancelled, and a lock that it may have got is unlocked. One that is never awaited does nothing.
+/// Runs an asynchronous call when it is awaited: `co_await locks.async_lock("a", how)`. It returns and throws
+/// the same as the blocking call. Await it once, in any coroutine that accepts foreign awaitables. If it is
+/// never awaited, it does nothing.
 ///
-/// Somebody has to drive: see Redlock::run(). Not thread-safe: the coroutine is destroyed where it would go
-/// on, so with several threads that drive it needs an executor that keeps to one thread.
+/// You may destroy it at any time, along with the awaiting coroutine. That cancels the call, and releases any
+/// lock that it has acquired.
+///
+/// A thread must run the I/O: see Redlock::run(). An Async is not thread-safe: destroy the coroutine on the
+/// thread that would resume it. If several threads run the I/O, that takes a single-threaded executor.
 template <class T>
 class [[nodiscard]] Async {
-    /// Waits for the call, and gives it up when it is destroyed before.
+    /// Waits for the call, and abandons it if the awaiter is destroyed first.
     class Awaiter {
        public:
         explicit Awaiter(detail::Ref<detail::AsyncCall<T>>&& call) noexcept : call_{std::move(call)} {}
@@ -50,12 +52,12 @@ class [[nodiscard]] Async {
         ~Awaiter() { call_->abandon(); }
 
         [[nodiscard]] bool await_ready() const noexcept { return false; }
-        /// Not inline: see engine/awaitable.hpp.
+        /// This must not be inlined; see Engine::Awaitable.
         [[nodiscard, gnu::noinline]] bool await_suspend(std::coroutine_handle<> coroutine) {
             return call_->start(detail::resuming(coroutine));
         }
         T await_resume() requires(!detail::holds_lock<T>) { return call_->take(); }
-        /// A lock that nobody keeps is unlocked at once.
+        /// Returns the lock. If you discard it, it is released at once.
         [[nodiscard]] T await_resume() requires(detail::holds_lock<T>) { return call_->take(); }
 
        private:
@@ -63,12 +65,12 @@ class [[nodiscard]] Async {
     };
 
    public:
-    /// Made by the library.
+    /// Wraps a call. Only the library uses this constructor.
     explicit Async(detail::Ref<detail::AsyncCall<T>> call) noexcept : call_{std::move(call)} {}
     Async(Async&&) noexcept = default;
     Async& operator=(Async&&) noexcept = default;
 
-    /// Once.
+    /// Starts the call and waits for its result. Await it only once.
     [[nodiscard]] Awaiter operator co_await() && noexcept { return Awaiter{std::move(call_)}; }
 
    private:
@@ -79,7 +81,7 @@ class [[nodiscard]] Async {
 
 namespace detail {
 
-/// A call that has failed before it began.
+/// A call that failed before it started.
 template <class T>
 class FailedCall final : public AsyncCall<T> {
    public:
@@ -98,7 +100,7 @@ template <class T>
     return Async<T>{make_ref<FailedCall<T>>(std::move(failure))};
 }
 
-/// Blocks until it has ended; see sync_wait().
+/// Starts the task, and blocks until it has ended; see sync_wait().
 void wait_for(TaskBase& task);  // NOLINT(readability-redundant-declaration): the definition may come first
 
 template <class T>
@@ -106,39 +108,31 @@ template <class T>
     co_return co_await std::move(call);
 }
 
-/// Begins at once, and owns itself.
-struct Spawned {
-    struct promise_type {
-        [[nodiscard]] Spawned get_return_object() const noexcept { return {}; }
-        [[nodiscard]] std::suspend_never initial_suspend() const noexcept { return {}; }
-        [[nodiscard]] std::suspend_never final_suspend() const noexcept { return {}; }
-        void return_void() const noexcept {}
-        void unhandled_exception() const noexcept { std::terminate(); }
-    };
-};
-
 }  // namespace detail
 
-/// Blocks until a coroutine has ended that was not begun yet, and returns its value, or throws what it threw.
-/// The coroutine runs on this thread, or on the executor of a call. This thread drives the Redlocks whose
-/// calls it awaits, several at once in turns of a millisecond; it resumes no other coroutines. If other
-/// awaitables move the coroutine to another thread, the calls that it begins there need another driver.
+/// Runs a task that has not started yet, blocks until it ends, and returns its value or rethrows its
+/// exception. The coroutine runs on this thread, or on a call's executor.
+///
+/// This thread runs the I/O of the Redlocks whose calls the task awaits, in turns of a millisecond if there
+/// are several. It resumes no other coroutines. If another awaitable moves the coroutine to a different
+/// thread, the calls that it starts there need another thread to run the I/O.
 template <class T>
 T sync_wait(Task<T> task) {
     detail::wait_for(task);
     return task.take();
 }
 
-/// The same for a call: `auto lock = redlock::sync_wait(locks.async_lock("a", how))`.
+/// Runs one call and blocks until it ends: `auto lock = redlock::sync_wait(locks.async_lock("a", how))`.
 template <class T>
 [[nodiscard]] T sync_wait(Async<T> call) {
     return sync_wait(detail::task_of(std::move(call)));
 }
 
-/// Begins a coroutine on this thread, for which nobody waits: it goes on until its end. What it throws ends
-/// the process. It may refer to what lives as long as it does; its own parameters do.
+/// Starts a coroutine on this thread, and lets it run to its end without waiting for it. An exception that
+/// escapes it terminates the process. It may refer only to objects that live as long as it does, such as its
+/// own parameters.
 inline void spawn(Task<> task) {
-    [](Task<> own) -> detail::Spawned { co_await std::move(own); }(std::move(task));
+    detail::start_detached(std::move(task), [](const Task<>& ended) { ended.take(); });
 }
 
 }}  // namespace redlock

@@ -57,7 +57,7 @@ class BasicLock {
 
     /// Creates a Lock that owns nothing. The two-argument constructor is internal.
     BasicLock() noexcept;
-    BasicLock(ImplPtr client, LeasePtr lease) noexcept;
+    BasicLock(ImplPtr impl, LeasePtr lease) noexcept;
     BasicLock(BasicLock&&) noexcept;
     BasicLock& operator=(BasicLock&& other) noexcept;
     BasicLock(const BasicLock&) = delete;

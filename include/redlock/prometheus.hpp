@@ -33,7 +33,7 @@ namespace redlock { inline namespace v0_3 {
 /// Sets the labels of the metrics. Values that are not valid UTF-8 are hex-escaped.
 struct PrometheusOptions {
     /// Labels added to every metric, such as {"service", "billing"}. If a metric already has a label of that
-    /// name, such as `node`, yours gets the prefix `impl_` on that metric.
+    /// name, such as `node`, yours gets the prefix `client_` on that metric.
     ::prometheus::Labels labels{};
     /// Maps a resource to the `resource` label of the lock metrics; if empty, there is no such label. Each
     /// value creates permanent time series, so return only a few, such as "orders" for "orders/42". Calls
@@ -210,7 +210,7 @@ class PrometheusObserver final : public Observer {
         for (const char* taken : own) {
             std::string name = taken;
             if (!labels.contains(name) || (name == "resource" && !options_.resource_label)) continue;
-            while (labels.contains(name)) name = detail::joined({"impl_", name});
+            while (labels.contains(name)) name = detail::joined({"client_", name});
             labels.emplace(name, labels.at(taken));
             labels.erase(taken);
         }

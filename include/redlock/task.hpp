@@ -1,9 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-// Task: a coroutine that another coroutine awaits. For programs that have no such type of their own; the
-// library itself is written with it.
+// Task, a coroutine type for programs that have none of their own. The library uses it internally too.
 #pragma once
 
-#include "redlock/version.hpp"  // first: it says what the compiler lacks
+#include "redlock/version.hpp"  // first, because it reports what the compiler lacks
 
 #include <concepts>
 #include <coroutine>
@@ -18,7 +17,7 @@ class Task;
 
 namespace detail {
 
-/// Told when a started task has ended; the last thing that the task does.
+/// Is notified when a started task ends. That call is the last thing that the task does.
 struct TaskDone {
     virtual void on_task_done() noexcept = 0;
 
@@ -26,13 +25,21 @@ struct TaskDone {
     ~TaskDone() = default;
 };
 
-/// What is the same for every type of value, so that each Task<T> adds little for the compiler to do.
+/// A TaskDone that calls a function.
+template <class Function>
+struct OnTaskDone final : TaskDone {
+    explicit OnTaskDone(Function function) : then{std::move(function)} {}
+    void on_task_done() noexcept override { then(); }
+    Function then;
+};
+
+/// Holds everything that does not depend on the value type, so that each Task<T> is cheap to compile.
 class TaskBase {
    public:
     TaskBase(const TaskBase&) = delete;
     TaskBase& operator=(const TaskBase&) = delete;
 
-    /// Runs to the first suspension. `done` lives until it is told.
+    /// Runs the task until it first suspends. `done` must live until it is notified.
     void start(TaskDone& done) {
         promise_->done = &done;
         handle_.resume();
@@ -54,7 +61,7 @@ class TaskBase {
         struct AtEnd {
             const Promise& promise;
             [[nodiscard]] bool await_ready() const noexcept { return false; }
-            /// Not inline: see engine/awaitable.hpp.
+            /// This must not be inlined; see Engine::Awaitable.
             [[nodiscard, gnu::noinline]] std::coroutine_handle<> await_suspend(
                 std::coroutine_handle<>) const noexcept {
                 if (promise.continuation) return promise.continuation;
@@ -89,10 +96,11 @@ class TaskBase {
 
 }  // namespace detail
 
-/// Lazy: the coroutine runs when its Task is awaited, on the thread that awaits it, and on whichever thread
-/// what it awaits itself resumes it. `co_await task` gives its value once, or throws what it threw.
-/// Destroying one that is suspended destroys all that it awaits. sync_wait() of <redlock/async.hpp> runs one
-/// from code that is no coroutine.
+/// A lazy coroutine that returns a T. It starts when it is awaited, on the awaiting thread, and continues on
+/// whichever thread resumes it. `co_await task` returns its value, once, or rethrows its exception.
+///
+/// Destroying a suspended Task destroys everything that it awaits. To run a Task from ordinary code, use
+/// sync_wait() from <redlock/async.hpp>.
 template <class T>
 class [[nodiscard]] Task : public detail::TaskBase {
    public:
@@ -108,7 +116,7 @@ class [[nodiscard]] Task : public detail::TaskBase {
         }
     };
 
-    /// After its end, once. Throws what the coroutine threw.
+    /// Returns the coroutine's value, or rethrows its exception. Call it once, after the task has ended.
     [[nodiscard]] T take() { return *std::move(static_cast<promise_type&>(ended()).value); }
     T await_resume() { return take(); }
 
@@ -116,7 +124,7 @@ class [[nodiscard]] Task : public detail::TaskBase {
     Task(std::coroutine_handle<> handle, Promise& promise) noexcept : TaskBase{handle, promise} {}
 };
 
-/// The same without a value.
+/// A Task that returns no value.
 template <>
 class [[nodiscard]] Task<void> : public detail::TaskBase {
    public:
@@ -127,12 +135,32 @@ class [[nodiscard]] Task<void> : public detail::TaskBase {
         void return_void() const noexcept {}
     };
 
-    /// After its end. Throws what the coroutine threw.
+    /// Rethrows the coroutine's exception, if any. Call it after the task has ended.
     void take() const { static_cast<void>(ended()); }
     void await_resume() const { take(); }
 
    private:
     Task(std::coroutine_handle<> handle, Promise& promise) noexcept : TaskBase{handle, promise} {}
 };
+
+namespace detail {
+
+/// Starts a task that nobody awaits. When it ends, `then(task)` runs and the task is destroyed.
+template <class T, class Then>
+void start_detached(Task<T> task, Then then) {
+    struct Detached final : TaskDone {
+        Detached(Task<T>&& own, Then&& function) : task{std::move(own)}, then{std::move(function)} {}
+        void on_task_done() noexcept override {
+            then(task);
+            delete this;
+        }
+        Task<T> task;
+        Then then;
+    };
+    auto* const detached = new Detached{std::move(task), std::move(then)};
+    detached->task.start(*detached);
+}
+
+}  // namespace detail
 
 }}  // namespace redlock

@@ -86,7 +86,7 @@ const std::vector<Command>& commands() {
     }
 }
 
-void must_be_sound(const Command& command, const redisReply& reply, const redlock::detail::Answer& answer) {
+void must_be_sound(const Command& command, const redisReply& reply, const redlock::detail::Ballot& answer) {
     const bool is_error = reply.type == REDIS_REPLY_ERROR;
     must(!is_error || answer.vote == Vote::refused, "an error is a refusal", hiredis::text_of(reply));
     must(answer.vote != Vote::granted || is_documented_yes(command.kind(), reply),

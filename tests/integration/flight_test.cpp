@@ -19,13 +19,8 @@ namespace {
 namespace core = redlock::detail;
 
 using Engine = core::Engine<hiredis::Transport, LeaseClock>;
-using Algorithm = core::Algorithm<hiredis::Transport, LeaseClock>;
+using Algorithm = core::Algorithm<Engine>;
 using LeasePtr = Algorithm::LeasePtr;
-
-struct NoLeaseEvents final : core::LeaseEvents<LeaseClock::time_point> {
-    void on_lease_shortened(core::Lease<LeaseClock::time_point>& /*lease*/) override {}
-    void on_due_changed() override {}
-};
 
 // Starts any number of tasks, and drives until all have ended.
 template <class T>
@@ -79,7 +74,7 @@ class Flight : public testing::Test {
             auto claim = core::make_ref<core::Claim>();
             claim->resources.push_back("flight/" + std::to_string(i));
             claim->counters.push_back(core::fence_key(claim->resources.front()));
-            flock.add(protocol.acquire(std::move(claim), {60s}, timing, nullptr));
+            flock.add(algorithm.acquire(std::move(claim), {60s}, timing, nullptr));
         }
         auto results = flock.run([&] {
             const auto now = heap_in_use();
@@ -94,23 +89,21 @@ class Flight : public testing::Test {
 
     std::size_t release(const std::vector<LeasePtr>& leases) {
         Flock<Result<void>> flock{engine};
-        bool has_called = false;
-        for (const auto& lease : leases) {
-            const core::LeaseState before = lease->begin_release(engine.now());
-            flock.add(protocol.release(
-                lease, before, &has_called, core::IfUnconnected::send, nullptr, +[] {}));
-        }
+        for (const auto& lease : leases)
+            flock.add(algorithm.release(lease, core::IfUnconnected::send, nullptr));
         const auto results = flock.run([] {});
         return static_cast<std::size_t>(
             std::count_if(results.begin(), results.end(), [](const auto& result) { return bool{result}; }));
     }
 
     Cluster cluster{5};
-    Engine engine{
-        std::make_unique<hiredis::Transport>(Endpoints{cluster.uris()}.list(), generous()), {}, generous()};
-    NoLeaseEvents events;
-    core::RoundFactory<hiredis::Transport, LeaseClock> rounds{engine};
-    Protocol protocol{engine, rounds, events};
+    core::Upcalls<LeaseClock::time_point> upcalls;
+    Engine engine{std::make_unique<hiredis::Transport>(Endpoints{cluster.uris()}.list(), generous()),
+                  {},
+                  generous(),
+                  upcalls};
+    core::RoundFactory<Engine> rounds{engine};
+    Algorithm algorithm{engine, rounds};
 };
 
 TEST_F(Flight, ten_thousand_rounds_at_once_are_all_granted_and_all_released) {
@@ -149,12 +142,12 @@ TEST_F(Flight, rounds_that_a_hung_node_still_owes_an_answer_do_not_keep_the_othe
     EXPECT_TRUE(is_clean(cluster));
 }
 
-// An attempt, and then what a waiter does after a split vote: it chooses the lead, and connects.
-Task<Result<LeasePtr>> attempt_and_look(Engine& engine, Algorithm& protocol,
+// An attempt, and then what a waiter does after a split vote: it chooses the arbiter, and connects.
+Task<Result<LeasePtr>> attempt_and_look(Engine& engine, Algorithm& algorithm,
                                         core::Ref<const core::Claim> claim) {
     Algorithm::Timing timing{engine.now() + 60s, engine.now()};
-    auto result = co_await protocol.acquire(claim, {60s}, timing, nullptr);
-    static_cast<void>(engine.arbiter_for(claim->resources.front(), std::vector<bool>(engine.size())));
+    auto result = co_await algorithm.acquire(claim, {60s}, timing, nullptr);
+    static_cast<void>(engine.nodes().arbiter_for(claim->resources.front(), std::vector<bool>(engine.size())));
     co_return result;
 }
 
@@ -168,7 +161,7 @@ TEST_F(Flight, who_hears_that_a_node_went_down_may_connect_at_once) {
     for (std::size_t i = 0; i < many; ++i) {
         auto claim = core::make_ref<core::Claim>();
         claim->resources.push_back("flight/" + std::to_string(i));
-        flock.add(attempt_and_look(engine, protocol, std::move(claim)));
+        flock.add(attempt_and_look(engine, algorithm, std::move(claim)));
     }
     const auto results = flock.run([&] {
         for (std::size_t i = 0; i < 3; ++i) cluster[i].kill();

@@ -15,41 +15,27 @@
 #include <vector>
 
 #include "redlock/async/async_calls.hpp"
-#include "redlock/async/call_work.hpp"
 #include "redlock/async/running_call.hpp"
-#include "redlock/core/adoption.hpp"
-#include "redlock/core/algorithm.hpp"
-#include "redlock/core/numbers.hpp"
-#include "redlock/core/renewer.hpp"
+#include "redlock/impl/locker.hpp"
 #include "redlock/token.hpp"
-#include "redlock/waiting/waiting.hpp"
 #include "sim/clock.hpp"
 #include "sim/history.hpp"
 #include "sim/random.hpp"
 
 namespace redlock::sim {
 
-/// To RunningCall it is the client.
+/// Stands in for RedlockImpl in a RunningCall.
 template <class Transport>
 class AsyncUser {
    public:
-    using Engine = detail::Engine<Transport, SimClock>;
-    using Algorithm = detail::Algorithm<Transport, SimClock>;
-    using Adoption = detail::Adoption<Transport, SimClock>;
-    using Waiting = detail::Waiting<Transport, SimClock>;
-    using Renewer = detail::Renewer<Transport, SimClock>;
+    using Locker = detail::Locker<Transport, SimClock>;
+    using Engine = typename Locker::EngineType;
     using LeasePtr = SimLeasePtr;
+    using LockType = SimLeasePtr;
     using TimePoint = SimClock::time_point;
 
-    AsyncUser(Engine& engine, Algorithm& protocol, Adoption& adoption, Waiting& contention, Renewer& renewer,
-              Random random)
-        : engine_{engine},
-          algorithm_{protocol},
-          adoption_{adoption},
-          waiting_{contention},
-          renewer_{renewer},
-          calls_{engine},
-          random_{random} {}
+    AsyncUser(Locker& locker, Random random)
+        : locker_{locker}, engine_{locker.engine()}, calls_{engine_}, random_{random} {}
     AsyncUser(const AsyncUser&) = delete;
     AsyncUser& operator=(const AsyncUser&) = delete;
 
@@ -95,22 +81,24 @@ class AsyncUser {
 
     [[nodiscard]] Locking acquire(detail::Ref<const detail::Claim> claim, const LockOptions& how,
                                   std::optional<TimePoint> give_up_at) {
-        detail::AcquireWork<AsyncUser> work{{how}, std::move(claim)};
-        return {*this, make<Result<LeasePtr>>(std::move(work)), give_up_at};
+        const auto task = [&](detail::Call* call) { return locker_.acquire(claim, how, call); };
+        return {*this, make<LeasePtr>(task, how), give_up_at};
     }
     [[nodiscard]] Locking adopt(detail::Ref<const detail::Claim> claim, Token token, detail::Numbers fences,
                                 const LockOptions& how, std::optional<TimePoint> give_up_at) {
-        detail::AdoptWork<AsyncUser> work{{how}, std::move(claim), std::move(token), std::move(fences)};
-        return {*this, make<Result<LeasePtr>>(std::move(work)), give_up_at};
+        const auto task = [&](detail::Call* call) {
+            return locker_.adopt(claim, token, fences, how.ttl, call);
+        };
+        return {*this, make<LeasePtr>(task, how, /*is_adoption=*/true), give_up_at};
     }
     [[nodiscard]] Changing extend(LeasePtr lease, std::chrono::milliseconds ttl,
                                   std::optional<TimePoint> give_up_at) {
-        detail::ExtendWork<AsyncUser> work{{std::move(lease)}, ttl};
-        return {*this, make<Result<void>>(std::move(work)), give_up_at};
+        const auto task = [&](detail::Call* call) { return locker_.extend(lease, ttl, call); };
+        return {*this, make<void>(task), give_up_at};
     }
     [[nodiscard]] Changing unlock(LeasePtr lease, std::optional<TimePoint> give_up_at) {
-        detail::UnlockWork<AsyncUser> work{{std::move(lease)}};
-        return {*this, make<Result<void>>(std::move(work)), give_up_at};
+        const auto task = [&](detail::Call* call) { return locker_.release(lease, call); };
+        return {*this, make<void>(task), give_up_at};
     }
 
     /// Sooner or later than the end of a call that takes about that long; or not at all.
@@ -154,36 +142,18 @@ class AsyncUser {
         calls_.close();
     }
 
-    // ---- what RunningCall asks of a client ----------------------------------------------------------
+    // ---- what RunningCall needs ---------------------------------------------------------------------
 
     [[nodiscard]] Engine& engine() noexcept { return engine_; }
     [[nodiscard]] detail::AsyncCalls<Transport, SimClock>& calls() noexcept { return calls_; }
     [[nodiscard]] TimePoint now() const { return engine_.now(); }
     [[nodiscard]] static bool is_forked() noexcept { return false; }
-    [[nodiscard]] static Failure after_fork() { return Failure{errc::invalid_argument, ""}; }
-    static void give_up(const std::shared_ptr<AsyncUser>& /*client*/) noexcept {}
-    void end_calls() noexcept {}
-
-    void expect_asynchronous_calls() { waiting_.expect_asynchronous_calls(); }
-    [[nodiscard]] auto acquiring(detail::Ref<const detail::Claim> claim, const LockOptions& how,
-                                 detail::Call* call) {
-        return waiting_.acquire(std::move(claim), how, call);
-    }
-    [[nodiscard]] auto adopting(detail::Ref<const detail::Claim> claim, Token token, detail::Numbers fences,
-                                const LockOptions& how, detail::Call* call) {
-        return adoption_.adopt(std::move(claim), std::move(token), std::move(fences), how.ttl, call);
-    }
-    [[nodiscard]] auto extending(const LeasePtr& lease, std::chrono::milliseconds ttl, detail::Call* call) {
-        return algorithm_.extend(lease, ttl, call);
-    }
-    [[nodiscard]] auto releasing(const LeasePtr& lease, detail::Call* call) {
-        renewer_.forget(*lease);
-        return waiting_.release(lease, detail::IfUnconnected::extend_deadline, call);
-    }
-    void hold(const LeasePtr& /*lease*/, const LockOptions& /*how*/) noexcept {}
-    void release_later(const LeasePtr& lease) {
-        waiting_.release_later(lease);
-        engine_.flush_inbox();
+    static void drop_without_waiting(const std::shared_ptr<AsyncUser>& /*impl*/) noexcept {}
+    static void end_calls_if_closed() noexcept {}
+    [[nodiscard]] auto& queues() noexcept { return locker_.queues(); }
+    static void prepare(const LockOptions& /*how*/) noexcept {}
+    bool release_in_background(const LeasePtr& lease) noexcept {
+        return locker_.release_in_background(lease);
     }
 
    private:
@@ -193,13 +163,13 @@ class AsyncUser {
         const void* owner;  ///< null: an executor
     };
 
-    template <class T, class Work>
-    [[nodiscard]] detail::Ref<detail::AsyncCall<T>> make(Work work) {
-        using Call = detail::RunningCall<AsyncUser, T, Work>;
+    template <class Value, class MakeTask>
+    [[nodiscard]] auto make(const MakeTask& task, const LockOptions& how = {}, bool is_adoption = false) {
+        using Call = detail::RunningCall<AsyncUser, Value>;
         std::shared_ptr<AsyncUser> self{std::shared_ptr<void>{}, this};  // owns nothing
         AsyncOptions options;
         if (random_.chance(60)) options.executor = draw_executor();
-        return detail::make_ref<Call>(std::move(self), std::move(work), std::move(options));
+        return detail::make_ref<Call>(std::move(self), task, std::move(options), how, is_adoption);
     }
 
     [[nodiscard]] Executor draw_executor() {
@@ -222,11 +192,8 @@ class AsyncUser {
         std::erase_if(items_, [owner](const Item& item) { return item.owner == owner; });
     }
 
+    Locker& locker_;
     Engine& engine_;
-    Algorithm& algorithm_;
-    Adoption& adoption_;
-    Waiting& waiting_;
-    Renewer& renewer_;
     detail::AsyncCalls<Transport, SimClock> calls_;
     Random random_;
     std::vector<Item> items_;
@@ -235,10 +202,10 @@ class AsyncUser {
     bool is_over_ = false;
 };
 
-/// What LockWork gives: no Lock here, but its lease.
+/// RunningCall calls this to make a Lock. The simulator keeps the lease itself.
 template <class Transport>
 [[nodiscard]] Result<SimLeasePtr> lock_of(const std::shared_ptr<AsyncUser<Transport>>& /*client*/,
-                                          Result<SimLeasePtr>&& lease) {
+                                          Result<SimLeasePtr>&& lease, const LockOptions& /*how*/) {
     return std::move(lease);
 }
 

@@ -15,11 +15,7 @@
 #include <utility>
 #include <vector>
 
-#include "redlock/core/adoption.hpp"
-#include "redlock/core/algorithm.hpp"
-#include "redlock/core/renewer.hpp"
-#include "redlock/core/round_factory.hpp"
-#include "redlock/waiting/waiting.hpp"
+#include "redlock/impl/locker.hpp"
 #include "sim/async_user.hpp"
 #include "sim/handovers.hpp"
 #include "sim/history.hpp"
@@ -28,8 +24,7 @@
 namespace redlock::sim {
 
 template <class Floor>
-class SimClient final : private detail::Upcalls<SimClock::time_point>,
-                        private detail::LeaseEvents<SimClock::time_point> {
+class SimClient final {
    public:
     using Network = typename Floor::Network;
     using Transport = typename Floor::Transport;
@@ -45,15 +40,8 @@ class SimClient final : private detail::Upcalls<SimClock::time_point>,
           plan_{network.plan()},
           index_{index},
           time_{make_time()},
-          engine_{std::make_unique<Transport>(network, index, time_), SimClock{time_}, plan_.options},
-          rounds_{engine_},
-          algorithm_{engine_, rounds_, *this},
-          adoption_{engine_, rounds_},
-          waiting_{engine_, algorithm_},
-          renewer_{engine_, algorithm_, *this},
-          async_{engine_, algorithm_, adoption_, waiting_, renewer_, Random{plan_.seed, 400 + index}} {
-        engine_.set_upcalls(this);
-    }
+          locker_{std::make_unique<Transport>(network, index, time_), SimClock{time_}, plan_.options},
+          async_{locker_, Random{plan_.seed, 400 + index}} {}
     SimClient(const SimClient&) = delete;
     SimClient& operator=(const SimClient&) = delete;
 
@@ -110,9 +98,9 @@ class SimClient final : private detail::Upcalls<SimClock::time_point>,
         do {
             transport().set_driven(is_driven());
             cancel_due();
-            if (is_keeping_) static_cast<void>(renewer_.run_due());
+            if (is_keeping_) static_cast<void>(locker_.renewer().run_due());
             engine_.take_turn();
-            if (is_keeping_) renewer_due_ = renewer_.run_due();
+            if (is_keeping_) renewer_due_ = locker_.renewer().run_due();
         } while ((async_.run_due() || transport().take_wants_turn()) && ++turns < enough);
         if (turns == enough) history_.report(Property::running, "a driver never comes to wait");
         if (transport().is_stopped_in_flush()) pause(pause_mid_send_);
@@ -210,9 +198,7 @@ class SimClient final : private detail::Upcalls<SimClock::time_point>,
         const Pace slewed{plan_.client_ppm[index_] + plan_.slew_ppm[index_]};
         return {&network_.now(), steady, slewed, {}, plan_.wall_skew_us[index_]};
     }
-    [[nodiscard]] Transport& transport() const {
-        return const_cast<Engine&>(engine_).transport();  // NOLINT: the engine has no const way to it
-    }
+    [[nodiscard]] Transport& transport() const { return engine_.transport(); }
     [[nodiscard]] Instant true_time(TimePoint local) const { return time_.when(local); }
     [[nodiscard]] Timeline& timeline() const { return network_.timeline(); }
 
@@ -392,7 +378,7 @@ class SimClient final : private detail::Upcalls<SimClock::time_point>,
         if (plan_.hands_over && random.chance(80)) co_return co_await hand_over(lease, random);
         if (ending < 9) co_return co_await release(lease);
         note("abandons ", lease->token.str().substr(0, 6));
-        renewer_.forget(*lease);
+        locker_.renewer().forget(*lease);
         abandoned_.push_back(lease->token.str());
         co_return true;
     }
@@ -412,7 +398,7 @@ class SimClient final : private detail::Upcalls<SimClock::time_point>,
             how.stop = calls_.back().stop.get_token();
             awaited = co_await async_.acquire(std::move(claim), how, endings.give_up_at);
         } else {
-            awaited = co_await waiting_.acquire(std::move(claim), how, &call);
+            awaited = co_await locker_.acquire(std::move(claim), how, &call);
         }
         engine_.finish(call);
         std::erase_if(calls_, [&](const ActiveCall& active) { return active.call == &call; });
@@ -445,11 +431,11 @@ class SimClient final : private detail::Upcalls<SimClock::time_point>,
     /// Stops holding it and sends the nodes nothing. From then on its keys may be left behind.
     Task<bool> hand_over(SimLeasePtr lease, Random& random) {
         std::optional<Blocked> blocked{std::in_place, blocked_};
-        const bool is_handed_on = co_await waiting_.detach(lease);
+        const bool is_handed_on = co_await locker_.hand_over(lease);
         blocked.reset();
         if (is_over_) co_return false;
         if (lease->state() == detail::LeaseState::held) co_return co_await release(lease);
-        renewer_.forget(*lease);
+        locker_.renewer().forget(*lease);
         if (!is_handed_on) co_return false;
         note("detaches ", lease->token.str().substr(0, 6));
         abandoned_.push_back(lease->token.str());
@@ -471,7 +457,7 @@ class SimClient final : private detail::Upcalls<SimClock::time_point>,
             const LockOptions how{.ttl = ttl};
             awaited = co_await async_.adopt(std::move(claim), handed.token, handed.fences, how, std::nullopt);
         } else {
-            awaited = co_await adoption_.adopt(std::move(claim), handed.token, handed.fences, ttl);
+            awaited = co_await locker_.adopt(std::move(claim), handed.token, handed.fences, ttl, nullptr);
         }
         if (is_over_) co_return nullptr;
         Result<SimLeasePtr>& result = *awaited;
@@ -498,7 +484,7 @@ class SimClient final : private detail::Upcalls<SimClock::time_point>,
         if (plan_.awaits) {
             awaited = co_await async_.extend(lease, ttl, async_.draw_give_up(plan_.options.node_timeout));
         } else {
-            awaited = co_await algorithm_.extend(lease, ttl);
+            awaited = co_await locker_.extend(lease, ttl, nullptr);
         }
         if (is_over_ || !awaited) co_return false;
         const Result<void>& result = *awaited;
@@ -517,12 +503,12 @@ class SimClient final : private detail::Upcalls<SimClock::time_point>,
         const Blocked blocked{blocked_};
         const TimePoint began = engine_.now();
         const auto delayed_before = delayed();
-        renewer_.forget(*lease);
+        locker_.renewer().forget(*lease);
         std::optional<Result<void>> awaited;
         if (plan_.awaits) {
             awaited = co_await async_.unlock(lease, async_.draw_give_up(plan_.options.node_timeout));
         } else {
-            awaited = co_await waiting_.release(lease, detail::IfUnconnected::extend_deadline);
+            awaited = co_await locker_.release(lease, nullptr);
         }
         if (is_over_ || !awaited) co_return false;
         const Result<void>& result = *awaited;
@@ -534,7 +520,7 @@ class SimClient final : private detail::Upcalls<SimClock::time_point>,
 
     void keep(const SimLeasePtr& lease) {
         is_keeping_ = true;
-        renewer_.watch(lease);
+        locker_.renewer().watch(lease);
     }
 
     // ---- checks ------------------------------------------------------------------------------------
@@ -625,18 +611,6 @@ class SimClient final : private detail::Upcalls<SimClock::time_point>,
         return claim;
     }
 
-    // ---- upcalls -----------------------------------------------------------------------------------
-
-    void on_notice(std::size_t node, std::string_view payload) override { waiting_.on_notice(node, payload); }
-    void on_turn() override { waiting_.on_turn(); }
-    void on_unfinished() noexcept override {}
-    void on_reminder(TimePoint /*when*/) noexcept override {}
-    void on_lease_shortened(SimLease& lease) override {
-        renewer_.on_lease_shortened(lease);
-        waiting_.on_lease_shortened(lease);
-    }
-    void on_due_changed() override {}
-
     Network& network_;
     History& history_;
     HandOvers& handovers_;
@@ -644,12 +618,9 @@ class SimClient final : private detail::Upcalls<SimClock::time_point>,
     std::uint32_t index_;
     ClientTime time_;
 
-    Engine engine_;
-    detail::RoundFactory<Transport, SimClock> rounds_;
-    detail::Algorithm<Transport, SimClock> algorithm_;
-    detail::Adoption<Transport, SimClock> adoption_;
-    detail::Waiting<Transport, SimClock> waiting_;
-    detail::Renewer<Transport, SimClock> renewer_;
+    using Locker = detail::Locker<Transport, SimClock>;
+    Locker locker_;
+    Engine& engine_ = locker_.engine();
     AsyncUser<Transport> async_;
 
     std::deque<Worker> workers_;

@@ -9,7 +9,7 @@
 #include <utility>
 #include <vector>
 
-#include "redlock/core/numbers.hpp"
+#include "redlock/core/reply.hpp"
 #include "redlock/token.hpp"
 #include "sim/random.hpp"
 

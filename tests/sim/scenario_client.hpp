@@ -16,12 +16,7 @@
 #include <string_view>
 #include <utility>
 
-#include "redlock/core/algorithm.hpp"
-#include "redlock/core/lease_events.hpp"
-#include "redlock/core/renewer.hpp"
-#include "redlock/core/round_factory.hpp"
-#include "redlock/engine/upcalls.hpp"
-#include "redlock/waiting/waiting.hpp"
+#include "redlock/impl/locker.hpp"
 #include "sim/history.hpp"
 #include "sim/network.hpp"
 #include "sim/timeline_writer.hpp"
@@ -29,8 +24,7 @@
 
 namespace redlock::sim {
 
-class ScenarioClient final : private detail::Upcalls<SimClock::time_point>,
-                             private detail::LeaseEvents<SimClock::time_point> {
+class ScenarioClient final {
    public:
     /// All that a client does: a coroutine.
     using Steps = Task<bool>;
@@ -40,14 +34,8 @@ class ScenarioClient final : private detail::Upcalls<SimClock::time_point>,
           index_{index},
           zero_{zero},
           time_{&network.now(), {}, {}, {}, 0},
-          engine_{std::make_unique<SimTransport>(network, index, time_), SimClock{time_},
-                  network.plan().options},
-          rounds_{engine_},
-          algorithm_{engine_, rounds_, *this},
-          waiting_{engine_, algorithm_},
-          renewer_{engine_, algorithm_, *this} {
-        engine_.set_upcalls(this);
-    }
+          locker_{std::make_unique<SimTransport>(network, index, time_), SimClock{time_},
+                  network.plan().options} {}
     ScenarioClient(const ScenarioClient&) = delete;
     ScenarioClient& operator=(const ScenarioClient&) = delete;
 
@@ -59,7 +47,7 @@ class ScenarioClient final : private detail::Upcalls<SimClock::time_point>,
         asked += std::to_string(how.ttl.count()) + " ms";
         if (!is_one_attempt) asked += ", waits up to " + std::to_string(how.wait.count()) + " ms";
         timeline_.note(index_, asked + (how.renew ? ", renewed" : ""));
-        auto result = co_await waiting_.acquire(claim(), how, nullptr);
+        auto result = co_await locker_.acquire(claim(), how, nullptr);
         if (!result) {
             timeline_.note(index_, "FAILS: " + votes_of(result.error()));
             co_return nullptr;
@@ -77,7 +65,7 @@ class ScenarioClient final : private detail::Upcalls<SimClock::time_point>,
     Task<bool> extend(SimLeasePtr lease, milliseconds ttl) {
         if (!lease) co_return false;
         timeline_.note(index_, "extend to " + std::to_string(ttl.count()) + " ms");
-        const auto result = co_await algorithm_.extend(lease, ttl);
+        const auto result = co_await locker_.extend(lease, ttl, nullptr);
         for (Watched& watched : watched_) {
             if (watched.lease == lease) watched.known_until = lease->valid_until();
         }
@@ -88,8 +76,8 @@ class ScenarioClient final : private detail::Upcalls<SimClock::time_point>,
     Task<bool> unlock(SimLeasePtr lease) {
         if (!lease) co_return false;
         timeline_.note(index_, "unlock");
-        renewer_.forget(*lease);
-        const auto result = co_await waiting_.release(lease, detail::IfUnconnected::extend_deadline);
+        locker_.renewer().forget(*lease);
+        const auto result = co_await locker_.release(lease, nullptr);
         timeline_.note(index_, "unlock: " + ending_of(result, "released"));
         co_return result.has_value();
     }
@@ -115,9 +103,9 @@ class ScenarioClient final : private detail::Upcalls<SimClock::time_point>,
     void step() {
         if (is_crashed_) return;
         do {
-            static_cast<void>(renewer_.run_due());
+            static_cast<void>(locker_.renewer().run_due());
             engine_.take_turn();
-            renewer_due_ = renewer_.run_due();
+            renewer_due_ = locker_.renewer().run_due();
         } while (engine_.transport().take_wants_turn());
         for (Watched& watched : watched_) look_at(watched);
     }
@@ -167,7 +155,7 @@ class ScenarioClient final : private detail::Upcalls<SimClock::time_point>,
 
     void watch(const SimLeasePtr& lease) {
         watched_.emplace_back(lease, [this] { timeline_.note(index_, "LOST: lost() is triggered"); });
-        renewer_.watch(lease);
+        locker_.renewer().watch(lease);
     }
 
     void look_at(Watched& watched) {
@@ -203,28 +191,14 @@ class ScenarioClient final : private detail::Upcalls<SimClock::time_point>,
         return claim;
     }
 
-    // ---- upcalls -----------------------------------------------------------------------------------
-
-    void on_notice(std::size_t node, std::string_view payload) override { waiting_.on_notice(node, payload); }
-    void on_turn() override { waiting_.on_turn(); }
-    void on_unfinished() noexcept override {}
-    void on_reminder(SimClock::time_point /*when*/) noexcept override {}
-    void on_lease_shortened(SimLease& lease) override {
-        renewer_.on_lease_shortened(lease);
-        waiting_.on_lease_shortened(lease);
-    }
-    void on_due_changed() override {}
-
     TimelineWriter& timeline_;
     std::uint32_t index_;
     Instant zero_;
     ClientTime time_;
 
-    detail::Engine<SimTransport, SimClock> engine_;
-    detail::RoundFactory<SimTransport, SimClock> rounds_;
-    detail::Algorithm<SimTransport, SimClock> algorithm_;
-    detail::Waiting<SimTransport, SimClock> waiting_;
-    detail::Renewer<SimTransport, SimClock> renewer_;
+    using Locker = detail::Locker<SimTransport, SimClock>;
+    Locker locker_;
+    Locker::EngineType& engine_ = locker_.engine();
 
     std::deque<Worker> workers_;
     std::deque<Watched> watched_;

@@ -21,13 +21,7 @@ HandDriven::StartedPtr<T> HandDriven::start(Task<T> task) {
 }
 
 HandDriven::HandDriven(World& world, const Options& options)
-    : world_{world},
-      engine_{std::make_unique<ScriptedTransport>(world), world.clock, options},
-      rounds_{engine_},
-      algorithm_{engine_, rounds_, *this},
-      waiting_{engine_, algorithm_},
-      renewer_{engine_, algorithm_, *this} {
-    engine_.set_upcalls(this);
+    : world_{world}, locker_{std::make_unique<ScriptedTransport>(world), world.clock, options} {
     warm_up();
 }
 
@@ -36,52 +30,52 @@ HandDriven::~HandDriven() = default;
 void HandDriven::pass(Nanoseconds time) {
     const auto end = world_.clock.now() + time;
     do {
-        static_cast<void>(renewer_.run_due());
+        static_cast<void>(locker_.renewer().run_due());
         engine_.take_turn();
         world_.clock.advance(1ms);
     } while (world_.clock.now() < end);
-    static_cast<void>(renewer_.run_due());
+    static_cast<void>(locker_.renewer().run_due());
     engine_.take_turn();
 }
 
 HandDriven::StartedPtr<Result<HandDriven::LeasePtr>> HandDriven::start_lock(const std::string& name,
-                                                                            LockOptions how) {
-    return start_lock_all({name}, std::move(how));
+                                                                            const LockOptions& how) {
+    return start_lock_all({name}, how);
 }
 
 HandDriven::StartedPtr<Result<HandDriven::LeasePtr>> HandDriven::start_lock_all(
-    const std::vector<std::string>& names, LockOptions how) {
+    const std::vector<std::string>& names, const LockOptions& how) {
     auto claim = detail::make_ref<detail::Claim>();
     claim->resources = names;
     for (const std::string& name : names) {
         if (engine_.options().fencing) claim->counters.push_back(detail::fence_key(name));
         if (engine_.options().notify) claim->queues.push_back(detail::queue_key(name));
     }
-    return start(waiting_.acquire(std::move(claim), std::move(how), nullptr));
+    return start(locker_.acquire(claim, how, nullptr));
 }
 
-HandDriven::LeasePtr HandDriven::lock(const std::string& name, LockOptions how) {
-    const auto started = start_lock(name, std::move(how));
+HandDriven::LeasePtr HandDriven::lock(const std::string& name, const LockOptions& how) {
+    const auto started = start_lock(name, how);
     pass(10ms);
     return started->is_done ? started->task.take().value() : nullptr;
 }
 
 HandDriven::StartedPtr<Result<void>> HandDriven::start_extend(const LeasePtr& lease,
                                                               std::chrono::milliseconds ttl) {
-    return start(algorithm_.extend(lease, ttl));
+    return start(locker_.extend(lease, ttl, nullptr));
 }
 
 HandDriven::StartedPtr<Result<void>> HandDriven::start_unlock(const LeasePtr& lease, detail::Call* call) {
-    return start(waiting_.release(lease, detail::IfUnconnected::extend_deadline, call));
+    return start(locker_.release(lease, call));
 }
 
 HandDriven::StartedPtr<bool> HandDriven::start_detach(const LeasePtr& lease) {
-    return start(waiting_.detach(lease));
+    return start(locker_.hand_over(lease));
 }
 
-void HandDriven::keep(const LeasePtr& lease) { renewer_.watch(lease); }
+void HandDriven::keep(const LeasePtr& lease) { locker_.renewer().watch(lease); }
 
-void HandDriven::notify(std::size_t node, std::string_view payload) { on_notice(node, payload); }
+void HandDriven::notify(std::size_t node, std::string_view payload) { locker_.on_notice(node, payload); }
 
 bool HandDriven::is_settled() const { return engine_.is_settled(); }
 
@@ -91,15 +85,6 @@ void HandDriven::warm_up() {
         pass(10ms);
     }
     world_.forget_handed();
-}
-
-void HandDriven::on_notice(std::size_t node, std::string_view payload) { waiting_.on_notice(node, payload); }
-
-void HandDriven::on_turn() { waiting_.on_turn(); }
-
-void HandDriven::on_lease_shortened(detail::Lease<TimePoint>& lease) {
-    renewer_.on_lease_shortened(lease);
-    waiting_.on_lease_shortened(lease);
 }
 
 }  // namespace redlock::test

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// One client's engine, protocol, contention and renewer, without a thread: the test lets time pass.
+// A client without threads: the test takes the engine's turns and advances the clock.
 #pragma once
 
 #include <chrono>
@@ -10,20 +10,15 @@
 #include <utility>
 #include <vector>
 
-#include "redlock/core/algorithm.hpp"
-#include "redlock/core/renewer.hpp"
-#include "redlock/core/round_factory.hpp"
-#include "redlock/waiting/waiting.hpp"
+#include "redlock/impl/locker.hpp"
 #include "unit/scripted_world.hpp"
 
 namespace redlock::test {
 
-class HandDriven final : private detail::Upcalls<ManualClock::time_point>,
-                         private detail::LeaseEvents<ManualClock::time_point> {
+class HandDriven final {
    public:
-    using Engine = detail::Engine<ScriptedTransport, ManualClock>;
-    using Algorithm = detail::Algorithm<ScriptedTransport, ManualClock>;
-    using LeasePtr = Algorithm::LeasePtr;
+    using Locker = detail::Locker<ScriptedTransport, ManualClock>;
+    using LeasePtr = Locker::LeasePtr;
     using TimePoint = ManualClock::time_point;
 
     // A call that is running; must not outlive the client.
@@ -45,10 +40,10 @@ class HandDriven final : private detail::Upcalls<ManualClock::time_point>,
     // In steps of a millisecond: an event that is due within a step happens at its end.
     void pass(Nanoseconds time);
 
-    [[nodiscard]] StartedPtr<Result<LeasePtr>> start_lock(const std::string& name, LockOptions how);
+    [[nodiscard]] StartedPtr<Result<LeasePtr>> start_lock(const std::string& name, const LockOptions& how);
     [[nodiscard]] StartedPtr<Result<LeasePtr>> start_lock_all(const std::vector<std::string>& names,
-                                                              LockOptions how);
-    [[nodiscard]] LeasePtr lock(const std::string& name, LockOptions how);
+                                                              const LockOptions& how);
+    [[nodiscard]] LeasePtr lock(const std::string& name, const LockOptions& how);
     [[nodiscard]] StartedPtr<Result<void>> start_extend(const LeasePtr& lease, std::chrono::milliseconds ttl);
     [[nodiscard]] StartedPtr<Result<void>> start_unlock(const LeasePtr& lease, detail::Call* call = nullptr);
     [[nodiscard]] StartedPtr<bool> start_detach(const LeasePtr& lease);
@@ -64,19 +59,9 @@ class HandDriven final : private detail::Upcalls<ManualClock::time_point>,
     template <class T>
     [[nodiscard]] static StartedPtr<T> start(Task<T> task);
 
-    void on_notice(std::size_t node, std::string_view payload) override;
-    void on_turn() override;
-    void on_unfinished() noexcept override {}
-    void on_reminder(TimePoint /*when*/) noexcept override {}
-    void on_lease_shortened(detail::Lease<TimePoint>& lease) override;
-    void on_due_changed() override {}
-
     World& world_;
-    Engine engine_;
-    detail::RoundFactory<ScriptedTransport, ManualClock> rounds_;
-    Algorithm algorithm_;
-    detail::Waiting<ScriptedTransport, ManualClock> waiting_;
-    detail::Renewer<ScriptedTransport, ManualClock> renewer_;
+    Locker locker_;
+    Locker::EngineType& engine_ = locker_.engine();
 };
 
 }  // namespace redlock::test

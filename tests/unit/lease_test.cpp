@@ -223,7 +223,7 @@ TEST(Lease, lost_stays_lost_and_nothing_extends_it) {
     EXPECT_TRUE(lease->lose(at(1s)));
     EXPECT_LE(lease->remaining(at(1s)), 0ns);
     EXPECT_FALSE(token.stop_requested()) << "whoever watches it tells";
-    lease->tell_lost();
+    lease->lost_source().request_stop();
     EXPECT_TRUE(token.stop_requested());
     auto extension = extension_by(20s, 2s);
     EXPECT_EQ(begin(*lease, extension, 2s), ExtensionStart::over);
@@ -233,7 +233,7 @@ TEST(Lease, lost_stays_lost_and_nothing_extends_it) {
 TEST(Lease, lost_asked_for_after_the_loss_is_triggered_already) {
     const auto lease = lease_until(10s);
     lease->lose(at(10s));
-    lease->tell_lost();
+    lease->lost_source().request_stop();
     EXPECT_TRUE(lease->lost_token().stop_requested());
 }
 
@@ -242,7 +242,7 @@ TEST(Lease, a_callback_of_lost_may_look_at_the_lease) {
     LeaseState seen = LeaseState::held;
     const std::stop_callback callback{lease->lost_token(), [&] { seen = lease->state(); }};
     lease->lose(at(10s));
-    lease->tell_lost();
+    lease->lost_source().request_stop();
     EXPECT_EQ(seen, LeaseState::lost);
 }
 

@@ -120,8 +120,8 @@ TEST(LeaseClock, never_runs_back) {
     }
 }
 
-struct Entry : detail::TimerEntry<int> {
-    using TimerEntry::TimerEntry;
+struct Entry : detail::Timer<int> {
+    using Timer::Timer;
 };
 
 // Adds, changes and removes timers at random, and compares the heap with a sorted container.
@@ -145,7 +145,7 @@ TEST(Timers, gives_the_earliest_whatever_was_added_changed_and_removed) {
             const std::size_t at = what == 5 ? 0 : random() % in.size();
             forget(*in[at]);
             timers.remove(*in[at]);
-            EXPECT_EQ(in[at]->timer_places[0], 0U);
+            EXPECT_EQ(in[at]->heap_positions[0], 0U);
             timers.remove(*in[at]);  // does nothing if the timer is not in the heap
             in[at] = in.back();
             in.pop_back();
@@ -170,8 +170,8 @@ TEST(Timers, gives_the_earliest_whatever_was_added_changed_and_removed) {
     EXPECT_TRUE(sorted.empty());
 }
 
-struct SlewedEntry : detail::TimerEntry<Point> {
-    using TimerEntry::TimerEntry;
+struct SlewedEntry : detail::Timer<Point> {
+    using Timer::Timer;
 };
 
 // A timer that is due by one clock must not wait behind a timer that comes first by the other clock. That can

@@ -255,10 +255,10 @@ TEST(PassedNumbers, R38_are_taken_by_how_many_were_of_use) {
     detail::LocalQueue<ManualClock::time_point> queue;
     EXPECT_EQ(queue.numbers, 1);
     queue.passes = 3;
-    queue.end_hold();
+    queue.forget_held();
     EXPECT_EQ(queue.numbers, 8);
     queue.passes = 1'000'000;
-    queue.end_hold();
+    queue.forget_held();
     EXPECT_EQ(queue.numbers, 65'536);
 }
 

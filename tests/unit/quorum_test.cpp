@@ -10,7 +10,13 @@ namespace redlock::detail {
 namespace {
 
 using namespace std::chrono_literals;
-using Decision = Tally::Decision;
+
+enum class Decision : std::uint8_t { open, success, no_quorum };
+
+Decision decision_of(const Tally& tally) {
+    if (tally.has_quorum()) return Decision::success;
+    return tally.may_reach_quorum() ? Decision::open : Decision::no_quorum;
+}
 
 Tally tally_of(std::size_t nodes, const std::vector<Vote>& votes) {
     Tally tally{nodes};
@@ -33,26 +39,26 @@ TEST(Quorum, any_two_share_a_node) {
 }
 
 TEST(Tally, is_open_while_it_can_go_either_way) {
-    EXPECT_EQ(tally_of(5, {}).decision(), Decision::open);
-    EXPECT_EQ(tally_of(5, {Vote::granted, Vote::granted}).decision(), Decision::open);
-    EXPECT_EQ(tally_of(5, {Vote::denied, Vote::timeout}).decision(), Decision::open);
-    EXPECT_EQ(tally_of(5, {Vote::granted, Vote::granted, Vote::denied, Vote::denied}).decision(),
+    EXPECT_EQ(decision_of(tally_of(5, {})), Decision::open);
+    EXPECT_EQ(decision_of(tally_of(5, {Vote::granted, Vote::granted})), Decision::open);
+    EXPECT_EQ(decision_of(tally_of(5, {Vote::denied, Vote::timeout})), Decision::open);
+    EXPECT_EQ(decision_of(tally_of(5, {Vote::granted, Vote::granted, Vote::denied, Vote::denied})),
               Decision::open);
 }
 
 TEST(Tally, is_carried_as_soon_as_a_quorum_granted) {
-    EXPECT_EQ(tally_of(1, {Vote::granted}).decision(), Decision::success);
-    EXPECT_EQ(tally_of(5, {Vote::granted, Vote::granted, Vote::granted}).decision(), Decision::success);
-    EXPECT_EQ(tally_of(3, {Vote::denied, Vote::granted, Vote::granted}).decision(), Decision::success);
+    EXPECT_EQ(decision_of(tally_of(1, {Vote::granted})), Decision::success);
+    EXPECT_EQ(decision_of(tally_of(5, {Vote::granted, Vote::granted, Vote::granted})), Decision::success);
+    EXPECT_EQ(decision_of(tally_of(3, {Vote::denied, Vote::granted, Vote::granted})), Decision::success);
 }
 
 TEST(Tally, is_impossible_as_soon_as_a_quorum_can_not_grant_any_more) {
     for (const Vote vote :
          {Vote::denied, Vote::absent, Vote::timeout, Vote::unreachable, Vote::refused, Vote::quarantined}) {
-        EXPECT_EQ(tally_of(1, {vote}).decision(), Decision::no_quorum);
-        EXPECT_EQ(tally_of(5, {vote, vote, vote}).decision(), Decision::no_quorum);
-        EXPECT_EQ(tally_of(4, {vote, vote}).decision(), Decision::no_quorum);
-        EXPECT_EQ(tally_of(4, {vote}).decision(), Decision::open);
+        EXPECT_EQ(decision_of(tally_of(1, {vote})), Decision::no_quorum);
+        EXPECT_EQ(decision_of(tally_of(5, {vote, vote, vote})), Decision::no_quorum);
+        EXPECT_EQ(decision_of(tally_of(4, {vote, vote})), Decision::no_quorum);
+        EXPECT_EQ(decision_of(tally_of(4, {vote})), Decision::open);
     }
 }
 

@@ -59,7 +59,7 @@ TEST(Vote, of_a_list_that_is_not_all_numbers_is_a_refusal) {
 
 TEST(Vote, of_a_granting_script_with_its_fencing_values) {
     const std::vector<Reply> elements{number(1), number(1'700'000'000'000'001), number(7)};
-    const Answer answer = read_reply(Kind::acquire, list(elements));
+    const Ballot answer = read_reply(Kind::acquire, list(elements));
     EXPECT_EQ(answer.vote, Vote::granted);
     EXPECT_EQ(answer.values, (std::vector<std::int64_t>{1'700'000'000'000'001, 7}));
     const std::vector<Reply> unfenced{number(1)};
@@ -68,7 +68,7 @@ TEST(Vote, of_a_granting_script_with_its_fencing_values) {
 
 TEST(Vote, of_a_denying_script_with_index_and_time_left) {
     const std::vector<Reply> elements{number(0), number(2), number(4711)};
-    const Answer answer = read_reply(Kind::acquire, list(elements));
+    const Ballot answer = read_reply(Kind::acquire, list(elements));
     EXPECT_EQ(answer.vote, Vote::denied);
     EXPECT_EQ(answer.values, (std::vector<std::int64_t>{2, 4711}));
 }
@@ -87,7 +87,7 @@ TEST(Vote, of_lists_that_no_script_of_ours_returns) {
         {error("ERR inside")},
     };
     for (const auto& elements : strange) {
-        const Answer answer = read_reply(Kind::acquire, list(elements));
+        const Ballot answer = read_reply(Kind::acquire, list(elements));
         EXPECT_EQ(answer.vote, Vote::refused) << elements.size();
         EXPECT_FALSE(answer.text.empty());
     }
@@ -115,7 +115,7 @@ TEST(Vote, of_the_other_scripts_only_1_is_yes) {
 
 TEST(Vote, R26_of_an_error_is_a_refusal_with_the_nodes_text) {
     for (const Kind kind : all_kinds) {
-        const Answer answer = read_reply(kind, error("OOM command not allowed"));
+        const Ballot answer = read_reply(kind, error("OOM command not allowed"));
         EXPECT_EQ(answer.vote, Vote::refused);
         EXPECT_EQ(answer.text, "OOM command not allowed");
     }

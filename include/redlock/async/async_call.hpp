@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// What whoever waits for an asynchronous call shares with those who carry it out.
+// The interface between an asynchronous call and the code that awaits it.
 #pragma once
 
 #include <coroutine>
@@ -8,7 +8,7 @@
 
 namespace redlock { inline namespace v0_3 { namespace detail {
 
-/// Goes on when a call has ended.
+/// A function to run when a call has ended.
 struct Continuation {
     void (*function)(void*) noexcept = nullptr;
     void* argument = nullptr;
@@ -24,14 +24,14 @@ struct Continuation {
 template <class T>
 class AsyncCall : public Counted {
    public:
-    /// Begins it. False: it has ended already, and nothing is called.
+    /// Starts the call. Returns false if it has already ended; the continuation is then not called.
     [[nodiscard]] virtual bool start(Continuation continuation) = 0;
-    /// Ends it with errc::cancelled, where it can still be. Thread-safe, from its start on.
+    /// Ends the call with errc::cancelled, unless it is too late. Thread-safe once the call has started.
     virtual void cancel() noexcept = 0;
-    /// Nobody waits for it any more.
+    /// Tells the call that nobody awaits it any more.
     virtual void abandon() noexcept = 0;
 
-    /// After its end, once. Throws what it threw.
+    /// Returns the result, or rethrows the exception. Call it once, after the call has ended.
     [[nodiscard]] virtual T take() = 0;
 };
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The asynchronous calls of a client together: how many there may be, who drives them, and how they end.
+// Manages all asynchronous calls of a Redlock: limits their number, drives them, and ends them.
 #pragma once
 
 #include <atomic>
@@ -27,10 +27,10 @@ class AsyncCalls {
    public:
     using TimePoint = typename Clock::time_point;
 
-    /// While this thread runs a resumed coroutine, or is inside an executor.
+    /// Marks a scope in which this thread runs a resumed coroutine, or is inside an executor.
     class Resumed {
        public:
-        /// `posters`: see Posted.
+        /// For `posters`, see Posted.
         explicit Resumed(AsyncCalls& calls, const std::atomic<std::size_t>* posters = nullptr) noexcept
             : calls_{calls}, outer_{std::exchange(innermost(), this)}, posters_{posters} {
             ++calls.unsettled_;
@@ -44,7 +44,8 @@ class AsyncCalls {
             --calls_.unsettled_;
         }
 
-        /// How many on other threads are still posting the work that this thread runs. They may wait for it.
+        /// Counts the scopes on other threads that are still posting the work that this thread runs. They may
+        /// be waiting for that work.
         [[nodiscard]] static std::size_t posting_here(const AsyncCalls& calls) noexcept {
             std::size_t count = 0;
             for (const Resumed* each = innermost(); each != nullptr; each = each->outer_) {
@@ -53,7 +54,7 @@ class AsyncCalls {
             return count;
         }
 
-        /// How many of these calls go on within this function, on this thread.
+        /// Counts the scopes for `calls` on this thread's stack.
         [[nodiscard]] static std::size_t here(const AsyncCalls& calls) noexcept {
             std::size_t count = 0;
             for (const Resumed* each = innermost(); each != nullptr; each = each->outer_) {
@@ -75,7 +76,7 @@ class AsyncCalls {
 
     explicit AsyncCalls(Engine<Transport, Clock>& engine) : engine_{engine} {}
 
-    /// Before a call begins. False: too many are under way for one more that is bounded.
+    /// Counts a call that is about to start. Returns false if it is bounded and too many are in progress.
     [[nodiscard]] bool admit(bool is_bounded) noexcept {
         if (count_.fetch_add(1) < engine_.options().async_calls || !is_bounded) return true;
         on_ended();
@@ -87,8 +88,7 @@ class AsyncCalls {
                                                   engine_.options().async_calls, ") are under way"})};
     }
 
-    /// The user's executor, wrapped so that end() waits for it and for its work. The work must own the
-    /// client.
+    /// Wraps the user's executor, so that end() waits for it and its work. The work must own the RedlockImpl.
     [[nodiscard]] Executor tracked(Executor executor) {
         return [this, executor = std::move(executor)](std::function<void()> work) {
             const Resumed inside{*this};
@@ -98,11 +98,12 @@ class AsyncCalls {
         };
     }
 
-    /// Stops when the Redlock is destroyed, and cancels all.
+    /// Returns a token that stops when the Redlock is destroyed, which cancels all calls.
     [[nodiscard]] std::stop_token closing() const noexcept { return closing_.get_token(); }
     void close() noexcept { closing_.request_stop(); }
 
-    /// Drives for a thread that waits for a task. False: the Redlock is destroyed, and all calls have ended.
+    /// Drives on behalf of a thread that waits for a task. Returns false once the Redlock is destroyed and
+    /// all calls have ended.
     [[nodiscard]] bool run_for_task(const std::stop_token& stop, std::chrono::nanoseconds limit) {
         if (!closing().stop_requested()) {
             run(stop, engine_.now() + limit, false);
@@ -112,40 +113,41 @@ class AsyncCalls {
         return count_ > 0;
     }
 
-    /// Drives until a stop is requested, the Redlock is destroyed, or the time is over. As a runner it also
-    /// resumes the coroutines of all; `events`, if any, does that for it.
+    /// Drives until a stop is requested, the Redlock is destroyed, or `until` has passed. A runner also
+    /// resumes the coroutines of all calls; see Call::run_callback.
     void run(const std::stop_token& stop, const std::optional<TimePoint>& until, bool is_runner,
-             CallbackEvents* events = nullptr) {
+             std::function<void(Callback&)> run_callback = {}) {
         Call call;
         call.is_runner = is_runner;
-        call.callback_events = events;
+        call.run_callback = std::move(run_callback);
         const auto end = [&] { engine_.interrupt(call); };
         const std::stop_callback on_stop{stop, end};
         const std::stop_callback on_closing{closing(), end};
         engine_.drive_or_park(call, until);
     }
 
-    /// After close(): drives until all calls have ended, or none has for a node_timeout.
+    /// Drives until all calls have ended, or no call has ended for a node_timeout. Call it after close().
     ///
-    /// The destructor also waits for the coroutines, since they may use what ends after the Redlock: without
-    /// a limit for those that run on other threads, and with the limit above for those that an executor has
-    /// queued, or whose executor is still posting this work, as it may need this thread. Nobody else does, or
-    /// two coroutines would wait for each other.
+    /// The Redlock's destructor also waits for the coroutines, because they may use objects that are
+    /// destroyed after the Redlock. It waits without a limit for those that run on other threads. The limit
+    /// above applies to those that an executor has queued, and to those whose executor is still posting this
+    /// thread's work, because the executor may need this thread. No other caller waits for coroutines, or two
+    /// of them would wait for each other.
     void end(bool waits_for_coroutines) noexcept {
         thread_local const AsyncCalls* ending = nullptr;
-        if (ending == this) return;  // a coroutine that goes on within this has begun another call
+        if (ending == this) return;  // a coroutine that resumed below has started another call
         const AsyncCalls* const before = std::exchange(ending, this);
         const std::size_t here = Resumed::here(*this);
         std::size_t left = 0;
         TimePoint until{};
         for (;;) {
-            std::size_t now_left = count_;  // first: a call counts as unsettled before it leaves this count
+            std::size_t now_left = count_;  // read first: a call is unsettled before it leaves count_
             if (waits_for_coroutines) now_left += unsettled_ - here;
             if (now_left == 0) break;
             if (std::exchange(left, now_left) != now_left) {
                 until = engine_.now() + engine_.options().node_timeout;
             }
-            const std::size_t resumed = resumed_;  // first: a poster leaves this count last
+            const std::size_t resumed = resumed_;  // read first: a poster leaves this count last
             const bool may_give_up = !waits_for_coroutines || resumed <= here + Resumed::posting_here(*this);
             if (may_give_up && (engine_.now() - until).count() >= 0) break;
             TaskWaiter::run_one_of(this);
@@ -156,7 +158,7 @@ class AsyncCalls {
     }
 
    private:
-    /// Work that an executor has: counted until it runs or is dropped.
+    /// Work that was given to an executor. It is counted until it runs or is dropped.
     class Posted {
        public:
         Posted(AsyncCalls& calls, std::function<void()> work)
@@ -173,7 +175,8 @@ class AsyncCalls {
 
         void run() {
             if (!is_queued_.exchange(false)) return;
-            // Taken out, so that an executor that keeps finished work does not keep the client.
+            // Move the work out, so that an executor that keeps finished work does not keep the RedlockImpl
+            // alive.
             const std::function<void()> work = std::exchange(work_, {});
             const Resumed resumed{calls_, poster_ == std::this_thread::get_id() ? nullptr : &posters_};
             --calls_.unsettled_;
@@ -184,7 +187,7 @@ class AsyncCalls {
         AsyncCalls& calls_;
         std::function<void()> work_;
         const std::thread::id poster_ = std::this_thread::get_id();
-        std::atomic<std::size_t> posters_;  ///< the Resumed of that thread, until the executor returns
+        std::atomic<std::size_t> posters_;  ///< that thread's Resumed scopes, until the executor returns
         std::atomic<bool> is_queued_{true};
     };
 
@@ -198,7 +201,7 @@ class AsyncCalls {
     std::stop_source closing_;
     std::atomic<std::size_t> count_{0};
     std::atomic<std::size_t> resumed_{0};
-    std::atomic<std::size_t> unsettled_{0};  ///< those, and the work that executors have queued
+    std::atomic<std::size_t> unsettled_{0};  ///< resumed_, plus the work that executors have queued
 };
 
 }}}  // namespace redlock::detail

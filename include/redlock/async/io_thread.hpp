@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The thread of Options::io_thread.
+// The thread that Options::io_thread starts.
 #pragma once
 
 #include <condition_variable>
@@ -8,26 +8,26 @@
 #include <thread>
 
 #include "redlock/async/async_calls.hpp"
-#include "redlock/engine/callbacks.hpp"
+#include "redlock/engine/call.hpp"
 #include "redlock/support/threads.hpp"
 
 namespace redlock { inline namespace v0_3 { namespace detail {
 
-/// Drives always, and resumes coroutines, until the Redlock is destroyed. Renewals have a thread of their
-/// own, which no coroutine keeps from them.
+/// Drives and resumes coroutines until the Redlock is destroyed. Renewals have their own thread, so a slow
+/// coroutine cannot delay them.
 template <class Transport, class Clock>
-class IoThread final : private CallbackEvents {
+class IoThread final {
    public:
     explicit IoThread(AsyncCalls<Transport, Clock>& calls) noexcept : calls_{calls} {}
     IoThread(const IoThread&) = delete;
     IoThread& operator=(const IoThread&) = delete;
     ~IoThread() { join(); }
 
-    /// Once. Throws std::system_error where the system gives no thread.
+    /// Starts the thread; call it once. Throws std::system_error if the system cannot create one.
     void start() {
         const std::lock_guard lock{mutex_};
         thread_ = start_thread([this] {
-            calls_.run({}, std::nullopt, true, this);
+            calls_.run({}, std::nullopt, true, [this](Callback& callback) { on_callback(callback); });
             const std::lock_guard ending{mutex_};
             is_running_ = false;
             changed_.notify_all();
@@ -35,8 +35,8 @@ class IoThread final : private CallbackEvents {
         is_running_ = true;
     }
 
-    /// After the end of the Redlock. False: it is in a user's coroutine, which may wait for the thread that
-    /// calls this, or be on it.
+    /// Stops the thread after the Redlock is destroyed. Returns false if the thread is in a user's coroutine,
+    /// which may be the caller or be waiting for the caller.
     [[nodiscard]] bool stop() {
         calls_.close();
         std::unique_lock lock{mutex_};
@@ -45,13 +45,13 @@ class IoThread final : private CallbackEvents {
         return !is_running_;
     }
 
-    /// Not on this thread.
+    /// Must not be called from the I/O thread.
     void join() {
         if (thread_.joinable()) thread_.join();
     }
 
    private:
-    void on_callback(Callback& callback) noexcept override {
+    void on_callback(Callback& callback) noexcept {
         set_in_callback(true);
         callback.run();
         set_in_callback(false);

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// A thread that waits for a task, and drives the Redlocks meanwhile whose calls the task awaits.
+// Implements sync_wait(): a thread waits for a task, and meanwhile drives the Redlocks whose calls the task
+// awaits.
 #pragma once
 
 #include <algorithm>
@@ -14,24 +15,26 @@
 #include <utility>
 #include <vector>
 
-#include "redlock/impl/inline.hpp"
+#include "redlock/support/inline.hpp"
 #include "redlock/support/ref.hpp"
 #include "redlock/task.hpp"
 
 namespace redlock { inline namespace v0_3 { namespace detail {
 
-/// What such a thread drives: the state of a Redlock, whose type it does not know.
+/// A type-erased RedlockImpl for the waiting thread to drive.
 struct Drivable {
-    std::shared_ptr<void> client;
-    /// Until a stop is requested, or the time is over. False: the Redlock is gone.
-    bool (*drive)(void* client, const std::stop_token& stop, std::chrono::nanoseconds limit);
-    std::size_t calls = 0;  ///< of the task, that have not ended
+    std::shared_ptr<void> impl;
+    /// Drives until a stop is requested or the limit has passed. Returns false if the Redlock is gone.
+    bool (*drive)(void* impl, const std::stop_token& stop, std::chrono::nanoseconds limit);
+    std::size_t calls = 0;  ///< counts the task's calls in progress
 };
 
-/// What others have for the thread to do, and what it drives. They may come when it has gone on.
+/// Holds the work that other threads have for the waiting thread, and the Redlocks that it drives. Other
+/// threads may still use the queue after sync_wait() has returned.
 class WorkQueue final : public Counted {
    public:
-    /// Of the sync_wait() whose task runs on this thread, which may be an executor's. Null: there is none.
+    /// Returns the queue of the sync_wait() whose task is running on this thread, or null. This thread may be
+    /// an executor's.
     [[nodiscard]] static WorkQueue*& current() noexcept {
         thread_local WorkQueue* queue = nullptr;
         return queue;
@@ -40,24 +43,24 @@ class WorkQueue final : public Counted {
     void on_call_begun(Drivable engine) {
         const std::lock_guard lock{mutex_};
         if (is_closed_) return;
-        Drivable* known = find(engine.client.get());
+        Drivable* known = find(engine.impl.get());
         if (known == nullptr) known = &engines_.emplace_back(std::move(engine));
         if (known->calls++ == 0) change_.request_stop();
     }
-    void on_call_ended(const void* client) noexcept {
+    void on_call_ended(const void* impl) noexcept {
         const std::lock_guard lock{mutex_};
-        if (Drivable* known = find(client)) --known->calls;
+        if (Drivable* known = find(impl)) --known->calls;
     }
-    /// Those that the task has calls with; forgets the others.
+    /// Returns the Redlocks on which the task has calls in progress, and forgets the others.
     [[nodiscard]] std::vector<Drivable> busy_engines() {
-        std::vector<Drivable> all;  // outlives the lock: it may be the last owner of a client
+        std::vector<Drivable> all;  // outlives the lock, because it may be a RedlockImpl's last owner
         const std::lock_guard lock{mutex_};
         all = engines_;
         std::erase_if(engines_, [](const Drivable& engine) { return engine.calls == 0; });
         return engines_;
     }
 
-    /// `owner`: on whose behalf. False: the thread does not wait any more.
+    /// Queues work on behalf of `owner`. Returns false if the thread has stopped waiting.
     [[nodiscard]] bool add(const void* owner, std::function<void()> work) {
         const std::lock_guard lock{mutex_};
         if (is_closed_) return false;
@@ -65,15 +68,15 @@ class WorkQueue final : public Counted {
         change_.request_stop();
         return true;
     }
-    /// The task has ended.
+    /// Notes that the task has ended.
     void end() noexcept {
         const std::lock_guard lock{mutex_};
         has_ended_ = true;
         change_.request_stop();
     }
-    /// Does all; whether the task has ended, and nothing is taken any more.
+    /// Runs all queued work. Returns true if the task has ended; the queue then accepts no more work.
     [[nodiscard]] bool run() {
-        std::vector<Drivable> forgotten;  // as above
+        std::vector<Drivable> forgotten;  // outlives the lock, as in busy_engines()
         std::unique_lock lock{mutex_};
         while (!work_.empty()) run(work_.begin(), lock);
         is_closed_ = has_ended_;
@@ -81,7 +84,7 @@ class WorkQueue final : public Counted {
         return has_ended_;
     }
 
-    /// Does one piece for that owner, if there is any.
+    /// Runs one piece of this owner's work, if there is any.
     void run_one_of(const void* owner) {
         std::unique_lock lock{mutex_};
         const auto is_its = [owner](const Item& item) { return item.owner == owner; };
@@ -89,7 +92,7 @@ class WorkQueue final : public Counted {
         if (found != work_.end()) run(found, lock);
     }
 
-    /// Stops when there is something to do.
+    /// Returns a token that stops when there is something to do.
     [[nodiscard]] std::stop_token change() {
         const std::lock_guard lock{mutex_};
         if (change_.stop_requested()) change_ = std::stop_source{};
@@ -103,9 +106,9 @@ class WorkQueue final : public Counted {
         std::function<void()> work;
     };
 
-    [[nodiscard]] Drivable* find(const void* client) noexcept {
+    [[nodiscard]] Drivable* find(const void* impl) noexcept {
         for (Drivable& engine : engines_) {
-            if (engine.client.get() == client) return &engine;
+            if (engine.impl.get() == impl) return &engine;
         }
         return nullptr;
     }
@@ -114,7 +117,7 @@ class WorkQueue final : public Counted {
         std::function<void()> next = std::move(item->work);
         work_.erase(item);
         lock.unlock();
-        std::exchange(next, {})();  // what it owns ends here, and may add more
+        std::exchange(next, {})();  // also destroys its captures, which may add more work
         lock.lock();
     }
 
@@ -126,7 +129,7 @@ class WorkQueue final : public Counted {
     bool is_closed_ = false;
 };
 
-/// Drives for the calls of a task, and resumes it after those that have no executor.
+/// Drives for a task's calls, and resumes the task after each call that has no executor.
 class TaskWaiter final : private TaskDone {
    public:
     TaskWaiter()
@@ -139,13 +142,13 @@ class TaskWaiter final : private TaskDone {
         WorkQueue::current() = outer_queue_;
     }
 
-    /// Of this thread; null: it waits for none.
+    /// Returns this thread's waiter, or null if the thread is not waiting for a task.
     [[nodiscard]] static TaskWaiter*& current() noexcept {
         thread_local TaskWaiter* waiter = nullptr;
         return waiter;
     }
 
-    /// Where this thread waits for a task: one piece of what there is to do for that owner.
+    /// Runs one piece of this owner's work, if this thread is waiting for a task.
     static void run_one_of(const void* owner) {
         if (current() != nullptr) current()->queue_->run_one_of(owner);
     }
@@ -154,7 +157,7 @@ class TaskWaiter final : private TaskDone {
         return current() != nullptr && current()->queue_.get() == &queue;
     }
 
-    /// Until the task has ended.
+    /// Starts the task, and blocks until it has ended.
     void wait_for(TaskBase& task) {
         task.start(*this);
         std::vector<Drivable> engines;
@@ -163,27 +166,27 @@ class TaskWaiter final : private TaskDone {
             if (std::vector<Drivable> busy = queue_->busy_engines(); !busy.empty()) {
                 engines = std::move(busy);
             } else if (engines.size() > 1) {
-                engines.pop_back();  // between calls it drives only one, which needs no polling
+                engines.pop_back();  // between calls, drive only one, which needs no polling
             }
             if (engines.empty()) sleep(changed);
             const auto limit = engines.size() == 1 ? long_time : short_time;
             std::erase_if(engines, [&](const Drivable& engine) {
-                return !engine.drive(engine.client.get(), changed, limit);
+                return !engine.drive(engine.impl.get(), changed, limit);
             });
         }
     }
 
    private:
     static constexpr std::chrono::nanoseconds long_time = std::chrono::hours{24};
-    static constexpr std::chrono::nanoseconds short_time =
-        std::chrono::milliseconds{1};  ///< of several in turn
+    /// Each one's turn if there are several.
+    static constexpr std::chrono::nanoseconds short_time = std::chrono::milliseconds{1};
 
     void on_task_done() noexcept override {
-        const Ref<WorkQueue> queue = queue_;  // this may be gone as soon as its thread sees it
+        const Ref<WorkQueue> queue = queue_;  // the waiter may be gone as soon as its thread sees the end
         queue->end();
     }
 
-    /// Other threads resume the task.
+    /// Waits while there is nothing to drive. Another thread will resume the task.
     static void sleep(const std::stop_token& changed) {
         std::mutex mutex;
         std::unique_lock lock{mutex};

@@ -12,12 +12,13 @@
 #include <utility>
 #include <vector>
 
-#include "redlock/core/owner.hpp"
 #include "redlock/core/quorum.hpp"
 #include "redlock/core/round.hpp"
+#include "redlock/core/round_factory.hpp"
 #include "redlock/inspect.hpp"
 #include "redlock/options.hpp"
 #include "redlock/result.hpp"
+#include "redlock/task.hpp"
 #include "redlock/text/printable.hpp"
 #include "redlock/token.hpp"
 
@@ -79,6 +80,20 @@ inline void conclude(Inspection& inspection) {
     }
     conclude(inspection);
     return inspection;
+}
+
+/// Asks all nodes about a resource, and waits up to node_timeout for every answer.
+template <class Engine>
+Task<Inspection> gather_inspection(Engine& engine, const RoundFactory<Engine>& rounds, std::string resource) {
+    const auto connect_by = engine.now() + engine.options().connect_timeout;
+    auto round = rounds.peek(resource);
+    round->if_unconnected = IfUnconnected::defer;
+    if (co_await engine.verdict_of(round, nullptr) == Verdict::deferred) {
+        co_await engine.connections_until(connect_by, nullptr);
+        round = rounds.peek(resource);
+        co_await engine.verdict_of(round, nullptr);
+    }
+    co_return inspection_of(engine.nodes().reports(round->ballots), round->ballots, engine.options());
 }
 
 }}}  // namespace redlock::detail

@@ -9,10 +9,10 @@
 #include <vector>
 
 #include "redlock/core/round.hpp"
-#include "redlock/engine/engine.hpp"
 #include "redlock/node_status.hpp"
 #include "redlock/nodes/transport.hpp"
 #include "redlock/result.hpp"
+#include "redlock/task.hpp"
 
 namespace redlock { inline namespace v0_3 { namespace detail {
 
@@ -22,10 +22,10 @@ namespace redlock { inline namespace v0_3 { namespace detail {
 }
 
 /// `ballot` is the node's answer to TIME. Only the driver may call this.
-template <class EngineType>
-[[nodiscard]] NodeStatus status_of(EngineType& engine, std::size_t i, const Ballot& ballot) {
+template <class Engine>
+[[nodiscard]] NodeStatus status_of(Engine& engine, std::size_t i, const Ballot& ballot) {
     using State = NodeStatus::State;
-    const auto& node = engine.node(i);
+    const auto& node = engine.nodes()[i];
     const std::string fault{engine.transport().fault(i).text};
     NodeStatus status;
     status.endpoint = engine.transport().endpoint(i);
@@ -44,12 +44,28 @@ template <class EngineType>
         status.detail = "it does not answer";
         return status;
     }
-    const auto quarantine = engine.quarantine_at(i);
+    const auto quarantine = node.quarantine();
     status.state = quarantine ? State::quarantined : State::up;
     if (!quarantine) return status;
     status.detail = quarantine->text();
     status.quarantine = std::chrono::ceil<std::chrono::milliseconds>(quarantine->left);
     return status;
+}
+
+/// Asks all nodes for their time, unless Options::ask_nodes forbids it, and returns their statuses.
+template <class Engine>
+Task<std::vector<NodeStatus>> gather_statuses(Engine& engine) {
+    const auto connect_by = engine.now() + engine.options().connect_timeout;
+    co_await engine.next_turn(nullptr);
+    if (engine.nodes().lacks_connections()) co_await engine.connections_until(connect_by, nullptr);
+    const auto started = engine.now();
+    auto round = engine.make_round(time_command(), started, started + engine.options().node_timeout);
+    round->wants_all = true;
+    if (engine.options().ask_nodes) co_await engine.verdict_of(round, nullptr);
+    std::vector<NodeStatus> statuses;
+    for (std::size_t i = 0; i < engine.size(); ++i)
+        statuses.push_back(status_of(engine, i, round->ballots[i]));
+    co_return statuses;
 }
 
 }}}  // namespace redlock::detail

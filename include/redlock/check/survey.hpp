@@ -54,7 +54,7 @@ class Survey {
         absent_since_.resize(engine_.size());
         note_absent(contact);
         asked_at_ = engine_.now();
-        wall_us_ = engine_.wall_us();
+        wall_us_ = engine_.clock().wall_us();
         until_ = connect_by + options().node_timeout;
         const std::vector<Words> questions = all_questions();
         // Nodes answer in order, so it is enough to wait for the last question of a batch.
@@ -71,7 +71,7 @@ class Survey {
                 co_await engine_.verdict_of(end_of_batch, nullptr);
                 note_absent(end_of_batch);
             } else {
-                engine_.post(answers_.back());
+                engine_.submit(answers_.back());
             }
         }
         last_ = round_of(time_command());
@@ -104,7 +104,7 @@ class Survey {
     [[nodiscard]] bool has_answered(const Round<TimePoint>& time, std::size_t node) const {
         const Vote vote = time.ballots[node].vote;
         if (vote == Vote::granted) return true;
-        return vote == Vote::refused && engine_.node(node).is_up && !engine_.node(node).is_duplicate;
+        return vote == Vote::refused && engine_.nodes()[node].is_up && !engine_.nodes()[node].is_duplicate;
     }
 
     [[nodiscard]] RoundPtr round_of(Command command) {
@@ -128,7 +128,7 @@ class Survey {
     }
     [[nodiscard]] RoundPtr ask(Command command) {
         RoundPtr round = round_of(std::move(command));
-        engine_.post(round);
+        engine_.submit(round);
         return round;
     }
 
@@ -187,7 +187,7 @@ class Survey {
                 engine_.now() - (absent_since_[i] == contact_ ? contact_->started : asked_at_));
             facts.fault = joined({"no answer within ", waited.count(), " ms"});
         }
-        facts.same_server_as = engine_.node(i).same_server_as;
+        facts.same_server_as = engine_.nodes()[i].same_server_as;
         add_cause(i, facts);
         add_jump(i, facts);
         return facts;
@@ -196,7 +196,7 @@ class Survey {
     /// Replaces a bare timeout by the connection's own fault, if that is more specific.
     void add_cause(std::size_t i, NodeFacts& facts) const {
         const Fault fault = engine_.transport().fault(i);
-        if (engine_.node(i).is_up || fault.cause == Cause::other) return;
+        if (engine_.nodes()[i].is_up || fault.cause == Cause::other) return;
         facts.vote = fault.vote;
         facts.fault = fault.text;
         facts.cause = fault.cause;
@@ -226,8 +226,8 @@ class Survey {
             facts.clock_offset = ahead - time.latency / 2;
         }
         add_jump(i, facts);
-        facts.quarantine = engine_.quarantine_at(i);
-        facts.certificate = engine_.node(i).certificate;
+        facts.quarantine = engine_.nodes()[i].quarantine();
+        facts.certificate = engine_.nodes()[i].certificate;
         return facts;
     }
 
@@ -245,7 +245,7 @@ class Survey {
     }
 
     void add_jump(std::size_t i, NodeFacts& facts) const {
-        const auto& jump = engine_.node(i).clock.last_jump();
+        const auto& jump = engine_.nodes()[i].clock_watch.last_jump();
         if (!jump) return;
         facts.jump = jump->by;
         facts.jump_is_of_another_server = jump->is_of_another_server;

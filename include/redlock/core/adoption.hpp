@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Goes on holding what another held by the same token.
+// Takes over a lock that another client acquired, using its token.
 #pragma once
 
 #include <algorithm>
@@ -14,7 +14,6 @@
 #include "redlock/core/lease.hpp"
 #include "redlock/core/quorum.hpp"
 #include "redlock/core/round_factory.hpp"
-#include "redlock/engine/engine.hpp"
 #include "redlock/options.hpp"
 #include "redlock/result.hpp"
 #include "redlock/support/ref.hpp"
@@ -23,22 +22,22 @@
 
 namespace redlock { inline namespace v0_3 { namespace detail {
 
-template <class Transport, class Clock>
+template <class Engine>
 class Adoption {
    public:
-    using EngineType = Engine<Transport, Clock>;
-    using TimePoint = typename Clock::time_point;
-    using RoundPtr = typename EngineType::RoundPtr;
+    using TimePoint = typename Engine::TimePoint;
+    using RoundPtr = Ref<Round<TimePoint>>;
     using LeasePtr = Ref<Lease<TimePoint>>;
 
-    Adoption(EngineType& engine, RoundFactory<Transport, Clock>& rounds) : engine_{engine}, rounds_{rounds} {}
+    Adoption(Engine& engine, RoundFactory<Engine>& rounds) : engine_{engine}, rounds_{rounds} {}
 
-    /// If a quorum says that the token is there. Where no fencing tokens were handed on it takes new ones, as
-    /// an acquire does: those in the counters may be another holder's.
+    /// Succeeds if a quorum has the token. If no fencing tokens were handed over, it takes new ones, like an
+    /// acquire: the values in the counters may be another holder's.
     Task<Result<LeasePtr>> adopt(Ref<const Claim> claim, Token token, Fences fences,
                                  std::chrono::milliseconds ttl, Call* call = nullptr) {
-        const auto room = co_await engine_.enter(call, std::nullopt);
-        if (!room.is_in()) co_return not_admitted(*claim, room.verdict());
+        auto slot = engine_.slot(call, std::nullopt);
+        const Verdict admitted = co_await slot;
+        if (admitted != Verdict::success) co_return not_admitted(*claim, admitted);
         Request request{*claim, token, fences, ttl, claim->is_fenced() && fences.empty(), call};
         if (request.takes_fences) {
             Result<void> taken = co_await ask(request);
@@ -59,13 +58,14 @@ class Adoption {
         const TimePoint sent = round->started;
         const auto validity = validity_of(ttl, engine_.now() - sent, engine_.options());
         if (validity.count() <= 0) {
-            co_return Failure{errc::too_slow, describe(*claim), rounds_.reports(round->ballots)};
+            co_return Failure{errc::too_slow, describe(*claim), engine_.nodes().reports(round->ballots)};
         }
         round->votes->took = engine_.now() - sent;
         expect_keys(*round, ttl);
-        co_return make_ref<Lease<TimePoint>>(std::move(claim), std::move(token), std::move(fences), round,
-                                             sent, sent + (ttl - drift_of(ttl, engine_.options())), 0,
-                                             engine_.events());
+        auto lease = make_ref<Lease<TimePoint>>(std::move(claim), std::move(token), std::move(fences), round,
+                                                sent, sent + (ttl - drift_of(ttl, engine_.options())));
+        if (auto* reporter = engine_.reporter()) reporter->count_as_held(*lease);
+        co_return lease;
     }
 
    private:
@@ -79,8 +79,8 @@ class Adoption {
         RoundPtr round{};
     };
 
-    /// Sends it. Where it is put off it begins anew, with a fresh clock (R1, R5, R22), when a quorum is
-    /// connected or that is not to be expected any more. A failure: it was not carried.
+    /// Sends the request, and fails unless a quorum says yes. A deferred round restarts with a fresh clock
+    /// (R1, R5, R22) once a quorum is connected or no more connections are expected.
     Task<Result<void>> ask(Request& request) {
         const TimePoint connect_by = engine_.now() + engine_.options().connect_timeout;
         request.round = round_for(request);
@@ -103,17 +103,19 @@ class Adoption {
     [[nodiscard]] Failure failure_of(const Request& request, Verdict verdict) const {
         if (verdict == Verdict::cancelled) return Failure{errc::cancelled, describe(request.claim)};
         const Round<TimePoint>& round = *request.round;
-        return unconfirmed(request.claim, round.tally, rounds_.reports(round.ballots));
+        return unconfirmed(request.claim, round.tally, engine_.nodes().reports(round.ballots));
     }
 
-    /// Others may adopt by the same token: a number that a node gave to one of them would not do.
+    /// Returns numbers above all that the nodes gave. Other clients may adopt the same token, so a number
+    /// that one of them already received cannot be reused.
     [[nodiscard]] static Fences above(const Round<TimePoint>& round, std::size_t count) {
         Fences fences = largest_fences(round.ballots, count);
         for (std::size_t r = 0; r < count; ++r) ++fences[r];
         return fences;
     }
 
-    /// The keys, which another has made, may last longer than the lease: the extension shortens nothing.
+    /// Records how long the keys may exist. They may outlast the lease, because another client created them
+    /// and the extension never shortens them.
     void expect_keys(const Round<TimePoint>& round, std::chrono::milliseconds ttl) const {
         for (const Ballot& ballot : round.ballots) {
             for (const std::int64_t left : ballot.values) {
@@ -124,8 +126,8 @@ class Adoption {
         for (std::size_t i = 0; i < engine_.size(); ++i) round.keys->expect(i, end);
     }
 
-    EngineType& engine_;
-    RoundFactory<Transport, Clock>& rounds_;
+    Engine& engine_;
+    RoundFactory<Engine>& rounds_;
 };
 
 }}}  // namespace redlock::detail

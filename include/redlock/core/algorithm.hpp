@@ -1,71 +1,70 @@
 // SPDX-License-Identifier: Apache-2.0
-// Redlock: acquire, extend and release, as one reads them in the specification.
+// The Redlock algorithm: acquire, extend and release. Start reading here.
 //
-// The numbers in brackets are those of the specification's own sentences, in the order of
-// https://redis.io/docs/latest/develop/clients/patterns/distributed-locks/. Everything here awaits rounds
-// and points in time, and knows nothing of sockets, threads or real clocks.
+// The numbers in brackets count the sentences of the specification,
+// https://redis.io/docs/latest/develop/clients/patterns/distributed-locks/. This code awaits rounds and
+// points in time through `Engine`. It knows nothing of sockets, threads or real clocks.
 #pragma once
 
-#include <algorithm>
-#include <array>
+#include <atomic>
 #include <chrono>
+#include <cstddef>
 #include <cstdint>
+#include <new>
 #include <optional>
-#include <string>
 #include <utility>
+#include <vector>
 
 #include "redlock/core/failures.hpp"
 #include "redlock/core/fences.hpp"
 #include "redlock/core/lease.hpp"
-#include "redlock/core/lease_events.hpp"
 #include "redlock/core/quorum.hpp"
+#include "redlock/core/round.hpp"
 #include "redlock/core/round_factory.hpp"
 #include "redlock/core/tie_break.hpp"
-#include "redlock/engine/detached.hpp"
-#include "redlock/engine/engine.hpp"
-#include "redlock/observe/reporter.hpp"
 #include "redlock/options.hpp"
 #include "redlock/result.hpp"
 #include "redlock/support/ref.hpp"
 #include "redlock/task.hpp"
 #include "redlock/text/printable.hpp"
 #include "redlock/token.hpp"
-#include "redlock/waiting/retry.hpp"
 
 namespace redlock { inline namespace v0_3 { namespace detail {
 
-template <class Transport, class Clock>
+template <class Engine>
 class Algorithm {
    public:
-    using EngineType = Engine<Transport, Clock>;
-    using TimePoint = typename Clock::time_point;
-    using RoundPtr = typename EngineType::RoundPtr;
-    using LeaseType = Lease<TimePoint>;
-    using LeasePtr = Ref<LeaseType>;
+    using TimePoint = typename Engine::TimePoint;
+    using RoundPtr = Ref<Round<TimePoint>>;
+    using LeasePtr = Ref<Lease<TimePoint>>;
     using ClaimPtr = Ref<const Claim>;
     using Timing = AttemptTiming<TimePoint>;
 
-    Algorithm(EngineType& engine, RoundFactory<Transport, Clock>& rounds, LeaseEvents<TimePoint>& events)
-        : engine_{engine}, rounds_{rounds}, events_{events} {}
+    Algorithm(Engine& engine, RoundFactory<Engine>& rounds) : engine_{engine}, rounds_{rounds} {}
 
-    /// One attempt that begins now, for resources that nobody waits for.
+    // ---- acquire -----------------------------------------------------------------------------------
+
+    /// Makes a single attempt, starting now.
     Task<Result<LeasePtr>> try_acquire(ClaimPtr claim, std::chrono::milliseconds ttl, Call* call) {
-        const auto room = co_await engine_.enter(call, std::nullopt);
-        if (!room.is_in()) co_return not_admitted(*claim, room.verdict());
+        auto slot = engine_.slot(call, std::nullopt);
+        const Verdict admitted = co_await slot;
+        if (admitted != Verdict::success) co_return not_admitted(*claim, admitted);
         const TimePoint now = engine_.now();
         Timing timing{now + engine_.options().node_timeout, now + engine_.options().connect_timeout};
         const Attempt attempt{.ttl = ttl, .is_last = true};
         co_return co_await acquire(std::move(claim), attempt, timing, call);
     }
 
-    /// One attempt. [8]–[14] A tie-break passes `denied`, which receives the round if it fails.
+    /// Makes one attempt [8]–[14]. A tie-break passes `denied`, which receives the round if the attempt
+    /// fails.
     Task<Result<LeasePtr>> acquire(ClaimPtr claim, Attempt attempt, Timing& timing, Call* call,
                                    RoundPtr* denied = nullptr) {
         const Options& options = engine_.options();
         const Token token = rounds_.fresh_token();
+
         RoundPtr round = rounds_.acquire(*claim, token, attempt, timing);
         Verdict verdict = co_await engine_.verdict_of(round, call);  // [9] [10]
-        if (verdict == Verdict::deferred) {
+        if (verdict == Verdict::deferred) {  // nothing was sent: connect, then restart the clock
             verdict = co_await engine_.connections_until(timing.connect_by, call);
             if (verdict == Verdict::cancelled) co_return failed_attempt(errc::cancelled, *claim, *round);
             timing.latest = timing.latest + (engine_.now() - round->started);
@@ -74,6 +73,8 @@ class Algorithm {
             round = rounds_.acquire(*claim, token, attempt, timing);
             verdict = co_await engine_.verdict_of(round, call);
         }
+
+        // If no quorum returned the same fencing token, a second round commits the largest.
         const TimePoint started = round->started;
         RoundPtr last = round;
         Fences fences;
@@ -85,21 +86,27 @@ class Algorithm {
                 verdict = co_await engine_.verdict_of(last, call);
             }
         }
+
         timing.took = engine_.now() - started;
         const auto validity = validity_of(attempt.ttl, timing.took, options);  // [12]
-        if (engine_.events()) tell_attempt(claim, *last, verdict, validity, timing.took);
-        if (verdict == Verdict::success && validity.count() > 0) {  // [11]
+        if (verdict == Verdict::success && validity.count() > 0) {             // [11]
+            if (reporter()) reporter()->on_attempt(claim, last->ballots, std::nullopt, timing.took);
             rounds_.note_fences(fences);
             round->forget_values();
             round->votes->took = timing.took;
-            const std::int64_t passes_left = claim->is_fenced() ? attempt.numbers - 1 : LeaseType::any_number;
-            co_return make_ref<LeaseType>(std::move(claim), token, std::move(fences), round, started,
-                                          started + (attempt.ttl - drift_of(attempt.ttl, options)),
-                                          passes_left, engine_.events());
+            const std::int64_t passes_left =
+                claim->is_fenced() ? attempt.numbers - 1 : Lease<TimePoint>::any_number;
+            auto lease = make_ref<Lease<TimePoint>>(
+                std::move(claim), token, std::move(fences), round, started,
+                started + (attempt.ttl - drift_of(attempt.ttl, options)), passes_left);
+            if (reporter()) reporter()->count_as_held(*lease);
+            co_return lease;
         }
-        // [14] [18] at once, on all nodes, those included that failed or did not answer
-        engine_.post(rounds_.release(*claim, token, round->keys, engine_.now()));
+
         const errc reason = reason_of(*last, verdict);
+        if (reporter()) reporter()->on_attempt(claim, last->ballots, reason, timing.took);
+        // [14] [18] Release at once on all nodes, also on those that failed or have not answered.
+        engine_.submit(rounds_.release(*claim, token, round->keys));
         if (denied != nullptr) {
             *denied = last;
         } else if (attempt.is_last && last == round && reason == errc::contended &&
@@ -109,18 +116,20 @@ class Algorithm {
         co_return failed_attempt(reason, *claim, *last);
     }
 
-    /// Adds time to a lease, if and only if a quorum still holds it for us [25] [26], and after the
-    /// extensions that were asked for before (R33). Without a ttl it is a renewal.
+    // ---- extend ------------------------------------------------------------------------------------
+
+    /// Extends the lease if a quorum still has it [25] [26]. Extensions of one lease run one at a time (R33).
+    /// Without a ttl this is a renewal.
     Task<Result<void>> extend(LeasePtr lease, std::optional<std::chrono::milliseconds> ttl,
                               Call* call = nullptr) {
         const Options& options = engine_.options();
-        const auto room = co_await engine_.enter_as_holder(call, lease->valid_until());
-        if (room.verdict() == Verdict::cancelled) co_return Failure{errc::cancelled, describe(*lease->claim)};
+        auto slot = engine_.holder_slot(call, lease->valid_until());
+        if (co_await slot == Verdict::cancelled) co_return Failure{errc::cancelled, describe(*lease->claim)};
         const TimePoint asked = engine_.now();
         Extension<TimePoint> extension{ttl, asked, rounds_.end_of(asked)};
         ExtensionStart start = lease->begin_extension(extension, asked, options);
         if (start == ExtensionStart::busy) {
-            co_await engine_.next_turn(nullptr);  // by then the one under way may have ended
+            co_await engine_.next_turn(nullptr);  // only the driver may queue; the other may be over by then
             start = lease->begin_extension(extension, engine_.now(), options);
         }
         if (start == ExtensionStart::busy) {
@@ -130,11 +139,12 @@ class Algorithm {
         if (start != ExtensionStart::begun) {
             Result<void> unsent =
                 unsent_extension(start, *lease->claim, lease->state(), lease->was_revoked());
-            tell_if_lost(*lease);
+            check_lost(*lease);
             co_return unsent;
         }
-        TurnGuard turn{engine_, *lease};
-        if (extension.is_sooner) events_.on_lease_shortened(*lease);
+        ExtensionGuard guard{engine_, *lease};
+        if (extension.is_sooner) engine_.upcalls().on_lease_cut_short(*lease);
+
         const TimePoint connect_by = asked + options.connect_timeout;
         RoundPtr round = rounds_.extend(*lease, extension);
         if (extension.started < connect_by) round->if_unconnected = IfUnconnected::defer;
@@ -148,74 +158,125 @@ class Algorithm {
                 verdict = co_await engine_.verdict_of(round, call);
             }
         }
-        turn.was_used = true;
+        guard.was_sent = true;
         Result<void> result = end_extension(lease, extension, round, verdict);
         if (!extension.wanted) lease->has_failed_renewal = !result;
-        tell_extension(*lease, extension, engine_.now(), result);
-        tell_if_lost(*lease);
+        if (reporter()) reporter()->on_extended(*lease, extension, result);
+        check_lost(*lease);
         co_return result;
     }
 
-    /// Deletes our keys on all nodes, wherever they may be [7] [14] [19], of a lease whose release has begun.
-    /// `before`: what it was until then. Sets `has_notified` where a node has notified a waiter. Calls `then`
-    /// when it is on the way: what that sends comes behind.
-    template <class Then>
-    Task<Result<void>> release(LeasePtr lease, LeaseState before, bool* has_notified,
-                               IfUnconnected unconnected, Call* call, Then then) {
+    // ---- release -----------------------------------------------------------------------------------
+
+    /// Deletes our keys on all nodes [7] [14] [19], and waits for a quorum to confirm it.
+    Task<Result<void>> release(LeasePtr lease, IfUnconnected if_unconnected, Call* call) {
+        const TimePoint began = engine_.now();
+        const LeaseState before = lease->begin_release(began);
+        if (reporter() && before == LeaseState::lost) reporter()->on_lost(*lease, began);
+        auto slot = engine_.holder_slot(call, std::nullopt);
+        if (co_await slot == Verdict::timed_out) {  // the engine is shutting down, and sends nothing more
+            Result<void> unsent = Failure{errc::unknown};
+            if (reporter() && before == LeaseState::held) reporter()->on_unlocked(*lease, began, unsent);
+            co_return unsent;
+        }
         if (before == LeaseState::released) co_return unlocked_before(*lease->claim);
-        const RoundPtr round = rounds_.release(*lease->claim, lease->token, lease->keys, engine_.now());
-        round->if_unconnected = unconnected;
+
+        const RoundPtr round = release_round(*lease);
+        round->if_unconnected = if_unconnected;
         round->wants_no = true;
+        // A named variable, because g++ 12 destroys some temporaries of a co_await twice.
+        const auto then = [this, lease] { engine_.upcalls().on_lease_ended(*lease); };
         if (before == LeaseState::lost) {
-            engine_.post(round);
+            engine_.submit(round);
             then();
             co_return lost_before(*lease->claim, lease->was_revoked());
         }
         const Verdict verdict = co_await engine_.verdict_of(round, call, then);
-        if (verdict == Verdict::cancelled) {  // before it was sent, perhaps
-            Detached<Verdict>::start([&](Call* later) { return release_keys(lease, later); });
-            co_return Failure{errc::cancelled, describe(*lease->claim)};
+
+        Result<void> result;
+        bool has_notified = false;
+        if (verdict == Verdict::cancelled) {  // the round may not have been sent
+            start_detached(resend_release(lease), [](const Task<>& /*ended*/) {});
+            result = Failure{errc::cancelled, describe(*lease->claim)};
+        } else {
+            for (const Ballot& ballot : round->ballots) {
+                if (ballot.vote == Vote::granted && !ballot.values.empty()) has_notified = true;
+            }
+            if (verdict != Verdict::success)
+                result = unconfirmed(*lease->claim, round->tally, reports(*round));
         }
-        for (const Ballot& ballot : round->ballots) {
-            if (ballot.vote == Vote::granted && !ballot.values.empty()) *has_notified = true;
-        }
-        if (verdict == Verdict::success) co_return Result<void>{};
-        co_return unconfirmed(*lease->claim, round->tally, rounds_.reports(round->ballots));
+        if (reporter()) reporter()->on_unlocked(*lease, began, result);
+        if (has_notified || result) engine_.upcalls().on_release_answered(*lease, has_notified);
+        co_return result;
     }
 
-    /// As a release of what was lost, for which nobody waits. In the driver's turn only.
-    void clean_up(const LeaseType& lease) {
-        engine_.post(rounds_.release(*lease.claim, lease.token, lease.keys, engine_.now()));
+    /// Starts a release that nobody awaits. The caller must flush the engine's inbox. A blocking call's lease
+    /// needs no slot, so its release precedes whatever this thread sends next.
+    void release_in_background(const LeasePtr& lease) {
+        Call* const call = lease->is_asynchronous ? engine_.background_call() : nullptr;
+        auto task = release(lease, IfUnconnected::send, call);
+        ++background_releases_;
+        try {
+            start_detached(std::move(task),
+                           [this](const Task<Result<void>>& /*ended*/) { --background_releases_; });
+        } catch (const std::bad_alloc&) {
+            --background_releases_;
+            throw;
+        }
     }
 
-    /// A random number from 0 to 1.
-    [[nodiscard]] double draw_fraction() const {
-        std::array<unsigned char, 4> bytes{};
-        engine_.transport().random(bytes);
-        double fraction = 0;
-        for (const unsigned char byte : bytes) fraction = (fraction + byte) / 256;
-        return fraction;
+    /// Returns true if so many background releases are in flight that the next caller should wait for its
+    /// own.
+    [[nodiscard]] bool has_many_background_releases() const noexcept {
+        return background_releases_.load(std::memory_order_relaxed) >= engine_.options().backlog / 4;
+    }
+
+    /// Stops holding the lease and leaves its keys for another client to adopt. Returns false if the lease
+    /// cannot be handed over. If it is lost, this releases the keys that may be left.
+    Task<bool> hand_over(LeasePtr lease) {
+        const TimePoint began = engine_.now();
+        const std::optional<LeaseState> before = lease->begin_hand_over(began);
+        if (!before || before == LeaseState::released) co_return false;
+        engine_.upcalls().on_lease_ended(*lease);
+        if (before == LeaseState::lost) {
+            if (reporter()) reporter()->on_lost(*lease, began);
+            co_await engine_.next_turn(nullptr);
+            engine_.submit(release_round(*lease));
+            co_return false;
+        }
+        if (reporter()) reporter()->on_handed_over(*lease, began);
+        lease->keys->is_unwanted = true;  // queued requests must not create keys any more
+        co_return true;
     }
 
    private:
-    /// Goes on after a round that was denied and named no holder: until we have the lock, a quorum names one
-    /// holder, or the round's deadline has passed (R39).
+    [[nodiscard]] auto* reporter() const noexcept { return engine_.reporter(); }
+
+    [[nodiscard]] std::vector<NodeReport> reports(const Round<TimePoint>& round) const {
+        return engine_.nodes().reports(round.ballots);
+    }
+
+    // ---- helpers of acquire() ----------------------------------------------------------------------
+
+    /// Continues after a denied round that named no holder, until we have the lock, a quorum names one
+    /// holder, or that round's deadline has passed (R39).
     Task<Result<LeasePtr>> break_tie(ClaimPtr claim, Attempt attempt, RoundPtr round, Call* call) {
         using Step = TieBreak::Step;
         const TimePoint began = round->started;
         Timing timing{round->deadline, began};
         Failure failure = failed_attempt(errc::contended, *claim, *round);
-        if (round->tally.granted() > 0) failure.set_split(true);  // the plain SET has named no holder
+        if (round->tally.granted() > 0) failure.set_split(true);  // a plain SET names no holder
         TieBreak tie{engine_.size()};
         attempt.by_script = true;
         while (!names_holder(round->ballots)) {
             tie.note(round->ballots);
-            // The same lead for all resources, since lists of resources may overlap.
-            const auto lead = engine_.arbiter_for({}, tie.blocked());
+            // All resources have the same arbiter here, because lists of resources may overlap.
+            const auto arbiter = engine_.nodes().arbiter_for({}, tie.blocked());
             const bool was_probe = round->command.kind() == Command::Kind::probe;
-            const Step step = lead ? tie.next(round->ballots[*lead].vote, was_probe) : Step::back_off;
+            const Step step = arbiter ? tie.next(round->ballots[*arbiter].vote, was_probe) : Step::back_off;
             if (step == Step::back_off) {
-                const auto pause = tie_break_pause(engine_.now() - began, draw_fraction());
+                const auto pause =
+                    tie_break_pause(engine_.now() - began, random_fraction(engine_.transport()));
                 const TimePoint until = first_of(engine_.now() + pause, timing.latest);
                 const Verdict verdict = co_await engine_.sleep_until(until, call);
                 if (verdict == Verdict::cancelled) co_return failed_attempt(errc::cancelled, *claim, *round);
@@ -225,13 +286,13 @@ class Algorithm {
                 round = rounds_.probe(*claim, timing.latest);
                 co_await engine_.verdict_of(round, call);
             } else {
-                attempt.arbiter = step == Step::ask_arbiter ? lead : std::nullopt;
+                attempt.arbiter = step == Step::ask_arbiter ? arbiter : std::nullopt;
                 Result<LeasePtr> result = co_await acquire(claim, attempt, timing, call, &round);
                 if (result) co_return result;
             }
             const errc reason = reason_of(*round, round->verdict);
             if (reason == errc::cancelled) co_return failed_attempt(reason, *claim, *round);
-            // A round that was cut short says less than the one before.
+            // A round that was cut short says less than the previous one, so that failure stands.
             if (reason == errc::unreachable || (engine_.now() - timing.latest).count() >= 0) break;
             if (round->verdict == Verdict::success) {  // a quorum is free
                 failure.set_split(true);
@@ -243,49 +304,28 @@ class Algorithm {
         co_return failure;
     }
 
-    /// Why an attempt failed.
+    /// Returns why an attempt failed.
     [[nodiscard]] static errc reason_of(const Round<TimePoint>& round, Verdict verdict) noexcept {
         if (verdict == Verdict::success) return errc::too_slow;
         return verdict == Verdict::cancelled ? errc::cancelled : round.tally.reason();
     }
 
-    void tell_attempt(const ClaimPtr& claim, const Round<TimePoint>& round, Verdict verdict,
-                      std::chrono::nanoseconds validity, std::chrono::nanoseconds took) const noexcept {
-        engine_.events()->tell(
-            &Observer::on_attempt,
-            [&] {
-                auto event = event_of<AttemptEvent>(*claim);
-                const bool is_granted = validity.count() > 0 && verdict == Verdict::success;
-                if (!is_granted) event.failure = reason_of(round, verdict);
-                event.nodes = rounds_.reports(round.ballots);
-                event.took = in_us(took);
-                return event;
-            },
-            claim);
+    [[nodiscard]] Failure failed_attempt(errc reason, const Claim& claim,
+                                         const Round<TimePoint>& round) const {
+        return attempt_failure(reason, claim, round.ballots, reports(round));
     }
 
-    void tell_if_lost(LeaseType& lease) const {
-        const TimePoint now = engine_.now();
-        if (lease.lose(now)) tell_loss(lease, now, engine_.options());
-    }
+    // ---- helpers of extend() -----------------------------------------------------------------------
 
-    /// Nobody waits for it. The nodes are not sent more of these at once than they can answer: what they do
-    /// not take is forgotten.
-    Task<Verdict> release_keys(LeasePtr lease, Call* call) {
-        const auto room = co_await engine_.enter_as_holder(call, std::nullopt);
-        RoundPtr round = rounds_.release(*lease->claim, lease->token, lease->keys, engine_.now());
-        co_return co_await engine_.verdict_of(std::move(round), nullptr);
-    }
+    /// Lets the next extension run when this one ends. A resumed extension may have timed out or may not need
+    /// to run, so the guard resumes one after another until one begins.
+    struct ExtensionGuard {
+        Engine& engine;
+        Lease<TimePoint>& lease;
+        bool was_sent = false;  ///< stays false if memory runs out first
 
-    /// The turn of an extension that has begun. At its end the next extension has it; one that is resumed may
-    /// end without its turn, or may have ended before, and then the one behind it is resumed. Where memory
-    /// runs out before the extension is sent, it must not keep the turn.
-    struct TurnGuard {
-        EngineType& engine;
-        LeaseType& lease;
-        bool was_used = false;
-        ~TurnGuard() {
-            if (!was_used) {
+        ~ExtensionGuard() {
+            if (!was_sent) {
                 lease.abandon_extension();
                 return;
             }
@@ -293,10 +333,10 @@ class Algorithm {
         }
     };
 
-    /// Until its turn, or until its time is over. The one under way ends within the validity, and so does
-    /// this.
-    [[nodiscard]] auto enqueue(LeaseType& lease, Extension<TimePoint>& extension) {
-        if (engine_.lacks_connections()) {  // nor can the one under way go on without them
+    /// Queues the extension after the one in progress. That one ends within the validity, and so does this
+    /// wait.
+    [[nodiscard]] auto enqueue(Lease<TimePoint>& lease, Extension<TimePoint>& extension) {
+        if (engine_.nodes().lacks_connections()) {  // the one in progress is waiting for them
             extension.latest = extension.latest + engine_.options().connect_timeout;
         }
         extension.in_queue = make_ref<Suspended<TimePoint>>(extension.latest);
@@ -304,7 +344,7 @@ class Algorithm {
         return extension.in_queue;
     }
 
-    /// After its round.
+    /// Applies the verdict to the lease.
     [[nodiscard]] Result<void> end_extension(const LeasePtr& lease, const Extension<TimePoint>& extension,
                                              const RoundPtr& round, Verdict verdict) {
         if (lease->end_extension(extension, verdict == Verdict::success, engine_.now())) {
@@ -314,35 +354,49 @@ class Algorithm {
         }
         if (round->tally.denied() >= round->tally.quorum()) {
             lease->revoke();
-            events_.on_lease_shortened(*lease);
+            engine_.upcalls().on_lease_cut_short(*lease);
             return failure_of(errc::lost, *lease, *round);
         }
-        if (lease->state() == LeaseState::released) {
+        if (lease->state() == LeaseState::released)
             return failure_of(errc::lost, *lease, *round, " was given up meanwhile");
-        }
         return failure_of(verdict == Verdict::cancelled ? errc::cancelled : errc::unknown, *lease, *round);
     }
 
-    void put_back(LeaseType& lease, const Round<TimePoint>& extension, std::chrono::milliseconds ttl) {
+    /// Restores the keys on the nodes that have lost them, now that a quorum has confirmed the lease.
+    void put_back(Lease<TimePoint>& lease, const Round<TimePoint>& extension, std::chrono::milliseconds ttl) {
         const auto before = lease.exchange_last_extension(extension.votes);
         RoundPtr round = rounds_.put_back(lease, extension, before.get(), ttl);
         if (!round) return;
-        if (const auto held = lease.lock_if_held()) engine_.post(std::move(round));
+        if (const auto held = lease.lock_if_held()) engine_.submit(std::move(round));
     }
 
-    [[nodiscard]] Failure failed_attempt(errc reason, const Claim& claim,
-                                         const Round<TimePoint>& round) const {
-        return attempt_failure(reason, claim, round.ballots, rounds_.reports(round.ballots));
+    void check_lost(Lease<TimePoint>& lease) const {
+        const TimePoint now = engine_.now();
+        if (lease.lose(now) && reporter()) reporter()->on_lost(lease, now);
     }
 
-    [[nodiscard]] Failure failure_of(errc reason, const LeaseType& lease, const Round<TimePoint>& round,
-                                     const char* what = "") const {
-        return Failure{reason, joined({describe(*lease.claim), what}), rounds_.reports(round.ballots)};
+    [[nodiscard]] Failure failure_of(errc reason, const Lease<TimePoint>& lease,
+                                     const Round<TimePoint>& round, const char* what = "") const {
+        return Failure{reason, joined({describe(*lease.claim), what}), reports(round)};
     }
 
-    EngineType& engine_;
-    RoundFactory<Transport, Clock>& rounds_;
-    LeaseEvents<TimePoint>& events_;
+    // ---- helpers of release() ----------------------------------------------------------------------
+
+    [[nodiscard]] RoundPtr release_round(const Lease<TimePoint>& lease) const {
+        return rounds_.release(*lease.claim, lease.token, lease.keys);
+    }
+
+    /// Sends a cancelled release all the same. It takes a slot, so that thousands do not flood the nodes.
+    Task<> resend_release(LeasePtr lease) {
+        auto slot = engine_.holder_slot(engine_.background_call(), std::nullopt);
+        co_await slot;
+        const RoundPtr round = release_round(*lease);
+        co_await engine_.verdict_of(round, nullptr);
+    }
+
+    Engine& engine_;
+    RoundFactory<Engine>& rounds_;
+    std::atomic<std::size_t> background_releases_{0};
 };
 
 }}}  // namespace redlock::detail

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// What is claimed: the resources, and the keys that the library keeps beside them.
+// The resources that a call asks for, and the library's own keys for each.
 #pragma once
 
 #include <cstddef>
@@ -12,10 +12,11 @@
 
 namespace redlock { inline namespace v0_3 { namespace detail {
 
-/// A key beside a resource, on the resource's hash slot (which its first '{…}' decides, where it has one),
-/// but for a name with a '}' and no such tag, as `a}b` and `{}x`: a tag ends at its first '}', so that none
-/// can stand for the whole name, and a server in cluster mode refuses it with CROSSSLOT. No two names share a
-/// key.
+/// Returns a key in the resource's hash slot, which its first '{…}' decides if it has one. No two names share
+/// a key.
+///
+/// The exception is a name with a '}' but no such tag, such as `a}b` or `{}x`. A tag ends at its first '}',
+/// so no tag can cover the whole name, and a server in cluster mode answers CROSSSLOT.
 [[nodiscard]] inline std::string companion_key(std::string_view resource, std::string_view suffix) {
     const std::size_t open = resource.find('{');
     const std::size_t close = open == std::string_view::npos ? open : resource.find('}', open);
@@ -27,19 +28,19 @@ namespace redlock { inline namespace v0_3 { namespace detail {
     return key;
 }
 
-/// The key of a resource's fencing counter.
+/// Returns the key of a resource's fencing counter.
 [[nodiscard]] inline std::string fence_key(std::string_view resource,
                                            std::string_view suffix = "redlock-fence") {
     return companion_key(resource, suffix);
 }
 
-/// The key of the queue of the waiters for a resource.
+/// Returns the key of a resource's queue of waiters.
 [[nodiscard]] inline std::string queue_key(std::string_view resource,
                                            std::string_view suffix = "redlock-queue") {
     return companion_key(resource, suffix);
 }
 
-/// What a claim is about: the resources, and the fencing counters beside them when fencing is on.
+/// The resources to lock, with the keys of their fencing counters and queues.
 struct Claim final : Counted {
     Claim() = default;
     // NOLINTNEXTLINE(google-explicit-constructor): {{"a", "b"}} is a claim

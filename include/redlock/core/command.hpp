@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-// What is sent to a node. The scripts are in scripts.hpp, the replies in reply.hpp.
+// The commands that nodes receive: their encoding, their traits, and a builder for each. The scripts are in
+// scripts.hpp, the replies in reply.hpp.
 #pragma once
 
 #include <algorithm>
+#include <array>
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
@@ -13,11 +15,42 @@
 #include <vector>
 
 #include "redlock/core/claim.hpp"
-#include "redlock/core/resp.hpp"
 #include "redlock/core/scripts.hpp"
+#include "redlock/text/printable.hpp"
 #include "redlock/token.hpp"
 
 namespace redlock { inline namespace v0_3 { namespace detail {
+
+/// Encodes one request in RESP.
+class RequestWriter {
+   public:
+    explicit RequestWriter(std::size_t argument_count) {
+        constexpr std::size_t usual = 60;  // most arguments fit in this many bytes
+        bytes_.reserve(argument_count * usual);
+        header('*', argument_count);
+    }
+
+    RequestWriter& arg(std::string_view text) {
+        header('$', text.size());
+        bytes_.append(text).append("\r\n");
+        return *this;
+    }
+
+    RequestWriter& arg(std::int64_t number) { return arg(Part{number}.text()); }
+
+    RequestWriter& arg(std::chrono::milliseconds duration) { return arg(std::int64_t{duration.count()}); }
+
+    [[nodiscard]] std::size_t size() const noexcept { return bytes_.size(); }
+    [[nodiscard]] std::string take() && { return std::move(bytes_); }
+
+   private:
+    void header(char kind, std::size_t value) {
+        bytes_.push_back(kind);
+        bytes_.append(Part{value}.text()).append("\r\n");
+    }
+
+    std::string bytes_;
+};
 
 /// One request, the same for every node.
 class Command {
@@ -46,7 +79,7 @@ class Command {
     [[nodiscard]] const std::string& bytes() const noexcept { return bytes_; }
     [[nodiscard]] const Script* script() const noexcept { return script_; }
 
-    /// The same request with the script's text in place of its name, for a node that does not know it.
+    /// Returns the request as an EVAL with the script's text, for a node that does not know the SHA.
     [[nodiscard]] std::string with_script_text() const {
         const std::size_t count = bytes_.find("\r\n");
         std::string full = bytes_.substr(0, count + 2);
@@ -55,7 +88,8 @@ class Command {
         return full;
     }
 
-    /// Its arguments, the command's name first, as views of its bytes. Slow: only for errors.
+    /// Returns the command's name and arguments, as views of its bytes. It is slow, so use it only for
+    /// errors.
     [[nodiscard]] std::vector<std::string_view> arguments() const {
         std::string_view rest = bytes_;
         const auto number = [&rest]() -> std::size_t {
@@ -74,12 +108,12 @@ class Command {
         return list;
     }
 
-    /// The keys, tokens and names in it, which no message may show (R31).
+    /// Returns the keys, tokens and waiter names in the request, which no message may show (R31).
     [[nodiscard]] std::vector<std::string_view> secrets() const {
         std::vector<std::string_view> list = arguments();
         if (kind_ == Kind::load || kind_ == Kind::question || list.size() < 3) return {};
         if (script_ == nullptr) return {list[1], list[2]};  // SET key token
-        // EVALSHA name count keys... token, or whoever waits..., numbers and flags
+        // EVALSHA sha count keys... token-or-waiter..., then numbers and flags
         std::uint64_t key_count = 0;
         static_cast<void>(read_number(list[2], key_count));
         list.erase(list.begin(), list.begin() + 3);
@@ -97,11 +131,61 @@ class Command {
    private:
     Kind kind_;
     const Script* script_ = nullptr;
-    std::size_t tail_ = 0;  // where what follows the script's name begins
+    std::size_t tail_ = 0;  // the offset just after the script's SHA
     std::string bytes_;
 };
 
-/// The beginning of an EVALSHA: script, key count, the claim's keys.
+/// Tells a node how to treat a kind of command.
+struct CommandTraits {
+    Command::Kind kind{};
+    /// It may create a lease's keys, so it is not sent once their release has started.
+    bool makes_keys = false;
+    /// A node that may have forgotten earlier locks must not run it (R25).
+    bool obeys_quarantine = false;
+    /// It deletes the keys of a lease: it stays pending until the node confirms it.
+    bool is_release = false;
+    /// It is harmless however late it runs.
+    bool may_run_late = false;
+    /// It may be sent to test for a refusal, so a refusal says nothing new about the connection.
+    bool may_be_refused = false;
+    /// If a quarantine is configured, role_request follows it (R25).
+    bool checks_role = false;
+};
+
+/// Has one row per kind, in the order of Command::Kind.
+inline constexpr std::array<CommandTraits, 13> command_traits{{
+    {.kind = Command::Kind::acquire, .makes_keys = true, .obeys_quarantine = true, .checks_role = true},
+    {.kind = Command::Kind::adopt, .obeys_quarantine = true, .checks_role = true},
+    {.kind = Command::Kind::commit},
+    {.kind = Command::Kind::extend},
+    {.kind = Command::Kind::put_back, .makes_keys = true},
+    {.kind = Command::Kind::release, .is_release = true, .may_run_late = true},
+    {.kind = Command::Kind::peek, .checks_role = true},
+    {.kind = Command::Kind::enlist},
+    {.kind = Command::Kind::delist, .may_run_late = true},
+    {.kind = Command::Kind::load},
+    {.kind = Command::Kind::time, .checks_role = true},
+    {.kind = Command::Kind::question, .may_be_refused = true},
+    {.kind = Command::Kind::probe, .obeys_quarantine = true},
+}};
+
+static_assert([] {
+    for (std::size_t i = 0; i < command_traits.size(); ++i) {
+        if (static_cast<std::size_t>(command_traits[i].kind) != i) return false;
+    }
+    return true;
+}());
+
+[[nodiscard]] constexpr const CommandTraits& traits_of(Command::Kind kind) noexcept {
+    return command_traits[static_cast<std::size_t>(kind)];
+}
+
+/// Returns true for the requests whose answers show whether a node is usable for locking.
+[[nodiscard]] inline bool asks_for_lease(const Command& command) noexcept {
+    return command.kind() == Command::Kind::acquire || command.kind() == Command::Kind::extend;
+}
+
+/// Writes the start of an EVALSHA: SHA, key count and keys. Also returns the offset just after the SHA.
 [[nodiscard]] inline std::pair<RequestWriter, std::size_t> begin_script(
     const Script& script, std::span<const std::string> keys, std::span<const std::string> more_keys,
     std::size_t argument_count) {
@@ -115,19 +199,19 @@ class Command {
     return {std::move(writer), tail};
 }
 
-/// What an acquire says of the fencing counters.
+/// The fencing arguments of an acquire.
 struct FenceRequest {
     static constexpr std::int64_t never = fencing_token_max;
 
-    std::chrono::milliseconds ttl{0};           ///< of the counters
-    std::span<const std::int64_t> proposals{};  ///< one per resource; none without fencing
-    std::int64_t numbers = 1;                   ///< how many it takes of each
-    /// From there on a counter that is below the proposal has got its ttl lately.
+    std::chrono::milliseconds ttl{0};           ///< the counters' ttl
+    std::span<const std::int64_t> proposals{};  ///< one per resource; empty without fencing
+    std::int64_t numbers = 1;                   ///< how many numbers to take from each counter
+    /// A counter between this value and the proposal had its ttl renewed recently.
     std::int64_t renewed_since = never;
 };
 
-/// SET resource token NX PX ttl, or the script that does as much and more. Only a script's denial names the
-/// holder; `by_script` asks for one even if the SET would do.
+/// Builds SET resource token NX PX ttl, or a script for fencing or several resources. Only a script's denial
+/// names the holder, so `by_script` forces a script even if SET would do.
 [[nodiscard]] inline Command acquire_command(const Claim& claim, const Token& token,
                                              std::chrono::milliseconds ttl, const FenceRequest& fence = {},
                                              bool by_script = false) {
@@ -176,7 +260,8 @@ struct FenceRequest {
     return {Command::Kind::commit, commit_script, std::move(writer).take(), tail};
 }
 
-/// Extend or put back, which take the same arguments; an extension may shorten the lease.
+/// Builds an extend or a put_back, which take the same arguments. With `exactly`, an extension may shorten
+/// the lease.
 [[nodiscard]] inline Command hold_command(Command::Kind kind, const Claim& claim, const Token& token,
                                           std::chrono::milliseconds ttl, std::chrono::milliseconds fence_ttl,
                                           std::span<const std::int64_t> fences, bool exactly = false) {
@@ -216,14 +301,14 @@ struct FenceRequest {
     return {Command::Kind::peek, peek_script, std::move(writer).take(), tail};
 }
 
-/// Makes a node know a script, and runs nothing.
+/// Loads a script without running it.
 [[nodiscard]] inline Command load_command(const Script& script) {
     RequestWriter writer{3};
     writer.arg("SCRIPT").arg("LOAD").arg(script.text);
     return {Command::Kind::load, std::move(writer).take()};
 }
 
-/// TIME: the node's wall clock.
+/// Reads the node's wall clock.
 [[nodiscard]] inline Command time_command() {
     RequestWriter writer{1};
     writer.arg("TIME");
@@ -233,7 +318,7 @@ struct FenceRequest {
 /// Shows whether the node is a replica, or was one.
 inline constexpr std::string_view role_request = "*2\r\n$4\r\nINFO\r\n$11\r\nreplication\r\n";
 
-/// Something that changes nothing, whose reply is taken as text. Its words are not secret.
+/// Builds a command that changes nothing and whose reply is read as text. Its words are not secret.
 [[nodiscard]] inline Command question_command(std::span<const std::string> words) {
     RequestWriter writer{words.size()};
     for (const std::string& word : words) writer.arg(word);

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// What failures say of a claim and of its nodes.
+// Builds the failures that calls return, with their messages and node reports.
 #pragma once
 
 #include <algorithm>
@@ -24,8 +24,8 @@ namespace redlock { inline namespace v0_3 { namespace detail {
 /// Names the first resources of a claim, and says how many more there are.
 [[nodiscard]] inline std::string describe(const Claim& claim) { return in_quotes(claim.resources); }
 
-/// Whether no holder has a quorum of the votes. If all votes so far favour one, the pending ones count for
-/// it.
+/// Returns true if no holder has a quorum of the votes. If all votes so far favour one holder, the pending
+/// votes count for that holder.
 [[nodiscard]] inline bool is_split(const std::vector<Ballot>& ballots) noexcept {
     std::size_t pending = 0;
     std::size_t cast = 0;
@@ -37,17 +37,17 @@ namespace redlock { inline namespace v0_3 { namespace detail {
     return most + (most == cast ? pending : 0) < quorum_of(ballots.size());
 }
 
-/// The failure of an attempt: says which resource another holds, and for how long.
+/// Builds the failure of an attempt. It says which resource another client holds, and for how long.
 [[nodiscard]] inline Failure attempt_failure(errc reason, const Claim& claim,
                                              const std::vector<Ballot>& ballots,
                                              std::vector<NodeReport> nodes) {
     std::string what = describe(claim);
-    std::int64_t remaining_ms = -1;  // no node has said
+    std::int64_t remaining_ms = -1;  // -1 until a node reports it
     bool is_endless = false;
     for (std::size_t i = 0; i < nodes.size(); ++i) {
         const Ballot& ballot = ballots[i];
         if (ballot.vote != Vote::denied || ballot.values.size() < 2) continue;
-        if (ballot.values[1] < 0) {  // as PTTL says it
+        if (ballot.values[1] < 0) {  // PTTL is negative for a key without a ttl
             is_endless = true;
             nodes[i].detail = "the key there has no ttl: it stays until somebody deletes it";
         }
@@ -66,56 +66,61 @@ namespace redlock { inline namespace v0_3 { namespace detail {
     return failure;
 }
 
-/// The failure of an asynchronous call that was never sent, see Admission.
+/// Reports an asynchronous call that was never sent; see Admission.
 [[nodiscard]] inline Failure not_admitted(const Claim& claim, Verdict verdict) {
     if (verdict == Verdict::cancelled) return Failure{errc::cancelled, describe(claim)};
     return Failure{errc::unreachable,
                    joined({"too many other calls were under way to ask the nodes for ", describe(claim)})};
 }
 
-/// The failure of an asynchronous call that got a lock, where whoever awaits it goes on too late.
+/// Reports an asynchronous call that got a lock, but whose coroutine resumed too late.
 [[nodiscard]] inline Failure seen_too_late(const Claim& claim) {
     return Failure{errc::too_slow,
                    joined({"the validity of ", describe(claim), " was over before the coroutine went on"})};
 }
 
-/// The failure of an adoption or a release: errc::lost where a quorum said no.
+/// Reports a failed adoption or release. The code is errc::lost if a quorum said no.
 [[nodiscard]] inline Failure unconfirmed(const Claim& claim, const Tally& tally,
                                          std::vector<NodeReport> nodes) {
     const bool is_lost = tally.denied() >= tally.quorum();
     return Failure{is_lost ? errc::lost : errc::unknown, describe(claim), std::move(nodes)};
 }
 
-/// The failure of a call for a lease that was released before.
+/// Reports a call on a lease that was already released.
 [[nodiscard]] inline Failure unlocked_before(const Claim& claim) {
     return Failure{errc::lost, joined({describe(claim), " was unlocked before"})};
 }
 
-/// The failure of an extension or a release of a lease that was lost before.
+/// Reports an extension or a release of a lease that was already lost.
 [[nodiscard]] inline Failure lost_before(const Claim& claim, bool was_revoked) {
     const std::string name = describe(claim);
     if (!was_revoked) return Failure{errc::lost, joined({"the validity of ", name, " had ended"})};
     return Failure{errc::lost, joined({"the nodes have said that ", name, " is not ours any more"})};
 }
 
-/// The result of an extension that was not sent: success where the lease lasts long enough already.
-[[nodiscard]] inline Result<void> unsent_extension(ExtensionStart start, const Claim& claim, LeaseState hold,
+/// Returns the result of an extension that was not sent. It is a success if the lease already lasts long
+/// enough.
+[[nodiscard]] inline Result<void> unsent_extension(ExtensionStart start, const Claim& claim, LeaseState state,
                                                    bool was_revoked) {
     if (start == ExtensionStart::needless) return {};
     if (start == ExtensionStart::busy) {
         return Failure{errc::unknown, joined({"another extension of ", describe(claim), " took too long"})};
     }
-    if (hold == LeaseState::released)
+    if (state == LeaseState::released)
         return Failure{errc::lost, joined({describe(claim), " was given up before"})};
     return lost_before(claim, was_revoked);
 }
 
-/// Why a lease cannot have this length; nothing: it can.
-[[nodiscard]] inline std::optional<Failure> ttl_failure(std::chrono::milliseconds ttl,
-                                                        const Options& options) {
+[[nodiscard]] inline Failure after_fork() {
+    return Failure{errc::invalid_argument,
+                   "this Redlock was made before a fork; make a new one in the child process"};
+}
+
+/// Returns why the ttl is invalid, if it is.
+[[nodiscard]] inline std::optional<Failure> check_ttl(std::chrono::milliseconds ttl, const Options& options) {
     using namespace std::chrono_literals;
     const auto drift = drift_of(std::clamp(ttl, 0ms, longest_ttl), options);
-    if (ttl > longest_ttl) {  // and may be too long to be compared in nanoseconds
+    if (ttl > longest_ttl) {  // first, because it may overflow in nanoseconds
         return Failure{errc::invalid_argument,
                        joined({"the ttl is ", ttl.count(), " ms, but the longest is one year"})};
     }

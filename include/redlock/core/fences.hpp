@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-// Fencing tokens: what one client proposes, and what a quorum agrees on.
+// Fencing tokens: what a client proposes, and what a quorum agrees on.
 //
-// The clock gives the speed, the counters give the safety: any number is a correct proposal.
+// The clock only makes agreement fast. The counters make it safe, so any number is a correct proposal.
 #pragma once
 
 #include <algorithm>
@@ -10,21 +10,21 @@
 #include <cstdint>
 #include <vector>
 
-#include "redlock/core/numbers.hpp"
 #include "redlock/core/quorum.hpp"
+#include "redlock/core/reply.hpp"
 #include "redlock/core/round.hpp"
 #include "redlock/token.hpp"
 
 namespace redlock { inline namespace v0_3 { namespace detail {
 
-/// One per resource, in the order of the claim; empty without fencing. Of an acquire that takes several
-/// numbers of each it is the last of them.
+/// Holds one number per resource, in the claim's order, or none without fencing. If an acquire takes several
+/// numbers per resource, this is the last.
 using Fences = Numbers;
 
 /// The largest fencing token that this client has had. Thread-safe.
 class HighestFence {
    public:
-    /// The last of so many numbers.
+    /// Returns the value to propose for the last of `numbers` new numbers.
     [[nodiscard]] std::int64_t proposal(std::int64_t wall_us, std::int64_t numbers) const noexcept {
         const std::int64_t next = highest_.load(std::memory_order_relaxed) + numbers;
         return std::min<std::int64_t>(std::max(wall_us, next), fencing_token_max);
@@ -46,7 +46,7 @@ class HighestFence {
     return ballot.vote == Vote::granted && ballot.values.size() == count;
 }
 
-/// How many nodes gave this value for the resource with this index.
+/// Counts the nodes that gave this value for the resource at this index.
 [[nodiscard]] inline std::size_t count_of_fence(const std::vector<Ballot>& ballots, std::size_t count,
                                                 std::size_t resource, std::int64_t fence) noexcept {
     std::size_t same = 0;
@@ -56,7 +56,8 @@ class HighestFence {
     return same;
 }
 
-/// For each resource the value that a quorum gave; empty where no quorum gave one for some resource.
+/// Returns the value that a quorum gave for each resource. The result is empty if any resource has no such
+/// value.
 [[nodiscard]] inline Fences agreed_fences(const std::vector<Ballot>& ballots, std::size_t count) {
     Fences agreed;
     for (std::size_t r = 0; r < count; ++r) {
@@ -81,8 +82,8 @@ class HighestFence {
     return largest;
 }
 
-/// The vote of a node on the commit of these values, where it follows from what the node granted before;
-/// pending: the node must be asked.
+/// Derives a node's vote on the commit of these values from its earlier ballot. Returns a pending vote if the
+/// node must be asked.
 [[nodiscard]] inline Ballot known_commit_vote(const Ballot& granted, const Fences& fences) {
     Ballot known;
     known.server = granted.server;  // it has voted, and must not again by way of another node (R24)

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Until when keys of ours may exist on the nodes (R34).
+// Tracks how long our keys may exist on each node (R34).
 #pragma once
 
 #include <algorithm>
@@ -13,26 +13,26 @@
 
 namespace redlock { inline namespace v0_3 { namespace detail {
 
-/// A node's present connection, or its last one.
+/// A node's current or most recent connection.
 template <class TimePoint>
 struct Link {
     std::uint32_t number = 0;
-    TimePoint since{};  ///< when it came up; nothing sent on an earlier one can run any more
+    TimePoint since{};  ///< when it came up; requests on earlier connections cannot run after this
 };
 
-/// The keys of one token, one record per node. All rounds of the token share it. Only the driver uses it.
+/// Tracks the keys of one token, with one record per node. All rounds of the token share it. Driver only.
 ///
-/// A reply that may have made or prolonged the keys raises the record, however late it comes. A request
-/// without a reply may run at any time, until it is answered, or until a new connection has ended the one it
-/// was sent on. A confirmed release ends the record.
+/// A reply that may have created or extended the keys raises the record, however late it arrives. An
+/// unanswered request may run at any time, until it is answered or a new connection replaces the one that it
+/// was sent on. A confirmed release clears the record.
 template <class TimePoint>
 class KeyRecords final : public Counted {
    public:
     explicit KeyRecords(std::size_t node_count) : records_(node_count) {}
 
-    bool is_unwanted = false;  ///< the release is on the way: no more requests that make keys are sent
+    bool is_unwanted = false;  ///< the release has started, so no request may create keys any more
 
-    /// A request goes out that makes or prolongs keys. They last for so long from when it runs.
+    /// Records a request that creates or extends keys. They expire `lasts` after it runs.
     void on_sent(std::size_t node, const Link<TimePoint>& link, std::chrono::nanoseconds lasts) {
         Record& record = settled(node, link);
         record.link = link.number;
@@ -40,33 +40,34 @@ class KeyRecords final : public Counted {
         ++record.unanswered;
     }
 
-    /// Such a request was answered. `until`: when the keys end that it made; none: it did nothing.
+    /// Records the answer to such a request. `until` is when its keys expire, or empty if it did nothing.
     void on_answered(std::size_t node, std::optional<TimePoint> until) {
         Record& record = records_[node];
         if (record.unanswered > 0 && --record.unanswered == 0) record.lasts = {};
         if (until) record.raise(*until);
     }
 
-    /// Another client may have made keys by this token.
+    /// Records that another client may have created keys with this token.
     void expect(std::size_t node, TimePoint until) { records_[node].raise(until); }
 
-    /// The node has none of the keys. Nothing sent before can still run: a connection keeps the order.
+    /// Records that the node has none of the keys. No earlier request can still run, because a connection
+    /// keeps requests in order.
     void on_released(std::size_t node, const Link<TimePoint>& link) {
         Record& record = settled(node, link);
         if (record.unanswered == 0) record.until.reset();
     }
 
-    /// Whether a request that was sent may still run, at a time that nobody knows.
+    /// Returns true if an unanswered request may still run, at some unknown time.
     [[nodiscard]] bool may_yet_run(std::size_t node, const Link<TimePoint>& link) {
         return settled(node, link).unanswered > 0;
     }
 
-    /// When the keys end that answered requests made; none: there are none.
+    /// Returns when the keys of answered requests expire, if there are any.
     [[nodiscard]] std::optional<TimePoint> end(std::size_t node, const Link<TimePoint>& link) {
         return settled(node, link).until;
     }
 
-    /// Until when a release matters: there may be keys, or a request could make them if it ran now.
+    /// Returns until when a release matters: keys may exist, or a request would create them if it ran now.
     [[nodiscard]] std::optional<TimePoint> until(std::size_t node, const Link<TimePoint>& link,
                                                  TimePoint now) {
         Record& record = settled(node, link);
@@ -78,9 +79,9 @@ class KeyRecords final : public Counted {
 
    private:
     struct Record {
-        std::optional<TimePoint> until;     ///< when the keys end that answered requests made; none: no keys
-        std::chrono::nanoseconds lasts{0};  ///< the longest that an unanswered request asked for
-        std::uint32_t unanswered = 0;       ///< requests
+        std::optional<TimePoint> until;     ///< when the keys of answered requests expire, if any
+        std::chrono::nanoseconds lasts{0};  ///< the longest duration in an unanswered request
+        std::uint32_t unanswered = 0;       ///< counts the requests without a reply
         std::uint32_t link = 0;             ///< the connection that they were sent on
 
         void raise(TimePoint end) {
@@ -88,7 +89,8 @@ class KeyRecords final : public Counted {
         }
     };
 
-    /// A request sent on an earlier connection ran before the present one came up, or never will.
+    /// Returns the node's record, brought up to date. A request on an earlier connection ran before the
+    /// current one came up, or never will.
     [[nodiscard]] Record& settled(std::size_t node, const Link<TimePoint>& link) {
         Record& record = records_[node];
         if (record.unanswered > 0 && record.link != link.number) {

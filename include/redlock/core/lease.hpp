@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The fact of holding: resources, token, fencing tokens, and until when.
+// The state of a held lock: its resources, token, fencing tokens and validity.
 #pragma once
 
 #include <algorithm>
@@ -15,11 +15,10 @@
 #include <vector>
 
 #include "redlock/core/claim.hpp"
-#include "redlock/core/numbers.hpp"
 #include "redlock/core/quorum.hpp"
+#include "redlock/core/reply.hpp"
 #include "redlock/core/round.hpp"
-#include "redlock/events.hpp"
-#include "redlock/observe/event_queue.hpp"
+
 #include "redlock/options.hpp"
 #include "redlock/support/ref.hpp"
 #include "redlock/support/timers.hpp"
@@ -27,53 +26,54 @@
 
 namespace redlock { inline namespace v0_3 { namespace detail {
 
-/// How the holder's right stands. Only `held` may still act, and only before valid_until.
+/// The holder may act only in state `held`, and only before valid_until().
 enum class LeaseState : std::uint8_t { held, lost, released };
 
-/// What became of the beginning of an extension.
+/// The result of Lease::begin_extension().
 enum class ExtensionStart : std::uint8_t {
-    begun,     ///< it is the one under way, until it is ended
-    busy,      ///< another one is under way
-    needless,  ///< the lease lasts long enough already
-    over,      ///< it is not held any more
+    begun,     ///< it is in progress until end_extension()
+    busy,      ///< another extension is in progress
+    needless,  ///< the lease already lasts long enough
+    over,      ///< the lease is not held any more
 };
 
-/// Whose turn it is to extend a lease.
+/// Says which extension of a lease may run next.
 enum class ExtensionTurn : std::uint8_t {
-    free,     ///< no extension is under way, and none waits
-    taken,    ///< one is under way
-    offered,  ///< one has ended, and the first of the queue may begin; the driver sees to it before all else
+    free,     ///< no extension is in progress or queued
+    taken,    ///< an extension is in progress
+    offered,  ///< an extension has ended, and the driver resumes the first in the queue at once
 };
 
 /// One call to extend.
 template <class TimePoint>
 struct Extension {
-    std::optional<std::chrono::milliseconds> wanted;  ///< none: what a renewal gives when its turn comes
-    TimePoint asked{};                                ///< when the call came
-    TimePoint latest{};                               ///< when it must be over
-    Ref<Suspended<TimePoint>> in_queue{};             ///< null: it did not have to wait for its turn
+    std::optional<std::chrono::milliseconds> wanted;  ///< empty for a renewal, which picks its ttl later
+    TimePoint asked{};                                ///< when the call was made
+    TimePoint latest{};                               ///< its deadline
+    Ref<Suspended<TimePoint>> in_queue{};             ///< null unless it had to wait for its turn
 
-    // Once it has begun.
+    // begin_extension() sets the rest.
     std::chrono::milliseconds ttl{};
     TimePoint started{};
     TimePoint end{};         ///< the end of the validity, if a quorum confirms it
-    TimePoint until{};       ///< the end of the validity meanwhile
-    bool is_sooner = false;  ///< it may make the lease shorter
+    TimePoint until{};       ///< the end of the validity until then
+    bool is_sooner = false;  ///< it may shorten the lease
 };
 
-/// Thread-safe, but for the queue of extensions: the holder's threads, the driver and the renewer use it.
+/// The holder's threads, the driver and the renewer share a lease. It is thread-safe, except for the queue of
+/// extensions.
 ///
-/// Extensions run one after another (R33). Nobody knows which of two at once a node runs last, so neither
-/// could promise that the lease lasts what was asked. An extension that finds another under way waits in a
-/// queue, which belongs to the driver of the moment; so does the end of every extension.
+/// Extensions run one at a time (R33). A node may run two concurrent extensions in either order, so neither
+/// could promise its ttl. If an extension is in progress, the next one waits in a queue. Only the driver uses
+/// that queue, and only the driver ends an extension.
 template <class TimePoint>
-class Lease : public TimerEntry<TimePoint> {
+class Lease : public Timer<TimePoint> {
    public:
     using RoundPtr = Ref<Round<TimePoint>>;
     using VotesPtr = Ref<const Votes>;
     using SuspendedPtr = Ref<Suspended<TimePoint>>;
 
-    /// What the renewer asks for, and the latest end of the validity.
+    /// The ttl that the renewer asks for, and the time that the validity must not pass.
     struct Renewal {
         std::chrono::milliseconds ttl;
         TimePoint limit;
@@ -82,7 +82,7 @@ class Lease : public TimerEntry<TimePoint> {
     static constexpr std::int64_t any_number = std::numeric_limits<std::int64_t>::max();
 
     Lease(Ref<const Claim> what, Token proof, Numbers fencing_tokens, const RoundPtr& acquire_round,
-          TimePoint acquired, TimePoint until, std::int64_t passes = 0, Ref<EventQueue> observed = nullptr)
+          TimePoint acquired, TimePoint until, std::int64_t passes = 0)
         : claim{std::move(what)},
           token{std::move(proof)},
           fences{std::move(fencing_tokens)},
@@ -91,12 +91,10 @@ class Lease : public TimerEntry<TimePoint> {
           keys{acquire_round ? acquire_round->keys : nullptr},
           granted_at{acquired},
           acquired_at{acquired},
-          events{std::move(observed)},
-          valid_until_{until} {
-        if (events) held_entry_ = events->add_held();
-    }
 
-    /// What the holder before has passed on, see pass_on().
+          valid_until_{until} {}
+
+    /// Continues the lease that the previous holder passed on; see pass_on().
     Lease(const Lease& before, TimePoint now)
         : claim{before.claim},
           token{before.token},
@@ -106,40 +104,40 @@ class Lease : public TimerEntry<TimePoint> {
           keys{before.keys},
           granted_at{before.granted_at},
           acquired_at{now},
-          events{before.events},
+          held_mark{before.held_mark},  // until it gets its own, so that the count does not dip
+
           valid_until_{before.valid_until_},
-          last_extension_{before.last_extension_} {
-        if (events) held_entry_ = events->add_held();
-    }
+          last_extension_{before.last_extension_} {}
     Lease(const Lease&) = delete;
     Lease& operator=(const Lease&) = delete;
-    ~Lease() override { set_state(LeaseState::released); }
+    ~Lease() override = default;
 
     const Ref<const Claim> claim;
     const Token token;
-    /// Per resource the last of the fencing numbers that were taken of it, which is in the counters; empty
+    /// The last fencing number taken for each resource, which is the value in its counter. It is empty
     /// without fencing.
     const Numbers fences;
-    /// How often it may be passed on, each time with the next of these numbers.
+    /// The lease may be passed on this many times, each time with the next of those numbers.
     const std::int64_t passes_left;
-    const VotesPtr votes;  ///< on the acquisition; late votes are still added
+    const VotesPtr votes;  ///< the acquire's votes; late ones are still added
     const Ref<KeyRecords<TimePoint>> keys;
-    const TimePoint granted_at;   ///< by the nodes: before the first byte was sent
-    const TimePoint acquired_at;  ///< by its holder
-    /// Whether its holder got it from another one of this process.
+    const TimePoint granted_at;   ///< when the granting round started, before its first byte was sent
+    const TimePoint acquired_at;  ///< when this holder got the lease
+    /// Returns true if the lease came from another holder in this process.
     [[nodiscard]] bool was_passed_on() const { return (acquired_at - granted_at).count() != 0; }
 
-    const Ref<EventQueue> events;  ///< null: there is no observer
+    /// The observer counts the lease as held until this is destroyed. Set it before the lease is shared.
+    Ref<const Counted> held_mark;
 
     std::optional<Renewal> renewal;               ///< set before the renewer has the lease
-    std::atomic<bool> has_failed_renewal{false};  ///< the last one
-    bool is_asynchronous = false;                 ///< constant: its Lock's destructor does not wait
+    std::atomic<bool> has_failed_renewal{false};  ///< the last renewal failed
+    bool is_asynchronous = false;                 ///< its Lock's destructor does not wait; set once
 
-    // The renewer's, under its mutex, as is the timer: when the lease is due.
+    // The renewer's mutex guards these and the Timer base, which says when the lease is due.
     bool is_renewing = false;
-    bool is_late = false;  ///< its renewal is, and the observer knows
+    bool is_late = false;  ///< the observer was notified that the renewal is late
 
-    /// The holder's own number of a resource.
+    /// Returns this holder's fencing token for a resource.
     [[nodiscard]] std::uint64_t fencing_token(std::size_t resource) const noexcept {
         return fences.empty() ? 0 : static_cast<std::uint64_t>(fences[resource] - passes_left);
     }
@@ -154,22 +152,23 @@ class Lease : public TimerEntry<TimePoint> {
         return valid_until_;
     }
 
-    /// What is left of the validity; zero or less: it is over, or the lease is not held any more.
+    /// Returns the validity that is left. Zero or less means that the lease has expired or is not held.
     [[nodiscard]] std::chrono::nanoseconds remaining(TimePoint now) const {
         const std::lock_guard lock{mutex_};
         return state_ == LeaseState::held ? -(now - valid_until_) : std::chrono::nanoseconds{0};
     }
 
-    /// The ttl of a renewal at that time, so that the validity ends by the limit; none: it would gain
-    /// nothing.
+    /// Returns the ttl for a renewal at `when`, capped so that the validity ends by the limit. Returns
+    /// nothing if a renewal would gain no time.
     [[nodiscard]] std::optional<std::chrono::milliseconds> renewal_ttl(TimePoint when,
                                                                        const Options& options) const {
         const std::lock_guard lock{mutex_};
         return gainful_ttl(when, options);
     }
 
-    /// Before an extension is sent, and again when it has waited for its turn. Where the new end comes before
-    /// the present one, that is lowered at once, since the request may run and its reply be lost.
+    /// Call this before sending an extension, and again after it has waited for its turn. If the new end is
+    /// earlier than the current one, the validity shrinks at once, because the request may run and its reply
+    /// may be lost.
     [[nodiscard]] ExtensionStart begin_extension(Extension<TimePoint>& extension, TimePoint now,
                                                  const Options& options) {
         const std::lock_guard lock{mutex_};
@@ -194,29 +193,30 @@ class Lease : public TimerEntry<TimePoint> {
         return ExtensionStart::begun;
     }
 
-    /// After its round, in a driver's turn; next_extension() must follow. True: the lease now lasts until the
-    /// extension's end.
-    bool end_extension(const Extension<TimePoint>& extension, bool carried, TimePoint now) {
+    /// Returns true if the lease now lasts until the extension's end. The driver calls this after the round,
+    /// and must then call next_extension().
+    bool end_extension(const Extension<TimePoint>& extension, bool succeeded, TimePoint now) {
         const std::lock_guard lock{mutex_};
         turn_ = ExtensionTurn::offered;
-        if (!carried || state_ != LeaseState::held || (now - valid_until_).count() >= 0) return false;
+        if (!succeeded || state_ != LeaseState::held || (now - valid_until_).count() >= 0) return false;
         valid_until_ = std::max(valid_until_, extension.end);
         confirmed_from_ = extension.started;
         return true;
     }
 
-    /// Memory ran out before it was sent. The extensions in the queue wait until their time is over.
+    /// Ends an extension that ran out of memory before it was sent. Queued extensions then wait until their
+    /// deadlines.
     void abandon_extension() noexcept {
         const std::lock_guard lock{mutex_};
         turn_ = ExtensionTurn::free;
     }
 
-    // ---- the queue of extensions; in a driver's turn only -------------------------------------------
+    // ---- the queue of extensions (driver only) -----------------------------------------------------
 
     void enqueue(const SuspendedPtr& extension) { extensions_.push_back(extension); }
 
-    /// The one to resume: after an extension has ended, and again where the one that was resumed has not
-    /// begun. Null: one is under way, or none waits.
+    /// Returns the extension to resume, or null if one is in progress or none is queued. Call it after an
+    /// extension ends, and again if the resumed one did not begin.
     [[nodiscard]] SuspendedPtr next_extension() {
         const std::lock_guard lock{mutex_};
         if (turn_ != ExtensionTurn::offered) return nullptr;
@@ -229,17 +229,18 @@ class Lease : public TimerEntry<TimePoint> {
         return next;
     }
 
-    // ---- the end -----------------------------------------------------------------------------------
+    // ---- ending the lease --------------------------------------------------------------------------
 
-    /// From here on nothing extends it. Returns how it stood; only the first caller sees `held`.
+    /// Stops all further extensions, and returns the previous state. Only the first caller sees `held`.
     LeaseState begin_release(TimePoint now) {
         const std::lock_guard lock{mutex_};
-        return end_hold(now);
+        return end_holding(now);
     }
 
-    /// The same, to pass it on to another call of this process: the keys stay, and are another's from then
-    /// on. Null: it has to be released. The next holder gets as good as what it asked for, and no more. An
-    /// extension that may still run on a node must not change what it has.
+    /// Ends this lease and returns a new one, with the same keys, for another call in this process. Returns
+    /// null if the lease must be released instead. The next holder must get at least three quarters of the
+    /// validity that it asked for, and no more than all of it. No extension that may still run on a node may
+    /// change that.
     [[nodiscard]] Ref<Lease> pass_on(std::chrono::milliseconds asked_for, TimePoint now,
                                      const Options& options) {
         const std::lock_guard lock{mutex_};
@@ -249,46 +250,47 @@ class Lease : public TimerEntry<TimePoint> {
         const std::chrono::nanoseconds full = validity_of(asked_for, {}, options);
         if (left > full || left < 3 * (full / 4)) return nullptr;
         auto next = make_ref<Lease>(*this, now);
-        set_state(LeaseState::released);
+        leave_held(LeaseState::released);
         return next;
     }
 
-    /// The same, to hand the lease on. Nothing: it must not be handed on. An extension that shortens may
-    /// still be on its way to a node, and would shorten the lease of the next holder; only a larger fencing
-    /// token in the counter stops it there.
+    /// Like begin_release(), but for a hand-over. Returns nothing if the lease must not be handed over: a
+    /// shortening extension may still be in flight, and would shorten the next holder's lease. Only a larger
+    /// fencing token in the counter prevents that.
     std::optional<LeaseState> begin_hand_over(TimePoint now) {
         const std::lock_guard lock{mutex_};
         if (state_ == LeaseState::held && was_shortened_ && fences.empty()) return std::nullopt;
-        return end_hold(now);
+        return end_holding(now);
     }
 
-    /// Whether an extension shortened it. Then no fencing tokens are handed on, so that the next holder takes
-    /// new ones.
+    /// Returns true if an extension shortened the lease. Its fencing tokens are then not handed over, so the
+    /// next holder takes new ones.
     [[nodiscard]] bool was_shortened() const {
         const std::lock_guard lock{mutex_};
         return was_shortened_;
     }
 
-    /// While it is locked no release begins. Not locked: the lease is not held.
+    /// Keeps a release from starting while the returned lock is owned. The lock is not owned if the lease is
+    /// not held.
     [[nodiscard]] std::unique_lock<std::mutex> lock_if_held() {
         std::unique_lock lock{mutex_};
         if (state_ != LeaseState::held) lock.unlock();
         return lock;
     }
 
-    /// Whether its holder has lost it: its validity is over, or the nodes have taken it away. The renewer,
-    /// where it has the lease, triggers lost().
+    /// Marks an expired lease as lost. Returns true if the lease is lost, because it expired or was revoked.
+    /// The renewer triggers lost() if it watches the lease.
     bool lose(TimePoint now) {
         const std::lock_guard lock{mutex_};
-        if (state_ == LeaseState::held && (now - valid_until_).count() >= 0) set_state(LeaseState::lost);
+        if (state_ == LeaseState::held && (now - valid_until_).count() >= 0) leave_held(LeaseState::lost);
         return state_ == LeaseState::lost;
     }
 
-    /// A quorum of the nodes says that it is not ours any more; the renewer triggers lost().
+    /// Marks the lease as lost, because a quorum no longer has it. The renewer triggers lost().
     void revoke() {
         const std::lock_guard lock{mutex_};
         if (state_ != LeaseState::held) return;
-        set_state(LeaseState::lost);
+        leave_held(LeaseState::lost);
         was_revoked_ = true;
     }
     [[nodiscard]] bool was_revoked() const {
@@ -296,30 +298,21 @@ class Lease : public TimerEntry<TimePoint> {
         return was_revoked_;
     }
 
-    /// The first call passes `report` the reason of the loss, with the mutex held: a second thread that
-    /// notices the loss cannot queue its later events before this one.
+    /// Calls `report(was_revoked, valid_until)`, only the first time. It holds the mutex meanwhile, so that a
+    /// second thread that notices the loss cannot queue its later events first.
     template <class Report>
-    void report_loss(const Options& options, const Report& report) {
+    void report_loss_once(const Report& report) {
         const std::lock_guard lock{mutex_};
-        if (std::exchange(is_loss_told_, true)) return;
-        if (was_revoked_) return report(LostEvent::Reason::revoked);
-        if (!renewal) return report(LostEvent::Reason::expired);
-        // The last renewal before the limit asks for no more than is left, and gives less by the drift.
-        const std::chrono::nanoseconds to_limit = -(valid_until_ - renewal->limit);
-        const bool is_at_limit = to_limit <= drift_of(renewal->ttl, options) + std::chrono::milliseconds{1};
-        report(is_at_limit ? LostEvent::Reason::renew_limit : LostEvent::Reason::expired);
+        if (!std::exchange(is_loss_reported_, true)) report(was_revoked_, valid_until_);
     }
 
-    /// Triggers lost(), with no lock of ours held: the callbacks of users may call us.
-    void tell_lost() { lost_source().request_stop(); }
-
-    /// Has no state if nobody has asked for lost().
+    /// Returns the source of lost(). It has no stop state until someone asks for the token.
     [[nodiscard]] std::stop_source lost_source() const {
         const std::lock_guard lock{mutex_};
         return lost_;
     }
 
-    /// The token of lost(); its state is made when it is first asked for.
+    /// Returns the token for lost(), and creates its stop state on first use.
     [[nodiscard]] std::stop_token lost_token() {
         const std::lock_guard lock{mutex_};
         if (!lost_.stop_possible()) {
@@ -329,16 +322,16 @@ class Lease : public TimerEntry<TimePoint> {
         return lost_.get_token();
     }
 
-    /// Keeps the votes on an extension, which late ones are still added to; returns those on the one before.
+    /// Stores the votes on an extension, and returns those on the previous one. Late votes are still added.
     VotesPtr exchange_last_extension(VotesPtr extension_votes) {
         const std::lock_guard lock{mutex_};
         return std::exchange(last_extension_, std::move(extension_votes));
     }
 
    private:
-    // The next four with the mutex held, or where nobody else has it.
-    void set_state(LeaseState next) noexcept {
-        if (events && state_ == LeaseState::held) events->remove_held(held_entry_);
+    // The next four functions need the mutex, unless the lease is not shared.
+    void leave_held(LeaseState next) noexcept {
+        held_mark.reset();
         state_ = next;
     }
 
@@ -353,33 +346,34 @@ class Lease : public TimerEntry<TimePoint> {
         return ttl;
     }
 
-    /// Whether another extension, begun after this one was asked for, has given what it asks: where many
-    /// threads extend at once, one round serves all that wait by then. Not where this one is to shorten.
+    /// Returns true if an extension that began after `asked` has already given what this one asks for. So if
+    /// many threads extend at once, one round serves all that are waiting. An extension that would shorten
+    /// the lease is never served this way.
     [[nodiscard]] bool is_served(TimePoint asked, TimePoint least, TimePoint most) const {
         return confirmed_from_ && !(*confirmed_from_ < asked) && !(valid_until_ < least) &&
                !(most < valid_until_);
     }
 
-    LeaseState end_hold(TimePoint now) {
+    LeaseState end_holding(TimePoint now) {
         const bool is_over = (now - valid_until_).count() >= 0;
         const LeaseState before = state_;
-        set_state(LeaseState::released);
+        leave_held(LeaseState::released);
         return before == LeaseState::held && is_over ? LeaseState::lost : before;
     }
 
     mutable std::mutex mutex_;
-    EventQueue::HeldEntry held_entry_{};
+
     LeaseState state_ = LeaseState::held;
     TimePoint valid_until_;
     bool was_shortened_ = false;
     bool was_revoked_ = false;
-    bool is_loss_told_ = false;
+    bool is_loss_reported_ = false;
     ExtensionTurn turn_ = ExtensionTurn::free;
     std::optional<TimePoint> confirmed_from_;  ///< when the last confirmed extension began
     VotesPtr last_extension_;
-    std::stop_source lost_{std::nostopstate};  ///< made when it is first asked for
+    std::stop_source lost_{std::nostopstate};  ///< created on first use
 
-    std::vector<SuspendedPtr> extensions_;  ///< the driver's: those that wait for their turn; seldom any
+    std::vector<SuspendedPtr> extensions_;  ///< driver only: the queued extensions, usually none
 };
 
 }}}  // namespace redlock::detail

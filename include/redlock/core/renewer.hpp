@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The leases that are due for renewal, or lost. The thread is in background_thread.hpp.
+// Renews leases when they are due, and reports their loss. The thread is in engine/background_thread.hpp.
 #pragma once
 
 #include <algorithm>
@@ -11,9 +11,6 @@
 
 #include "redlock/core/algorithm.hpp"
 #include "redlock/core/lease.hpp"
-#include "redlock/core/lease_events.hpp"
-#include "redlock/engine/engine.hpp"
-#include "redlock/observe/reporter.hpp"
 #include "redlock/support/ref.hpp"
 #include "redlock/support/timers.hpp"
 #include "redlock/task.hpp"
@@ -21,28 +18,23 @@
 namespace redlock { inline namespace v0_3 { namespace detail {
 
 /// Thread-safe. The mutex is not held during I/O, callbacks or events.
-template <class Transport, class Clock>
+template <class Engine>
 class Renewer {
    public:
-    using EngineType = Engine<Transport, Clock>;
-    using AlgorithmType = Algorithm<Transport, Clock>;
-    using TimePoint = typename Clock::time_point;
+    using TimePoint = typename Engine::TimePoint;
     using LeaseType = Lease<TimePoint>;
     using LeasePtr = Ref<LeaseType>;
 
-    Renewer(EngineType& engine, AlgorithmType& protocol, LeaseEvents<TimePoint>& events)
-        : engine_{engine}, algorithm_{protocol}, events_{events} {}
-    Renewer(const Renewer&) = delete;
-    Renewer& operator=(const Renewer&) = delete;
-    ~Renewer() = default;
+    Renewer(Engine& engine, Algorithm<Engine>& algorithm) : engine_{engine}, algorithm_{algorithm} {}
 
-    /// Until the lease is forgotten or lost: triggers lost() at the end of its validity, and renews it before
-    /// that where it has a Renewal.
+    /// Triggers lost() when the lease's validity ends, and renews the lease before that if it has a Renewal.
+    /// This lasts until the lease is forgotten or lost.
     void watch(const LeasePtr& lease) {
-        if (add(lease)) events_.on_due_changed();
+        if (add(lease)) engine_.upcalls().on_due_changed();
     }
 
-    /// The same, but the caller has run_due() called in time. False: it is watched already.
+    /// Like watch(), but the caller must see that run_due() runs in time. Returns false if the lease is
+    /// already watched.
     bool add(const LeasePtr& lease) {
         const std::lock_guard lock{mutex_};
         if (leases_.has(*lease)) return false;
@@ -51,13 +43,13 @@ class Renewer {
         return true;
     }
 
-    void on_lease_shortened(LeaseType& lease) {
+    void on_lease_cut_short(LeaseType& lease) {
         {
             const std::lock_guard lock{mutex_};
             if (!leases_.has(lease)) return;
             reschedule(lease);
         }
-        events_.on_due_changed();
+        engine_.upcalls().on_due_changed();
     }
 
     void forget(LeaseType& lease) {
@@ -77,9 +69,9 @@ class Renewer {
                 if (lease->state() == LeaseState::released) continue;
                 lock.unlock();
                 lease->lose(now);
-                // The extension that found it revoked reports that, after its own event.
-                if (!lease->was_revoked()) tell_loss(*lease, now, engine_.options());
-                events_.on_lost(*lease);
+                // The extension that finds a lease revoked reports the loss itself, after its own event.
+                if (engine_.reporter() && !lease->was_revoked()) engine_.reporter()->on_lost(*lease, now);
+                engine_.upcalls().on_lost(*lease);
                 lock.lock();
                 continue;
             }
@@ -92,36 +84,24 @@ class Renewer {
             if (!is_to_begin) continue;
             ++renewals_;
             lock.unlock();
-            auto* renewal = new RenewalTask{*this, lease};  // deletes itself
-            renewal->task.start(*renewal);
+            // The ttl is chosen when the renewal runs, because the holder may extend the lease first.
+            start_detached(algorithm_.extend(lease, std::nullopt),
+                           [this, lease](const Task<Result<void>>& /*ended*/) { on_renewed(*lease); });
             lock.lock();
         }
         return std::nullopt;
     }
 
-    /// How many are under way.
+    /// Returns the number of renewals in progress.
     [[nodiscard]] std::size_t renewals() const {
         const std::lock_guard lock{mutex_};
         return renewals_;
     }
 
    private:
-    /// An extension that no caller waits for. Its ttl is decided when its turn comes: the holder may have
-    /// extended the lease meanwhile.
-    struct RenewalTask final : TaskDone {
-        Renewer& renewer;
-        LeasePtr lease;
-        Task<Result<void>> task;
-        RenewalTask(Renewer& owner, LeasePtr what)
-            : renewer{owner}, lease{std::move(what)}, task{owner.algorithm_.extend(lease, std::nullopt)} {}
-        void on_task_done() noexcept override {
-            renewer.on_renewed(*lease);
-            delete this;
-        }
-    };
-
-    /// When a third of what a renewal gives is used up. Where less than that is left, after a third of the
-    /// rest, again and again. At the end of the validity where a renewal gains nothing.
+    /// A lease is due once a third of a renewal's validity is used up. If less than a full validity is left,
+    /// it is due after a third of the rest, repeatedly. If a renewal would gain nothing, it is due when the
+    /// validity ends.
     [[nodiscard]] TimePoint due_time(const LeaseType& lease) const {
         constexpr std::chrono::nanoseconds soonest = std::chrono::milliseconds{1};
         const TimePoint now = engine_.now();
@@ -135,12 +115,12 @@ class Renewer {
         return can_gain ? next : lease.valid_until();
     }
 
-    /// Where the last one has failed, and less than a third of what a renewal gives is left.
+    /// A renewal is late if the previous one failed and less than a third of a renewal's validity is left.
     void note_lateness(LeaseType& lease, TimePoint now) noexcept {
         const std::chrono::nanoseconds full = validity_of(lease.renewal->ttl, {}, engine_.options());
         const bool is_late = lease.has_failed_renewal && lease.remaining(now) < full / 3;
         const bool was_late = std::exchange(lease.is_late, is_late);
-        if (is_late && !was_late) tell_late_renewal(lease, now);
+        if (engine_.reporter() && is_late && !was_late) engine_.reporter()->on_renewal_late(lease, now);
     }
 
     void on_renewed(LeaseType& lease) noexcept {
@@ -150,7 +130,7 @@ class Renewer {
             lease.is_renewing = false;
             reschedule(lease);
         }
-        events_.on_due_changed();
+        engine_.upcalls().on_due_changed();
     }
 
     void reschedule(LeaseType& lease) {
@@ -158,13 +138,12 @@ class Renewer {
         leases_.update(lease);
     }
 
-    EngineType& engine_;
-    AlgorithmType& algorithm_;
-    LeaseEvents<TimePoint>& events_;
+    Engine& engine_;
+    Algorithm<Engine>& algorithm_;
 
     mutable std::mutex mutex_;
     Timers<LeaseType> leases_;
-    std::size_t renewals_ = 0;  ///< that are under way
+    std::size_t renewals_ = 0;  ///< counts those in progress
 };
 
 }}}  // namespace redlock::detail

@@ -1,51 +1,118 @@
 // SPDX-License-Identifier: Apache-2.0
-// How the reply of a node becomes a vote.
+// A node's reply, the ballot that it becomes, and the tests that classify error replies.
 #pragma once
 
 #include <algorithm>
+#include <array>
+#include <chrono>
 #include <cstddef>
 #include <cstdint>
 #include <initializer_list>
+#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
 #include <vector>
 
 #include "redlock/core/command.hpp"
-#include "redlock/core/numbers.hpp"
+
 #include "redlock/result.hpp"
 #include "redlock/text/scrub.hpp"
 
 namespace redlock { inline namespace v0_3 { namespace detail {
 
-/// One reply of a node, valid only while it is being handed over.
+/// One reply from a node. It is valid only during the call that delivers it.
 struct Reply {
     enum class Kind : std::uint8_t { nil, integer, text, error, array };
     Kind kind = Kind::nil;
     std::int64_t integer = 0;
-    std::string_view text;            ///< of a text or an error
-    std::span<const Reply> elements;  ///< of an array
-    /// Of the login, which the text of an error may repeat.
+    std::string_view text;            ///< set for a text or an error
+    std::span<const Reply> elements;  ///< set for an array
+    /// The login's secrets, which an error text may repeat.
     std::span<const std::string_view> secrets{};
 };
 
-/// A reply, read as a vote.
-struct Answer {
-    Vote vote = Vote::refused;
-    std::string text;
-    /// Of an acquire or adopt, granted: the fencing values; denied: index from 1, PTTL in ms, and of an
-    /// acquire or probe a digest of the holder's token. Of an extend that had no need to: PTTL in ms. Of a
-    /// peek per resource: PTTL in ms, counter, -1 where it is not ours (and in `text` the digests, 8 digits
-    /// each). Of a release: one, if it has notified a waiter. Of a waiter that enters the queue: the holder's
-    /// PTTL in ms, its rank, and a digest of the holder's token. Of TIME: microseconds since 1970.
-    Numbers values;
+/// A small vector of integers. Every ballot has one, so it stores up to three without allocating.
+class Numbers {
+   public:
+    Numbers() = default;
+    Numbers(std::initializer_list<std::int64_t> numbers) {
+        for (const std::int64_t number : numbers) push_back(number);
+    }
+    Numbers(const std::vector<std::int64_t>& numbers) {  // NOLINT(google-explicit-constructor)
+        for (const std::int64_t number : numbers) push_back(number);
+    }
+    Numbers(std::size_t count, std::int64_t number) {
+        while (size() < count) push_back(number);
+    }
+
+    void push_back(std::int64_t number) {
+        if (many_.empty() && few_count_ < few_.size()) {
+            few_[few_count_++] = number;
+            return;
+        }
+        if (many_.empty()) many_.assign(few_.begin(), few_.end());
+        many_.push_back(number);
+    }
+
+    [[nodiscard]] std::size_t size() const noexcept { return many_.empty() ? few_count_ : many_.size(); }
+    [[nodiscard]] bool empty() const noexcept { return size() == 0; }
+    [[nodiscard]] const std::int64_t* begin() const noexcept {
+        return many_.empty() ? few_.data() : many_.data();
+    }
+    [[nodiscard]] const std::int64_t* end() const noexcept { return begin() + size(); }
+    [[nodiscard]] std::int64_t front() const noexcept { return *begin(); }
+    [[nodiscard]] std::int64_t operator[](std::size_t i) const noexcept { return begin()[i]; }
+    [[nodiscard]] std::int64_t& operator[](std::size_t i) noexcept {
+        return many_.empty() ? few_[i] : many_[i];
+    }
+    void clear() noexcept { *this = {}; }
+
+    friend bool operator==(const Numbers& a, const Numbers& b) noexcept {
+        return std::equal(a.begin(), a.end(), b.begin(), b.end());
+    }
+
+   private:
+    std::array<std::int64_t, 3> few_{};
+    std::vector<std::int64_t> many_;  ///< holds all numbers once `few_` overflows
+    std::size_t few_count_ = 0;
+};
+
+/// What one node said in one round.
+struct Ballot {
+    Vote vote = Vote::pending;
+    std::string text{};
+    /// The numbers in the reply:
+    ///   - acquire or adopt, granted: the fencing value of each resource;
+    ///   - acquire, adopt or probe, denied: the resource's index from 1, its PTTL in ms, and (except for
+    ///     adopt) a digest of the holder's token;
+    ///   - extend, if the keys already last long enough: their PTTL in ms;
+    ///   - release: one number if it notified a waiter;
+    ///   - enlist: the holder's PTTL in ms, the waiter's rank, a digest of the holder's token;
+    ///   - peek, per resource: PTTL in ms and counter, or -1 for a foreign counter; `text` has the digests;
+    ///   - TIME: microseconds since 1970.
+    Numbers values{};
+
+    // The node fills in the rest.
+    bool knows_script = true;  ///< false once the script's text had to be sent
+    std::uint64_t server = 0;  ///< the server that was asked, see server_of(); 0 if none or unknown
+    std::chrono::microseconds latency{0};
+    /// ClockWatch::jumped() when the node answered or, until then, when it was asked (R35).
+    std::chrono::microseconds clock_jumped{0};
+
+    /// Returns a digest of the token that denied an acquire or a probe. A plain SET names no holder.
+    [[nodiscard]] std::optional<std::int64_t> holder() const noexcept {
+        if (vote != Vote::denied || values.size() != 3) return std::nullopt;
+        return values[2];
+    }
 };
 
 [[nodiscard]] inline bool is_unknown_script(const Reply& reply) noexcept {
     return reply.kind == Reply::Kind::error && reply.text.starts_with("NOSCRIPT");
 }
 
-/// Whether an error has this code. Before Redis 7 the code of an error within a script is in the middle.
+/// Returns true if the error has this code. Before Redis 7, an error inside a script has its code in the
+/// middle of the text.
 [[nodiscard]] inline bool has_code(std::string_view error, std::string_view code) {
     const auto is_at = [&](std::size_t at) {
         const std::string_view rest = error.substr(at);
@@ -58,8 +125,8 @@ struct Answer {
     return false;
 }
 
-/// Whether an error of a server has this word, by itself. The name of a user, which stands behind "User "
-/// since Redis 7, is no word of the server's.
+/// Returns true if the error contains this whole word. The user name, which follows "User " since Redis 7,
+/// does not count.
 [[nodiscard]] inline bool has_word(std::string_view error, std::string_view word) {
     constexpr std::string_view mark = "User ";
     const std::size_t user = std::min(error.find(mark), error.size());
@@ -75,7 +142,7 @@ struct Answer {
     return false;
 }
 
-/// Whether an error says that one of these commands may not be run, or is not known.
+/// Returns true if the reply says that one of these commands is forbidden or unknown.
 [[nodiscard]] inline bool forbids(const Reply& reply, std::initializer_list<std::string_view> commands) {
     if (reply.kind != Reply::Kind::error) return false;
     if (!has_code(reply.text, "NOPERM") && reply.text.find("unknown command") == std::string_view::npos) {
@@ -85,12 +152,12 @@ struct Answer {
                        [&](std::string_view command) { return has_word(reply.text, command); });
 }
 
-/// An error that says that scripts cannot be run by their names: by their text they may be.
+/// Returns true if the node refuses EVALSHA. EVAL may still work.
 [[nodiscard]] inline bool is_evalsha_refused(const Reply& reply) {
     return forbids(reply, {"evalsha", "EVALSHA"});
 }
 
-/// An error that says that the node is not, or we are not, what the login said (R29).
+/// Returns true if the reply contradicts what the login found out about the node or our permissions (R29).
 [[nodiscard]] inline bool is_contradiction(const Reply& reply) {
     if (reply.kind != Reply::Kind::error) return false;
     for (const std::string_view code : {"READONLY", "MOVED", "ASK", "NOAUTH", "DENIED"}) {
@@ -99,10 +166,10 @@ struct Answer {
     return forbids(reply, {"eval", "EVAL", "evalsha", "EVALSHA"});
 }
 
-[[nodiscard]] inline Answer read_acquire_reply(const Reply& reply) {
+[[nodiscard]] inline Ballot read_acquire_reply(const Reply& reply) {
     if (reply.kind == Reply::Kind::text && reply.text == "OK") return {Vote::granted, {}, {}};
     if (reply.kind == Reply::Kind::nil) return {Vote::denied, {}, {}};
-    Answer answer;
+    Ballot answer{Vote::refused};
     if (reply.kind == Reply::Kind::array && !reply.elements.empty()) {
         const std::int64_t verdict = reply.elements.front().integer;
         for (const Reply& element : reply.elements) {
@@ -110,7 +177,7 @@ struct Answer {
             if (&element != &reply.elements.front()) answer.values.push_back(element.integer);
         }
         if (verdict == 1) answer.vote = Vote::granted;
-        constexpr std::int64_t no_such_key = -2;  // as PTTL says it; an acquire is denied by what is there
+        constexpr std::int64_t no_such_key = -2;  // PTTL's value for a missing key, which denies nothing
         if (verdict == 0 && (answer.values.size() == 2 || answer.values.size() == 3)) {
             answer.vote = answer.values[1] == no_such_key ? Vote::absent : Vote::denied;
         }
@@ -119,9 +186,9 @@ struct Answer {
     return answer;
 }
 
-/// The vote on a peek is granted where the node answered.
-[[nodiscard]] inline Answer read_peek_reply(const Reply& reply) {
-    Answer answer{Vote::granted, {}, {}};
+/// Any well-formed reply to a peek counts as granted.
+[[nodiscard]] inline Ballot read_peek_reply(const Reply& reply) {
+    Ballot answer{Vote::granted, {}, {}};
     if (reply.kind != Reply::Kind::array || reply.elements.empty() || reply.elements.size() % 3 != 0) {
         return {Vote::refused, "an unexpected reply", {}};
     }
@@ -133,9 +200,9 @@ struct Answer {
     return answer;
 }
 
-/// Two whole numbers: seconds, and microseconds of that second.
-[[nodiscard]] inline Answer read_time_reply(const Reply& reply) {
-    constexpr std::uint64_t seconds_max = 100'000'000'000;  // in three thousand years
+/// TIME returns two integers: the seconds, and the microseconds within that second.
+[[nodiscard]] inline Ballot read_time_reply(const Reply& reply) {
+    constexpr std::uint64_t seconds_max = 100'000'000'000;  // about three thousand years after 1970
     std::uint64_t seconds = 0;
     std::uint64_t microseconds = 0;
     const bool is_time = reply.kind == Reply::Kind::array && reply.elements.size() == 2 &&
@@ -145,16 +212,17 @@ struct Answer {
     return {Vote::granted, {}, {static_cast<std::int64_t>(seconds * 1'000'000 + microseconds)}};
 }
 
-/// The reply as text; of an array each element is a line.
-[[nodiscard]] inline Answer read_question_reply(const Reply& reply) {
-    Answer answer{Vote::granted, std::string{reply.text}, {}};
+/// Returns the reply as text, with one line for each element of an array.
+[[nodiscard]] inline Ballot read_question_reply(const Reply& reply) {
+    Ballot answer{Vote::granted, std::string{reply.text}, {}};
     if (reply.kind == Reply::Kind::integer) answer.text = joined({reply.integer});
     for (const Reply& element : reply.elements) answer.text.append(element.text).append("\n");
     return answer;
 }
 
-/// Only an explicit yes is a yes; an error is a refusal with the node's own text.
-[[nodiscard]] inline Answer read_reply(Command::Kind kind, const Reply& reply) {
+/// Turns a reply into a ballot. Only an explicit yes is granted. An error is a refusal with the node's own
+/// text.
+[[nodiscard]] inline Ballot read_reply(Command::Kind kind, const Reply& reply) {
     if (reply.kind == Reply::Kind::error) return {Vote::refused, std::string{reply.text}, {}};
     if (kind == Command::Kind::acquire || kind == Command::Kind::adopt || kind == Command::Kind::probe) {
         return read_acquire_reply(reply);
@@ -164,7 +232,7 @@ struct Answer {
     if (kind == Command::Kind::question) return read_question_reply(reply);
     const std::size_t values = kind == Command::Kind::extend ? 1 : kind == Command::Kind::enlist ? 3 : 0;
     if (values != 0 && reply.kind == Reply::Kind::array) {
-        Answer answer = read_acquire_reply(reply);
+        Ballot answer = read_acquire_reply(reply);
         if (answer.vote == Vote::granted && answer.values.size() == values) return answer;
     }
     if (reply.kind == Reply::Kind::integer) {
@@ -176,10 +244,10 @@ struct Answer {
     return {Vote::refused, "an unexpected reply", {}};
 }
 
-/// The same. The text of an error is shown without the secrets of the request and of the login.
-[[nodiscard]] inline Answer read_reply(const Command& command, const Reply& reply) {
+/// Like the overload above, but removes the secrets of the request and the login from an error text.
+[[nodiscard]] inline Ballot read_reply(const Command& command, const Reply& reply) {
     if (is_unknown_script(reply)) return {Vote::refused, "NOSCRIPT it does not know the script", {}};
-    Answer answer = read_reply(command.kind(), reply);
+    Ballot answer = read_reply(command.kind(), reply);
     if (reply.kind == Reply::Kind::error) {
         std::vector<std::string_view> secrets = command.secrets();
         secrets.insert(secrets.end(), reply.secrets.begin(), reply.secrets.end());

@@ -1,93 +1,71 @@
 // SPDX-License-Identifier: Apache-2.0
-// One command sent to all nodes, and its votes.
+// What the algorithm awaits: a point in time, or a round, which is one command sent to all nodes.
 #pragma once
 
 #include <algorithm>
-#include <array>
 #include <chrono>
+#include <coroutine>
 #include <cstddef>
 #include <cstdint>
 #include <optional>
-#include <string>
 #include <utility>
 #include <vector>
 
 #include "redlock/core/command.hpp"
 #include "redlock/core/key_records.hpp"
-#include "redlock/core/numbers.hpp"
 #include "redlock/core/quorum.hpp"
 #include "redlock/core/reply.hpp"
-#include "redlock/core/suspended.hpp"
 #include "redlock/options.hpp"
 #include "redlock/result.hpp"
 #include "redlock/support/ref.hpp"
+#include "redlock/support/timers.hpp"
 
 namespace redlock { inline namespace v0_3 { namespace detail {
 
-/// What the engine has to know of a kind of command.
-struct CommandTraits {
-    Command::Kind kind{};
-    /// It may make the keys of a lease: it is not sent any more once their release is on the way.
-    bool makes_keys = false;
-    /// A node that may have forgotten earlier locks must not run it (R25).
-    bool obeys_quarantine = false;
-    /// It deletes the keys of a lease: it stays pending until the node confirms it.
-    bool is_release = false;
-    /// It does no harm however late it runs.
-    bool may_run_late = false;
-    /// It may be sent to learn that it is refused, which says nothing new of the connection.
-    bool may_be_refused = false;
-    /// With a quarantine, role_request follows it (R25).
-    bool checks_role = false;
+struct Call;  // see engine/call.hpp; the algorithm only passes it on
+
+/// The outcome that resumes a coroutine.
+enum class Verdict : std::uint8_t {
+    success,    ///< a quorum said yes; for other waits, the awaited event happened
+    no_quorum,  ///< a quorum can no longer say yes
+    timed_out,  ///< the deadline came first
+    cancelled,  ///< a stop was requested
+    deferred,   ///< the round was not sent, see IfUnconnected::defer
 };
 
-/// One row per kind, in their order.
-inline constexpr std::array<CommandTraits, 13> command_traits{{
-    {.kind = Command::Kind::acquire, .makes_keys = true, .obeys_quarantine = true, .checks_role = true},
-    {.kind = Command::Kind::adopt, .obeys_quarantine = true, .checks_role = true},
-    {.kind = Command::Kind::commit},
-    {.kind = Command::Kind::extend},
-    {.kind = Command::Kind::put_back, .makes_keys = true},
-    {.kind = Command::Kind::release, .is_release = true, .may_run_late = true},
-    {.kind = Command::Kind::peek, .checks_role = true},
-    {.kind = Command::Kind::enlist},
-    {.kind = Command::Kind::delist, .may_run_late = true},
-    {.kind = Command::Kind::load},
-    {.kind = Command::Kind::time, .checks_role = true},
-    {.kind = Command::Kind::question, .may_be_refused = true},
-    {.kind = Command::Kind::probe, .obeys_quarantine = true},
-}};
+/// A suspended coroutine and what it waits for. The engine resumes it by the deadline at the latest.
+template <class TimePoint>
+struct Suspended : Timer<TimePoint> {
+    enum class Kind : std::uint8_t {
+        time,         ///< waits for the deadline, or for Engine::resume()
+        turn,         ///< waits for the driver's next turn
+        round,        ///< waits for the votes; the object is a Round
+        connections,  ///< waits until a quorum is connected, or no more connections are expected
+        slot,         ///< waits for Admission
+        holder_slot,  ///< waits for Admission, for a call that holds a lock
+    };
 
-static_assert([] {
-    for (std::size_t i = 0; i < command_traits.size(); ++i) {
-        if (static_cast<std::size_t>(command_traits[i].kind) != i) return false;
-    }
-    return true;
-}());
+    explicit Suspended(TimePoint until, Kind what = Kind::time) : Timer<TimePoint>{until}, kind{what} {}
+    Suspended(const Suspended&) = delete;
+    Suspended& operator=(const Suspended&) = delete;
+    ~Suspended() override = default;
 
-[[nodiscard]] constexpr const CommandTraits& traits_of(Command::Kind kind) noexcept {
-    return command_traits[static_cast<std::size_t>(kind)];
-}
+    const Kind kind;
+    bool has_deadline = true;
+    bool decided = false;
+    Verdict verdict = Verdict::timed_out;
+    Call* call = nullptr;                  ///< the call that may cancel the wait, if any
+    std::coroutine_handle<> continuation;  ///< empty if nobody waits; then the deadline is ignored
 
-/// What one node said in a round, and what it was sent.
-struct Ballot {
-    Vote vote = Vote::pending;
-    bool knows_script = true;  ///< false once the script's text had to be sent
-    std::uint64_t server = 0;  ///< the server that was asked, see server_of(); 0: none, or it is not known
-    std::chrono::microseconds latency{0};
-    /// See ClockWatch::jumped(): when the node was to be asked, and then when it answered (R35).
-    std::chrono::microseconds clock_jumped{0};
-    std::string text;
-    Numbers values;
-
-    /// A digest of the token that denied an acquire or a probe. The plain SET does not say.
-    [[nodiscard]] std::optional<std::int64_t> holder() const noexcept {
-        if (vote != Vote::denied || values.size() != 3) return std::nullopt;
-        return values[2];
-    }
+    // These belong to the Inbox, under the engine's mutex.
+    bool is_submitted = false;
+    bool was_resumed = false;  ///< another thread resumed it before it was submitted
+    bool is_resuming = false;
+    Ref<Suspended> next_resumed{};
 };
 
-/// The most denials in favour of one holder. Denials that name nobody count as one holder's.
+/// Returns the largest number of denials that name the same holder. Denials that name nobody count as one
+/// holder's.
 [[nodiscard]] inline std::size_t denials_for_one(const std::vector<Ballot>& ballots) noexcept {
     std::size_t most = 0;
     for (const Ballot& one : ballots) {
@@ -100,7 +78,7 @@ struct Ballot {
     return most;
 }
 
-/// Whether a quorum names one holder.
+/// Returns true if a quorum names the same holder.
 [[nodiscard]] inline bool names_holder(const std::vector<Ballot>& ballots) noexcept {
     for (const Ballot& ballot : ballots) {
         if (ballot.holder()) return denials_for_one(ballots) >= quorum_of(ballots.size());
@@ -108,26 +86,27 @@ struct Ballot {
     return false;
 }
 
-/// What the nodes said, apart from the round: a lease keeps this and nothing else of it.
+/// The ballots of a round. A lease keeps these and lets the rest of the round go.
 struct Votes final : Counted {
     explicit Votes(std::size_t node_count) : ballots(node_count) {}
+
     std::vector<Ballot> ballots;
-    std::chrono::nanoseconds drift{0};  ///< of the lease: what clocks may differ by until it ends
-    std::chrono::nanoseconds took{0};   ///< to acquire it
+    std::chrono::nanoseconds drift{0};  ///< how far the clocks may differ by the end of the lease
+    std::chrono::nanoseconds took{0};   ///< how long the acquisition took
 };
 
-/// What becomes of a round that begins before a quorum is connected, where one soon may be (R22).
+/// What happens to a round that starts while a quorum is still connecting (R22).
 enum class IfUnconnected : std::uint8_t {
-    send,   ///< it is sent to the nodes that are connected, and its deadline stands
-    defer,  ///< Verdict::deferred: the caller begins anew with a fresh clock when a quorum is connected
-    extend_deadline,  ///< its deadline moves back by as long as a connection may take
+    send,             ///< it goes to the connected nodes and keeps its deadline
+    defer,            ///< it ends with Verdict::deferred; the caller waits for connections and starts again
+    extend_deadline,  ///< it gets connect_timeout more
 };
 
-/// Votes are noted after the decision too, for the lease and for reports; the verdict stays.
+/// One command sent to all nodes. Late votes still go into the ballots, but do not change the verdict.
 template <class TimePoint>
 struct Round final : Suspended<TimePoint> {
     Round(Command what, std::size_t node_count, TimePoint start, TimePoint until)
-        : Suspended<TimePoint>{until, SuspendedBase::Kind::round},
+        : Suspended<TimePoint>{until, Suspended<TimePoint>::Kind::round},
           command{std::move(what)},
           started{start},
           tally{node_count},
@@ -138,30 +117,33 @@ struct Round final : Suspended<TimePoint> {
     Tally tally;
     const Ref<Votes> votes;
     std::vector<Ballot>& ballots = votes->ballots;
-    IfUnconnected if_unconnected = IfUnconnected::send;
-    std::optional<std::size_t> arbiter;  ///< the node to ask before the others; none: all at once
-    bool wants_all = false;              ///< decided only when every node has voted, or by the deadline
-    bool wants_no = false;               ///< where no quorum can say yes, it waits for a quorum's no (R11)
-    bool wants_holder = false;  ///< if it is denied, it waits until it can tell a holder from a split (R39)
-    Ref<KeyRecords<TimePoint>> keys;  ///< the keys that it makes, prolongs or deletes
-    /// What the lease was granted by, where this prolongs it: a yes does not count of a node whose clock has
-    /// jumped since by more than the drift (R35).
-    Ref<const Votes> granted_by;
-    std::chrono::nanoseconds lasts{0};  ///< how long they last at least, from when it runs
 
-    /// Counts the vote of a node that need not be asked, before the round is sent.
+    IfUnconnected if_unconnected = IfUnconnected::send;
+    std::optional<std::size_t> arbiter;  ///< the node to ask first; if empty, all are asked at once
+    bool wants_all = false;              ///< wait for every vote
+    bool wants_no = false;               ///< if no quorum can say yes, wait for a quorum's no (R11)
+    bool wants_holder = false;           ///< if denied, wait until the votes show a holder or a split (R39)
+
+    Ref<KeyRecords<TimePoint>> keys;    ///< the keys that the round creates, extends or deletes
+    std::chrono::nanoseconds lasts{0};  ///< how long the keys last at least, once the command runs
+    /// The votes that granted the lease which this round extends. A yes does not count if the node's clock
+    /// has jumped by more than the drift since then (R35).
+    Ref<const Votes> granted_by;
+
+    /// Records a vote on behalf of a node that is not asked, or has not answered.
     void settle(std::size_t node, Vote vote) {
         ballots[node].vote = vote;
         tally.count(vote);
     }
 
-    /// For a lease, which keeps the votes and has no use for the values.
+    /// Frees the values; a lease keeps only the votes.
     void forget_values() noexcept {
         for (Ballot& ballot : ballots) ballot.values = {};
     }
 
-    /// How long the keys may last from this answer on: an extension may find more left than it asked for.
-    [[nodiscard]] std::chrono::nanoseconds lasting(const Answer& answer, const Options& options) const {
+    /// Returns how long the keys may last after this answer. An extension may find a longer ttl than it asked
+    /// for.
+    [[nodiscard]] std::chrono::nanoseconds lasting(const Ballot& answer, const Options& options) const {
         std::chrono::nanoseconds longest = lasts;
         if (command.kind() != Command::Kind::extend) return longest;
         for (const std::int64_t left_ms : answer.values) {
@@ -173,12 +155,12 @@ struct Round final : Suspended<TimePoint> {
 
     [[nodiscard]] const CommandTraits& traits() const noexcept { return traits_of(command.kind()); }
 
-    /// Whether it would make keys whose release is on the way, or that are another's to release.
+    /// Returns true if the round would create keys that were already released or handed over.
     [[nodiscard]] bool is_unwanted() const noexcept {
         return traits().makes_keys && (!keys || keys->is_unwanted);
     }
 
-    /// Whether a reply may have something else sent though the round is decided: the script's text, or the
+    /// Returns true if a reply may call for another request even after the verdict: the script's text, or the
     /// release once more.
     [[nodiscard]] bool may_need_more() const noexcept {
         return command.script() != nullptr && (traits().may_run_late || traits().makes_keys);

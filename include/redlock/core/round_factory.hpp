@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// The rounds of the algorithm: for each of its steps the command, the deadline, and what the round needs.
+// Builds the round for each step of the algorithm: its command, deadline and options. Also creates tokens,
+// and defines the parameters of an attempt.
 #pragma once
 
 #include <algorithm>
@@ -9,15 +10,18 @@
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
 #include "redlock/core/command.hpp"
 #include "redlock/core/fences.hpp"
 #include "redlock/core/lease.hpp"
-#include "redlock/core/owner.hpp"
 #include "redlock/core/quorum.hpp"
-#include "redlock/engine/engine.hpp"
+#include "redlock/core/round.hpp"
+#include "redlock/text/printable.hpp"
+#include "redlock/text/sha1.hpp"
+
 #include "redlock/options.hpp"
 #include "redlock/result.hpp"
 #include "redlock/support/ref.hpp"
@@ -25,27 +29,40 @@
 
 namespace redlock { inline namespace v0_3 { namespace detail {
 
+/// Shortens an owner to fit into a token. Token::parse() accepts 128 characters in every version, so a longer
+/// token could not be handed over. A long owner keeps its head (a host name) and its tail (a pid), with a
+/// digest of the whole in between.
+[[nodiscard]] inline std::string owner_in_token(std::string_view owner) {
+    constexpr std::size_t room = 128 - 1 - 2 * Token::byte_count;
+    constexpr std::size_t head = 64;
+    constexpr std::size_t tail = 8;
+    if (owner.size() <= room) return std::string{owner};
+    const auto digest = sha1_hex(owner);
+    const std::string_view middle{digest.data(), room - head - tail - 2};
+    return joined({owner.substr(0, head), "~", middle, "~", owner.substr(owner.size() - tail)});
+}
+
 /// What an attempt asks for.
 struct Attempt {
     std::chrono::milliseconds ttl;
-    std::optional<std::size_t>
-        arbiter{};  ///< the node that is asked first, and the others when it has granted
-    /// Fencing numbers: one for the holder, and one for each to whom the lease may be passed on.
+    /// This node is asked first, and the others once it grants.
+    std::optional<std::size_t> arbiter{};
+    /// The fencing numbers to take: one for the holder, and one for each time the lease may be passed on.
     std::int64_t numbers = 1;
     bool is_last = false;    ///< no attempt follows, so this one resolves a split vote itself
     bool by_script = false;  ///< see acquire_command()
 };
 
-/// When an attempt must be over, and how long it took.
+/// An attempt's deadlines, and how long it took.
 template <class TimePoint>
 struct AttemptTiming {
-    TimePoint latest;      ///< by then it is decided, unless connections had to be made first
-    TimePoint connect_by;  ///< until then it waits for connections; the time to `latest` begins after that
+    TimePoint latest;      ///< the deadline; time spent waiting for connections postpones it
+    TimePoint connect_by;  ///< the attempt waits for connections until this time
     std::chrono::nanoseconds took{0};
 };
 
-/// Whether a node has no key of the lease: it said so to the extension or, too late for it, to the one
-/// before.
+/// Returns true if the node lacks the lease's key. Its vote on this extension decides or, if that is still
+/// pending, its vote on the previous one.
 [[nodiscard]] inline bool lacks_key(const std::vector<Ballot>& extension, const Votes* before,
                                     std::size_t node) noexcept {
     const Vote vote = extension[node].vote;
@@ -53,23 +70,23 @@ struct AttemptTiming {
     return vote == Vote::absent;
 }
 
-/// Thread-safe, but for reports().
-template <class Transport, class Clock>
+/// Builds the round for each step of the algorithm. Thread-safe.
+template <class Engine>
 class RoundFactory {
    public:
-    using EngineType = Engine<Transport, Clock>;
-    using TimePoint = typename Clock::time_point;
-    using RoundPtr = typename EngineType::RoundPtr;
+    using TimePoint = typename Engine::TimePoint;
+    using RoundPtr = Ref<Round<TimePoint>>;
     using LeaseType = Lease<TimePoint>;
     using KeyRecordsPtr = Ref<KeyRecords<TimePoint>>;
 
-    explicit RoundFactory(EngineType& engine) : engine_{engine} {}
+    explicit RoundFactory(Engine& engine) : engine_{engine} {}
 
     [[nodiscard]] TimePoint end_of(TimePoint started) const {
         return started + engine_.options().node_timeout;
     }
 
-    /// A new one for every attempt: the late release of one must not free another.
+    /// Returns a new token. Each attempt needs its own, so that a late release cannot free a later attempt's
+    /// keys.
     [[nodiscard]] Token fresh_token() const {
         std::array<unsigned char, Token::byte_count> bytes{};  // [6]
         engine_.transport().random(bytes);
@@ -78,13 +95,13 @@ class RoundFactory {
 
     void note_fences(const Fences& fences) noexcept { highest_fence_.note(fences); }
 
-    /// Put off where connections are worth waiting for.
+    /// Until `timing.connect_by`, the round is deferred if a quorum is still connecting.
     [[nodiscard]] RoundPtr acquire(const Claim& claim, const Token& token, const Attempt& attempt,
                                    const AttemptTiming<TimePoint>& timing) const {
         const Options& options = engine_.options();
         const std::chrono::milliseconds ttl = attempt.ttl;
         const TimePoint started = engine_.now();  // [8] before the first byte is sent
-        const std::int64_t wall_us = engine_.wall_us();
+        const std::int64_t wall_us = engine_.clock().wall_us();
         const std::int64_t proposal = highest_fence_.proposal(wall_us, attempt.numbers);
         const Fences proposals(claim.counters.size(), proposal);
         const FenceRequest fence{counter_ttl(), proposals, attempt.numbers,
@@ -107,8 +124,8 @@ class RoundFactory {
         return round;
     }
 
-    /// Writes values that no counter is above back to the nodes that granted smaller ones. It is part of the
-    /// attempt, and has the same deadline.
+    /// Writes the largest fencing values back to the nodes that granted smaller ones. The round is part of
+    /// the attempt, and shares its deadline.
     [[nodiscard]] RoundPtr commit(const Claim& claim, const Token& token, const Round<TimePoint>& granted,
                                   const Fences& fences, bool above = false) const {
         Command command = commit_command(claim, token, counter_ttl(), fences, above);
@@ -123,20 +140,20 @@ class RoundFactory {
     }
 
     [[nodiscard]] RoundPtr extend(const LeaseType& lease, const Extension<TimePoint>& extension) const {
-        RoundPtr round = hold(Command::Kind::extend, lease, extension.ttl, extension.is_sooner);
+        RoundPtr round = hold_round(Command::Kind::extend, lease, extension.ttl, extension.is_sooner);
         round->deadline = first_of(extension.latest, extension.until);
         round->wants_no = true;
         return round;
     }
 
-    /// For the nodes that lack the key while a quorum holds it, as that quorum has just said. `before`: the
-    /// votes on the extension before, if there was one. Null: no node lacks it.
+    /// Restores the key on the nodes that lack it, just after a quorum has confirmed the lease. `before` has
+    /// the votes on the previous extension, if any. Returns null if no node lacks the key.
     [[nodiscard]] RoundPtr put_back(const LeaseType& lease, const Round<TimePoint>& extension,
                                     const Votes* before, std::chrono::milliseconds ttl) const {
         RoundPtr round;
         for (std::size_t i = 0; i < engine_.size(); ++i) {
             if (round || !lacks_key(extension.ballots, before, i)) continue;
-            round = hold(Command::Kind::put_back, lease, ttl, false);
+            round = hold_round(Command::Kind::put_back, lease, ttl, false);
         }
         for (std::size_t i = 0; round && i < engine_.size(); ++i) {
             if (!lacks_key(extension.ballots, before, i)) round->settle(i, Vote::denied);
@@ -144,22 +161,22 @@ class RoundFactory {
         return round;
     }
 
-    [[nodiscard]] RoundPtr release(const Claim& claim, const Token& token, KeyRecordsPtr keys,
-                                   TimePoint started) const {
+    [[nodiscard]] RoundPtr release(const Claim& claim, const Token& token, KeyRecordsPtr keys) const {
+        const TimePoint started = engine_.now();
         RoundPtr round = engine_.make_round(release_command(claim, token), started, end_of(started));
         round->keys = std::move(keys);
         return round;
     }
 
-    /// Of a token that another held: new fencing tokens for it.
+    /// Takes new fencing tokens for a token that another client held.
     [[nodiscard]] RoundPtr adopt(const Claim& claim, const Token& token) const {
         const TimePoint started = engine_.now();
-        const Fences proposals(claim.counters.size(), highest_fence_.proposal(engine_.wall_us(), 1));
+        const Fences proposals(claim.counters.size(), highest_fence_.proposal(engine_.clock().wall_us(), 1));
         return engine_.make_round(adopt_command(claim, token, counter_ttl(), proposals), started,
                                   end_of(started));
     }
 
-    /// Of a token that another held: its first extension here.
+    /// Builds the first extension of an adopted token.
     [[nodiscard]] RoundPtr extend_adopted(const Claim& claim, const Token& token,
                                           std::chrono::milliseconds ttl, const Fences& fences) const {
         const TimePoint started = engine_.now();
@@ -181,32 +198,21 @@ class RoundFactory {
         return round;
     }
 
-    /// What each node said in a round, as of now. In the driver's turn only.
-    [[nodiscard]] std::vector<NodeReport> reports(const std::vector<Ballot>& ballots) const {
-        std::vector<NodeReport> list(engine_.size());
-        for (std::size_t i = 0; i < list.size(); ++i) {
-            const Ballot& ballot = ballots[i];
-            list[i] = {std::string{engine_.transport().endpoint(i)}, ballot.vote, ballot.text,
-                       ballot.latency};
-        }
-        return list;
-    }
-
    private:
-    /// The counters' ttl is not renewed with each use, but by the first acquire of each such period.
+    /// To save work, only the first acquire in each such period renews a counter's ttl.
     [[nodiscard]] std::chrono::milliseconds renewal_period() const {
         return std::min<std::chrono::milliseconds>(engine_.options().fence_ttl / 16, std::chrono::hours{1});
     }
     [[nodiscard]] std::chrono::milliseconds counter_ttl() const {
         return engine_.options().fence_ttl + renewal_period();
     }
-    /// A counter from there on was used in this period.
+    /// Returns the start of the current period. A counter at or above it was used in this period.
     [[nodiscard]] std::int64_t renewed_since(std::int64_t wall_us) const {
         return wall_us - wall_us % std::chrono::microseconds{renewal_period()}.count();
     }
 
-    [[nodiscard]] RoundPtr hold(Command::Kind kind, const LeaseType& lease, std::chrono::milliseconds ttl,
-                                bool exactly) const {
+    [[nodiscard]] RoundPtr hold_round(Command::Kind kind, const LeaseType& lease,
+                                      std::chrono::milliseconds ttl, bool exactly) const {
         Command command =
             hold_command(kind, *lease.claim, lease.token, ttl, counter_ttl(), lease.fences, exactly);
         RoundPtr round = engine_.make_round(std::move(command), engine_.now(), TimePoint{});
@@ -225,7 +231,7 @@ class RoundFactory {
         return make_ref<KeyRecords<TimePoint>>(engine_.size());
     }
 
-    EngineType& engine_;
+    Engine& engine_;
     const std::string owner_ = owner_in_token(engine_.options().owner);
     HighestFence highest_fence_;
 };

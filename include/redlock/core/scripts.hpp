@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The Lua scripts: each is one atomic step on its node.
+// The Lua scripts. Each runs atomically on its node.
 #pragma once
 
 #include <algorithm>
@@ -12,30 +12,30 @@
 
 namespace redlock { inline namespace v0_3 { namespace detail {
 
-/// A Lua script, and its place in `every_script`.
+/// A Lua script, and its index in `every_script`.
 struct Script {
     std::size_t index;
     std::string_view text;
 };
 
-/// Texts one after another, as one text.
+/// Concatenates texts at compile time.
 template <const std::string_view&... Parts>
 struct Joined {
-    static constexpr auto letters = [] {
+    static constexpr auto characters = [] {
         std::array<char, (Parts.size() + ...)> joined{};
         auto end = joined.begin();
         ((end = std::copy(Parts.begin(), Parts.end(), end)), ...);
         return joined;
     }();
-    static constexpr std::string_view text{letters.data(), letters.size()};
+    static constexpr std::string_view text{characters.data(), characters.size()};
 };
 
-/// Functions that scripts share: a script is these, as far as it needs them, and its own text. They look at
-/// what is at a key before anything is changed, since it may be another's (R30).
+/// Shared Lua functions. A script consists of the ones that it needs, followed by its own text. They inspect
+/// a key before anything is changed, because it may belong to someone else (R30).
 namespace lua {
 
-/// The reply; nil where the key holds what is not of the command's type. Any other error ends the script,
-/// as it does for redis.call.
+/// Runs a command, and returns nil if the key has the wrong type. Any other error ends the script, as with
+/// redis.call.
 inline constexpr std::string_view ask = R"(
 local function ask(...)
   local reply = redis.pcall(...)
@@ -53,8 +53,8 @@ local function denial(i)
   return {0, i, redis.call('PTTL', KEYS[i]), tonumber(string.sub(digest, 1, 12), 16)}
 end)";
 
-/// A counter, and its PTTL: 0 and -2 where there is none; nothing where it is not in our form. What has no
-/// ttl is given none.
+/// counter_at() returns a counter and its PTTL: 0 and -2 if it is missing, or nothing if it is not in our
+/// format. set_counter() does not add a ttl to a counter that has none.
 inline constexpr std::string_view counters = R"(
 local largest = 9007199254740991
 local function counter_at(key)
@@ -71,11 +71,12 @@ local function foreign(i)
     ' is no number, or has no room below 2^53')
 end)";
 
-/// For k resources the next values of their counters, and the PTTLs: so many numbers above the counter, and
-/// at the proposal where that is ahead; the proposals follow ARGV[at]. But no proposal may run more than a
-/// day ahead of the node's own clock, so that one wild clock cannot spend the range of numbers: one that is
-/// within a day of the counter need not be compared to it. Nothing, and which, where a counter cannot be
-/// counted on.
+/// Returns the next values of k counters, and their PTTLs. Each value is the counter plus `numbers`, or the
+/// proposal if that is larger. The proposals follow ARGV[at]. Returns nil and the resource's index if a
+/// counter is foreign or would overflow.
+///
+/// A proposal is capped at one day ahead of the node's clock, so that one wrong clock cannot use up the range
+/// of numbers. A proposal within a day of the counter skips that check.
 inline constexpr std::string_view next_values = R"(
 local function next_values(k, at, numbers)
   local values, lefts, ceiling = {}, {}, nil
@@ -96,14 +97,14 @@ local function next_values(k, at, numbers)
   return values, lefts
 end)";
 
-/// A waiter's channel and number, where it is one of ours.
+/// Returns a waiter's channel and number, if the member is in our format.
 inline constexpr std::string_view waiters = R"(
 local function waiter_in(member)
   local channel, number = string.match(member, '^(redlock:[0-9a-f]+) (%d+)$')
   if channel and #channel == 48 then return channel, number end
 end)";
 
-/// The PTTL of a queue; -2 where there is none; nothing where it is not ours.
+/// Returns the PTTL of a queue: -2 if it is missing, or nothing if it is not ours.
 inline constexpr std::string_view queues = R"(
 local function left_of(queue)
   local left = redis.call('PTTL', queue)
@@ -112,9 +113,9 @@ local function left_of(queue)
   if first and waiter_in(first[1]) then return left end
 end)";
 
-/// Notifies the first waiter of a queue of ours: removes "channel number" from it and publishes "number
-/// resource" on that channel. A waiter whose channel has no subscriber any more is passed over. A client
-/// without a permission for this notifies nobody.
+/// Notifies the first waiter in one of our queues: removes "channel number" from the queue, and publishes
+/// "number resource" on that channel. It skips waiters whose channel has no subscriber. A client that lacks
+/// the permissions notifies nobody.
 inline constexpr std::string_view notify_next = R"(
 local function notify_next(queue, resource)
   local left = redis.pcall('PTTL', queue)
@@ -132,8 +133,8 @@ end)";
 
 }  // namespace lua
 
-// In every script KEYS are the resources, then (with fencing) their counters in the same order, and
-// ARGV[1] is the token. Each is one atomic step on its node, for all its resources or for none.
+// Unless noted, KEYS are the resources, followed (with fencing) by their counters in the same order, and
+// ARGV[1] is the token. Each script runs atomically on its node, for all its resources or for none.
 
 /// ARGV: token, ttl. Grants all the resources or names the first that is held. Without ARGV it is a probe,
 /// which gives the same reply and sets nothing.
@@ -146,8 +147,8 @@ for i = 1, #KEYS do redis.call('SET', KEYS[i], ARGV[1], 'NX', 'PX', ARGV[2]) end
 return {1})";
 inline constexpr Script acquire_script{0, Joined<lua::denial, acquire_text>::text};
 
-/// The usual case of the next one, in a third less time: one resource, whose counter is below the proposal,
-/// and above ARGV[6], so that its ttl was renewed of late.
+/// The fast path of the next script, which saves a third of the time. It handles one resource whose counter
+/// is below the proposal and at least ARGV[6], which means that its ttl was renewed recently.
 inline constexpr std::string_view usual_acquire_text = R"(
 if #KEYS == 2 then
   local text, proposal = redis.pcall('GET', KEYS[2]), tonumber(ARGV[4])
@@ -159,9 +160,9 @@ if #KEYS == 2 then
   end
 end)";
 
-/// ARGV: token, ttl, fence_ttl, a proposal per resource, how many fencing numbers it takes of each, from
-/// where on a counter was renewed of late. Grants with the last of these numbers per resource. The counter is
-/// written first: a failure between the two writes only skips them.
+/// ARGV: token, ttl, fence_ttl, a proposal per resource, how many fencing numbers to take from each counter,
+/// and FenceRequest::renewed_since. A grant returns the last of those numbers for each resource. The counter
+/// is written first, so a failure between the two writes only skips numbers.
 inline constexpr std::string_view fenced_acquire_text = R"(
 local k = #KEYS / 2
 for i = 1, k do
@@ -178,8 +179,8 @@ inline constexpr Script fenced_acquire_script{
     1, Joined<lua::denial, usual_acquire_text, lua::ask, lua::counters, lua::next_values,
               fenced_acquire_text>::text};
 
-/// ARGV: token, fence_ttl, a proposal per resource. As an acquire, for what is held already by this token:
-/// whoever adopts it gets a fencing value of its own, above that of the holder before.
+/// ARGV: token, fence_ttl, a proposal per resource. Works like an acquire, but for resources that this token
+/// already holds. The adopter gets its own fencing value, above the previous holder's.
 inline constexpr std::string_view adopt_text = R"(
 local k = #KEYS / 2
 for i = 1, k do
@@ -191,10 +192,11 @@ for i = 1, k do set_counter(KEYS[k + i], lefts[i], string.format('%.0f', values[
 return {1, unpack(values)})";
 inline constexpr Script adopt_script{2, Joined<lua::ask, lua::counters, lua::next_values, adopt_text>::text};
 
-/// ARGV: token, fence_ttl, the fencing value agreed on per resource; last 'above', where the counters must be
-/// below it. Raises them to it where the resources are still ours and nothing larger was given out. A client
-/// with a token of its own may find the value there already, as its own grant; one of several that adopt by
-/// the same token, as another's.
+/// ARGV: token, fence_ttl, the agreed fencing value per resource, and optionally 'above'. Raises the counters
+/// to those values if the resources are still ours and nothing larger was given out.
+///
+/// With 'above', the counters must be strictly lower. A client with its own token may find the value already
+/// there, as its own grant. If several clients adopt one token, that grant may be another's.
 inline constexpr std::string_view commit_text = R"(
 local k = #KEYS / 2
 local above = ARGV[#ARGV] == 'above' and 1 or 0
@@ -210,10 +212,13 @@ for i = 1, k do set_counter(KEYS[k + i], lefts[i], ARGV[2 + i], ARGV[2]) end
 return 1)";
 inline constexpr Script commit_script{3, Joined<lua::ask, lua::counters, commit_text>::text};
 
-/// ARGV: token, ttl, and with fencing: fence_ttl, our fencing value per resource; last 'exactly', where it
-/// may shorten. Without that it does not: it may come late, when the client that adopted the lease has
-/// extended it further. 1: extended; {1, PTTL}: that much was left already, and still is; 0: not ours, or a
-/// larger fencing value was given out since; -1: not there.
+/// ARGV: token, ttl, with fencing also fence_ttl and our fencing value per resource, and optionally
+/// 'exactly'. Only 'exactly' may shorten the ttl, because a request may arrive after an adopter has extended
+/// the lease further. Returns:
+///   - 1 if it extended the keys;
+///   - {1, PTTL} if that much was already left, and still is;
+///   - 0 if a key is not ours, or a larger fencing value was given out since;
+///   - -1 if a key is missing.
 inline constexpr std::string_view extend_text = R"(
 local exactly = ARGV[#ARGV] == 'exactly'
 local fenced = #ARGV > (exactly and 3 or 2)
@@ -246,7 +251,7 @@ if longest > 0 then return {1, longest} end
 return 1)";
 inline constexpr Script extend_script{4, Joined<lua::ask, lua::counters, extend_text>::text};
 
-/// ARGV as for extend, never 'exactly'. Puts a lease that a quorum still holds back on a node that lost it.
+/// ARGV as for extend, but never 'exactly'. Restores a lease on a node that lost it while a quorum kept it.
 inline constexpr std::string_view put_back_text = R"(
 local fenced = #ARGV > 2
 local k = fenced and #KEYS / 2 or #KEYS
@@ -268,10 +273,10 @@ end
 return 1)";
 inline constexpr Script put_back_script{5, Joined<lua::ask, lua::counters, put_back_text>::text};
 
-/// ARGV: token, and where waiters are to be notified the queues of the resources (not as KEYS: a client
-/// without a permission for them must be able to release). Deletes the keys that are ours and nothing else,
-/// and notifies the first waiter for what it freed. 1: all were ours; 2: and a waiter was notified; 0: they
-/// were not.
+/// ARGV: token, then the resources' queues if waiters are to be notified. The queues are not KEYS, because a
+/// client without permission for them must still be able to release. Deletes only the keys that are ours, and
+/// notifies the first waiter for each. Returns 1 if all were ours, 2 if it also notified a waiter, and 0
+/// otherwise.
 inline constexpr std::string_view release_text = R"(
 local called
 local freed = 0
@@ -286,10 +291,10 @@ return called and 2 or 1)";
 inline constexpr Script release_script{6,
                                        Joined<lua::ask, lua::waiters, lua::notify_next, release_text>::text};
 
-/// KEYS: resources, then their queues. ARGV: "channel number", since when it waits, how long the queue
-/// lives. {1, PTTL, rank, holder}: it is in the queue. The resource is held for at most PTTL (2^53 - 1: no
-/// end is known), `rank` waiters are before it, and `holder` is a digest of the holder's token. 0: all is
-/// free, try at once.
+/// KEYS: resources, then their queues. ARGV: "channel number", when the waiter began to wait, and the queue's
+/// ttl. Returns 0 if all resources are free, so the waiter should try at once. Otherwise it queues the waiter
+/// and returns {1, PTTL, rank, holder}: the resource is held for at most PTTL (2^53 - 1 if it has no ttl),
+/// `rank` waiters are ahead, and `holder` is a digest of the holder's token.
 inline constexpr std::string_view enlist_text = R"(
 local k = #KEYS / 2
 local lefts = {}
@@ -318,9 +323,9 @@ end
 return {1, longest, last, tonumber(string.sub(redis.sha1hex(holders), 1, 12), 16)})";
 inline constexpr Script enlist_script{7, Joined<lua::ask, lua::waiters, lua::queues, enlist_text>::text};
 
-/// KEYS: resources, then their queues. ARGV: "channel number" of a waiter that leaves the queue. Where it is
-/// not there any more it has been notified; if the resource is still free it has not used that, and the next
-/// is notified.
+/// KEYS: resources, then their queues. ARGV: "channel number" of the waiter that leaves. If the waiter is no
+/// longer in the queue, it was notified. If the resource is also still free, the notice went unused, so the
+/// next waiter is notified.
 inline constexpr std::string_view delist_text = R"(
 local k = #KEYS / 2
 for i = 1, k do
@@ -333,8 +338,10 @@ return 1)";
 inline constexpr Script delist_script{
     8, Joined<lua::ask, lua::waiters, lua::queues, lua::notify_next, delist_text>::text};
 
-/// KEYS always with counters. Per resource: a digest of the holder's token ('' when free), and behind a blank
-/// who that is, where the token says it; PTTL; counter (-1 where it is not in our form). Changes nothing.
+/// KEYS always include the counters. Changes nothing, and returns three values per resource:
+///   - a digest of the holder's token ('' if free), then a space and the owner if the token names one;
+///   - the PTTL;
+///   - the counter, or -1 if it is not in our format.
 inline constexpr std::string_view peek_text = R"(
 local k = #KEYS / 2
 local reply = {}
@@ -354,11 +361,11 @@ inline constexpr std::array<const Script*, 10> every_script{
     &acquire_script,  &fenced_acquire_script, &adopt_script,  &commit_script, &extend_script,
     &put_back_script, &release_script,        &enlist_script, &delist_script, &peek_script};
 
-/// What a connection loads before its first request: all but the script that only inspection needs.
+/// A connection loads these before its first request. They exclude peek, which only inspection needs.
 inline constexpr std::span<const Script* const> loaded_scripts = std::span{every_script}.first<9>();
 
-/// The name that EVALSHA knows a script by: 40 hex digits. Computed when the first is asked for; at compile
-/// time it would cost every user of the header a second. Thread-safe.
+/// Returns the script's SHA for EVALSHA, as 40 hex digits. The first call computes them all; doing so at
+/// compile time would cost every user of the header a second. Thread-safe.
 [[nodiscard]] inline std::string_view sha1_of(const Script& script) {
     static const auto names = [] {
         std::array<std::array<char, 40>, every_script.size()> all{};

@@ -1,21 +1,24 @@
 // SPDX-License-Identifier: Apache-2.0
-// How many asynchronous calls have requests at the nodes at once.
+// Limits how many asynchronous calls have requests at the nodes at once.
 #pragma once
 
 #include <algorithm>
 #include <chrono>
+#include <coroutine>
 #include <cstdint>
 #include <deque>
+#include <optional>
 #include <utility>
 
-#include "redlock/core/suspended.hpp"
+#include "redlock/core/round.hpp"
+#include "redlock/engine/call.hpp"
 #include "redlock/options.hpp"
 #include "redlock/support/ref.hpp"
 
 namespace redlock { inline namespace v0_3 { namespace detail {
 
-/// Thousands of calls may begin at once. What is more than keeps the nodes busy would only wait there, beyond
-/// its deadline; so it waits here, where no time counts yet. Only the driver uses it.
+/// Thousands of asynchronous calls may start at once. Calls beyond what keeps the nodes busy would only queue
+/// there and miss their deadlines, so they queue here, before their clocks start. Driver only.
 template <class TimePoint>
 class Admission {
    public:
@@ -23,36 +26,37 @@ class Admission {
 
     explicit Admission(const Options& options)
         : fastest_{options.node_timeout},
-          largest_{options.backlog / 4},
-          least_{std::min<std::uint32_t>(largest_, 128)} {}
+          limit_max_{options.backlog / 4},
+          limit_min_{std::min<std::uint32_t>(limit_max_, 128)} {}
 
     [[nodiscard]] bool has_waiting() const noexcept { return !holders_.empty() || !others_.empty(); }
+
     void wait(SuspendedPtr suspended) {
-        const bool is_holder = suspended->kind == SuspendedBase::Kind::admission_of_holder;
+        const bool is_holder = suspended->kind == Suspended<TimePoint>::Kind::holder_slot;
         (is_holder ? holders_ : others_).push_back(std::move(suspended));
     }
 
-    /// The first that waits, which enters, where there is room for it; null: there is none. Who holds a lock
-    /// comes first, since others may wait for its release.
+    /// Admits the next waiting call if a slot is free, or returns null. Holders go first, because others may
+    /// be waiting for their releases.
     [[nodiscard]] SuspendedPtr next() {
-        SuspendedPtr holder = next_of(holders_, largest_);
-        return holder ? holder : next_of(others_, most_);
+        SuspendedPtr holder = next_of(holders_, limit_max_);
+        return holder ? holder : next_of(others_, limit_);
     }
 
-    /// Where calls take no longer than they would alone, nodes can have more of them: these are in transit.
-    /// Where they take much longer, they wait there.
+    /// Frees a slot and adapts the limit. If calls take about as long as they would alone, they are in
+    /// transit and the nodes can take more. If they take much longer, they queue at the nodes.
     void leave(std::chrono::nanoseconds took) noexcept {
         --count_;
-        constexpr std::chrono::nanoseconds least{50'000};                        // some ask no node
-        fastest_ = std::min(std::max(took, least), fastest_ + fastest_ / 1024);  // the way may change
+        constexpr std::chrono::nanoseconds least{50'000};                        // some calls ask no node
+        fastest_ = std::min(std::max(took, least), fastest_ + fastest_ / 1024);  // the route may change
         if (took > 4 * fastest_) {
-            most_ = std::max(most_ - 1, least_);
+            limit_ = std::max(limit_ - 1, limit_min_);
         } else if (took < 2 * fastest_ && !others_.empty()) {
-            most_ = std::min(most_ + 1, largest_);
+            limit_ = std::min(limit_ + 1, limit_max_);
         }
     }
 
-    /// One that waits, which does not enter; null: there is none.
+    /// Removes a waiting call without admitting it. Returns null if none waits.
     [[nodiscard]] SuspendedPtr take() {
         if (!has_waiting()) return nullptr;
         std::deque<SuspendedPtr>& waiting = holders_.empty() ? others_ : holders_;
@@ -62,9 +66,9 @@ class Admission {
     }
 
    private:
-    [[nodiscard]] SuspendedPtr next_of(std::deque<SuspendedPtr>& waiting, std::uint32_t most) {
+    [[nodiscard]] SuspendedPtr next_of(std::deque<SuspendedPtr>& waiting, std::uint32_t limit) {
         while (!waiting.empty() && waiting.front()->decided) waiting.pop_front();
-        if (waiting.empty() || count_ >= most) return nullptr;
+        if (waiting.empty() || count_ >= limit) return nullptr;
         ++count_;
         SuspendedPtr first = std::move(waiting.front());
         waiting.pop_front();
@@ -72,12 +76,56 @@ class Admission {
     }
 
     std::chrono::nanoseconds fastest_;
-    const std::uint32_t largest_;
-    const std::uint32_t least_;
-    std::uint32_t most_ = least_;
+    const std::uint32_t limit_max_;
+    const std::uint32_t limit_min_;
+    std::uint32_t limit_ = limit_min_;
     std::uint32_t count_ = 0;
     std::deque<SuspendedPtr> holders_;
     std::deque<SuspendedPtr> others_;
+};
+
+/// A call's permission to send. `co_await slot` gives Verdict::success once the call has it, and the
+/// destructor frees it. A blocking call needs no permission, and does not suspend.
+template <class Engine>
+class Slot {
+   public:
+    using TimePoint = typename Engine::TimePoint;
+    using Kind = typename Suspended<TimePoint>::Kind;
+
+    /// Without `until` it waits as long as it takes.
+    Slot(Engine& engine, Kind kind, Call* call, std::optional<TimePoint> until)
+        : engine_{engine}, kind_{kind}, call_{call}, until_{until} {}
+    Slot(const Slot&) = delete;
+    Slot& operator=(const Slot&) = delete;
+    ~Slot() { free(); }
+
+    void free() {
+        if (admitted_at_) engine_.admission().leave(engine_.now() - *admitted_at_);
+        admitted_at_.reset();
+    }
+
+    [[nodiscard]] bool await_ready() const noexcept { return call_ == nullptr || call_->is_blocking(); }
+
+    /// Not inlined: see Engine::Awaitable.
+    [[gnu::noinline]] void await_suspend(std::coroutine_handle<> continuation) {
+        suspended_ = make_ref<Suspended<TimePoint>>(until_.value_or(TimePoint{}), kind_);
+        suspended_->has_deadline = until_.has_value();
+        engine_.suspend(suspended_, call_).await_suspend(continuation);
+    }
+
+    Verdict await_resume() {
+        if (!suspended_) return Verdict::success;
+        if (suspended_->verdict == Verdict::success) admitted_at_ = engine_.now();
+        return suspended_->verdict;
+    }
+
+   private:
+    Engine& engine_;
+    const Kind kind_;
+    Call* const call_;
+    const std::optional<TimePoint> until_;
+    Ref<Suspended<TimePoint>> suspended_;
+    std::optional<TimePoint> admitted_at_;
 };
 
 }}}  // namespace redlock::detail

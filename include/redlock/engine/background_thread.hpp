@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The one thread that a client may have, for what no caller waits for.
+// A Redlock's background thread, which does the work that no caller waits for.
 #pragma once
 
 #include <algorithm>
@@ -22,45 +22,46 @@
 
 namespace redlock { inline namespace v0_3 { namespace detail {
 
-/// Runs the renewer when a lease is due, and finishes what callers have left unfinished. To the engine it is
-/// one more caller that waits. The thread starts when it first has something to do. It leaves
-/// users' code to CallbackThreads, so that it is always on time. Thread-safe.
+/// Runs the renewer when a lease is due, and finishes what callers have left unfinished. The engine treats it
+/// like any other waiting caller. The thread starts when it first has work. It leaves user code to
+/// CallbackThreads, so that it is always on time. Thread-safe.
 template <class Transport, class Clock>
-class BackgroundThread final : private CallbackEvents {
+class BackgroundThread final {
    public:
     using TimePoint = typename Clock::time_point;
 
-    BackgroundThread(Engine<Transport, Clock>& engine, Renewer<Transport, Clock>& renewer)
+    BackgroundThread(Engine<Transport, Clock>& engine, Renewer<Engine<Transport, Clock>>& renewer)
         : engine_{engine}, renewer_{renewer} {}
     BackgroundThread(const BackgroundThread&) = delete;
     BackgroundThread& operator=(const BackgroundThread&) = delete;
-    ~BackgroundThread() = default;  // it has been joined
+    ~BackgroundThread() = default;  // join() has already run
 
-    /// Before the first call. The owner keeps the engine alive.
+    /// Call this before anything else. The owner keeps the engine alive.
     void set_owner(std::weak_ptr<void> owner) noexcept { owner_ = std::move(owner); }
 
-    /// Throws std::system_error where the system gives no thread, so that no caller relies on it in vain.
+    /// Starts the thread now. Throws std::system_error if that fails, so that no caller relies on a thread
+    /// that does not exist.
     void start() {
         const std::lock_guard lock{mutex_};
         if (!is_running_ && !stop_by_) start_running();
     }
 
-    /// Ends the thread; until then it waits for renewals under way. False: it runs a user's callback for
-    /// lack of threads, which may wait for the thread that calls this.
+    /// Stops the thread, which waits for renewals in progress until `until`. Returns false if the thread is
+    /// running a user's callback for lack of other threads; that callback may be waiting for the caller.
     [[nodiscard]] bool stop(TimePoint until) {
         std::unique_lock lock{mutex_};
         stop_by_ = until;
-        look_again();
+        wake();
         while (is_running_ && !is_in_callback_) changed_.wait(lock);
         return !is_running_;
     }
 
-    /// The same, but waits for the callback too.
+    /// Like stop(), but also waits for such a callback.
     void join(TimePoint until) {
         {
             const std::lock_guard lock{mutex_};
             stop_by_ = until;
-            look_again();
+            wake();
         }
         if (thread_.joinable()) thread_.join();
         if (callback_threads_) callback_threads_->close();
@@ -72,39 +73,39 @@ class BackgroundThread final : private CallbackEvents {
 
     void on_due_changed() {
         const std::lock_guard lock{mutex_};
-        look_again();
+        wake();
     }
 
-    /// Has the renewer run at that time or before. A stream of short holds wakes the thread about once a
-    /// second, not once per hold.
+    /// Makes the renewer run by `when`. A stream of short locks wakes the thread about once a second, not
+    /// once per lock.
     void wake_by(TimePoint when) noexcept {
         const std::lock_guard lock{mutex_};
         if (is_running_ && wake_by_ && (*wake_by_ - when).count() <= 0) return;
         wake_by_ = first_of(when, engine_.now() + longest_wait);
-        look_again();
+        wake();
     }
 
-    /// By the renewer, on this thread.
+    /// Triggers lost() on a callback thread. The renewer calls this on the background thread.
     void trigger(const std::stop_source& lost) noexcept {
         if (lost.stop_possible()) run_elsewhere([source = lost]() mutable { source.request_stop(); });
     }
 
-    /// By every caller that leaves something unfinished; only the first of them wakes the thread.
+    /// Every caller that leaves work unfinished calls this. Only the first wakes the thread.
     void on_unfinished() noexcept {
         const std::lock_guard lock{mutex_};
         ++unfinished_count_;
         if (std::exchange(has_unfinished_, true)) return;
-        look_again();
+        wake();
     }
 
     void on_reminder(TimePoint when) noexcept {
         const std::lock_guard lock{mutex_};
-        if (!std::exchange(reminder_, when)) look_again();
+        if (!std::exchange(reminder_, when)) wake();
     }
 
    private:
-    /// An executor may resume its coroutine inline, and that may begin another call.
-    void on_callback(Callback& callback) noexcept override {
+    /// An executor may resume its coroutine inline, and the coroutine may start another call.
+    void on_callback(Callback& callback) noexcept {
         run_elsewhere([this, &callback, owner = owner_.lock()] {
             callback.run();
             engine_.flush_inbox();
@@ -116,7 +117,7 @@ class BackgroundThread final : private CallbackEvents {
         try {
             if (!callback_threads_) callback_threads_ = make_ref<CallbackThreads>();
             callback_threads_->post(work);
-        } catch (const std::exception&) {  // no thread or no memory: late renewals are better than silence
+        } catch (const std::exception&) {  // no thread or no memory: run it here and delay renewals
             set_in_callback(true);
             work();
             set_in_callback(false);
@@ -129,15 +130,15 @@ class BackgroundThread final : private CallbackEvents {
         changed_.notify_all();
     }
 
-    /// With the mutex held: something has changed, whatever the thread waits for.
-    void look_again() {
+    /// Wakes the thread from any kind of wait, or starts it. Needs the mutex.
+    void wake() {
         has_changed_ = true;
         if (call_ != nullptr) engine_.interrupt(*call_);
         changed_.notify_all();
         if (is_running_ || stop_by_) return;
         try {
             start_running();
-        } catch (const std::exception&) {  // no thread or no memory: tried again at the next change
+        } catch (const std::exception&) {  // no thread or no memory: the next change tries again
             has_unfinished_ = false;
         }
     }
@@ -172,8 +173,8 @@ class BackgroundThread final : private CallbackEvents {
             if (is_renewing) {
                 attend(lock, due, false);
             } else if (has_unfinished_ && unfinished_before == unfinished_count_) {
-                has_unfinished_ =
-                    false;  // no caller has come for a quiet period: nobody else would finish it
+                // No caller came for a quiet period, so finish the work here.
+                has_unfinished_ = false;
                 attend(lock, due, true);
             } else {
                 const TimePoint soon = engine_.now() + quiet_period;
@@ -184,7 +185,7 @@ class BackgroundThread final : private CallbackEvents {
         }
     }
 
-    /// Waits on the engine, as any caller does: for renewals, or until nothing is unfinished.
+    /// Waits on the engine like any caller: for renewals, or until nothing is unfinished.
     void attend(std::unique_lock<std::mutex>& lock, std::optional<TimePoint> due, bool is_background) {
         if (std::exchange(has_changed_, false)) {
             has_unfinished_ = has_unfinished_ || is_background;
@@ -194,7 +195,7 @@ class BackgroundThread final : private CallbackEvents {
         if (due) due = first_of(*due, engine_.now() + longest_wait);
         Call call;
         call.is_background = is_background;
-        call.callback_events = this;
+        call.run_callback = [this](Callback& callback) { on_callback(callback); };
         call_ = &call;
         lock.unlock();
         engine_.drive_or_park(call, due);
@@ -202,14 +203,14 @@ class BackgroundThread final : private CallbackEvents {
         call_ = nullptr;
     }
 
-    /// The turn that the engine asked for. Where another thread drives, which may or may not make it, it is
-    /// tried again after a while.
+    /// Takes the turn that the engine asked for. If another thread is the driver, that thread may not take
+    /// it, so this tries again later.
     void make_turn(std::unique_lock<std::mutex>& lock) {
         const TimePoint asked_for = *reminder_;
         lock.unlock();
         const bool was_made = engine_.try_take_turn();
         lock.lock();
-        if (*reminder_ != asked_for) return;  // another turn has been asked for
+        if (*reminder_ != asked_for) return;  // the engine has asked for another turn
         reminder_.reset();
         if (!was_made) reminder_ = engine_.now() + longest_wait;
     }
@@ -223,26 +224,27 @@ class BackgroundThread final : private CallbackEvents {
         has_changed_ = false;
     }
 
-    /// A wait does not count the time in which the machine is suspended, but leases do.
+    /// Limits every wait, because a wait does not count the time that the machine is suspended, but leases
+    /// do.
     static constexpr std::chrono::nanoseconds longest_wait = std::chrono::seconds{1};
     static constexpr std::chrono::nanoseconds quiet_period = std::chrono::milliseconds{5};
 
     Engine<Transport, Clock>& engine_;
-    Renewer<Transport, Clock>& renewer_;
+    Renewer<Engine<Transport, Clock>>& renewer_;
     std::weak_ptr<void> owner_;
-    Ref<CallbackThreads> callback_threads_;  ///< this thread's; null before the first callback
+    Ref<CallbackThreads> callback_threads_;  ///< created by this thread for its first callback
 
     std::mutex mutex_;
     std::condition_variable changed_;
     std::uint64_t unfinished_count_ = 0;  ///< how often a caller has left something unfinished
     bool has_unfinished_ = false;
     bool has_changed_ = false;
-    Call* call_ = nullptr;               ///< while the thread waits on the engine
+    Call* call_ = nullptr;               ///< set while the thread waits on the engine
     std::optional<TimePoint> reminder_;  ///< when the engine needs a turn
     std::optional<TimePoint> wake_by_;
     std::optional<TimePoint> stop_by_;
     bool is_running_ = false;
-    bool is_in_callback_ = false;  ///< of a user
+    bool is_in_callback_ = false;  ///< the thread is running user code
     std::thread thread_;
 };
 

@@ -18,9 +18,9 @@
 
 namespace redlock { inline namespace v0_3 { namespace detail {
 
-/// A pool that grows, so that no callback waits for others longer than `serial_time`: as long as one is
-/// queued, a thread is free for it. Idle threads end. Each thread shares ownership of the pool, so a callback
-/// may outlast its client. Thread-safe.
+/// A pool that grows, so that no callback waits for others longer than `serial_time`: while a callback is
+/// queued, a thread is free for it. Idle threads exit. Each thread shares ownership of the pool, so a
+/// callback may outlive its Redlock. Thread-safe.
 class CallbackThreads final : public Counted {
    public:
     CallbackThreads() = default;
@@ -30,7 +30,7 @@ class CallbackThreads final : public Counted {
         if (ended_.joinable()) ended_.detach();
     }
 
-    /// Throws, and queues nothing, if there is no thread or no memory for it.
+    /// Queues a callback. Throws, and queues nothing, if there is no thread or no memory for it.
     void post(std::function<void()> callback) {
         const std::lock_guard lock{mutex_};
         keep_one_free();
@@ -39,7 +39,8 @@ class CallbackThreads final : public Counted {
         changed_.notify_one();
     }
 
-    /// After the last post(). Joins the threads unless a callback is left, which may wait for the caller.
+    /// Call this after the last post(). Joins the threads unless a callback remains, because it may be
+    /// waiting for the caller.
     void close() noexcept {
         std::unique_lock lock{mutex_};
         is_closed_ = true;
@@ -72,11 +73,11 @@ class CallbackThreads final : public Counted {
             ++running_;
             try {
                 if (!queue_.empty()) keep_one_free();
-            } catch (const std::exception&) {  // the others wait for the first thread that returns
+            } catch (const std::exception&) {  // the other callbacks wait until a thread is free
             }
             if (!queue_.empty()) changed_.notify_one();
             lock.unlock();
-            std::exchange(callback, {})();  // also destroys what it owns, which may be the client
+            std::exchange(callback, {})();  // also destroys its captures, which may own the RedlockImpl
             --running_;
             lock.lock();
         }
@@ -87,7 +88,7 @@ class CallbackThreads final : public Counted {
         if (previous.joinable()) previous.join();
     }
 
-    /// False: this thread is not needed any more.
+    /// Returns false if this thread is no longer needed.
     [[nodiscard]] bool wait_for_callback(std::unique_lock<std::mutex>& lock) {
         for (;;) {
             changed_.wait_for(lock, idle_time, [this] { return !queue_.empty() || is_closed_; });
@@ -102,8 +103,9 @@ class CallbackThreads final : public Counted {
     std::condition_variable changed_;
     std::list<std::function<void()>> queue_;
     std::list<std::thread> threads_;
-    std::thread ended_;  ///< the last that ended; the next one joins it
-    /// Threads in a callback. Lowered without the mutex: one that only waits for the mutex is free.
+    std::thread ended_;  ///< the last thread that exited; the next to exit joins it
+    /// Counts the threads in a callback. It drops without the mutex, because a thread that only waits for the
+    /// mutex is free.
     std::atomic<std::size_t> running_{0};
     std::chrono::steady_clock::time_point serial_until_;
     bool is_closed_ = false;

@@ -1,167 +1,644 @@
 // SPDX-License-Identifier: Apache-2.0
-// Runs calls, whose coroutines await rounds and points in time, without a thread of its own.
+// Runs the coroutines of all calls and their I/O, without a thread of its own.
 //
-// Of all threads that wait for their calls one is the *driver*: it writes what all have handed in, reads the
-// replies and resumes the coroutines that wait for them, turn by turn. A driver whose call is finished hands
-// over to another thread that waits. Three pairs of words, for three different things:
-//   - a thread *parks* while another drives, and is *unparked* when its call is finished or it is to drive;
-//   - a coroutine *suspends* until a verdict, a point in time or a turn, and the driver *resumes* it;
-//   - the driver *waits* inside of the transport for something to happen, and is *woken* for what is handed
-//   in.
+// One of the threads that wait for a call is the *driver*. In each *turn* it sends what all threads have
+// submitted, polls the transport, and resumes the coroutines whose rounds are decided. When its own call is
+// finished, another waiting thread takes over.
+//   - A thread *parks* while another drives. It is *unparked* when its call is finished or it has to drive.
+//   - A coroutine *suspends*, and the driver *resumes* it.
+//   - The driver *blocks* in the transport, and is *woken* if another thread submits work.
+//
+// The mutex guards the inbox, the calls and the election. It is never held during I/O. Everything else
+// belongs to the current driver.
 #pragma once
 
+#include <algorithm>
+#include <chrono>
+#include <coroutine>
 #include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <mutex>
 #include <optional>
 #include <stop_token>
 #include <string_view>
 #include <utility>
 #include <vector>
 
+#include "redlock/clock.hpp"
 #include "redlock/core/round.hpp"
-#include "redlock/engine/awaitable.hpp"
+#include "redlock/engine/admission.hpp"
 #include "redlock/engine/call.hpp"
-#include "redlock/engine/event_loop.hpp"
+#include "redlock/engine/driver_election.hpp"
+#include "redlock/engine/outer_loop.hpp"
+#include "redlock/engine/upcalls.hpp"
+#include "redlock/nodes/nodes.hpp"
+#include "redlock/nodes/transport.hpp"
+#include "redlock/observe/reporter.hpp"
+#include "redlock/options.hpp"
 #include "redlock/support/ref.hpp"
 #include "redlock/task.hpp"
 
 namespace redlock { inline namespace v0_3 { namespace detail {
 
 template <class Transport, class Clock>
-class Engine final : public EventLoop<Transport, Clock> {
+class Engine final : private TransportEvents {
    public:
-    using Loop = EventLoop<Transport, Clock>;
-    using typename Loop::SuspendedPtr;
-    using typename Loop::TimePoint;
-    using Awaitable = detail::Awaitable<Loop>;
+    using TimePoint = typename Clock::time_point;
     using RoundPtr = Ref<Round<TimePoint>>;
+    using SuspendedPtr = Ref<Suspended<TimePoint>>;
 
-    /// A blocked call, until its task has ended.
-    class Caller final : public Call, private TaskDone {
-       public:
-        /// Either of the stops cancels the call.
-        explicit Caller(Engine& engine, std::stop_token stop = {}, std::stop_token other_stop = {})
-            : stop_{std::move(stop)}, other_stop_{std::move(other_stop)}, engine_{engine} {}
+    static constexpr bool has_real_time = is_real_time<Clock>;
 
-        [[nodiscard]] const std::stop_token& stop() const noexcept { return stop_; }
-        [[nodiscard]] const std::stop_token& other_stop() const noexcept { return other_stop_; }
+    Engine(std::unique_ptr<Transport> transport, Clock clock, const Options& options,
+           Upcalls<TimePoint>& upcalls)
+        : transport_{std::move(transport)},
+          clock_{std::move(clock)},
+          options_{options},
+          upcalls_{upcalls},
+          reporter_{options.observer ? std::make_unique<Reporter<Engine>>(*this) : nullptr} {}
+    Engine(const Engine&) = delete;
+    Engine& operator=(const Engine&) = delete;
 
-       private:
-        friend Engine;
-        void on_task_done() noexcept override { engine_.finish(*this); }
+    [[nodiscard]] const Clock& clock() const noexcept { return clock_; }
+    [[nodiscard]] TimePoint now() const { return clock_.now(); }
+    [[nodiscard]] const Options& options() const noexcept { return options_; }
+    [[nodiscard]] std::size_t size() const noexcept { return transport_->size(); }
+    [[nodiscard]] Transport& transport() const noexcept { return *transport_; }
+    [[nodiscard]] Upcalls<TimePoint>& upcalls() const noexcept { return upcalls_; }
+    [[nodiscard]] Reporter<Engine>* reporter() const noexcept {
+        return reporter_.get();
+    }  ///< null without an observer
+    [[nodiscard]] OuterLoop<Engine, Transport>& outer_loop() noexcept { return outer_loop_; }
 
-        std::stop_token stop_;
-        std::stop_token other_stop_;
-        Engine& engine_;
+    // ---- what coroutines await; `call`, if not null, can cancel the wait ---------------------------
+
+    /// Submits `suspended`, then calls `then`: whatever that submits is sent afterwards.
+    template <class Then = void (*)()>
+    struct Awaitable {
+        Engine& engine;
+        SuspendedPtr suspended;
+        Then then = [] {};
+
+        [[nodiscard]] bool await_ready() const noexcept { return false; }
+        /// Not inlined: clang++ before 17 may keep the local variables of an inlined function in the
+        /// coroutine's frame, which another thread may destroy meanwhile
+        /// (https://github.com/llvm/llvm-project/issues/56301).
+        [[gnu::noinline]] void await_suspend(std::coroutine_handle<> continuation) {
+            suspended->continuation = continuation;
+            const Then afterwards = then;
+            try {
+                engine.submit(SuspendedPtr{suspended});  // from here on another thread may destroy this frame
+            } catch (...) {
+                suspended->continuation = {};  // the exception resumes the coroutine, so nobody else may
+                throw;
+            }
+            afterwards();
+        }
+        Verdict await_resume() const noexcept { return suspended->verdict; }
     };
 
-    using Loop::Loop;
-
-    // ---- for coroutines ----------------------------------------------------------------------------
-
     [[nodiscard]] RoundPtr make_round(Command command, TimePoint started, TimePoint deadline) const {
-        return make_ref<Round<TimePoint>>(std::move(command), this->size(), started, deadline);
+        return make_ref<Round<TimePoint>>(std::move(command), size(), started, deadline);
     }
 
-    /// Sends a round to all nodes; resumes with its verdict.
-    [[nodiscard]] Awaitable verdict_of(RoundPtr round, Call* call) { return suspend(std::move(round), call); }
-
+    /// Sends a round to all nodes, and resumes with its verdict.
+    [[nodiscard]] Awaitable<> verdict_of(RoundPtr round, Call* call) {
+        return suspend(std::move(round), call);
+    }
     template <class Then>
-    [[nodiscard]] detail::Awaitable<Loop, Then> verdict_of(RoundPtr round, Call* call, Then then) {
+    [[nodiscard]] Awaitable<Then> verdict_of(RoundPtr round, Call* call, Then then) {
         round->call = call;
         return {*this, std::move(round), std::move(then)};
     }
 
-    /// Resumes at a point in time, or before with Verdict::cancelled.
-    [[nodiscard]] Awaitable sleep_until(TimePoint when, Call* call) {
-        return suspend(make_suspended(Kind::time, when), call);
+    [[nodiscard]] Awaitable<> sleep_until(TimePoint when, Call* call) {
+        return suspend(Kind::time, when, call);
     }
 
-    /// Resumes in a driver's turn, without I/O before that.
-    [[nodiscard]] Awaitable next_turn(Call* call) { return suspend(make_suspended(Kind::turn), call); }
+    /// Resumes on the driver, before any further I/O.
+    [[nodiscard]] Awaitable<> next_turn(Call* call) { return suspend(Kind::turn, {}, call); }
 
-    /// Resumes when a quorum is connected, when no more connections can be expected, or at a point in time.
-    [[nodiscard]] Awaitable connections_until(TimePoint when, Call* call) {
-        return suspend(make_suspended(Kind::connections, when), call);
+    /// Resumes when a quorum is connected, when no more connections are expected, or at `when`.
+    [[nodiscard]] Awaitable<> connections_until(TimePoint when, Call* call) {
+        return suspend(Kind::connections, when, call);
     }
 
-    /// Resumes by resume(), at its deadline, or when the call is cancelled.
-    [[nodiscard]] Awaitable suspend(SuspendedPtr suspended, Call* call) {
+    /// Resumes at the deadline, or earlier through resume() or resume_soon().
+    [[nodiscard]] Awaitable<> suspend(SuspendedPtr suspended, Call* call) {
         suspended->call = call;
         return {*this, std::move(suspended)};
     }
 
-    /// Room at the nodes for the requests of an asynchronous call; at once for any other. Without a point in
-    /// time it waits for that as long as it takes.
-    [[nodiscard]] Entering<Loop> enter(Call* call, std::optional<TimePoint> until) {
-        return {*this, call, until, Kind::admission};
+    /// A call awaits a Slot before it sends. Calls that hold a lock go first.
+    [[nodiscard]] Slot<Engine> slot(Call* call, std::optional<TimePoint> until) {
+        return {*this, Kind::slot, call, until};
     }
-    [[nodiscard]] Entering<Loop> enter_as_holder(Call* call, std::optional<TimePoint> until) {
-        return {*this, call, until, Kind::admission_of_holder};
-    }
-
-    template <class Work>
-    [[nodiscard]] OnCaller<Loop, Work> on_caller(Call* call, Work work) {
-        return {*this, call, std::move(work)};
+    [[nodiscard]] Slot<Engine> holder_slot(Call* call, std::optional<TimePoint> until) {
+        return {*this, Kind::holder_slot, call, until};
     }
 
-    /// The next six in a driver's turn only.
-    [[nodiscard]] bool lacks_connections() { return dispatcher().lacks_connections(); }
-    void resume(Suspended<TimePoint>& suspended) { dispatcher().decide(suspended, Verdict::success); }
+    /// Stands for all asynchronous work that nobody awaits. It is never cancelled.
+    [[nodiscard]] Call* background_call() noexcept { return &background_call_; }
+
+    // ---- for the driver, which includes every resumed coroutine ------------------------------------
+
+    [[nodiscard]] Nodes<Engine>& nodes() noexcept { return nodes_; }
+    [[nodiscard]] Admission<TimePoint>& admission() noexcept { return admission_; }
+
+    /// Resumes the coroutine that waits on `suspended`. Only the first call has an effect.
+    void resume(Suspended<TimePoint>& suspended, Verdict verdict = Verdict::success) {
+        if (suspended.decided) return;
+        timers_.remove(suspended);
+        suspended.decided = true;
+        suspended.verdict = verdict;
+        if (suspended.call != nullptr) suspended.call->current = nullptr;
+        if (suspended.kind == Kind::round) nodes_.on_decided(static_cast<Round<TimePoint>&>(suspended));
+        if (suspended.continuation) std::exchange(suspended.continuation, {}).resume();
+    }
+
+    /// Moves the deadline to an earlier time.
     void resume_by(Suspended<TimePoint>& suspended, TimePoint deadline) {
-        dispatcher().resume_by(suspended, deadline);
-    }
-    [[nodiscard]] const Node<TimePoint>& node(std::size_t i) { return dispatcher().node(i); }
-    [[nodiscard]] std::optional<Quarantine> quarantine_at(std::size_t i) {
-        return dispatcher().quarantine_at(i);
-    }
-    [[nodiscard]] std::optional<std::size_t> arbiter_for(std::string_view resource,
-                                                         const std::vector<bool>& avoid) {
-        return dispatcher().arbiter_for(resource, avoid);
+        if (!(deadline < suspended.deadline)) return;
+        suspended.deadline = deadline;
+        timers_.update(suspended);
     }
 
-    /// Has a turn made at that time, also where nobody calls.
-    void remind(TimePoint when) noexcept {
-        if (upcalls() != nullptr) upcalls()->on_reminder(when);
+    void on_connection_changed() {
+        if (awaiting_connections_.empty() || nodes_.lacks_connections()) return;
+        for (const SuspendedPtr& suspended : std::exchange(awaiting_connections_, {})) resume(*suspended);
     }
 
-    /// Sends a round that nobody waits for. Only from a coroutine: its driver sees to the writing.
-    void post(RoundPtr round) { this->submit(std::move(round)); }
+    /// Returns true if nothing needs a driver: no unwritten bytes, no waiting call, no node with work left.
+    [[nodiscard]] bool is_settled() const {
+        return !transport_->unfinished() && !admission_.has_waiting() && nodes_.are_settled();
+    }
 
-    // ---- for callers -------------------------------------------------------------------------------
+    [[nodiscard]] std::optional<TimePoint> next_timer() const {
+        const std::optional<TimePoint> due = nodes_.next_due();
+        if (timers_.empty()) return due;
+        return due ? first_of(timers_.next_due(), *due) : timers_.next_due();
+    }
 
-    /// Runs a task, which may have been made with the caller as its Call, to its end. Its thread drives or
-    /// parks meanwhile. Throws what the task throws.
+    // ---- for any thread ----------------------------------------------------------------------------
+
+    /// Runs a task to its end while this thread drives or parks, and returns its result. This is how every
+    /// blocking call works.
     template <class T>
-    [[nodiscard]] T run(Caller& caller, Task<T> task) {
-        run_to_end(caller, task);
+    [[nodiscard]] T run(Call& call, Task<T> task) {
+        run_to_end(call, task);
         return task.take();
     }
     template <class T>
     [[nodiscard]] T run(Task<T> task) {
-        Caller caller{*this};
-        return run(caller, std::move(task));
+        Call call;
+        return run(call, std::move(task));
+    }
+
+    /// Drives or parks until the call is finished or `until` has passed. If memory runs out in here the
+    /// process ends: a driver that left halfway would strand all other calls.
+    void drive_or_park(Call& call, std::optional<TimePoint> until = std::nullopt) noexcept {
+        Lock lock{mutex_};
+        const auto is_waiting = [&] { return !call.is_finished && !has_passed(until); };
+        const auto has_callback = [&] { return election_.has_callback_for(call) && is_waiting(); };
+        bool has_stepped_down = call.is_runner;
+        if (call.is_runner) ++election_.runners;
+        while (is_waiting()) {
+            if (run_next_callback(call, lock)) continue;
+            if (election_.has_driver() && !park(call, until, lock)) continue;
+            election_.become_driver();
+            while (is_waiting() && !election_.has_callback_for(call) && turn(lock, &call, until)) {
+                if (call.is_background && (is_settled() || election_.has_parked())) call.is_finished = true;
+            }
+            if (!election_.is_driver()) continue;
+            has_stepped_down = has_stepped_down || has_callback();
+            has_callback() ? step_down(lock) : leave(lock);
+        }
+        if (call.is_runner) --election_.runners;
+        while (!call.is_runner && run_next_callback(call, lock)) {
+        }
+        if (call.is_runner) wake_runner();  // a wake-up may have been meant for this thread
+        // The inbox may have work from a task that ended without suspending.
+        if (has_stepped_down || !inbox_.empty()) leave_to_others(lock);
+    }
+
+    /// Queues a round or a wait for the driver. A round that nobody awaits is sent all the same.
+    void submit(SuspendedPtr suspended) {
+        Lock lock{mutex_};
+        inbox_.add(std::move(suspended));
+        wake_driver(lock);
+    }
+
+    /// Call it after submitting work that this thread will not wait for. Sends the work and returns true,
+    /// unless another thread is about to send it.
+    bool flush_inbox() noexcept {
+        Lock lock{mutex_};
+        if (election_.has_driver() || election_.has_free_runner()) return false;
+        leave_to_others(lock);
+        return true;
+    }
+
+    /// Like resume(), but from any thread, and also before the coroutine has suspended. Not for rounds.
+    void resume_soon(const SuspendedPtr& suspended) noexcept {
+        Lock lock{mutex_};
+        inbox_.resume(suspended);
+        if (election_.is_driver()) return;
+        wake_driver(lock);
+        if (lock.owns_lock() && !election_.has_free_runner()) leave_to_others(lock);
+    }
+
+    /// Resumes the call's coroutine with Verdict::cancelled.
+    void cancel(Call& call) {
+        Lock lock{mutex_};
+        const bool is_over = call.is_finished && call.callback == nullptr;
+        if (!is_over) inbox_.cancel(call);
+        wake_driver(lock);
+    }
+
+    /// Makes drive_or_park() return.
+    void interrupt(Call& call) {
+        Lock lock{mutex_};
+        election_.interrupt(call);
+        wake_driver(lock);
+    }
+
+    /// Marks the end of the call's task. An asynchronous call may leave a last callback.
+    void finish(Call& call, Callback* callback = nullptr) {
+        Lock lock{mutex_};
+        inbox_.forget(call);
+        election_.finish(call);
+        if (callback != nullptr) queue_callback(call, *callback, lock);
+    }
+
+    /// Has `callback` run outside the engine, on the thread that Call::callback_thread names.
+    void run_outside(Call& call, Callback& callback) {
+        Lock lock{mutex_};
+        if (!call.is_blocking()) return queue_callback(call, callback, lock);
+        call.callback = &callback;
+        election_.finish(call);
+    }
+
+    /// Runs all queued callbacks on this thread, which must not be the driver. Returns false if there were
+    /// none.
+    bool run_callbacks() noexcept {
+        Call call;
+        call.is_runner = true;
+        Lock lock{mutex_};
+        bool has_run = false;
+        while (run_next_callback(call, lock)) has_run = true;
+        return has_run;
+    }
+
+    /// Returns true if some thread or event loop resumes the coroutines that have no executor.
+    [[nodiscard]] bool has_runner() const {
+        const Lock lock{mutex_};
+        return options_.io_thread || election_.runners > 0 || outer_loop_.is_active();
+    }
+
+    /// Takes one turn without blocking. Returns false, and does nothing, if another thread drives.
+    [[nodiscard]] bool try_take_turn() noexcept {
+        Lock lock{mutex_};
+        if (election_.has_driver()) return false;
+        turn_once(lock);
+        return true;
+    }
+
+    /// Like try_take_turn(), but takes over from a driver that is blocked. The simulators drive this way.
+    void take_turn() {
+        Lock lock{mutex_};
+        turn_once(lock);
+    }
+
+    // ---- shutting down -----------------------------------------------------------------------------
+
+    /// From now on every driver runs all callbacks, because no runner may come any more.
+    void let_any_run_callbacks() noexcept {
+        Lock lock{mutex_};
+        election_.all_are_runners = true;
+        if (election_.has_callbacks()) wake_driver(lock);
+    }
+
+    /// Drives until all requests are answered or `until` has passed. If thousands of releases wait for
+    /// admission, it continues as long as a quorum confirms them. No other thread may use the engine.
+    void drain(TimePoint until) noexcept {
+        Lock lock{mutex_};
+        election_.become_driver();
+        take_inbox(lock);
+        const TimePoint latest = until + 20 * options_.node_timeout;
+        while (!has_passed(until) &&
+               (!inbox_.empty() || transport_->unfinished() || nodes_.have_unanswered())) {
+            const std::uint64_t successes = nodes_.successful_rounds();
+            static_cast<void>(turn(lock, nullptr, until));
+            if (admission_.has_waiting() && nodes_.successful_rounds() != successes) {
+                until = first_of(latest, now() + options_.node_timeout);
+            }
+        }
+    }
+
+    /// After drain(): every present and future wait times out, and nothing more is sent.
+    void end_waits() noexcept {
+        is_ending_ = true;
+        while (const SuspendedPtr waiting = admission_.take()) resume(*waiting, Verdict::timed_out);
+        while (!timers_.empty()) resume(*timers_.earliest(), Verdict::timed_out);
+        Lock lock{mutex_};
+        while (!inbox_.empty()) take_inbox(lock);
     }
 
    private:
-    using Kind = SuspendedBase::Kind;
-    using Loop::dispatcher;
-    using Loop::upcalls;
+    friend OuterLoop<Engine, Transport>;
+    using Lock = std::unique_lock<std::mutex>;
+    using Kind = typename Suspended<TimePoint>::Kind;
 
-    [[nodiscard]] static SuspendedPtr make_suspended(Kind kind, TimePoint until = {}) {
-        return make_ref<Suspended<TimePoint>>(until, kind);
+    [[nodiscard]] Awaitable<> suspend(Kind kind, TimePoint until, Call* call) {
+        return suspend(make_ref<Suspended<TimePoint>>(until, kind), call);
     }
 
-    void run_to_end(Caller& caller, TaskBase& task) {
-        const auto cancel = [&] { this->cancel(caller); };
-        const std::stop_callback on_stop{caller.stop_, cancel};
-        const std::stop_callback on_other_stop{caller.other_stop_, cancel};
-        task.start(caller);
-        this->drive_or_park(caller);
-        while (caller.callback != nullptr) {
-            this->take_callback(caller).run();
-            this->drive_or_park(caller);
+    [[nodiscard]] bool has_passed(const std::optional<TimePoint>& until) const {
+        return until && (now() - *until).count() >= 0;
+    }
+    [[nodiscard]] bool has_queued_work() const noexcept {
+        return !inbox_.empty() || election_.has_callbacks();
+    }
+
+    /// Returns the time until the next timer or `until`, whichever comes first.
+    [[nodiscard]] std::optional<std::chrono::nanoseconds> time_left(std::optional<TimePoint> until) const {
+        const std::optional<TimePoint> timer = next_timer();
+        if (timer) until = until ? first_of(*until, *timer) : *timer;
+        if (!until) return std::nullopt;
+        return std::max(std::chrono::nanoseconds{0}, -(now() - *until));
+    }
+
+    // ---- a turn ------------------------------------------------------------------------------------
+
+    /// Starts the submitted work, writes, blocks, reads, and fires timers. Returns false if another thread
+    /// has taken over. If the driver's own call is finished it does not block, but it still reads: otherwise
+    /// a loop of calls that end at once would starve all other threads.
+    [[nodiscard]] bool turn(Lock& lock, const Call* own, const std::optional<TimePoint>& until) {
+        take_inbox(lock);
+        const bool is_over = own != nullptr && own->is_finished;
+        if (is_over && !nodes_.have_unanswered() && !transport_->unfinished()) return true;
+        const bool has_callback = own != nullptr && election_.has_callback_for(*own);
+        if (!has_callback) wake_runner();
+        const bool may_block = !is_over && !has_callback && inbox_.empty() && !election_.has_to_unpark();
+        must_wake_driver_ = may_block;
+        lock.unlock();
+
+        nodes_.repeat_releases();
+        upcalls_.on_turn();
+        const bool drives =
+            transport_->poll(*this, may_block ? time_left(until) : std::chrono::nanoseconds{0});
+        if (drives) {
+            if (reporter_) nodes_.report_silence();
+            fire_timers();
+            admit_waiting();
+            election_.unpark_finished();
+        }
+
+        lock.lock();
+        if (drives) must_wake_driver_ = false;
+        return drives;
+    }
+
+    void turn_once(Lock& lock) {
+        election_.become_driver();
+        if (turn(lock, nullptr, now())) leave(lock);
+    }
+
+    /// Processes a bounded batch, so that replies need not wait for thousands of new calls. Unlocks
+    /// meanwhile.
+    void take_inbox(Lock& lock) {
+        constexpr std::size_t most = 1024;
+        for (std::size_t taken = 0; !inbox_.empty() && taken < most;) {
+            inbox_.take(most - taken, starting_, resuming_, cancelling_);
+            taken += starting_.size() + resuming_.size() + cancelling_.size();
+            lock.unlock();
+            for (const SuspendedPtr& suspended : cancelling_) resume(*suspended, Verdict::cancelled);
+            for (const SuspendedPtr& suspended : resuming_) resume(*suspended);
+            for (SuspendedPtr& suspended : starting_) start(std::move(suspended));
+            cancelling_.clear();
+            resuming_.clear();
+            starting_.clear();
+            admit_waiting();
+            lock.lock();
         }
     }
+
+    /// Starts a wait. If it is a round, sends it.
+    void start(SuspendedPtr suspended) {
+        if (suspended->decided) return;
+        if (is_ending_) return resume(*suspended, Verdict::timed_out);
+        if (suspended->call != nullptr) {
+            suspended->call->current = suspended.get();
+            if (suspended->call->cancelled) return resume(*suspended, Verdict::cancelled);
+        }
+        const Kind kind = suspended->kind;
+        if (kind == Kind::turn || suspended->was_resumed) return resume(*suspended);
+        if (suspended->continuation && suspended->has_deadline) timers_.add(suspended);
+        if (kind == Kind::slot || kind == Kind::holder_slot) return admission_.wait(std::move(suspended));
+        if (kind == Kind::connections) {
+            if (!nodes_.lacks_connections()) return resume(*suspended);
+            return awaiting_connections_.push_back(std::move(suspended));
+        }
+        if (kind != Kind::round) return;
+
+        const RoundPtr round{static_cast<Round<TimePoint>*>(suspended.get())};
+        if (round->traits().is_release && round->keys) round->keys->is_unwanted = true;
+        if (round->if_unconnected != IfUnconnected::send && nodes_.lacks_connections()) {
+            if (round->if_unconnected == IfUnconnected::defer) return resume(*round, Verdict::deferred);
+            round->deadline = round->deadline + options_.connect_timeout;
+            timers_.update(*round);
+        }
+        nodes_.send(round);
+    }
+
+    void fire_timers() {
+        if (!timers_.empty()) {
+            const TimePoint time = now();
+            while (const SuspendedPtr due = timers_.due(time)) resume(*due, Verdict::timed_out);
+        }
+        nodes_.expire_releases();
+    }
+
+    void admit_waiting() {
+        while (const SuspendedPtr admitted = admission_.next()) resume(*admitted);
+    }
+
+    // ---- what the transport reports ----------------------------------------------------------------
+
+    void on_waiting() override { election_.set_blocked(true); }
+
+    bool on_awake() override {
+        {
+            const Lock lock{mutex_};
+            if (!election_.is_driver()) return false;
+            election_.set_blocked(false);
+            must_wake_driver_ = false;
+        }
+        nodes_.on_awake(now());
+        return true;
+    }
+
+    void on_reply(std::size_t i, const Reply& reply) override { nodes_[i].on_reply(reply); }
+    void on_up(std::size_t i, const NodeInfo& info) override { nodes_[i].on_up(info); }
+    void on_down(std::size_t i, const Fault& fault) override { nodes_[i].on_down(fault); }
+    void on_message(std::size_t i, std::string_view payload) override { upcalls_.on_notice(i, payload); }
+
+    // ---- threads -----------------------------------------------------------------------------------
+
+    void run_to_end(Call& call, TaskBase& task) {
+        const auto cancel_call = [&] { cancel(call); };
+        if (call.stop.stop_requested() || call.closing.stop_requested())
+            cancel_call();  // before anything is sent
+        OnTaskDone on_done{[&] {
+            if (!call.has_bypassed_engine) finish(call);
+        }};
+        task.start(on_done);
+        if (call.has_bypassed_engine) return;
+        const std::stop_callback on_stop{call.stop, cancel_call};
+        const std::stop_callback on_closing{call.closing, cancel_call};
+        for (drive_or_park(call); call.callback != nullptr; drive_or_park(call)) {
+            Lock lock{mutex_};
+            call.is_finished = false;
+            Callback& callback = *std::exchange(call.callback, nullptr);
+            lock.unlock();
+            callback.run();
+        }
+    }
+
+    /// Returns true if this thread is to drive: it was elected, or the driver is stuck.
+    [[nodiscard]] bool park(Call& call, const std::optional<TimePoint>& until, Lock& lock) {
+        election_.add(call);
+        bool takes_over = false;
+        std::chrono::nanoseconds check_after = check_interval();
+        int checks = 40;
+        while (!election_.park(call, until ? std::min(check_after, -(now() - *until)) : check_after, lock)) {
+            takes_over = takes_over_for(call, check_after);
+            if (takes_over || has_passed(until)) break;
+            // A healthy driver calls on_unfinished() if it leaves work, so the background thread need not
+            // stay.
+            if (call.is_background && --checks == 0) {
+                call.is_finished = true;
+                break;
+            }
+        }
+        return election_.remove(call) || takes_over;
+    }
+
+    [[nodiscard]] std::chrono::nanoseconds check_interval() const noexcept {
+        return std::chrono::nanoseconds{options_.node_timeout} / 4;
+    }
+
+    /// The scheduler or a debugger may stop the driver while other calls need their answers. A parked thread
+    /// takes over from a driver that was elected but has not started, or that stays blocked although it has
+    /// work. While the driver is blocked, the mutex guards Call::current.
+    [[nodiscard]] bool takes_over_for(const Call& call, std::chrono::nanoseconds& check_after) {
+        check_after = check_interval();
+        if (election_.withdraw_next()) return true;
+        if (!election_.is_blocked()) return false;
+        if (call.current != nullptr) {
+            const auto& suspended = static_cast<const Suspended<TimePoint>&>(*call.current);
+            const std::chrono::nanoseconds left = -(now() - suspended.deadline);
+            if (left > options_.node_timeout) {
+                check_after = left - options_.node_timeout;
+                return false;
+            }
+        }
+        return transport_->take_over();
+    }
+
+    /// The driver leaves: it writes all that was submitted, and finds a successor if one is needed.
+    void leave(Lock& lock) {
+        bool was_settled = false;
+        for (int again = 0; again < 2; ++again) {  // an asynchronous call may arrive meanwhile
+            take_inbox(lock);
+            lock.unlock();
+            transport_->flush();
+            election_.unpark_finished();
+            was_settled = is_settled();
+            lock.lock();
+            if (inbox_.empty()) break;
+        }
+        if (election_.elect_next(lock)) return;
+        if (outer_loop_.is_active()) return outer_loop_.take_over(lock);
+        wake_runner();
+        const bool has_more = !was_settled || !inbox_.empty() || election_.has_callback_for_any();
+        if (!has_more || election_.has_free_runner()) return;
+        lock.unlock();
+        upcalls_.on_unfinished();
+        lock.lock();
+    }
+
+    /// Does what a leaving driver does, if nobody drives.
+    void leave_to_others(Lock& lock) {
+        if (election_.has_driver()) return;
+        election_.become_driver();
+        leave(lock);
+    }
+
+    /// The driver pauses to run callbacks. A parked thread may drive meanwhile.
+    void step_down(Lock& lock) {
+        while (!inbox_.empty()) {  // for example, the release of a failed attempt
+            take_inbox(lock);
+            lock.unlock();
+            transport_->flush();
+            lock.lock();
+            if (election_.has_parked()) break;  // the next driver sends the rest
+        }
+        election_.unpark_finished();
+        if (!election_.elect_next(lock) && outer_loop_.is_active()) outer_loop_.take_over(lock);
+    }
+
+    /// Wakes the driver if it is blocked. In that case it unlocks first.
+    void wake_driver(Lock& lock) {
+        if (!std::exchange(must_wake_driver_, false)) return;
+        lock.unlock();
+        transport_->wake();
+    }
+
+    void wake_runner() {
+        if (election_.has_callback_for_runners() && !election_.unpark_runner()) outer_loop_.signal();
+    }
+
+    void queue_callback(const Call& call, Callback& callback, Lock& lock) {
+        election_.add_callback(call.callback_thread, callback);
+        if (!election_.is_driver()) wake_driver(lock);
+    }
+
+    /// Runs one callback, unlocked. Returns false if there is none that the call's thread may run.
+    [[nodiscard]] bool run_next_callback(const Call& call, Lock& lock) {
+        if (!election_.has_callback_for(call)) return false;
+        Callback& callback = election_.take_callback();
+        wake_runner();
+        if (call.is_runner) ++election_.busy_runners;
+        lock.unlock();
+        call.run_callback ? call.run_callback(callback) : callback.run();
+        lock.lock();
+        if (call.is_runner) --election_.busy_runners;
+        return true;
+    }
+
+    std::unique_ptr<Transport> transport_;
+    Clock clock_;
+    Options options_;
+    Upcalls<TimePoint>& upcalls_;
+    const std::unique_ptr<Reporter<Engine>> reporter_;
+
+    // These belong to the driver.
+    Admission<TimePoint> admission_{options_};
+    Nodes<Engine> nodes_{*this};
+    Timers<Suspended<TimePoint>> timers_;
+    std::vector<SuspendedPtr> awaiting_connections_;
+    std::vector<SuspendedPtr> starting_;
+    std::vector<SuspendedPtr> resuming_;
+    std::vector<SuspendedPtr> cancelling_;
+    Call background_call_{CallbackThread::any};
+    bool is_ending_ = false;
+
+    mutable std::mutex mutex_;
+    Inbox<TimePoint> inbox_;
+    DriverElection election_;
+    OuterLoop<Engine, Transport> outer_loop_{*this};
+    bool must_wake_driver_ = false;  ///< the driver may block, and has not been woken yet
 };
 
 }}}  // namespace redlock::detail

@@ -1,28 +1,43 @@
 // SPDX-License-Identifier: Apache-2.0
-// What the engine tells its owner.
+// How the engine and the algorithm reach the parts above them.
 #pragma once
 
 #include <cstddef>
 #include <string_view>
 
+#include "redlock/core/lease.hpp"
+
 namespace redlock { inline namespace v0_3 { namespace detail {
 
-/// Told with no lock held.
+/// Locker passes these events on to the waiters and the renewer, and RedlockImpl to its threads. The caller
+/// holds no mutex. The defaults suit an engine that has neither waiters nor threads.
 template <class TimePoint>
 struct Upcalls {
-    /// By the driver: a message has arrived on the channel that the transport listens to.
-    virtual void on_notice(std::size_t node, std::string_view payload) = 0;
-    /// By the driver, in each of its turns.
-    virtual void on_turn() = 0;
-    /// By a caller that leaves: there is something left to do for a node (see Dispatcher::settled), and no
-    /// other caller waits that would drive.
-    virtual void on_unfinished() noexcept = 0;
-    /// By the driver: from that time on a turn has something to do, whether or not anybody calls. Each
-    /// reminder replaces the one before.
-    virtual void on_reminder(TimePoint when) noexcept = 0;
+    Upcalls() = default;
+    Upcalls(const Upcalls&) = delete;
+    Upcalls& operator=(const Upcalls&) = delete;
+    virtual ~Upcalls() = default;
 
-   protected:
-    ~Upcalls() = default;
+    /// A notice for a waiter has arrived. Driver only.
+    virtual void on_notice(std::size_t /*node*/, std::string_view /*payload*/) {}
+    /// The driver starts a turn.
+    virtual void on_turn() {}
+    /// The last caller leaves the engine, which is not settled yet: another thread must drive.
+    virtual void on_unfinished() noexcept {}
+    /// A turn is needed at `when`, even if nobody calls. Replaces the previous reminder. Driver only.
+    virtual void on_reminder(TimePoint /*when*/) noexcept {}
+
+    /// An extension has shortened the lease, or found it revoked.
+    virtual void on_lease_cut_short(Lease<TimePoint>& /*lease*/) {}
+    /// The lease was handed over, or its release was submitted. Later requests follow that release.
+    virtual void on_lease_ended(const Lease<TimePoint>& /*lease*/) noexcept {}
+    /// The nodes have confirmed a release, or one of them has notified a waiter.
+    virtual void on_release_answered(const Lease<TimePoint>& /*lease*/, bool /*has_notified*/) {}
+
+    /// A lease is due sooner than Renewer::run_due() said, or a renewal has ended.
+    virtual void on_due_changed() {}
+    /// The renewer has found the lease lost: trigger Lock::lost().
+    virtual void on_lost(Lease<TimePoint>& lease) { lease.lost_source().request_stop(); }
 };
 
 }}}  // namespace redlock::detail

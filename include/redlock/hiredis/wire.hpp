@@ -17,8 +17,8 @@
 #include <utility>
 #include <vector>
 
+#include "redlock/core/command.hpp"
 #include "redlock/core/reply.hpp"
-#include "redlock/core/resp.hpp"
 #include "redlock/hiredis/api.hpp"
 
 namespace redlock { inline namespace v0_3 { namespace hiredis {

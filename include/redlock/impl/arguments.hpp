@@ -30,7 +30,8 @@ namespace redlock { inline namespace v0_3 { namespace detail {
     return invalid(joined({what, value, unit, ", but may have ", limit}));
 }
 
-/// First the number of names, then each name: a script with too many would block its node for all clients.
+/// Checks the number of names, then each name. A script with too many keys would block its node for all
+/// clients.
 [[nodiscard]] inline std::optional<Failure> check_names(const std::vector<std::string>& names) {
     constexpr std::size_t longest_name = std::size_t{64} << 10U;
     constexpr std::size_t most_names = 1024;

@@ -9,9 +9,7 @@
 #include <utility>
 #include <vector>
 
-#include "redlock/async/call_work.hpp"
 #include "redlock/async/running_call.hpp"
-#include "redlock/core/numbers.hpp"
 #include "redlock/impl/arguments.hpp"
 #include "redlock/impl/lock.hpp"
 #include "redlock/impl/redlock.hpp"
@@ -19,22 +17,27 @@
 
 namespace redlock { inline namespace v0_3 { namespace detail {
 
-template <class T, class Impl, class Work>
-[[nodiscard]] Async<T> async_call(std::shared_ptr<Impl> client, Work work, AsyncOptions options) {
-    return Async<T>{
-        make_ref<RunningCall<Impl, T, Work>>(std::move(client), std::move(work), std::move(options))};
+/// Makes the asynchronous form of a call. The arguments are those of RunningCall.
+template <class Value, class Impl, class... Arguments>
+[[nodiscard]] Async<CallResult<Impl, Value>> async_call(const std::shared_ptr<Impl>& impl,
+                                                        Arguments&&... arguments) {
+    return Async<CallResult<Impl, Value>>{
+        make_ref<RunningCall<Impl, Value>>(impl, std::forward<Arguments>(arguments)...)};
 }
 
 template <class Transport, class Clock>
 [[nodiscard]] Async<Result<BasicLock<Transport, Clock>>> async_adopt_from(
-    const ImplPtr<Transport, Clock>& client, const std::vector<std::string>& names, const Token& token,
+    const ImplPtr<Transport, Clock>& impl, const std::vector<std::string>& names, const Token& token,
     const LockOptions& how, const std::vector<std::uint64_t>& fencing_tokens, AsyncOptions options) {
     using T = Result<BasicLock<Transport, Clock>>;
-    auto fences = fences_to_adopt(client, names, token, how, fencing_tokens);
+    auto fences = fences_to_adopt(impl, names, token, how, fencing_tokens);
     if (!fences) return failed_call<T>(std::move(fences).error());
-    AdoptWork<RedlockImpl<Transport, Clock>> work{
-        {how}, claim_of(names, client->options()), token, *std::move(fences)};
-    return async_call<T>(client, std::move(work), std::move(options));
+    const auto claim = claim_of(names, impl->options());
+    const auto adopt = [&](Call* call) {
+        return impl->adopt(claim, token, *std::move(fences), how.ttl, call);
+    };
+    return async_call<Ref<Lease<typename Clock::time_point>>>(impl, adopt, std::move(options), how,
+                                                              /*is_adoption=*/true);
 }
 
 }}}  // namespace redlock::detail
@@ -53,9 +56,10 @@ auto BasicRedlock<Transport, Clock>::async_lock(const Resources& resources, cons
     using T = Result<lock_type>;
     if (auto bad = detail::check_call(impl_, resources.names(), how))
         return detail::failed_call<T>(*std::move(bad));
-    detail::AcquireWork<detail::RedlockImpl<Transport, Clock>> work{
-        {how}, detail::claim_of(resources.names(), impl_->options())};
-    return detail::async_call<T>(impl_, std::move(work), std::move(options));
+    const auto claim = detail::claim_of(resources.names(), impl_->options());
+    const auto acquire = [&](detail::Call* call) { return impl_->acquire(claim, how, call); };
+    return detail::async_call<detail::Ref<detail::Lease<typename Clock::time_point>>>(
+        impl_, acquire, std::move(options), how);
 }
 
 template <class Transport, class Clock>
@@ -76,20 +80,18 @@ template <class Transport, class Clock>
 Async<Result<void>> BasicLock<Transport, Clock>::async_extend(std::chrono::milliseconds ttl,
                                                               AsyncOptions options) {
     using T = Result<void>;
-    if (!lease_) return detail::failed_call<T>(Failure{errc::lost, "this Lock owns nothing"});
-    if (impl_->is_forked()) return detail::failed_call<T>(impl_->after_fork());
-    if (auto bad = impl_->check_ttl(ttl)) return detail::failed_call<T>(*std::move(bad));
-    return detail::async_call<T>(
-        impl_, detail::ExtendWork<detail::RedlockImpl<Transport, Clock>>{{lease_}, ttl}, std::move(options));
+    if (auto bad = detail::check_lock(impl_, lease_)) return detail::failed_call<T>(*std::move(bad));
+    if (auto bad = detail::check_ttl(ttl, impl_->options())) return detail::failed_call<T>(*std::move(bad));
+    const auto task = [&](detail::Call* call) { return impl_->extend(lease_, ttl, call); };
+    return detail::async_call<void>(impl_, task, std::move(options));
 }
 
 template <class Transport, class Clock>
 Async<Result<void>> BasicLock<Transport, Clock>::async_unlock(AsyncOptions options) {
     using T = Result<void>;
-    if (!lease_) return detail::failed_call<T>(Failure{errc::lost, "this Lock owns nothing"});
-    if (impl_->is_forked()) return detail::failed_call<T>(impl_->after_fork());
-    return detail::async_call<T>(impl_, detail::UnlockWork<detail::RedlockImpl<Transport, Clock>>{{lease_}},
-                                 std::move(options));
+    if (auto bad = detail::check_lock(impl_, lease_)) return detail::failed_call<T>(*std::move(bad));
+    const auto release = [&](detail::Call* call) { return impl_->release(lease_, call); };
+    return detail::async_call<void>(impl_, release, std::move(options));
 }
 
 }}  // namespace redlock

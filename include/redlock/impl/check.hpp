@@ -8,7 +8,7 @@
 #include <string>
 #include <string_view>
 
-#include "redlock/impl/inline.hpp"
+#include "redlock/support/inline.hpp"
 #include "redlock/text/printable.hpp"
 #include "redlock/text/times.hpp"
 

@@ -12,7 +12,7 @@
 #include <utility>
 #include <vector>
 
-#include "redlock/impl/inline.hpp"
+#include "redlock/support/inline.hpp"
 #include "redlock/text/printable.hpp"
 #include "redlock/text/shown_uri.hpp"
 

@@ -11,7 +11,7 @@
 #include <utility>
 #include <vector>
 
-#include "redlock/impl/inline.hpp"
+#include "redlock/support/inline.hpp"
 #include "redlock/text/printable.hpp"
 
 namespace redlock { inline namespace v0_3 {

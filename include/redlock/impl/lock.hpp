@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
-// The definitions of BasicLock. Included by lock.hpp, behind the declarations.
+// Defines the members of BasicLock. lock.hpp includes this after the declarations.
 #pragma once
 
 #include <algorithm>
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
-#include <memory>
 #include <new>
+#include <optional>
 #include <span>
 #include <stop_token>
 #include <string>
@@ -20,6 +20,25 @@
 #include "redlock/impl/redlock_impl.hpp"
 
 namespace redlock { inline namespace v0_3 {
+namespace detail {
+
+/// Returns why a call on a Lock cannot work, if it cannot.
+template <class ImplPtr, class LeasePtr>
+[[nodiscard]] std::optional<Failure> check_lock(const ImplPtr& impl, const LeasePtr& lease) {
+    if (!lease) return Failure{errc::lost, "this Lock owns nothing"};
+    if (impl->is_forked()) return after_fork();
+    return std::nullopt;
+}
+
+/// Collects the node reports. The zero-length sleep resumes on the driver, after it has read the votes that
+/// have arrived.
+template <class Engine>
+Task<std::vector<NodeReport>> gather_reports(Engine& engine, Ref<const Votes> votes) {
+    co_await engine.sleep_until(engine.now(), nullptr);
+    co_return engine.nodes().reports(votes->ballots);
+}
+
+}  // namespace detail
 
 template <class Transport, class Clock>
 BasicLock<Transport, Clock>::BasicLock() noexcept = default;
@@ -28,12 +47,12 @@ template <class Transport, class Clock>
 BasicLock<Transport, Clock>::BasicLock(BasicLock&&) noexcept = default;
 
 template <class Transport, class Clock>
-BasicLock<Transport, Clock>::BasicLock(ImplPtr client, LeasePtr lease) noexcept
-    : impl_{std::move(client)}, lease_{std::move(lease)} {}
+BasicLock<Transport, Clock>::BasicLock(ImplPtr impl, LeasePtr lease) noexcept
+    : impl_{std::move(impl)}, lease_{std::move(lease)} {}
 
 template <class Transport, class Clock>
 BasicLock<Transport, Clock>& BasicLock<Transport, Clock>::operator=(BasicLock&& other) noexcept {
-    BasicLock taken{std::move(other)};  // first, so that nothing is unlocked when it is this one
+    BasicLock taken{std::move(other)};  // move first, so that self-assignment unlocks nothing
     impl_.swap(taken.impl_);
     lease_.swap(taken.lease_);
     return *this;
@@ -41,7 +60,7 @@ BasicLock<Transport, Clock>& BasicLock<Transport, Clock>::operator=(BasicLock&& 
 
 template <class Transport, class Clock>
 BasicLock<Transport, Clock>::~BasicLock() {
-    if (lease_) detail::RedlockImpl<Transport, Clock>::drop(std::move(impl_), lease_);
+    if (lease_) detail::RedlockImpl<Transport, Clock>::on_lock_destroyed(std::move(impl_), lease_);
 }
 
 template <class Transport, class Clock>
@@ -88,33 +107,35 @@ typename Clock::time_point BasicLock<Transport, Clock>::expires_at() const noexc
 template <class Transport, class Clock>
 std::stop_token BasicLock<Transport, Clock>::lost() const {
     if (!lease_ || impl_->is_forked()) return {};
-    lease_->lose(impl_->now());  // the first token of an expired lease is triggered from the start
+    lease_->lose(impl_->now());  // so that an expired lease's first token is already stopped
     std::stop_token token = lease_->lost_token();
-    // Also where it was lost between the two: then the renewer triggers lost().
-    if (!token.stop_requested() && lease_->state() != detail::LeaseState::released) impl_->keep(lease_);
+    // If the lease was lost between those two calls, the renewer triggers lost().
+    if (!token.stop_requested() && lease_->state() != detail::LeaseState::released) impl_->watch(lease_);
     return token;
 }
 
 template <class Transport, class Clock>
 Result<void> BasicLock<Transport, Clock>::extend(std::chrono::milliseconds ttl) {
-    if (!lease_) return Failure{errc::lost, "this Lock owns nothing"};
-    return impl_->extend(lease_, ttl);
+    if (auto bad = detail::check_lock(impl_, lease_)) return *std::move(bad);
+    if (auto bad = detail::check_ttl(ttl, impl_->options())) return *std::move(bad);
+    return impl_->engine().run(impl_->extend(lease_, ttl, nullptr));
 }
 
 template <class Transport, class Clock>
 Result<void> BasicLock<Transport, Clock>::unlock() noexcept try {
-    if (!lease_) return Failure{errc::lost, "this Lock owns nothing"};
-    return impl_->release(lease_);
+    if (auto bad = detail::check_lock(impl_, lease_)) return *std::move(bad);
+    return impl_->engine().run(impl_->release(lease_, nullptr));
 } catch (const std::bad_alloc&) {
+    // Stop the renewals, so that the keys expire with their ttl.
+    if (lease_ && !impl_->is_forked()) static_cast<void>(lease_->begin_release(impl_->now()));
     return detail::out_of_memory();
 }
 
 template <class Transport, class Clock>
 Handoff BasicLock<Transport, Clock>::detach() {
     Handoff handoff;
-    if (!lease_) return handoff;
-    if (!impl_->detach(lease_)) return handoff;
-    // From here on no other thread extends or shortens it.
+    if (!lease_ || impl_->is_forked() || !impl_->engine().run(impl_->hand_over(lease_))) return handoff;
+    // From here on, no other thread extends or shortens the lease.
     const std::chrono::nanoseconds left = -(impl_->now() - lease_->valid_until());
     handoff.resources = lease_->claim->resources;
     handoff.token = lease_->token;
@@ -128,7 +149,8 @@ Handoff BasicLock<Transport, Clock>::detach() {
 
 template <class Transport, class Clock>
 std::vector<NodeReport> BasicLock<Transport, Clock>::nodes() const {
-    return lease_ ? impl_->reports(lease_) : std::vector<NodeReport>{};
+    if (!lease_ || impl_->is_forked() || !lease_->votes) return {};
+    return impl_->engine().run(detail::gather_reports(impl_->engine(), lease_->votes));
 }
 
 }}  // namespace redlock

@@ -10,7 +10,7 @@
 #include <string_view>
 #include <utility>
 
-#include "redlock/impl/inline.hpp"
+#include "redlock/support/inline.hpp"
 #include "redlock/text/printable.hpp"
 #include "redlock/text/times.hpp"
 

@@ -7,7 +7,7 @@
 #include <string>
 #include <string_view>
 
-#include "redlock/impl/inline.hpp"
+#include "redlock/support/inline.hpp"
 #include "redlock/text/printable.hpp"
 
 namespace redlock { inline namespace v0_3 {

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The definitions of BasicRedlock. Included by redlock.hpp, behind the declarations.
+// Defines the members of BasicRedlock. redlock.hpp includes this after the declarations.
 #pragma once
 
 #include <chrono>
@@ -7,12 +7,15 @@
 #include <memory>
 #include <optional>
 #include <stdexcept>
+#include <stop_token>
 #include <string>
 #include <string_view>
 #include <utility>
 #include <vector>
 
-#include "redlock/core/numbers.hpp"
+#include "redlock/check/inspection.hpp"
+#include "redlock/check/statuses.hpp"
+#include "redlock/check/survey.hpp"
 #include "redlock/impl/arguments.hpp"
 #include "redlock/impl/lock.hpp"
 #include "redlock/impl/redlock_impl.hpp"
@@ -25,7 +28,7 @@ namespace redlock { inline namespace v0_3 { namespace detail {
     return options;
 }
 
-/// Throws for what can never work, or is not said but has to be.
+/// Throws std::invalid_argument if the settings can never work, or a required one is missing.
 inline const std::vector<Endpoint>& validated(const std::vector<Endpoint>& nodes, const Options& options) {
     options.validate();
     for (const Endpoint& node : nodes) {
@@ -48,41 +51,44 @@ template <class Transport, class Clock>
 using ImplPtr = std::shared_ptr<RedlockImpl<Transport, Clock>>;
 
 template <class Transport, class Clock>
-[[nodiscard]] std::optional<Failure> check_impl(const ImplPtr<Transport, Clock>& client) {
-    if (!client) return invalid("this Redlock was moved from");
-    if (client->is_forked()) return RedlockImpl<Transport, Clock>::after_fork();
+[[nodiscard]] std::optional<Failure> check_impl(const ImplPtr<Transport, Clock>& impl) {
+    if (!impl) return invalid("this Redlock was moved from");
+    if (impl->is_forked()) return after_fork();
     return std::nullopt;
 }
 
-/// Whether the call can never work.
+/// Returns why the call can never work, if it cannot.
 template <class Transport, class Clock>
-[[nodiscard]] std::optional<Failure> check_call(const ImplPtr<Transport, Clock>& client,
+[[nodiscard]] std::optional<Failure> check_call(const ImplPtr<Transport, Clock>& impl,
                                                 const std::vector<std::string>& names,
                                                 const LockOptions& how) {
-    if (auto bad = check_impl(client)) return bad;
+    if (auto bad = check_impl(impl)) return bad;
     if (auto bad = check_names(names)) return bad;
     if (auto bad = check_lock_options(how)) return bad;
-    return client->check_ttl(how.ttl);
+    return check_ttl(how.ttl, impl->options());
 }
 
+/// Makes the Lock for a new lease, and starts its renewals.
 template <class Transport, class Clock>
 [[nodiscard]] Result<BasicLock<Transport, Clock>> lock_of(
-    ImplPtr<Transport, Clock> client, Result<typename RedlockImpl<Transport, Clock>::LeasePtr>&& lease) {
+    ImplPtr<Transport, Clock> impl, Result<Ref<Lease<typename Clock::time_point>>>&& lease,
+    const LockOptions& how) {
     if (!lease) return std::move(lease).error();
-    return BasicLock<Transport, Clock>{std::move(client), *std::move(lease)};
+    impl->hold(*lease, how);
+    return BasicLock<Transport, Clock>{std::move(impl), *std::move(lease)};
 }
 
-/// The fencing tokens that a call of adopt() goes on with, or why it can never work.
+/// Returns the fencing tokens that adopt() continues with, or why the call can never work.
 template <class Transport, class Clock>
-[[nodiscard]] Result<Numbers> fences_to_adopt(const ImplPtr<Transport, Clock>& client,
+[[nodiscard]] Result<Numbers> fences_to_adopt(const ImplPtr<Transport, Clock>& impl,
                                               const std::vector<std::string>& names, const Token& token,
                                               const LockOptions& how,
                                               const std::vector<std::uint64_t>& fencing_tokens) {
-    if (auto bad = check_call(client, names, how)) return *std::move(bad);
+    if (auto bad = check_call(impl, names, how)) return *std::move(bad);
     if (auto bad = check_token(token, fencing_tokens)) return *std::move(bad);
     Numbers fences;
     for (const std::uint64_t fence : fencing_tokens) {
-        if (client->options().fencing) fences.push_back(static_cast<std::int64_t>(fence));
+        if (impl->options().fencing) fences.push_back(static_cast<std::int64_t>(fence));
     }
     if (!fences.empty() && fences.size() != names.size()) {
         return invalid("there is not one fencing token per resource");
@@ -90,15 +96,17 @@ template <class Transport, class Clock>
     return fences;
 }
 
-/// By value: the client lives for the length of the call, though its Redlock may be destroyed meanwhile.
+/// Takes `impl` by value, because the Redlock may be destroyed during the call.
 template <class Transport, class Clock>
 [[nodiscard]] Result<BasicLock<Transport, Clock>> adopt_from(
-    ImplPtr<Transport, Clock> client, const std::vector<std::string>& names, const Token& token,
+    ImplPtr<Transport, Clock> impl, const std::vector<std::string>& names, const Token& token,
     const LockOptions& how, const std::vector<std::uint64_t>& fencing_tokens) {
-    auto fences = fences_to_adopt(client, names, token, how, fencing_tokens);
+    auto fences = fences_to_adopt(impl, names, token, how, fencing_tokens);
     if (!fences) return std::move(fences).error();
-    auto lease = client->adopt(claim_of(names, client->options()), token, *std::move(fences), how);
-    return lock_of(std::move(client), std::move(lease));
+    impl->prepare(how);
+    auto lease = impl->engine().run(
+        impl->adopt(claim_of(names, impl->options()), token, *std::move(fences), how.ttl, nullptr));
+    return lock_of(std::move(impl), std::move(lease), how);
 }
 
 }}}  // namespace redlock::detail
@@ -130,19 +138,26 @@ BasicRedlock<Transport, Clock>::~BasicRedlock() {
 template <class Transport, class Clock>
 auto BasicRedlock<Transport, Clock>::try_lock(const Resources& resources, std::chrono::milliseconds ttl)
     -> Result<lock_type> {
-    if (auto bad = detail::check_call(impl_, resources.names(), {.ttl = ttl})) return *std::move(bad);
-    auto client = impl_;  // for the length of the call, though this may be destroyed meanwhile
-    auto lease = client->try_acquire(detail::claim_of(resources.names(), client->options()), ttl);
-    return detail::lock_of(std::move(client), std::move(lease));
+    const LockOptions how{.ttl = ttl};
+    if (auto bad = detail::check_call(impl_, resources.names(), how)) return *std::move(bad);
+    auto impl = impl_;  // another thread may destroy this Redlock during the call
+    const auto claim = detail::claim_of(resources.names(), impl->options());
+    auto lease = impl->engine().run(impl->try_acquire(claim, ttl, nullptr));
+    return detail::lock_of(std::move(impl), std::move(lease), how);
 }
 
 template <class Transport, class Clock>
 auto BasicRedlock<Transport, Clock>::lock(const Resources& resources, const LockOptions& how)
     -> Result<lock_type> {
     if (auto bad = detail::check_call(impl_, resources.names(), how)) return *std::move(bad);
-    auto client = impl_;  // as above
-    auto lease = client->acquire(detail::claim_of(resources.names(), client->options()), how);
-    return detail::lock_of(std::move(client), std::move(lease));
+    auto impl = impl_;
+    impl->prepare(how);
+    detail::Call call;
+    call.stop = how.stop.itself();
+    if (how.wait.count() != 0) call.closing = impl->calls().closing();
+    const auto claim = detail::claim_of(resources.names(), impl->options());
+    auto lease = impl->engine().run(call, impl->acquire(claim, how, &call));
+    return detail::lock_of(std::move(impl), std::move(lease), how);
 }
 
 template <class Transport, class Clock>
@@ -171,16 +186,18 @@ auto BasicRedlock<Transport, Clock>::adopt(const Resources& resources, const Tok
 
 template <class Transport, class Clock>
 Result<Inspection> BasicRedlock<Transport, Clock>::inspect(std::string_view resource) {
-    const auto client = impl_;
-    if (auto bad = detail::check_impl(client)) return *std::move(bad);
+    const auto impl = impl_;
+    if (auto bad = detail::check_impl(impl)) return *std::move(bad);
     if (auto bad = detail::check_names({std::string{resource}})) return *std::move(bad);
-    return client->inspect(std::string{resource});
+    return impl->engine().run(
+        detail::gather_inspection(impl->engine(), impl->rounds(), std::string{resource}));
 }
 
 template <class Transport, class Clock>
 std::vector<NodeStatus> BasicRedlock<Transport, Clock>::nodes() {
-    const auto client = impl_;
-    return client ? client->statuses() : std::vector<NodeStatus>{};
+    const auto impl = impl_;
+    if (!impl || impl->is_forked()) return {};
+    return impl->engine().run(detail::gather_statuses(impl->engine()));
 }
 
 template <class Transport, class Clock>
@@ -190,46 +207,48 @@ const Options& BasicRedlock<Transport, Clock>::options() const noexcept {
 
 template <class Transport, class Clock>
 void BasicRedlock<Transport, Clock>::run(const std::stop_token& stop) {
-    const auto client = impl_;  // this may be destroyed meanwhile
-    if (client) client->run(stop, std::nullopt);
+    const auto impl = impl_;  // this Redlock may be destroyed during the call
+    if (impl) impl->run(stop, std::nullopt);
 }
 
 template <class Transport, class Clock>
 void BasicRedlock<Transport, Clock>::run_for(detail::AnyDuration time) {
-    const auto client = impl_;
-    if (client) client->run({}, client->now() + time.value);
+    const auto impl = impl_;
+    if (impl) impl->run({}, impl->now() + time.value);
 }
 
 template <class Transport, class Clock>
 void BasicRedlock<Transport, Clock>::poll() {
-    const auto client = impl_;
-    if (client && !client->is_forked()) client->engine().poll();
+    const auto impl = impl_;
+    if (impl && !impl->is_forked()) impl->engine().outer_loop().poll();
 }
 
 template <class Transport, class Clock>
 void BasicRedlock<Transport, Clock>::end_polling() noexcept {
-    if (impl_ && !impl_->is_forked()) impl_->engine().end_polling();
+    if (impl_ && !impl_->is_forked()) impl_->engine().outer_loop().end_polling();
 }
 
 template <class Transport, class Clock>
 int BasicRedlock<Transport, Clock>::native_handle() {
-    return impl_ ? impl_->native_handle() : -1;
+    return impl_ && !impl_->is_forked() ? impl_->engine().outer_loop().native_handle() : -1;
 }
 
 template <class Transport, class Clock>
 std::optional<std::chrono::steady_clock::time_point> BasicRedlock<Transport, Clock>::next_deadline() const {
     if (!impl_ || impl_->is_forked()) return std::nullopt;
-    return impl_->engine().next_deadline();
+    return impl_->engine().outer_loop().next_deadline();
 }
 
 template <class Transport, class Clock>
 Result<CheckReport> BasicRedlock<Transport, Clock>::check(std::string_view resource) {
-    const auto client = impl_;
-    if (auto bad = detail::check_impl(client)) return *std::move(bad);
+    const auto impl = impl_;
+    if (auto bad = detail::check_impl(impl)) return *std::move(bad);
     if (!resource.empty()) {
         if (auto bad = detail::check_names({std::string{resource}})) return *std::move(bad);
     }
-    return client->check(std::string{resource});
+    detail::Survey<Transport, Clock> survey{impl->engine(), impl->rounds().fresh_token(),
+                                            std::string{resource}};
+    return impl->engine().run(survey.run());
 }
 
 }}  // namespace redlock

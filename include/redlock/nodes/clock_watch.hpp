@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Whether a node's wall clock, by which it counts ttls, has jumped (R35).
+// Detects jumps of a node's wall clock, which the node uses to expire keys (R35).
 #pragma once
 
 #include <algorithm>
@@ -15,26 +15,27 @@
 
 namespace redlock { inline namespace v0_3 { namespace detail {
 
-/// When a node's wall clock was seen to jump, and how far.
+/// The size of a jump of a node's wall clock, and when we noticed it.
 template <class TimePoint>
 struct ClockJump {
-    std::chrono::microseconds by{0};  ///< below 0: it was set back; the middle of what it may be
+    std::chrono::microseconds by{0};  ///< the midpoint of the possible range; negative if it went back
     TimePoint noticed{};
-    bool is_of_another_server = false;  ///< a failover brought another machine, with a clock of its own
+    bool is_of_another_server = false;  ///< a failover brought in another machine with its own clock
 };
 
-/// Compares what a node says to TIME with our lease clock. The wall clock of this machine has no part in it.
+/// Compares a node's replies to TIME with our lease clock. This machine's wall clock plays no part.
 ///
-/// A node read its clock at some moment between our sending and our reading, so each answer gives bounds of
-/// its time at a moment of ours. From one answer to the next the bounds move on by the time between, and
-/// apart by what clocks may drift. An answer outside of them is a jump. So a late answer only tells less, and
-/// where the readings of our clock differ, as after a suspension, both are within the bounds.
+/// The node reads its clock between our send and our read, so each reply bounds its time at one moment of
+/// ours. Between replies the bounds advance by the elapsed time, and widen by the allowed drift. A reply
+/// outside them is a jump, so a slow reply is only less precise. If the readings of our clock differ, as
+/// after a system suspend, the bounds cover both.
 template <class TimePoint>
 class ClockWatch {
    public:
     using Jump = ClockJump<TimePoint>;
 
-    /// Whether to ask: now and then, and not while an answer is still to come or is not to be had.
+    /// Returns true if it is time to ask again: once a second, or ten minutes after a permanent refusal, and
+    /// never while a reply is outstanding.
     [[nodiscard]] bool is_due(TimePoint now) const noexcept {
         const std::chrono::nanoseconds pause =
             is_refused_ ? std::chrono::seconds{600} : std::chrono::seconds{1};
@@ -46,26 +47,25 @@ class ClockWatch {
         is_asked_ = true;
         asked_at_ = now;
     }
-    [[nodiscard]] bool is_asked() const noexcept { return is_asked_; }
 
-    /// What the node said before still holds: it is the clock of a machine, not of a process.
+    /// Keeps the known bounds, because the clock belongs to the machine, not to the server process.
     void on_connection_changed() noexcept {
         is_asked_ = false;
         if (!is_refused_) asked_at_.reset();
     }
 
-    /// From now on another server answers at the node. Its clock has to go on where the other's was: a
-    /// replica has the ends of keys as points in time.
+    /// Notes that another server now answers for the node. Its clock must continue from the old server's,
+    /// because a replica stores expiry as absolute times.
     void on_other_server() noexcept { is_of_another_server_ = true; }
 
-    /// The node did not say its time. Where that is for good, it is not asked again for a while.
-    void on_refused(bool is_for_good) noexcept {
+    /// Notes that the node did not give its time. After a permanent refusal, it is not asked for a while.
+    void on_refused(bool is_permanent) noexcept {
         is_asked_ = false;
-        is_refused_ = is_for_good;
+        is_refused_ = is_permanent;
     }
 
-    /// The node's time in microseconds since 1970, asked for after `sent` and heard at `read`. The jump, if
-    /// it shows one.
+    /// Records the node's time, in microseconds since 1970, requested after `sent` and received at `read`.
+    /// Returns the jump, if there was one.
     std::optional<Jump> on_time(std::int64_t node_us, TimePoint sent, TimePoint read,
                                 const Options& options) {
         is_asked_ = false;
@@ -82,11 +82,11 @@ class ClockWatch {
         const std::int64_t behind_us = expected.least - heard.most - floor_us;
         const bool is_jump = ahead_us > 0 || behind_us > 0;
         const Bounds both{std::max(heard.least, expected.least), std::min(heard.most, expected.most)};
-        // The floor is there once, and not anew with each answer: a clock that leaves the bounds step by step
-        // has jumped too.
+        // The floor applies once, not once per reply, so a clock that leaves the bounds in small steps also
+        // counts as a jump.
         known_ = {is_jump ? heard : both.most < both.least ? expected : both, read};
         if (!is_jump) return std::nullopt;
-        // A second back may be a leap second. It makes ttls longer, which takes nothing from a holder.
+        // One second back may be a leap second. That only lengthens ttls, which does not harm a holder.
         constexpr std::int64_t leap_us = 1'100'000;
         if (ahead_us > 0) jumped_us_ += heard.most - expected.least;
         if (behind_us > leap_us) jumped_us_ += expected.most - heard.least;
@@ -95,15 +95,15 @@ class ClockWatch {
         return last_jump_;
     }
 
-    /// How far all jumps together may have gone, in whichever direction: that have ended keys early, or made
-    /// them last too long.
+    /// Returns an upper bound on the sum of all jumps, in either direction. They made keys expire early or
+    /// late.
     [[nodiscard]] std::chrono::microseconds jumped() const noexcept {
         return std::chrono::microseconds{jumped_us_};
     }
     [[nodiscard]] const std::optional<Jump>& last_jump() const noexcept { return last_jump_; }
 
    private:
-    /// Of the node's time at a moment of ours.
+    /// Bounds the node's time at one moment of ours.
     struct Bounds {
         std::int64_t least = 0;
         std::int64_t most = 0;
@@ -114,7 +114,7 @@ class ClockWatch {
         TimePoint at{};
     };
 
-    /// The same bounds at a later moment.
+    /// Advances the bounds to a later moment.
     [[nodiscard]] static Bounds moved(Bounds bounds, TimePoint from, TimePoint to, const Options& options) {
         using std::chrono::nanoseconds;
         const nanoseconds longest = std::max<nanoseconds>(nanoseconds{0}, to - from);
@@ -128,10 +128,10 @@ class ClockWatch {
     }
 
     std::optional<Known> known_;
-    std::optional<TimePoint> asked_at_;  ///< on this connection, or where it refused
+    std::optional<TimePoint> asked_at_;  ///< a new connection resets it, unless the node refused
     bool is_asked_ = false;
     bool is_refused_ = false;
-    bool is_of_another_server_ = false;  ///< what it says next
+    bool is_of_another_server_ = false;  ///< applies to the next reply
     std::int64_t jumped_us_ = 0;
     std::optional<Jump> last_jump_;
 };

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Which server a node leads to, and whether it may vote.
+// Tracks which server a node leads to, and whether the node may vote.
 #pragma once
 
 #include <algorithm>
@@ -16,29 +16,29 @@
 
 namespace redlock { inline namespace v0_3 { namespace detail {
 
-/// FNV-1a: the same in every process.
+/// Computes FNV-1a, which gives the same hash in every process.
 [[nodiscard]] inline std::uint64_t hash_of(std::string_view text, std::uint64_t seed = 0xcbf29ce484222325) {
-    for (const char letter : text) seed = (seed ^ static_cast<unsigned char>(letter)) * 0x100000001b3;
+    for (const char character : text) seed = (seed ^ static_cast<unsigned char>(character)) * 0x100000001b3;
     return seed;
 }
 
-/// A number for a server process, by its run_id; 0: it gives none.
+/// Returns a number that identifies a server process, or 0 if it gave no run_id.
 [[nodiscard]] inline std::uint64_t server_of(std::string_view run_id) noexcept {
     return run_id.empty() ? 0 : hash_of(run_id);
 }
 
-/// Why one of two nodes that lead to one server has no vote (R24).
+/// If two nodes lead to one server, one of them gets this instead of a vote (R24).
 inline constexpr Fault same_server{Vote::refused, "it is the same server as another of the nodes"};
 
-/// Why a grant does not count if the INFO behind it fails (R25).
+/// A grant does not count if the INFO that follows it fails (R25).
 inline constexpr Fault role_unconfirmed{Vote::refused, "it did not confirm its role; is INFO permitted?"};
 
-/// 0: there is none.
+/// Returns the length of the quarantine, or 0 if there is none.
 [[nodiscard]] inline std::chrono::milliseconds quarantine_of(const Options& options) noexcept {
     return options.restart_quarantine.value_or(std::chrono::milliseconds{0});
 }
 
-/// Whether a node that does not say which process it is has no vote.
+/// Returns true if a node must give its run_id in order to vote.
 [[nodiscard]] inline bool needs_run_id(const Options& options) noexcept {
     return quarantine_of(options).count() > 0;
 }
@@ -46,7 +46,7 @@ inline constexpr Fault role_unconfirmed{Vote::refused, "it did not confirm its r
 /// Why a node must not vote on an acquire (R25).
 struct Quarantine {
     std::string_view reason;
-    std::chrono::nanoseconds left{0};  ///< until it votes again; 0: no time ends it
+    std::chrono::nanoseconds left{0};  ///< the time until it votes again; 0 if waiting does not help
 
     [[nodiscard]] std::string text() const {
         if (left.count() <= 0) return std::string{reason};
@@ -56,14 +56,14 @@ struct Quarantine {
     }
 };
 
-/// Whether a node may vote on an acquire (R25). One that may have forgotten locks still takes the other
-/// commands.
+/// Decides whether a node may vote on an acquire (R25). A node that may have forgotten locks still gets the
+/// other commands.
 template <class TimePoint>
 class Eligibility {
    public:
-    /// The first uptime that a server process gives decides how long its quarantine is. What it says later,
-    /// on another connection, makes that neither shorter nor longer. A server that was another's replica in
-    /// between has another history, and counts as another server.
+    /// The first uptime that a server process reports sets the length of its quarantine; later connections do
+    /// not change it. A server that has been a replica in between has a different history, and counts as a
+    /// new server.
     void on_up(const NodeInfo& info, std::chrono::milliseconds quarantine, TimePoint now) {
         has_quarantine_ = quarantine.count() > 0;
         is_replaceable_ = info.history.has_value();
@@ -79,7 +79,7 @@ class Eligibility {
         server_ = server_of(run_id_);
         history_ = history;
         promotion_ = info.promotion.value_or("");
-        // Sentinels know the time of a promotion: it is part of the uptime.
+        // With sentinels, the uptime already accounts for the time of the promotion.
         is_promoted_ = info.is_promotion_recent && !is_replaceable_;
         if (is_promoted_) quarantined_until_ = now + quarantine;
         ++quarantines_;
@@ -99,18 +99,18 @@ class Eligibility {
     [[nodiscard]] std::uint64_t quarantines() const noexcept { return quarantines_; }
 
     [[nodiscard]] const std::string& run_id() const noexcept { return run_id_; }
-    /// Whether a failover has made another server the node's.
+    /// Returns true if a failover has replaced the node's server.
     [[nodiscard]] bool is_replaced_by(const NodeInfo& info) const noexcept {
         return is_replaceable_ && !run_id_.empty() && run_id_ != info.run_id;
     }
-    /// Whether a failover may make another server the node's.
+    /// Returns true if a failover may replace the node's server.
     [[nodiscard]] bool is_replaceable() const noexcept { return is_replaceable_; }
     /// See server_of().
     [[nodiscard]] std::uint64_t server() const noexcept { return is_unknown_ ? 0 : server_; }
 
-    /// Why the node must not give fencing tokens or grant an acquire; nothing: it may. Reads the clock only
-    /// where there is a quarantine, which is over when it is by every reading: holders' leases are measured
-    /// by other clocks.
+    /// Returns why the node must not give fencing tokens or grant an acquire, if it must not. Reads the clock
+    /// only if a quarantine is configured. A quarantine ends only when every reading of the clock says so,
+    /// because other clocks measure the holders' leases.
     template <class Clock>
     [[nodiscard]] std::optional<Quarantine> quarantine(const Clock& clock) const {
         if (!has_quarantine_) return std::nullopt;
@@ -126,8 +126,8 @@ class Eligibility {
     }
 
    private:
-    /// The uptime is the difference of two truncated seconds: up to a second too long, and negative after the
-    /// node's clock was set back.
+    /// Returns what is left of the quarantine. The uptime is a difference of two truncated seconds, so it may
+    /// be up to a second too long. It is negative if the node's clock was set back.
     [[nodiscard]] static std::chrono::nanoseconds rest_of(std::chrono::milliseconds quarantine,
                                                           std::chrono::seconds uptime) {
         using namespace std::chrono_literals;
@@ -145,8 +145,8 @@ class Eligibility {
     bool has_quarantine_ = false;
     bool is_replaceable_ = false;
     bool reports_promotions_ = false;
-    bool is_promoted_ = false;  ///< the reason for the last quarantine
-    bool is_unknown_ = true;    ///< the server does not say which process it is
+    bool is_promoted_ = false;  ///< a promotion caused the last quarantine
+    bool is_unknown_ = true;    ///< the server does not identify itself
 };
 
 }}}  // namespace redlock::detail

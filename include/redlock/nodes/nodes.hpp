@@ -1,139 +1,122 @@
 // SPDX-License-Identifier: Apache-2.0
-// All nodes: how many are connected, which one leads, and which of them are one server.
+// All nodes: sends a round to them, counts their votes, and decides the round as early as possible.
 #pragma once
 
 #include <algorithm>
+#include <chrono>
 #include <cstddef>
 #include <cstdint>
 #include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
-#include "redlock/core/key_records.hpp"
+#include "redlock/clock.hpp"
 #include "redlock/core/quorum.hpp"
 #include "redlock/core/round.hpp"
-#include "redlock/nodes/clock_watch.hpp"
-#include "redlock/nodes/eligibility.hpp"
-#include "redlock/nodes/pending_releases.hpp"
-#include "redlock/nodes/request_queue.hpp"
+#include "redlock/nodes/node.hpp"
 #include "redlock/nodes/transport.hpp"
+#include "redlock/result.hpp"
 
 namespace redlock { inline namespace v0_3 { namespace detail {
 
-/// A reply that waits for the reply to role_request.
-struct HeldReply {
-    Reply::Kind kind{};
-    std::string text;
-    Answer answer;
-};
-
-/// What the engine knows of one node.
-template <class TimePoint>
-struct Node {
-    RequestQueue<TimePoint> in_flight;  ///< handed to the transport; replies come in this order
-    RequestQueue<TimePoint> waiting;    ///< for the connection that is being made
-    std::size_t in_flight_unsure = 0;   ///< how many are in flight whose reply may need more, see Round
-    std::optional<HeldReply> held;      ///< to the first request in flight
-    PendingReleases<TimePoint> pending_releases;
-    Link<TimePoint> link;
-    bool is_up = false;
-    bool is_duplicate = false;  ///< of another: it gets no more requests, and is dropped when idle (R24)
-    std::optional<std::size_t> same_server_as;  ///< of which other it was a duplicate, last
-    Scripts scripts = Scripts::by_name;
-    bool loads_scripts = true;       ///< see NodeInfo
-    std::uint32_t sent_by_text = 0;  ///< a bit for each script, on this connection
-    Eligibility<TimePoint> eligibility;
-    ClockWatch<TimePoint> clock;
-    std::optional<CertificateDates> certificate;  ///< see NodeInfo
-
-    std::string last_fault{};  ///< why its last connection ended
-
-    [[nodiscard]] bool checks_role(const Round<TimePoint>& round) const noexcept {
-        return eligibility.reports_promotions() && round.traits().checks_role;
-    }
-
-    /// In quarantine, neither a grant nor "there is no such key" counts (R25).
-    template <class Clock>
-    void doubt(const Round<TimePoint>& round, Answer& answer, const Clock& our_clock) const {
-        const bool has_no_key = round.command.kind() == Command::Kind::peek && answer.text.empty();
-        if (answer.vote != Vote::granted || !(has_no_key || round.traits().obeys_quarantine)) return;
-        const auto quarantine = eligibility.quarantine(our_clock);
-        if (!quarantine) return;
-        answer.vote = Vote::quarantined;
-        answer.text = quarantine->text();
-    }
-
-    /// A yes of a node whose clock has jumped by more than the drift since it granted the lease does not
-    /// count (R35). Its no does: the key is not there.
-    void doubt_clock(std::size_t i, const Round<TimePoint>& round, Answer& answer) const {
-        const auto& watch = clock;
-        round.ballots[i].clock_jumped = watch.jumped();
-        if (!round.granted_by || answer.vote != Vote::granted) return;
-        if (watch.jumped() - round.granted_by->ballots[i].clock_jumped <= round.granted_by->drift) return;
-        answer.vote = Vote::refused;
-        answer.text = words_of_jump(watch.last_jump()->by, watch.last_jump()->is_of_another_server);
-    }
-};
-
-template <class Transport, class TimePoint>
+/// Driver only.
+template <class Engine>
 class Nodes {
    public:
-    explicit Nodes(Transport& transport) : transport_{transport}, nodes_(transport.size()) {}
+    using TimePoint = typename Engine::TimePoint;
+    using RoundPtr = Ref<Round<TimePoint>>;
 
-    [[nodiscard]] std::size_t size() const noexcept { return nodes_.size(); }
-    [[nodiscard]] Node<TimePoint>& operator[](std::size_t i) noexcept { return nodes_[i]; }
-    [[nodiscard]] const Node<TimePoint>& operator[](std::size_t i) const noexcept { return nodes_[i]; }
-    [[nodiscard]] auto begin() const noexcept { return nodes_.begin(); }
-    [[nodiscard]] auto end() const noexcept { return nodes_.end(); }
-
-    /// The transport does not report the end of an idle connection: it is found here, and a new one is made.
-    /// One that is in use has not ended; but its server may have to be confirmed, see IsTransport.
-    Sent connect(std::size_t i) {
-        const bool is_in_use = nodes_[i].is_up && !nodes_[i].in_flight.empty();
-        if (is_in_use && !nodes_[i].eligibility.is_replaceable())
-            return Sent::accepted;  // quick: often asked
-        const Sent state = transport_.connect(i);
-        if (state != Sent::accepted && !is_in_use) nodes_[i].is_up = false;
-        return state;
+    explicit Nodes(Engine& engine) : engine_{engine} {
+        nodes_.reserve(engine.size());
+        for (std::size_t i = 0; i < engine.size(); ++i) nodes_.emplace_back(engine, i);
     }
 
-    /// Whether fewer than a quorum are connected, and a quorum soon may be.
+    [[nodiscard]] Node<Engine>& operator[](std::size_t i) noexcept { return nodes_[i]; }
+
+    // ---- rounds ------------------------------------------------------------------------------------
+
+    void send(const RoundPtr& round) {
+        if (round->arbiter) return nodes_[*round->arbiter].offer(round);
+        offer_to_all(round);
+    }
+
+    /// Records the answer of node `i`.
+    void on_answer(std::size_t i, const RoundPtr& round, const Ballot& answer) {
+        Ballot& ballot = round->ballots[i];
+        const auto latency = std::max(std::chrono::nanoseconds{0}, awake_at_ - round->started);
+        ballot.latency = std::chrono::duration_cast<std::chrono::microseconds>(latency);
+        ballot.values = round->decided ? Numbers{} : answer.values;  // nobody reads late values
+        record(i, round, answer.vote, answer.text);
+    }
+
+    /// Records that node `i` did not get the request, or that its answer is lost.
+    void on_no_answer(std::size_t i, const RoundPtr& round, const Fault& fault) {
+        Ballot& ballot = round->ballots[i];
+        ballot.latency = {};
+        ballot.values = {};
+        record(i, round, fault.vote, fault.text);
+    }
+
+    /// The round has its verdict. After a timeout, the missing votes become Vote::timeout.
+    void on_decided(Round<TimePoint>& round) {
+        if (round.verdict == Verdict::success) ++successful_rounds_;
+        if (round.verdict != Verdict::timed_out) return;
+        for (std::size_t i = 0; i < nodes_.size(); ++i) {
+            if (round.ballots[i].vote != Vote::pending) continue;
+            round.settle(i, Vote::timeout);
+            nodes_[i].explain_timeout(round.ballots[i]);
+        }
+    }
+
+    [[nodiscard]] std::uint64_t successful_rounds() const noexcept { return successful_rounds_; }
+
+    /// Returns the ballots in the form that users see.
+    [[nodiscard]] std::vector<NodeReport> reports(const std::vector<Ballot>& ballots) const {
+        std::vector<NodeReport> list(nodes_.size());
+        for (std::size_t i = 0; i < list.size(); ++i) {
+            const Ballot& ballot = ballots[i];
+            list[i] = {std::string{engine_.transport().endpoint(i)}, ballot.vote, ballot.text,
+                       ballot.latency};
+        }
+        return list;
+    }
+
+    // ---- connections and servers -------------------------------------------------------------------
+
+    /// Returns true if less than a quorum is connected, but a quorum soon may be.
     [[nodiscard]] bool lacks_connections() {
         std::size_t connected = 0;
         std::size_t promised = 0;
         for (std::size_t i = 0; i < nodes_.size(); ++i) {
-            const Sent state = connect(i);
+            const Sent state = nodes_[i].connect();
             if (state == Sent::accepted) ++connected;
-            if (state == Sent::connecting && transport_.is_promising(i)) ++promised;
+            if (state == Sent::connecting && engine_.transport().is_promising(i)) ++promised;
         }
         const std::size_t quorum = quorum_of(nodes_.size());
         return connected < quorum && connected + promised >= quorum;
     }
 
-    /// The node that all contenders for a resource ask first: by a hash of the resource and the server, among
-    /// the nodes that are connected and vote, without those to avoid.
-    template <class Clock>
+    /// Returns the node that all contenders for `resource` ask first. A hash of resource and server picks it
+    /// from the nodes that are connected, may vote, and are not to be avoided.
     [[nodiscard]] std::optional<std::size_t> arbiter_for(std::string_view resource,
-                                                         const std::vector<bool>& avoid, const Clock& clock) {
-        std::optional<std::size_t> lead;
+                                                         const std::vector<bool>& avoid) {
+        std::optional<std::size_t> arbiter;
         std::uint64_t highest = 0;
         for (std::size_t i = 0; i < nodes_.size(); ++i) {
-            const auto& eligibility = nodes_[i].eligibility;
-            if (avoid[i] || connect(i) != Sent::accepted) continue;
-            if (eligibility.quarantine(clock)) continue;
-            const std::string_view name =
-                eligibility.run_id().empty() ? transport_.endpoint(i) : eligibility.run_id();
-            const std::uint64_t rank = hash_of(name, hash_of(resource));
-            if (lead && rank <= highest) continue;
-            lead = i;
+            if (avoid[i] || nodes_[i].connect() != Sent::accepted || nodes_[i].quarantine()) continue;
+            const std::string_view run_id = nodes_[i].eligibility.run_id();
+            const std::uint64_t rank =
+                hash_of(run_id.empty() ? engine_.transport().endpoint(i) : run_id, hash_of(resource));
+            if (arbiter && rank <= highest) continue;
+            arbiter = i;
             highest = rank;
         }
-        return lead;
+        return arbiter;
     }
 
-    /// Another node than `i` that is up, leads to this server and does not give way already. There is none
-    /// for the server 0.
+    /// Returns a node other than `i` that is connected to `server` and still votes (R24).
     [[nodiscard]] std::optional<std::size_t> other_at(std::uint64_t server, std::size_t i) const {
         for (std::size_t other = 0; other < nodes_.size(); ++other) {
             const auto& node = nodes_[other];
@@ -143,8 +126,8 @@ class Nodes {
         return std::nullopt;
     }
 
-    /// Whether the round went to this node's server already, by way of another node. That one is down since:
-    /// else this one would not be up.
+    /// Returns true if the round already reached the server of node `i` through another node, which has since
+    /// gone down (R24).
     [[nodiscard]] bool has_asked_server(const Round<TimePoint>& round, std::size_t i) const {
         const std::uint64_t server = nodes_[i].eligibility.server();
         if (server == 0) return false;
@@ -154,9 +137,108 @@ class Nodes {
         return false;
     }
 
+    // ---- for each turn of the engine ---------------------------------------------------------------
+
+    /// The transport is about to report what has arrived by `now`.
+    void on_awake(TimePoint now) noexcept { awake_at_ = now; }
+
+    /// Returns true if no node has an urgent release, or a request whose reply may call for another.
+    [[nodiscard]] bool are_settled() const {
+        for (const auto& node : nodes_) {
+            if (node.pending_releases.are_urgent() || node.in_flight_unsure != 0) return false;
+        }
+        return true;
+    }
+
+    [[nodiscard]] bool have_unanswered() const {
+        for (const auto& node : nodes_) {
+            if (!node.in_flight.empty()) return true;
+        }
+        return false;
+    }
+
+    /// Returns when repeat_releases() or expire_releases() has work to do.
+    [[nodiscard]] std::optional<TimePoint> next_due() const {
+        std::optional<TimePoint> next;
+        for (const auto& node : nodes_) {
+            const std::optional<TimePoint> due = node.pending_releases.next_due();
+            if (due) next = next ? first_of(*next, *due) : *due;
+        }
+        return next;
+    }
+
+    void repeat_releases() {
+        for (auto& node : nodes_) node.repeat_releases();
+    }
+    void expire_releases() {
+        for (auto& node : nodes_) node.expire_releases();
+    }
+
+    /// Requires an observer.
+    void report_silence() {
+        for (auto& node : nodes_) node.reporter->check_silence(awake_at_);
+    }
+
    private:
-    Transport& transport_;
-    std::vector<Node<TimePoint>> nodes_;
+    void offer_to_all(const RoundPtr& round) {
+        for (std::size_t i = 0; i < nodes_.size(); ++i) {
+            if (round->ballots[i].vote == Vote::pending) nodes_[i].offer(round);
+        }
+        conclude(*round);
+    }
+
+    void record(std::size_t i, const RoundPtr& round, Vote vote, std::string_view text) {
+        Ballot& ballot = round->ballots[i];
+        const Vote before = std::exchange(ballot.vote, vote);
+        const bool is_first = before == Vote::pending;  // a release may be sent, and answered, again
+        ballot.text = text;
+        if (round->decided && nodes_[i].reporter) nodes_[i].reporter->on_late_vote(*round, before);
+        if (round->decided || !is_first) return;
+        round->tally.count(vote);
+        if (round->arbiter) return follow_arbiter(round, vote);
+        conclude(*round);
+    }
+
+    /// The arbiter has voted. Unless it said no, the other nodes are asked next.
+    void follow_arbiter(const RoundPtr& round, Vote vote) {
+        round->arbiter.reset();
+        if (vote == Vote::denied) return engine_.resume(*round, Verdict::no_quorum);
+        offer_to_all(round);
+    }
+
+    /// Decides the round if its votes suffice (R5).
+    void conclude(Round<TimePoint>& round) {
+        if (round.wants_all && round.tally.pending() > 0) return;
+        if (round.wants_holder && round.tally.pending() > 0 && may_be_split(round)) {
+            if (awaits_only_hung_nodes(round)) engine_.resume(round, Verdict::timed_out);
+            return;
+        }
+        if (round.tally.has_quorum()) return engine_.resume(round, Verdict::success);
+        if (round.tally.may_reach_quorum()) return;
+        if (round.wants_no && round.tally.may_be_denied()) return;
+        engine_.resume(round, Verdict::no_quorum);
+    }
+
+    [[nodiscard]] static bool may_be_split(const Round<TimePoint>& round) noexcept {
+        if (round.tally.has_quorum()) return false;
+        return round.tally.reason() == errc::contended &&
+               denials_for_one(round.ballots) < round.tally.quorum();
+    }
+
+    /// Returns true if a quorum has voted, and the other nodes were already hung when the round started.
+    /// Waiting for them would leave no time for a tie-break.
+    [[nodiscard]] bool awaits_only_hung_nodes(const Round<TimePoint>& round) const {
+        if (round.tally.granted() + round.tally.denied() < round.tally.quorum()) return false;
+        for (std::size_t i = 0; i < nodes_.size(); ++i) {
+            if (round.ballots[i].vote == Vote::pending && !nodes_[i].was_hung_at(round.started)) return false;
+        }
+        return true;
+    }
+
+    Engine& engine_;
+    std::vector<Node<Engine>> nodes_;
+    std::uint64_t successful_rounds_ = 0;
+    TimePoint awake_at_{};  ///< only for latencies and reports; decisions read the clock themselves
 };
 
 }}}  // namespace redlock::detail

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Releases that a node has not confirmed, for as long as they matter (R20, R34).
+// Keeps the releases that a node has not confirmed, for as long as they matter (R20, R34).
 #pragma once
 
 #include <algorithm>
@@ -17,11 +17,11 @@
 
 namespace redlock { inline namespace v0_3 { namespace detail {
 
-/// The pending releases of one node, and when they are sent again.
+/// Holds one node's pending releases, and decides when to resend them.
 ///
-/// A release is urgent, worth a connection, while the node may have its keys. After that it is kept only
-/// where its acquire may yet run, on a connection that no other has replaced: it then goes out with the next
-/// one.
+/// A release is urgent, and worth a new connection, while the node may have its keys. After that it is kept
+/// only if its acquire may still run, on a connection that has not been replaced. It then goes out on the
+/// next connection.
 template <class TimePoint>
 class PendingReleases {
    public:
@@ -31,29 +31,30 @@ class PendingReleases {
     [[nodiscard]] Load load() const noexcept { return urgent_load_ + kept_.releases(); }
     [[nodiscard]] bool are_urgent() const noexcept { return !urgent_.empty(); }
 
-    /// None is forgotten while it matters: there are no more than locks that the node was sent.
+    /// Adds a release. No limit applies, because there is at most one for each lock that the node was sent.
     void add(RoundPtr release, TimePoint deadline) {
         urgent_load_ = urgent_load_ + Load{1, release->command.bytes().size()};
         urgent_.add(make_ref<Urgent>(std::move(release), deadline));
     }
 
-    /// Takes any of them out, by chance, since some may be refused for ever. Not of none.
+    /// Removes a random release, because some may be refused forever. There must be at least one.
     [[nodiscard]] RoundPtr take() {
         if (urgent_.empty()) return kept_.pop();
         random_ = random_ * 6364136223846793005U + 1442695040888963407U;  // D. Knuth's MMIX
         return take_urgent(urgent_.at(random_ >> 33U));
     }
 
-    // ---- when they are sent ------------------------------------------------------------------------
+    // ---- resending ---------------------------------------------------------------------------------
 
-    /// How many may be sent now. A node that refused one is sent one after a pause, and the others when it
-    /// has taken that.
+    /// Returns how many releases may be sent now. After a refusal the node gets one after a pause, and the
+    /// rest once it has confirmed that one.
     [[nodiscard]] std::size_t sendable() const noexcept {
         if (repeat_at_) return 0;
         return pause_.count() > 0 ? std::min<std::size_t>(1, load().count) : load().count;
     }
 
-    /// The node refused a release: the next one is sent after a pause, which is twice as long as the last.
+    /// Starts a pause after the node refused a release. Each pause is twice as long as the last, up to
+    /// `pause_max`.
     template <class Clock>
     void on_refused(const Clock& clock, std::chrono::nanoseconds pause_max) {
         if (empty() || repeat_at_) return;
@@ -63,10 +64,11 @@ class PendingReleases {
 
     void on_confirmed() noexcept { pause_ = {}; }
 
-    /// A connection came up, or ended: the pause is over.
+    /// Ends the pause, because a connection came up or ended.
     void on_connection_changed() noexcept { repeat_at_.reset(); }
 
-    /// With a new link: what might have run on the one before has run by now, or never will.
+    /// Reviews the kept releases on a new connection. Requests on the previous one have run by now, or never
+    /// will.
     void on_link(std::size_t node, const Link<TimePoint>& link, TimePoint now) {
         auto kept = kept_.take();
         while (!kept.empty()) {
@@ -77,26 +79,27 @@ class PendingReleases {
 
     [[nodiscard]] bool are_paused() const noexcept { return repeat_at_.has_value(); }
 
-    /// Whether the pause ends by now, and there is something to send. Only while they are paused.
+    /// Ends the pause if it is over. Returns true if it did and there is something to send. Call it only
+    /// while are_paused().
     [[nodiscard]] bool end_pause(TimePoint now) {
         if ((now - *repeat_at_).count() < 0) return false;
         repeat_at_.reset();
         return !empty();
     }
 
-    // ---- when they end -----------------------------------------------------------------------------
+    // ---- expiry ------------------------------------------------------------------------------------
 
-    /// When to call end_pause() or expire().
+    /// Returns when to call end_pause() or expire().
     [[nodiscard]] std::optional<TimePoint> next_due() const {
         if (urgent_.empty()) return repeat_at_;
         const TimePoint expiry = urgent_.next_due();
         return repeat_at_ ? first_of(expiry, *repeat_at_) : expiry;
     }
 
-    /// Forgets the releases whose keys have ended for certain, or keeps them where their acquire may yet run.
+    /// Drops the releases whose keys have certainly expired, but keeps those whose acquire may still run.
     void expire(std::size_t node, const Link<TimePoint>& link, TimePoint now) {
         while (const Ref<Urgent> due = urgent_.due(now)) {
-            // A late answer may have told of later keys meanwhile.
+            // A late reply may have pushed the keys' expiry back.
             const auto end = due->release->keys ? due->release->keys->end(node, link) : std::nullopt;
             if (end && due->until < *end) due->until = *end;
             if (const std::chrono::nanoseconds left = due->until - now; left.count() > 0) {
@@ -113,11 +116,11 @@ class PendingReleases {
    private:
     static constexpr std::chrono::nanoseconds pause_min = std::chrono::milliseconds{50};
 
-    struct Urgent : TimerEntry<TimePoint> {
+    struct Urgent : Timer<TimePoint> {
         RoundPtr release;
-        TimePoint until;  ///< the end of its keys
+        TimePoint until;  ///< when its keys expire
         Urgent(RoundPtr round, TimePoint end)
-            : TimerEntry<TimePoint>{end}, release{std::move(round)}, until{end} {}
+            : Timer<TimePoint>{end}, release{std::move(round)}, until{end} {}
     };
 
     [[nodiscard]] RoundPtr take_urgent(const Ref<Urgent>& entry) {
@@ -131,7 +134,7 @@ class PendingReleases {
     Load urgent_load_;
     RequestQueue<TimePoint> kept_;
     std::uint64_t random_ = 0;
-    std::chrono::nanoseconds pause_{0};   ///< after the last refusal; 0: the node has confirmed one since
+    std::chrono::nanoseconds pause_{0};   ///< the last pause; 0 once the node confirms a release
     std::optional<TimePoint> repeat_at_;  ///< the end of the pause
 };
 

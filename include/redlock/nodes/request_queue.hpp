@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Rounds whose requests one node has, or is to have, in order.
+// A queue of the rounds that one node was sent, or is about to be sent.
 #pragma once
 
 #include <array>
@@ -12,7 +12,7 @@
 
 namespace redlock { inline namespace v0_3 { namespace detail {
 
-/// How many requests, and their bytes.
+/// A number of requests, and their total size.
 struct Load {
     std::size_t count = 0;
     std::size_t bytes = 0;
@@ -22,12 +22,8 @@ struct Load {
     }
 };
 
-/// The answers to these requests show whether a node is of any use for locking.
-[[nodiscard]] inline bool asks_for_lease(const Command& command) noexcept {
-    return command.kind() == Command::Kind::acquire || command.kind() == Command::Kind::extend;
-}
-
-/// First in, first out: a ring that doubles when it is full, so that a steady flow allocates nothing.
+/// A FIFO ring that doubles when it is full. A steady flow of requests must not allocate, and std::deque
+/// would: it keeps allocating and freeing blocks as the elements move through it.
 template <class TimePoint>
 class RequestQueue {
    public:
@@ -37,7 +33,7 @@ class RequestQueue {
     [[nodiscard]] const Load& releases() const noexcept { return loads_[1]; }
     [[nodiscard]] const Load& others() const noexcept { return loads_[0]; }
 
-    /// The oldest acquire or extension, or null.
+    /// Returns the oldest acquire or extension, or null.
     [[nodiscard]] const Round<TimePoint>* oldest_for_lease() const noexcept {
         if (others().count == 0) return nullptr;
         for (std::size_t i = 0; i < size_; ++i) {
@@ -59,7 +55,7 @@ class RequestQueue {
     /// The queue must not be empty.
     [[nodiscard]] const Round<TimePoint>& front() const noexcept { return *ring_[first_]; }
 
-    /// Takes the first out. Not of an empty one.
+    /// Removes and returns the oldest round. The queue must not be empty.
     [[nodiscard]] RoundPtr pop() {
         RoundPtr round = std::move(ring_[first_]);
         first_ = (first_ + 1) % ring_.size();
@@ -70,7 +66,7 @@ class RequestQueue {
         return round;
     }
 
-    /// Takes all out.
+    /// Removes and returns all rounds.
     [[nodiscard]] RequestQueue take() { return std::exchange(*this, RequestQueue{}); }
 
    private:
@@ -84,7 +80,7 @@ class RequestQueue {
     std::vector<RoundPtr> ring_;
     std::size_t first_ = 0;
     std::size_t size_ = 0;
-    std::array<Load, 2> loads_;  ///< of other requests, and of releases
+    std::array<Load, 2> loads_;  ///< [0] counts other requests, [1] releases
 };
 
 }}}  // namespace redlock::detail

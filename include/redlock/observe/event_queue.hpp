@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The events of a Redlock on their way to its observer.
+// Delivers a Redlock's events to its observer.
 #pragma once
 
 #include <atomic>
@@ -27,39 +27,45 @@ namespace redlock { inline namespace v0_3 { namespace detail {
     return std::chrono::duration_cast<std::chrono::microseconds>(time);
 }
 
-/// Events happen within the engine, where nobody may call it; and an observer may take its time. So they
-/// queue for a thread of their own, which tells them. Thread-safe.
+/// Queues events for a separate thread, which calls the observer. Events arise inside the engine, where user
+/// code must not call the library, and an observer may be slow. Thread-safe.
 class EventQueue final : public Counted {
    public:
     using Instant = std::chrono::steady_clock::time_point;
-    using HeldEntry = std::list<Instant>::iterator;
 
     explicit EventQueue(std::shared_ptr<Observer> observer) : observer_{std::move(observer)} {}
 
-    // ---- what every event says ---------------------------------------------------------------------
+    // ---- the state that events report --------------------------------------------------------------
 
     void add_waiting(int change) noexcept { waiting_.fetch_add(static_cast<std::size_t>(change)); }
 
-    /// Counts a lease until remove_held() is called with the result.
-    [[nodiscard]] HeldEntry add_held() noexcept {
-        ++held_;
-        if (!wants_status_) return held_since_.end();
-        try {
-            const std::lock_guard lock{mutex_};
-            return held_since_.insert(held_since_.end(), std::chrono::steady_clock::now());
-        } catch (const std::exception&) {  // out of memory: the status ignores this lease's age
-            return held_since_.end();
+    /// Counts one lease as held for as long as it exists.
+    class HeldMark final : public Counted {
+       public:
+        explicit HeldMark(Ref<EventQueue> queue) : queue_{std::move(queue)} {
+            if (queue_->wants_status_) {
+                const std::lock_guard lock{queue_->mutex_};
+                since_ =
+                    queue_->held_since_.insert(queue_->held_since_.end(), std::chrono::steady_clock::now());
+            }
+            ++queue_->held_;
         }
-    }
-    void remove_held(HeldEntry entry) noexcept {
-        --held_;
-        // A forked child destroys its leases too, and may have inherited a locked mutex.
-        if (entry == held_since_.end() || fork_mark_.is_forked()) return;
-        const std::lock_guard lock{mutex_};
-        held_since_.erase(entry);
-    }
+        HeldMark(const HeldMark&) = delete;
+        HeldMark& operator=(const HeldMark&) = delete;
+        ~HeldMark() override {
+            --queue_->held_;
+            // A forked child destroys its leases too, and may have inherited a locked mutex.
+            if (!queue_->wants_status_ || queue_->fork_mark_.is_forked()) return;
+            const std::lock_guard lock{queue_->mutex_};
+            queue_->held_since_.erase(since_);
+        }
 
-    /// Changes what the status says about node `i`. Call it before tell(), so that a status is never older
+       private:
+        const Ref<EventQueue> queue_;
+        std::list<Instant>::iterator since_;
+    };
+
+    /// Changes what the status says about node `i`. Call it before post(), so that a status is never older
     /// than the events delivered before it.
     template <class Change>
     void update_node(std::size_t i, const Change& change) noexcept {
@@ -72,12 +78,12 @@ class EventQueue final : public Counted {
         }
     }
 
-    // ---- telling -----------------------------------------------------------------------------------
+    // ---- delivery -----------------------------------------------------------------------------------
 
-    /// Has the function called soon, with the event that `make` gives. `kept`: what that refers to. Where
-    /// memory runs out the event counts as missed.
+    /// Queues a call of `function` with the event that `make` returns. `kept` keeps alive what the event
+    /// refers to. If the queue is full or memory runs out, the event counts as missed.
     template <class E, class Make, class Kept = std::nullptr_t>
-    void tell(void (Observer::*function)(const E&), const Make& make, Kept kept = {}) noexcept {
+    void post(void (Observer::*function)(const E&), const Make& make, Kept kept = {}) noexcept {
         try {
             E event = make();
             std::unique_lock lock{mutex_};
@@ -85,7 +91,7 @@ class EventQueue final : public Counted {
                 ++missed_;
                 return;
             }
-            stamp(event);  // in the order in which they are told
+            stamp(event);  // under the mutex, so that stamps follow the order of delivery
             queue_.push_back(
                 [function, event = std::move(event), kept = std::move(kept)](Observer& observer) {
                     static_cast<void>(kept);
@@ -98,7 +104,7 @@ class EventQueue final : public Counted {
         }
     }
 
-    /// Waits until all is told, for that long at most.
+    /// Waits until all events are delivered, but no longer than `longest`.
     void close(std::chrono::nanoseconds longest) noexcept {
         std::unique_lock lock{mutex_};
         is_closed_ = true;
@@ -111,10 +117,10 @@ class EventQueue final : public Counted {
     }
 
    private:
-    using Telling = std::function<void(Observer&)>;
+    using Delivery = std::function<void(Observer&)>;
 
     static constexpr std::size_t most = 10'000;
-    /// Events come in bursts: what comes so soon after others wakes no thread.
+    /// Events come in bursts. The thread waits this long before it goes idle, so the rest need not wake it.
     static constexpr std::chrono::milliseconds burst{5};
     static constexpr std::chrono::seconds status_interval{1};
 
@@ -125,7 +131,7 @@ class EventQueue final : public Counted {
         event.held = held_;
     }
 
-    /// Unlocks.
+    /// Starts or wakes the thread, and unlocks the mutex.
     void wake(std::unique_lock<std::mutex>& lock) noexcept {
         if (!thread_.joinable() && !is_closed_) start();
         const bool was_idle = std::exchange(is_idle_, false);
@@ -136,12 +142,12 @@ class EventQueue final : public Counted {
     void start() noexcept {
         try {
             thread_ = start_thread([self = Ref<EventQueue>{this}] { self->run(); });
-        } catch (const std::exception&) {  // no thread or no memory: tried again with the next event
+        } catch (const std::exception&) {  // no thread or no memory: the next event tries again
         }
     }
 
     void run() noexcept {
-        std::vector<Telling> batch;
+        std::vector<Delivery> batch;
         std::unique_lock lock{mutex_};
         while (wait(lock)) {
             batch.swap(queue_);
@@ -150,22 +156,22 @@ class EventQueue final : public Counted {
             stamp(missed);
             const auto status = missed.count > 0 || is_status_due() ? take_status() : std::nullopt;
             lock.unlock();
-            for (const Telling& telling : batch) tell_now(telling);
+            for (const Delivery& delivery : batch) deliver(delivery);
             batch.clear();
-            if (missed.count > 0) tell_now([&](Observer& observer) { observer.on_missed(missed); });
-            if (status) tell_now([&](Observer& observer) { observer.on_status(*status); });
+            if (missed.count > 0) deliver([&](Observer& observer) { observer.on_missed(missed); });
+            if (status) deliver([&](Observer& observer) { observer.on_status(*status); });
             lock.lock();
         }
         lock.unlock();
         Event last;
         stamp(last);
-        tell_now([&](Observer& observer) { observer.on_closed(last); });
+        deliver([&](Observer& observer) { observer.on_closed(last); });
         lock.lock();
         is_done_ = true;
         changed_.notify_all();
     }
 
-    /// Until there is something to tell. False: there is nothing more.
+    /// Waits until there is something to deliver. Returns false if the queue is closed and empty.
     [[nodiscard]] bool wait(std::unique_lock<std::mutex>& lock) {
         const auto has_work = [this] { return !queue_.empty() || missed_ > 0 || is_status_due(); };
         if (!has_work()) changed_.wait_for(lock, burst, [this] { return is_closed_; });
@@ -203,10 +209,10 @@ class EventQueue final : public Counted {
     }
 
     template <class Function>
-    void tell_now(const Function& function) noexcept {
+    void deliver(const Function& function) noexcept {
         try {
             function(*observer_);
-        } catch (...) {  // it is the observer's, and nobody else can use it
+        } catch (...) {  // the observer threw, and nobody else can handle that
         }
     }
 
@@ -218,7 +224,7 @@ class EventQueue final : public Counted {
 
     std::mutex mutex_;
     std::condition_variable changed_;
-    std::vector<Telling> queue_;
+    std::vector<Delivery> queue_;
     std::size_t missed_ = 0;
     std::list<Instant> held_since_;  ///< when each held lease began, oldest first
     std::vector<StatusEvent::Node> nodes_;
@@ -226,7 +232,7 @@ class EventQueue final : public Counted {
     bool is_idle_ = false;  ///< the thread waits until it is notified
     bool is_closed_ = false;
     bool is_done_ = false;
-    std::thread thread_;  ///< since the first event
+    std::thread thread_;  ///< starts with the first event
 };
 
 }}}  // namespace redlock::detail

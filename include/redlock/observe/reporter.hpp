@@ -1,92 +1,176 @@
 // SPDX-License-Identifier: Apache-2.0
-// What the observer is told of leases: tell_…() does nothing where there is no observer.
+// Turns what happens to calls and leases into the observer's events.
 #pragma once
 
 #include <chrono>
+#include <exception>
 #include <optional>
+#include <vector>
 
+#include "redlock/core/claim.hpp"
 #include "redlock/core/lease.hpp"
+#include "redlock/core/quorum.hpp"
+#include "redlock/core/reply.hpp"
 #include "redlock/events.hpp"
 #include "redlock/observe/event_queue.hpp"
 #include "redlock/result.hpp"
+#include "redlock/support/ref.hpp"
+#include "redlock/task.hpp"
 
 namespace redlock { inline namespace v0_3 { namespace detail {
 
-template <class E>
-[[nodiscard]] E event_of(const Claim& claim) {
-    E event;
-    event.resources = claim.resources;
-    return event;
-}
+/// Exists only if there is an observer. Thread-safe. If memory runs out, an event counts as missed.
+template <class Engine>
+class Reporter {
+   public:
+    using TimePoint = typename Engine::TimePoint;
+    using ClaimPtr = Ref<const Claim>;
+    using Acquired = Result<Ref<Lease<TimePoint>>>;
 
-[[nodiscard]] inline std::optional<errc> failure_in(const Result<void>& result) noexcept {
-    return result ? std::nullopt : std::optional{result.error().code()};
-}
+    explicit Reporter(Engine& engine)
+        : engine_{engine}, queue_{make_ref<EventQueue>(engine.options().observer)} {}
 
-/// Of a loss, once: the renewer, an extension and the release may each notice it. `known`: why.
-template <class TimePoint>
-void tell_loss(Lease<TimePoint>& lease, TimePoint now, const Options& options,
-               std::optional<LostEvent::Reason> known = std::nullopt) noexcept {
-    if (!lease.events) return;
-    lease.report_loss(options, [&](LostEvent::Reason reason) {
-        const auto event = [&] {
-            auto lost = event_of<LostEvent>(*lease.claim);
-            lost.reason = known.value_or(reason);
-            lost.held_for = in_us(now - lease.acquired_at);
-            return lost;
-        };
-        lease.events->tell(&Observer::on_lost, event, lease.claim);
-    });
-}
+    [[nodiscard]] EventQueue& queue() const noexcept { return *queue_; }
 
-/// `began`: when its holder gave it up.
-template <class TimePoint>
-void tell_release(const Lease<TimePoint>& lease, TimePoint began, ReleasedEvent::Way way,
-                  const Result<void>& result = {}) noexcept {
-    if (!lease.events) return;
-    const auto event = [&] {
-        auto released = event_of<ReleasedEvent>(*lease.claim);
-        released.way = way;
-        released.failure = failure_in(result);
-        released.held_for = in_us(began - lease.acquired_at);
-        released.remaining = in_us(-(began - lease.valid_until()));
-        return released;
-    };
-    lease.events->tell(&Observer::on_released, event, lease.claim);
-}
+    // ---- acquiring ---------------------------------------------------------------------------------
 
-/// Of an adoption that nobody takes: the keys stay, for whoever tries again.
-template <class TimePoint>
-void leave_keys(Lease<TimePoint>& lease, TimePoint now) noexcept {
-    if (lease.begin_hand_over(now) == LeaseState::held) {
-        tell_release(lease, now, ReleasedEvent::Way::handed_over);
+    /// Runs a task that acquires or adopts a lock, and reports its result.
+    Task<Acquired> observe(ClaimPtr claim, AcquiredEvent::Way way, Task<Acquired> task) {
+        const TimePoint began = engine_.now();
+        try {
+            Acquired result = co_await task;
+            result ? on_acquired(**result, way, began) : on_not_acquired(claim, &result.error(), began);
+            co_return result;
+        } catch (...) {
+            on_not_acquired(claim, nullptr, began);
+            throw;
+        }
     }
-}
 
-template <class TimePoint>
-void tell_extension(const Lease<TimePoint>& lease, const Extension<TimePoint>& extension, TimePoint now,
-                    const Result<void>& result) noexcept {
-    if (!lease.events) return;
-    const auto event = [&] {
-        auto extended = event_of<ExtendedEvent>(*lease.claim);
-        extended.failure = failure_in(result);
-        extended.is_renewal = !extension.wanted;
-        extended.took = in_us(now - extension.asked);
-        extended.remaining = in_us(lease.remaining(now));
-        return extended;
-    };
-    lease.events->tell(&Observer::on_extended, event, lease.claim);
-}
+    /// Driver only.
+    void on_attempt(const ClaimPtr& claim, const std::vector<Ballot>& ballots, std::optional<errc> failure,
+                    std::chrono::nanoseconds took) const noexcept {
+        post(&Observer::on_attempt, claim, [&](AttemptEvent& event) {
+            event.failure = failure;
+            event.nodes = engine_.nodes().reports(ballots);
+            event.took = in_us(took);
+        });
+    }
 
-template <class TimePoint>
-void tell_late_renewal(const Lease<TimePoint>& lease, TimePoint now) noexcept {
-    if (!lease.events) return;
-    const auto event = [&] {
-        auto late = event_of<RenewalLateEvent>(*lease.claim);
-        late.remaining = in_us(lease.remaining(now));
-        return late;
-    };
-    lease.events->tell(&Observer::on_renewal_late, event, lease.claim);
-}
+    /// The call counts as waiting until on_wait_ended().
+    void on_waiting(const ClaimPtr& claim) const noexcept {
+        queue_->add_waiting(1);
+        post(&Observer::on_waiting, claim, [](const auto& /*event*/) {});
+    }
+    void on_wait_ended() const noexcept { queue_->add_waiting(-1); }
+
+    void on_notified(const ClaimPtr& claim) const noexcept {
+        post(&Observer::on_notified, claim, [](const auto& /*event*/) {});
+    }
+
+    // ---- holding -----------------------------------------------------------------------------------
+
+    void count_as_held(Lease<TimePoint>& lease) const noexcept {
+        try {
+            lease.held_mark = make_ref<EventQueue::HeldMark>(queue_);
+        } catch (const std::exception&) {  // out of memory: the counts leave this lease out
+        }
+    }
+
+    void on_extended(const Lease<TimePoint>& lease, const Extension<TimePoint>& extension,
+                     const Result<void>& result) const noexcept {
+        const TimePoint now = engine_.now();
+        post(&Observer::on_extended, lease.claim, [&](ExtendedEvent& event) {
+            if (!result) event.failure = result.error().code();
+            event.is_renewal = !extension.wanted;
+            event.took = in_us(now - extension.asked);
+            event.remaining = in_us(lease.remaining(now));
+        });
+    }
+
+    void on_renewal_late(const Lease<TimePoint>& lease, TimePoint now) const noexcept {
+        post(&Observer::on_renewal_late, lease.claim,
+             [&](RenewalLateEvent& event) { event.remaining = in_us(lease.remaining(now)); });
+    }
+
+    /// Reports a loss only once, although the renewer, an extension and the release may all notice it.
+    void on_lost(Lease<TimePoint>& lease, TimePoint now, bool is_revoked = false) const noexcept {
+        lease.report_loss_once([&](bool was_revoked, TimePoint valid_until) {
+            post(&Observer::on_lost, lease.claim, [&](LostEvent& event) {
+                event.reason = is_revoked || was_revoked ? LostEvent::Reason::revoked
+                                                         : expiry_reason(lease, valid_until);
+                event.held_for = in_us(now - lease.acquired_at);
+            });
+        });
+    }
+
+    // ---- releasing; `when` is the moment at which the holder gave the lease up ---------------------
+
+    void on_unlocked(Lease<TimePoint>& lease, TimePoint when, const Result<void>& result) const noexcept {
+        if (!result && result.error() == errc::lost) return on_lost(lease, when, /*is_revoked=*/true);
+        on_released(lease, when, ReleasedEvent::Way::unlocked, result);
+    }
+    void on_passed_on(const Lease<TimePoint>& lease, TimePoint when) const noexcept {
+        on_released(lease, when, ReleasedEvent::Way::passed_on, {});
+    }
+    void on_handed_over(const Lease<TimePoint>& lease, TimePoint when) const noexcept {
+        on_released(lease, when, ReleasedEvent::Way::handed_over, {});
+    }
+
+   private:
+    /// The event refers to the claim's names, so the queue keeps the claim alive.
+    template <class E, class Fill>
+    void post(void (Observer::*function)(const E&), const ClaimPtr& claim, const Fill& fill) const noexcept {
+        const auto make = [&] {
+            E event;
+            event.resources = claim->resources;
+            fill(event);
+            return event;
+        };
+        queue_->post(function, make, claim);
+    }
+
+    void on_acquired(const Lease<TimePoint>& lease, AcquiredEvent::Way way, TimePoint began) const noexcept {
+        const TimePoint now = engine_.now();
+        post(&Observer::on_acquired, lease.claim, [&](AcquiredEvent& event) {
+            event.way = lease.was_passed_on() ? AcquiredEvent::Way::passed_on : way;
+            event.took = in_us(now - began);
+            event.remaining = in_us(lease.remaining(now));
+            event.fencing_token = lease.fencing_token(0);
+        });
+    }
+
+    /// `failure` is null if the call threw.
+    void on_not_acquired(const ClaimPtr& claim, const Failure* failure, TimePoint began) const noexcept {
+        post(&Observer::on_not_acquired, claim, [&](NotAcquiredEvent& event) {
+            event.failure =
+                failure != nullptr ? *failure : Failure{errc::unknown, "the call has ended without a result"};
+            event.took = in_us(engine_.now() - began);
+        });
+    }
+
+    void on_released(const Lease<TimePoint>& lease, TimePoint when, ReleasedEvent::Way way,
+                     const Result<void>& result) const noexcept {
+        post(&Observer::on_released, lease.claim, [&](ReleasedEvent& event) {
+            event.way = way;
+            if (!result) event.failure = result.error().code();
+            event.held_for = in_us(when - lease.acquired_at);
+            event.remaining = in_us(-(when - lease.valid_until()));
+        });
+    }
+
+    [[nodiscard]] LostEvent::Reason expiry_reason(const Lease<TimePoint>& lease,
+                                                  TimePoint valid_until) const {
+        if (!lease.renewal) return LostEvent::Reason::expired;
+        // The last renewal asks only for the time up to the limit, and its validity is shorter by the drift.
+        const std::chrono::nanoseconds to_limit = -(valid_until - lease.renewal->limit);
+        const bool is_at_limit =
+            to_limit <= drift_of(lease.renewal->ttl, engine_.options()) + std::chrono::milliseconds{1};
+        return is_at_limit ? LostEvent::Reason::renew_limit : LostEvent::Reason::expired;
+    }
+
+    Engine& engine_;
+    const Ref<EventQueue> queue_;
+};
 
 }}}  // namespace redlock::detail

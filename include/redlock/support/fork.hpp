@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Whether the process was forked after an object was made.
+// Detects that the process has forked since an object was created.
 #pragma once
 
 #include <sys/mman.h>
@@ -11,9 +11,8 @@
 
 namespace redlock { inline namespace v0_3 { namespace detail {
 
-/// Remembers the process that made it. To ask costs a load, since the kernel wipes a page of memory in a
-/// forked child (MADV_WIPEONFORK, since Linux 4.14); a process id would cost a system call on every
-/// operation.
+/// Remembers the process that created it. A check costs one load, because the kernel wipes a page in a forked
+/// child (MADV_WIPEONFORK, Linux 4.14). getpid(), the fallback, costs a system call on every operation.
 class ForkMark {
    public:
     [[nodiscard]] bool is_forked() const noexcept {
@@ -23,7 +22,7 @@ class ForkMark {
    private:
     using Byte = volatile unsigned char;
 
-    /// One page for all marks of a process; it is never freed.
+    /// Returns the page that all marks in a process share. It is never freed.
     [[nodiscard]] static Byte* page_of_process() noexcept {
         static std::atomic<Byte*> current{nullptr};
         Byte* page = current.load(std::memory_order_acquire);

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-// Shared ownership by a count in the object itself.
+// Intrusive reference counting.
 //
-// Not std::shared_ptr: that generates a control block for each type, and puts the code that drops a reference
-// into every function that holds one. A file that locks compiles a few hundredths faster with this.
+// std::shared_ptr generates a control block for each type, and inlines the code that drops a reference into
+// every function that holds one. With Ref, a file that takes a lock compiles a few percent faster.
 #pragma once
 
 #include <atomic>
@@ -12,14 +12,14 @@
 
 namespace redlock { inline namespace v0_3 { namespace detail {
 
-/// Base of what a Ref owns.
+/// The base class of everything that a Ref owns.
 class Counted {
    public:
     Counted& operator=(const Counted&) = delete;
 
     void add_reference() const noexcept { references_.fetch_add(1, std::memory_order_relaxed); }
 
-    /// The last one destroys it.
+    /// Dropping the last reference destroys the object.
     [[gnu::noinline]] void drop_reference() const noexcept {
         if (references_.fetch_sub(1, std::memory_order_acq_rel) == 1) delete this;
     }
@@ -30,20 +30,20 @@ class Counted {
 
    protected:
     Counted() = default;
-    Counted(const Counted&) noexcept {}  // a copy has owners of its own
+    Counted(const Counted&) noexcept {}  // a copy starts with its own count
     virtual ~Counted() = default;
 
    private:
     mutable std::atomic<std::uint32_t> references_{0};
 };
 
-/// One of the owners of a T, or null. Thread-safe as std::shared_ptr is: different Refs to one object may be
-/// used at once, one Ref may not.
+/// Shares ownership of a T, or is null. As with std::shared_ptr, threads may use different Refs to one object
+/// concurrently, but not the same Ref.
 template <class T>
 class Ref {
    public:
     Ref() = default;
-    Ref(std::nullptr_t) noexcept {}  // NOLINT(google-explicit-constructor): as a pointer is
+    Ref(std::nullptr_t) noexcept {}  // NOLINT(google-explicit-constructor): converts like a pointer
     explicit Ref(T* object) noexcept : object_{object} {
         if (object != nullptr) object->add_reference();
     }
@@ -63,7 +63,7 @@ class Ref {
     [[nodiscard]] T& operator*() const noexcept { return *object_; }
     [[nodiscard]] T* operator->() const noexcept { return object_; }
     [[nodiscard]] explicit operator bool() const noexcept { return object_ != nullptr; }
-    /// How many owners there are, where no other thread changes that.
+    /// Returns the number of owners. It is exact only if no other thread changes it.
     [[nodiscard]] std::size_t use_count() const noexcept {
         return object_ != nullptr ? object_->references() : 0;
     }

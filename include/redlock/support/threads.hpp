@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The threads that the library starts.
+// Starts the library's threads with signals blocked.
 #pragma once
 
 #include <pthread.h>
@@ -11,9 +11,9 @@
 
 namespace redlock { inline namespace v0_3 { namespace detail {
 
-/// While it lives, the threads that this thread starts handle no signal of the process: the application's
-/// handlers run on the application's threads. A signal that a thread causes itself, such as a fault, still
-/// reaches it.
+/// Blocks signals for its lifetime. Threads started meanwhile inherit the mask, so the application's handlers
+/// run only on the application's threads. A thread still receives the signals that it causes itself, such as
+/// faults.
 class SignalsBlocked {
    public:
     SignalsBlocked() noexcept {
@@ -31,7 +31,7 @@ class SignalsBlocked {
     sigset_t before_{};
 };
 
-/// Throws std::system_error if the system gives no thread.
+/// Starts a thread. Throws std::system_error if the system cannot create one.
 [[nodiscard]] inline std::thread start_thread(std::function<void()> work) {
     const SignalsBlocked blocked;
     return std::thread{std::move(work)};

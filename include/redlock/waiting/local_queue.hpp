@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The calls of this process that wait for the same resources.
+// The calls of this process that wait for the same resources, and what they know about them.
 #pragma once
 
 #include <algorithm>
@@ -11,76 +11,92 @@
 #include <utility>
 #include <vector>
 
+#include "redlock/clock.hpp"
 #include "redlock/core/lease.hpp"
 #include "redlock/options.hpp"
+#include "redlock/support/list.hpp"
 #include "redlock/support/ref.hpp"
 #include "redlock/waiting/waiter.hpp"
 
 namespace redlock { inline namespace v0_3 { namespace detail {
 
-/// The waiters of this process for the same resources, and what is known of these resources.
+/// The mutex of LocalQueues guards it. A *rival* is a waiter in another process.
 template <class TimePoint>
 struct LocalQueue {
     const std::vector<std::string>* resources = nullptr;
-    Waiter<TimePoint>* first = nullptr;
-    Waiter<TimePoint>* last = nullptr;
-    std::int64_t count = 0;        ///< of them
-    std::size_t aside = 0;         ///< more waiters, whose users decide whether they go on
-    Ref<Lease<TimePoint>> held{};  ///< what one of them got, until it is released
-    /// When the first of their latest attempts began that no quorum answered; none: one answered the last.
-    std::optional<TimePoint> silent_since{};
+    List<Waiter<TimePoint>> waiters{};
+    std::int64_t count = 0;        ///< the length of `waiters`
+    std::size_t deciding = 0;      ///< counts the waiters that have stepped out to run RetryPolicy::decide
+    Ref<Lease<TimePoint>> held{};  ///< the lease that a waiter got, until it is released
+    std::optional<TimePoint>
+        silent_since{};  ///< when the nodes stopped answering; empty while a quorum answers
 
-    // How long they go on among themselves.
-    std::int64_t passes = 0;            ///< of the lease that is held
-    std::int64_t numbers = 1;           ///< fencing numbers that the next attempt takes, one for each of them
-    bool has_rivals = false;            ///< others elsewhere waited when this was last seen
-    std::chrono::nanoseconds round{0};  ///< how long the nodes took to answer then; 0: there were none
-    bool must_yield = false;            ///< before its next attempt, to these
-    unsigned handovers = 0;             ///< by a release, from one of them to the next
-    std::chrono::nanoseconds busy{0};   ///< how long they have held the resources since the last gap
+    // Fairness towards other processes.
+    std::int64_t passes = 0;            ///< how often the held lease was passed on
+    std::int64_t numbers = 1;           ///< how many fencing tokens the next attempt reserves
+    bool has_rivals = false;            ///< as far as the last attempt or release showed
+    std::chrono::nanoseconds round{0};  ///< how long the nodes took to answer then; 0 without rivals
+    bool must_yield = false;            ///< rivals go before the next attempt
+    unsigned releases = 0;              ///< counts the releases that a local waiter followed
+    std::chrono::nanoseconds busy{0};   ///< how long this process has held the resources since the last gap
 
-    // What outlives the waiters; see LocalQueues::remember.
+    // These two keep the queue alive without waiters; see LocalQueues::remember().
+    std::optional<TimePoint> yield_until{};   ///< a rival was notified, and goes first until then
+    std::optional<TimePoint> polled_until{};  ///< a holder notified nobody, so waiters poll until then
     bool is_remembered = false;
-    LocalQueue* next_remembered = nullptr;
-    std::optional<TimePoint> yield_until{};   ///< a waiter elsewhere is notified: it comes first until then
-    std::optional<TimePoint> polled_until{};  ///< some holder notified nobody: looking is by the retry policy
+    LocalQueue* previous = nullptr;
+    LocalQueue* next = nullptr;
 
     [[nodiscard]] bool is_unused() const noexcept {
-        return first == nullptr && aside == 0 && !held && !is_remembered;
+        return waiters.empty() && deciding == 0 && !held && !is_remembered;
     }
 
-    void insert_behind(Waiter<TimePoint>* previous, Waiter<TimePoint>& waiter) noexcept {
-        waiter.previous = previous;
-        waiter.next = previous != nullptr ? previous->next : first;
-        (waiter.previous != nullptr ? waiter.previous->next : first) = &waiter;
-        (waiter.next != nullptr ? waiter.next->previous : last) = &waiter;
+    [[nodiscard]] bool is_held(TimePoint now) const { return held && held->remaining(now).count() > 0; }
+
+    void insert_after(Waiter<TimePoint>* before, Waiter<TimePoint>& waiter) noexcept {
+        waiters.insert_after(before, waiter);
         ++count;
     }
 
     void remove(Waiter<TimePoint>& waiter) noexcept {
-        (waiter.previous != nullptr ? waiter.previous->next : first) = waiter.next;
-        (waiter.next != nullptr ? waiter.next->previous : last) = waiter.previous;
+        waiters.remove(waiter);
         --count;
     }
 
-    /// The one that has waited longest, and still does.
+    /// Returns the first waiter that still wants the lock, or null.
     [[nodiscard]] Waiter<TimePoint>* next_at(TimePoint now) const noexcept {
-        Waiter<TimePoint>* waiter = first;
-        while (waiter != nullptr && (waiter->is_stopped || (now - waiter->end()).count() >= 0)) {
+        Waiter<TimePoint>* waiter = waiters.first();
+        while (waiter != nullptr && (waiter->is_cancelled || (now - waiter->end()).count() >= 0)) {
             waiter = waiter->next;
         }
         return waiter;
     }
 
-    /// Whether its waiters may go on among themselves. While others elsewhere wait each of ours has a few
-    /// turns.
+    /// Returns the earliest last_start() of `waiter` and the waiters near the front.
+    [[nodiscard]] TimePoint first_end(const Waiter<TimePoint>& waiter) const {
+        TimePoint end = waiter.last_start();
+        const Waiter<TimePoint>* other = waiters.first();
+        for (int near = 256; near > 0 && other != nullptr; --near, other = other->next) {
+            end = first_of(end, other->last_start());
+        }
+        return end;
+    }
+
+    /// Returns when the nodes will have been silent for longer than the waiter accepts, if ever.
+    [[nodiscard]] std::optional<TimePoint> unreachable_deadline(const Waiter<TimePoint>& waiter) const {
+        if (!silent_since || waiter.how.wait_unreachable == forever) return std::nullopt;
+        return std::max(*silent_since, waiter.budget.began) + std::min(waiter.how.wait_unreachable, ages);
+    }
+
+    /// Returns true if the lease may stay in this process. If there are rivals, each local waiter gets only a
+    /// few turns.
     [[nodiscard]] bool may_pass_on(std::chrono::nanoseconds since_grant,
                                    const Options& options) const noexcept {
         constexpr std::int64_t turns = 16;
         return since_grant < options.pass_limit && (!has_rivals || passes < turns * count);
     }
 
-    /// How long to leave the resources free now, for clients that poll (R40).
+    /// Returns how long to leave the resources free now, for clients that poll (R40).
     [[nodiscard]] std::chrono::nanoseconds take_gap(const Options& options) noexcept {
         constexpr std::chrono::nanoseconds shortest = std::chrono::milliseconds{1};  // timers are no finer
         constexpr std::chrono::nanoseconds longest = std::chrono::milliseconds{50};
@@ -92,12 +108,20 @@ struct LocalQueue {
         return std::min(gap, longest);
     }
 
-    /// Each of its next waiters takes a number. Twice as many as were of use, since it takes a microsecond at
-    /// least to use one: so the counters, which follow the clocks, do not outrun them for long.
-    void end_hold() noexcept {
+    /// The held lease has ended. The next attempt reserves twice as many fencing tokens as this lease used.
+    /// Each use takes at least a microsecond, so the counters do not outrun the clocks for long.
+    void forget_held() noexcept {
         constexpr std::int64_t most = 1 << 16U;
         held.reset();
         numbers = std::min(2 * (std::exchange(passes, 0) + 1), most);
+    }
+
+    /// Takes the round time from the lease's acquisition. Replies to a release may be read late, so they are
+    /// no measure.
+    void note_round(const Lease<TimePoint>& lease, const Options& options) noexcept {
+        const std::chrono::nanoseconds longest = options.node_timeout;
+        round =
+            has_rivals && lease.votes ? std::min(lease.votes->took, longest) : std::chrono::nanoseconds{0};
     }
 };
 

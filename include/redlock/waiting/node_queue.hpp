@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-// The queues on the nodes: entering and leaving them, the notices that a release sends to their first, and
-// when to look again without a notice.
+// The queues of waiters on the nodes: joining and leaving them, handling the notice that a release sends to
+// the first waiter, and deciding when to retry without one.
 //
-// A notice may be lost, the holder may crash, or be a client that notifies nobody. So every waiter has a time
-// at which it looks again.
+// A notice may be lost, and the holder may crash or be a client that notifies nobody. So every waiter also
+// has a time at which it checks again.
 #pragma once
 
 #include <algorithm>
@@ -19,8 +19,6 @@
 
 #include "redlock/core/command.hpp"
 #include "redlock/core/quorum.hpp"
-#include "redlock/engine/engine.hpp"
-#include "redlock/events.hpp"
 #include "redlock/task.hpp"
 #include "redlock/token.hpp"
 #include "redlock/waiting/local_queues.hpp"
@@ -28,36 +26,22 @@
 
 namespace redlock { inline namespace v0_3 { namespace detail {
 
-/// Only the driver uses it.
-template <class Transport, class Clock>
+/// Driver only.
+template <class Engine>
 class NodeQueue {
    public:
-    using EngineType = Engine<Transport, Clock>;
-    using TimePoint = typename Clock::time_point;
+    using TimePoint = typename Engine::TimePoint;
     using WaiterType = Waiter<TimePoint>;
 
-    NodeQueue(EngineType& engine, LocalQueues<EngineType>& local_queues)
+    NodeQueue(Engine& engine, LocalQueues<Engine>& local_queues)
         : engine_{engine}, local_queues_{local_queues} {}
 
-    /// Has a waiter leave the queues when it ends.
-    class Guard {
-       public:
-        Guard(NodeQueue& owner, WaiterType& waiter) : owner_{owner}, waiter_{waiter} {}
-        Guard(const Guard&) = delete;
-        Guard& operator=(const Guard&) = delete;
-        ~Guard() { owner_.delist(waiter_); }
-
-       private:
-        NodeQueue& owner_;
-        WaiterType& waiter_;
-    };
-
-    /// Has a waiter enter the queues on all nodes, unless the resources turn out to be free. Its next
-    /// attempt, which is to be set before, becomes later when it entered, and earlier when they are free.
-    /// Returns whether it entered.
+    /// Adds the waiter to the queues on all nodes, unless the resources turn out to be free. Returns true if
+    /// it joined. Set its `next_attempt` first: this postpones it if the waiter joins, and brings it forward
+    /// if the resources are free.
     Task<bool> enlist(WaiterType& waiter) {
         if (waiter.claim->queues.empty()) co_return false;
-        // Until a quorum of the nodes can notify; if that takes too long, it enters before its next attempt.
+        // Wait until a quorum can notify us. If that takes too long, the waiter joins on a later try.
         listen();
         const TimePoint limit = first_of(waiter.next_attempt, engine_.now() + engine_.options().node_timeout);
         std::chrono::nanoseconds pause = timer_lateness;
@@ -70,48 +54,49 @@ class NodeQueue {
             waiter.next_attempt = engine_.now();
             co_return false;
         }
-        const auto round = enter(waiter);
+        const auto round = enlist_round(waiter);
         const Verdict verdict = co_await engine_.verdict_of(round, waiter.call);
         note_refusals(waiter, round->ballots);
         if (verdict == Verdict::success) {
             waiter.attempts_at_once = 0;
             note_report(waiter, queue_report_of(round->ballots, round->tally.quorum(), longest_interval()));
-            const TimePoint look = next_look(waiter, round->started);
-            waiter.next_attempt = first_of(look, waiter.last_start());
+            const TimePoint check = next_check(waiter, round->started);
+            waiter.next_attempt = first_of(check, waiter.last_start());
             co_return true;
         }
         if (round->tally.denied() <= engine_.size() - round->tally.quorum()) co_return false;
-        // So many nodes are free that nobody can hold it: the next attempt begins at once. It may fail all
-        // the same, since a node that answers this may still refuse to vote. So not again and again.
+        // So many nodes are free that nobody can hold the lock, so retry at once. That may still fail,
+        // because a node that answers here may refuse to vote, so immediate retries are limited.
         waiter.note_round(engine_.now() - round->started);
         if (++waiter.attempts_at_once <= attempts_at_once_max) waiter.next_attempt = engine_.now();
         co_return false;
     }
 
-    /// Has a waiter leave the queues, after each attempt and at the end. A notice that it got and did not use
-    /// goes to the next in the queue.
+    /// Removes the waiter from the queues, after each attempt and at the end. An unused notice goes to the
+    /// next waiter.
     void delist(WaiterType& waiter) {
         if (waiter.number == 0) return;
         waiter.was_notified = waiter.was_notified || waiter.notices > 0;
         waiter.notices = 0;
-        const std::uint64_t number = strike(waiter);
+        const std::uint64_t number = std::exchange(waiter.number, 0);
+        enlisted_.erase(number);
         const TimePoint now = engine_.now();
         used_at_ = now;
-        engine_.remind(now + idle_max);
-        engine_.post(engine_.make_round(delist_command(*waiter.claim, name_of(number)), now, now));
+        engine_.upcalls().on_reminder(now + idle_max);
+        engine_.submit(engine_.make_round(delist_command(*waiter.claim, name_of(number)), now, now));
     }
 
     void on_notice(std::size_t node, std::string_view payload) {
         const auto enlisted = enlisted_.find(number_in_notice(payload));
-        if (enlisted == enlisted_.end()) return;  // it has left the queue
+        if (enlisted == enlisted_.end()) return;  // the waiter has left the queue
         WaiterType& waiter = *enlisted->second;
         if (waiter.notified_by[node]) return;
         waiter.notified_by[node] = true;
-        if (++waiter.notices == 1) waiter.tell(&Observer::on_notified);
-        const auto suspended = waiter.suspended;
+        if (++waiter.notices == 1 && waiter.is_reported) engine_.reporter()->on_notified(waiter.claim);
+        const auto suspended = waiter.wakeup.suspended;
         if (!suspended || suspended->decided) return;
         if (waiter.notices >= quorum_of(engine_.size())) return engine_.resume(*suspended);
-        // The notices of the other nodes follow, unless their queues are in another order.
+        // The other nodes' notices should follow, unless their queues are in a different order.
         engine_.resume_by(*suspended, engine_.now() + waiter.round);
     }
 
@@ -123,18 +108,18 @@ class NodeQueue {
     }
 
    private:
-    static constexpr unsigned attempts_at_once_max = 8;  // in a row; then by the retry policy
-    static constexpr int intervals_polled = 10;          // of the longest
+    static constexpr unsigned attempts_at_once_max = 8;  // in a row; then the retry policy applies
+    static constexpr int intervals_polled = 10;          // in units of longest_interval()
     static constexpr std::chrono::nanoseconds idle_max = std::chrono::seconds{10};
 
-    /// The longest time in which a waiter that may be notified does not look.
+    /// Returns the longest time between two checks by a waiter that expects a notice.
     [[nodiscard]] std::chrono::milliseconds longest_interval() const {
         return std::max<std::chrono::milliseconds>(std::chrono::seconds{1}, 4 * engine_.options().retry.cap);
     }
 
-    /// The round that enters it, by a number that is new since it left last: when a request to leave comes
-    /// late, it must not take out a waiter that has entered again.
-    [[nodiscard]] typename EngineType::RoundPtr enter(WaiterType& waiter) {
+    /// Builds the round that queues the waiter. The waiter gets a new number each time it rejoins, so that a
+    /// late request to leave cannot remove it.
+    [[nodiscard]] typename Engine::RoundPtr enlist_round(WaiterType& waiter) {
         if (waiter.number == 0) {
             const std::uint64_t number = ++last_number_;
             enlisted_.emplace(number, &waiter);
@@ -150,7 +135,8 @@ class NodeQueue {
         return round;
     }
 
-    /// What a node said last holds while it has not answered, as when the wait ends in the middle.
+    /// Records why nodes refused. A node's last answer stands until it answers again, because the wait may
+    /// end in the middle of a round.
     static void note_refusals(WaiterType& waiter, const std::vector<Ballot>& ballots) {
         waiter.refusals.resize(ballots.size());
         for (std::size_t i = 0; i < ballots.size(); ++i) {
@@ -160,7 +146,7 @@ class NodeQueue {
         }
     }
 
-    /// Looks at whether holders notify the waiter.
+    /// Stores the report. If the holder changed without a notice, the waiters poll for a while.
     void note_report(WaiterType& waiter, QueueReport report) {
         const bool was_notified = std::exchange(waiter.was_notified, false);
         if (waiter.report && !was_notified &&
@@ -170,14 +156,16 @@ class NodeQueue {
         waiter.report = std::move(report);
     }
 
-    /// At the end of the holder's lease. Before that too, since a holder may release it and notify nobody:
-    /// soon and then less and less often, but again while there is time left for all that wait behind it. By
-    /// the retry policy where that is the user's own, or where such holders were seen.
-    [[nodiscard]] TimePoint next_look(WaiterType& waiter, TimePoint started) const {
+    /// Returns when to check again: at the end of the holder's lease at the latest. A holder may release
+    /// without notifying, so the waiter also checks earlier: soon at first, then less often, but again while
+    /// the waiters behind it still have time. The retry policy sets the pace instead if it is the user's own,
+    /// or if such holders have been seen.
+    [[nodiscard]] TimePoint next_check(WaiterType& waiter, TimePoint started) const {
         const TimePoint at_end = started + delay_to_end_of_lease(*waiter.report, waiter.round);
-        TimePoint before = waiter.next_attempt;  // by the retry policy
-        if (!engine_.options().retry.decide && !local_queues_.is_polled(waiter)) {
-            const std::chrono::nanoseconds half = -(started - local_queues_.first_end(waiter)) / 2;
+        TimePoint before = waiter.next_attempt;  // as the retry policy set it
+        if (!engine_.options().retry.decide && !local_queues_.of(waiter)->polled_until) {
+            const std::chrono::nanoseconds half =
+                -(started - local_queues_.of(waiter)->first_end(waiter)) / 2;
             before = started + std::min(waiter.interval, std::max(half, first_interval));
             waiter.interval = std::min<std::chrono::nanoseconds>(2 * waiter.interval, longest_interval());
         }
@@ -199,16 +187,9 @@ class NodeQueue {
         return channel_ + " " + std::to_string(number);
     }
 
-    /// Out of `enlisted_`, where it is. Returns the number that it had.
-    std::uint64_t strike(WaiterType& waiter) noexcept {
-        const std::uint64_t number = std::exchange(waiter.number, 0);
-        enlisted_.erase(number);
-        return number;
-    }
-
-    EngineType& engine_;
-    LocalQueues<EngineType>& local_queues_;
-    std::map<std::uint64_t, WaiterType*> enlisted_;  ///< by their numbers
+    Engine& engine_;
+    LocalQueues<Engine>& local_queues_;
+    std::map<std::uint64_t, WaiterType*> enlisted_;  ///< keyed by Waiter::number
     std::uint64_t last_number_ = 0;
     std::string channel_;
     bool is_listening_ = false;

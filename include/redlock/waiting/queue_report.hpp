@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// What the nodes answer a waiter that enters their queues, and what follows from it; what a notice says.
+// Interprets what the nodes tell a waiter that joins their queues, and parses notices.
 #pragma once
 
 #include <algorithm>
@@ -16,17 +16,17 @@
 
 namespace redlock { inline namespace v0_3 { namespace detail {
 
-/// How late a timer may come.
+/// A timer may fire this late.
 inline constexpr std::chrono::nanoseconds timer_lateness = std::chrono::milliseconds{1};
 
 struct QueueReport {
-    std::chrono::nanoseconds free_in{0};  ///< when a quorum of the nodes is free, unless the holder extends
+    std::chrono::nanoseconds free_in{0};  ///< the time until a quorum is free, unless the holder extends
     std::int64_t rank = 0;                ///< how many waiters are ahead
-    std::vector<std::int64_t> holders;    ///< by node, a number that identifies the holder; -1: unknown
+    std::vector<std::int64_t> holders;    ///< identifies the holder on each node; -1 if unknown
 };
 
-/// `longest`: the time after which a node counts as free at the latest, also one that does not say when it
-/// is.
+/// Summarizes the ballots of an enlist. Every node counts as free after `longest` at the latest, even if it
+/// gave no time.
 [[nodiscard]] inline QueueReport queue_report_of(const std::vector<Ballot>& ballots, std::size_t quorum,
                                                  std::chrono::milliseconds longest) {
     QueueReport report;
@@ -47,7 +47,7 @@ struct QueueReport {
     return report;
 }
 
-/// The holder on a quorum of the nodes; -1: there is none, or not enough nodes say so.
+/// Returns the holder that a quorum names, or -1 if there is none.
 [[nodiscard]] inline std::int64_t holder_of(const QueueReport& report, std::size_t quorum) noexcept {
     for (const std::int64_t holder : report.holders) {
         std::size_t agreeing = 0;
@@ -57,8 +57,8 @@ struct QueueReport {
     return -1;
 }
 
-/// Whether a quorum of the nodes has another holder than before, while the waiter has not come nearer to the
-/// front. Attempts that split the votes hold nothing.
+/// Returns true if a quorum names a different holder than before, although the waiter has not moved up.
+/// Attempts that split the vote do not count as holders.
 [[nodiscard]] inline bool holder_has_changed(const QueueReport& before, const QueueReport& now,
                                              std::size_t quorum) noexcept {
     if (now.rank < before.rank) return false;
@@ -67,16 +67,16 @@ struct QueueReport {
     return old_holder != -1 && holder != -1 && old_holder != holder;
 }
 
-/// How long after it entered the queues a waiter tries again because the lease ends that nobody released. The
-/// waiters do so one after another, in the order of the queue. `round`: how long an attempt takes.
+/// Returns how long after joining the queues a waiter retries if the lease expires without a release. Waiters
+/// retry one after another, in queue order. `round` is how long an attempt takes.
 [[nodiscard]] inline std::chrono::nanoseconds delay_to_end_of_lease(const QueueReport& report,
                                                                     std::chrono::nanoseconds round) noexcept {
-    constexpr std::int64_t staggered_max = 32;  // all that are further back try at the same time
+    constexpr std::int64_t staggered_max = 32;  // waiters further back all retry together
     const std::int64_t ahead = std::min(report.rank, staggered_max);
     return report.free_in + 2 * timer_lateness + ahead * (round + timer_lateness);
 }
 
-/// A notice is the number by which the waiter entered the queue, a blank and more; 0: it has another form.
+/// Returns the waiter's number from a notice of the form "number resource", or 0 if it is malformed.
 [[nodiscard]] inline std::uint64_t number_in_notice(std::string_view payload) noexcept {
     std::uint64_t number = 0;
     const char* end = payload.data() + payload.size();

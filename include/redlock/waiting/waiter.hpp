@@ -2,8 +2,10 @@
 // A call that waits for resources.
 #pragma once
 
+#include <algorithm>
 #include <atomic>
 #include <chrono>
+#include <condition_variable>
 #include <cstddef>
 #include <cstdint>
 #include <optional>
@@ -13,11 +15,8 @@
 
 #include "redlock/core/claim.hpp"
 #include "redlock/core/lease.hpp"
-#include "redlock/core/suspended.hpp"
+#include "redlock/core/round.hpp"
 #include "redlock/engine/call.hpp"
-#include "redlock/engine/parking_lot.hpp"
-#include "redlock/events.hpp"
-#include "redlock/observe/event_queue.hpp"
 #include "redlock/options.hpp"
 #include "redlock/result.hpp"
 #include "redlock/support/ref.hpp"
@@ -26,10 +25,10 @@
 
 namespace redlock { inline namespace v0_3 { namespace detail {
 
-/// How long a waiter that nobody notifies waits before it first looks again.
+/// How long a waiter first waits for a notice before it checks the nodes again.
 inline constexpr std::chrono::nanoseconds first_interval = std::chrono::milliseconds{250};
 
-/// How long a waiter of another process, which a release has notified, comes before those of this process.
+/// Returns how long this process holds back after its release has notified a waiter of another process.
 [[nodiscard]] constexpr std::chrono::nanoseconds head_start(std::chrono::nanoseconds round) noexcept {
     return 4 * round + std::chrono::milliseconds{1};
 }
@@ -37,81 +36,87 @@ inline constexpr std::chrono::nanoseconds first_interval = std::chrono::millisec
 template <class TimePoint>
 struct LocalQueue;
 
-/// A call that waits, from its first attempt to its last. It belongs to its call until it contends, and to
-/// the driver from then on.
+/// Where a waiter stands among the waiters of this process.
+enum class WaiterState : std::uint8_t {
+    contending,  ///< it is the one that asks the nodes, or has not checked yet
+    woken,       ///< the same, and a local release came while it was awake, so it skips its next pause
+    queued,      ///< it waits for another local call, which may pass it the lease
+    passed,      ///< it was passed the lease, and no other thread uses the waiter any more
+};
+
+/// How to wake a waiter that sleeps. A copy stays usable after the waiter is gone.
+template <class TimePoint>
+struct Wakeup {
+    std::condition_variable* spot = nullptr;  ///< set while its thread is parked
+    Ref<Suspended<TimePoint>> suspended{};    ///< set while its coroutine is queued or pauses
+
+    [[nodiscard]] bool is_set() const noexcept { return spot != nullptr || suspended; }
+
+    template <class Engine>
+    void ring(Engine& engine) const {
+        if (spot != nullptr) spot->notify_one();
+        if (suspended) engine.resume_soon(suspended);
+    }
+};
+
+/// The state of one waiting call. It belongs to the caller's thread until it contends, and then to the
+/// driver.
 template <class TimePoint>
 struct Waiter {
     Waiter(Ref<const Claim> what, const LockOptions& options, const TimeBudget<TimePoint>& time, Call* caller)
         : claim{std::move(what)}, how{options}, budget{time}, call{caller} {}
     Waiter(const Waiter&) = delete;
     Waiter& operator=(const Waiter&) = delete;
-    ~Waiter() {
-        if (observed_by) observed_by->add_waiting(-1);
-    }
 
     const Ref<const Claim> claim;
     const LockOptions& how;
     const TimeBudget<TimePoint> budget;
     Call* const call;
-    Ref<Lease<TimePoint>> lease{};        ///< when it has the lock
-    std::atomic<bool> was_passed{false};  ///< that, by another call: nobody else uses this object any more
+    Ref<Lease<TimePoint>> lease{};  ///< set once it has the lock
+    bool is_reported = false;       ///< the observer counts it as waiting
 
-    // Its place in this process: the queues' mutex guards it.
-    LocalQueue<TimePoint>* queue = nullptr;  ///< null: it has left
+    // Its place in this process, under the mutex of LocalQueues.
+    std::atomic<WaiterState> state{WaiterState::contending};  ///< atomic for a thread that spins on it
+    Wakeup<TimePoint> wakeup{};
+    TimePoint wakes_at{};                    ///< when it wakes by itself, if queued
+    LocalQueue<TimePoint>* queue = nullptr;  ///< null once it has left
     Waiter* previous = nullptr;
     Waiter* next = nullptr;
-    bool awaits_turn = false;               ///< it waits for nothing else, and may be passed a lease
-    bool was_called = false;                ///< by a release of this process, while it did not wait
-    bool is_stopped = false;                ///< its thread is not to park any longer
-    bool had_to_wait = false;               ///< for its turn, since its last attempt
-    TimePoint looks_at{};                   ///< when it looks again, whatever happens
-    ParkingSpot* spot = nullptr;            ///< of its thread, until its turn
-    Ref<Suspended<TimePoint>> suspended{};  ///< what its coroutine was last suspended on, but for rounds
+    bool is_cancelled = false;  ///< a stop was requested while its thread could park
+    bool was_queued = false;    ///< since its last attempt
 
     // Its attempts.
-    std::uint32_t attempts = 0;            ///< that failed
+    std::uint32_t attempts = 0;            ///< counts the failed ones
     std::optional<Failure> failure{};      ///< why it does not have the lock yet
-    std::chrono::nanoseconds round{0};     ///< how long a quorum took to answer last
-    TimePoint next_attempt{};              ///< when it begins at the latest
-    std::optional<std::size_t> arbiter{};  ///< the node that the next attempt asks first
-    std::vector<bool> silent_arbiters{};   ///< the nodes that did not answer when they were asked first
+    std::chrono::nanoseconds round{0};     ///< how long a quorum last took to answer
+    TimePoint next_attempt{};              ///< the latest start of the next one
+    std::optional<std::size_t> arbiter{};  ///< the node that the next one asks first
+    std::vector<bool> silent_arbiters{};   ///< the nodes that did not answer as arbiters
 
-    // In the queues of the nodes.
-    std::int64_t since_us = 0;            ///< its place is by this time
-    std::uint64_t number = 0;             ///< its name is by this number; 0: it is not in the queues
-    std::vector<bool> notified_by{};      ///< the nodes whose notices have come
-    std::size_t notices = 0;              ///< how many nodes that are
-    std::optional<QueueReport> report{};  ///< when it entered last
-    bool was_notified = false;            ///< since then
-    std::vector<std::string> refusals{};  ///< why it could not enter, by node
-    unsigned attempts_at_once = 0;        ///< since it last entered
-    std::chrono::nanoseconds interval = first_interval;  ///< to the next look without a notice
+    // Its place in the queues on the nodes.
+    std::int64_t since_us = 0;                           ///< the wall-clock time that ranks it
+    std::uint64_t number = 0;                            ///< names it in the queues; 0 if it is not enlisted
+    std::vector<bool> notified_by{};                     ///< the nodes whose notices have arrived
+    std::size_t notices = 0;                             ///< counts those nodes
+    std::optional<QueueReport> report{};                 ///< what the nodes said when it last enlisted
+    bool was_notified = false;                           ///< since that report
+    std::vector<std::string> refusals{};                 ///< why it could not enlist, per node
+    unsigned attempts_at_once = 0;                       ///< attempts without a pause since it last enlisted
+    std::chrono::nanoseconds interval = first_interval;  ///< until it checks again without a notice
 
-    Ref<EventQueue> observed_by{};  ///< null: it has not had to wait yet, or there is no observer
-
-    /// It does not get the lock at once.
-    void begin_wait(const Ref<EventQueue>& events) noexcept {
-        if (!events || observed_by) return;
-        observed_by = events;
-        events->add_waiting(1);
-        tell(&Observer::on_waiting);
-    }
-    /// An event that says nothing but the resources.
-    template <class E>
-    void tell(void (Observer::*function)(const E&)) const noexcept {
-        const auto event = [&] {
-            E plain;
-            plain.resources = claim->resources;
-            return plain;
-        };
-        if (observed_by) observed_by->tell(function, event, claim);
+    /// The call does not get the lock at once. `reporter` may be null.
+    template <class Reporter>
+    void begin_wait(const Reporter* reporter) noexcept {
+        if (reporter != nullptr && !std::exchange(is_reported, true)) reporter->on_waiting(claim);
     }
 
-    /// Where replies were read later than a quorum may take, that says nothing about the nodes.
+    /// A round that seems longer than node_timeout was read late, which says nothing about the nodes.
     void note_round(std::chrono::nanoseconds took) { round = std::min(took, budget.node_timeout); }
-    /// When its last attempt begins.
+
+    /// Returns the latest start of its last attempt.
     [[nodiscard]] TimePoint last_start() const { return budget.last_start(round); }
-    /// Until then it may be passed a lease.
+
+    /// Returns the end of its wait. It may be passed a lease until then.
     [[nodiscard]] TimePoint end() const { return budget.began + budget.wait; }
 };
 

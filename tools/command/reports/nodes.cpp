@@ -51,7 +51,7 @@ redlock::Task<std::vector<Ballots>> pipeline(Engine& engine, const Rounds& round
     for (std::size_t i = 0; i < engine.size(); ++i) {
         if (!left_out[i].empty()) give_up(rounds, i, left_out[i]);
     }
-    for (const auto& round : rounds) engine.post(round);
+    for (const auto& round : rounds) engine.submit(round);
     // A script that a node did not know is sent again, after the first barrier.
     for (int pass = 0; pass < 2; ++pass) {
         const auto barrier = barrier_after(engine, rounds);
@@ -74,15 +74,6 @@ redlock::Task<bool> disconnect(Engine& engine) {
     co_return true;
 }
 
-std::vector<redlock::NodeReport> reports_of(Engine& engine, const Ballots& ballots) {
-    std::vector<redlock::NodeReport> reports;
-    for (const detail::Ballot& ballot : ballots) {
-        reports.push_back({std::string{engine.transport().endpoint(reports.size())}, ballot.vote, ballot.text,
-                           ballot.latency});
-    }
-    return reports;
-}
-
 }  // namespace
 
 Nodes::Nodes(const Settings& settings) {
@@ -102,7 +93,8 @@ std::size_t Nodes::quorum() const noexcept { return detail::quorum_of(size()); }
 
 std::vector<redlock::NodeStatus> Nodes::refresh() {
     using State = redlock::NodeStatus::State;
-    std::vector<redlock::NodeStatus> statuses = client_->statuses();
+    std::vector<redlock::NodeStatus> statuses =
+        client_->engine().run(detail::gather_statuses(client_->engine()));
     for (std::size_t i = 0; i < size(); ++i) {
         const bool answers = statuses[i].state == State::up || statuses[i].state == State::quarantined;
         statuses[i].detail = in_our_words(statuses[i].detail);
@@ -134,7 +126,7 @@ std::vector<redlock::Inspection> Nodes::inspect(const std::vector<std::string>& 
             bytes += name->size();
         }
         for (const Ballots& ballots : engine.run(pipeline(engine, rounds, left_out_))) {
-            all.push_back(detail::inspection_of(reports_of(engine, ballots), ballots, engine.options()));
+            all.push_back(detail::inspection_of(engine.nodes().reports(ballots), ballots, engine.options()));
         }
     }
     return all;
@@ -153,7 +145,7 @@ std::vector<redlock::NodeReport> Nodes::ask(const std::vector<Request>& requests
     for (Ballots& ballots : engine.run(pipeline(engine, rounds, left_out_))) {
         answers.push_back(std::move(ballots[answers.size()]));
     }
-    return reports_of(engine, answers);
+    return engine.nodes().reports(answers);
 }
 
 void validate_name(const std::string& name) {

@@ -1,0 +1,135 @@
+// SPDX-License-Identifier: Apache-2.0
+// Wires the parts together, and defines each call once, as a task.
+#pragma once
+
+#include <chrono>
+#include <cstddef>
+#include <memory>
+#include <new>
+#include <string_view>
+#include <utility>
+
+#include "redlock/core/adoption.hpp"
+#include "redlock/core/algorithm.hpp"
+#include "redlock/core/lease.hpp"
+#include "redlock/core/renewer.hpp"
+#include "redlock/core/round_factory.hpp"
+#include "redlock/engine/engine.hpp"
+#include "redlock/engine/upcalls.hpp"
+#include "redlock/options.hpp"
+#include "redlock/result.hpp"
+#include "redlock/support/ref.hpp"
+#include "redlock/task.hpp"
+#include "redlock/token.hpp"
+#include "redlock/waiting/local_queues.hpp"
+#include "redlock/waiting/waiting.hpp"
+
+namespace redlock { inline namespace v0_3 { namespace detail {
+
+/// A blocking call runs one of these tasks with Engine::run(), and an asynchronous call with a RunningCall.
+/// Locker starts no thread, so the simulators use it as it is. Thread-safe.
+template <class Transport, class Clock>
+class Locker : public Upcalls<typename Clock::time_point> {
+   public:
+    using EngineType = Engine<Transport, Clock>;
+    using TimePoint = typename Clock::time_point;
+    using LeasePtr = Ref<Lease<TimePoint>>;
+    using Acquiring = Task<Result<LeasePtr>>;
+
+    Locker(std::unique_ptr<Transport> transport, Clock clock, const Options& options)
+        : engine_{std::move(transport), std::move(clock), options, *this} {}
+
+    [[nodiscard]] EngineType& engine() noexcept { return engine_; }
+    [[nodiscard]] RoundFactory<EngineType>& rounds() noexcept { return rounds_; }
+    [[nodiscard]] LocalQueues<EngineType>& queues() noexcept { return queues_; }
+    [[nodiscard]] Renewer<EngineType>& renewer() noexcept { return renewer_; }
+    [[nodiscard]] TimePoint now() const { return engine_.now(); }
+    [[nodiscard]] const Options& options() const noexcept { return engine_.options(); }
+
+    /// Separate from acquire(), so that a program that never waits does not compile the waiting.
+    [[nodiscard]] Acquiring try_acquire(const Ref<const Claim>& claim, std::chrono::milliseconds ttl,
+                                        Call* call) {
+        return observed(claim, AcquiredEvent::Way::granted, algorithm_.try_acquire(claim, ttl, call));
+    }
+
+    [[nodiscard]] Acquiring acquire(const Ref<const Claim>& claim, const LockOptions& how, Call* call) {
+        if (how.wait.count() == 0) return try_acquire(claim, how.ttl, call);
+        return observed(claim, AcquiredEvent::Way::granted, waiting_.acquire(claim, how, call));
+    }
+
+    [[nodiscard]] Acquiring adopt(const Ref<const Claim>& claim, const Token& token, Numbers fences,
+                                  std::chrono::milliseconds ttl, Call* call) {
+        return observed(claim, AcquiredEvent::Way::adopted,
+                        adoption_.adopt(claim, token, std::move(fences), ttl, call));
+    }
+
+    [[nodiscard]] Task<Result<void>> extend(LeasePtr lease, std::chrono::milliseconds ttl, Call* call) {
+        return algorithm_.extend(std::move(lease), ttl, call);
+    }
+
+    /// Passes the lease on to a local waiter, or releases it and waits for a quorum.
+    Task<Result<void>> release(LeasePtr lease, Call* call,
+                               IfUnconnected if_unconnected = IfUnconnected::extend_deadline) {
+        renewer_.forget(*lease);
+        if (queues_.pass_on(*lease)) co_return Result<void>{};
+        co_return co_await algorithm_.release(std::move(lease), if_unconnected, call);
+    }
+
+    /// Like release(), but waits for nothing. Returns false if another thread has yet to send the release.
+    bool release_in_background(const LeasePtr& lease) noexcept {
+        try {
+            if (lease->state() == LeaseState::released) return true;
+            renewer_.forget(*lease);
+            if (queues_.pass_on(*lease)) return true;
+            algorithm_.release_in_background(lease);
+            return engine_.flush_inbox();
+        } catch (const std::bad_alloc&) {  // the keys expire with their ttl
+            static_cast<void>(lease->begin_release(now()));
+            return true;
+        }
+    }
+
+    /// See Algorithm::hand_over().
+    Task<bool> hand_over(LeasePtr lease) {
+        const bool is_handed_over = co_await algorithm_.hand_over(lease);
+        if (lease->state() != LeaseState::held) renewer_.forget(*lease);
+        co_return is_handed_over;
+    }
+
+    // ---- upcalls -----------------------------------------------------------------------------------
+
+    void on_notice(std::size_t node, std::string_view payload) final {
+        waiting_.node_queue().on_notice(node, payload);
+    }
+    void on_turn() final {
+        queues_.forget_expired();
+        waiting_.node_queue().close_idle();
+    }
+    void on_lease_cut_short(Lease<TimePoint>& lease) final {
+        renewer_.on_lease_cut_short(lease);
+        queues_.on_lease_cut_short(lease);
+    }
+    void on_lease_ended(const Lease<TimePoint>& lease) noexcept final { queues_.on_lease_ended(lease); }
+    void on_release_answered(const Lease<TimePoint>& lease, bool has_notified) final {
+        queues_.on_release_answered(lease, has_notified);
+    }
+
+   protected:
+    [[nodiscard]] const Algorithm<EngineType>& algorithm() const noexcept { return algorithm_; }
+
+   private:
+    [[nodiscard]] Acquiring observed(const Ref<const Claim>& claim, AcquiredEvent::Way way, Acquiring task) {
+        if (engine_.reporter() == nullptr) return task;
+        return engine_.reporter()->observe(claim, way, std::move(task));
+    }
+
+    EngineType engine_;
+    RoundFactory<EngineType> rounds_{engine_};
+    Algorithm<EngineType> algorithm_{engine_, rounds_};
+    Adoption<EngineType> adoption_{engine_, rounds_};
+    LocalQueues<EngineType> queues_{engine_};
+    Waiting<EngineType> waiting_{engine_, algorithm_, queues_};
+    Renewer<EngineType> renewer_{engine_, algorithm_};
+};
+
+}}}  // namespace redlock::detail

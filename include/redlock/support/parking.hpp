@@ -1,0 +1,69 @@
+// SPDX-License-Identifier: Apache-2.0
+// How a thread waits for another: it spins briefly, or parks on a condition variable.
+#pragma once
+
+#include <atomic>
+#include <chrono>
+#include <condition_variable>
+#include <list>
+#include <thread>
+#include <vector>
+
+#include "redlock/version.hpp"
+
+namespace redlock { inline namespace v0_3 { namespace detail {
+
+/// Lends condition variables. A thread cannot park on one of its own: the notifier may still be using it
+/// after the parked call has returned. The owner's mutex guards the lot.
+class ParkingLot {
+   public:
+    [[nodiscard]] std::condition_variable& borrow() {
+        if (free_.empty()) {
+            free_.reserve(spots_.size() + 1);  // so that give_back() does not allocate
+            return spots_.emplace_back();
+        }
+        std::condition_variable* const spot = free_.back();
+        free_.pop_back();
+        return *spot;
+    }
+
+    void give_back(std::condition_variable& spot) noexcept { free_.push_back(&spot); }
+
+   private:
+    std::list<std::condition_variable> spots_;
+    std::vector<std::condition_variable*> free_;
+};
+
+/// Spins for an event that usually comes sooner than a thread could sleep and wake. On a busy machine one
+/// yield costs a whole time slice, so after a slow yield nobody spins for a while. Thread-safe.
+class Spinner {
+   public:
+    /// Returns true if `is_done` becomes true within a few yields.
+    template <class Predicate>
+    [[nodiscard]] bool spin_until(Predicate is_done) noexcept {
+        auto before = Clock::now();
+        if (before.time_since_epoch() < busy_until_.load(std::memory_order_relaxed)) return false;
+        for (int i = 0; i < yields; ++i) {
+            if (is_done()) return true;
+            std::this_thread::yield();
+            const auto now = Clock::now();
+            if (now - before > time_slice) {
+                busy_until_.store((now + pause).time_since_epoch(), std::memory_order_relaxed);
+                return false;
+            }
+            before = now;
+        }
+        return false;
+    }
+
+   private:
+    using Clock = std::chrono::steady_clock;
+
+    static constexpr int yields = 16;
+    static constexpr Clock::duration time_slice = std::chrono::microseconds{500};
+    static constexpr Clock::duration pause = std::chrono::milliseconds{50};
+
+    std::atomic<Clock::duration> busy_until_{Clock::duration{0}};
+};
+
+}}}  // namespace redlock::detail

@@ -1,0 +1,24 @@
+// SPDX-License-Identifier: Apache-2.0
+// Cleanup at the end of a scope.
+#pragma once
+
+#include <utility>
+
+#include "redlock/version.hpp"
+
+namespace redlock { inline namespace v0_3 { namespace detail {
+
+/// Calls a function when it is destroyed.
+template <class Function>
+class ScopeExit {
+   public:
+    explicit ScopeExit(Function function) : function_{std::move(function)} {}
+    ScopeExit(const ScopeExit&) = delete;
+    ScopeExit& operator=(const ScopeExit&) = delete;
+    ~ScopeExit() { function_(); }
+
+   private:
+    Function function_;
+};
+
+}}}  // namespace redlock::detail
