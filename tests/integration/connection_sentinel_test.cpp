@@ -129,7 +129,8 @@ TEST(Sentinel, R25_a_replica_and_a_dead_address_are_no_master) {
     for (FakeSentinel* bad : {&names_replica, &names_dead, &names_nowhere}) {
         DrivenTransport alone{{sentinel_uri({bad->place()})}, waits_long()};
         EXPECT_FALSE(alone.comes_up());
-        EXPECT_NE(fault_of(alone).find(", the master by the sentinel " + bad->place()), std::string::npos)
+        EXPECT_NE(fault_of(alone).find(", the master according to sentinel " + bad->place()),
+                  std::string::npos)
             << fault_of(alone);
         DrivenTransport driven{{sentinel_uri({bad->place(), good.place()})}, waits_long()};
         ASSERT_TRUE(driven.comes_up()) << fault_of(driven);

@@ -285,10 +285,9 @@ TEST(CredentialsTrouble, a_password_in_a_URI_besides_is_refused) {
         const Redlock locks{{"redis://a", "redis://bob:hunter2@b:7"}, vault.options()};
         FAIL();
     } catch (const std::invalid_argument& error) {
-        EXPECT_STREQ(
-            error.what(),
-            "redlock: Options::credentials is set, but the URI of redis://b:7 has a password: only one "
-            "of them may be");
+        EXPECT_STREQ(error.what(),
+                     "redlock: Options::credentials is set, but the URI of redis://b:7 has a password: use "
+                     "only one of them");
     }
 }
 
@@ -377,7 +376,7 @@ TEST_F(UserChanged, a_right_that_is_taken_away_is_a_refusal_and_comes_back) {
     ASSERT_FALSE(unlocked) << "it may not be released";
     EXPECT_EQ(unlocked.error().code(), errc::unknown);
     EXPECT_NE(unlocked.error().message().find("NOPERM"), std::string::npos) << unlocked.error().message();
-    EXPECT_TRUE(is_refused_with(locks, "what it grants could not be released: NOPERM"));
+    EXPECT_TRUE(is_refused_with(locks, "it cannot run the script that releases locks: NOPERM"));
     set({"alice", "+eval", "+evalsha"});
     EXPECT_TRUE(got(locks.lock("other", {.ttl = 60s, .wait = 20s})));
     EXPECT_TRUE(is_clean(cluster)) << "what could not be released is released now";

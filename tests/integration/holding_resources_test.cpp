@@ -133,7 +133,7 @@ TEST_P(HoldingResources, What_can_never_work_is_an_error_and_asks_no_node) {
     const auto before = commands();
     EXPECT_EQ(locks.try_lock(std::vector<std::string>{}, 30s).error(), errc::invalid_argument);
     EXPECT_EQ(locks.try_lock({"a", "b", "a"}, 30s).error(), errc::invalid_argument);
-    EXPECT_THAT(locks.try_lock({"a", "b", "a"}, 30s).error().message(), HasSubstr("'a' is there twice"));
+    EXPECT_THAT(locks.try_lock({"a", "b", "a"}, 30s).error().message(), HasSubstr("'a' is listed twice"));
     EXPECT_EQ(locks.try_lock({"a", ""}, 30s).error(), errc::invalid_argument);
     EXPECT_EQ(locks.try_lock("", 30s).error(), errc::invalid_argument);
     EXPECT_EQ(commands(), before);

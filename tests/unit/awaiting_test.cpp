@@ -140,7 +140,7 @@ TEST(Awaiting, R36_a_lock_is_not_given_when_its_validity_is_over) {
     loop.world.clock.advance(1s);
     posted.at(0)();
     EXPECT_EQ(failure, errc::too_slow);
-    EXPECT_THAT(failure->message(), HasSubstr("before the coroutine went on"));
+    EXPECT_THAT(failure->message(), HasSubstr("before the coroutine resumed"));
     loop.turn_for(2ms);
     EXPECT_EQ(loop.world.handed("release").size(), 3U);
 }

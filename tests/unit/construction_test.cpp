@@ -203,15 +203,15 @@ TEST(Calls, a_lock_has_so_many_resources_and_bytes_of_names_and_no_more) {
     };
     EXPECT_EQ(refusal_of(many_names(1024)), "");
     const std::string count = refusal_of(many_names(1025));
-    EXPECT_NE(count.find("1025 names, but may have 1024"), std::string::npos) << count;
+    EXPECT_NE(count.find("1025 names, but the limit is 1024"), std::string::npos) << count;
     EXPECT_NE(refusal_of(std::vector<std::string>(100'000)).find("100000 names"), std::string::npos)
         << "the number before the contents";
     EXPECT_EQ(refusal_of(many_names(64, 16'384)), "");
     const std::string bytes = refusal_of(many_names(65, 16'384));
-    EXPECT_NE(bytes.find("1064960 bytes in all, but may have 1048576"), std::string::npos) << bytes;
+    EXPECT_NE(bytes.find("1064960 bytes in total, but the limit is 1048576"), std::string::npos) << bytes;
     auto twice = many_names(1024);
     twice.back() = twice.front();
-    EXPECT_NE(refusal_of(twice).find("'n0000000' is there twice"), std::string::npos) << refusal_of(twice);
+    EXPECT_NE(refusal_of(twice).find("'n0000000' is listed twice"), std::string::npos) << refusal_of(twice);
 }
 
 TEST(Calls, a_message_names_three_resources_and_counts_the_rest) {
@@ -240,9 +240,9 @@ TEST(Calls, what_can_never_work_is_an_error_that_names_it_and_sends_nothing) {
     expect(locks.try_lock("", 10s), "empty");
     expect(locks.try_lock({"a", ""}, 10s), "empty");
     expect(locks.try_lock(Names{}, 10s), "empty");
-    expect(locks.try_lock({"a", "b", "a"}, 10s), "'a' is there twice");
+    expect(locks.try_lock({"a", "b", "a"}, 10s), "'a' is listed twice");
     expect(locks.try_lock(std::string((64U << 10U) + 1, 'x'), 10s), "65537 bytes");
-    expect(locks.try_lock({"line\r\nbreak", "line\r\nbreak"}, 10s), "'line\\x0d\\x0abreak' is there twice");
+    expect(locks.try_lock({"line\r\nbreak", "line\r\nbreak"}, 10s), "'line\\x0d\\x0abreak' is listed twice");
     expect(locks.lock("a", {.renew_limit = -5s}), "renew_limit is -5000 ms");
     expect(locks.lock("a", {.wait_unreachable = -1ms}), "wait_unreachable is -1 ms");
     expect(locks.try_lock("a", 0ms), "0 ms");

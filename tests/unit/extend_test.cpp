@@ -319,14 +319,14 @@ TEST(Extend, R10_says_why_it_cannot_be_extended_any_more) {
 
     auto unlocked = locks.try_lock("unlocked", 10s);
     EXPECT_TRUE(unlocked->unlock());
-    EXPECT_NE(message_of(*unlocked).find("'unlocked' was given up before"), std::string::npos)
+    EXPECT_NE(message_of(*unlocked).find("'unlocked' was already released"), std::string::npos)
         << message_of(*unlocked);
 
     auto revoked = locks.try_lock("revoked", 10s);
     for (std::size_t i = 0; i < 3; ++i) world.erase(i, "revoked");
     EXPECT_FALSE(revoked->extend(10s));
     EXPECT_FALSE(revoked->owns_lock());
-    EXPECT_NE(message_of(*revoked).find("the nodes have said that 'revoked' is not ours any more"),
+    EXPECT_NE(message_of(*revoked).find("a quorum of the nodes no longer has our lock on 'revoked'"),
               std::string::npos)
         << message_of(*revoked);
 }

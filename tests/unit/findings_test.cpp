@@ -209,8 +209,9 @@ TEST_F(Findings, Why_a_login_failed_decides_the_remedy) {
     EXPECT_THAT(of_fault(Vote::unreachable, "credentials: none", Cause::credentials),
                 HasSubstr("login_refused: check Options::credentials"));
     EXPECT_THAT(of_fault(Vote::refused, std::string{detail::a_sentinel.text}), HasSubstr("not_a_master: "));
-    EXPECT_THAT(of_fault(Vote::refused, "it is a replica, not a master (a:1, the master by the sentinel s)"),
-                HasSubstr("not_a_master: "));
+    EXPECT_THAT(
+        of_fault(Vote::refused, "it is a replica, not a master (a:1, the master according to sentinel s)"),
+        HasSubstr("not_a_master: "));
 }
 
 TEST_F(Findings, A_quarantine_is_more_than_a_note_where_nothing_is_locked) {

@@ -94,8 +94,8 @@ TEST(Mutex, is_not_made_of_what_can_never_be_had) {
     const std::vector<std::pair<LockOptions, std::string>> bad = {
         {{.ttl = 0ms}, "the ttl is 0 ms, but must be more than"},
         {{.ttl = -1s}, "the ttl is -1000 ms"},
-        {{.ttl = years(2)}, "the longest is one year"},
-        {{.wait = -5s}, "wait is -5000 ms, but must be 0, up to ten years"},
+        {{.ttl = years(2)}, "the limit is one year"},
+        {{.wait = -5s}, "wait is -5000 ms, but must be from 0 to ten years"},
         {{.wait = years(300)}, "wait is 9460800000000 ms"},
         {{.wait = std::chrono::milliseconds::max() - 1ms}, "wait is 9223372036854775806 ms"},
         {{.wait = std::chrono::milliseconds::min()}, "wait is -9223372036854775808 ms"},

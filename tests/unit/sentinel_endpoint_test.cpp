@@ -215,7 +215,7 @@ TEST(SentinelEndpoint, R25_a_redlock_with_one_needs_a_quarantine_or_an_explicit_
     } catch (const std::invalid_argument& error) {
         const std::string complaint = error.what();
         for (const char* part : {"Options::restart_quarantine", "redis+sentinel://s1:26379,s2:26379/m",
-                                 "failover", "0 has to be set explicitly"}) {
+                                 "failover", "set 0 explicitly"}) {
             EXPECT_NE(complaint.find(part), std::string::npos) << complaint;
         }
         EXPECT_EQ(complaint.find("hunter2"), std::string::npos) << complaint;

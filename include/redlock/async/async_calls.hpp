@@ -85,7 +85,7 @@ class AsyncCalls {
     void on_ended() noexcept { count_.fetch_sub(1); }
     [[nodiscard]] Failure too_many() const {
         return Failure{errc::unreachable, joined({"more than Options::async_calls (",
-                                                  engine_.options().async_calls, ") are under way"})};
+                                                  engine_.options().async_calls, ") are in progress"})};
     }
 
     /// Wraps the user's executor, so that end() waits for it and its work. The work must own the RedlockImpl.

@@ -358,7 +358,7 @@ class Algorithm {
             return failure_of(errc::lost, *lease, *round);
         }
         if (lease->state() == LeaseState::released)
-            return failure_of(errc::lost, *lease, *round, " was given up meanwhile");
+            return failure_of(errc::lost, *lease, *round, " was released during the extension");
         return failure_of(verdict == Verdict::cancelled ? errc::cancelled : errc::unknown, *lease, *round);
     }
 

@@ -50,7 +50,7 @@ struct Claim final : Counted {
 
     std::vector<std::string> resources{};
     std::vector<std::string> counters{};  ///< empty without fencing
-    std::vector<std::string> queues{};    ///< empty where a release notifies nobody
+    std::vector<std::string> queues{};    ///< empty if Options::notify is off
     [[nodiscard]] bool is_fenced() const noexcept { return !counters.empty(); }
 };
 

@@ -49,7 +49,7 @@ namespace redlock { inline namespace v0_3 { namespace detail {
         if (ballot.vote != Vote::denied || ballot.values.size() < 2) continue;
         if (ballot.values[1] < 0) {  // PTTL is negative for a key without a ttl
             is_endless = true;
-            nodes[i].detail = "the key there has no ttl: it stays until somebody deletes it";
+            nodes[i].detail = "the key has no ttl: it stays until someone deletes it";
         }
         remaining_ms = std::max({remaining_ms, ballot.values[1], std::int64_t{0}});
         const auto index = static_cast<std::size_t>(ballot.values[0]);
@@ -70,13 +70,13 @@ namespace redlock { inline namespace v0_3 { namespace detail {
 [[nodiscard]] inline Failure not_admitted(const Claim& claim, Verdict verdict) {
     if (verdict == Verdict::cancelled) return Failure{errc::cancelled, describe(claim)};
     return Failure{errc::unreachable,
-                   joined({"too many other calls were under way to ask the nodes for ", describe(claim)})};
+                   joined({"too many concurrent calls; no request was sent for ", describe(claim)})};
 }
 
 /// Reports an asynchronous call that got a lock, but whose coroutine resumed too late.
 [[nodiscard]] inline Failure seen_too_late(const Claim& claim) {
     return Failure{errc::too_slow,
-                   joined({"the validity of ", describe(claim), " was over before the coroutine went on"})};
+                   joined({"the validity of ", describe(claim), " ended before the coroutine resumed"})};
 }
 
 /// Reports a failed adoption or release. The code is errc::lost if a quorum said no.
@@ -88,14 +88,14 @@ namespace redlock { inline namespace v0_3 { namespace detail {
 
 /// Reports a call on a lease that was already released.
 [[nodiscard]] inline Failure unlocked_before(const Claim& claim) {
-    return Failure{errc::lost, joined({describe(claim), " was unlocked before"})};
+    return Failure{errc::lost, joined({describe(claim), " was already unlocked"})};
 }
 
 /// Reports an extension or a release of a lease that was already lost.
 [[nodiscard]] inline Failure lost_before(const Claim& claim, bool was_revoked) {
     const std::string name = describe(claim);
     if (!was_revoked) return Failure{errc::lost, joined({"the validity of ", name, " had ended"})};
-    return Failure{errc::lost, joined({"the nodes have said that ", name, " is not ours any more"})};
+    return Failure{errc::lost, joined({"a quorum of the nodes no longer has our lock on ", name})};
 }
 
 /// Returns the result of an extension that was not sent. It is a success if the lease already lasts long
@@ -107,7 +107,7 @@ namespace redlock { inline namespace v0_3 { namespace detail {
         return Failure{errc::unknown, joined({"another extension of ", describe(claim), " took too long"})};
     }
     if (state == LeaseState::released)
-        return Failure{errc::lost, joined({describe(claim), " was given up before"})};
+        return Failure{errc::lost, joined({describe(claim), " was already released"})};
     return lost_before(claim, was_revoked);
 }
 
@@ -122,7 +122,7 @@ namespace redlock { inline namespace v0_3 { namespace detail {
     const auto drift = drift_of(std::clamp(ttl, 0ms, longest_ttl), options);
     if (ttl > longest_ttl) {  // first, because it may overflow in nanoseconds
         return Failure{errc::invalid_argument,
-                       joined({"the ttl is ", ttl.count(), " ms, but the longest is one year"})};
+                       joined({"the ttl is ", ttl.count(), " ms, but the limit is one year"})};
     }
     if (ttl.count() > 0 && ttl > drift) return std::nullopt;
     const auto least = std::chrono::floor<std::chrono::microseconds>(drift).count();

@@ -86,7 +86,7 @@ class HighestFence {
 /// node must be asked.
 [[nodiscard]] inline Ballot known_commit_vote(const Ballot& granted, const Fences& fences) {
     Ballot known;
-    known.server = granted.server;  // it has voted, and must not again by way of another node (R24)
+    known.server = granted.server;  // so that this server cannot vote again through another node (R24)
     if (!gave_fences(granted, fences.size())) {
         known.vote = granted.vote == Vote::pending ? Vote::timeout : granted.vote;
         known.text = granted.text;

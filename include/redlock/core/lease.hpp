@@ -341,7 +341,8 @@ class Lease : public Timer<TimePoint> {
         const std::chrono::nanoseconds to_limit = -(when - renewal->limit);
         const auto ttl = std::chrono::duration_cast<std::chrono::milliseconds>(
             std::min<std::chrono::nanoseconds>(renewal->ttl, to_limit));
-        const auto gained = ttl - drift_of(ttl, options) - (valid_until_ - when);  // by either reading
+        // This is the smaller gain of the two clock readings.
+        const auto gained = ttl - drift_of(ttl, options) - (valid_until_ - when);
         if (gained < std::chrono::milliseconds{1}) return std::nullopt;
         return ttl;
     }

@@ -27,7 +27,7 @@ namespace redlock { inline namespace v0_3 { namespace detail {
 
 [[nodiscard]] inline Failure too_large(const char* what, std::size_t value, const char* unit,
                                        std::size_t limit) {
-    return invalid(joined({what, value, unit, ", but may have ", limit}));
+    return invalid(joined({what, value, unit, ", but the limit is ", limit}));
 }
 
 /// Checks the number of names, then each name. A script with too many keys would block its node for all
@@ -49,13 +49,13 @@ namespace redlock { inline namespace v0_3 { namespace detail {
         bytes += name.size();
     }
     if (bytes > most_bytes) {
-        return too_large("the names of the resources have ", bytes, " bytes in all", most_bytes);
+        return too_large("the names of the resources have ", bytes, " bytes in total", most_bytes);
     }
     if (names.size() == 1) return std::nullopt;
     std::vector<std::string_view> sorted{names.begin(), names.end()};
     std::sort(sorted.begin(), sorted.end());
     for (std::size_t i = 1; i < sorted.size(); ++i) {
-        if (sorted[i] == sorted[i - 1]) return invalid(joined({in_quotes(sorted[i]), " is there twice"}));
+        if (sorted[i] == sorted[i - 1]) return invalid(joined({in_quotes(sorted[i]), " is listed twice"}));
     }
     return std::nullopt;
 }
@@ -64,7 +64,7 @@ namespace redlock { inline namespace v0_3 { namespace detail {
     using namespace std::chrono_literals;
     if (wait >= 0ms && (wait <= 87'600h || wait == forever)) return std::nullopt;
     return invalid(
-        joined({name, " is ", wait.count(), " ms, but must be 0, up to ten years, or redlock::forever"}));
+        joined({name, " is ", wait.count(), " ms, but must be from 0 to ten years, or redlock::forever"}));
 }
 
 /// Checks all options but the ttl.
@@ -83,7 +83,7 @@ namespace redlock { inline namespace v0_3 { namespace detail {
     if (token.str().empty()) return invalid("the token is empty");
     for (const std::uint64_t fence : fencing_tokens) {
         if (fence > 0 && fence <= fencing_token_max) continue;
-        return invalid(joined({"the fencing token is ", fence, ", not from 1 to 2^53 - 1"}));
+        return invalid(joined({"the fencing token is ", fence, ", but must be from 1 to 2^53 - 1"}));
     }
     return std::nullopt;
 }

@@ -34,14 +34,14 @@ inline const std::vector<Endpoint>& validated(const std::vector<Endpoint>& nodes
     for (const Endpoint& node : nodes) {
         if (options.credentials && !node.password().empty()) {
             throw std::invalid_argument{joined({"redlock: Options::credentials is set, but the URI of ",
-                                                node.display(), " has a password: only one of them may be"})};
+                                                node.display(), " has a password: use only one of them"})};
         }
         if (node.scheme() == Endpoint::Scheme::sentinel && !options.restart_quarantine) {
             throw std::invalid_argument{joined(
                 {"redlock: Options::restart_quarantine must be set with ", node.display(),
-                 ": after a failover the new master may have forgotten locks, and must not vote before the "
-                 "longest ttl in use and 5 s more are over; 0 has to be set explicitly, and lets two "
-                 "clients hold a lock then"})};
+                 ": after a failover the new master may have forgotten locks, so it must not vote for the "
+                 "longest ttl in use plus 5 s; set 0 explicitly to accept that two clients may hold the "
+                 "same lock"})};
         }
     }
     return nodes;
@@ -91,7 +91,7 @@ template <class Transport, class Clock>
         if (impl->options().fencing) fences.push_back(static_cast<std::int64_t>(fence));
     }
     if (!fences.empty() && fences.size() != names.size()) {
-        return invalid("there is not one fencing token per resource");
+        return invalid("each resource needs exactly one fencing token");
     }
     return fences;
 }

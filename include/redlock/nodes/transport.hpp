@@ -69,10 +69,10 @@ inline constexpr Fault not_a_master{Vote::refused, "it is a replica, not a maste
 /// Neither has a sentinel.
 inline constexpr Fault a_sentinel{Vote::refused, "it is a sentinel: use redis+sentinel://HOST:PORT/NAME"};
 /// Joins a master's address and the sentinel that named it, after a reason.
-inline constexpr std::string_view named_by_sentinel = ", the master by the sentinel ";
-inline constexpr std::string_view backlog_full = "too many requests are unanswered there";
+inline constexpr std::string_view named_by_sentinel = ", the master according to sentinel ";
+inline constexpr std::string_view backlog_full = "it has too many unanswered requests";
 /// These start the reason if a node runs no scripts. The node's own error follows.
-inline constexpr std::string_view no_release = "what it grants could not be released: ";
+inline constexpr std::string_view no_release = "it cannot run the script that releases locks: ";
 inline constexpr std::string_view no_scripts = "it runs no scripts: ";
 
 /// A transport calls these, and only from within poll().

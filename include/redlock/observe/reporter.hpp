@@ -144,7 +144,7 @@ class Reporter {
     void on_not_acquired(const ClaimPtr& claim, const Failure* failure, TimePoint began) const noexcept {
         post(&Observer::on_not_acquired, claim, [&](NotAcquiredEvent& event) {
             event.failure =
-                failure != nullptr ? *failure : Failure{errc::unknown, "the call has ended without a result"};
+                failure != nullptr ? *failure : Failure{errc::unknown, "the call ended without a result"};
             event.took = in_us(engine_.now() - began);
         });
     }

@@ -281,12 +281,12 @@ class Waiting {
             if (waiter.failure) return true;
             waiter.failure = Failure{
                 errc::unreachable,
-                joined({"no quorum answers those of this process that wait for ", describe(*waiter.claim)})};
+                joined({"no quorum answered this process's other waiters for ", describe(*waiter.claim)})};
         } else if (is_ours || !waiter.failure) {
             waiter.failure =
-                Failure{errc::contended,
-                        joined({is_ours ? "this process itself holds " : "others of this process wait for ",
-                                describe(*waiter.claim)})};
+                Failure{errc::contended, joined({is_ours ? "this process itself holds "
+                                                         : "other callers in this process are waiting for ",
+                                                 describe(*waiter.claim)})};
             waiter.failure->set_attempts(waiter.attempts);
         }
         return true;
