@@ -32,13 +32,13 @@ namespace fencing {
 
 constexpr const char* usage = R"(usage: fencing URI,URI,... DATA_URI [option]
 
-  URI,URI,...              the nodes that lock
-  DATA_URI                 the Redis that keeps the data; may be one of them
+  URI,URI,...              the lock nodes
+  DATA_URI                 the Redis server that stores the data; may be one of the nodes
 
-  --postgres CONNINFO      a PostgreSQL that keeps data, as in "host=/run/postgresql dbname=test"; the example
-                           makes a schema there, and drops it
-  --no-postgres WHY        why there is none
-  --has-postgres           says by its exit status whether this program was built with libpq
+  --postgres CONNINFO      a PostgreSQL for the data, such as "host=/run/postgresql dbname=test"; the example
+                           creates a schema there and drops it afterwards
+  --no-postgres WHY        why PostgreSQL is skipped
+  --has-postgres           the exit status says whether this program was built with libpq
 )";
 
 constexpr const char* slows_text = "7 screws (slow's, out of date)";
@@ -70,7 +70,7 @@ void be_slow(const Scene& scene) {
     const auto store = scene.open_store();
     const auto lock = locks.lock(scene.resource, {.ttl = 1s, .wait = 2s}).value();
     const std::uint64_t token = lock.fencing_token();
-    if (!lock.owns_lock()) throw std::runtime_error{"the lock is over already"};
+    if (!lock.owns_lock()) throw std::runtime_error{"the lock has already expired"};
     say("slow", "holds the lock for 1 s, token " + std::to_string(token) + "; is paused before it writes");
     ::raise(SIGSTOP);
     const auto written = store->write(slows_text, token, scene.is_fenced);
@@ -107,7 +107,7 @@ void play(const Scene& scene) {
     Process quick = start("quick", be_quick, scene);
     if (!quick.wait()) throw std::runtime_error{"quick could not lock and write"};
     slow.go_on();
-    if (!slow.wait()) throw std::runtime_error{"slow could not go on"};
+    if (!slow.wait()) throw std::runtime_error{"slow could not continue"};
 }
 
 /// Runs the scene once without and once with a fence. Leaves nothing in the store, even if it throws.
@@ -126,9 +126,9 @@ void show(const std::string& place, Scene scene) {
             throw;
         }
         store->clean_up();
-        std::cout << "  What is stored: " << text << "\n" << std::endl;
+        std::cout << "  Stored value: " << text << "\n" << std::endl;
         if (text != (is_fenced ? quicks_text : slows_text)) {
-            throw std::runtime_error{"this is not what should have come of it"};
+            throw std::runtime_error{"the result is not the expected one"};
         }
     }
 }
@@ -141,12 +141,12 @@ struct Settings {
 };
 
 Settings parse(int argc, char** argv) {
-    if (argc < 3) throw std::invalid_argument{"the nodes and the URI of the data are needed (see --help)"};
+    if (argc < 3) throw std::invalid_argument{"the node URIs and DATA_URI are required (see --help)"};
     Settings settings{.nodes = argv[1], .data = argv[2], .postgres = {}};
     for (int i = 3; i < argc; i += 2) {
         const std::string option = argv[i];
         if (option != "--postgres" && option != "--no-postgres") {
-            throw std::invalid_argument{"there is no option " + option + " (see --help)"};
+            throw std::invalid_argument{"unknown option " + option + " (see --help)"};
         }
         if (i + 1 == argc) throw std::invalid_argument{option + " needs a value (see --help)"};
         (option == "--postgres" ? settings.postgres : settings.why_no_postgres) = argv[i + 1];
@@ -165,7 +165,7 @@ void run(const Settings& settings) {
     scene.open_store = [data, key = scene.resource + "/data"] { return std::make_unique<Redis>(data, key); };
     show("Redis", scene);
     if (settings.postgres.empty()) {
-        std::cout << "PostgreSQL is left out: " << settings.why_no_postgres << std::endl;
+        std::cout << "Skipping PostgreSQL: " << settings.why_no_postgres << std::endl;
         return;
     }
     scene.open_store = [&settings, number] {

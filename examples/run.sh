@@ -87,7 +87,7 @@ check_uris() {
         uri=${uri#"${uri%%[! ]*}"} # strips leading spaces
         # The part that may contain a password is not shown.
         [[ $uri =~ ^(redis|unix)://. ]] ||
-            fail_usage "$1: '${uri/*@/***@}' is not like redis://10.0.0.1:6379 or unix:///run/redis.sock"
+            fail_usage "$1: '${uri/*@/***@}' is not a URI such as redis://10.0.0.1:6379 or unix:///run/redis.sock"
     done
 }
 

@@ -53,12 +53,12 @@ struct Settings {
 
 constexpr const char* usage = R"(A tour of redlock: two processes compete for one lock over some Redis nodes.
 
-  tour --nodes URI,URI,...    the nodes, as in redis://10.0.0.1:6379 or unix:///run/redis.sock
+  tour --nodes URI,URI,...    the nodes, such as redis://10.0.0.1:6379 or unix:///run/redis.sock
 
   --node-timeout MS           how long a node may take to answer (default 50)
-  --kill-node2 COMMAND        what kills the second node for good; without it no node is killed
-  --hang-node4 COMMAND        what stops the fourth node without ending it,
-  --wake-node4 COMMAND        and what lets it go on
+  --kill-node2 COMMAND        kills the second node; without it, no node is killed
+  --hang-node4 COMMAND        pauses the fourth node
+  --wake-node4 COMMAND        resumes the fourth node
 )";
 
 /// One of the two worker processes, and its state.
@@ -116,7 +116,7 @@ class Tour {
     // ---- the acts ----------------------------------------------------------------------------------
 
     void compete_in_peace() {
-        screen_.title("1  Both want the lock, time and again. One has it, the other waits.");
+        screen_.title("1  Both want the lock, over and over. One holds it, the other waits.");
         screen_.columns();
         compete_for(4s);
         rest();
@@ -132,7 +132,7 @@ class Tour {
             compete_for(2200ms);
         }
         if (!settings_.hang_node4.empty()) {
-            do_to_node("node 4 is hung, its connections open:", settings_.hang_node4);
+            do_to_node("node 4 hangs, with its connections open:", settings_.hang_node4);
             compete_for(2700ms);
         }
         rest();
@@ -141,7 +141,7 @@ class Tour {
 
     void die_and_take_over() {
         screen_.title(std::string{can_break() ? "3" : "2"} +
-                      "  The holder dies. Its lock ends by its ttl of 3 s, and the other takes over.");
+                      "  The holder dies. Its lock expires after its ttl of 3 s, and the other takes over.");
         screen_.columns();
         tell(alice_, "hold");
         run_until(10s, [this] { return holder_ == &alice_; });
@@ -165,10 +165,10 @@ class Tour {
 
     void wake_up() {
         if (settings_.wake_node4.empty()) return;
-        screen_.title("4  The hung node wakes up, and a new alice is started: as if nothing had been.");
+        screen_.title("4  The hung node wakes up, a new alice starts, and all is back to normal.");
         screen_.columns();
         begin(alice_);
-        do_to_node("node 4 goes on:", settings_.wake_node4);
+        do_to_node("node 4 resumes:", settings_.wake_node4);
         compete_for(2200ms);
         rest();
     }
@@ -186,9 +186,9 @@ class Tour {
         if (broken_) row("with a dead and a hung node", speed(*broken_), broken_->count > 0);
         if (takeover_) {
             row("takeover from a dead holder",
-                seconds(*takeover_, 0) + " after it had got the lock; its ttl was 3 s");
+                seconds(*takeover_, 0) + " after it got the lock; its ttl was 3 s");
         } else {
-            row("takeover from a dead holder", "it did not come", false);
+            row("takeover from a dead holder", "did not happen", false);
         }
         const auto total = entries + healthy_.count + (broken_ ? broken_->count : 0);
         row("acquisitions", std::to_string(total) + ", " + std::to_string(entries) + " of them contested");
@@ -429,7 +429,7 @@ std::size_t check_nodes(const Settings& settings) {
                      std::string{to_string(node.vote)}.c_str(), node.detail.empty() ? "" : ": ",
                      node.detail.c_str());
     }
-    if (good <= nodes.size() / 2) throw std::runtime_error{"no quorum of the nodes can be used"};
+    if (good <= nodes.size() / 2) throw std::runtime_error{"too few nodes are usable for a quorum"};
     return nodes.size();
 }
 
@@ -472,7 +472,7 @@ Settings parse(int argc, char** argv) {
         } else if (option == "--witness") {
             settings.witness_fd = parse_number(option, value);
         } else {
-            throw std::invalid_argument{"there is no option " + std::string{option} + " (see --help)"};
+            throw std::invalid_argument{"unknown option " + std::string{option} + " (see --help)"};
         }
     }
     if (settings.nodes.empty()) throw std::invalid_argument{"--nodes is missing (see --help)"};

@@ -27,13 +27,13 @@ printf '%s\r\n' $secret >"$directory/password"
 expect 0 '^b: available' --nodes "$nodes" --password-file "$directory/password" inspect b
 REDLOCK_PASSWORD=unused expect 0 '^b: available' --nodes-file "$directory/nodes" inspect b
 REDLOCK_PASSWORD=$secret REDLOCK_NODES=${nodes/:\/\//://:$secret@} expect 2 'REDLOCK_PASSWORD is ignored' check
-expect 3 'have passwords already' --nodes-file "$directory/nodes" --password-file "$directory/password" check
+expect 3 'already have passwords' --nodes-file "$directory/nodes" --password-file "$directory/password" check
 REDLOCK_PASSWORD=$secret expect 1 '' --nodes "$nodes" run b sh -c 'env | grep -q REDLOCK_PASSWORD'
 expect 3 'needs a password' --nodes "$nodes" --user alice check
 expect 3 'cannot be read' --nodes "$nodes" --password-file "$directory/none" check
 expect 3 'cannot be read' --nodes-file "$directory/none" check
-expect 3 'file: there is no such file$' --nodes "$nodes" --password-file $secret check
-expect 3 'file: there is no such file$' --nodes-file "redis://:$secret@127.0.0.1:1" check
+expect 3 'file: no such file$' --nodes "$nodes" --password-file $secret check
+expect 3 'file: no such file$' --nodes-file "redis://:$secret@127.0.0.1:1" check
 REDLOCK_NODES=$plain expect 3 'a time is from 0' --node-timeout -5s check
 
 # A pipe serves every login, and the job gets the rest of it.

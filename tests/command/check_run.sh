@@ -15,8 +15,8 @@ expect 0 '^\[0-9\],\[a,b\],\[\],--,-x,$' run orders/1 -- sh -c 'printf "%s," "$@
 expect 0 '^orders/2$' run orders/1 "$redlock" run orders/2 sh -c 'echo "$REDLOCK_NAME"; test "$(env | grep -c ^REDLOCK_NAME=)" = 1'
 expect 0 'ended' run orders/1 sh -c "trap '' CHLD; '$redlock' run orders/2 echo ended"
 expect 143 '' run orders/1 sh -c 'kill -TERM $$'
-expect 127 'there is no such command' run orders/1 no-such-command
-expect 126 'cannot be run' run orders/1 /etc/passwd
+expect 127 'command not found' run orders/1 no-such-command
+expect 126 'cannot execute' run orders/1 /etc/passwd
 expect 125 'COMMAND is required' run orders/1
 expect 125 'options go before the NAME' run orders/1 --ttl 5s -- true
 expect 125 'the ttl is 1 ms' run --ttl 1ms orders/1 true

@@ -52,7 +52,7 @@ renew_root() {
     if ! make_root "$debian" "$new" "${packages[@]}" >"$log" 2>&1; then
         tail -n 15 -- "$log"
         rm -rf --one-file-system -- "$new"
-        skip "the packages of Debian $debian cannot be had here, see above"
+        skip "the packages of Debian $debian are not available here, see above"
     fi
     mkdir -- "$new/redlock" "$new/ccache"
     contents >"$new/etc/redlock-packages"
@@ -64,7 +64,7 @@ renew_root() {
 mkdir -p "$cache/ccache-debian-13"
 exec {lock}>"$cache/lock"
 until flock --shared "$lock" && is_made; do
-    flock --nonblock "$lock" || { echo 'waiting for another checkout to be done with it' && flock "$lock"; }
+    flock --nonblock "$lock" || { echo 'waiting for another checkout to finish with it' && flock "$lock"; }
     is_made || renew_root
 done
 

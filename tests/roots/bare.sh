@@ -33,7 +33,7 @@ declare -A commands=(
 )
 for name in "$@"; do
     if [[ -z ${commands[$name]:-} ]]; then
-        printf 'there is no "%s"; there are: examples tests packages\n' "$name" >&2
+        printf 'unknown name "%s"; choose from: examples tests packages\n' "$name" >&2
         exit 2
     fi
 done
@@ -48,7 +48,7 @@ folder=$(mktemp -d "${TMPDIR:-/tmp}/redlock-root.XXXXXX")
 trap 'remove_root "$folder"' EXIT
 make_root "$debian" "$folder/root" >"$folder/log" 2>&1 || {
     tail -n 15 -- "$folder/log"
-    printf 'skipped: the packages of Debian %s cannot be had here, see above\n' "$debian"
+    printf 'skipped: the packages of Debian %s are not available here, see above\n' "$debian"
     exit 0
 }
 

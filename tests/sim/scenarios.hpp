@@ -55,31 +55,29 @@ inline void spread_out(Scenario& scenario, std::uint32_t client) {
 inline std::string clean_acquire() {
     Scenario scenario{
         R"(
-A clean acquire and release. A asks all three nodes at once and has the lock when two have granted it,
-one round trip later; the third is not waited for. A message takes 1 ms to n1, 2 ms to n2 and 3 ms to n3.
+A clean acquire and release. A asks all three nodes at once. One round trip later two have granted the lock,
+so A holds it without waiting for the third. A message takes 1 ms to n1, 2 ms to n2 and 3 ms to n3.
 )",
         {.clients = 1}};
     spread_out(scenario, a);
     scenario.start(0ms, a, hold_until_100);
-    scenario.comment(0ms, "The clock is read before the first byte is sent: the validity counts from here.");
-    scenario.comment(0ms,
-                     "The proposal is A's wall clock in microseconds, shown as if it had begun at 1000.");
-    scenario.comment(4ms, "Two of three nodes are a quorum: decided, without waiting for n3.");
-    scenario.comment(4ms,
-                     "Validity: the ttl of 1000, less 4 that have passed, less 12 for drift (1 % and 2 ms).");
-    scenario.comment(6ms, "The late vote is noted too. All three nodes have the key.");
-    scenario.comment(104ms,
-                     "A quorum has confirmed it. The counters stay: the next fencing token is larger.");
+    scenario.comment(0ms, "A reads the clock before it sends the first byte: the validity counts from here.");
+    scenario.comment(0ms, "The proposal is A's wall clock in microseconds, shown as if it started at 1000.");
+    scenario.comment(4ms, "Two of three nodes are a quorum, so A does not wait for n3.");
+    scenario.comment(4ms, "Validity: 1000 ms of ttl, minus 4 elapsed, minus 12 for drift (1 % plus 2 ms).");
+    scenario.comment(6ms, "A records the late vote too. All three nodes have the key.");
+    scenario.comment(
+        104ms, "A quorum confirmed the release. The counters stay, so the next fencing token is larger.");
     return scenario.run_until(200ms);
 }
 
 inline std::string split_vote() {
     Scenario scenario{
         R"(
-A split vote. A is nearer to n1 and n2, B to n3 and n4: each gets two of four nodes, and a quorum is three.
-Both release what they got and wait for a random time, which by chance is the same. After a split vote a
-contender asks one node first, chosen by a hash of the resource, and the others when that has granted:
-both ask the same one, so one of them gets all. (Notices are off here: fewer lines.)
+A split vote. A is closer to n1 and n2, B to n3 and n4: each gets two of four nodes, but a quorum is three.
+Both release their keys and wait a random time, here the same. After a split vote, a client first asks the
+arbiter, a node chosen by hashing the resource, and asks the others only if the arbiter grants the lock. Both
+ask the same arbiter, so one of them wins every node. (Notices are off, to keep this short.)
 )",
         {.clients = 2, .nodes = 4, .notify = false}};
     for (const std::uint32_t node : {n3, n4}) scenario.timeline().set_delay({a, node}, 2ms);
@@ -88,18 +86,18 @@ both ask the same one, so one of them gets all. (Notices are off here: fewer lin
     scenario.start(0ms, b, wait_for_it);
     scenario.comment(4ms,
                      "Two grants and two denials: three grants are impossible. Both release on all nodes.");
-    scenario.comment(17ms, "Both draw 12.5 ms, a half of 25. The lead is n1 for both.");
+    scenario.comment(17ms, "Both wait 12.5 ms, half of the maximum of 25. The arbiter is n1 for both.");
     scenario.comment(21ms,
-                     "The lead has denied B, which asks no other node. A has the lead and asks the rest.");
+                     "The arbiter denied B, so B asks no other node. A won the arbiter and asks the rest.");
     return scenario.run_until(30ms);
 }
 
 inline std::string tie_break() {
     Scenario scenario{
         R"(
-A tie-break. A and B try once at the same moment, and each gets two of four nodes. No holder has a quorum, so
-both release and go on. The one that had the lead asks all nodes again; the other only probes, until it
-sees a holder.
+A tie-break. A and B try once at the same moment, and each gets two of four nodes. Neither has a quorum, so
+both release their keys. The client that won the arbiter (n1) asks all nodes again; the other only probes
+until it sees a holder.
 )",
         {.clients = 2, .nodes = 4, .notify = false}};
     for (const std::uint32_t node : {n3, n4}) scenario.timeline().set_delay({a, node}, 2ms);
@@ -112,31 +110,33 @@ sees a holder.
 inline std::string late_set() {
     Scenario scenario{
         R"(
-A late SET is undone. The requests to n2 and n3 are late, the attempt fails, and the SETs run long after
-A has given up. The release went to all nodes, those that had not answered too, on the same connections: it
-runs after the SET on each node. No key is left that nobody holds, and B need not wait for a ttl to end.
+A late SET is undone. The requests to n2 and n3 are delayed, so the attempt fails, and the SETs run long
+after A has given up. A sends the release to all nodes, including those that have not answered. It uses the
+same connections, so each node runs it after the SET. No orphaned key remains, and B does not have to wait
+for a ttl to run out.
 )",
         {.clients = 2}};
     const auto set_delay = [&](milliseconds delay) {
         scenario.timeline().set_delay({a, n2}, delay);
         scenario.timeline().set_delay({a, n3}, delay);
     };
-    scenario.at(0ms, "what A sends to n2 and n3 takes 150 ms", [&] { set_delay(150ms); });
+    scenario.at(0ms, "messages from A to n2 and n3 take 150 ms", [&] { set_delay(150ms); });
     scenario.start(0ms, a, try_once);
-    scenario.at(100ms, "it takes 1 ms again", [&] { set_delay(1ms); });
+    scenario.at(100ms, "messages take 1 ms again", [&] { set_delay(1ms); });
     scenario.start(250ms, b, try_once);
-    scenario.comment(50ms, "The deadline of an attempt, node_timeout. The release goes to n2 and n3 too.");
+    scenario.comment(50ms, "The attempt reaches node_timeout. The release goes to n2 and n3 too.");
     scenario.comment(151ms, "Too late: nobody holds token-1.");
-    scenario.comment(201ms, "What ran late has been undone.");
+    scenario.comment(201ms, "The late SETs have been undone.");
     return scenario.run_until(300ms);
 }
 
 inline std::string commit_round() {
     Scenario scenario{
         R"(
-A commit: the second round trip of fencing tokens. The counters of the nodes are apart (earlier acquisitions
-reached some of them only), so that no quorum gives the same number. A takes the largest number granted
-and writes it back: it holds when a quorum of counters has that number. A message takes 1, 2 and 3 ms.
+A commit: the second round trip that a fencing token may need. The nodes' counters differ, because earlier
+acquisitions reached only some of them, so no quorum returns the same number. A takes the largest number and
+writes it back. A holds the lock once a quorum of counters has that number. A message takes 1 ms to n1, 2 ms
+to n2 and 3 ms to n3.
 )",
         {.clients = 1}};
     spread_out(scenario, a);
@@ -144,11 +144,9 @@ and writes it back: it holds when a quorum of counters has that number. A messag
     scenario.set_counter(n2, 5000);
     scenario.start(0ms, a, hold_until_100);
     scenario.comment(0ms, "The counters are 9000 on n1 and 5000 on n2; n3 has none.");
-    scenario.comment(4ms,
-                     "A quorum has granted, with two numbers. 9001 is the largest, and n1 has it already.");
+    scenario.comment(4ms, "A quorum granted the lock, with different numbers. The largest is 9001, from n1.");
     scenario.comment(
-        8ms,
-        "n1 and n2 have 9001: whoever gets the lock next has one of them in its quorum, and a larger token.");
+        8ms, "n1 and n2 have 9001. The next holder's quorum includes one of them, so its token is larger.");
     return scenario.run_until(50ms);
 }
 
@@ -170,9 +168,9 @@ inline Steps try_at_100_and_at_1200(ScenarioClient& self) {
 inline std::string restart_in_quarantine() {
     Scenario scenario{
         R"(
-A restart in quarantine. A holds by n1 and n2. Then n1 restarts and has forgotten it: n1 and n3 would make
-B a second holder. With restart_quarantine = 1000 ms a node that has restarted does not vote in acquires
-for as long as a lock that it may have forgotten can last. It still takes releases.
+A restart with quarantine. A holds the lock on n1 and n2. Then n1 restarts and loses the key, so n1 and n3
+could make B a second holder. With restart_quarantine = 1000 ms, a restarted node does not vote on acquires
+until every lock that it may have forgotten has expired. It still accepts releases.
 )",
         {.clients = 2, .quarantine = 1000ms, .node_timeout = 8ms}};
     scenario.timeline().set_delay({b, n2}, 2ms);
@@ -180,19 +178,19 @@ for as long as a lock that it may have forgotten can last. It still takes releas
         scenario.network().links().block(std::uint64_t{1} << n3, Scenario::instant_of(250ms));
     });
     scenario.start(0ms, a, hold_until_400);
-    scenario.at(50ms, "n1 crashes, and forgets all", [&] {
+    scenario.at(50ms, "n1 crashes and loses its data", [&] {
         scenario.network().crash(n1);
         scenario.node(n1).redis().store().forget_all();
     });
     scenario.at(60ms, "n1 is back, empty", [&] { scenario.node(n1).come_back(); });
     scenario.start(100ms, b, try_at_100_and_at_1200);
     scenario.at(250ms, "A gets through to n3 again", {});
-    scenario.comment(
-        104ms, "n1 is not asked, though it is up: B counts the quarantine from 102 on, by its own clock.");
+    scenario.comment(104ms,
+                     "n1 is up, but B does not ask it: B counts the quarantine from 102, on its own clock.");
     scenario.comment(108ms,
                      "B sees no holder on a quorum, so it probes until its node_timeout of 8 ms ends.");
-    scenario.comment(251ms, "The SET of A had been on its way to n3 since 0.");
-    scenario.comment(1204ms, "The quarantine is over since 1102: n1 votes again.");
+    scenario.comment(251ms, "A's SET to n3 had been in flight since 0.");
+    scenario.comment(1204ms, "The quarantine ended at 1102, so n1 votes again.");
     return scenario.run_until(1250ms);
 }
 
@@ -201,16 +199,16 @@ for as long as a lock that it may have forgotten can last. It still takes releas
 inline std::string waiter_notified() {
     Scenario scenario{
         R"(
-A waiter is notified by the release. B finds the lock held, subscribes to a channel of its own on each node
-and enters a queue there. The release deletes the key and sends a notice to the first in the queue: B has
-the lock two round trips after A began to unlock, without polling.
+A release notifies a waiter. B finds the lock held, subscribes to its own channel on each node, and joins the
+queue there. The release deletes the key and sends a notice to the first waiter. B has the lock two round
+trips after A started to unlock, without polling.
 )",
         {.clients = 2}};
     scenario.start(0ms, a, hold_until_100);
     scenario.start(20ms, b, wait_for_it);
-    scenario.comment(22ms, "B releases at once what a late grant may leave, and subscribes.");
-    scenario.comment(
-        27ms, "B waits. It would look again after 250 ms, and at the end of the ttl: a notice may be lost.");
+    scenario.comment(22ms, "B releases at once, in case a late grant leaves a key behind, and subscribes.");
+    scenario.comment(27ms,
+                     "B waits. In case a notice is lost, it would check after 250 ms and when the ttl ends.");
     scenario.comment(102ms, "Notified by a quorum of the nodes, B tries at once.");
     return scenario.run_until(150ms);
 }
@@ -224,16 +222,15 @@ inline Steps hold_for_good(ScenarioClient& self) {
 inline std::string holder_dies() {
     Scenario scenario{
         R"(
-A holder dies. Nobody unlocks and nobody notifies: the key ends by its ttl on each node. B, which waits,
-knows from the nodes how long the key has, and tries again right after that.
+A holder dies, so there is no release and no notice: the key expires on each node. The nodes have reported
+the remaining ttl to the waiter B, which tries again as soon as that time has passed.
 )",
         {.clients = 2}};
     scenario.start(0ms, a, hold_for_good);
     scenario.start(100ms, b, wait_for_it);
     scenario.at(150ms, "A's process is killed", [&] { scenario.client(a).crash(); });
-    scenario.comment(107ms,
-                     "The nodes say 195 ms. B counts them from 105 on, adds 2 ms, and waits until 302.");
-    scenario.comment(304ms, "The ttl of A ended at 301, and its validity, less the drift, at 295.");
+    scenario.comment(107ms, "The nodes report 195 ms. B counts from 105, adds 2 ms, and waits until 302.");
+    scenario.comment(304ms, "A's key expired at 301. Its validity, which allows for drift, ended at 295.");
     return scenario.run_until(350ms);
 }
 
@@ -249,20 +246,19 @@ inline Steps renew_until_400(ScenarioClient& self) {
 inline std::string renewal_over_hung_node() {
     Scenario scenario{
         R"(
-Renewal while a node hangs. A renews whenever a third of the validity is used up. A quorum of yes is enough,
-so n2, which hangs for a while, neither delays a renewal nor ends the lease. When it goes on it finds all
+Renewal while a node hangs. A renews whenever a third of the validity is used up. A quorum is enough, so n2,
+which hangs for a while, neither delays a renewal nor ends the lease. When n2 resumes, it runs everything
 that it was sent, in order.
 )",
         {.clients = 1}};
     scenario.start(0ms, a, renew_until_400);
     scenario.at(60ms, "n2 hangs", [&] { scenario.node(n2).hang(Scenario::instant_of(250ms)); });
-    scenario.at(250ms, "n2 goes on", {});
+    scenario.at(250ms, "n2 resumes", {});
     scenario.comment(
-        102ms,
-        "n1 and n3 are a quorum. The validity is counted from before the send: 99.7 + 300 - 5 of drift.");
-    scenario.comment(251ms, "Late answers are noted, and change nothing.");
-    scenario.comment(
-        402ms, "The renewal under way at 400 gives nothing any more; each node ran it before the release.");
+        102ms, "n1 and n3 are a quorum. The validity counts from before the send: 99.7 + 300 - 5 for drift.");
+    scenario.comment(251ms, "A records the late answers, which change nothing.");
+    scenario.comment(402ms,
+                     "The renewal in flight at 400 has no effect: each node ran it before the release.");
     return scenario.run_until(450ms);
 }
 
@@ -283,14 +279,14 @@ inline Steps extend_at_200_and_400(ScenarioClient& self) {
 inline std::string key_put_back() {
     Scenario scenario{
         R"(
-A key that got lost on a minority is put back. The extension finds it absent on n2, succeeds by n1 and n3,
-and then stores it on n2 again. Only a lease that a quorum holds without a gap may do so: where a quorum has
-lost the key the lease is lost, and is never taken anew in silence.
+A minority loses the key, and the holder puts it back. The extension finds the key missing on n2, succeeds on
+n1 and n3, and then stores it on n2 again. This is allowed only if a quorum has held the key without a gap.
+If a quorum has lost the key, the lease is lost; it is never silently reacquired.
 )",
         {.clients = 1}};
     scenario.start(0ms, a, extend_at_200_and_400);
     scenario.at(100ms, "the key on n2 is deleted", [&] { scenario.run_at(n2, {"DEL", "orders/42"}); });
-    scenario.comment(202ms, "Absent is no yes: n2 did not count in this extension.");
+    scenario.comment(202ms, "A missing key is not a yes: n2 did not count in this extension.");
     scenario.comment(402ms, "n2 counts again.");
     return scenario.run_until(450ms);
 }
@@ -305,9 +301,9 @@ inline Steps renew_until_300(ScenarioClient& self) {
 inline std::string lease_lost() {
     Scenario scenario{
         R"(
-A lease is lost. An operator deletes the key on two of three nodes, and B gets the lock while A works on.
-A learns of it by its next renewal, since a quorum says no, long before its validity would end. In between
-only the fencing tokens help: the protected resource refuses 1000 once it has seen 61000.
+A lease is lost. An operator deletes the key on two of three nodes, and B gets the lock while A is still
+working. A finds out when a quorum denies its next renewal, long before its validity would end. Until then
+only fencing tokens help: the protected resource refuses 1000 once it has seen 61000.
 )",
         {.clients = 2}};
     scenario.start(0ms, a, renew_until_300);
@@ -316,10 +312,10 @@ only the fencing tokens help: the protected resource refuses 1000 once it has se
         scenario.run_at(n2, {"DEL", "orders/42"});
     });
     scenario.start(60ms, b, try_once);
-    scenario.comment(62ms, "Both believe that they hold it. B has the larger token.");
-    scenario.comment(
-        201ms, "Two denials of three. Without them lost() would be triggered at 592, by A's own clock.");
-    scenario.comment(302ms, "The release deletes only what is A's: token-2 stays.");
+    scenario.comment(62ms, "Both believe that they hold the lock. B has the larger fencing token.");
+    scenario.comment(201ms,
+                     "Two of three nodes deny it. Otherwise lost() would trigger at 592, on A's own clock.");
+    scenario.comment(302ms, "The release deletes only A's keys: token-2 stays.");
     return scenario.run_until(350ms);
 }
 
@@ -330,9 +326,10 @@ inline Steps extend_at_1500_and_3000(ScenarioClient& self) {
 inline std::string clock_jumps() {
     Scenario scenario{
         R"(
-Clocks of nodes jump while A holds the lock. About once a second a request is preceded by TIME (not shown
-here), so A knows before the vote that the clock of n1 was set. Its yes does not count in extensions of this
-lease, whose key may have ended there too early; n2 and n3 are a quorum. When n2 jumps as well there is none.
+The nodes' clocks jump while A holds the lock. About once a second, A sends TIME before a request (not
+shown), so it learns that n1's clock was set before it counts n1's vote. The key may have expired early on
+n1, so n1 does not count in extensions of this lease. n2 and n3 are still a quorum, until n2's clock jumps
+too.
 )",
         {.clients = 1}};
     scenario.start(0ms, a, extend_at_1500_and_3000);
@@ -341,8 +338,8 @@ lease, whose key may have ended there too early; n2 and n3 are a quorum. When n2
     };
     scenario.at(700ms, "n1's clock is set 5 s ahead", ahead(n1));
     scenario.at(2200ms, "n2's clock is set 5 s ahead", ahead(n2));
-    scenario.comment(1502ms, "n1 has said yes, which is no vote.");
-    scenario.comment(3002ms, "The deadline of the first extension stands. Then the lock is over.");
+    scenario.comment(1502ms, "n1 said yes, but its vote does not count.");
+    scenario.comment(3002ms, "The deadline from the first extension still applies. The lock ends then.");
     return scenario.run_until(3100ms);
 }
 

@@ -88,7 +88,7 @@ Command parse(int argc, char** argv) {
             std::exit(0);
         }
         if (option != "--seed" && option != "--schedules" && option != "--break") {
-            leave("there is no option '" + std::string{option} + "'");
+            leave("unknown option '" + std::string{option} + "'");
         }
         if (i + 1 == argc) leave(std::string{option} + " needs a value");
         const std::string_view value = argv[++i];

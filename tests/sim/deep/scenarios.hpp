@@ -76,27 +76,28 @@ struct Scenario {
 inline constexpr std::array<Scenario, 4> all{{
     {"dead_connection",
      R"(
-The connection to node 0 carries nothing any more, and nobody says so. Two seconds after the first request that
-is not answered a second connection is made. It ends the first one at the server, and sends the releases that
-were never confirmed.
+The connection to node 0 silently stops delivering data. Two seconds after the first unanswered request, the
+client opens a second connection. It kills the first one on the server, and sends the releases that were
+never confirmed.
 )",
      dead_connection, milliseconds{4600}},
     {"failover",
      R"(
-Another server takes the place of node 0. The connection leads to the old one, which is a replica now: the first
-READONLY ends it, and the next connection finds the new server.
+Another server takes the place of node 0. The client is still connected to the old server, which is now a
+replica. It closes that connection at the first READONLY, and the next connection reaches the new server.
 )",
      failover, milliseconds{700}},
     {"two_addresses",
      R"(
-The name of node 0 has three addresses: nobody is at the first, a replica is at the second. All are tried within
-one connect, and the one that worked is the first after the connection was reset.
+The host name of node 0 has three addresses: nothing listens at the first, and the second is a replica. One
+connect tries all of them. After a connection reset, the address that worked is tried first.
 )",
      two_addresses, milliseconds{700}},
     {"hang_up_at_scripts",
      R"(
-Node 0 hangs up after five answers, for a while, so that the login learns nothing of scripts. The node runs them
-by their text alone: the first NOPERM tells, and the request is sent again with the text.
+For a while, node 0 hangs up after five replies, so the login learns nothing about scripts. The node allows
+EVAL but not EVALSHA. The client finds out from the first NOPERM, and resends the request with the script's
+text.
 )",
      hang_up_at_scripts, milliseconds{700}},
 }};

@@ -133,7 +133,8 @@ std::string log_line(const std::string& name, const Inspection& seen) {
 
 bool user_agrees(const std::string& name, const Inspection& seen) {
     if (::isatty(STDIN_FILENO) != 1) {
-        throw std::runtime_error{"nothing was deleted: there is no terminal to ask at; confirm with --yes"};
+        throw std::runtime_error{
+            "nothing was deleted: there is no terminal to prompt on; confirm with --yes"};
     }
     std::cerr << "Take " << quoted_name(name) << " from " << losers_of(seen) << "? [y/N] " << std::flush;
     std::string answer;
@@ -184,7 +185,7 @@ int report(const Replies& replies, std::size_t quorum, const std::string& name, 
     const std::string extent = joined({"deleted on ", deleted, " of ", replies.size(), " nodes"});
     if (count_answers(replies) < quorum)
         throw std::runtime_error{"the lock may still be held: it was " + extent};
-    if (deleted == 0) return leave_alone("the keys that were shown are gone or out of reach");
+    if (deleted == 0) return leave_alone("the keys that were shown are gone or unreachable");
     std::cout << "Took " << quoted_name(name) << " from " << losers_of(seen) << ": " << extent << ".\n";
     return 0;
 }

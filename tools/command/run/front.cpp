@@ -103,7 +103,7 @@ std::string kill_orphaned_job(const std::vector<Process>& bystanders) {
         while (::waitpid(-1, nullptr, WNOHANG) > 0) {
         }
         const std::vector<Process> left = descendants(bystanders);
-        if (left.empty()) return "the command does not run any more";
+        if (left.empty()) return "the command is no longer running";
         for (const Process& process : left) ::kill(process.pid, SIGKILL);
         if (Clock::now() >= deadline) return left.front().label() + " still runs, without the lock";
     }

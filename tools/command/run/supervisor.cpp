@@ -26,11 +26,11 @@ std::vector<std::string> variables_for(const redlock::Lock& lock, const std::vec
 
 std::string exec_failure(const std::vector<std::string>& words, int error) {
     const std::string& program = words.front();
-    if (error != ENOENT) return program + ": it cannot be run: " + std::generic_category().message(error);
+    if (error != ENOENT) return program + ": cannot execute: " + std::generic_category().message(error);
     if (program.find('/') != std::string::npos && ::access(program.c_str(), F_OK) == 0) {
         return program + ": its interpreter is missing; check the #! line and its line ending";
     }
-    std::string text = program + ": there is no such command";
+    std::string text = program + ": command not found";
     if (std::any_of(words.begin(), words.end(),
                     [](const auto& word) { return word == "--" || word == "-c"; })) {
         text += "; if it is a second lock, write --also " + program;

@@ -146,8 +146,7 @@ std::string add_credentials(redlock::Options& options, const Settings& settings,
         if (path.empty() && settings.user.empty()) {
             return bytes_of(path).empty() ? "" : "REDLOCK_PASSWORD is ignored, because a URI has a password";
         }
-        throw std::invalid_argument{
-            "--user and --password-file: the URIs of the nodes have passwords already"};
+        throw std::invalid_argument{"--user and --password-file: the node URIs already have passwords"};
     }
     const std::string user = settings.user.empty() ? from_environment("REDLOCK_USER") : settings.user;
     const std::string bytes = bytes_of(path);

@@ -50,7 +50,7 @@ inline std::vector<std::string> unmarked(std::vector<std::string> words) {
 }
 
 inline void add_settings(CLI::App& app, Settings& all) {
-    app.add_option("--nodes", all.nodes, "URIs with commas between them; or the variable REDLOCK_NODES")
+    app.add_option("--nodes", all.nodes, "comma-separated URIs; or the variable REDLOCK_NODES")
         ->type_name("URI,URI,...");
     app.add_option("--nodes-file", all.nodes_file,
                    "a file with the URIs; or REDLOCK_NODES_FILE (/etc/redlock/nodes)")
@@ -67,7 +67,7 @@ inline void add_settings(CLI::App& app, Settings& all) {
         ->transform(time_in_seconds)
         ->type_name("TIME");
     app.add_option("--quarantine", all.quarantine_s,
-                   "a node that restarted less than this ago does not vote; needed for redis+sentinel://")
+                   "how long a restarted node does not vote; needed for redis+sentinel://")
         ->transform(time_in_seconds)
         ->type_name("TIME");
     app.add_option("--ca", all.ca, "the CAs that sign the nodes' certificates, for rediss://")

@@ -25,7 +25,7 @@ std::runtime_error unreadable(const std::string& source, const std::string& path
         return ::stat(name.c_str(), &status) == 0 || errno == EACCES;
     };
     if (!is_known(path) && !is_known(path.substr(0, path.rfind('/')))) {
-        return std::runtime_error{source + ": there is no such file"};
+        return std::runtime_error{source + ": no such file"};
     }
     return std::runtime_error{source + ": '" + path +
                               "' cannot be read: " + std::generic_category().message(error)};
