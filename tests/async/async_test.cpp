@@ -86,7 +86,7 @@ TEST(Async, throws_what_the_blocking_call_throws) {
 
 // ---- which thread resumes ----------------------------------------------------------------------------
 
-TEST(Async, R32_coroutines_go_on_where_run_is_called_and_may_block_there) {
+TEST(Async, R32_coroutines_resume_on_the_thread_that_calls_run_and_may_block_there) {
     Cluster cluster{3};
     auto locks = connect_to(cluster);
     std::atomic<bool> is_done{false};
@@ -389,7 +389,7 @@ TEST(AsyncEnd, a_coroutine_that_is_destroyed_leaves_no_key) {
     EXPECT_TRUE(got(locks.try_lock("name", 60s)));
 }
 
-TEST(AsyncEnd, calls_under_way_are_cancelled_with_their_redlock) {
+TEST(AsyncEnd, calls_in_progress_are_cancelled_with_their_redlock) {
     Cluster cluster{3};
     auto holder = connect_to(cluster);
     const auto held = holder.try_lock("held", 600s);

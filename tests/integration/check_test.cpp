@@ -71,7 +71,7 @@ bool is_json(const std::string& text) {
     return std::system(("python3 -m json.tool " + path + " >/dev/null").c_str()) == 0;
 }
 
-TEST(Check, Finds_nothing_where_nothing_is_wrong_and_changes_nothing) {
+TEST(Check, Finds_nothing_if_nothing_is_wrong_and_changes_nothing) {
     Cluster cluster{3, durable};
     const CheckReport report = check_of(cluster.uris(), patient(), "orders/42");
     EXPECT_TRUE(report.findings.empty()) << report;
@@ -242,7 +242,7 @@ TEST(Check, A_connection_that_ends_in_the_middle_is_no_refusal) {
     EXPECT_FALSE(has(report, Code::writes_refused)) << report;
 }
 
-TEST(Check, A_wrong_password_is_found_and_not_told) {
+TEST(Check, A_wrong_password_is_found_and_not_revealed) {
     ServerOptions options = durable;
     options.users = {"alice on >right-password ~* &* +@all"};
     RedisServer node{options};
@@ -283,7 +283,7 @@ TEST(Check, Even_numbers_and_single_nodes_are_noted) {
     EXPECT_TRUE(check_of(cluster.uris()).is_fit());
 }
 
-TEST(Check, A_sentinel_is_told_from_a_server) {
+TEST(Check, A_sentinel_is_distinguished_from_a_server) {
     SentinelServer sentinel{{}};
     for (const char* database : {"", "/1"}) {
         const CheckReport report = check_of({"redis://" + sentinel.place() + database});
@@ -399,7 +399,7 @@ TEST_F(CheckedRights, Keys_and_channels_are_looked_at_too) {
     EXPECT_TRUE(has(check("orders/42"), Code::missing_rights)) << "it grants no other keys";
 }
 
-TEST_F(CheckedRights, A_refusal_of_writes_is_found_where_only_some_keys_may_be_written) {
+TEST_F(CheckedRights, A_refusal_of_writes_is_found_if_only_some_keys_may_be_written) {
     set_user({"reset", "on", ">secret", "~orders/*", "~{orders/*", "&redlock:*", "+@all"});
     node.query({"CONFIG", "SET", "min-replicas-to-write", "1"});
     EXPECT_THAT(found(check("orders/42"), Code::writes_refused, 0).what, HasSubstr("NOREPLICAS"));
@@ -424,7 +424,7 @@ TEST_F(CheckedRights, Without_scripts_the_right_to_them_is_named) {
     EXPECT_FALSE(has(check(), Code::missing_rights)) << check();
 }
 
-TEST_F(CheckedRights, What_is_lost_is_told_of_each) {
+TEST_F(CheckedRights, The_consequence_of_each_missing_right_is_reported) {
     const auto why_without = [&](const std::string& right) {
         set_user({"reset", "on", ">secret", "~*", "&*", "+@all", right});
         return found(check(), Code::missing_rights, 0).why;
@@ -436,7 +436,7 @@ TEST_F(CheckedRights, What_is_lost_is_told_of_each) {
     EXPECT_EQ(why_without("-evalsha"), "as a result, every script is sent as text");
 }
 
-TEST_F(CheckedRights, A_user_with_no_rights_is_told_all_of_them) {
+TEST_F(CheckedRights, All_missing_rights_are_listed_for_a_user_with_none) {
     set_user({"reset", "on", ">secret", "+@connection"});
     const CheckReport report = check();
     EXPECT_FALSE(report.is_fit());

@@ -44,7 +44,7 @@ TEST(ConnectionBackoff, R22_a_request_that_was_answered_ends_it_for_its_own_conn
     EXPECT_EQ(driven.connect(), Sent::down) << "the second answered nothing";
 }
 
-TEST(ConnectionBackoff, R22_an_answer_does_not_end_it_where_the_node_hangs_up_again_and_again) {
+TEST(ConnectionBackoff, R22_an_answer_does_not_end_it_if_the_node_hangs_up_again_and_again) {
     const FakeNode node = scripted_node([](const Request& request) {
         return Answer{agreeable_answer(request).bytes, says(request, "SET")};
     });
@@ -89,7 +89,7 @@ TEST(ConnectionBackoff, R22_one_that_was_closed_idle_after_it_had_answered_is_re
     EXPECT_TRUE(driven.transport().is_promising(0));
 }
 
-TEST(ConnectionBackoff, R22_only_where_nothing_has_failed_a_connection_is_promising) {
+TEST(ConnectionBackoff, R22_only_if_nothing_has_failed_a_connection_is_promising) {
     const FakeNode node = hanging_up();
     DrivenTransport driven{{node.uri()}, tries_often()};
     EXPECT_FALSE(driven.transport().is_promising(0)) << "none is being made";
@@ -142,7 +142,7 @@ TEST(ConnectionBackoff, R22_poll_waits_no_longer_than_until_the_next_try) {
     EXPECT_LT(std::chrono::steady_clock::now() - before, 5s);
 }
 
-TEST(ConnectionBackoff, R29_one_that_is_dropped_says_why_tells_nothing_and_is_made_anew_after_the_backoff) {
+TEST(ConnectionBackoff, R29_one_that_is_dropped_says_why_delivers_nothing_and_reconnects_after_the_backoff) {
     FakeNode node = agreeable_node();
     DrivenTransport driven{{node.uri()}, waits_long()};
     driven.when_up = [&] { driven.transport().drop(0, {Vote::refused, "it is a replica, not a master"}); };

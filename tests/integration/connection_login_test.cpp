@@ -109,7 +109,7 @@ TEST(ConnectionLogin, R29_also_in_answer_to_any_question) {
     }
 }
 
-TEST(ConnectionLogin, R29_also_where_nothing_is_asked_at_login) {
+TEST(ConnectionLogin, R29_even_if_nothing_is_asked_at_login) {
     for (const std::string& text : last_replies()) {
         FakeNode::Behaviour behaviour;
         behaviour.close_at_once = true;
@@ -222,7 +222,7 @@ TEST(ConnectionLogin, it_finds_out_how_scripts_can_be_run) {
 }
 
 // A proxy or a security filter may close the connection when it sees a script.
-TEST(ConnectionLogin, who_hangs_up_on_scripts_is_asked_no_more_of_them_and_is_in_use_at_once) {
+TEST(ConnectionLogin, a_node_that_hangs_up_on_scripts_is_not_asked_about_them_again_and_is_used_at_once) {
     for (const std::string question : {"SCRIPT", "EVALSHA", "EVAL"}) {
         FakeNode node = scripted_node([&](const Request& request) {
             return says(request, question) ? Answer{"", true} : agreeable_answer(request);

@@ -50,7 +50,7 @@ TEST(Sentinel, the_master_it_names_is_connected_to) {
     EXPECT_EQ(driven.transport().endpoint(0), sentinel_uri({sentinel.place()}));
 }
 
-TEST(Sentinel, R25_how_long_it_is_the_master_is_not_known_in_a_failover_or_where_it_may_not_be_asked) {
+TEST(Sentinel, R25_how_long_it_is_the_master_is_not_known_in_a_failover_or_if_it_may_not_be_asked) {
     FakeNode master = master_node("a");
     const std::uint16_t port = port_of(master);
     const FakeSentinel::Says unsure[] = {{.port = port, .port_in_details = 1},
@@ -64,7 +64,7 @@ TEST(Sentinel, R25_how_long_it_is_the_master_is_not_known_in_a_failover_or_where
     }
 }
 
-TEST(Sentinel, the_others_are_asked_where_one_is_dead_hung_ignorant_or_refuses) {
+TEST(Sentinel, the_others_are_asked_if_one_is_dead_hung_ignorant_or_refuses) {
     FakeNode master = master_node("a");
     FakeSentinel good{{.port = port_of(master)}};
     FakeSentinel hung{{.is_silent = true}};
@@ -79,7 +79,7 @@ TEST(Sentinel, the_others_are_asked_where_one_is_dead_hung_ignorant_or_refuses) 
     }
 }
 
-TEST(Sentinel, where_none_is_of_use_the_reason_says_why) {
+TEST(Sentinel, if_none_is_usable_the_reason_says_why) {
     FakeSentinel ignorant{{}};
     FakeSentinel guarded{{.port = 1, .password = "secret"}};
     FakeSentinel hung{{.is_silent = true}};
@@ -216,7 +216,7 @@ TEST(Sentinel, R25_after_idle_time_nothing_is_sent_to_a_master_that_is_not_confi
     EXPECT_EQ(node.first.count("SET"), before);
 }
 
-TEST(Sentinel, R25_nor_where_a_request_of_before_is_unanswered) {
+TEST(Sentinel, R25_nor_if_an_earlier_request_is_unanswered) {
     Followed node;
     ASSERT_TRUE(node.is_up_at_first());
     ASSERT_EQ(node.driven.send({"SET", "unread", "token"}), Sent::accepted);
@@ -237,7 +237,7 @@ TEST(Sentinel, R25_one_that_is_confirmed_after_idle_time_is_used_again) {
     EXPECT_EQ(node.sentinel.node().accepted(), 1U);
 }
 
-TEST(Sentinel, R25_the_same_address_after_two_failovers_is_connected_to_anew) {
+TEST(Sentinel, R25_the_same_address_after_two_failovers_gets_a_new_connection) {
     Followed node;
     ASSERT_TRUE(node.is_up_at_first());
     node.sentinel.say({.port = port_of(node.first), .epoch = 3});

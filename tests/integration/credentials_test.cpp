@@ -223,7 +223,7 @@ TEST(CredentialsTrouble, a_uri_takes_the_longest_password_that_redis_does_and_no
     }
 }
 
-TEST(CredentialsTrouble, after_a_refusal_or_a_throw_it_is_asked_anew) {
+TEST(CredentialsTrouble, after_a_refusal_or_a_throw_it_is_asked_again) {
     Cluster cluster = guarded(1);
     std::atomic<int> calls{0};
     Options options = patient();

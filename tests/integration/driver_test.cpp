@@ -120,7 +120,7 @@ struct Driven {
 };
 
 // Regression test: try_lock() took 3 s with a node_timeout of 50 ms.
-TEST(Driver, who_does_not_come_back_from_its_wait_keeps_nobody_from_the_nodes) {
+TEST(Driver, a_thread_stuck_in_its_wait_keeps_nobody_from_the_nodes) {
     Driven it;
     auto held = it.holding->try_lock("name", 1h).value();
     {
@@ -140,7 +140,7 @@ TEST(Driver, who_does_not_come_back_from_its_wait_keeps_nobody_from_the_nodes) {
 }
 
 // The thread that leaves the scope waits for no reply, but makes sure that the release is sent.
-TEST(Driver, who_does_not_come_back_from_its_wait_keeps_no_release_of_a_scope_back) {
+TEST(Driver, a_thread_stuck_in_its_wait_does_not_delay_the_release_at_scope_exit) {
     Driven it;
     auto held = it.holding->try_lock("name", 1h).value();
     {

@@ -221,7 +221,7 @@ TEST(FencingFaultsLong, tokens_grow_among_processes_while_nodes_are_killed_resta
 }
 
 // The quorum consists of a node that lost the counter and one that never had it. The clock alone is enough.
-TEST(FencingFaults, the_clock_is_the_floor_where_a_node_lost_its_data) {
+TEST(FencingFaults, the_clock_is_the_floor_if_a_node_lost_its_data) {
     Cluster nodes{3};
     std::uint64_t last = 0;
     for (std::size_t round = 0; round < 4; ++round) {

@@ -90,7 +90,7 @@ TEST_F(FencingOrder, tokens_grow_from_one_client_to_the_next_in_one_round_trip) 
     EXPECT_LE(first.sent->commits + second.sent->commits + fast.sent->commits, 30U) << "a tenth at the most";
 }
 
-TEST_F(FencingOrder, the_wall_clock_is_the_token_where_no_counter_is_ahead) {
+TEST_F(FencingOrder, the_wall_clock_is_the_token_if_no_counter_is_ahead) {
     Watched client{nodes.uris()};
     const std::int64_t before = LeaseClock::wall_us();
     const auto lock = client.locks.try_lock("name", 10s);
@@ -127,7 +127,7 @@ TEST_F(FencingOrder, each_of_several_resources_has_its_own_token) {
 // --- two round trips -------------------------------------------------------------------------------------
 
 // Some other libraries take the maximum of a per-node INCR, which can give the token 11 and then 2.
-TEST_F(FencingOrder, where_the_nodes_differ_the_largest_is_written_back_to_a_quorum) {
+TEST_F(FencingOrder, if_the_nodes_differ_the_largest_is_written_back_to_a_quorum) {
     spread_counters();
     Watched client{nodes.uris()};
     const auto lock = client.locks.try_lock("name", 10s);
@@ -235,7 +235,7 @@ TEST_F(BetweenTheRounds, the_counter_passes_the_value_and_is_not_lowered) {
     EXPECT_TRUE(nothing_left(nodes));
 }
 
-TEST_F(BetweenTheRounds, a_counter_that_vanished_is_written_anew) {
+TEST_F(BetweenTheRounds, a_counter_that_vanished_is_written_again) {
     const auto lock = attempt([&] { nodes[0].query({"DEL", core::fence_key("name")}); });
     ASSERT_TRUE(lock) << lock.error().message();
     EXPECT_EQ(counter(nodes[0]), base + 11);

@@ -363,7 +363,7 @@ TEST_F(FencedRedis, a_script_notes_nothing_but_a_token) {
     EXPECT_EQ(node->get(fence), largest);
 }
 
-TEST_F(FencedRedis, a_script_without_a_key_or_an_argument_is_told_so) {
+TEST_F(FencedRedis, a_script_without_a_key_or_an_argument_gets_an_error) {
     for (const bool has_key : {false, true}) {
         const auto keys = has_key ? std::vector{fence} : std::vector<std::string>{};
         const auto arguments = has_key ? std::vector<std::string>{} : std::vector{std::to_string(today)};

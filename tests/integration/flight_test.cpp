@@ -152,7 +152,7 @@ Task<Result<LeasePtr>> attempt_and_look(Engine& engine, Algorithm& algorithm,
 }
 
 // Fails under AddressSanitizer when the text about a lost connection is read after the next one has begun.
-TEST_F(Flight, who_hears_that_a_node_went_down_may_connect_at_once) {
+TEST_F(Flight, a_listener_that_hears_that_a_node_went_down_may_connect_at_once) {
     constexpr std::size_t many = 50;
     std::size_t bytes_each = 0;
     ASSERT_EQ(release(acquire(10, bytes_each)), 10U) << "connected";

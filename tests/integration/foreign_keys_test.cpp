@@ -105,7 +105,7 @@ TEST(ForeignKeys, R30_a_waiter_does_not_line_up_in_what_is_no_queue_of_ours) {
     }
 }
 
-TEST(ForeignKeys, R30_who_waited_in_vain_is_told_why_it_could_not_line_up) {
+TEST(ForeignKeys, R30_a_wait_that_times_out_reports_why_it_could_not_join_the_queue) {
     Cluster cluster{3};
     auto locks = connect_to(cluster, soon_again());
     for (RedisServer& node : cluster) put(node, queue_key("name"), foreign_queues().front());

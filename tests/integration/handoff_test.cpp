@@ -113,7 +113,7 @@ TEST(HandoffTest, Another_process_goes_on_holding_and_nobody_gets_in_between) {
     EXPECT_GT(contender.fencing_token(), handoff.fencing_tokens.at(0));
 }
 
-TEST(HandoffTest, Another_process_is_told_that_the_lock_is_gone) {
+TEST(HandoffTest, Another_process_learns_that_the_lock_is_gone) {
     Nodes nodes{3};
     auto lock = nodes.hold_everywhere({.ttl = 10s});
     const auto text = lock.detach().str();
@@ -136,7 +136,7 @@ TEST(HandoffTest, Detach_stops_renewal_and_unlocks_nothing) {
 }
 
 // A renewal that is still in transit at the hand-over must not shorten the next holder's ttl.
-TEST(HandoffTest, A_renewal_still_under_way_does_not_cut_the_next_holder_short) {
+TEST(HandoffTest, A_renewal_still_in_progress_does_not_cut_the_next_holder_short) {
     Cluster cluster{3};
     DelayProxy proxy{cluster.uris(), 0ms};
     Redlock far{proxy.uris(), holding_options()};

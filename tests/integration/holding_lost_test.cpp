@@ -207,7 +207,7 @@ TEST(HoldingLost, A_callback_may_destroy_the_last_lock_of_a_Redlock_that_is_gone
     EXPECT_TRUE(eventually(patience, [&] { return cluster.keys_left().empty(); }));
 }
 
-TEST(HoldingLost, Many_leases_are_all_told_and_none_early) {
+TEST(HoldingLost, Many_leases_are_all_notified_and_none_early) {
     Nodes nodes{3};
     constexpr std::size_t count = 2000;
     std::vector<Lock> held;

@@ -100,7 +100,7 @@ TEST(HoldingRenewal, R12_a_minority_that_restarts_empty_lets_no_contender_in) {
     EXPECT_TRUE(lock.unlock());
 }
 
-TEST(HoldingRenewal, R12_what_a_quorum_has_lost_is_not_acquired_anew) {
+TEST(HoldingRenewal, R12_what_a_quorum_has_lost_is_not_reacquired) {
     Nodes nodes{5};
     auto lock = nodes.hold_everywhere(renewing());
     const auto lost = lock.lost();

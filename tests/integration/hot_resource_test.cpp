@@ -108,7 +108,7 @@ TEST_F(HotResource, R38_what_was_passed_on_is_renewed_for_its_new_holder) {
 }
 
 // To the nodes, the two Redlocks look like two processes.
-TEST_F(HotResource, R38_who_waits_elsewhere_gets_it_too) {
+TEST_F(HotResource, R38_a_waiter_in_another_process_gets_it_too) {
     auto elsewhere = connect_to(cluster, passing(5ms));
     auto here = connect_to(cluster, passing(5ms));
     std::atomic<bool> is_over{false};

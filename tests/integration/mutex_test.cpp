@@ -223,7 +223,7 @@ TEST_F(MutexTest, A_stop_ends_the_wait_for_a_thread_of_the_same_process) {
     stoppable.unlock();
 }
 
-TEST_F(MutexTest, Unlock_is_quiet_where_the_nodes_are_not_to_be_reached) {
+TEST_F(MutexTest, Unlock_is_quiet_if_the_nodes_are_unreachable) {
     mutex.lock();
     cluster.pause_first(3);
     mutex.unlock();

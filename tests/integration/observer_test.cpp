@@ -22,7 +22,7 @@ Options observed_by(const std::shared_ptr<Observer>& observer, Options options =
     return options;
 }
 
-TEST(ObserverOnNodes, is_told_of_a_node_that_dies_and_comes_back) {
+TEST(ObserverOnNodes, is_notified_of_a_node_that_dies_and_comes_back) {
     Cluster cluster{3};
     const auto seen = std::make_shared<Recorder>();
     Redlock locks = connect_to(cluster, observed_by(seen));
@@ -76,7 +76,7 @@ TEST(ObserverOnNodes, a_node_that_refuses_is_down_unless_one_bad_key_is_the_caus
 }
 
 // The nodes hang, so the renewals fail. The observer hears of that before the lock is lost.
-TEST(ObserverOnNodes, is_told_of_late_renewals_before_the_loss) {
+TEST(ObserverOnNodes, is_notified_of_late_renewals_before_the_loss) {
     Cluster cluster{3};
     const auto seen = std::make_shared<Recorder>();
     Options options = observed_by(seen);
@@ -94,7 +94,7 @@ TEST(ObserverOnNodes, is_told_of_late_renewals_before_the_loss) {
 }
 
 // The lock ends as intended, and no renewal has failed.
-TEST(ObserverOnNodes, a_lock_that_is_renewed_up_to_its_limit_is_told_as_that) {
+TEST(ObserverOnNodes, a_lock_that_is_renewed_up_to_its_limit_is_reported_as_such) {
     Cluster cluster{3};
     for (const auto limit : {1500ms, 2500ms}) {
         const auto seen = std::make_shared<Recorder>();
@@ -107,7 +107,7 @@ TEST(ObserverOnNodes, a_lock_that_is_renewed_up_to_its_limit_is_told_as_that) {
     }
 }
 
-TEST(ObserverOnNodes, is_told_of_waiting_and_of_the_notice) {
+TEST(ObserverOnNodes, is_notified_of_waiting_and_of_the_notice) {
     Cluster cluster{3};
     const auto seen = std::make_shared<Recorder>();
     Redlock holder = connect_to(cluster);
@@ -123,7 +123,7 @@ TEST(ObserverOnNodes, is_told_of_waiting_and_of_the_notice) {
     EXPECT_EQ(seen->count("notified name"), 1U) << seen->text();
 }
 
-TEST(ObserverOnNodes, is_told_who_passes_a_lock_on) {
+TEST(ObserverOnNodes, learns_who_passes_a_lock_on) {
     Cluster cluster{3};
     const auto seen = std::make_shared<Recorder>();
     Options options = observed_by(seen, patient());

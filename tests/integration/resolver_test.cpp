@@ -361,7 +361,7 @@ TEST(Addresses, R29_the_one_that_was_of_no_use_is_the_last_next_time) {
 }
 
 // One name covers a primary and its replicas, and the user may not ask a server for its role.
-TEST(Addresses, R29_each_has_its_turn_where_several_were_of_no_use) {
+TEST(Addresses, R29_each_has_its_turn_if_several_were_of_no_use) {
     const FakeNode primary = agreeable_node({}, Family::tcp);
     const FakeNode second = first_beside(primary, agreeable());
     const FakeNode third{agreeable(), Address::loopback(primary.port(), 3)};

@@ -69,7 +69,7 @@ TEST_P(RefusedOnce, R29_in_a_hundred_locks_with_reconnects) {
 }
 
 // Options::credentials may return a different user.
-TEST(RefusedToOneUser, R29_is_asked_anew_for_another) {
+TEST(RefusedToOneUser, R29_is_asked_again_for_another) {
     RedisServer node{{.users = {"poor on >secret ~* &* +@all -info", "rich on >secret ~* &* +@all"}}};
     if (node.major_version() < 6) GTEST_SKIP() << "Redis 5 has no users";
     std::atomic<bool> is_rich{false};

@@ -137,7 +137,7 @@ TEST(SentinelFailover, R25_two_failovers_that_nobody_saw_are_a_change_too) {
     EXPECT_TRUE(comes_to_vote(sleeper, 0, Vote::granted));
 }
 
-TEST(SentinelFailover, R25_who_starts_later_waits_for_what_is_left_by_the_sentinel) {
+TEST(SentinelFailover, R25_a_later_client_waits_for_what_is_left_according_to_the_sentinel) {
     SentinelSetup setup;
     setup.fail_over();
     Redlock newcomer{setup.uri(), with_quarantine(1h)};
@@ -151,7 +151,7 @@ TEST(SentinelFailover, R25_who_starts_later_waits_for_what_is_left_by_the_sentin
     EXPECT_EQ(vote_of(earlier, 0), Vote::quarantined);
 }
 
-TEST(SentinelFailover, the_master_goes_on_voting_while_all_sentinels_are_down_and_a_new_client_is_told) {
+TEST(SentinelFailover, the_master_keeps_voting_while_all_sentinels_are_down_and_a_new_client_reports_it) {
     SentinelSetup setup;
     Redlock locks{setup.uri(), with_quarantine(0ms)};
     ASSERT_EQ(vote_of(locks, 0), Vote::granted);

@@ -130,7 +130,7 @@ TEST_F(ServerState, a_pause_of_a_node_alone_is_a_timeout_and_passes) {
     expect_all_is_well();
 }
 
-TEST_F(ServerState, clients_that_are_killed_connect_anew_and_lose_nothing) {
+TEST_F(ServerState, clients_that_are_killed_reconnect_and_lose_nothing) {
     auto lock = locks.lock("name", {.ttl = 3s, .wait = 20s, .renew = true});
     ASSERT_TRUE(lock) << lock.error().message();
     for (int i = 0; i < 5; ++i) {
@@ -143,7 +143,7 @@ TEST_F(ServerState, clients_that_are_killed_connect_anew_and_lose_nothing) {
     expect_all_is_well();
 }
 
-TEST_F(ServerState, a_subscription_that_is_killed_is_made_anew) {
+TEST_F(ServerState, a_subscription_that_is_killed_is_restored) {
     Redlock others = connect_to(cluster, notified_only());
     auto held = locks.try_lock("name", 1h);
     ASSERT_TRUE(held) << held.error().message();

@@ -31,7 +31,7 @@ class Suspend : public testing::TestWithParam<std::size_t> {};
 
 // The kernel's timer would wake the thread only a minute later. With a hung node, the thread also waits for
 // replies.
-TEST_P(Suspend, R15_lost_is_told_soon_after_the_resume) {
+TEST_P(Suspend, R15_lost_is_triggered_soon_after_the_resume) {
     Cluster cluster{3};
     const SuspendedClock clock;
     const Options options = patient();

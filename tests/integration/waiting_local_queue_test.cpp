@@ -122,7 +122,7 @@ TEST_F(WaitingLocalQueue, serves_in_the_order_of_arrival) {
     EXPECT_EQ(order, (std::vector<std::size_t>{0, 1, 2, 3, 4, 5, 6, 7}));
 }
 
-TEST_F(WaitingLocalQueue, is_left_at_once_by_who_is_stopped_or_has_waited_long_enough) {
+TEST_F(WaitingLocalQueue, is_left_at_once_by_a_waiter_that_is_stopped_or_has_waited_long_enough) {
     std::stop_source source;
     auto stopped = enter({.ttl = 1h, .wait = forever, .stop = source.get_token()});
     auto brief = enter({.ttl = 1h, .wait = 20ms});

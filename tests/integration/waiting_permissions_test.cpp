@@ -59,7 +59,7 @@ TEST(WaitingPermissions, try_lock_extend_and_unlock_need_none_that_waiting_needs
     }
 }
 
-TEST(WaitingPermissions, who_lacks_them_waits_a_little_longer) {
+TEST(WaitingPermissions, a_user_without_them_waits_a_little_longer) {
     if (!knows_channel_rights()) GTEST_SKIP() << "this server has no rights for channels";
     Cluster cluster = with_users();
     for (const User& user : users()) {

@@ -36,7 +36,7 @@ TEST(WaitingQueue, goes_with_those_who_stand_in_it_whatever_ends_their_wait) {
     EXPECT_TRUE(is_clean(cluster));
 }
 
-TEST(WaitingQueue, ends_by_itself_where_those_who_stood_in_it_are_gone) {
+TEST(WaitingQueue, ends_by_itself_if_those_who_stood_in_it_are_gone) {
     Cluster cluster{3};
     auto locks = connect_to(cluster, soon_again());
     occupy(cluster, "name", 1h);
@@ -185,7 +185,7 @@ TEST(WaitingQueue, without_notify_nothing_of_it_is_sent) {
     }
 }
 
-TEST(WaitingQueue, who_never_waits_stands_in_none_and_subscribes_to_nothing) {
+TEST(WaitingQueue, a_client_that_never_waits_joins_none_and_subscribes_to_nothing) {
     Cluster cluster{3};
     auto locks = connect_to(cluster);
     for (int i = 0; i < 10; ++i) EXPECT_TRUE(locks.try_lock("name", 60s));

@@ -125,7 +125,7 @@ TEST(WaitingRetry, a_waiter_that_is_killed_once_it_was_notified_holds_up_nobody_
     EXPECT_TRUE(is_clean(cluster));
 }
 
-TEST(WaitingRetry, the_users_callable_is_told_of_each_attempt_and_may_end_the_wait) {
+TEST(WaitingRetry, the_users_callable_sees_each_attempt_and_may_end_the_wait) {
     Cluster cluster{3};
     occupy(cluster, "name", 1h);
     Options options = patient();

@@ -108,7 +108,7 @@ template <class Call>
 }
 
 TEST(ShortageOfMemory,
-     A_call_throws_exactly_where_memory_ran_out_in_it_also_with_fencing_and_several_resources) {
+     A_call_throws_exactly_if_memory_ran_out_in_it_even_with_fencing_and_several_resources) {
     Frugal client{fenced_options()};
     const Resources resources{"first", "second", "third"};
     std::optional<Result<FrugalLock>> got;
@@ -127,7 +127,7 @@ TEST(ShortageOfMemory,
         });
 }
 
-TEST(ShortageOfMemory, A_hand_over_that_failed_for_it_is_no_lock_for_ever) {
+TEST(ShortageOfMemory, A_hand_over_that_failed_for_it_is_no_lock_forever) {
     Frugal client{fenced_options()};
     std::optional<FrugalLock> lock{client.locks.try_lock("name", 10s).value()};
     client.with_ever_more_memory(

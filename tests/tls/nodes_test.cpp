@@ -210,7 +210,7 @@ TEST_F(TlsNodes, a_node_that_is_asked_nothing_is_up_when_the_handshake_is_over) 
     }
 }
 
-TEST_F(TlsNodes, a_ca_of_ones_own_is_not_trusted_where_the_systems_are) {
+TEST_F(TlsNodes, a_private_ca_is_not_trusted_if_the_system_cas_are_used) {
     RedisServer server{with_tls()};
     EXPECT_NE(reason(server.tls_uri(), openssl_tls())
                   .find("TLS: its certificate is not signed by a trusted CA; see TlsOptions::ca_file ("),
@@ -273,7 +273,7 @@ TEST_F(TlsNodes, a_server_that_answers_in_tls_or_not_at_all) {
 }
 
 // Simulates a third-party TLS library that fails without giving a reason.
-TEST_F(TlsNodes, where_tls_cannot_begin_nothing_is_sent_in_plain) {
+TEST_F(TlsNodes, if_tls_cannot_begin_nothing_is_sent_in_plain) {
     class Unable : public Tls {
         [[nodiscard]] std::unique_ptr<TlsSession> connect(const std::string& /*host*/, std::uint16_t /*port*/,
                                                           std::string& /*error*/) const override {
@@ -301,7 +301,7 @@ TEST_F(TlsNodes, a_hung_handshake_costs_the_node_its_vote) {
     EXPECT_TRUE(lock->unlock());
 }
 
-TEST_F(TlsNodes, connections_that_are_cut_anywhere_are_made_anew) {
+TEST_F(TlsNodes, connections_that_are_cut_anywhere_are_reopened) {
     ServerOptions both = with_tls();
     both.tcp = true;
     RedisServer server{both};
@@ -327,7 +327,7 @@ TEST_F(TlsNodes, connections_that_are_cut_anywhere_are_made_anew) {
     EXPECT_TRUE(lock->unlock());
 }
 
-TEST_F(TlsNodes, a_node_that_restarted_is_connected_to_anew) {
+TEST_F(TlsNodes, a_node_that_restarted_is_reconnected) {
     Cluster cluster{3, with_tls()};
     Redlock locks{tls_uris(cluster), over_tls()};
     warm_up(locks);

@@ -304,7 +304,7 @@ TEST(TlsStream, bytes_before_an_end_are_received_and_the_end_is_not_missed) {
     EXPECT_EQ(pair.stream().send("x"), -1);
 }
 
-TEST(TlsStream, a_connection_that_is_cut_is_told_from_one_that_is_closed) {
+TEST(TlsStream, a_cut_connection_is_distinguished_from_a_closed_one) {
     Pair pair;
     pair.turn();
     pair.wire().has_ended = true;
@@ -396,7 +396,7 @@ TEST(TlsStream, a_certificate_must_be_for_the_host) {
               "TLS: its certificate is not for '::1' (its subjectAltName has no such IP address)");
 }
 
-TEST(TlsStream, a_common_name_counts_where_there_is_no_dns_name) {
+TEST(TlsStream, a_common_name_counts_if_there_is_no_dns_name) {
     EXPECT_EQ(end_with(ca().issue({.names = "", .subject = "localhost"}), "rediss://localhost"), "");
     EXPECT_EQ(end_with(ca().issue({.names = "IP:10.0.0.1", .subject = "localhost"}), "rediss://localhost"),
               "");

@@ -32,7 +32,7 @@ TEST(Acquire, R1_validity_counts_from_before_the_first_byte) {
     EXPECT_EQ(lock->expires_at(), before + 10s - drift_of_10s());
 }
 
-TEST(Acquire, R1_time_is_read_anew_for_every_attempt) {
+TEST(Acquire, R1_time_is_read_again_for_every_attempt) {
     World world{5};
     auto locks = connected_to(world);
     for (std::size_t i = 0; i < 5; ++i) world.put(i, "name", "somebody else's", 300ms);
@@ -203,7 +203,7 @@ TEST(Acquire, R22_a_stop_ends_the_wait_for_connections) {
 }
 
 // A minority that does not answer is no reason to wait.
-TEST(Acquire, R22_where_a_quorum_is_connected_nobody_waits_for_the_rest) {
+TEST(Acquire, R22_if_a_quorum_is_connected_nobody_waits_for_the_rest) {
     World world{5};
     world.hang(0);
     world.hang(1);
@@ -213,7 +213,7 @@ TEST(Acquire, R22_where_a_quorum_is_connected_nobody_waits_for_the_rest) {
     EXPECT_LE(world.clock.now() - before, 1ms);
 }
 
-TEST(Acquire, R22_where_no_quorum_can_be_hoped_for_nobody_waits) {
+TEST(Acquire, R22_if_no_quorum_can_be_hoped_for_nobody_waits) {
     World world{3};
     world.refuse(0);
     world.refuse(1);
@@ -251,7 +251,7 @@ TEST(Acquire, R6_late_nodes_get_the_request_and_their_votes_count_for_the_lease)
 }
 
 // A bug in other libraries: they roll back only on nodes that said OK, but a timed-out SET can land later.
-TEST(Acquire, R7_a_failure_is_undone_on_every_node_also_where_nothing_was_heard) {
+TEST(Acquire, R7_a_failure_is_undone_on_every_node_even_one_that_did_not_answer) {
     World world{5};
     auto locks = connected_to(world);
     world.hang(0);
@@ -330,7 +330,7 @@ TEST(Acquire, several_resources_are_granted_all_or_none) {
 }
 
 // If the round were unwound halfway, calls waiting in other threads would have no driver and wait forever.
-TEST(AcquireDeathTest, the_process_ends_where_memory_runs_out_in_the_middle_of_a_round) {
+TEST(AcquireDeathTest, the_process_ends_if_memory_runs_out_in_the_middle_of_a_round) {
     const auto run_out = [] {
         World world{3};  // created here, since a forked child needs its own Redlock
         auto locks = connected_to(world);

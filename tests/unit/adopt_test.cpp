@@ -93,7 +93,7 @@ TEST(Adopt, what_was_never_fenced_gets_a_fencing_token_too) {
     EXPECT_GT(lock->fencing_token(), 1'000'000'000'000'000U) << "at the height of the clock";
 }
 
-TEST(Adopt, agrees_on_the_largest_where_the_counters_differ) {
+TEST(Adopt, agrees_on_the_largest_if_the_counters_differ) {
     World world{3};
     auto locks = connected_to(world, Options{});
     constexpr std::uint64_t ahead = 8'000'000'000'000'000;

@@ -320,7 +320,7 @@ TEST(PendingReleases, R20_all_of_them_go_out_among_steady_traffic) {
     EXPECT_EQ(left, 0U);
 }
 
-TEST(PendingReleases, R20_nothing_is_pending_where_nothing_was_sent) {
+TEST(PendingReleases, R20_nothing_is_pending_if_nothing_was_sent) {
     World world{3};
     world.refuse(sick);
     auto locks = connect_to(world);

@@ -109,7 +109,7 @@ TEST(ClockWatch, R35_a_leap_second_is_reported_and_costs_no_lease) {
 }
 
 // A replica stores expiry times as absolute times, so keys expire by the new server's clock.
-TEST(ClockWatch, R35_the_clock_of_another_server_has_to_go_on_where_the_one_before_was) {
+TEST(ClockWatch, R35_the_clock_of_another_server_must_continue_from_the_previous_one) {
     Watching clocks;
     clocks.hears(0s, 0s);
     clocks.watch.on_other_server();
@@ -208,7 +208,7 @@ TEST_F(ClockJumps, R35_the_no_of_a_node_that_jumped_counts) {
     EXPECT_EQ(extended.error(), errc::lost);
 }
 
-TEST_F(ClockJumps, R35_is_noticed_over_a_reconnect_and_by_who_had_not_voted) {
+TEST_F(ClockJumps, R35_is_noticed_over_a_reconnect_and_on_a_node_that_had_not_voted) {
     auto locks = connected_to(world);
     world.refuse(2);
     auto lock = locks.try_lock("name", 60s).value();

@@ -52,7 +52,7 @@ TEST(Closing, R18_the_last_owner_takes_one_node_timeout_for_all_that_is_to_be_do
     EXPECT_LE(it.time_of([&] { held.reset(); }), one_timeout + 1ms);
 }
 
-TEST(Closing, R18_also_where_its_release_has_to_wait_for_room) {
+TEST(Closing, R18_even_if_its_release_has_to_wait_for_room) {
     Closing it{16};
     std::vector<Result<ScriptedLock>> held;
     for (const char* name : {"a", "b", "c", "d", "e"}) held.push_back(it.locks->try_lock(name, 10s));
@@ -74,7 +74,7 @@ TEST(Closing, R18_of_several_owners_each_takes_one) {
 
 // The renewer's thread advances the clock when it waits, possibly just before destruction starts. The test
 // therefore takes the shortest of several runs.
-TEST(Closing, R18_a_renewal_that_is_under_way_takes_no_time_of_its_own) {
+TEST(Closing, R18_a_renewal_that_is_in_progress_takes_no_time_of_its_own) {
     constexpr Nanoseconds most = one_timeout + 10ms;
     Nanoseconds shortest = 1h;
     for (int i = 0; i < 10 && shortest > most; ++i) {
@@ -113,7 +113,7 @@ TEST(Closing, R18_a_renewal_is_not_waited_for_beyond_that) {
 }
 
 // A callback of lost() may wait for the thread that destroys the Redlock.
-TEST(Closing, R32_a_callback_may_wait_for_who_destroys_its_redlock) {
+TEST(Closing, R32_a_callback_may_wait_for_the_thread_that_destroys_its_redlock) {
     Closing it;
     std::latch is_called{1};
     std::latch is_destroyed{1};

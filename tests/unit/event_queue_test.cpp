@@ -60,7 +60,7 @@ class SlowObserver : public Recorder {
     bool may_go_on_ = false;
 };
 
-TEST(EventQueue, a_slow_observer_misses_events_and_is_told_how_many) {
+TEST(EventQueue, a_slow_observer_misses_events_and_learns_how_many) {
     const auto slow = std::make_shared<SlowObserver>();
     const auto queue = detail::make_ref<EventQueue>(slow);
     tell_waiting(*queue);
@@ -74,7 +74,7 @@ TEST(EventQueue, a_slow_observer_misses_events_and_is_told_how_many) {
 }
 
 // Event times come from a clock that cannot be set.
-TEST(EventQueue, R27_an_event_says_when_it_happened_however_late_it_is_told) {
+TEST(EventQueue, R27_an_event_says_when_it_happened_however_late_it_is_reported) {
     struct Dated : SlowObserver {
         void on_missed(const MissedEvent& event) override { at = event.at; }
         std::chrono::steady_clock::time_point at;
@@ -92,7 +92,7 @@ TEST(EventQueue, R27_an_event_says_when_it_happened_however_late_it_is_told) {
     EXPECT_LE(slow->at, after);
 }
 
-TEST(EventQueue, closing_does_not_wait_for_ever_for_an_observer_that_hangs) {
+TEST(EventQueue, closing_does_not_wait_forever_for_an_observer_that_hangs) {
     const auto slow = std::make_shared<SlowObserver>();
     const auto queue = detail::make_ref<EventQueue>(slow);
     tell_waiting(*queue);

@@ -72,7 +72,7 @@ TEST(ExtendOrder, R33_the_next_is_sent_when_the_one_before_has_ended) {
     EXPECT_GT(nodes.remaining(), lasting(40s) - 50ms);
 }
 
-TEST(ExtendOrder, R33_the_last_counts_where_it_is_shorter_and_where_it_is_longer) {
+TEST(ExtendOrder, R33_the_last_counts_whether_it_is_shorter_or_longer) {
     for (const bool long_first : {true, false}) {
         Slow nodes;
         const auto first = nodes.client.start_extend(nodes.lease, long_first ? 60s : 1s);
@@ -87,7 +87,7 @@ TEST(ExtendOrder, R33_the_last_counts_where_it_is_shorter_and_where_it_is_longer
     }
 }
 
-TEST(ExtendOrder, R1_who_has_waited_counts_from_its_own_send) {
+TEST(ExtendOrder, R1_a_waiter_counts_from_its_own_send) {
     Slow nodes;
     const auto first = nodes.client.start_extend(nodes.lease, 20s);
     const auto second = nodes.client.start_extend(nodes.lease, 30s);
@@ -185,7 +185,7 @@ TEST(ExtendOrder, R33_whose_turn_does_not_come_in_time_sends_nothing_and_says_wh
     EXPECT_TRUE(third->task.take()) << "the turn is free again";
 }
 
-TEST(ExtendOrder, R10_who_waits_waits_no_longer_than_the_validity) {
+TEST(ExtendOrder, R10_a_waiter_waits_no_longer_than_the_validity) {
     Slow nodes{500ms};
     nodes.hang_all();
     const auto first = nodes.client.start_extend(nodes.lease, 200ms);  // lowers the deadline
@@ -196,7 +196,7 @@ TEST(ExtendOrder, R10_who_waits_waits_no_longer_than_the_validity) {
     EXPECT_EQ(nodes.sent(), 1U);
 }
 
-TEST(ExtendOrder, R10_who_waits_longest_ends_when_one_before_it_has_lowered_the_validity) {
+TEST(ExtendOrder, R10_the_longest_waiter_ends_when_an_earlier_one_has_lowered_the_validity) {
     Slow nodes{500ms};
     for (std::size_t i = 0; i < 3; ++i) nodes.world[i]->round_trip = 40ms;
     const auto first = nodes.client.start_extend(nodes.lease, 20s);
@@ -267,7 +267,7 @@ TEST(ExtendOrder, R33_of_many_that_ask_for_the_same_all_get_it_within_two_rounds
 
 // The confirmation must be newer than the call, because the caller may want to know whether it still holds
 // the lock.
-TEST(ExtendOrder, R11_who_asks_while_one_is_under_way_is_not_served_by_its_answer) {
+TEST(ExtendOrder, R11_a_call_made_while_one_is_in_progress_is_not_served_by_its_answer) {
     Slow nodes;
     const auto first = nodes.client.start_extend(nodes.lease, 20s);
     nodes.client.pass(2ms);
@@ -283,7 +283,7 @@ TEST(ExtendOrder, R11_who_asks_while_one_is_under_way_is_not_served_by_its_answe
 
 // ---- handing over during an extension ---------------------------------------------------------------------
 
-TEST(ExtendOrder, R10_what_an_extension_under_way_shortens_is_not_handed_on_without_fencing) {
+TEST(ExtendOrder, R10_what_an_extension_in_progress_shortens_is_not_handed_on_without_fencing) {
     Slow nodes;
     const auto extension = nodes.client.start_extend(nodes.lease, 1s);
     const auto letting_go = nodes.client.start_detach(nodes.lease);

@@ -111,7 +111,7 @@ TEST(Extend, R10_a_shorter_ttl_lowers_the_deadline_before_the_send_whatever_come
     EXPECT_EQ(lock->expires_at(), before + validity_of(1s));
 }
 
-TEST(Extend, R11_a_quorum_that_says_no_means_lost_and_lost_is_told_and_nothing_more_is_sent) {
+TEST(Extend, R11_a_quorum_that_says_no_triggers_lost_and_nothing_more_is_sent) {
     World world{3};
     world.all_move_time = true;
     auto locks = connected_to(world);
@@ -133,7 +133,7 @@ TEST(Extend, R11_a_quorum_that_says_no_means_lost_and_lost_is_told_and_nothing_m
 
 // If a node is down or the node count is even, the first denial already rules out a quorum of grants. More
 // denials follow.
-TEST(Extend, R11_a_quorums_no_is_waited_for_where_no_quorum_can_say_yes) {
+TEST(Extend, R11_a_quorums_no_is_waited_for_if_no_quorum_can_say_yes) {
     for (const std::size_t count : {std::size_t{3}, std::size_t{4}}) {
         World world{count};
         auto locks = connected_to(world);
@@ -263,7 +263,7 @@ TEST(Extend, R13_after_unlock_nothing_extends) {
     EXPECT_TRUE(world.handed().empty());
 }
 
-TEST(Extend, R13_a_renewal_under_way_when_unlock_begins_leaves_nothing_behind) {
+TEST(Extend, R13_a_renewal_in_progress_when_unlock_begins_leaves_nothing_behind) {
     World world{3};
     world.all_move_time = true;
     auto locks = connected_to(world);

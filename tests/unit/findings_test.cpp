@@ -48,7 +48,7 @@ class Findings : public ::testing::Test {
     Options options{};
 };
 
-TEST_F(Findings, There_are_none_where_nothing_is_wrong) {
+TEST_F(Findings, There_are_none_if_nothing_is_wrong) {
     EXPECT_TRUE(report().findings.empty()) << report();
     EXPECT_EQ(report().nodes[0].product, "Redis");
     EXPECT_EQ(report().nodes[0].version, "7.2.4");
@@ -100,7 +100,7 @@ TEST_F(Findings, Of_two_clocks_that_differ_the_one_like_ours_is_right) {
     }
 }
 
-TEST_F(Findings, Replicas_are_told_unless_a_failover_to_them_is_noticed) {
+TEST_F(Findings, Replicas_are_reported_unless_a_failover_to_them_is_noticed) {
     nodes[0].replication = "role:master\r\nconnected_slaves:2\r\n";
     for (const auto quarantine : {0s, 10s}) {
         options.restart_quarantine = quarantine;
@@ -121,7 +121,7 @@ TEST_F(Findings, What_a_write_is_refused_for_tells_what_INFO_may_not) {
     EXPECT_EQ(of_refusal("MISCONF Redis is configured to save RDB snapshots"), Code::writes_refused);
 }
 
-TEST_F(Findings, A_jump_is_told_for_good) {
+TEST_F(Findings, A_jump_is_still_reported_later) {
     nodes[2].jump = -61s;
     nodes[2].jump_age = 90s;
     EXPECT_EQ(only().code, Code::clock_jumped);
@@ -214,7 +214,7 @@ TEST_F(Findings, Why_a_login_failed_decides_the_remedy) {
         HasSubstr("not_a_master: "));
 }
 
-TEST_F(Findings, A_quarantine_is_more_than_a_note_where_nothing_is_locked) {
+TEST_F(Findings, A_quarantine_is_more_than_a_note_if_nothing_is_locked) {
     options.restart_quarantine = 10s;
     nodes[0].quarantine = {"it restarted", 6200ms};
     EXPECT_EQ(only().severity, Severity::note);
@@ -226,7 +226,7 @@ TEST_F(Findings, A_quarantine_is_more_than_a_note_where_nothing_is_locked) {
     EXPECT_THAT(all.findings[0].why, HasSubstr("no lock can be acquired"));
 }
 
-TEST_F(Findings, The_quarantine_of_nodes_behind_sentinels_is_told_with_what_it_is_for) {
+TEST_F(Findings, The_quarantine_of_nodes_behind_sentinels_is_reported_with_what_it_is_for) {
     nodes[0].endpoint = "redis+sentinel://a/main";
     options.restart_quarantine = 10s;
     EXPECT_EQ(only().code, Code::failover);
@@ -250,7 +250,7 @@ TEST_F(Findings, A_command_that_the_server_does_not_know_is_not_granted) {
     EXPECT_EQ(findings[0].remedy, "ACL SETUSER <user> +evalsha; do not rename or disable these commands");
 }
 
-TEST(Denials, are_told_by_every_version) {
+TEST(Denials, are_recognized_for_every_version) {
     using detail::Denial;
     const auto is = [](const char* error) { return detail::denial_of(error); };
     EXPECT_EQ(is("NOPERM this user has no permissions to run the 'get' command or its subcommand"),

@@ -144,7 +144,7 @@ TEST(PendingReleases, R34_are_urgent_until_the_keys_are_gone_by_both_clocks) {
     EXPECT_TRUE(owed.empty());
 }
 
-TEST(PendingReleases, R34_are_urgent_for_longer_where_the_acquire_ran_late) {
+TEST(PendingReleases, R34_are_urgent_for_longer_if_the_acquire_ran_late) {
     Owed owed;
     const Link link{1, hour_and(0s)};
     auto keys = detail::make_ref<Keys>(1U);
@@ -159,7 +159,7 @@ TEST(PendingReleases, R34_are_urgent_for_longer_where_the_acquire_ran_late) {
 }
 
 // The Redis user may have lost access to one of the keys.
-TEST(PendingReleases, R20_one_that_is_refused_for_ever_keeps_no_other_back) {
+TEST(PendingReleases, R20_one_that_is_refused_forever_keeps_no_other_back) {
     Owed owed;
     ManualClock clock;
     auto keys = detail::make_ref<Keys>(1U);
@@ -183,7 +183,7 @@ TEST(PendingReleases, R20_one_that_is_refused_for_ever_keeps_no_other_back) {
 }
 
 // A node is gone permanently and still has pending releases.
-TEST(PendingReleases, R34_are_kept_but_worth_no_connection_where_the_acquire_may_yet_run) {
+TEST(PendingReleases, R34_are_kept_but_worth_no_connection_if_the_acquire_may_yet_run) {
     Owed owed;
     const Link link{1, hour_and(0s)};
     auto keys = detail::make_ref<Keys>(1U);

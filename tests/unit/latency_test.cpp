@@ -13,7 +13,7 @@
 namespace redlock::test {
 namespace {
 
-TEST(Latency, who_answered_has_one_and_nobody_else) {
+TEST(Latency, only_nodes_that_answered_have_one) {
     World world{5};
     auto locks = connected_to(world);
     world[0]->round_trip = 2ms;

@@ -76,7 +76,7 @@ TEST(LeaderElection, does_the_work_again_and_again_until_it_is_stopped) {
     EXPECT_TRUE(eventually(patience, [&] { return office.world.count_holding("office") == 0; }));
 }
 
-TEST(LeaderElection, the_work_is_told_to_end_when_the_lock_is_lost) {
+TEST(LeaderElection, the_work_is_asked_to_stop_when_the_lock_is_lost) {
     Office office;
     bool was_told = false;
     Election election{*office.locks,
@@ -93,7 +93,7 @@ TEST(LeaderElection, the_work_is_told_to_end_when_the_lock_is_lost) {
     EXPECT_EQ(office.world.count_holding("office"), 3U) << "the lock of the next leader was deleted";
 }
 
-TEST(LeaderElection, the_work_is_told_to_end_when_its_term_is_over) {
+TEST(LeaderElection, the_work_is_asked_to_stop_when_its_term_is_over) {
     Office office;
     bool was_told = false;
     Election election{*office.locks,

@@ -61,7 +61,7 @@ TEST(Lease, is_held_until_its_validity_ends) {
     EXPECT_LE(lease->remaining(at(11s)), 0ns);
 }
 
-TEST(Lease, an_extension_that_carried_in_time_moves_the_end) {
+TEST(Lease, an_extension_that_succeeded_in_time_moves_the_end) {
     const auto lease = lease_until(10s);
     auto extension = extension_by(20s, 5s);
     ASSERT_EQ(begin(*lease, extension, 5s), ExtensionStart::begun);
@@ -70,7 +70,7 @@ TEST(Lease, an_extension_that_carried_in_time_moves_the_end) {
     EXPECT_EQ(lease->valid_until(), new_end(25s));
 }
 
-TEST(Lease, R10_an_extension_that_was_not_carried_or_came_too_late_moves_nothing) {
+TEST(Lease, R10_an_extension_that_failed_or_came_too_late_moves_nothing) {
     const auto lease = lease_until(10s);
     auto first = extension_by(20s, 5s);
     ASSERT_EQ(begin(*lease, first, 5s), ExtensionStart::begun);
@@ -96,7 +96,7 @@ TEST(Lease, R10_a_sooner_end_counts_from_before_the_send_whatever_comes_back) {
 }
 
 // If two requests are in flight at once, there is no telling which one a node runs last.
-TEST(Lease, R33_one_extension_is_under_way_at_a_time) {
+TEST(Lease, R33_one_extension_is_in_progress_at_a_time) {
     const auto lease = lease_until(10s);
     auto first = extension_by(20s, 5s);
     auto second = extension_by(30s, 5s);
@@ -132,7 +132,7 @@ TEST(Lease, R33_the_turn_goes_to_the_first_in_line_and_on_from_one_that_does_not
     EXPECT_EQ(lease->valid_until(), new_end(45500ms));
 }
 
-TEST(Lease, R33_of_two_that_ask_for_the_same_one_serves_both_where_it_was_begun_after_both_asked) {
+TEST(Lease, R33_of_two_that_ask_for_the_same_one_serves_both_if_it_was_begun_after_both_asked) {
     for (const bool is_in_time : {true, false}) {
         const auto lease = lease_until(10s);
         auto first = extension_by(20s, 5s);

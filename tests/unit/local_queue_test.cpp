@@ -32,7 +32,7 @@ TEST(LocalQueue, of_all_who_wait_in_one_process_one_contends) {
     EXPECT_TRUE(first->is_done && second->is_done && third->is_done) << "each within its own wait";
 }
 
-TEST(LocalQueue, a_release_is_followed_at_once_by_the_attempt_of_who_waits_here) {
+TEST(LocalQueue, a_release_is_followed_at_once_by_the_attempt_of_a_local_waiter) {
     World world{3};
     HandDriven client{world, patient_options()};
     const auto held = client.lock("name", {.ttl = 1h});
@@ -47,7 +47,7 @@ TEST(LocalQueue, a_release_is_followed_at_once_by_the_attempt_of_who_waits_here)
     EXPECT_TRUE(waiter->task.take());
 }
 
-TEST(LocalQueue, who_got_it_leaves_the_queue_to_the_next_which_gets_it_after_the_release) {
+TEST(LocalQueue, the_winner_leaves_the_queue_and_the_next_gets_it_after_the_release) {
     World world{3};
     HandDriven client{world, patient_options()};
     const auto first = client.start_lock("name", {.ttl = 1h, .wait = 1min});

@@ -38,7 +38,7 @@ std::string refusal(ScriptedRedlock& locks, const Resources& resources, const Lo
     return {};
 }
 
-TEST(Mutex, throws_where_the_policy_gives_up) {
+TEST(Mutex, throws_if_the_policy_gives_up) {
     Options options = plain_options();
     options.retry.max_attempts = 2;
     World world{3};
@@ -114,7 +114,7 @@ TEST(Mutex, is_not_made_of_what_can_never_be_had) {
     EXPECT_NE(refusal(locks, "name", {}).find("moved from"), std::string::npos);  // NOLINT
 }
 
-TEST(Mutex, throws_where_it_can_never_be_had_any_more) {
+TEST(Mutex, throws_if_it_can_never_be_acquired) {
     World world{3};
     auto locks = connected_to(world);
     ScriptedMutex mutex{locks, "name"};
@@ -168,7 +168,7 @@ TEST(Mutex, does_not_give_up_before_the_time_is_over_on_the_callers_clock) {
     SlowClock::clock.reset();
 }
 
-TEST(Mutex, nor_where_a_thread_of_this_process_holds_it) {
+TEST(Mutex, nor_if_a_thread_of_this_process_holds_it) {
     World world{3};
     world.all_move_time = true;
     auto locks = connected_to(world);
@@ -216,7 +216,7 @@ TEST(Mutex, held_here_costs_no_message_whenever_the_time_ends) {
 }
 
 // These options would otherwise make the mutex retry in vain for an hour.
-TEST(Mutex, gives_up_before_the_time_is_over_where_the_user_has_said_so) {
+TEST(Mutex, gives_up_before_the_time_is_over_if_the_user_has_said_so) {
     Options options = plain_options();
     options.retry.max_attempts = 2;
     World world{3};

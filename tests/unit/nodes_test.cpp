@@ -29,7 +29,7 @@ std::size_t count_of(const std::vector<Handed>& handed, const std::string& comma
     return count;
 }
 
-TEST(Scripts, R23_are_called_by_name_and_healed_in_place_where_unknown) {
+TEST(Scripts, R23_are_called_by_SHA_and_resent_in_place_if_unknown) {
     World world{3};
     for (std::size_t i = 0; i < 3; ++i) world[i]->memory.flush_scripts();
     auto locks = connect_to(world, Options{});
@@ -392,7 +392,7 @@ TEST(Role, R29_other_errors_end_no_connection) {
 }
 
 // Requests sent after the one that got the READONLY reply are undecided, so their releases are pending.
-TEST(Role, R29_what_was_under_way_when_a_reply_contradicted_is_undone_by_the_next_connection) {
+TEST(Role, R29_what_was_in_progress_when_a_reply_contradicted_is_undone_by_the_next_connection) {
     World world{3};
     auto locks = connected_to(world);
     auto lock = locks.try_lock("name", 10s);
@@ -490,7 +490,7 @@ TEST(Quorum, R24_a_server_that_moves_counts_where_it_is_up) {
 }
 
 // Node 0's name resolved to another node's server at connect time. Both connections work, so neither closes.
-TEST(Quorum, R24_a_name_that_was_wrong_once_is_not_wrong_for_ever) {
+TEST(Quorum, R24_a_name_that_was_wrong_once_is_not_wrong_forever) {
     World world{3};
     const std::string own = std::exchange(world[0]->info.run_id, world[1]->info.run_id);
     auto locks = connect_to(world);
@@ -638,7 +638,7 @@ TEST(Errors, R26_the_message_says_what_each_node_said) {
     }
 }
 
-TEST(Errors, a_holder_is_told_from_nodes_that_do_not_answer) {
+TEST(Errors, a_holder_is_distinguished_from_nodes_that_do_not_answer) {
     World world{3};
     auto locks = connected_to(world, Options{});
     world.put(0, "name", "another", 7s);
@@ -651,7 +651,7 @@ TEST(Errors, a_holder_is_told_from_nodes_that_do_not_answer) {
     EXPECT_LE(*lock.error().holder_remaining(), 9s);
 }
 
-TEST(Errors, what_a_holder_has_left_is_none_where_no_node_says_it) {
+TEST(Errors, what_a_holder_has_left_is_none_if_no_node_says_it) {
     World world{3};
     auto locks = connected_to(world);  // uses the plain SET, which denies with nil
     for (std::size_t i = 0; i < 3; ++i) world.put(i, "name", "another", 7s);

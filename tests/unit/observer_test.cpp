@@ -40,7 +40,7 @@ struct Observed {
     std::optional<ScriptedRedlock> locks;
 };
 
-TEST(Observer, is_told_of_a_lock_from_the_attempt_to_the_end) {
+TEST(Observer, is_notified_of_a_lock_from_the_attempt_to_the_end) {
     Observed one;
     {
         auto lock = one.locks->try_lock("a", 10s);
@@ -52,7 +52,7 @@ TEST(Observer, is_told_of_a_lock_from_the_attempt_to_the_end) {
                                 "released unlocked ok a 0/0", "closed 0 0"}));
 }
 
-TEST(Observer, is_told_of_nodes_that_come_up_once) {
+TEST(Observer, is_notified_of_nodes_that_come_up_once) {
     Observed one;
     for (int i = 0; i < 3; ++i) ASSERT_TRUE(got(one.locks->try_lock("a", 10s)));
     one.locks.reset();
@@ -60,14 +60,14 @@ TEST(Observer, is_told_of_nodes_that_come_up_once) {
         EXPECT_EQ(one.seen->count(node), 1U) << one.seen->text();
 }
 
-TEST(Observer, a_destructor_and_an_asynchronous_release_are_told_too) {
+TEST(Observer, a_destructor_and_an_asynchronous_release_are_reported_too) {
     Observed one;
     { const auto lock = one.locks->try_lock("a", 10s); }
     const Lines lines = one.end();
     EXPECT_EQ(std::count(lines.begin(), lines.end(), "released unlocked ok a 0/0"), 1) << one.seen->text();
 }
 
-TEST(Observer, is_told_why_a_call_got_no_lock) {
+TEST(Observer, learns_why_a_call_got_no_lock) {
     Observed one;
     for (std::size_t i = 0; i < 3; ++i) one.world.put(i, "a", "another");
     EXPECT_FALSE(got(one.locks->try_lock("a", 10s)));
@@ -82,7 +82,7 @@ TEST(Observer, is_told_why_a_call_got_no_lock) {
 }
 
 // Votes that arrive after the decision are reported one by one, so that every node's latency is known.
-TEST(Observer, late_votes_are_told) {
+TEST(Observer, late_votes_are_reported) {
     Observed one;
     one.world[2]->round_trip = 5ms;
     {
@@ -129,7 +129,7 @@ TEST(Observer, what_an_extension_finds_expired_is_lost_from_then_on) {
                                 "closed 0 0"}));
 }
 
-TEST(Observer, what_the_nodes_took_away_is_told_once) {
+TEST(Observer, what_the_nodes_took_away_is_reported_once) {
     Observed one;
     {
         auto lock = one.locks->try_lock("a", 10s);
@@ -187,7 +187,7 @@ TEST(Observer, a_lease_that_is_handed_over_is_released_and_adopted) {
 
 // ---- nodes ---------------------------------------------------------------------------------------------
 
-TEST(Observer, a_node_that_is_down_is_told_once_for_each_reason) {
+TEST(Observer, a_node_that_is_down_is_reported_once_for_each_reason) {
     Observed one;
     one.world.refuse(0);
     for (int i = 0; i < 5; ++i) {
@@ -199,7 +199,7 @@ TEST(Observer, a_node_that_is_down_is_told_once_for_each_reason) {
     EXPECT_EQ(one.seen->count("down"), 1U) << one.seen->text();
 }
 
-TEST(Observer, R25_a_quarantine_is_told_with_its_length) {
+TEST(Observer, R25_a_quarantine_is_reported_with_its_length) {
     Options options = plain_options();
     options.restart_quarantine = 1h;
     Observed one{options};

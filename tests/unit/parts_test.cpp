@@ -55,7 +55,7 @@ TEST(Token, is_20_bytes_as_40_hex_digits) {
     EXPECT_TRUE(Token{}.str().empty());
 }
 
-TEST(Token, compares_with_text_and_is_none_where_a_name_is_wanted) {
+TEST(Token, compares_with_text_and_is_not_accepted_as_a_name) {
     EXPECT_EQ(Token::parse("x"), "x");
     EXPECT_NE(Token::parse("x"), std::string{"y"});
     EXPECT_EQ(std::string_view{Token::parse("x")}.size(), 1U);

@@ -128,7 +128,7 @@ TEST_F(Passing, R38_ends_with_the_numbers_that_were_taken) {
 }
 
 // An extension may still run on some node, and it must not change the next holder's lease.
-TEST_F(Passing, R38_not_while_an_extension_is_under_way) {
+TEST_F(Passing, R38_not_while_an_extension_is_in_progress) {
     for (std::size_t i = 0; i < 3; ++i) world[i]->round_trip = 20ms;
     const auto extension = client.start_extend(held, 10s);
     client.pass(1ms);
@@ -170,7 +170,7 @@ TEST_F(Passing, R38_not_what_was_handed_to_another_process) {
     EXPECT_GT(lease->fencing_token(0), static_cast<std::uint64_t>(held->fences[0]));
 }
 
-TEST_F(Passing, R38_not_to_who_has_given_up) {
+TEST_F(Passing, R38_not_to_a_waiter_that_has_given_up) {
     const auto brief = start_waiting({.ttl = 10s, .wait = 20ms});
     const auto next = start_waiting();
     client.pass(30ms);
@@ -184,7 +184,7 @@ TEST_F(Passing, R38_not_to_who_has_given_up) {
 
 // The waiter started while another process held the lock, so it knows of no lease whose end it could wait
 // for.
-TEST(PassedOver, R38_who_is_next_asks_the_nodes_when_the_lease_ends_that_was_passed_on) {
+TEST(PassedOver, R38_the_next_waiter_asks_the_nodes_when_a_passed_on_lease_ends) {
     World world{3};
     HandDriven client{world};
     for (std::size_t i = 0; i < 3; ++i) world.put(i, "name", "another", 50ms);
@@ -201,7 +201,7 @@ TEST(PassedOver, R38_who_is_next_asks_the_nodes_when_the_lease_ends_that_was_pas
 }
 
 // This happens to a coroutine whose event loop is not running.
-TEST_F(Passing, R38_not_to_who_has_yet_to_notice_that_its_wait_is_over) {
+TEST_F(Passing, R38_not_to_a_waiter_that_has_yet_to_notice_that_its_wait_is_over) {
     const auto brief = start_waiting({.ttl = 10s, .wait = 20ms});
     const auto next = start_waiting();
     world.clock.advance(30ms);
@@ -225,7 +225,7 @@ TEST_F(Passing, a_lease_that_is_lost_before_its_time_is_not_waited_for) {
     EXPECT_TRUE(got(next));
 }
 
-TEST_F(Passing, R38_to_who_has_a_moment_left) {
+TEST_F(Passing, R38_to_a_waiter_that_has_a_moment_left) {
     const auto next = client.start_lock("name", {.ttl = 10s, .wait = 5ms});
     client.pass(4ms);
     ASSERT_FALSE(next->is_done) << "which is too little for an attempt, and enough for this";
@@ -234,7 +234,7 @@ TEST_F(Passing, R38_to_who_has_a_moment_left) {
     EXPECT_TRUE(got(next));
 }
 
-TEST_F(Passing, R38_each_holder_is_renewed_and_told_of_its_loss_for_itself) {
+TEST_F(Passing, R38_each_holder_has_its_own_renewal_and_loss_notification) {
     held->renewal = {10s, held->acquired_at + 1h};
     const auto not_lost = held->lost_token();
     client.keep(held);
@@ -262,7 +262,7 @@ TEST(PassedNumbers, R38_are_taken_by_how_many_were_of_use) {
     EXPECT_EQ(queue.numbers, 65'536);
 }
 
-TEST(PassLimit, R38_where_others_wait_each_here_has_sixteen_turns) {
+TEST(PassLimit, R38_if_others_wait_each_here_has_sixteen_turns) {
     detail::LocalQueue<ManualClock::time_point> queue;
     queue.count = 2;
     queue.passes = 32;

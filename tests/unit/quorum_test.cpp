@@ -46,7 +46,7 @@ TEST(Tally, is_open_while_it_can_go_either_way) {
               Decision::open);
 }
 
-TEST(Tally, is_carried_as_soon_as_a_quorum_granted) {
+TEST(Tally, succeeds_as_soon_as_a_quorum_granted) {
     EXPECT_EQ(decision_of(tally_of(1, {Vote::granted})), Decision::success);
     EXPECT_EQ(decision_of(tally_of(5, {Vote::granted, Vote::granted, Vote::granted})), Decision::success);
     EXPECT_EQ(decision_of(tally_of(3, {Vote::denied, Vote::granted, Vote::granted})), Decision::success);

@@ -59,7 +59,7 @@ TEST(Renewer, R13_nothing_is_renewed_after_the_unlock) {
     EXPECT_EQ(world.count_holding("name"), 0U);
 }
 
-TEST(Renewer, R15_lost_is_told_when_the_validity_ends_and_not_before) {
+TEST(Renewer, R15_lost_is_triggered_when_the_validity_ends_and_not_before) {
     World world{3};
     HandDriven client{world};
     const auto lease = client.lock("name", {.ttl = 300ms});
@@ -73,7 +73,7 @@ TEST(Renewer, R15_lost_is_told_when_the_validity_ends_and_not_before) {
     EXPECT_TRUE(lost.stop_requested());
 }
 
-TEST(Renewer, R15_lost_is_told_when_a_validity_ends_that_was_lowered) {
+TEST(Renewer, R15_lost_is_triggered_when_a_validity_ends_that_was_lowered) {
     World world{3};
     HandDriven client{world};
     const auto lease = client.lock("name", {.ttl = 10s});

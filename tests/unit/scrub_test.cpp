@@ -42,7 +42,7 @@ TEST(Scrub, a_secret_is_hidden_wherever_it_stands) {
     EXPECT_EQ(without({"ab, with args c"}, "ERR ab, with args c"), "ERR ***");
 }
 
-TEST(Scrub, a_short_secret_is_hidden_where_it_stands_alone) {
+TEST(Scrub, a_short_secret_is_hidden_if_it_stands_alone) {
     EXPECT_EQ(without({"or"}, "ERR or 'or' (or) error for or"), "ERR *** '***' (***) error for ***");
     EXPECT_EQ(without({"a"}, "an array: a"), "an array: ***");
     EXPECT_EQ(without({"x:1"}, "the key x:1 and x:12"), "the key *** and x:12");

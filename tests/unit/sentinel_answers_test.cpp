@@ -52,7 +52,7 @@ TEST_F(SentinelAnswersOfThree, R25_one_alone_is_believed_unless_it_is_behind) {
     EXPECT_EQ(believed(), "newer");
 }
 
-TEST_F(SentinelAnswersOfThree, R25_a_majority_that_is_behind_is_believed_where_nobody_says_the_newer) {
+TEST_F(SentinelAnswersOfThree, R25_a_majority_that_is_behind_is_believed_if_nobody_says_the_newer) {
     says("a", "new", 9);
     EXPECT_EQ(believed(), "new");
     says("b", "other", 1);
@@ -75,7 +75,7 @@ TEST_F(SentinelAnswersOfThree, R25_one_that_answers_at_two_addresses_is_one) {
 }
 
 // This happens if the sentinels' user may run SENTINEL MASTER on only one of them.
-TEST_F(SentinelAnswersOfThree, R25_where_not_all_tell_the_epoch_a_majority_for_one_master_is_heard) {
+TEST_F(SentinelAnswersOfThree, R25_if_not_all_report_the_epoch_a_majority_for_one_master_decides) {
     says("cut off", "old", 1);
     says("b", "new", -1);
     EXPECT_FALSE(answers.is_settled());
@@ -88,7 +88,7 @@ TEST_F(SentinelAnswersOfThree, R25_where_not_all_tell_the_epoch_a_majority_for_o
     EXPECT_EQ(answers.decide()->epoch, 2);
 }
 
-TEST_F(SentinelAnswersOfThree, R25_the_next_best_is_believed_where_a_master_was_of_no_use) {
+TEST_F(SentinelAnswersOfThree, R25_the_next_best_is_believed_if_a_master_was_of_no_use) {
     says("a", "old", 1);
     says("b", "new", 2);
     answers.forget({"new", 6379});

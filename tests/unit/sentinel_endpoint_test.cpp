@@ -146,7 +146,7 @@ TEST(SentinelEndpoint, commas_before_the_masters_name_are_between_sentinels_and_
     EXPECT_EQ((Endpoints{"redis+sentinel://s1,s2,s3/m", "redis://b"}.list().size()), 2U);
 }
 
-TEST(SentinelEndpoint, a_list_where_the_masters_name_is_missing_says_so) {
+TEST(SentinelEndpoint, a_list_without_the_masters_name_says_so) {
     for (const std::string list :
          {"redis+sentinel://s1,s2,redis://b", "redis+sentinel://s1,redis+sentinel://s2/m",
           "redis://a,redis+sentinel://s1,s2,unix:///x", "redis://a,redis+sentinel://s1,s2"}) {
@@ -194,7 +194,7 @@ TEST(SentinelEndpoint, no_secret_is_in_a_message_or_in_what_is_displayed) {
     EXPECT_EQ(node.display(), "redis+sentinel://s1:26379/m");
 }
 
-TEST(SentinelEndpoint, two_are_the_same_node_where_the_name_and_one_sentinel_are) {
+TEST(SentinelEndpoint, two_are_the_same_node_if_the_name_and_one_sentinel_are) {
     const Endpoint node{"redis+sentinel://s1,s2:7/m"};
     EXPECT_TRUE(node.same_server(Endpoint{"redis+sentinel://u:p@s3,S2:7/m/3?sentinel_password=x"}));
     EXPECT_TRUE(node.same_server(Endpoint{"redis+sentinel://s2.:7/m"}));

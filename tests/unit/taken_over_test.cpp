@@ -12,7 +12,7 @@ namespace redlock::test {
 namespace {
 
 // Two reading threads would share one buffer, so the first thread leaves further replies unread.
-TEST(TakenOver, who_comes_back_from_its_wait_late_reads_nothing) {
+TEST(TakenOver, a_thread_that_returns_late_from_its_wait_reads_nothing) {
     World world{3};
     HandDriven client{world};
     for (std::size_t i = 0; i < 3; ++i) world[i]->round_trip = 10ms;

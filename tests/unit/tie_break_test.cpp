@@ -85,7 +85,7 @@ TEST(TieBreak, R39_a_split_that_stays_takes_node_timeout_and_few_requests_and_is
     }
 }
 
-TEST(TieBreak, R39_a_leftover_on_the_lead_does_not_block) {
+TEST(TieBreak, R39_a_leftover_on_the_arbiter_does_not_block) {
     for (std::size_t node = 0; node < 3; ++node) {  // one of them is the arbiter
         World world{3};
         auto locks = connected_to(world);

@@ -52,7 +52,7 @@ bool got_it(const Waiter& waiter) {
 }
 
 // A waiter enters the queues as soon as its subscriptions exist, not after its first delay.
-TEST(WaitingLooks, R8_who_would_try_again_much_later_can_be_notified_before) {
+TEST(WaitingLooks, R8_a_waiter_that_would_try_again_much_later_can_be_notified_before) {
     Options options = calling();
     options.retry.decide = [](std::uint32_t, const Failure&) { return 10s; };
     Uncalled nodes{options};
@@ -264,7 +264,7 @@ TEST(WaitingLooks, R8_silence_is_counted_from_an_attempt_that_nobody_answers) {
 }
 
 // The waiter is queued behind another one with a long wait.
-TEST(WaitingLooks, R8_who_is_not_first_puts_up_with_silent_nodes_no_longer_either) {
+TEST(WaitingLooks, R8_wait_unreachable_also_limits_a_waiter_that_is_not_first) {
     Uncalled nodes;
     nodes.hold("another", 1h);
     for (std::size_t i = 0; i < 3; ++i) nodes.world.hang(i);
@@ -278,7 +278,7 @@ TEST(WaitingLooks, R8_who_is_not_first_puts_up_with_silent_nodes_no_longer_eithe
 }
 
 // A waiter that leaves at once must not keep later waiters from learning that the nodes are silent.
-TEST(WaitingLooks, R8_all_who_are_not_first_are_told_of_silent_nodes) {
+TEST(WaitingLooks, R8_all_later_waiters_learn_of_silent_nodes) {
     Uncalled nodes;
     nodes.hold("another", 1h);
     const auto first = nodes.client.start_lock("name", {.wait = 20s});
@@ -334,7 +334,7 @@ TEST(WaitingLooks, a_notice_for_one_that_entered_twice_and_has_left_is_ignored) 
 }
 
 // Hung nodes must not end the wait early.
-TEST(WaitingLooks, R8_until_the_end_of_its_wait_where_nodes_hang) {
+TEST(WaitingLooks, R8_until_the_end_of_its_wait_if_nodes_hang) {
     Options options = calling();
     options.node_timeout = 300ms;
     Uncalled nodes{options};
@@ -348,7 +348,7 @@ TEST(WaitingLooks, R8_until_the_end_of_its_wait_where_nodes_hang) {
 }
 
 // The timer for the last attempt fires late.
-TEST(WaitingLooks, R8_a_last_time_also_where_its_timer_is_late) {
+TEST(WaitingLooks, R8_a_last_time_even_if_its_timer_is_late) {
     Uncalled nodes;
     nodes.hold("another", 1h);
     const auto waiter = nodes.client.start_lock("name", {.wait = 1s});

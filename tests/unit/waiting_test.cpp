@@ -30,7 +30,7 @@ Options with_calls() {
 }
 
 // The waiter's attempt must not start so late that it ends after the wait. Found by the simulator.
-TEST(Waiting, R8_who_yields_to_those_it_has_notified_ends_within_its_wait) {
+TEST(Waiting, R8_a_call_that_yields_to_those_it_has_notified_ends_within_its_wait) {
     for (const auto wait : {1ms, 30ms, 100ms}) {
         World world{3};
         world.hears = true;
@@ -54,7 +54,7 @@ TEST(Waiting, R8_who_yields_to_those_it_has_notified_ends_within_its_wait) {
 }
 
 // R30: the node leaves the queue untouched, and the report of the last attempt says so.
-TEST(Waiting, who_waited_in_vain_is_told_why_it_could_not_line_up) {
+TEST(Waiting, a_wait_that_times_out_reports_why_it_could_not_join_the_queue) {
     World world{3};
     world.hears = true;
     auto locks = connected_to(world, with_calls());
@@ -77,7 +77,7 @@ TEST(Waiting, who_waited_in_vain_is_told_why_it_could_not_line_up) {
 }
 
 // No matter when the wait ends, the node's previous answer stands until it answers again.
-TEST(Waiting, who_is_late_in_lining_up_is_told_what_was_said_before) {
+TEST(Waiting, a_waiter_that_joins_late_gets_the_earlier_reason) {
     const std::string foreign = "FOREIGN the queue of resource 1 is not one of ours";
     for (auto wait = 200ms; wait < 300ms; wait += 3ms) {
         World world{1};
@@ -97,7 +97,7 @@ TEST(Waiting, who_is_late_in_lining_up_is_told_what_was_said_before) {
 }
 
 // With four nodes, two without a key prove that no one holds the lock. Found by the simulator.
-TEST(Waiting, who_finds_it_free_as_it_lines_up_tries_at_once_also_where_the_number_of_nodes_is_even) {
+TEST(Waiting, a_waiter_that_finds_it_free_on_joining_tries_at_once_even_with_an_even_node_count) {
     for (const std::size_t count : {std::size_t{2}, std::size_t{3}, std::size_t{4}, std::size_t{5}}) {
         Options options = with_calls();
         options.retry = {.base = 1h, .cap = 1h, .multiplier = 1.0};
@@ -148,7 +148,7 @@ TEST(Waiting, R8_what_seems_free_and_is_not_to_be_had_is_tried_at_the_pace_of_th
 
 // If the node did not know the script, a delist is resent and may arrive after the next enlist. Found by the
 // simulator.
-TEST(Waiting, who_comes_back_into_a_queue_has_another_name_there_than_who_left) {
+TEST(Waiting, a_waiter_that_rejoins_a_queue_has_a_new_name_there) {
     World world{3};
     world.hears = true;
     auto locks = connected_to(world, with_calls());
@@ -174,7 +174,7 @@ TEST(Waiting, who_comes_back_into_a_queue_has_another_name_there_than_who_left) 
 
 // A slow node has forgotten the script, and says so after a quorum has already removed the waiter. A waiter's
 // names are never reused, so the request may safely run at any time.
-TEST(Waiting, R23_who_leaves_is_taken_out_also_where_the_script_was_unknown_and_the_round_is_over) {
+TEST(Waiting, R23_a_leaving_waiter_is_removed_even_if_the_script_was_unknown_and_the_round_is_over) {
     World world{3};
     world.hears = true;
     auto locks = connected_to(world, with_calls());
@@ -203,7 +203,7 @@ TEST(Waiting, R23_who_leaves_is_taken_out_also_where_the_script_was_unknown_and_
 }
 
 // Without queues, the second resource's keys must not be mistaken for a queue.
-TEST(Waiting, who_is_not_to_use_the_queues_does_not_however_often_it_is_handed_on) {
+TEST(Waiting, a_waiter_that_must_not_use_the_queues_never_does_however_often_it_is_handed_on) {
     World world{3};
     world.hears = true;
     HandDriven client{world};
@@ -330,7 +330,7 @@ class Rivals : public testing::Test {
 
 // This mimics leaving a scope, which does not wait for a reply. The previous release has revealed that there
 // are other waiters.
-TEST_F(Rivals, R8_come_before_who_locks_again_right_behind_its_release) {
+TEST_F(Rivals, R8_come_before_a_holder_that_locks_again_right_after_its_release) {
     auto held = client.lock("name", {});
     for (int i = 0; i < 5; ++i) {
         world.forget_handed();
@@ -407,7 +407,7 @@ TEST_F(Rivals, R8_are_not_given_the_time_in_which_this_process_stood_still) {
 }
 
 // One node has already seen the rival's acquire, and then sends a notice of its release.
-TEST_F(Rivals, R8_have_had_their_turn_where_their_release_notifies_this_waiter) {
+TEST_F(Rivals, R8_have_had_their_turn_if_their_release_notifies_this_waiter) {
     const auto held = lock_again(lock_again(client.lock("name", {})));
     world[0]->says = [](const Request& request) -> Answer {
         if (kind_of(request) == "enlist") return ScriptedReply::list({1, 9000, 0, 7});
@@ -432,7 +432,7 @@ class RivalsOfMany : public Rivals {
 
 // This mimics a coroutine's unlock, which waits until it may be sent. A call that arrives meanwhile finds
 // that the lease is over.
-TEST_F(RivalsOfMany, R38_come_first_after_a_lock_that_was_passed_on_also_where_a_call_joins_right_then) {
+TEST_F(RivalsOfMany, R38_come_first_after_a_lock_that_was_passed_on_even_if_a_call_joins_right_then) {
     auto held = client.lock("name", {.wait = forever});
     auto next = client.start_lock("name", {.wait = forever});
     for (int i = 0; i < 10; ++i) {
@@ -458,7 +458,7 @@ TEST_F(RivalsOfMany, R38_come_first_after_a_lock_that_was_passed_on_also_where_a
 }
 
 // The waiter yields for as long as a round takes, and the previous release had to wait for connections.
-TEST(Waiting, R8_who_lets_others_come_first_does_so_no_longer_than_its_wait) {
+TEST(Waiting, R8_a_waiter_lets_others_go_first_no_longer_than_its_wait) {
     World world{3};
     world.hears = true;
     auto locks = connected_to(world, with_calls());
@@ -498,7 +498,7 @@ TEST(Waiting, R8_a_holder_with_ages_to_go_is_looked_for_at_the_usual_pace) {
 }
 
 // No notice arrives. The holder's keys expire shortly before the wait ends.
-TEST(Waiting, R8_who_is_not_notified_looks_once_more_before_the_end_of_its_wait) {
+TEST(Waiting, R8_a_waiter_that_is_not_notified_looks_once_more_before_the_end_of_its_wait) {
     World world{3};
     world.hears = true;
     auto locks = connected_to(world, with_calls());

@@ -169,7 +169,7 @@ TEST(ServerAgainstRedis, a_promotion_leaves_the_same_trace) {
     expect("\nrepl_backlog_active:0\r");
 }
 
-TEST(ServerAgainstRedis, who_has_not_logged_in_is_refused_alike) {
+TEST(ServerAgainstRedis, a_client_that_has_not_logged_in_is_refused_alike) {
     for (const std::string user : {"", "worker"}) {
         test::ServerOptions options;
         if (user.empty()) options.password = "right";
@@ -248,7 +248,7 @@ TEST(ServerAgainstRedis, one_that_runs_a_script_refuses_the_same) {
     client.query({"SCRIPT", "KILL"});
 }
 
-TEST(ServerAgainstRedis, who_is_turned_away_is_told_the_same) {
+TEST(ServerAgainstRedis, a_rejected_client_gets_the_same_error) {
     test::RedisServer server;
     server.query({"CONFIG", "SET", "maxclients", "1"});
     const test::FileDescriptor client = test::connect_to(test::Address::unix_path(server.socket_path()));
