@@ -106,15 +106,16 @@ static_assert(Clock<LeaseClock>);
 namespace detail {
 
 /// Caps every wait, so that adding it to a time point cannot overflow.
-inline constexpr std::chrono::milliseconds ages = std::chrono::hours{24 * 365 * 100};
+inline constexpr std::chrono::milliseconds max_duration = std::chrono::hours{24 * 365 * 100};
 
-/// Converts to nanoseconds, rounded up and clamped to [0, `ages`]. A plain cast overflows at 292 years.
+/// Converts to nanoseconds, rounded up and clamped to [0, `max_duration`]. A plain cast overflows at 292
+/// years.
 template <class Rep, class Period>
 [[nodiscard]] constexpr std::chrono::nanoseconds clamped(std::chrono::duration<Rep, Period> time) noexcept {
     using Wide = std::chrono::duration<long double, std::nano>;
     const Wide wide = time;
     if (!(wide > Wide::zero())) return std::chrono::nanoseconds{0};
-    return std::chrono::ceil<std::chrono::nanoseconds>(std::min<Wide>(wide, ages));
+    return std::chrono::ceil<std::chrono::nanoseconds>(std::min<Wide>(wide, max_duration));
 }
 
 /// A parameter that takes any duration without overflow. Overloads would make the function's address
@@ -148,6 +149,19 @@ template <class TimePoint>
     } else {
         return a.reading(reading) < b.reading(reading);
     }
+}
+
+/// Returns true if `deadline` may have come. Use this and time_until() for deadlines: with several readings a
+/// subtraction rounds up, so `deadline - now` and `<` would notice the end too late.
+template <class TimePoint>
+[[nodiscard]] constexpr bool has_passed(const TimePoint& deadline, const TimePoint& now) {
+    return (now - deadline).count() >= 0;
+}
+
+/// Returns the time that is certainly left until `deadline`. It is negative once the deadline has passed.
+template <class TimePoint>
+[[nodiscard]] constexpr std::chrono::nanoseconds time_until(const TimePoint& deadline, const TimePoint& now) {
+    return -(now - deadline);
 }
 
 /// Returns the point that has passed as soon as `a` or `b` has.

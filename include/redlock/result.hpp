@@ -34,8 +34,8 @@ enum class errc : std::uint8_t {
 enum class Vote : std::uint8_t {
     pending,      ///< no answer yet
     granted,      ///< yes
-    denied,       ///< no: the key holds another client's token
-    absent,       ///< no: the key does not exist (extend and release only)
+    denied,       ///< no: another client holds the key; in a release, the key is not ours
+    absent,       ///< no: the key does not exist (extend and adopt only)
     timeout,      ///< the node was too slow, or was skipped because its backlog is full
     unreachable,  ///< there is no connection, or it closed before the answer arrived
     refused,      ///< the node sent an error or a malformed reply, or is not a master

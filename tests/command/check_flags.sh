@@ -77,8 +77,8 @@ phrases = [s for s in strings(root / 'tools/command/settings/messages.cpp') if r
 fields = re.findall(r'(?m)^    [\w:<>]+ ([a-z]+_\w+)(?:\{| =)', (library / 'options.hpp').read_text('utf-8'))
 assert 'node_timeout' in fields
 option = re.compile(r'Options::(?!min_version)\w|\bcheck\(|\b(' + '|'.join(fields) + r')\b')
-for pattern in 'algorithm/*', 'engine/*', 'waiting/*', 'tls/*':
-    for path in library.glob(pattern):
+for folder in 'check', 'core', 'engine', 'nodes', 'observe', 'waiting', 'tls':
+    for path in (library / folder).iterdir():
         for text in strings(path):
             for phrase in phrases:
                 text = text.replace(phrase, '')

@@ -70,7 +70,7 @@ class SimClient final {
     /// What is still to be proven; -1: nothing.
     [[nodiscard]] std::int64_t unserved_by() const noexcept { return unserved_by_; }
     /// Whether no work is left for any node.
-    [[nodiscard]] bool is_settled() const { return engine_.is_settled(); }
+    [[nodiscard]] bool is_settled() const { return engine_.is_idle(); }
 
     [[nodiscard]] bool is_done() const {
         return is_crashed_ || std::all_of(workers_.begin(), workers_.end(),
@@ -209,8 +209,7 @@ class SimClient final {
 
     /// Whether a thread drives: one that is blocked in a call, or the background thread.
     [[nodiscard]] bool is_driven() const {
-        return !plan_.wiring.rests_when_idle || blocked_ > 0 || is_keeping_ || is_over_ ||
-               !engine_.is_settled();
+        return !plan_.wiring.rests_when_idle || blocked_ > 0 || is_keeping_ || is_over_ || !engine_.is_idle();
     }
 
     void start(Task<bool> task) {

@@ -77,7 +77,7 @@ void HandDriven::keep(const LeasePtr& lease) { locker_.renewer().watch(lease); }
 
 void HandDriven::notify(std::size_t node, std::string_view payload) { locker_.on_notice(node, payload); }
 
-bool HandDriven::is_settled() const { return engine_.is_settled(); }
+bool HandDriven::is_settled() const { return engine_.is_idle(); }
 
 void HandDriven::warm_up() {
     if (const LeasePtr lease = lock("warm-up", {})) {

@@ -24,7 +24,7 @@ ManualClock::time_point hour_and(Nanoseconds more) { return ManualClock::time_po
 
 TEST(KeyRecords, are_nowhere_before_anything_was_sent) {
     Keys keys{2};
-    EXPECT_FALSE(keys.until(0, Link{}, hour_and(0s)));
+    EXPECT_FALSE(keys.release_needed_until(0, Link{}, hour_and(0s)));
     EXPECT_FALSE(keys.may_yet_run(0, Link{}));
 }
 
@@ -33,12 +33,12 @@ TEST(KeyRecords, R34_are_there_for_a_ttl_from_the_answer_however_late_that_is) {
     const Link link{1, hour_and(0s)};
     keys.on_sent(0, link, 10s);
     EXPECT_TRUE(keys.may_yet_run(0, link));
-    EXPECT_EQ(keys.until(0, link, hour_and(5s)), hour_and(15s)) << "it may have run just now";
+    EXPECT_EQ(keys.release_needed_until(0, link, hour_and(5s)), hour_and(15s)) << "it may have run just now";
     keys.on_answered(0, hour_and(60s) + 10s);
     EXPECT_FALSE(keys.may_yet_run(0, link));
-    EXPECT_EQ(keys.until(0, link, hour_and(60s)), hour_and(70s));
-    EXPECT_FALSE(keys.until(0, link, hour_and(70s))) << "the ttl has done its work";
-    EXPECT_FALSE(keys.until(1, link, hour_and(60s))) << "each node has a record of its own";
+    EXPECT_EQ(keys.release_needed_until(0, link, hour_and(60s)), hour_and(70s));
+    EXPECT_FALSE(keys.release_needed_until(0, link, hour_and(70s))) << "the ttl has done its work";
+    EXPECT_FALSE(keys.release_needed_until(1, link, hour_and(60s))) << "each node has a record of its own";
 }
 
 TEST(KeyRecords, R34_an_answer_that_did_nothing_raises_nothing_and_lowers_nothing) {
@@ -46,12 +46,12 @@ TEST(KeyRecords, R34_an_answer_that_did_nothing_raises_nothing_and_lowers_nothin
     const Link link{1, hour_and(0s)};
     keys.on_sent(0, link, 10s);
     keys.on_answered(0, std::nullopt);
-    EXPECT_FALSE(keys.until(0, link, hour_and(1s)));
+    EXPECT_FALSE(keys.release_needed_until(0, link, hour_and(1s)));
     keys.on_sent(0, link, 10s);
     keys.on_answered(0, hour_and(11s));
     keys.on_sent(0, link, 20s);
     keys.on_answered(0, std::nullopt);
-    EXPECT_EQ(keys.until(0, link, hour_and(2s)), hour_and(11s));
+    EXPECT_EQ(keys.release_needed_until(0, link, hour_and(2s)), hour_and(11s));
 }
 
 TEST(KeyRecords, R34_a_shorter_one_does_not_lower_what_a_longer_one_may_have_made) {
@@ -60,9 +60,10 @@ TEST(KeyRecords, R34_a_shorter_one_does_not_lower_what_a_longer_one_may_have_mad
     keys.on_sent(0, link, 10s);
     keys.on_sent(0, link, 1s);
     keys.on_answered(0, hour_and(10s));
-    EXPECT_EQ(keys.until(0, link, hour_and(1s)), hour_and(11s)) << "the longest of those that are unanswered";
+    EXPECT_EQ(keys.release_needed_until(0, link, hour_and(1s)), hour_and(11s))
+        << "the longest of those that are unanswered";
     keys.on_answered(0, hour_and(2s));
-    EXPECT_EQ(keys.until(0, link, hour_and(1s)), hour_and(10s));
+    EXPECT_EQ(keys.release_needed_until(0, link, hour_and(1s)), hour_and(10s));
 }
 
 TEST(KeyRecords, R34_what_was_lost_with_its_connection_may_run_until_the_next_one_is_there) {
@@ -72,8 +73,9 @@ TEST(KeyRecords, R34_what_was_lost_with_its_connection_may_run_until_the_next_on
     EXPECT_TRUE(keys.may_yet_run(0, old)) << "and no next one has come";
     const Link next{2, hour_and(100s)};
     EXPECT_FALSE(keys.may_yet_run(0, next)) << "which has ended the old one";
-    EXPECT_EQ(keys.until(0, next, hour_and(105s)), hour_and(110s)) << "it may have run at the last moment";
-    EXPECT_FALSE(keys.until(0, next, hour_and(110s)));
+    EXPECT_EQ(keys.release_needed_until(0, next, hour_and(105s)), hour_and(110s))
+        << "it may have run at the last moment";
+    EXPECT_FALSE(keys.release_needed_until(0, next, hour_and(110s)));
 }
 
 TEST(KeyRecords, R34_a_confirmed_release_ends_the_record) {
@@ -82,11 +84,12 @@ TEST(KeyRecords, R34_a_confirmed_release_ends_the_record) {
     keys.on_sent(0, link, 10s);
     keys.on_answered(0, hour_and(10s));
     keys.on_released(0, link);
-    EXPECT_FALSE(keys.until(0, link, hour_and(1s)));
+    EXPECT_FALSE(keys.release_needed_until(0, link, hour_and(1s)));
     keys.on_sent(0, link, 10s);
     const Link next{2, hour_and(5s)};
     keys.on_released(0, next);
-    EXPECT_FALSE(keys.until(0, next, hour_and(6s))) << "what was sent before it cannot run after it";
+    EXPECT_FALSE(keys.release_needed_until(0, next, hour_and(6s)))
+        << "what was sent before it cannot run after it";
 }
 
 // One of this machine's clocks may be slewed to run fast while the node's clock is not.
@@ -95,9 +98,9 @@ TEST(KeyRecords, R34_are_gone_when_the_ttl_is_over_by_both_clocks) {
     const detail::Link<LeaseClock::time_point> link{1, {100s, 50s}};
     keys.on_sent(0, link, 10s);
     keys.on_answered(0, LeaseClock::time_point{110s, 60s});
-    EXPECT_TRUE(keys.until(0, link, {110s, 59s}));
-    EXPECT_TRUE(keys.until(0, link, {109s, 60s}));
-    EXPECT_FALSE(keys.until(0, link, {110s, 60s}));
+    EXPECT_TRUE(keys.release_needed_until(0, link, {110s, 59s}));
+    EXPECT_TRUE(keys.release_needed_until(0, link, {109s, 60s}));
+    EXPECT_FALSE(keys.release_needed_until(0, link, {110s, 60s}));
 }
 
 // ---- pending releases -------------------------------------------------------------------------------------
@@ -172,7 +175,7 @@ TEST(PendingReleases, R20_one_that_is_refused_forever_keeps_no_other_back) {
     std::set<const void*> tried;
     for (int i = 0; i < 50; ++i) {
         ASSERT_EQ(owed.sendable(), i == 0 ? 3U : 1U);
-        const auto release = owed.take();
+        const auto release = owed.pop_random();
         tried.insert(release.get());
         owed.add(release, ends[release.get()]);
         owed.on_refused(clock, 1s);
@@ -197,7 +200,7 @@ TEST(PendingReleases, R34_are_kept_but_worth_no_connection_if_the_acquire_may_ye
     owed.on_link(0, Link{2, hour_and(60s)}, hour_and(61s));
     EXPECT_TRUE(owed.are_urgent());
     EXPECT_EQ(owed.next_due(), hour_and(70s));
-    EXPECT_EQ(owed.take()->keys, keys);
+    EXPECT_EQ(owed.pop_random()->keys, keys);
     EXPECT_TRUE(owed.empty());
 }
 

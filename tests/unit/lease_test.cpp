@@ -40,7 +40,7 @@ Extension extension_by(std::chrono::milliseconds ttl, Nanoseconds since_start) {
 
 // Begins an extension as a queued caller whose turn has come.
 ExtensionStart begin_in_queue(Lease& lease, Extension& extension, Nanoseconds since_start) {
-    extension.in_queue = detail::make_ref<detail::Suspended<Time>>(extension.latest);
+    extension.in_queue = detail::make_ref<detail::Suspended<Time>>(extension.deadline);
     lease.enqueue(extension.in_queue);
     EXPECT_EQ(lease.next_extension(), extension.in_queue);
     return begin(lease, extension, since_start);
@@ -88,7 +88,7 @@ TEST(Lease, R10_a_sooner_end_counts_from_before_the_send_whatever_comes_back) {
         const auto lease = lease_until(10s);
         auto extension = extension_by(2s, 5s);
         ASSERT_EQ(begin(*lease, extension, 5s), ExtensionStart::begun);
-        EXPECT_TRUE(extension.is_sooner);
+        EXPECT_TRUE(extension.may_shorten);
         EXPECT_EQ(lease->valid_until(), new_end(7s));
         EXPECT_EQ(lease->end_extension(extension, carried, at(6s)), carried);
         EXPECT_EQ(lease->valid_until(), new_end(7s));
@@ -115,8 +115,8 @@ TEST(Lease, R33_the_turn_goes_to_the_first_in_line_and_on_from_one_that_does_not
     ASSERT_EQ(begin(*lease, first, 5s), ExtensionStart::begun);
     auto second = extension_by(30s, 5s);
     auto third = extension_by(40s, 5s);
-    second.in_queue = detail::make_ref<detail::Suspended<Time>>(second.latest);
-    third.in_queue = detail::make_ref<detail::Suspended<Time>>(third.latest);
+    second.in_queue = detail::make_ref<detail::Suspended<Time>>(second.deadline);
+    third.in_queue = detail::make_ref<detail::Suspended<Time>>(third.deadline);
     lease->enqueue(second.in_queue);
     lease->enqueue(third.in_queue);
     EXPECT_TRUE(lease->end_extension(first, true, at(5s)));
@@ -161,7 +161,7 @@ TEST(Lease, R33_none_is_served_by_one_that_failed_or_asked_for_less_or_for_more)
         auto second = extension_by(20s, 5s);
         EXPECT_EQ(lease->end_extension(first, ttl != 20s, at(5100ms)), ttl != 20s);
         EXPECT_EQ(begin_in_queue(*lease, second, 5100ms), ExtensionStart::begun);
-        EXPECT_EQ(second.is_sooner, ttl == 21s);
+        EXPECT_EQ(second.may_shorten, ttl == 21s);
     }
 }
 
@@ -178,7 +178,7 @@ TEST(Lease, R33_a_renewal_asks_for_what_it_gives_when_its_turn_has_come) {
     Extension next{std::nullopt, at(12s), at(13s)};
     ASSERT_EQ(begin(*lease, next, 12s), ExtensionStart::begun);
     EXPECT_EQ(next.ttl, 8s) << "up to its limit";
-    EXPECT_FALSE(next.is_sooner);
+    EXPECT_FALSE(next.may_shorten);
 }
 
 TEST(Lease, extensions_one_after_the_other_do_not_touch_each_other) {
@@ -218,9 +218,9 @@ TEST(Lease, only_the_first_release_sees_it_held) {
 TEST(Lease, lost_stays_lost_and_nothing_extends_it) {
     const auto lease = lease_until(10s);
     const auto token = lease->lost_token();
-    EXPECT_FALSE(lease->lose(at(9s)));
-    EXPECT_TRUE(lease->lose(at(10s)));
-    EXPECT_TRUE(lease->lose(at(1s)));
+    EXPECT_FALSE(lease->expire_if_due(at(9s)));
+    EXPECT_TRUE(lease->expire_if_due(at(10s)));
+    EXPECT_TRUE(lease->expire_if_due(at(1s)));
     EXPECT_LE(lease->remaining(at(1s)), 0ns);
     EXPECT_FALSE(token.stop_requested()) << "whoever watches it tells";
     lease->lost_source().request_stop();
@@ -232,7 +232,7 @@ TEST(Lease, lost_stays_lost_and_nothing_extends_it) {
 
 TEST(Lease, lost_asked_for_after_the_loss_is_triggered_already) {
     const auto lease = lease_until(10s);
-    lease->lose(at(10s));
+    lease->expire_if_due(at(10s));
     lease->lost_source().request_stop();
     EXPECT_TRUE(lease->lost_token().stop_requested());
 }
@@ -241,7 +241,7 @@ TEST(Lease, a_callback_of_lost_may_look_at_the_lease) {
     const auto lease = lease_until(10s);
     LeaseState seen = LeaseState::held;
     const std::stop_callback callback{lease->lost_token(), [&] { seen = lease->state(); }};
-    lease->lose(at(10s));
+    lease->expire_if_due(at(10s));
     lease->lost_source().request_stop();
     EXPECT_EQ(seen, LeaseState::lost);
 }

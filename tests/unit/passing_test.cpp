@@ -253,13 +253,13 @@ TEST_F(Passing, R38_each_holder_has_its_own_renewal_and_loss_notification) {
 
 TEST(PassedNumbers, R38_are_taken_by_how_many_were_of_use) {
     detail::LocalQueue<ManualClock::time_point> queue;
-    EXPECT_EQ(queue.numbers, 1);
+    EXPECT_EQ(queue.tokens_to_reserve, 1);
     queue.passes = 3;
     queue.forget_held();
-    EXPECT_EQ(queue.numbers, 8);
+    EXPECT_EQ(queue.tokens_to_reserve, 8);
     queue.passes = 1'000'000;
     queue.forget_held();
-    EXPECT_EQ(queue.numbers, 65'536);
+    EXPECT_EQ(queue.tokens_to_reserve, 65'536);
 }
 
 TEST(PassLimit, R38_if_others_wait_each_here_has_sixteen_turns) {

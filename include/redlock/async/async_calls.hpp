@@ -13,6 +13,7 @@
 #include <utility>
 
 #include "redlock/async/task_waiter.hpp"
+#include "redlock/clock.hpp"
 #include "redlock/engine/call.hpp"
 #include "redlock/engine/engine.hpp"
 #include "redlock/options.hpp"
@@ -149,7 +150,7 @@ class AsyncCalls {
             }
             const std::size_t resumed = resumed_;  // read first: a poster leaves this count last
             const bool may_give_up = !waits_for_coroutines || resumed <= here + Resumed::posting_here(*this);
-            if (may_give_up && (engine_.now() - until).count() >= 0) break;
+            if (may_give_up && has_passed(until, engine_.now())) break;
             TaskWaiter::run_one_of(this);
             drive(engine_.now() + std::chrono::milliseconds{1}, true);
         }

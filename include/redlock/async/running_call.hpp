@@ -62,7 +62,7 @@ class RunningCall final : public AsyncCall<CallResult<Impl, Value>>,
 
     [[nodiscard]] bool start(Continuation continuation) override {
         if (impl_->is_forked()) return false;
-        impl_->queues().end_parking();
+        impl_->queues().end_blocking();
         // A holder must always be able to extend and release, so only new locks count against the limit.
         is_admitted_ = impl_->calls().admit(/*is_bounded=*/gives_lock);
         if (!is_admitted_) {

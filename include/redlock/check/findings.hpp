@@ -419,7 +419,7 @@ class NodeExamination {
         const auto age = std::chrono::duration_cast<std::chrono::seconds>(facts_.jump_age);
         constexpr std::chrono::hours old{1};
         found(age < old ? Severity::warning : Severity::note, Code::clock_jumped,
-              joined({words_of_jump(*facts_.jump, facts_.jump_is_of_another_server), ", noticed ",
+              joined({describe_jump(*facts_.jump, facts_.jump_is_of_another_server), ", noticed ",
                       age.count(), " s ago"}),
               "ttls are counted on that clock: its locks may have expired early, and it does not count "
               "toward extending older leases",

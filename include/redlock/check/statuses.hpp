@@ -60,7 +60,7 @@ Task<std::vector<NodeStatus>> gather_statuses(Engine& engine) {
     if (engine.nodes().lacks_connections()) co_await engine.connections_until(connect_by, nullptr);
     const auto started = engine.now();
     auto round = engine.make_round(time_command(), started, started + engine.options().node_timeout);
-    round->wants_all = true;
+    round->waits_for_all = true;
     if (engine.options().ask_nodes) co_await engine.verdict_of(round, nullptr);
     std::vector<NodeStatus> statuses;
     for (std::size_t i = 0; i < engine.size(); ++i)

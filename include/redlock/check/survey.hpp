@@ -48,7 +48,7 @@ class Survey {
         const TimePoint began = engine_.now();
         const TimePoint connect_by = began + options().connect_timeout;
         const RoundPtr contact = engine_.make_round(time_command(), began, connect_by);
-        contact->wants_all = true;
+        contact->waits_for_all = true;
         co_await engine_.verdict_of(contact, nullptr);
         contact_ = contact;
         absent_since_.resize(engine_.size());
@@ -109,9 +109,9 @@ class Survey {
 
     [[nodiscard]] RoundPtr round_of(Command command) {
         RoundPtr round = engine_.make_round(std::move(command), asked_at_, until_);
-        round->wants_all = true;
+        round->waits_for_all = true;
         for (std::size_t i = 0; i < engine_.size(); ++i) {
-            if (absent_since_[i]) round->settle(i, Vote::unreachable);
+            if (absent_since_[i]) round->set_vote(i, Vote::unreachable);
         }
         return round;
     }
@@ -119,10 +119,10 @@ class Survey {
     /// later, and only then is the reason known.
     [[nodiscard]] RoundPtr late_connects() {
         RoundPtr round = engine_.make_round(time_command(), asked_at_, until_);
-        round->wants_all = true;
+        round->waits_for_all = true;
         for (std::size_t i = 0; i < engine_.size(); ++i) {
             const bool is_late = absent_since_[i] == contact_ && engine_.transport().is_promising(i);
-            if (!is_late) round->settle(i, Vote::unreachable);
+            if (!is_late) round->set_vote(i, Vote::unreachable);
         }
         return round;
     }

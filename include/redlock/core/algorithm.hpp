@@ -15,6 +15,7 @@
 #include <utility>
 #include <vector>
 
+#include "redlock/clock.hpp"
 #include "redlock/core/failures.hpp"
 #include "redlock/core/fences.hpp"
 #include "redlock/core/lease.hpp"
@@ -55,10 +56,9 @@ class Algorithm {
         co_return co_await acquire(std::move(claim), attempt, timing, call);
     }
 
-    /// Makes one attempt [8]–[14]. A tie-break passes `denied`, which receives the round if the attempt
-    /// fails.
+    /// Makes one attempt [8]–[14]. If it fails, `failed_round` receives its last round.
     Task<Result<LeasePtr>> acquire(ClaimPtr claim, Attempt attempt, Timing& timing, Call* call,
-                                   RoundPtr* denied = nullptr) {
+                                   RoundPtr* failed_round = nullptr) {
         const Options& options = engine_.options();
         const Token token = rounds_.fresh_token();
 
@@ -95,7 +95,7 @@ class Algorithm {
             round->forget_values();
             round->votes->took = timing.took;
             const std::int64_t passes_left =
-                claim->is_fenced() ? attempt.numbers - 1 : Lease<TimePoint>::any_number;
+                claim->is_fenced() ? attempt.tokens_to_reserve - 1 : Lease<TimePoint>::passes_unlimited;
             auto lease = make_ref<Lease<TimePoint>>(
                 std::move(claim), token, std::move(fences), round, started,
                 started + (attempt.ttl - drift_of(attempt.ttl, options)), passes_left);
@@ -107,10 +107,9 @@ class Algorithm {
         if (reporter()) reporter()->on_attempt(claim, last->ballots, reason, timing.took);
         // [14] [18] Release at once on all nodes, also on those that failed or have not answered.
         engine_.submit(rounds_.release(*claim, token, round->keys));
-        if (denied != nullptr) {
-            *denied = last;
-        } else if (attempt.is_last && last == round && reason == errc::contended &&
-                   !names_holder(last->ballots)) {
+        if (failed_round != nullptr) *failed_round = last;
+        if (attempt.is_last && !attempt.is_tie_break && last == round && reason == errc::contended &&
+            !names_holder(last->ballots)) {
             co_return co_await break_tie(std::move(claim), attempt, std::move(last), call);
         }
         co_return failed_attempt(reason, *claim, *last);
@@ -129,7 +128,8 @@ class Algorithm {
         Extension<TimePoint> extension{ttl, asked, rounds_.end_of(asked)};
         ExtensionStart start = lease->begin_extension(extension, asked, options);
         if (start == ExtensionStart::busy) {
-            co_await engine_.next_turn(nullptr);  // only the driver may queue; the other may be over by then
+            // Only the driver may use the queue. The running extension may have finished by then.
+            co_await engine_.next_turn(nullptr);
             start = lease->begin_extension(extension, engine_.now(), options);
         }
         if (start == ExtensionStart::busy) {
@@ -143,16 +143,16 @@ class Algorithm {
             co_return unsent;
         }
         ExtensionGuard guard{engine_, *lease};
-        if (extension.is_sooner) engine_.upcalls().on_lease_cut_short(*lease);
+        if (extension.may_shorten) engine_.upcalls().on_lease_cut_short(*lease);
 
         const TimePoint connect_by = asked + options.connect_timeout;
         RoundPtr round = rounds_.extend(*lease, extension);
         if (extension.started < connect_by) round->if_unconnected = IfUnconnected::defer;
         Verdict verdict = co_await engine_.verdict_of(round, call);
         if (verdict == Verdict::deferred) {
-            co_await engine_.connections_until(first_of(connect_by, extension.until), call);
-            const TimePoint latest = extension.latest + (engine_.now() - round->started);
-            extension.latest = first_of(latest, rounds_.end_of(connect_by));
+            co_await engine_.connections_until(first_of(connect_by, extension.valid_until), call);
+            const TimePoint latest = extension.deadline + (engine_.now() - round->started);
+            extension.deadline = first_of(latest, rounds_.end_of(connect_by));
             if (lease->remaining(engine_.now()).count() > 0) {
                 round = rounds_.extend(*lease, extension);
                 verdict = co_await engine_.verdict_of(round, call);
@@ -160,7 +160,7 @@ class Algorithm {
         }
         guard.was_sent = true;
         Result<void> result = end_extension(lease, extension, round, verdict);
-        if (!extension.wanted) lease->has_failed_renewal = !result;
+        if (!extension.requested_ttl) lease->has_failed_renewal = !result;
         if (reporter()) reporter()->on_extended(*lease, extension, result);
         check_lost(*lease);
         co_return result;
@@ -183,7 +183,7 @@ class Algorithm {
 
         const RoundPtr round = release_round(*lease);
         round->if_unconnected = if_unconnected;
-        round->wants_no = true;
+        round->waits_for_denial = true;
         // A named variable, because g++ 12 destroys some temporaries of a co_await twice.
         const auto then = [this, lease] { engine_.upcalls().on_lease_ended(*lease); };
         if (before == LeaseState::lost) {
@@ -213,7 +213,7 @@ class Algorithm {
     /// Starts a release that nobody awaits. The caller must flush the engine's inbox. A blocking call's lease
     /// needs no slot, so its release precedes whatever this thread sends next.
     void release_in_background(const LeasePtr& lease) {
-        Call* const call = lease->is_asynchronous ? engine_.background_call() : nullptr;
+        Call* const call = lease->is_asynchronous ? engine_.detached_call() : nullptr;
         auto task = release(lease, IfUnconnected::send, call);
         ++background_releases_;
         try {
@@ -267,7 +267,7 @@ class Algorithm {
         Failure failure = failed_attempt(errc::contended, *claim, *round);
         if (round->tally.granted() > 0) failure.set_split(true);  // a plain SET names no holder
         TieBreak tie{engine_.size()};
-        attempt.by_script = true;
+        attempt.is_tie_break = true;
         while (!names_holder(round->ballots)) {
             tie.note(round->ballots);
             // All resources have the same arbiter here, because lists of resources may overlap.
@@ -281,7 +281,7 @@ class Algorithm {
                 const Verdict verdict = co_await engine_.sleep_until(until, call);
                 if (verdict == Verdict::cancelled) co_return failed_attempt(errc::cancelled, *claim, *round);
             }
-            if ((engine_.now() - timing.latest).count() >= 0) break;
+            if (has_passed(timing.latest, engine_.now())) break;
             if (step == Step::probe || step == Step::back_off) {
                 round = rounds_.probe(*claim, timing.latest);
                 co_await engine_.verdict_of(round, call);
@@ -293,7 +293,7 @@ class Algorithm {
             const errc reason = reason_of(*round, round->verdict);
             if (reason == errc::cancelled) co_return failed_attempt(reason, *claim, *round);
             // A round that was cut short says less than the previous one, so that failure stands.
-            if (reason == errc::unreachable || (engine_.now() - timing.latest).count() >= 0) break;
+            if (reason == errc::unreachable || has_passed(timing.latest, engine_.now())) break;
             if (round->verdict == Verdict::success) {  // a quorum is free
                 failure.set_split(true);
             } else if (round->tally.pending() == 0 || names_holder(round->ballots)) {
@@ -337,9 +337,9 @@ class Algorithm {
     /// wait.
     [[nodiscard]] auto enqueue(Lease<TimePoint>& lease, Extension<TimePoint>& extension) {
         if (engine_.nodes().lacks_connections()) {  // the one in progress is waiting for them
-            extension.latest = extension.latest + engine_.options().connect_timeout;
+            extension.deadline = extension.deadline + engine_.options().connect_timeout;
         }
-        extension.in_queue = make_ref<Suspended<TimePoint>>(extension.latest);
+        extension.in_queue = make_ref<Suspended<TimePoint>>(extension.deadline);
         lease.enqueue(extension.in_queue);
         return extension.in_queue;
     }
@@ -372,7 +372,7 @@ class Algorithm {
 
     void check_lost(Lease<TimePoint>& lease) const {
         const TimePoint now = engine_.now();
-        if (lease.lose(now) && reporter()) reporter()->on_lost(lease, now);
+        if (lease.expire_if_due(now) && reporter()) reporter()->on_lost(lease, now);
     }
 
     [[nodiscard]] Failure failure_of(errc reason, const Lease<TimePoint>& lease,
@@ -386,9 +386,9 @@ class Algorithm {
         return rounds_.release(*lease.claim, lease.token, lease.keys);
     }
 
-    /// Sends a cancelled release all the same. It takes a slot, so that thousands do not flood the nodes.
+    /// Sends a cancelled release anyway. It takes a slot, so that thousands do not flood the nodes.
     Task<> resend_release(LeasePtr lease) {
-        auto slot = engine_.holder_slot(engine_.background_call(), std::nullopt);
+        auto slot = engine_.holder_slot(engine_.detached_call(), std::nullopt);
         co_await slot;
         const RoundPtr round = release_round(*lease);
         co_await engine_.verdict_of(round, nullptr);

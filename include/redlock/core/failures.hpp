@@ -116,19 +116,4 @@ namespace redlock { inline namespace v0_3 { namespace detail {
                    "this Redlock was made before a fork; make a new one in the child process"};
 }
 
-/// Returns why the ttl is invalid, if it is.
-[[nodiscard]] inline std::optional<Failure> check_ttl(std::chrono::milliseconds ttl, const Options& options) {
-    using namespace std::chrono_literals;
-    const auto drift = drift_of(std::clamp(ttl, 0ms, longest_ttl), options);
-    if (ttl > longest_ttl) {  // first, because it may overflow in nanoseconds
-        return Failure{errc::invalid_argument,
-                       joined({"the ttl is ", ttl.count(), " ms, but the limit is one year"})};
-    }
-    if (ttl.count() > 0 && ttl > drift) return std::nullopt;
-    const auto least = std::chrono::floor<std::chrono::microseconds>(drift).count();
-    return Failure{
-        errc::invalid_argument,
-        joined({"the ttl is ", ttl.count(), " ms, but must be more than the drift of ", least, " µs"})};
-}
-
 }}}  // namespace redlock::detail

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <algorithm>
+#include <atomic>
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
@@ -17,7 +18,7 @@ namespace redlock { inline namespace v0_3 { namespace detail {
 template <class TimePoint>
 struct Link {
     std::uint32_t number = 0;
-    TimePoint since{};  ///< when it came up; requests on earlier connections cannot run after this
+    TimePoint since{};  ///< when it came up; requests on earlier connections cannot run after this (R20)
 };
 
 /// Tracks the keys of one token, with one record per node. All rounds of the token share it. Driver only.
@@ -30,20 +31,21 @@ class KeyRecords final : public Counted {
    public:
     explicit KeyRecords(std::size_t node_count) : records_(node_count) {}
 
-    bool is_unwanted = false;  ///< the release has started, so no request may create keys any more
+    /// Set by the release or the hand-over: no request may create keys any more. Any thread may set it.
+    std::atomic<bool> is_unwanted{false};
 
-    /// Records a request that creates or extends keys. They expire `lasts` after it runs.
-    void on_sent(std::size_t node, const Link<TimePoint>& link, std::chrono::nanoseconds lasts) {
-        Record& record = settled(node, link);
+    /// Records a request that creates or extends keys. They expire `lifetime` after it runs.
+    void on_sent(std::size_t node, const Link<TimePoint>& link, std::chrono::nanoseconds lifetime) {
+        Record& record = refreshed(node, link);
         record.link = link.number;
-        record.lasts = std::max(record.lasts, lasts);
+        record.lifetime = std::max(record.lifetime, lifetime);
         ++record.unanswered;
     }
 
     /// Records the answer to such a request. `until` is when its keys expire, or empty if it did nothing.
     void on_answered(std::size_t node, std::optional<TimePoint> until) {
         Record& record = records_[node];
-        if (record.unanswered > 0 && --record.unanswered == 0) record.lasts = {};
+        if (record.unanswered > 0 && --record.unanswered == 0) record.lifetime = {};
         if (until) record.raise(*until);
     }
 
@@ -53,36 +55,36 @@ class KeyRecords final : public Counted {
     /// Records that the node has none of the keys. No earlier request can still run, because a connection
     /// keeps requests in order.
     void on_released(std::size_t node, const Link<TimePoint>& link) {
-        Record& record = settled(node, link);
+        Record& record = refreshed(node, link);
         if (record.unanswered == 0) record.until.reset();
     }
 
     /// Returns true if an unanswered request may still run, at some unknown time.
     [[nodiscard]] bool may_yet_run(std::size_t node, const Link<TimePoint>& link) {
-        return settled(node, link).unanswered > 0;
+        return refreshed(node, link).unanswered > 0;
     }
 
     /// Returns when the keys of answered requests expire, if there are any.
-    [[nodiscard]] std::optional<TimePoint> end(std::size_t node, const Link<TimePoint>& link) {
-        return settled(node, link).until;
+    [[nodiscard]] std::optional<TimePoint> known_expiry(std::size_t node, const Link<TimePoint>& link) {
+        return refreshed(node, link).until;
     }
 
     /// Returns until when a release matters: keys may exist, or a request would create them if it ran now.
-    [[nodiscard]] std::optional<TimePoint> until(std::size_t node, const Link<TimePoint>& link,
-                                                 TimePoint now) {
-        Record& record = settled(node, link);
+    [[nodiscard]] std::optional<TimePoint> release_needed_until(std::size_t node, const Link<TimePoint>& link,
+                                                                TimePoint now) {
+        Record& record = refreshed(node, link);
         std::optional<TimePoint> end = record.until;
-        if (record.unanswered > 0 && (!end || *end < now + record.lasts)) end = now + record.lasts;
+        if (record.unanswered > 0 && (!end || *end < now + record.lifetime)) end = now + record.lifetime;
         if (end && (*end - now).count() <= 0) return std::nullopt;
         return end;
     }
 
    private:
     struct Record {
-        std::optional<TimePoint> until;     ///< when the keys of answered requests expire, if any
-        std::chrono::nanoseconds lasts{0};  ///< the longest duration in an unanswered request
-        std::uint32_t unanswered = 0;       ///< counts the requests without a reply
-        std::uint32_t link = 0;             ///< the connection that they were sent on
+        std::optional<TimePoint> until;        ///< when the keys of answered requests expire, if any
+        std::chrono::nanoseconds lifetime{0};  ///< the longest duration in an unanswered request
+        std::uint32_t unanswered = 0;          ///< counts the requests without a reply
+        std::uint32_t link = 0;                ///< the connection that they were sent on
 
         void raise(TimePoint end) {
             if (!until || *until < end) until = end;
@@ -91,12 +93,12 @@ class KeyRecords final : public Counted {
 
     /// Returns the node's record, brought up to date. A request on an earlier connection ran before the
     /// current one came up, or never will.
-    [[nodiscard]] Record& settled(std::size_t node, const Link<TimePoint>& link) {
+    [[nodiscard]] Record& refreshed(std::size_t node, const Link<TimePoint>& link) {
         Record& record = records_[node];
         if (record.unanswered > 0 && record.link != link.number) {
-            record.raise(link.since + record.lasts);
+            record.raise(link.since + record.lifetime);
             record.unanswered = 0;
-            record.lasts = {};
+            record.lifetime = {};
         }
         return record;
     }

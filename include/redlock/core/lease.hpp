@@ -14,6 +14,7 @@
 #include <utility>
 #include <vector>
 
+#include "redlock/clock.hpp"
 #include "redlock/core/claim.hpp"
 #include "redlock/core/quorum.hpp"
 #include "redlock/core/reply.hpp"
@@ -38,7 +39,7 @@ enum class ExtensionStart : std::uint8_t {
 };
 
 /// Says which extension of a lease may run next.
-enum class ExtensionTurn : std::uint8_t {
+enum class ExtensionState : std::uint8_t {
     free,     ///< no extension is in progress or queued
     taken,    ///< an extension is in progress
     offered,  ///< an extension has ended, and the driver resumes the first in the queue at once
@@ -47,17 +48,18 @@ enum class ExtensionTurn : std::uint8_t {
 /// One call to extend.
 template <class TimePoint>
 struct Extension {
-    std::optional<std::chrono::milliseconds> wanted;  ///< empty for a renewal, which picks its ttl later
-    TimePoint asked{};                                ///< when the call was made
-    TimePoint latest{};                               ///< its deadline
-    Ref<Suspended<TimePoint>> in_queue{};             ///< null unless it had to wait for its turn
+    std::optional<std::chrono::milliseconds>
+        requested_ttl;  ///< empty for a renewal, which picks its ttl later
+    TimePoint requested_at{};
+    TimePoint deadline{};
+    Ref<Suspended<TimePoint>> in_queue{};  ///< null unless it had to wait for its turn
 
     // begin_extension() sets the rest.
     std::chrono::milliseconds ttl{};
     TimePoint started{};
-    TimePoint end{};         ///< the end of the validity, if a quorum confirms it
-    TimePoint until{};       ///< the end of the validity until then
-    bool is_sooner = false;  ///< it may shorten the lease
+    TimePoint new_valid_until{};  ///< applies if a quorum confirms the extension
+    TimePoint valid_until{};      ///< applies while the extension is in progress
+    bool may_shorten = false;
 };
 
 /// The holder's threads, the driver and the renewer share a lease. It is thread-safe, except for the queue of
@@ -79,7 +81,7 @@ class Lease : public Timer<TimePoint> {
         TimePoint limit;
     };
 
-    static constexpr std::int64_t any_number = std::numeric_limits<std::int64_t>::max();
+    static constexpr std::int64_t passes_unlimited = std::numeric_limits<std::int64_t>::max();
 
     Lease(Ref<const Claim> what, Token proof, Numbers fencing_tokens, const RoundPtr& acquire_round,
           TimePoint acquired, TimePoint until, std::int64_t passes = 0)
@@ -91,7 +93,6 @@ class Lease : public Timer<TimePoint> {
           keys{acquire_round ? acquire_round->keys : nullptr},
           granted_at{acquired},
           acquired_at{acquired},
-
           valid_until_{until} {}
 
     /// Continues the lease that the previous holder passed on; see pass_on().
@@ -105,7 +106,6 @@ class Lease : public Timer<TimePoint> {
           granted_at{before.granted_at},
           acquired_at{now},
           held_mark{before.held_mark},  // until it gets its own, so that the count does not dip
-
           valid_until_{before.valid_until_},
           last_extension_{before.last_extension_} {}
     Lease(const Lease&) = delete;
@@ -114,10 +114,11 @@ class Lease : public Timer<TimePoint> {
 
     const Ref<const Claim> claim;
     const Token token;
-    /// The last fencing number taken for each resource, which is the value in its counter. It is empty
-    /// without fencing.
+    /// The last fencing token that the acquire reserved for each resource, which is the value in its counter.
+    /// It is empty without fencing.
     const Numbers fences;
-    /// The lease may be passed on this many times, each time with the next of those numbers.
+    /// How many reserved fencing tokens are left for later holders. This holder's is `fences[i] -
+    /// passes_left`.
     const std::int64_t passes_left;
     const VotesPtr votes;  ///< the acquire's votes; late ones are still added
     const Ref<KeyRecords<TimePoint>> keys;
@@ -155,7 +156,7 @@ class Lease : public Timer<TimePoint> {
     /// Returns the validity that is left. Zero or less means that the lease has expired or is not held.
     [[nodiscard]] std::chrono::nanoseconds remaining(TimePoint now) const {
         const std::lock_guard lock{mutex_};
-        return state_ == LeaseState::held ? -(now - valid_until_) : std::chrono::nanoseconds{0};
+        return state_ == LeaseState::held ? time_until(valid_until_, now) : std::chrono::nanoseconds{0};
     }
 
     /// Returns the ttl for a renewal at `when`, capped so that the validity ends by the limit. Returns
@@ -163,7 +164,7 @@ class Lease : public Timer<TimePoint> {
     [[nodiscard]] std::optional<std::chrono::milliseconds> renewal_ttl(TimePoint when,
                                                                        const Options& options) const {
         const std::lock_guard lock{mutex_};
-        return gainful_ttl(when, options);
+        return useful_renewal_ttl(when, options);
     }
 
     /// Call this before sending an extension, and again after it has waited for its turn. If the new end is
@@ -172,24 +173,25 @@ class Lease : public Timer<TimePoint> {
     [[nodiscard]] ExtensionStart begin_extension(Extension<TimePoint>& extension, TimePoint now,
                                                  const Options& options) {
         const std::lock_guard lock{mutex_};
-        if (state_ != LeaseState::held || (now - valid_until_).count() >= 0) return ExtensionStart::over;
-        const bool is_its_turn = turn_ == (extension.in_queue ? ExtensionTurn::offered : ExtensionTurn::free);
-        if (!is_its_turn || (now - extension.latest).count() >= 0) return ExtensionStart::busy;
-        const auto ttl = extension.wanted ? extension.wanted : gainful_ttl(now, options);
+        if (state_ != LeaseState::held || has_passed(valid_until_, now)) return ExtensionStart::over;
+        const bool is_next =
+            extension_state_ == (extension.in_queue ? ExtensionState::offered : ExtensionState::free);
+        if (!is_next || has_passed(extension.deadline, now)) return ExtensionStart::busy;
+        const auto ttl = extension.requested_ttl ? extension.requested_ttl : useful_renewal_ttl(now, options);
         if (!ttl) return ExtensionStart::needless;
         const std::chrono::nanoseconds validity = *ttl - drift_of(*ttl, options);
         const TimePoint end = now + validity;
-        if (extension.in_queue && is_served(extension.asked, extension.asked + validity, end)) {
+        if (extension.in_queue && is_served(extension.requested_at, extension.requested_at + validity, end)) {
             return ExtensionStart::needless;
         }
-        turn_ = ExtensionTurn::taken;
+        extension_state_ = ExtensionState::taken;
         extension.ttl = *ttl;
         extension.started = now;
-        extension.end = end;
-        extension.is_sooner = !(valid_until_ < end);
-        was_shortened_ = was_shortened_ || extension.is_sooner;
-        valid_until_ = std::min(valid_until_, extension.end);
-        extension.until = valid_until_;
+        extension.new_valid_until = end;
+        extension.may_shorten = !(valid_until_ < end);
+        was_shortened_ = was_shortened_ || extension.may_shorten;
+        valid_until_ = std::min(valid_until_, extension.new_valid_until);
+        extension.valid_until = valid_until_;
         return ExtensionStart::begun;
     }
 
@@ -197,9 +199,9 @@ class Lease : public Timer<TimePoint> {
     /// and must then call next_extension().
     bool end_extension(const Extension<TimePoint>& extension, bool succeeded, TimePoint now) {
         const std::lock_guard lock{mutex_};
-        turn_ = ExtensionTurn::offered;
-        if (!succeeded || state_ != LeaseState::held || (now - valid_until_).count() >= 0) return false;
-        valid_until_ = std::max(valid_until_, extension.end);
+        extension_state_ = ExtensionState::offered;
+        if (!succeeded || state_ != LeaseState::held || has_passed(valid_until_, now)) return false;
+        valid_until_ = std::max(valid_until_, extension.new_valid_until);
         confirmed_from_ = extension.started;
         return true;
     }
@@ -208,7 +210,7 @@ class Lease : public Timer<TimePoint> {
     /// deadlines.
     void abandon_extension() noexcept {
         const std::lock_guard lock{mutex_};
-        turn_ = ExtensionTurn::free;
+        extension_state_ = ExtensionState::free;
     }
 
     // ---- the queue of extensions (driver only) -----------------------------------------------------
@@ -219,9 +221,9 @@ class Lease : public Timer<TimePoint> {
     /// extension ends, and again if the resumed one did not begin.
     [[nodiscard]] SuspendedPtr next_extension() {
         const std::lock_guard lock{mutex_};
-        if (turn_ != ExtensionTurn::offered) return nullptr;
+        if (extension_state_ != ExtensionState::offered) return nullptr;
         if (extensions_.empty()) {
-            turn_ = ExtensionTurn::free;
+            extension_state_ = ExtensionState::free;
             return nullptr;
         }
         SuspendedPtr next = std::move(extensions_.front());
@@ -237,6 +239,9 @@ class Lease : public Timer<TimePoint> {
         return end_holding(now);
     }
 
+    /// Ends the lease without a release, because memory ran out. The keys expire with their ttl.
+    void abandon(TimePoint now) { static_cast<void>(begin_release(now)); }
+
     /// Ends this lease and returns a new one, with the same keys, for another call in this process. Returns
     /// null if the lease must be released instead. The next holder must get at least three quarters of the
     /// validity that it asked for, and no more than all of it. No extension that may still run on a node may
@@ -244,9 +249,9 @@ class Lease : public Timer<TimePoint> {
     [[nodiscard]] Ref<Lease> pass_on(std::chrono::milliseconds asked_for, TimePoint now,
                                      const Options& options) {
         const std::lock_guard lock{mutex_};
-        const bool is_settled = turn_ == ExtensionTurn::free && !was_shortened_;
-        if (state_ != LeaseState::held || !is_settled || passes_left == 0) return nullptr;
-        const std::chrono::nanoseconds left = -(now - valid_until_);
+        const bool has_stable_ttl = extension_state_ == ExtensionState::free && !was_shortened_;
+        if (state_ != LeaseState::held || !has_stable_ttl || passes_left == 0) return nullptr;
+        const std::chrono::nanoseconds left = time_until(valid_until_, now);
         const std::chrono::nanoseconds full = validity_of(asked_for, {}, options);
         if (left > full || left < 3 * (full / 4)) return nullptr;
         auto next = make_ref<Lease>(*this, now);
@@ -280,9 +285,9 @@ class Lease : public Timer<TimePoint> {
 
     /// Marks an expired lease as lost. Returns true if the lease is lost, because it expired or was revoked.
     /// The renewer triggers lost() if it watches the lease.
-    bool lose(TimePoint now) {
+    bool expire_if_due(TimePoint now) {
         const std::lock_guard lock{mutex_};
-        if (state_ == LeaseState::held && (now - valid_until_).count() >= 0) leave_held(LeaseState::lost);
+        if (state_ == LeaseState::held && has_passed(valid_until_, now)) leave_held(LeaseState::lost);
         return state_ == LeaseState::lost;
     }
 
@@ -335,10 +340,10 @@ class Lease : public Timer<TimePoint> {
         state_ = next;
     }
 
-    [[nodiscard]] std::optional<std::chrono::milliseconds> gainful_ttl(TimePoint when,
-                                                                       const Options& options) const {
+    [[nodiscard]] std::optional<std::chrono::milliseconds> useful_renewal_ttl(TimePoint when,
+                                                                              const Options& options) const {
         if (!renewal) return std::nullopt;
-        const std::chrono::nanoseconds to_limit = -(when - renewal->limit);
+        const std::chrono::nanoseconds to_limit = time_until(renewal->limit, when);
         const auto ttl = std::chrono::duration_cast<std::chrono::milliseconds>(
             std::min<std::chrono::nanoseconds>(renewal->ttl, to_limit));
         // This is the smaller gain of the two clock readings.
@@ -356,7 +361,7 @@ class Lease : public Timer<TimePoint> {
     }
 
     LeaseState end_holding(TimePoint now) {
-        const bool is_over = (now - valid_until_).count() >= 0;
+        const bool is_over = has_passed(valid_until_, now);
         const LeaseState before = state_;
         leave_held(LeaseState::released);
         return before == LeaseState::held && is_over ? LeaseState::lost : before;
@@ -369,7 +374,7 @@ class Lease : public Timer<TimePoint> {
     bool was_shortened_ = false;
     bool was_revoked_ = false;
     bool is_loss_reported_ = false;
-    ExtensionTurn turn_ = ExtensionTurn::free;
+    ExtensionState extension_state_ = ExtensionState::free;
     std::optional<TimePoint> confirmed_from_;  ///< when the last confirmed extension began
     VotesPtr last_extension_;
     std::stop_source lost_{std::nostopstate};  ///< created on first use

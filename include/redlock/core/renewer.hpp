@@ -68,20 +68,20 @@ class Renewer {
                 leases_.remove(*lease);
                 if (lease->state() == LeaseState::released) continue;
                 lock.unlock();
-                lease->lose(now);
+                lease->expire_if_due(now);
                 // The extension that finds a lease revoked reports the loss itself, after its own event.
                 if (engine_.reporter() && !lease->was_revoked()) engine_.reporter()->on_lost(*lease, now);
                 engine_.upcalls().on_lost(*lease);
                 lock.lock();
                 continue;
             }
-            const bool is_to_begin = !lease->is_renewing && lease->renewal_ttl(now, engine_.options());
-            if (is_to_begin) {
+            const bool should_renew = !lease->is_renewing && lease->renewal_ttl(now, engine_.options());
+            if (should_renew) {
                 lease->is_renewing = true;
                 note_lateness(*lease, now);
             }
             reschedule(*lease);
-            if (!is_to_begin) continue;
+            if (!should_renew) continue;
             ++renewals_;
             lock.unlock();
             // The ttl is chosen when the renewal runs, because the holder may extend the lease first.

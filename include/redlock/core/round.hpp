@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// What the algorithm awaits: a point in time, or a round, which is one command sent to all nodes.
+// What a coroutine awaits. Most often that is a round, which is one command sent to all nodes.
 #pragma once
 
 #include <algorithm>
@@ -120,18 +120,18 @@ struct Round final : Suspended<TimePoint> {
 
     IfUnconnected if_unconnected = IfUnconnected::send;
     std::optional<std::size_t> arbiter;  ///< the node to ask first; if empty, all are asked at once
-    bool wants_all = false;              ///< wait for every vote
-    bool wants_no = false;               ///< if no quorum can say yes, wait for a quorum's no (R11)
-    bool wants_holder = false;           ///< if denied, wait until the votes show a holder or a split (R39)
+    bool waits_for_all = false;          ///< wait for every vote
+    bool waits_for_denial = false;       ///< if no quorum can say yes, wait for a quorum's no (R11)
+    bool waits_for_holder = false;       ///< if denied, wait until the votes show a holder or a split (R39)
 
-    Ref<KeyRecords<TimePoint>> keys;    ///< the keys that the round creates, extends or deletes
-    std::chrono::nanoseconds lasts{0};  ///< how long the keys last at least, once the command runs
+    Ref<KeyRecords<TimePoint>> keys;           ///< the keys that the round creates, extends or deletes
+    std::chrono::nanoseconds key_lifetime{0};  ///< how long the keys last at least, once the command runs
     /// The votes that granted the lease which this round extends. A yes does not count if the node's clock
     /// has jumped by more than the drift since then (R35).
     Ref<const Votes> granted_by;
 
     /// Records a vote on behalf of a node that is not asked, or has not answered.
-    void settle(std::size_t node, Vote vote) {
+    void set_vote(std::size_t node, Vote vote) {
         ballots[node].vote = vote;
         tally.count(vote);
     }
@@ -143,8 +143,9 @@ struct Round final : Suspended<TimePoint> {
 
     /// Returns how long the keys may last after this answer. An extension may find a longer ttl than it asked
     /// for.
-    [[nodiscard]] std::chrono::nanoseconds lasting(const Ballot& answer, const Options& options) const {
-        std::chrono::nanoseconds longest = lasts;
+    [[nodiscard]] std::chrono::nanoseconds key_lifetime_after(const Ballot& answer,
+                                                              const Options& options) const {
+        std::chrono::nanoseconds longest = key_lifetime;
         if (command.kind() != Command::Kind::extend) return longest;
         for (const std::int64_t left_ms : answer.values) {
             const std::chrono::milliseconds left{std::min<std::int64_t>(left_ms, longest_ttl.count())};
@@ -162,7 +163,7 @@ struct Round final : Suspended<TimePoint> {
 
     /// Returns true if a reply may call for another request even after the verdict: the script's text, or the
     /// release once more.
-    [[nodiscard]] bool may_need_more() const noexcept {
+    [[nodiscard]] bool may_need_resend() const noexcept {
         return command.script() != nullptr && (traits().may_run_late || traits().makes_keys);
     }
 };

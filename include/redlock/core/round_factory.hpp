@@ -45,12 +45,14 @@ namespace redlock { inline namespace v0_3 { namespace detail {
 /// What an attempt asks for.
 struct Attempt {
     std::chrono::milliseconds ttl;
-    /// This node is asked first, and the others once it grants.
+    /// This node is asked first, and then the others, unless it denies.
     std::optional<std::size_t> arbiter{};
-    /// The fencing numbers to take: one for the holder, and one for each time the lease may be passed on.
-    std::int64_t numbers = 1;
-    bool is_last = false;    ///< no attempt follows, so this one resolves a split vote itself
-    bool by_script = false;  ///< see acquire_command()
+    /// How many fencing tokens to reserve: one for the holder, and one for each time the lease may be passed
+    /// on.
+    std::int64_t tokens_to_reserve = 1;
+    bool is_last = false;  ///< no attempt follows, so this one resolves a split vote itself
+    bool is_tie_break =
+        false;  ///< it follows a split vote, and uses a script so that a denial names the holder
 };
 
 /// An attempt's deadlines, and how long it took.
@@ -102,17 +104,17 @@ class RoundFactory {
         const std::chrono::milliseconds ttl = attempt.ttl;
         const TimePoint started = engine_.now();  // [8] before the first byte is sent
         const std::int64_t wall_us = engine_.clock().wall_us();
-        const std::int64_t proposal = highest_fence_.proposal(wall_us, attempt.numbers);
+        const std::int64_t proposal = highest_fence_.proposal(wall_us, attempt.tokens_to_reserve);
         const Fences proposals(claim.counters.size(), proposal);
-        const FenceRequest fence{counter_ttl(), proposals, attempt.numbers,
+        const FenceRequest fence{counter_ttl(), proposals, attempt.tokens_to_reserve,
                                  proposal == wall_us ? renewed_since(wall_us) : FenceRequest::never};
         const auto limit =
             std::min<std::chrono::nanoseconds>(options.node_timeout, validity_of(ttl, {}, options));
-        RoundPtr round = engine_.make_round(acquire_command(claim, token, ttl, fence, attempt.by_script),
+        RoundPtr round = engine_.make_round(acquire_command(claim, token, ttl, fence, attempt.is_tie_break),
                                             started, first_of(started + limit, timing.latest));
         round->arbiter = attempt.arbiter;
-        round->wants_holder = attempt.is_last;
-        ask_to_keep(*round, ttl);
+        round->waits_for_holder = attempt.is_last;
+        set_key_lifetime(*round, ttl);
         round->keys = new_records();
         if (started < timing.connect_by) round->if_unconnected = IfUnconnected::defer;
         return round;
@@ -120,7 +122,7 @@ class RoundFactory {
 
     [[nodiscard]] RoundPtr probe(const Claim& claim, TimePoint deadline) const {
         RoundPtr round = engine_.make_round(probe_command(claim), engine_.now(), deadline);
-        round->wants_holder = true;
+        round->waits_for_holder = true;
         return round;
     }
 
@@ -133,16 +135,16 @@ class RoundFactory {
         for (std::size_t i = 0; i < granted.ballots.size(); ++i) {
             Ballot known = known_commit_vote(granted.ballots[i], fences);
             if (known.vote == Vote::pending) continue;
-            commit->settle(i, known.vote);
+            commit->set_vote(i, known.vote);
             commit->ballots[i] = std::move(known);
         }
         return commit;
     }
 
     [[nodiscard]] RoundPtr extend(const LeaseType& lease, const Extension<TimePoint>& extension) const {
-        RoundPtr round = hold_round(Command::Kind::extend, lease, extension.ttl, extension.is_sooner);
-        round->deadline = first_of(extension.latest, extension.until);
-        round->wants_no = true;
+        RoundPtr round = hold_round(Command::Kind::extend, lease, extension.ttl, extension.may_shorten);
+        round->deadline = first_of(extension.deadline, extension.valid_until);
+        round->waits_for_denial = true;
         return round;
     }
 
@@ -156,7 +158,7 @@ class RoundFactory {
             round = hold_round(Command::Kind::put_back, lease, ttl, false);
         }
         for (std::size_t i = 0; round && i < engine_.size(); ++i) {
-            if (!lacks_key(extension.ballots, before, i)) round->settle(i, Vote::denied);
+            if (!lacks_key(extension.ballots, before, i)) round->set_vote(i, Vote::denied);
         }
         return round;
     }
@@ -183,8 +185,8 @@ class RoundFactory {
         RoundPtr round =
             engine_.make_round(hold_command(Command::Kind::extend, claim, token, ttl, counter_ttl(), fences),
                                started, end_of(started));
-        round->wants_no = true;
-        ask_to_keep(*round, ttl);
+        round->waits_for_denial = true;
+        set_key_lifetime(*round, ttl);
         round->keys = new_records();
         return round;
     }
@@ -194,7 +196,7 @@ class RoundFactory {
         const TimePoint started = engine_.now();
         RoundPtr round =
             engine_.make_round(peek_command({&resource, 1}, {&counter, 1}), started, end_of(started));
-        round->wants_all = true;
+        round->waits_for_all = true;
         return round;
     }
 
@@ -218,13 +220,13 @@ class RoundFactory {
         RoundPtr round = engine_.make_round(std::move(command), engine_.now(), TimePoint{});
         round->keys = lease.keys;
         round->granted_by = lease.votes;
-        ask_to_keep(*round, ttl);
+        set_key_lifetime(*round, ttl);
         return round;
     }
 
-    void ask_to_keep(Round<TimePoint>& round, std::chrono::milliseconds ttl) const {
+    void set_key_lifetime(Round<TimePoint>& round, std::chrono::milliseconds ttl) const {
         round.votes->drift = drift_of(ttl, engine_.options());
-        round.lasts = ttl + round.votes->drift;
+        round.key_lifetime = ttl + round.votes->drift;
     }
 
     [[nodiscard]] KeyRecordsPtr new_records() const {

@@ -361,8 +361,18 @@ inline constexpr std::array<const Script*, 10> every_script{
     &acquire_script,  &fenced_acquire_script, &adopt_script,  &commit_script, &extend_script,
     &put_back_script, &release_script,        &enlist_script, &delist_script, &peek_script};
 
+static_assert(
+    [] {
+        for (std::size_t i = 0; i < every_script.size(); ++i) {
+            if (every_script[i]->index != i) return false;
+        }
+        return every_script.back() == &peek_script;
+    }(),
+    "number the scripts by their position, and keep peek_script last");
+
 /// A connection loads these before its first request. They exclude peek, which only inspection needs.
-inline constexpr std::span<const Script* const> loaded_scripts = std::span{every_script}.first<9>();
+inline constexpr std::span<const Script* const> loaded_scripts =
+    std::span{every_script}.first<every_script.size() - 1>();
 
 /// Returns the script's SHA for EVALSHA, as 40 hex digits. The first call computes them all; doing so at
 /// compile time would cost every user of the header a second. Thread-safe.

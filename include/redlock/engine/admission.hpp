@@ -57,7 +57,7 @@ class Admission {
     }
 
     /// Removes a waiting call without admitting it. Returns null if none waits.
-    [[nodiscard]] SuspendedPtr take() {
+    [[nodiscard]] SuspendedPtr pop_newest() {
         if (!has_waiting()) return nullptr;
         std::deque<SuspendedPtr>& waiting = holders_.empty() ? others_ : holders_;
         SuspendedPtr last = std::move(waiting.back());

@@ -14,6 +14,7 @@
 #include <thread>
 #include <utility>
 
+#include "redlock/clock.hpp"
 #include "redlock/core/renewer.hpp"
 #include "redlock/engine/callback_threads.hpp"
 #include "redlock/engine/engine.hpp"
@@ -98,7 +99,7 @@ class BackgroundThread final {
         wake();
     }
 
-    void on_reminder(TimePoint when) noexcept {
+    void request_turn_at(TimePoint when) noexcept {
         const std::lock_guard lock{mutex_};
         if (!std::exchange(reminder_, when)) wake();
     }
@@ -159,23 +160,23 @@ class BackgroundThread final {
             std::optional<TimePoint> due = renewer_.run_due();
             const bool is_renewing = renewer_.renewals() > 0;
             std::unique_lock lock{mutex_};
-            if (stop_by_ && (!is_renewing || (engine_.now() - *stop_by_).count() >= 0)) return;
-            if (reminder_ && (engine_.now() - *reminder_).count() >= 0) {
-                make_turn(lock);
+            if (stop_by_ && (!is_renewing || has_passed(*stop_by_, engine_.now()))) return;
+            if (reminder_ && has_passed(*reminder_, engine_.now())) {
+                take_requested_turn(lock);
                 continue;
             }
-            if (wake_by_ && (engine_.now() - *wake_by_).count() >= 0) {
+            if (wake_by_ && has_passed(*wake_by_, engine_.now())) {
                 wake_by_.reset();
                 continue;  // a lease may have been added since run_due()
             }
             if (wake_by_) due = due ? first_of(*due, *wake_by_) : *wake_by_;
             if (reminder_) due = due ? first_of(*due, *reminder_) : *reminder_;
             if (is_renewing) {
-                attend(lock, due, false);
+                wait_in_engine(lock, due, false);
             } else if (has_unfinished_ && unfinished_before == unfinished_count_) {
                 // No caller came for a quiet period, so finish the work here.
                 has_unfinished_ = false;
-                attend(lock, due, true);
+                wait_in_engine(lock, due, true);
             } else {
                 const TimePoint soon = engine_.now() + quiet_period;
                 if (has_unfinished_) due = due ? first_of(*due, soon) : soon;
@@ -186,15 +187,16 @@ class BackgroundThread final {
     }
 
     /// Waits on the engine like any caller: for renewals, or until nothing is unfinished.
-    void attend(std::unique_lock<std::mutex>& lock, std::optional<TimePoint> due, bool is_background) {
+    void wait_in_engine(std::unique_lock<std::mutex>& lock, std::optional<TimePoint> due,
+                        bool returns_when_idle) {
         if (std::exchange(has_changed_, false)) {
-            has_unfinished_ = has_unfinished_ || is_background;
+            has_unfinished_ = has_unfinished_ || returns_when_idle;
             return;
         }
         if (stop_by_) due = due ? first_of(*due, *stop_by_) : *stop_by_;
         if (due) due = first_of(*due, engine_.now() + longest_wait);
         Call call;
-        call.is_background = is_background;
+        call.returns_when_idle = returns_when_idle;
         call.run_callback = [this](Callback& callback) { on_callback(callback); };
         call_ = &call;
         lock.unlock();
@@ -205,7 +207,7 @@ class BackgroundThread final {
 
     /// Takes the turn that the engine asked for. If another thread is the driver, that thread may not take
     /// it, so this tries again later.
-    void make_turn(std::unique_lock<std::mutex>& lock) {
+    void take_requested_turn(std::unique_lock<std::mutex>& lock) {
         const TimePoint asked_for = *reminder_;
         lock.unlock();
         const bool was_made = engine_.try_take_turn();
@@ -218,7 +220,7 @@ class BackgroundThread final {
     void sleep(std::unique_lock<std::mutex>& lock, const std::optional<TimePoint>& due) {
         if (!due) {
             while (!has_changed_) changed_.wait(lock);
-        } else if (const std::chrono::nanoseconds left = -(engine_.now() - *due); left.count() > 0) {
+        } else if (const std::chrono::nanoseconds left = time_until(*due, engine_.now()); left.count() > 0) {
             changed_.wait_for(lock, std::min(left, longest_wait), [this] { return has_changed_; });
         }
         has_changed_ = false;

@@ -58,7 +58,7 @@ struct Call {
     // A blocking call sets these before it starts.
     std::stop_token stop{};          ///< cancels the call
     std::stop_token closing{};       ///< also cancels it: the Redlock is destroyed
-    bool is_background = false;      ///< it returns once all is written, or another thread can drive
+    bool returns_when_idle = false;  ///< it returns once all is written, or another thread can drive
     bool is_runner = false;          ///< it runs the callbacks of asynchronous calls
     bool runs_no_callbacks = false;  ///< it does not even run those of CallbackThread::any
     std::function<void(Callback&)> run_callback{};  ///< if set, it is called in place of Callback::run()
@@ -76,8 +76,8 @@ struct Call {
     const Counted* owner = nullptr;              ///< keeps the call alive
 };
 
-/// Has the executor run `work` exactly once, even if the executor throws after accepting it. If there is no
-/// executor, or it throws before accepting (a full queue), this thread does the work.
+/// Posts `work` to the executor, to run exactly once, even if the executor throws after accepting it. If
+/// there is no executor, or it throws before accepting (a full queue), this thread does the work.
 template <class Work>
 void run_by(const std::shared_ptr<const Executor>& executor, Work work) noexcept {
     if (executor == nullptr) return work();

@@ -105,7 +105,7 @@ class DriverElection {
 
     std::size_t runners = 0;
     std::size_t busy_runners = 0;  ///< the runners that are inside a callback
-    bool all_are_runners = false;  ///< set when the Redlock is destroyed, since no runner may come any more
+    bool all_are_runners = false;  ///< set when the Redlock is destroyed, since no new runner can start
 
     [[nodiscard]] bool has_free_runner() const noexcept { return runners > busy_runners; }
 

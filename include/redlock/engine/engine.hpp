@@ -6,6 +6,8 @@
 // finished, another waiting thread takes over.
 //   - A thread *parks* while another drives. It is *unparked* when its call is finished or it has to drive.
 //   - A coroutine *suspends*, and the driver *resumes* it.
+//   - A *runner* is a thread that also runs the callbacks of asynchronous calls, which resume the user's
+//     coroutines. A driver *steps down* to run one, so that user code never holds up the I/O.
 //   - The driver *blocks* in the transport, and is *woken* if another thread submits work.
 //
 // The mutex guards the inbox, the calls and the election. It is never held during I/O. Everything else
@@ -119,6 +121,9 @@ class Engine final : private TransportEvents {
     /// Resumes on the driver, before any further I/O.
     [[nodiscard]] Awaitable<> next_turn(Call* call) { return suspend(Kind::turn, {}, call); }
 
+    /// Resumes on the driver, after it has written what was submitted and read what has arrived.
+    [[nodiscard]] Awaitable<> after_io() { return sleep_until(now(), nullptr); }
+
     /// Resumes when a quorum is connected, when no more connections are expected, or at `when`.
     [[nodiscard]] Awaitable<> connections_until(TimePoint when, Call* call) {
         return suspend(Kind::connections, when, call);
@@ -139,7 +144,7 @@ class Engine final : private TransportEvents {
     }
 
     /// Stands for all asynchronous work that nobody awaits. It is never cancelled.
-    [[nodiscard]] Call* background_call() noexcept { return &background_call_; }
+    [[nodiscard]] Call* detached_call() noexcept { return &detached_call_; }
 
     // ---- for the driver, which includes every resumed coroutine ------------------------------------
 
@@ -170,8 +175,8 @@ class Engine final : private TransportEvents {
     }
 
     /// Returns true if nothing needs a driver: no unwritten bytes, no waiting call, no node with work left.
-    [[nodiscard]] bool is_settled() const {
-        return !transport_->unfinished() && !admission_.has_waiting() && nodes_.are_settled();
+    [[nodiscard]] bool is_idle() const {
+        return !transport_->unfinished() && !admission_.has_waiting() && nodes_.are_idle();
     }
 
     [[nodiscard]] std::optional<TimePoint> next_timer() const {
@@ -199,7 +204,7 @@ class Engine final : private TransportEvents {
     /// process ends: a driver that left halfway would strand all other calls.
     void drive_or_park(Call& call, std::optional<TimePoint> until = std::nullopt) noexcept {
         Lock lock{mutex_};
-        const auto is_waiting = [&] { return !call.is_finished && !has_passed(until); };
+        const auto is_waiting = [&] { return !call.is_finished && !is_over(until); };
         const auto has_callback = [&] { return election_.has_callback_for(call) && is_waiting(); };
         bool has_stepped_down = call.is_runner;
         if (call.is_runner) ++election_.runners;
@@ -208,7 +213,7 @@ class Engine final : private TransportEvents {
             if (election_.has_driver() && !park(call, until, lock)) continue;
             election_.become_driver();
             while (is_waiting() && !election_.has_callback_for(call) && turn(lock, &call, until)) {
-                if (call.is_background && (is_settled() || election_.has_parked())) call.is_finished = true;
+                if (call.returns_when_idle && (is_idle() || election_.has_parked())) call.is_finished = true;
             }
             if (!election_.is_driver()) continue;
             has_stepped_down = has_stepped_down || has_callback();
@@ -222,7 +227,7 @@ class Engine final : private TransportEvents {
         if (has_stepped_down || !inbox_.empty()) leave_to_others(lock);
     }
 
-    /// Queues a round or a wait for the driver. A round that nobody awaits is sent all the same.
+    /// Queues a round or a wait for the driver. A round that nobody awaits is sent anyway.
     void submit(SuspendedPtr suspended) {
         Lock lock{mutex_};
         inbox_.add(std::move(suspended));
@@ -250,8 +255,8 @@ class Engine final : private TransportEvents {
     /// Resumes the call's coroutine with Verdict::cancelled.
     void cancel(Call& call) {
         Lock lock{mutex_};
-        const bool is_over = call.is_finished && call.callback == nullptr;
-        if (!is_over) inbox_.cancel(call);
+        const bool is_finished = call.is_finished && call.callback == nullptr;
+        if (!is_finished) inbox_.cancel(call);
         wake_driver(lock);
     }
 
@@ -270,7 +275,7 @@ class Engine final : private TransportEvents {
         if (callback != nullptr) queue_callback(call, *callback, lock);
     }
 
-    /// Has `callback` run outside the engine, on the thread that Call::callback_thread names.
+    /// Queues `callback` to run outside the engine, on the thread that Call::callback_thread names.
     void run_outside(Call& call, Callback& callback) {
         Lock lock{mutex_};
         if (!call.is_blocking()) return queue_callback(call, callback, lock);
@@ -311,7 +316,7 @@ class Engine final : private TransportEvents {
 
     // ---- shutting down -----------------------------------------------------------------------------
 
-    /// From now on every driver runs all callbacks, because no runner may come any more.
+    /// From now on every driver runs all callbacks, because no new runner can start.
     void let_any_run_callbacks() noexcept {
         Lock lock{mutex_};
         election_.all_are_runners = true;
@@ -325,8 +330,7 @@ class Engine final : private TransportEvents {
         election_.become_driver();
         take_inbox(lock);
         const TimePoint latest = until + 20 * options_.node_timeout;
-        while (!has_passed(until) &&
-               (!inbox_.empty() || transport_->unfinished() || nodes_.have_unanswered())) {
+        while (!is_over(until) && (!inbox_.empty() || transport_->unfinished() || nodes_.have_unanswered())) {
             const std::uint64_t successes = nodes_.successful_rounds();
             static_cast<void>(turn(lock, nullptr, until));
             if (admission_.has_waiting() && nodes_.successful_rounds() != successes) {
@@ -338,7 +342,7 @@ class Engine final : private TransportEvents {
     /// After drain(): every present and future wait times out, and nothing more is sent.
     void end_waits() noexcept {
         is_ending_ = true;
-        while (const SuspendedPtr waiting = admission_.take()) resume(*waiting, Verdict::timed_out);
+        while (const SuspendedPtr waiting = admission_.pop_newest()) resume(*waiting, Verdict::timed_out);
         while (!timers_.empty()) resume(*timers_.earliest(), Verdict::timed_out);
         Lock lock{mutex_};
         while (!inbox_.empty()) take_inbox(lock);
@@ -353,8 +357,8 @@ class Engine final : private TransportEvents {
         return suspend(make_ref<Suspended<TimePoint>>(until, kind), call);
     }
 
-    [[nodiscard]] bool has_passed(const std::optional<TimePoint>& until) const {
-        return until && (now() - *until).count() >= 0;
+    [[nodiscard]] bool is_over(const std::optional<TimePoint>& until) const {
+        return until && has_passed(*until, now());
     }
     [[nodiscard]] bool has_queued_work() const noexcept {
         return !inbox_.empty() || election_.has_callbacks();
@@ -365,7 +369,7 @@ class Engine final : private TransportEvents {
         const std::optional<TimePoint> timer = next_timer();
         if (timer) until = until ? first_of(*until, *timer) : *timer;
         if (!until) return std::nullopt;
-        return std::max(std::chrono::nanoseconds{0}, -(now() - *until));
+        return std::max(std::chrono::nanoseconds{0}, time_until(*until, now()));
     }
 
     // ---- a turn ------------------------------------------------------------------------------------
@@ -375,11 +379,11 @@ class Engine final : private TransportEvents {
     /// a loop of calls that end at once would starve all other threads.
     [[nodiscard]] bool turn(Lock& lock, const Call* own, const std::optional<TimePoint>& until) {
         take_inbox(lock);
-        const bool is_over = own != nullptr && own->is_finished;
-        if (is_over && !nodes_.have_unanswered() && !transport_->unfinished()) return true;
+        const bool is_finished = own != nullptr && own->is_finished;
+        if (is_finished && !nodes_.have_unanswered() && !transport_->unfinished()) return true;
         const bool has_callback = own != nullptr && election_.has_callback_for(*own);
         if (!has_callback) wake_runner();
-        const bool may_block = !is_over && !has_callback && inbox_.empty() && !election_.has_to_unpark();
+        const bool may_block = !is_finished && !has_callback && inbox_.empty() && !election_.has_to_unpark();
         must_wake_driver_ = may_block;
         lock.unlock();
 
@@ -511,12 +515,13 @@ class Engine final : private TransportEvents {
         bool takes_over = false;
         std::chrono::nanoseconds check_after = check_interval();
         int checks = 40;
-        while (!election_.park(call, until ? std::min(check_after, -(now() - *until)) : check_after, lock)) {
+        while (!election_.park(call, until ? std::min(check_after, time_until(*until, now())) : check_after,
+                               lock)) {
             takes_over = takes_over_for(call, check_after);
-            if (takes_over || has_passed(until)) break;
+            if (takes_over || is_over(until)) break;
             // A healthy driver calls on_unfinished() if it leaves work, so the background thread need not
             // stay.
-            if (call.is_background && --checks == 0) {
+            if (call.returns_when_idle && --checks == 0) {
                 call.is_finished = true;
                 break;
             }
@@ -537,7 +542,7 @@ class Engine final : private TransportEvents {
         if (!election_.is_blocked()) return false;
         if (call.current != nullptr) {
             const auto& suspended = static_cast<const Suspended<TimePoint>&>(*call.current);
-            const std::chrono::nanoseconds left = -(now() - suspended.deadline);
+            const std::chrono::nanoseconds left = time_until(suspended.deadline, now());
             if (left > options_.node_timeout) {
                 check_after = left - options_.node_timeout;
                 return false;
@@ -548,20 +553,20 @@ class Engine final : private TransportEvents {
 
     /// The driver leaves: it writes all that was submitted, and finds a successor if one is needed.
     void leave(Lock& lock) {
-        bool was_settled = false;
+        bool was_idle = false;
         for (int again = 0; again < 2; ++again) {  // an asynchronous call may arrive meanwhile
             take_inbox(lock);
             lock.unlock();
             transport_->flush();
             election_.unpark_finished();
-            was_settled = is_settled();
+            was_idle = is_idle();
             lock.lock();
             if (inbox_.empty()) break;
         }
         if (election_.elect_next(lock)) return;
         if (outer_loop_.is_active()) return outer_loop_.take_over(lock);
         wake_runner();
-        const bool has_more = !was_settled || !inbox_.empty() || election_.has_callback_for_any();
+        const bool has_more = !was_idle || !inbox_.empty() || election_.has_callback_for_any();
         if (!has_more || election_.has_free_runner()) return;
         lock.unlock();
         upcalls_.on_unfinished();
@@ -631,7 +636,7 @@ class Engine final : private TransportEvents {
     std::vector<SuspendedPtr> starting_;
     std::vector<SuspendedPtr> resuming_;
     std::vector<SuspendedPtr> cancelling_;
-    Call background_call_{CallbackThread::any};
+    Call detached_call_{CallbackThread::any};
     bool is_ending_ = false;
 
     mutable std::mutex mutex_;

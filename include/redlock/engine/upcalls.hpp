@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// How the engine and the algorithm reach the parts above them.
+// How one part of the library reaches another that it must not include.
 #pragma once
 
 #include <cstddef>
@@ -22,10 +22,10 @@ struct Upcalls {
     virtual void on_notice(std::size_t /*node*/, std::string_view /*payload*/) {}
     /// The driver starts a turn.
     virtual void on_turn() {}
-    /// The last caller leaves the engine, which is not settled yet: another thread must drive.
+    /// The last caller leaves the engine, which is not idle yet: another thread must drive.
     virtual void on_unfinished() noexcept {}
-    /// A turn is needed at `when`, even if nobody calls. Replaces the previous reminder. Driver only.
-    virtual void on_reminder(TimePoint /*when*/) noexcept {}
+    /// A turn is needed at `when`, even if nobody calls. Replaces the previous request. Driver only.
+    virtual void request_turn_at(TimePoint /*when*/) noexcept {}
 
     /// An extension has shortened the lease, or found it revoked.
     virtual void on_lease_cut_short(Lease<TimePoint>& /*lease*/) {}
@@ -33,6 +33,9 @@ struct Upcalls {
     virtual void on_lease_ended(const Lease<TimePoint>& /*lease*/) noexcept {}
     /// The nodes have confirmed a release, or one of them has notified a waiter.
     virtual void on_release_answered(const Lease<TimePoint>& /*lease*/, bool /*has_notified*/) {}
+
+    /// A waiter was passed this lease, but its call has ended with an exception.
+    virtual void on_lease_unclaimed(const Ref<Lease<TimePoint>>& /*lease*/) noexcept {}
 
     /// A lease is due sooner than Renewer::run_due() said, or a renewal has ended.
     virtual void on_due_changed() {}

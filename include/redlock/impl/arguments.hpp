@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "redlock/core/claim.hpp"
+#include "redlock/core/quorum.hpp"
 #include "redlock/options.hpp"
 #include "redlock/result.hpp"
 #include "redlock/support/ref.hpp"
@@ -58,6 +59,21 @@ namespace redlock { inline namespace v0_3 { namespace detail {
         if (sorted[i] == sorted[i - 1]) return invalid(joined({in_quotes(sorted[i]), " is listed twice"}));
     }
     return std::nullopt;
+}
+
+/// Returns why the ttl is invalid, if it is.
+[[nodiscard]] inline std::optional<Failure> check_ttl(std::chrono::milliseconds ttl, const Options& options) {
+    using namespace std::chrono_literals;
+    const auto drift = drift_of(std::clamp(ttl, 0ms, longest_ttl), options);
+    if (ttl > longest_ttl) {  // first, because it may overflow in nanoseconds
+        return Failure{errc::invalid_argument,
+                       joined({"the ttl is ", ttl.count(), " ms, but the limit is one year"})};
+    }
+    if (ttl.count() > 0 && ttl > drift) return std::nullopt;
+    const auto least = std::chrono::floor<std::chrono::microseconds>(drift).count();
+    return Failure{
+        errc::invalid_argument,
+        joined({"the ttl is ", ttl.count(), " ms, but must be more than the drift of ", least, " µs"})};
 }
 
 [[nodiscard]] inline std::optional<Failure> check_wait(const char* name, std::chrono::milliseconds wait) {

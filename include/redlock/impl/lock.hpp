@@ -17,6 +17,7 @@
 
 #include "redlock/core/lease.hpp"
 #include "redlock/hiredis/transport.hpp"
+#include "redlock/impl/arguments.hpp"
 #include "redlock/impl/redlock_impl.hpp"
 
 namespace redlock { inline namespace v0_3 {
@@ -34,7 +35,7 @@ template <class ImplPtr, class LeasePtr>
 /// have arrived.
 template <class Engine>
 Task<std::vector<NodeReport>> gather_reports(Engine& engine, Ref<const Votes> votes) {
-    co_await engine.sleep_until(engine.now(), nullptr);
+    co_await engine.after_io();
     co_return engine.nodes().reports(votes->ballots);
 }
 
@@ -107,7 +108,7 @@ typename Clock::time_point BasicLock<Transport, Clock>::expires_at() const noexc
 template <class Transport, class Clock>
 std::stop_token BasicLock<Transport, Clock>::lost() const {
     if (!lease_ || impl_->is_forked()) return {};
-    lease_->lose(impl_->now());  // so that an expired lease's first token is already stopped
+    lease_->expire_if_due(impl_->now());  // so that an expired lease's first token is already stopped
     std::stop_token token = lease_->lost_token();
     // If the lease was lost between those two calls, the renewer triggers lost().
     if (!token.stop_requested() && lease_->state() != detail::LeaseState::released) impl_->watch(lease_);
@@ -126,8 +127,7 @@ Result<void> BasicLock<Transport, Clock>::unlock() noexcept try {
     if (auto bad = detail::check_lock(impl_, lease_)) return *std::move(bad);
     return impl_->engine().run(impl_->release(lease_, nullptr));
 } catch (const std::bad_alloc&) {
-    // Stop the renewals, so that the keys expire with their ttl.
-    if (lease_ && !impl_->is_forked()) static_cast<void>(lease_->begin_release(impl_->now()));
+    if (lease_ && !impl_->is_forked()) lease_->abandon(impl_->now());
     return detail::out_of_memory();
 }
 
@@ -136,7 +136,7 @@ Handoff BasicLock<Transport, Clock>::detach() {
     Handoff handoff;
     if (!lease_ || impl_->is_forked() || !impl_->engine().run(impl_->hand_over(lease_))) return handoff;
     // From here on, no other thread extends or shortens the lease.
-    const std::chrono::nanoseconds left = -(impl_->now() - lease_->valid_until());
+    const std::chrono::nanoseconds left = detail::time_until(lease_->valid_until(), impl_->now());
     handoff.resources = lease_->claim->resources;
     handoff.token = lease_->token;
     if (!lease_->was_shortened()) {

@@ -2,6 +2,7 @@
 // Wires the parts together, and defines each call once, as a task.
 #pragma once
 
+#include <atomic>
 #include <chrono>
 #include <cstddef>
 #include <memory>
@@ -46,7 +47,7 @@ class Locker : public Upcalls<typename Clock::time_point> {
     [[nodiscard]] TimePoint now() const { return engine_.now(); }
     [[nodiscard]] const Options& options() const noexcept { return engine_.options(); }
 
-    /// Separate from acquire(), so that a program that never waits does not compile the waiting.
+    /// Separate from acquire(), so that a program that never waits does not instantiate Waiting::acquire().
     [[nodiscard]] Acquiring try_acquire(const Ref<const Claim>& claim, std::chrono::milliseconds ttl,
                                         Call* call) {
         return observed(claim, AcquiredEvent::Way::granted, algorithm_.try_acquire(claim, ttl, call));
@@ -54,6 +55,7 @@ class Locker : public Upcalls<typename Clock::time_point> {
 
     [[nodiscard]] Acquiring acquire(const Ref<const Claim>& claim, const LockOptions& how, Call* call) {
         if (how.wait.count() == 0) return try_acquire(claim, how.ttl, call);
+        use_queues();
         return observed(claim, AcquiredEvent::Way::granted, waiting_.acquire(claim, how, call));
     }
 
@@ -71,7 +73,7 @@ class Locker : public Upcalls<typename Clock::time_point> {
     Task<Result<void>> release(LeasePtr lease, Call* call,
                                IfUnconnected if_unconnected = IfUnconnected::extend_deadline) {
         renewer_.forget(*lease);
-        if (queues_.pass_on(*lease)) co_return Result<void>{};
+        if (pass_on(*lease)) co_return Result<void>{};
         co_return co_await algorithm_.release(std::move(lease), if_unconnected, call);
     }
 
@@ -80,11 +82,11 @@ class Locker : public Upcalls<typename Clock::time_point> {
         try {
             if (lease->state() == LeaseState::released) return true;
             renewer_.forget(*lease);
-            if (queues_.pass_on(*lease)) return true;
+            if (pass_on(*lease)) return true;
             algorithm_.release_in_background(lease);
             return engine_.flush_inbox();
-        } catch (const std::bad_alloc&) {  // the keys expire with their ttl
-            static_cast<void>(lease->begin_release(now()));
+        } catch (const std::bad_alloc&) {
+            lease->abandon(now());
             return true;
         }
     }
@@ -102,22 +104,33 @@ class Locker : public Upcalls<typename Clock::time_point> {
         waiting_.node_queue().on_notice(node, payload);
     }
     void on_turn() final {
+        if (!uses_queues_) return;
         queues_.forget_expired();
         waiting_.node_queue().close_idle();
     }
     void on_lease_cut_short(Lease<TimePoint>& lease) final {
         renewer_.on_lease_cut_short(lease);
-        queues_.on_lease_cut_short(lease);
+        if (uses_queues_) queues_.on_lease_cut_short(lease);
     }
-    void on_lease_ended(const Lease<TimePoint>& lease) noexcept final { queues_.on_lease_ended(lease); }
+    void on_lease_ended(const Lease<TimePoint>& lease) noexcept final {
+        if (uses_queues_) queues_.on_lease_ended(lease);
+    }
+    void on_lease_unclaimed(const LeasePtr& lease) noexcept final { release_in_background(lease); }
     void on_release_answered(const Lease<TimePoint>& lease, bool has_notified) final {
-        queues_.on_release_answered(lease, has_notified);
+        if (has_notified) use_queues();
+        if (uses_queues_) queues_.on_release_answered(lease, has_notified);
     }
 
    protected:
     [[nodiscard]] const Algorithm<EngineType>& algorithm() const noexcept { return algorithm_; }
 
    private:
+    void use_queues() noexcept {
+        if (!uses_queues_) uses_queues_ = true;
+    }
+
+    [[nodiscard]] bool pass_on(Lease<TimePoint>& lease) { return uses_queues_ && queues_.pass_on(lease); }
+
     [[nodiscard]] Acquiring observed(const Ref<const Claim>& claim, AcquiredEvent::Way way, Acquiring task) {
         if (engine_.reporter() == nullptr) return task;
         return engine_.reporter()->observe(claim, way, std::move(task));
@@ -130,6 +143,8 @@ class Locker : public Upcalls<typename Clock::time_point> {
     LocalQueues<EngineType> queues_{engine_};
     Waiting<EngineType> waiting_{engine_, algorithm_, queues_};
     Renewer<EngineType> renewer_{engine_, algorithm_};
+    /// Until a call has waited or a release has notified a rival, nothing in waiting/ runs.
+    std::atomic<bool> uses_queues_{false};
 };
 
 }}}  // namespace redlock::detail

@@ -72,7 +72,7 @@ class RedlockImpl final : public Locker<Transport, Clock> {
     /// Starts the renewals of a new lease. Without them it is still watched if an observer needs its expiry.
     void hold(const LeasePtr& lease, const LockOptions& how) {
         if (how.renew) {
-            lease->renewal = {how.ttl, lease->acquired_at + std::min(how.renew_limit, ages)};
+            lease->renewal = {how.ttl, lease->acquired_at + std::min(how.renew_limit, max_duration)};
             return renewer().watch(lease);
         }
         try {
@@ -103,7 +103,7 @@ class RedlockImpl final : public Locker<Transport, Clock> {
                 impl->run_alone(impl->until_sent());  // the process may exit right after this
             }
         } catch (const std::bad_alloc&) {
-            static_cast<void>(lease->begin_release(impl->now()));
+            lease->abandon(impl->now());
         }
         if (impl.use_count() == 1) impl->end_by_ = until;  // the release and the drain share one node_timeout
     }
@@ -180,11 +180,10 @@ class RedlockImpl final : public Locker<Transport, Clock> {
         static_cast<void>(engine().run(call, std::move(task)));
     }
 
-    /// Timers fire only after the driver has written everything that was submitted earlier.
-    Task<> until_sent() { co_await engine().sleep_until(now(), nullptr); }
+    Task<> until_sent() { co_await engine().after_io(); }
 
     void on_unfinished() noexcept override { background_thread_.on_unfinished(); }
-    void on_reminder(TimePoint when) noexcept override { background_thread_.on_reminder(when); }
+    void request_turn_at(TimePoint when) noexcept override { background_thread_.request_turn_at(when); }
     void on_due_changed() override { background_thread_.on_due_changed(); }
     void on_lost(Lease<TimePoint>& lease) override { background_thread_.trigger(lease.lost_source()); }
 

@@ -136,7 +136,7 @@ class ClockWatch {
     std::optional<Jump> last_jump_;
 };
 
-[[nodiscard]] inline std::string words_of_jump(std::chrono::microseconds by, bool is_of_another_server) {
+[[nodiscard]] inline std::string describe_jump(std::chrono::microseconds by, bool is_of_another_server) {
     if (is_of_another_server) return joined({"another server with another clock (", signed_time(by), ")"});
     return joined({"its clock has jumped by ", signed_time(by)});
 }

@@ -2,7 +2,7 @@
 // One node: what it was sent, what it answered, and which of our keys it may still have.
 //
 // A late SET is undone here. Requests to a node stay in order, so the release runs after the SET. If the
-// connection breaks first, keep_pending() saves the release for the next connection, for as long as the
+// connection breaks first, add_pending() saves the release for the next connection, for as long as the
 // token's KeyRecords say that the key may exist.
 #pragma once
 
@@ -46,7 +46,8 @@ class Node {
     Link<TimePoint> link;
     RequestQueue<TimePoint> in_flight;  ///< given to the transport; replies come in this order
     RequestQueue<TimePoint> unsent;     ///< waiting for a connection
-    std::size_t in_flight_unsure = 0;   ///< counts the requests in flight for which Round::may_need_more()
+    std::size_t resendable_in_flight =
+        0;  ///< counts the requests in flight for which Round::may_need_resend()
     PendingReleases<TimePoint> pending_releases;
     Eligibility<TimePoint> eligibility;
     ClockWatch<TimePoint> clock_watch;
@@ -66,7 +67,7 @@ class Node {
 
     /// Returns the state of the connection, and starts to connect if needed. The transport does not report
     /// the end of an idle connection, so this is where it shows.
-    Sent connect() {
+    Sent ensure_connected() {
         const bool is_in_use = is_up && !in_flight.empty();
         // A connection in use has not ended. With sentinels, though, its server may need to be confirmed.
         if (is_in_use && !eligibility.is_replaceable()) return Sent::accepted;
@@ -78,7 +79,7 @@ class Node {
     /// Sends the round, queues it for the next connection, or records why the node cannot vote.
     void offer(const RoundPtr& round) {
         round->ballots[index_].clock_jumped = clock_watch.jumped();
-        const Sent state = connect();
+        const Sent state = ensure_connected();
         const bool must_wait = state != Sent::accepted && !round->traits().is_release;
         if (must_wait && state != Sent::connecting) {
             if (reporter) reporter->on_down(transport().fault(index_).text);
@@ -100,14 +101,14 @@ class Node {
         if (is_up || transport().is_promising(index_)) return;
         try {
             ballot.text = transport().fault(index_).text;
-        } catch (const std::bad_alloc&) {  // the ballot does without a reason
+        } catch (const std::bad_alloc&) {  // leave the reason empty
         }
     }
 
     /// Resends the releases that the node refused, once their pause is over.
     void repeat_releases() {
         if (!pending_releases.are_paused() || !pending_releases.end_pause(engine_.now())) return;
-        if (connect() == Sent::accepted) send_pending();
+        if (ensure_connected() == Sent::accepted) send_pending();
     }
 
     /// Drops the pending releases whose keys have expired.
@@ -151,7 +152,7 @@ class Node {
         if (in_flight.empty()) begin_link(info);
         if (reporter) reporter->on_up();
         send_pending();
-        for (auto queued = unsent.take(); !queued.empty();) send(queued.pop());
+        for (auto queued = unsent.take_all(); !queued.empty();) send(queued.pop());
         engine_.on_connection_changed();
     }
 
@@ -159,13 +160,13 @@ class Node {
         is_up = is_duplicate = false;
         pending_releases.on_connection_changed();
         clock_watch.on_connection_changed();
-        in_flight_unsure = 0;
+        resendable_in_flight = 0;
         held_.reset();
         const std::string text{fault.text};  // a copy: a coroutine that resumes below may overwrite the fault
         last_fault = text;
         if (reporter) reporter->on_down(text);
-        auto lost = in_flight.take();
-        auto queued = unsent.take();
+        auto lost = in_flight.take_all();
+        auto queued = unsent.take_all();
         while (!lost.empty()) fail(lost.pop(), {fault.vote, text});
         while (!queued.empty()) fail(queued.pop(), {fault.vote, text});
         engine_.on_connection_changed();
@@ -186,10 +187,11 @@ class Node {
 
     // ---- connections -------------------------------------------------------------------------------
 
-    /// A new connection is up. Requests on the previous one have run by now, or never will.
+    /// A new connection is up. Its login has killed the previous one, whose requests have run or never will
+    /// (R20).
     void begin_link(const NodeInfo& info) {
-        pending_releases.expire(index_, link,
-                                engine_.now());  // by the old link, which carried their acquires
+        // Expire against the old connection, which carried the acquires.
+        pending_releases.expire(index_, link, engine_.now());
         link = {link.number + 1, engine_.now()};
         certificate = info.certificate;
         scripts_ = info.scripts;
@@ -216,7 +218,7 @@ class Node {
     /// harmless on a former master.
     [[nodiscard]] Sent confirm_master(const CommandTraits& traits) {
         if (traits.is_release || !eligibility.is_replaceable()) return Sent::accepted;
-        return connect();
+        return ensure_connected();
     }
 
     // ---- sending -----------------------------------------------------------------------------------
@@ -235,13 +237,14 @@ class Node {
         if (!round.traits().is_release) return fits_backlog(others);
         const Load releases = in_flight.releases() + unsent.releases();
         if (fits_backlog(releases + others)) return true;
-        const bool may_have_keys = !round.keys || round.keys->until(index_, link, engine_.now()).has_value();
+        const bool may_have_keys =
+            !round.keys || round.keys->release_needed_until(index_, link, engine_.now()).has_value();
         return may_have_keys && fits_backlog(releases);
     }
 
     /// The node did not get the request, or its answer is lost.
     void fail(const RoundPtr& round, const Fault& fault) {
-        if (round->traits().is_release) keep_pending(round);
+        if (round->traits().is_release) add_pending(round);
         engine_.nodes().on_no_answer(index_, round, fault);
     }
 
@@ -290,8 +293,9 @@ class Node {
     }
 
     void expect_reply(const RoundPtr& round) {
-        if (round->keys && round->lasts.count() > 0) round->keys->on_sent(index_, link, round->lasts);
-        if (round->may_need_more()) ++in_flight_unsure;
+        if (round->keys && round->key_lifetime.count() > 0)
+            round->keys->on_sent(index_, link, round->key_lifetime);
+        if (round->may_need_resend()) ++resendable_in_flight;
         in_flight.push(round);
         if (checks_role(*round)) transport().send(index_, role_request);
     }
@@ -336,9 +340,9 @@ class Node {
     // ---- pending releases --------------------------------------------------------------------------
 
     /// If the node may have the keys, keeps the release for the next connection or a later retry (R20).
-    void keep_pending(const RoundPtr& round) {
+    void add_pending(const RoundPtr& round) {
         if (!round->keys) return;
-        const auto until = round->keys->until(index_, link, engine_.now());
+        const auto until = round->keys->release_needed_until(index_, link, engine_.now());
         if (!until) return;
         round->ballots[index_].knows_script = true;
         pending_releases.add(round, *until);
@@ -353,7 +357,7 @@ class Node {
         for (std::size_t left = pending_releases.sendable(); left > 0; --left) {
             const Load& load = in_flight.releases();
             if (!fits_backlog({share * load.count, share * load.bytes})) break;
-            send(pending_releases.take());
+            send(pending_releases.pop_random());
             share = portions;
         }
         keep_trying();
@@ -361,11 +365,11 @@ class Node {
 
     /// The cause may pass before the keys expire: read-only, no replicas, no memory, no permission.
     void on_release_refused(const RoundPtr& round) {
-        keep_pending(round);
+        add_pending(round);
         pending_releases.on_refused(engine_.clock(), options().reconnect_max);
     }
 
-    /// Has the transport reconnect by itself while releases are urgent.
+    /// Tells the transport to reconnect by itself while releases are urgent.
     void keep_trying() { transport().keep_trying(index_, pending_releases.are_urgent()); }
 
     // ---- replies -----------------------------------------------------------------------------------
@@ -384,7 +388,7 @@ class Node {
     /// Completes the oldest request in flight.
     void complete(const Reply& reply, Ballot& answer) {
         const RoundPtr round = in_flight.pop();
-        if (round->may_need_more()) --in_flight_unsure;
+        if (round->may_need_resend()) --resendable_in_flight;
         if (round->command.kind() == Command::Kind::time) note_time(*round, answer, reply);
         note_keys(*round, answer, reply.kind == Reply::Kind::error);
 
@@ -413,10 +417,10 @@ class Node {
             round.keys->on_released(index_, link);
             pending_releases.on_confirmed();
         }
-        if (round.lasts.count() == 0) return;
+        if (round.key_lifetime.count() == 0) return;
         const bool may_have_run = answer.vote == Vote::granted || (answer.vote == Vote::refused && !is_error);
         std::optional<TimePoint> until;
-        if (may_have_run) until = engine_.now() + round.lasting(answer, options());
+        if (may_have_run) until = engine_.now() + round.key_lifetime_after(answer, options());
         round.keys->on_answered(index_, until);
     }
 
@@ -430,7 +434,7 @@ class Node {
         reporter->on_time(answer.values.front(), round.started);
         if (jump)
             reporter->on_clock_jumped(jump->by,
-                                      [&] { return words_of_jump(jump->by, jump->is_of_another_server); });
+                                      [&] { return describe_jump(jump->by, jump->is_of_another_server); });
     }
 
     /// In quarantine, neither a grant nor "there is no such key" counts (R25).
@@ -452,7 +456,7 @@ class Node {
         if (clock_watch.jumped() - granted.ballots[index_].clock_jumped <= granted.drift) return;
         answer.vote = Vote::refused;
         answer.text =
-            words_of_jump(clock_watch.last_jump()->by, clock_watch.last_jump()->is_of_another_server);
+            describe_jump(clock_watch.last_jump()->by, clock_watch.last_jump()->is_of_another_server);
     }
 
     Engine& engine_;

@@ -65,7 +65,7 @@ class Nodes {
         if (round.verdict != Verdict::timed_out) return;
         for (std::size_t i = 0; i < nodes_.size(); ++i) {
             if (round.ballots[i].vote != Vote::pending) continue;
-            round.settle(i, Vote::timeout);
+            round.set_vote(i, Vote::timeout);
             nodes_[i].explain_timeout(round.ballots[i]);
         }
     }
@@ -90,7 +90,7 @@ class Nodes {
         std::size_t connected = 0;
         std::size_t promised = 0;
         for (std::size_t i = 0; i < nodes_.size(); ++i) {
-            const Sent state = nodes_[i].connect();
+            const Sent state = nodes_[i].ensure_connected();
             if (state == Sent::accepted) ++connected;
             if (state == Sent::connecting && engine_.transport().is_promising(i)) ++promised;
         }
@@ -105,7 +105,8 @@ class Nodes {
         std::optional<std::size_t> arbiter;
         std::uint64_t highest = 0;
         for (std::size_t i = 0; i < nodes_.size(); ++i) {
-            if (avoid[i] || nodes_[i].connect() != Sent::accepted || nodes_[i].quarantine()) continue;
+            if (avoid[i] || nodes_[i].ensure_connected() != Sent::accepted || nodes_[i].quarantine())
+                continue;
             const std::string_view run_id = nodes_[i].eligibility.run_id();
             const std::uint64_t rank =
                 hash_of(run_id.empty() ? engine_.transport().endpoint(i) : run_id, hash_of(resource));
@@ -143,9 +144,9 @@ class Nodes {
     void on_awake(TimePoint now) noexcept { awake_at_ = now; }
 
     /// Returns true if no node has an urgent release, or a request whose reply may call for another.
-    [[nodiscard]] bool are_settled() const {
+    [[nodiscard]] bool are_idle() const {
         for (const auto& node : nodes_) {
-            if (node.pending_releases.are_urgent() || node.in_flight_unsure != 0) return false;
+            if (node.pending_releases.are_urgent() || node.resendable_in_flight != 0) return false;
         }
         return true;
     }
@@ -208,14 +209,14 @@ class Nodes {
 
     /// Decides the round if its votes suffice (R5).
     void conclude(Round<TimePoint>& round) {
-        if (round.wants_all && round.tally.pending() > 0) return;
-        if (round.wants_holder && round.tally.pending() > 0 && may_be_split(round)) {
+        if (round.waits_for_all && round.tally.pending() > 0) return;
+        if (round.waits_for_holder && round.tally.pending() > 0 && may_be_split(round)) {
             if (awaits_only_hung_nodes(round)) engine_.resume(round, Verdict::timed_out);
             return;
         }
         if (round.tally.has_quorum()) return engine_.resume(round, Verdict::success);
         if (round.tally.may_reach_quorum()) return;
-        if (round.wants_no && round.tally.may_be_denied()) return;
+        if (round.waits_for_denial && round.tally.may_be_denied()) return;
         engine_.resume(round, Verdict::no_quorum);
     }
 

@@ -9,6 +9,7 @@
 #include <optional>
 #include <utility>
 
+#include "redlock/clock.hpp"
 #include "redlock/core/key_records.hpp"
 #include "redlock/core/round.hpp"
 #include "redlock/nodes/request_queue.hpp"
@@ -27,8 +28,8 @@ class PendingReleases {
    public:
     using RoundPtr = Ref<Round<TimePoint>>;
 
-    [[nodiscard]] bool empty() const noexcept { return urgent_.empty() && kept_.empty(); }
-    [[nodiscard]] Load load() const noexcept { return urgent_load_ + kept_.releases(); }
+    [[nodiscard]] bool empty() const noexcept { return urgent_.empty() && dormant_.empty(); }
+    [[nodiscard]] Load load() const noexcept { return urgent_load_ + dormant_.releases(); }
     [[nodiscard]] bool are_urgent() const noexcept { return !urgent_.empty(); }
 
     /// Adds a release. No limit applies, because there is at most one for each lock that the node was sent.
@@ -38,8 +39,8 @@ class PendingReleases {
     }
 
     /// Removes a random release, because some may be refused forever. There must be at least one.
-    [[nodiscard]] RoundPtr take() {
-        if (urgent_.empty()) return kept_.pop();
+    [[nodiscard]] RoundPtr pop_random() {
+        if (urgent_.empty()) return dormant_.pop();
         random_ = random_ * 6364136223846793005U + 1442695040888963407U;  // D. Knuth's MMIX
         return take_urgent(urgent_.at(random_ >> 33U));
     }
@@ -70,10 +71,11 @@ class PendingReleases {
     /// Reviews the kept releases on a new connection. Requests on the previous one have run by now, or never
     /// will.
     void on_link(std::size_t node, const Link<TimePoint>& link, TimePoint now) {
-        auto kept = kept_.take();
-        while (!kept.empty()) {
-            RoundPtr release = kept.pop();
-            if (const auto until = release->keys->until(node, link, now)) add(std::move(release), *until);
+        auto dormant = dormant_.take_all();
+        while (!dormant.empty()) {
+            RoundPtr release = dormant.pop();
+            if (const auto until = release->keys->release_needed_until(node, link, now))
+                add(std::move(release), *until);
         }
     }
 
@@ -82,7 +84,7 @@ class PendingReleases {
     /// Ends the pause if it is over. Returns true if it did and there is something to send. Call it only
     /// while are_paused().
     [[nodiscard]] bool end_pause(TimePoint now) {
-        if ((now - *repeat_at_).count() < 0) return false;
+        if (!has_passed(*repeat_at_, now)) return false;
         repeat_at_.reset();
         return !empty();
     }
@@ -100,7 +102,7 @@ class PendingReleases {
     void expire(std::size_t node, const Link<TimePoint>& link, TimePoint now) {
         while (const Ref<Urgent> due = urgent_.due(now)) {
             // A late reply may have pushed the keys' expiry back.
-            const auto end = due->release->keys ? due->release->keys->end(node, link) : std::nullopt;
+            const auto end = due->release->keys ? due->release->keys->known_expiry(node, link) : std::nullopt;
             if (end && due->until < *end) due->until = *end;
             if (const std::chrono::nanoseconds left = due->until - now; left.count() > 0) {
                 due->deadline = now + left;
@@ -109,7 +111,7 @@ class PendingReleases {
             }
             RoundPtr release = take_urgent(due);
             if (!release->keys || !release->keys->may_yet_run(node, link)) continue;
-            kept_.push(std::move(release));
+            dormant_.push(std::move(release));
         }
     }
 
@@ -132,7 +134,7 @@ class PendingReleases {
 
     Timers<Urgent> urgent_;
     Load urgent_load_;
-    RequestQueue<TimePoint> kept_;
+    RequestQueue<TimePoint> dormant_;
     std::uint64_t random_ = 0;
     std::chrono::nanoseconds pause_{0};   ///< the last pause; 0 once the node confirms a release
     std::optional<TimePoint> repeat_at_;  ///< the end of the pause

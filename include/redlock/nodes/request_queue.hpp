@@ -67,7 +67,7 @@ class RequestQueue {
     }
 
     /// Removes and returns all rounds.
-    [[nodiscard]] RequestQueue take() { return std::exchange(*this, RequestQueue{}); }
+    [[nodiscard]] RequestQueue take_all() { return std::exchange(*this, RequestQueue{}); }
 
    private:
     void grow() {

@@ -7,6 +7,7 @@
 #include <optional>
 #include <vector>
 
+#include "redlock/clock.hpp"
 #include "redlock/core/claim.hpp"
 #include "redlock/core/lease.hpp"
 #include "redlock/core/quorum.hpp"
@@ -82,8 +83,8 @@ class Reporter {
         const TimePoint now = engine_.now();
         post(&Observer::on_extended, lease.claim, [&](ExtendedEvent& event) {
             if (!result) event.failure = result.error().code();
-            event.is_renewal = !extension.wanted;
-            event.took = in_us(now - extension.asked);
+            event.is_renewal = !extension.requested_ttl;
+            event.took = in_us(now - extension.requested_at);
             event.remaining = in_us(lease.remaining(now));
         });
     }
@@ -155,7 +156,7 @@ class Reporter {
             event.way = way;
             if (!result) event.failure = result.error().code();
             event.held_for = in_us(when - lease.acquired_at);
-            event.remaining = in_us(-(when - lease.valid_until()));
+            event.remaining = in_us(time_until(lease.valid_until(), when));
         });
     }
 

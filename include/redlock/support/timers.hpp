@@ -52,7 +52,7 @@ class Timers {
     /// Returns an entry whose deadline has passed, or null.
     [[nodiscard]] Ref<Entry> due(const TimePoint& now) const {
         for (const Heap& heap : heaps_) {
-            if (!heap.empty() && (now - heap.front()->deadline).count() >= 0) return heap.front();
+            if (!heap.empty() && has_passed(heap.front()->deadline, now)) return heap.front();
         }
         return nullptr;
     }

@@ -32,13 +32,13 @@ struct LocalQueue {
         silent_since{};  ///< when the nodes stopped answering; empty while a quorum answers
 
     // Fairness towards other processes.
-    std::int64_t passes = 0;            ///< how often the held lease was passed on
-    std::int64_t numbers = 1;           ///< how many fencing tokens the next attempt reserves
-    bool has_rivals = false;            ///< as far as the last attempt or release showed
-    std::chrono::nanoseconds round{0};  ///< how long the nodes took to answer then; 0 without rivals
-    bool must_yield = false;            ///< rivals go before the next attempt
-    unsigned releases = 0;              ///< counts the releases that a local waiter followed
-    std::chrono::nanoseconds busy{0};   ///< how long this process has held the resources since the last gap
+    std::int64_t passes = 0;                 ///< how often the held lease was passed on
+    std::int64_t tokens_to_reserve = 1;      ///< how many fencing tokens the next attempt reserves
+    bool has_rivals = false;                 ///< as far as the last attempt or release showed
+    std::chrono::nanoseconds round_trip{0};  ///< how long the nodes took to answer then; 0 without rivals
+    bool must_yield = false;                 ///< rivals go before the next attempt
+    unsigned releases = 0;                   ///< counts the releases that a local waiter followed
+    std::chrono::nanoseconds busy{0};  ///< how long this process has held the resources since the last gap
 
     // These two keep the queue alive without waiters; see LocalQueues::remember().
     std::optional<TimePoint> yield_until{};   ///< a rival was notified, and goes first until then
@@ -66,14 +66,14 @@ struct LocalQueue {
     /// Returns the first waiter that still wants the lock, or null.
     [[nodiscard]] Waiter<TimePoint>* next_at(TimePoint now) const noexcept {
         Waiter<TimePoint>* waiter = waiters.first();
-        while (waiter != nullptr && (waiter->is_cancelled || (now - waiter->end()).count() >= 0)) {
+        while (waiter != nullptr && (waiter->is_cancelled || has_passed(waiter->end(), now))) {
             waiter = waiter->next;
         }
         return waiter;
     }
 
     /// Returns the earliest last_start() of `waiter` and the waiters near the front.
-    [[nodiscard]] TimePoint first_end(const Waiter<TimePoint>& waiter) const {
+    [[nodiscard]] TimePoint earliest_last_start(const Waiter<TimePoint>& waiter) const {
         TimePoint end = waiter.last_start();
         const Waiter<TimePoint>* other = waiters.first();
         for (int near = 256; near > 0 && other != nullptr; --near, other = other->next) {
@@ -85,15 +85,16 @@ struct LocalQueue {
     /// Returns when the nodes will have been silent for longer than the waiter accepts, if ever.
     [[nodiscard]] std::optional<TimePoint> unreachable_deadline(const Waiter<TimePoint>& waiter) const {
         if (!silent_since || waiter.how.wait_unreachable == forever) return std::nullopt;
-        return std::max(*silent_since, waiter.budget.began) + std::min(waiter.how.wait_unreachable, ages);
+        return std::max(*silent_since, waiter.budget.began) +
+               std::min(waiter.how.wait_unreachable, max_duration);
     }
 
     /// Returns true if the lease may stay in this process. If there are rivals, each local waiter gets only a
     /// few turns.
     [[nodiscard]] bool may_pass_on(std::chrono::nanoseconds since_grant,
                                    const Options& options) const noexcept {
-        constexpr std::int64_t turns = 16;
-        return since_grant < options.pass_limit && (!has_rivals || passes < turns * count);
+        constexpr std::int64_t passes_per_waiter = 16;
+        return since_grant < options.pass_limit && (!has_rivals || passes < passes_per_waiter * count);
     }
 
     /// Returns how long to leave the resources free now, for clients that poll (R40).
@@ -113,14 +114,14 @@ struct LocalQueue {
     void forget_held() noexcept {
         constexpr std::int64_t most = 1 << 16U;
         held.reset();
-        numbers = std::min(2 * (std::exchange(passes, 0) + 1), most);
+        tokens_to_reserve = std::min(2 * (std::exchange(passes, 0) + 1), most);
     }
 
-    /// Takes the round time from the lease's acquisition. Replies to a release may be read late, so they are
-    /// no measure.
-    void note_round(const Lease<TimePoint>& lease, const Options& options) noexcept {
+    /// Takes the round time from the lease's acquisition. Replies to a release may be read late, so their
+    /// latency is unreliable.
+    void note_round_trip(const Lease<TimePoint>& lease, const Options& options) noexcept {
         const std::chrono::nanoseconds longest = options.node_timeout;
-        round =
+        round_trip =
             has_rivals && lease.votes ? std::min(lease.votes->took, longest) : std::chrono::nanoseconds{0};
     }
 };

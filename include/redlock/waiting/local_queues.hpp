@@ -60,7 +60,7 @@ class LocalQueues {
         if (queue.waiters.first() != &waiter) return;
         if (queue.busy.count() > 0 && !queue.is_held(engine_.now())) queue.busy = {};
         if (!queue.yield_until) return;
-        queue.must_yield = (engine_.now() - *queue.yield_until).count() < 0;
+        queue.must_yield = !has_passed(*queue.yield_until, engine_.now());
         queue.yield_until.reset();
     }
 
@@ -80,12 +80,13 @@ class LocalQueues {
         if (!erase_if_unused(queue)) wake_first(queue, lock);
     }
 
-    /// Parks a blocking call outside the engine, so that passing it a lease costs about as much as a mutex.
-    /// Returns false if it has no lease: its turn has come, its wait has ended, or it may have to drive.
-    [[nodiscard]] bool park(WaiterType& waiter) {
-        if (has_no_parking_) return false;
+    /// Blocks the calling thread outside the engine, so that passing it a lease costs about as much as a
+    /// mutex. Returns false if it has no lease: its turn has come, its wait has ended, or it may have to
+    /// drive.
+    [[nodiscard]] bool block_until_passed(WaiterType& waiter) {
+        if (has_no_blocking_) return false;
         Lock lock{mutex_};
-        if (has_turn(waiter)) return false;  // no lease can have come yet
+        if (may_proceed(waiter)) return false;  // no lease can have come yet
         waiter.begin_wait(engine_.reporter());
         const bool is_near = waiter.queue->count <= spinning_max;
         lock.unlock();
@@ -97,8 +98,8 @@ class LocalQueues {
         lock.lock();
         std::condition_variable& spot = parking_lot_.borrow();
         waiter.wakeup.spot = &spot;
-        while (!waiter.is_cancelled && !has_no_parking_ && !has_turn(waiter)) {
-            const std::chrono::nanoseconds left = -(engine_.now() - waiter.wakes_at);
+        while (!waiter.is_cancelled && !has_no_blocking_ && !may_proceed(waiter)) {
+            const std::chrono::nanoseconds left = time_until(waiter.wakes_at, engine_.now());
             if (left.count() <= 0) break;
             spot.wait_for(lock, std::min(left, longest_sleep));
         }
@@ -107,7 +108,7 @@ class LocalQueues {
         return static_cast<bool>(waiter.lease);
     }
 
-    void cancel_parked(WaiterType& waiter) {
+    void cancel_blocked(WaiterType& waiter) {
         Lock lock{mutex_};
         waiter.is_cancelled = true;
         wake(waiter, lock);
@@ -115,21 +116,21 @@ class LocalQueues {
 
     /// From now on blocking calls wait in the engine. An asynchronous call ahead of them may need them to
     /// drive.
-    void end_parking() {
-        if (has_no_parking_.exchange(true)) return;
+    void end_blocking() {
+        if (has_no_blocking_.exchange(true)) return;
         const Lock lock{mutex_};
         for (const auto& entry : queues_) {
             for (WaiterType* each = entry.second.waiters.first(); each != nullptr; each = each->next) {
-                if (each->wakeup.spot != nullptr) each->wakeup.ring(engine_);
+                if (each->wakeup.spot != nullptr) each->wakeup.notify(engine_);
             }
         }
     }
 
     /// Returns what the waiter must await before it asks again, or null if it has a lease or may contend.
-    [[nodiscard]] SuspendedPtr until_turn(WaiterType& waiter) {
+    [[nodiscard]] SuspendedPtr while_queued(WaiterType& waiter) {
         const Lock lock{mutex_};
         waiter.wakeup.suspended.reset();
-        if (has_turn(waiter)) return nullptr;
+        if (may_proceed(waiter)) return nullptr;
         waiter.begin_wait(engine_.reporter());
         return waiter.wakeup.suspended = make_ref<Suspended<TimePoint>>(waiter.wakes_at);
     }
@@ -149,10 +150,10 @@ class LocalQueues {
     }
 
     /// Prepares an attempt. Returns true if rivals go first.
-    [[nodiscard]] bool must_yield(WaiterType& waiter) {
+    [[nodiscard]] bool prepare_attempt(WaiterType& waiter) {
         const Lock lock{mutex_};
         take_woken(waiter);
-        if (waiter.round.count() == 0) waiter.round = waiter.queue->round;
+        if (waiter.round_trip.count() == 0) waiter.round_trip = waiter.queue->round_trip;
         return std::exchange(waiter.queue->must_yield, false);
     }
 
@@ -166,7 +167,7 @@ class LocalQueues {
     }
 
     /// Rejoins the queue in second place, since the first waiter may be in an attempt.
-    void step_back(WaiterType& waiter) {
+    void rejoin(WaiterType& waiter) {
         const Lock lock{mutex_};
         QueueType& queue = *waiter.queue;
         --queue.deciding;
@@ -181,7 +182,7 @@ class LocalQueues {
         if (queue.silent_since) return;
         queue.silent_since = since;
         for (WaiterType* each = queue.waiters.first(); each != nullptr; each = each->next)
-            each->wakeup.ring(engine_);
+            each->wakeup.notify(engine_);
     }
 
     /// Makes the waiters poll until `until`, instead of relying on notices.
@@ -216,7 +217,7 @@ class LocalQueues {
         next->state.store(WaiterState::passed, std::memory_order_release);  // `next` may be gone from here on
         wake_first(*queue, lock);  // the new first waiter may not know when this lease ends
         if (lock.owns_lock()) lock.unlock();
-        wakeup.ring(engine_);
+        wakeup.notify(engine_);
         return true;
     }
 
@@ -227,7 +228,7 @@ class LocalQueues {
         QueueType* const queue = find(*lease.claim);
         if (queue == nullptr) return;
         if (queue->held.get() == &lease) queue->forget_held();
-        queue->note_round(lease, engine_.options());
+        queue->note_round_trip(lease, engine_.options());
         WaiterType* const first = queue->waiters.first();
         // Only the reply will show if the release notified a rival. Until then, assume that it did.
         if (first == nullptr && queue->has_rivals) put_rivals_first(*queue);
@@ -249,7 +250,7 @@ class LocalQueues {
         }
         QueueType& queue = queue_of(*lease.claim);
         queue.has_rivals = true;
-        queue.note_round(lease, engine_.options());
+        queue.note_round_trip(lease, engine_.options());
         put_rivals_first(queue);
     }
 
@@ -266,12 +267,12 @@ class LocalQueues {
         if (!has_remembered_.load(std::memory_order_relaxed)) return;
         const Lock lock{mutex_};
         const TimePoint now = engine_.now();
-        if ((now - first_expiry_).count() < 0) return;
+        if (!has_passed(first_expiry_, now)) return;
         first_expiry_ = now + std::chrono::hours{1};
         for (QueueType* next = remembered_.first(); next != nullptr;) {
             QueueType& queue = *std::exchange(next, next->next);
             for (std::optional<TimePoint>* until : {&queue.yield_until, &queue.polled_until}) {
-                if (*until && (now - **until).count() >= 0) until->reset();
+                if (*until && has_passed(**until, now)) until->reset();
                 if (*until) first_expiry_ = first_of(first_expiry_, **until);
             }
             if (queue.yield_until || queue.polled_until) continue;
@@ -298,7 +299,7 @@ class LocalQueues {
     // The rest requires the mutex.
 
     /// Returns true if the waiter has a lease or may contend. Otherwise it is queued until `wakes_at`.
-    [[nodiscard]] bool has_turn(WaiterType& waiter) {
+    [[nodiscard]] bool may_proceed(WaiterType& waiter) {
         if (waiter.lease) return true;
         QueueType& queue = *waiter.queue;
         waiter.wakes_at = first_of(waiter.end(), queue.unreachable_deadline(waiter).value_or(waiter.end()));
@@ -337,7 +338,7 @@ class LocalQueues {
         const Wakeup<TimePoint> wakeup = waiter.wakeup;
         if (!wakeup.is_set() && waiter.state == WaiterState::contending) waiter.state = WaiterState::woken;
         lock.unlock();
-        wakeup.ring(engine_);
+        wakeup.notify(engine_);
     }
 
     [[nodiscard]] QueueType* find(const Claim& claim) noexcept {
@@ -360,7 +361,7 @@ class LocalQueues {
     }
 
     void put_rivals_first(QueueType& queue) noexcept {
-        queue.yield_until = engine_.now() + head_start(queue.round);
+        queue.yield_until = engine_.now() + head_start(queue.round_trip);
         remember(queue, *queue.yield_until);
     }
 
@@ -379,7 +380,7 @@ class LocalQueues {
     Spinner spinner_;
     List<QueueType> remembered_;
     TimePoint first_expiry_{};  ///< of the remembered queues
-    std::atomic<bool> has_no_parking_{false};
+    std::atomic<bool> has_no_blocking_{false};
     std::atomic<bool> has_remembered_{false};
     std::atomic<std::size_t> queue_count_{0};
 };

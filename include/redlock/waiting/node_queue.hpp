@@ -17,6 +17,7 @@
 #include <utility>
 #include <vector>
 
+#include "redlock/clock.hpp"
 #include "redlock/core/command.hpp"
 #include "redlock/core/quorum.hpp"
 #include "redlock/task.hpp"
@@ -47,7 +48,7 @@ class NodeQueue {
         std::chrono::nanoseconds pause = timer_lateness;
         while (engine_.transport().listening() < quorum_of(engine_.size())) {
             const TimePoint now = engine_.now();
-            if ((now - limit).count() >= 0) co_return false;
+            if (has_passed(limit, now)) co_return false;
             const TimePoint until = first_of(limit, now + std::exchange(pause, 2 * pause));
             const Verdict verdict = co_await local_queues_.pause(waiter, until);
             if (verdict == Verdict::timed_out) continue;
@@ -67,7 +68,7 @@ class NodeQueue {
         if (round->tally.denied() <= engine_.size() - round->tally.quorum()) co_return false;
         // So many nodes are free that nobody can hold the lock, so retry at once. That may still fail,
         // because a node that answers here may refuse to vote, so immediate retries are limited.
-        waiter.note_round(engine_.now() - round->started);
+        waiter.note_round_trip(engine_.now() - round->started);
         if (++waiter.attempts_at_once <= attempts_at_once_max) waiter.next_attempt = engine_.now();
         co_return false;
     }
@@ -82,7 +83,7 @@ class NodeQueue {
         enlisted_.erase(number);
         const TimePoint now = engine_.now();
         used_at_ = now;
-        engine_.upcalls().on_reminder(now + idle_max);
+        engine_.upcalls().request_turn_at(now + idle_max);
         engine_.submit(engine_.make_round(delist_command(*waiter.claim, name_of(number)), now, now));
     }
 
@@ -97,7 +98,7 @@ class NodeQueue {
         if (!suspended || suspended->decided) return;
         if (waiter.notices >= quorum_of(engine_.size())) return engine_.resume(*suspended);
         // The other nodes' notices should follow, unless their queues are in a different order.
-        engine_.resume_by(*suspended, engine_.now() + waiter.round);
+        engine_.resume_by(*suspended, engine_.now() + waiter.round_trip);
     }
 
     /// Closes subscriptions that nobody has needed for a while.
@@ -161,11 +162,11 @@ class NodeQueue {
     /// the waiters behind it still have time. The retry policy sets the pace instead if it is the user's own,
     /// or if such holders have been seen.
     [[nodiscard]] TimePoint next_check(WaiterType& waiter, TimePoint started) const {
-        const TimePoint at_end = started + delay_to_end_of_lease(*waiter.report, waiter.round);
+        const TimePoint at_end = started + delay_to_end_of_lease(*waiter.report, waiter.round_trip);
         TimePoint before = waiter.next_attempt;  // as the retry policy set it
         if (!engine_.options().retry.decide && !local_queues_.of(waiter)->polled_until) {
             const std::chrono::nanoseconds half =
-                -(started - local_queues_.of(waiter)->first_end(waiter)) / 2;
+                time_until(local_queues_.of(waiter)->earliest_last_start(waiter), started) / 2;
             before = started + std::min(waiter.interval, std::max(half, first_interval));
             waiter.interval = std::min<std::chrono::nanoseconds>(2 * waiter.interval, longest_interval());
         }

@@ -68,12 +68,12 @@ struct QueueReport {
 }
 
 /// Returns how long after joining the queues a waiter retries if the lease expires without a release. Waiters
-/// retry one after another, in queue order. `round` is how long an attempt takes.
-[[nodiscard]] inline std::chrono::nanoseconds delay_to_end_of_lease(const QueueReport& report,
-                                                                    std::chrono::nanoseconds round) noexcept {
+/// retry one after another, in queue order. `round_trip` is how long an attempt takes.
+[[nodiscard]] inline std::chrono::nanoseconds delay_to_end_of_lease(
+    const QueueReport& report, std::chrono::nanoseconds round_trip) noexcept {
     constexpr std::int64_t staggered_max = 32;  // waiters further back all retry together
     const std::int64_t ahead = std::min(report.rank, staggered_max);
-    return report.free_in + 2 * timer_lateness + ahead * (round + timer_lateness);
+    return report.free_in + 2 * timer_lateness + ahead * (round_trip + timer_lateness);
 }
 
 /// Returns the waiter's number from a notice of the form "number resource", or 0 if it is malformed.

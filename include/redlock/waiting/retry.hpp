@@ -29,20 +29,21 @@ struct TimeBudget {
     [[nodiscard]] TimePoint end() const { return began + std::max(wait, node_timeout); }
 
     /// Returns true if no further attempt may start.
-    [[nodiscard]] bool is_over(TimePoint now) const { return (now - (began + wait)).count() >= 0; }
+    [[nodiscard]] bool is_over(TimePoint now) const { return has_passed(began + wait, now); }
 
     /// Returns the last time at which an attempt can start and still be likely to finish within the wait.
-    /// `round` is how long the nodes take to answer, or 0 if unknown.
-    [[nodiscard]] TimePoint last_start(std::chrono::nanoseconds round) const {
+    /// `round_trip` is how long the nodes take to answer, or 0 if unknown.
+    [[nodiscard]] TimePoint last_start(std::chrono::nanoseconds round_trip) const {
         constexpr std::chrono::nanoseconds least = std::chrono::milliseconds{1};
-        return began + (wait - std::min(node_timeout, 2 * round + least));
+        return began + (wait - std::min(node_timeout, 2 * round_trip + least));
     }
 
     /// Returns when the next attempt starts: after the delay, but by last_start(). Returns nothing if that
     /// has passed.
     [[nodiscard]] std::optional<TimePoint> next_attempt(std::chrono::nanoseconds delay,
-                                                        std::chrono::nanoseconds round, TimePoint now) const {
-        const std::chrono::nanoseconds left = -(now - last_start(round));
+                                                        std::chrono::nanoseconds round_trip,
+                                                        TimePoint now) const {
+        const std::chrono::nanoseconds left = time_until(last_start(round_trip), now);
         if (left.count() <= 0) return std::nullopt;
         return now + std::min(delay, left);
     }
@@ -58,9 +59,11 @@ struct TimeBudget {
 /// [15] [16] Returns a delay with full jitter: `fraction` (0 to 1) of a bound that starts well above one
 /// round and grows with each attempt.
 [[nodiscard]] inline std::chrono::nanoseconds delay_after(std::uint32_t attempts, const RetryPolicy& retry,
-                                                          std::chrono::nanoseconds round, double fraction) {
+                                                          std::chrono::nanoseconds round_trip,
+                                                          double fraction) {
     const auto cap = static_cast<double>(std::chrono::nanoseconds{retry.cap}.count());
-    double bound = static_cast<double>(std::max<std::chrono::nanoseconds>(retry.base, 2 * round).count());
+    double bound =
+        static_cast<double>(std::max<std::chrono::nanoseconds>(retry.base, 2 * round_trip).count());
     // This avoids std::pow, because <cmath> is large and every user of the header would compile it.
     for (std::uint32_t i = 1; i < attempts && bound < cap; ++i) bound *= retry.multiplier;
     bound = std::min(bound, cap);
@@ -73,7 +76,7 @@ struct TimeBudget {
                                                                            std::uint32_t attempts) {
     const std::optional<std::chrono::milliseconds> delay = retry.decide(attempts, failure);
     if (!delay) return std::nullopt;
-    return std::clamp(*delay, std::chrono::milliseconds{0}, ages);
+    return std::clamp(*delay, std::chrono::milliseconds{0}, max_duration);
 }
 
 /// Returns true if some nodes granted an attempt and others denied it.

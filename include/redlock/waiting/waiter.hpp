@@ -29,8 +29,8 @@ namespace redlock { inline namespace v0_3 { namespace detail {
 inline constexpr std::chrono::nanoseconds first_interval = std::chrono::milliseconds{250};
 
 /// Returns how long this process holds back after its release has notified a waiter of another process.
-[[nodiscard]] constexpr std::chrono::nanoseconds head_start(std::chrono::nanoseconds round) noexcept {
-    return 4 * round + std::chrono::milliseconds{1};
+[[nodiscard]] constexpr std::chrono::nanoseconds head_start(std::chrono::nanoseconds round_trip) noexcept {
+    return 4 * round_trip + std::chrono::milliseconds{1};
 }
 
 template <class TimePoint>
@@ -53,7 +53,7 @@ struct Wakeup {
     [[nodiscard]] bool is_set() const noexcept { return spot != nullptr || suspended; }
 
     template <class Engine>
-    void ring(Engine& engine) const {
+    void notify(Engine& engine) const {
         if (spot != nullptr) spot->notify_one();
         if (suspended) engine.resume_soon(suspended);
     }
@@ -86,12 +86,12 @@ struct Waiter {
     bool was_queued = false;    ///< since its last attempt
 
     // Its attempts.
-    std::uint32_t attempts = 0;            ///< counts the failed ones
-    std::optional<Failure> failure{};      ///< why it does not have the lock yet
-    std::chrono::nanoseconds round{0};     ///< how long a quorum last took to answer
-    TimePoint next_attempt{};              ///< the latest start of the next one
-    std::optional<std::size_t> arbiter{};  ///< the node that the next one asks first
-    std::vector<bool> silent_arbiters{};   ///< the nodes that did not answer as arbiters
+    std::uint32_t attempts = 0;              ///< counts the failed ones
+    std::optional<Failure> failure{};        ///< why it does not have the lock yet
+    std::chrono::nanoseconds round_trip{0};  ///< how long a quorum last took to answer
+    TimePoint next_attempt{};                ///< the latest start of the next one
+    std::optional<std::size_t> arbiter{};    ///< the node that the next one asks first
+    std::vector<bool> silent_arbiters{};     ///< the nodes that did not answer as arbiters
 
     // Its place in the queues on the nodes.
     std::int64_t since_us = 0;                           ///< the wall-clock time that ranks it
@@ -111,10 +111,10 @@ struct Waiter {
     }
 
     /// A round that seems longer than node_timeout was read late, which says nothing about the nodes.
-    void note_round(std::chrono::nanoseconds took) { round = std::min(took, budget.node_timeout); }
+    void note_round_trip(std::chrono::nanoseconds took) { round_trip = std::min(took, budget.node_timeout); }
 
     /// Returns the latest start of its last attempt.
-    [[nodiscard]] TimePoint last_start() const { return budget.last_start(round); }
+    [[nodiscard]] TimePoint last_start() const { return budget.last_start(round_trip); }
 
     /// Returns the end of its wait. It may be passed a lease until then.
     [[nodiscard]] TimePoint end() const { return budget.began + budget.wait; }

@@ -7,7 +7,7 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
-#include <new>
+
 #include <optional>
 #include <stop_token>
 #include <utility>
@@ -45,20 +45,20 @@ class Waiting {
     /// Waits until the call has the lock, its wait is over, or a stop is requested.
     Task<Result<LeasePtr>> acquire(Ref<const Claim> claim, LockOptions how, Call* call) {
         // On a simulated clock only the transport can wait.
-        const bool may_park = Engine::has_real_time && call != nullptr && call->is_blocking();
-        if (!may_park) {
+        const bool may_block = Engine::has_real_time && call != nullptr && call->is_blocking();
+        if (!may_block) {
             if (co_await engine_.next_turn(call) == Verdict::cancelled) co_return cancelled(*claim, 0);
         }
         const Options& options = engine_.options();
         WaiterType waiter{
             std::move(claim),
             how,
-            {engine_.now(), std::min(how.wait, ages), options.node_timeout, options.connect_timeout},
+            {engine_.now(), std::min(how.wait, max_duration), options.node_timeout, options.connect_timeout},
             call};
         queues_.join(waiter);
         const ScopeExit at_end{[this, &waiter] { end_wait(waiter); }};
         waiter.since_us = engine_.clock().wall_us();
-        if (may_park && park(waiter)) {
+        if (may_block && block_until_passed(waiter)) {
             call->has_bypassed_engine = true;
             co_return std::move(waiter.lease);
         }
@@ -73,25 +73,19 @@ class Waiting {
    private:
     using WaiterType = Waiter<TimePoint>;
 
-    /// Blocks the caller's thread, on which the coroutine is still running. See LocalQueues::park().
-    [[nodiscard]] bool park(WaiterType& waiter) {
-        const auto cancel = [&] { queues_.cancel_parked(waiter); };
+    /// Blocks the caller's thread, on which the coroutine is still running. See
+    /// LocalQueues::block_until_passed().
+    [[nodiscard]] bool block_until_passed(WaiterType& waiter) {
+        const auto cancel = [&] { queues_.cancel_blocked(waiter); };
         const std::stop_callback on_stop{waiter.call->stop, cancel};
         const std::stop_callback on_closing{waiter.call->closing, cancel};
-        return queues_.park(waiter);
+        return queues_.block_until_passed(waiter);
     }
 
     /// If an exception ended the wait, the waiter may have a lease that nobody collects. That is released.
     void end_wait(WaiterType& waiter) noexcept {
         queues_.leave(waiter);
-        if (waiter.lease) {
-            try {
-                if (!queues_.pass_on(*waiter.lease)) algorithm_.release_in_background(waiter.lease);
-            } catch (const std::bad_alloc&) {  // its keys expire with their ttl
-                static_cast<void>(waiter.lease->begin_release(engine_.now()));
-            }
-            engine_.flush_inbox();
-        }
+        if (waiter.lease) engine_.upcalls().on_lease_unclaimed(waiter.lease);
         if (waiter.is_reported) engine_.reporter()->on_wait_ended();
     }
 
@@ -102,13 +96,13 @@ class Waiting {
         waiter.notified_by.resize(engine_.size());
         const ScopeExit delist{[this, &waiter] { node_queue_.delist(waiter); }};
         for (;;) {
-            if (!co_await come_first(waiter)) co_return;
+            if (!co_await wait_until_first(waiter)) co_return;
             if (waiter.lease) co_return;
-            if (waiter.failure && !co_await pause(waiter)) co_return;
+            if (waiter.failure && !co_await enlist_and_pause(waiter)) co_return;
 
             Verdict verdict =
                 co_await engine_.next_turn(waiter.call);  // follow a release that was just submitted
-            if (verdict != Verdict::cancelled && queues_.must_yield(waiter)) {
+            if (verdict != Verdict::cancelled && queues_.prepare_attempt(waiter)) {
                 co_await yield_to_rivals(waiter);
                 co_await leave_gap(waiter);
                 verdict = co_await engine_.next_turn(waiter.call);
@@ -128,8 +122,8 @@ class Waiting {
             const TimePoint started = engine_.now();
             if (waiter.failure && budget.is_over(started)) co_return;
             AttemptTiming<TimePoint> timing{budget.end(), budget.connect_by()};
-            const std::int64_t numbers = queues_.of(waiter)->numbers;
-            const Attempt attempt{waiter.how.ttl, waiter.arbiter, numbers, is_last_attempt(waiter)};
+            const std::int64_t tokens_to_reserve = queues_.of(waiter)->tokens_to_reserve;
+            const Attempt attempt{waiter.how.ttl, waiter.arbiter, tokens_to_reserve, is_last_attempt(waiter)};
             Result<LeasePtr> result = co_await algorithm_.acquire(waiter.claim, attempt, timing, waiter.call);
             slot.free();
             node_queue_.delist(waiter);
@@ -145,8 +139,8 @@ class Waiting {
 
     /// Waits until the waiter is passed a lease, or is first while this process does not hold the resources.
     /// Returns false, with the failure set, if the wait ends first.
-    Task<bool> come_first(WaiterType& waiter) {
-        while (const auto suspended = queues_.until_turn(waiter)) {
+    Task<bool> wait_until_first(WaiterType& waiter) {
+        while (const auto suspended = queues_.while_queued(waiter)) {
             const Verdict verdict = co_await engine_.suspend(suspended, waiter.call);
             if (verdict == Verdict::cancelled) {
                 waiter.failure = cancelled(*waiter.claim, waiter.attempts);
@@ -164,9 +158,11 @@ class Waiting {
         constexpr std::chrono::nanoseconds grace = std::chrono::microseconds{100};
         const TimePoint began = engine_.now();
         // A function, because each enlist measures the round again.
-        const auto latest = [&] { return first_of(began + head_start(waiter.round), waiter.last_start()); };
+        const auto latest = [&] {
+            return first_of(began + head_start(waiter.round_trip), waiter.last_start());
+        };
         for (bool is_over = false; !is_over;) {
-            const TimePoint until = first_of(latest(), engine_.now() + waiter.round + grace);
+            const TimePoint until = first_of(latest(), engine_.now() + waiter.round_trip + grace);
             const Verdict verdict = co_await queues_.pause(waiter, until);
             waiter.next_attempt = engine_.now();
             if (verdict == Verdict::cancelled || waiter.notices > 0) co_return;
@@ -174,7 +170,7 @@ class Waiting {
             const bool is_enlisted = co_await node_queue_.enlist(waiter);
             if (!is_enlisted) waiter.attempts_at_once = attempts_at_once;  // this check does not count as one
             if (waiter.notices > 0) co_return;
-            is_over = is_enlisted || !has_rivals(waiter) || (engine_.now() - latest()).count() >= 0;
+            is_over = is_enlisted || !has_rivals(waiter) || has_passed(latest(), engine_.now());
         }
         co_await queues_.pause(waiter, waiter.next_attempt);
     }
@@ -182,8 +178,8 @@ class Waiting {
     /// Leaves the resources free for a while, because clients that poll are in no queue (R40).
     Task<> leave_gap(WaiterType& waiter) {
         const TimePoint now = engine_.now();
-        const auto gap =
-            std::min(queues_.of(waiter)->take_gap(engine_.options()), -(now - waiter.last_start()) / 2);
+        const auto gap = std::min(queues_.of(waiter)->take_gap(engine_.options()),
+                                  time_until(waiter.last_start(), now) / 2);
         if (gap.count() <= 0) co_return;
         // The client that takes the gap may notify nobody.
         if (!has_rivals(waiter)) queues_.note_polled(waiter, now + gap + first_interval);
@@ -198,25 +194,26 @@ class Waiting {
         std::optional<std::chrono::nanoseconds> delay;
         if (retry.decide) {
             queues_.step_out(waiter);
-            const ScopeExit step_back{[this, &waiter] { queues_.step_back(waiter); }};
+            const ScopeExit rejoin{[this, &waiter] { queues_.rejoin(waiter); }};
             RunOutside decide{engine_, waiter.call,
                               [&] { delay = decided_delay(retry, failure, waiter.attempts); }};
             co_await decide;
         } else {
-            delay = delay_after(waiter.attempts, retry, waiter.round, random_fraction(engine_.transport()));
+            delay =
+                delay_after(waiter.attempts, retry, waiter.round_trip, random_fraction(engine_.transport()));
         }
         if (!delay) co_return false;
-        const auto next = waiter.budget.next_attempt(*delay, waiter.round, engine_.now());
+        const auto next = waiter.budget.next_attempt(*delay, waiter.round_trip, engine_.now());
         waiter.next_attempt = next.value_or(TimePoint{});
         co_return next.has_value();
     }
 
-    /// Waits for the next attempt. A notice or a local release ends the pause early. Returns false if the
-    /// call is cancelled.
-    Task<bool> pause(WaiterType& waiter) {
+    /// Enlists on the nodes and waits for the next attempt. A notice or a local release ends the pause early.
+    /// Returns false if the call is cancelled.
+    Task<bool> enlist_and_pause(WaiterType& waiter) {
         TimePoint& next = waiter.next_attempt;
         if (*waiter.failure == errc::contended) co_await node_queue_.enlist(waiter);
-        if (waiter.notices > 0) next = first_of(next, engine_.now() + waiter.round);
+        if (waiter.notices > 0) next = first_of(next, engine_.now() + waiter.round_trip);
         next = first_of(next, unreachable_deadline(waiter).value_or(next));
         if (waiter.notices >= quorum_of(engine_.size())) co_return true;
         // [15] A random delay desynchronises clients that try at the same time.
@@ -247,12 +244,12 @@ class Waiting {
         if (*waiter.failure == errc::unreachable) {
             queues_.note_silence(waiter, started);
         } else if (*waiter.failure != errc::cancelled) {
-            waiter.note_round(took);
+            waiter.note_round_trip(took);
             const auto queue = queues_.of(waiter);
             queue->silent_since.reset();
             if (*waiter.failure == errc::contended) {
                 queue->has_rivals = true;
-                queue->round = waiter.round;
+                queue->round_trip = waiter.round_trip;
             }
         }
         return !is_unreachable_too_long(waiter);
@@ -271,7 +268,7 @@ class Waiting {
     /// Returns true, and sets the failure, if the wait of a queued waiter is over.
     [[nodiscard]] bool gives_up(WaiterType& waiter, TimePoint end) {
         bool is_silent = is_unreachable_too_long(waiter);
-        if (!is_silent && (engine_.now() - end).count() < 0) return false;
+        if (!is_silent && !has_passed(end, engine_.now())) return false;
         bool is_ours = false;
         if (const auto locked = queues_.of(waiter); locked.queue != nullptr) {
             is_silent = is_silent || locked->silent_since;
@@ -301,7 +298,7 @@ class Waiting {
 
     [[nodiscard]] bool is_unreachable_too_long(const WaiterType& waiter) const {
         const auto end = unreachable_deadline(waiter);
-        return end && (engine_.now() - *end).count() >= 0;
+        return end && has_passed(*end, engine_.now());
     }
 
     [[nodiscard]] static Failure cancelled(const Claim& claim, std::uint32_t attempts,

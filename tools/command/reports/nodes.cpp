@@ -21,7 +21,7 @@ using Ballots = std::vector<detail::Ballot>;
 Engine::RoundPtr round_of(Engine& engine, detail::Command command) {
     const auto now = engine.now();
     auto round = engine.make_round(std::move(command), now, now + engine.options().node_timeout);
-    round->wants_all = true;
+    round->waits_for_all = true;
     return round;
 }
 
@@ -29,7 +29,7 @@ Engine::RoundPtr round_of(Engine& engine, detail::Command command) {
 void give_up(const Rounds& rounds, std::size_t node, const std::string& reason) {
     for (const auto& round : rounds) {
         if (round->ballots[node].vote != Vote::pending) continue;
-        round->settle(node, Vote::unreachable);
+        round->set_vote(node, Vote::unreachable);
         round->ballots[node].text = reason;
     }
 }
@@ -39,7 +39,7 @@ Engine::RoundPtr barrier_after(Engine& engine, const Rounds& rounds) {
     auto barrier = round_of(engine, detail::question_command(Nodes::Request{"TIME"}));
     for (std::size_t i = 0; i < engine.size(); ++i) {
         const auto is_open = [i](const auto& round) { return round->ballots[i].vote == Vote::pending; };
-        if (std::none_of(rounds.begin(), rounds.end(), is_open)) barrier->settle(i, Vote::granted);
+        if (std::none_of(rounds.begin(), rounds.end(), is_open)) barrier->set_vote(i, Vote::granted);
     }
     return barrier;
 }
@@ -138,7 +138,7 @@ std::vector<redlock::NodeReport> Nodes::ask(const std::vector<Request>& requests
     for (std::size_t node = 0; node < size(); ++node) {
         rounds.push_back(round_of(engine, detail::question_command(requests[node])));
         for (std::size_t i = 0; i < size(); ++i) {
-            if (i != node || requests[node].empty()) rounds.back()->settle(i, Vote::granted);
+            if (i != node || requests[node].empty()) rounds.back()->set_vote(i, Vote::granted);
         }
     }
     Ballots answers;
