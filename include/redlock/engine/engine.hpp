@@ -515,8 +515,8 @@ class Engine final : private TransportEvents {
         bool takes_over = false;
         std::chrono::nanoseconds check_after = check_interval();
         int checks = 40;
-        while (!election_.park(call, until ? std::min(check_after, time_until(*until, now())) : check_after,
-                               lock)) {
+        while (!DriverElection::park(
+            call, until ? std::min(check_after, time_until(*until, now())) : check_after, lock)) {
             takes_over = takes_over_for(call, check_after);
             if (takes_over || is_over(until)) break;
             // A healthy driver calls on_unfinished() if it leaves work, so the background thread need not
