@@ -68,7 +68,7 @@ TEST(ASIO_SUITE, coroutines) {
     };
     for (const char* name : {"a", "a", "b"}) net::co_spawn(context, work(name), net::detached);
     context.run();
-    EXPECT_EQ(cycles, 60) << "the loop ends when nothing is under way, and not before";
+    EXPECT_EQ(cycles, 60) << "the loop ends when nothing is in progress, and not before";
     EXPECT_TRUE(is_clean(cluster)) << "what destructors have released needs no loop";
 }
 

@@ -291,7 +291,7 @@ TEST(AsyncLoop, the_handle_says_when_to_poll) {
         ASSERT_EQ(::poll(&ready, 1, 20'000), 1);
         locks.poll();
     }
-    EXPECT_LT(polls, 10'000) << "it is not readable for ever";
+    EXPECT_LT(polls, 10'000) << "it is not readable forever";
     for (RedisServer& node : cluster) node.restart();
     cycles = 0;
     const Started more = work();

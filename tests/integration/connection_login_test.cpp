@@ -256,7 +256,7 @@ TEST(ConnectionLogin, R20_the_connection_to_each_server_process_is_remembered) {
     EXPECT_EQ(former.id_at("one"), 9);
     EXPECT_TRUE(former.was_last_at("one"));
     for (int i = 0; i < 100; ++i) former.add({100 + i, std::to_string(i)});
-    EXPECT_EQ(former.id_at("one"), std::nullopt) << "not all for ever";
+    EXPECT_EQ(former.id_at("one"), std::nullopt) << "old ids are forgotten";
     former.add({1, ""});
     EXPECT_EQ(former.id_at(""), std::nullopt) << "it is not known which process that is";
 }

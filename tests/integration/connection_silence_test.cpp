@@ -81,7 +81,7 @@ TEST(ConnectionSilence, R19_a_connection_that_answers_nothing_is_ended_and_repla
         Lines killed;
         driven.when_up = [&] { killed = deaf.said({"CLIENT KILL"}); };
         driven.when_down = [&] {
-            EXPECT_EQ(driven.connect(), Sent::connecting) << "the new one is told of next";
+            EXPECT_EQ(driven.connect(), Sent::connecting) << "the new one is reported next";
             EXPECT_EQ(driven.ups.size(), 1U);
         };
         ASSERT_TRUE(driven.poll_until([&] { return driven.ups.size() == 2; }));
@@ -89,7 +89,7 @@ TEST(ConnectionSilence, R19_a_connection_that_answers_nothing_is_ended_and_repla
         ASSERT_EQ(driven.downs.size(), 1U);
         EXPECT_EQ(driven.downs[0].vote, Vote::timeout);
         EXPECT_NE(driven.downs[0].text.find("no answer for 2 s"), std::string::npos) << driven.downs[0].text;
-        EXPECT_EQ(killed, Lines{"2 CLIENT KILL ID 101"}) << "before the new one is told of";
+        EXPECT_EQ(killed, Lines{"2 CLIENT KILL ID 101"}) << "before the new one is reported";
         EXPECT_TRUE(driven.is_answered({"SET", "name", "token"}));
         EXPECT_EQ(deaf.node().accepted(), 2U);
     }

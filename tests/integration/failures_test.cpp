@@ -232,7 +232,7 @@ TEST(Restart, R12_of_a_majority_that_comes_back_empty_is_a_loss) {
         return outcome == errc::lost;
     }));
     EXPECT_FALSE(lock->owns_lock());
-    EXPECT_EQ(cluster.count_holding("name"), 1U) << "nothing was taken anew";
+    EXPECT_EQ(cluster.count_holding("name"), 1U) << "nothing was acquired again";
 }
 
 TEST(Restart, R25_a_node_that_restarted_sits_out_its_quarantine) {

@@ -143,7 +143,7 @@ TEST(FenceGuard, an_action_that_throws_leaves_its_token_noted) {
     EXPECT_EQ(guard.largest("file"), 5U);
     EXPECT_FALSE(guard.admit("file", 4)) << "late";
     EXPECT_TRUE(guard.admit("file", 5)) << "the same may try again";
-    EXPECT_TRUE(guard.admit("file", 6)) << "and what threw is not under way any more";
+    EXPECT_TRUE(guard.admit("file", 6)) << "the action that threw has ended";
 }
 
 TEST(FenceGuard, an_action_may_ask_the_guard_again) {

@@ -67,7 +67,7 @@ TEST(Printable, What_is_not_utf8_is_shown_byte_by_byte) {
     EXPECT_EQ(printable("\xC0\x8A\xE0\x80\x8A\xF0\x80\x80\x8A"), R"(\xc0\x8a\xe0\x80\x8a\xf0\x80\x80\x8a)")
         << "a line feed in too many bytes";
     EXPECT_EQ(printable("\xED\xA0\x80|\xF4\x90\x80\x80|\xFF"), R"(\xed\xa0\x80|\xf4\x90\x80\x80|\xff)");
-    EXPECT_EQ(printable("\xC3ü\x80"), R"(\xc3ü\x80)") << "and what follows is looked at anew";
+    EXPECT_EQ(printable("\xC3ü\x80"), R"(\xc3ü\x80)") << "decoding restarts after a bad byte";
 }
 
 TEST(Failure, cuts_a_long_name_between_two_characters) {
