@@ -182,6 +182,25 @@ TEST_F(WaitingLocalQueue, is_not_resumed_by_the_release_of_something_else) {
     EXPECT_TRUE(first.get());
 }
 
+// The waiter's thread leaves the local queue's wait and enters the engine, where another thread drives. The
+// stop must reach the engine first.
+TEST_F(WaitingLocalQueue, R8_a_stopped_waiter_makes_no_attempt_while_another_thread_drives) {
+    for (int i = 0; i < 500 && !HasFailure(); ++i) {
+        auto mine = locks.lock("other", for_long).value();
+        std::stop_source stop;
+        const auto before = clock.asked();
+        auto waiting = wait_in_thread(locks, "other", {.ttl = 1h, .wait = 60s, .stop = stop.get_token()});
+        ASSERT_TRUE(eventually(patience, [&] { return clock.asked() > before; }));
+        stop.request_stop();
+        ASSERT_TRUE(mine.unlock());
+        const auto result = waiting.get();
+        EXPECT_TRUE(!result && result.error() == errc::cancelled);
+        EXPECT_TRUE(!result && result.error().attempts() == 0);
+    }
+    ASSERT_TRUE(held->unlock());
+    EXPECT_TRUE(first.get());
+}
+
 // The driver may finish a release, and so destroy the coroutine, before the sending thread has returned from
 // that coroutine. ThreadSanitizer detects the race.
 TEST_F(WaitingLocalQueue, a_release_may_end_on_the_driving_thread_before_its_own_goes_on) {

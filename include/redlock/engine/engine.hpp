@@ -490,16 +490,23 @@ class Engine final : private TransportEvents {
     // ---- threads -----------------------------------------------------------------------------------
 
     void run_to_end(Call& call, TaskBase& task) {
-        const auto cancel_call = [&] { cancel(call); };
-        if (call.stop.stop_requested() || call.closing.stop_requested())
-            cancel_call();  // before anything is sent
+        auto cancel_call = [&] { cancel(call); };
+        // Registered before the task starts: from its first suspension on, another thread may drive it.
+        std::optional<std::stop_callback<decltype(cancel_call)>> on_stop{std::in_place, call.stop,
+                                                                         cancel_call};
+        std::optional<std::stop_callback<decltype(cancel_call)>> on_closing{std::in_place, call.closing,
+                                                                            cancel_call};
         OnTaskDone on_done{[&] {
             if (!call.has_bypassed_engine) finish(call);
         }};
         task.start(on_done);
-        if (call.has_bypassed_engine) return;
-        const std::stop_callback on_stop{call.stop, cancel_call};
-        const std::stop_callback on_closing{call.closing, cancel_call};
+        if (call.has_bypassed_engine) {
+            on_stop.reset();
+            on_closing.reset();
+            if (call.stop.stop_requested() || call.closing.stop_requested())
+                finish(call);  // clears the inbox
+            return;
+        }
         for (drive_or_park(call); call.callback != nullptr; drive_or_park(call)) {
             Lock lock{mutex_};
             call.is_finished = false;
