@@ -245,7 +245,7 @@ def print_contention(results):
             for counter, form in (*columns, ("wait_p50_us", ".0f"), ("wait_max_us", ".0f")):
                 cells.append(show(results.median(f"contention/processes/{mode}", f"{manner}_{counter}"), form))
             rows.append([f"{manner.replace('_', ' ')}, {mode}", *cells])
-    head = ["", "of one alone", "hand-overs/s", "SETs/lock", "wait p50 µs", "longest"]
+    head = ["", "of one alone", "holders/s", "SETs/lock", "wait p50 µs", "longest"]
     title = "Eight processes, one resource, held 1 ms, N=5, unix sockets (SETs per node; fenced: acquire scripts)"
     table(title, head, rows)
     who = (("one process", "alone"), ("eight processes, notified", "notified"))
@@ -267,7 +267,7 @@ def print_contention(results):
     handover = "contention/handover"
     cells = [show(results.median(handover, "round_trip_us"), ".0f")]
     cells += [show(results.median(handover, f"{manner}_us/round_trip_us"), ".2f") for manner in MANNERS]
-    title = "Hand-over between two processes, 0.8 ms each way: end of unlock to grant, in round trips"
+    title = "Time to the next holder, two processes, 0.8 ms each way: end of unlock to grant, in round trips"
     table(title, ["", "round trip µs", *head[1:]], [["median", *cells]])
 
 
@@ -321,7 +321,7 @@ def targets_of_waiting(results):
     yield "8 processes: SETs per lock and node", results.median("contention/processes/plain", "notified_sets"), 2.0, True
     longest = results.median("contention/fairness", "wait_max_us/wait_p50_us")
     yield "8 processes, long run: longest wait ÷ median", longest, 20, True
-    yield "hand-over, round trips", results.median("contention/handover", "notified_us/round_trip_us"), 3.0, True
+    yield "next holder, round trips", results.median("contention/handover", "notified_us/round_trip_us"), 3.0, True
     mixed = results.median("contention/mixed_fleet", "notified_per_s/polls_by_default_per_s")
     yield "beside clients that notify nobody: × polling", mixed, 0.90, False
 

@@ -44,11 +44,11 @@ class Targets(unittest.TestCase):
 
     def test_what_was_not_measured_is_named(self):
         _, unmeasured = self.wrong_with(Everything(1.0, {"contention/handover": None}))
-        self.assertEqual(unmeasured, ["no data: hand-over, round trips, ≤ 3.00"])
+        self.assertEqual(unmeasured, ["no data: next holder, round trips, ≤ 3.00"])
 
     def test_what_was_missed_is_named(self):
         missed, _ = self.wrong_with(Everything(1.0, {"contention/handover": 3.5}))
-        self.assertIn("missed: hand-over, round trips, 3.50, not ≤ 3.00", missed)
+        self.assertIn("missed: next holder, round trips, 3.50, not ≤ 3.00", missed)
 
 
 class Program(unittest.TestCase):
@@ -78,14 +78,14 @@ class Program(unittest.TestCase):
         status, errors = self.run_with(self.handover(2.0))
         self.assertEqual(status, 1)
         self.assertIn("no data: N=9", errors)
-        self.assertNotIn("hand-over", errors)
+        self.assertNotIn("next holder", errors)
 
     def test_but_not_where_a_part_was_measured(self):
         self.assertEqual(self.run_with(self.handover(2.0), "--partial"), (0, ""))
 
     def test_a_missed_target_is_a_failure(self):
         status, errors = self.run_with(self.handover(4.0), "--partial")
-        self.assertEqual((status, errors), (1, "missed: hand-over, round trips, 4.00, not ≤ 3.00\n"))
+        self.assertEqual((status, errors), (1, "missed: next holder, round trips, 4.00, not ≤ 3.00\n"))
 
     def test_a_failed_benchmark_is_a_failure(self):
         failed = {"run_type": "iteration", "run_name": "x", "error_occurred": True, "error_message": "why"}

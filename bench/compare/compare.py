@@ -304,7 +304,7 @@ def table(results):
         ("near, ms", lambda r: r.get("near_ms"), ".2f", min),
         ("0.8 ms away, ms", lambda r: r.get("far_ms"), ".2f", min),
         ("8 processes: locks/s", lambda r: r["all_up"]["per_s"], ".0f", max),
-        ("hand-over, ms", lambda r: r["all_up"]["handover_ms"], ".2f", min),
+        ("next holder, ms", lambda r: r["all_up"]["handover_ms"], ".2f", min),
         ("one hung: locks/s", lambda r: r.get("one_hung", {}).get("per_s"), ".0f", max),
         ("one killed: locks/s", lambda r: r.get("one_killed", {}).get("per_s"), ".0f", max),
     ]

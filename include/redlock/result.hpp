@@ -99,7 +99,7 @@ namespace redlock { inline namespace v0_3 {
 
 /// Describes how one node answered in one round.
 struct NodeReport {
-    std::string endpoint;  ///< the URI, without its password
+    std::string endpoint;  ///< the URI, without user and password
     Vote vote = Vote::pending;
     std::string detail;  ///< the node's message, or the reason why it did not answer; may be empty
     /// Time from the start of the round to the node's answer, even an error. 0 if the node was unreachable,

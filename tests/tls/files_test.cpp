@@ -257,8 +257,8 @@ TEST(TlsConstruction, a_node_with_tls_needs_the_option_and_the_message_names_bot
         FAIL();
     } catch (const std::invalid_argument& error) {
         EXPECT_STREQ(error.what(),
-                     "redlock: the node rediss://b:7000 is reached over TLS: set Options::tls, as to "
-                     "redlock::openssl_tls() of <redlock/tls.hpp>");
+                     "redlock: the node rediss://b:7000 needs TLS: set Options::tls, for example to "
+                     "redlock::openssl_tls() from <redlock/tls.hpp>");
     }
     EXPECT_NO_THROW((Redlock{{"redis://a", "rediss://b", "unix:///c"}, {.tls = openssl_tls()}}));
     EXPECT_NO_THROW((Redlock{{"redis://a"}, {.tls = openssl_tls()}}));

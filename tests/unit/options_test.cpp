@@ -62,7 +62,7 @@ TEST(Options, a_bad_duration_is_named_with_its_field_value_and_range) {
         EXPECT_NE(complaint.find("must be from"), std::string::npos) << complaint;
     }
     const std::string complaint = complaint_about([](Options& o) { o.retry.base = 2s; });
-    EXPECT_NE(complaint.find("RetryPolicy::cap is 500 ms, but must be from RetryPolicy::base, 2000 ms"),
+    EXPECT_NE(complaint.find("RetryPolicy::cap is 500 ms, but must be from RetryPolicy::base = 2000 ms"),
               std::string::npos)
         << complaint;
 }

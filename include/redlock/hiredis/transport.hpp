@@ -149,7 +149,7 @@ class BasicTransport {
         if (!node.uses_tls() || options_.tls) return;
         throw std::invalid_argument{
             detail::joined({"redlock: the node ", node.display(),
-                            " is reached over TLS: set Options::tls, as to redlock::openssl_tls() of "
+                            " needs TLS: set Options::tls, for example to redlock::openssl_tls() from "
                             "<redlock/tls.hpp>"})};
     }
 

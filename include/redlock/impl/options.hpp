@@ -47,7 +47,7 @@ inline void check_range(std::string_view field, std::chrono::milliseconds value,
 REDLOCK_INLINE void RetryPolicy::validate() const {
     using namespace std::chrono_literals;
     detail::check_range("RetryPolicy::base", base, 1ms, 1h);
-    detail::check_range("RetryPolicy::cap", cap, base, 1h, "RetryPolicy::base, ");
+    detail::check_range("RetryPolicy::cap", cap, base, 1h, "RetryPolicy::base = ");
     if (!(multiplier >= 1.0 && multiplier <= 100.0)) {
         detail::bad_option("RetryPolicy::multiplier", std::to_string(multiplier), "from 1 to 100");
     }
