@@ -342,7 +342,11 @@ mixed)
 by_hand)
     # Without CMake, a user defines the macro for the whole program and adds one source file.
     printf '#include <redlock/src.hpp>\n' >"$scratch/redlock.cpp"
-    headers() { "$CXX" -std=c++20 "-I$source_dir/include" "$@" -MM "$scratch/redlock.cpp" | grep -o '[^ ]*[.]hpp' | sort -u; }
+    # instances.hpp defines nothing: it only serves header-only targets.
+    headers() {
+        "$CXX" -std=c++20 "-I$source_dir/include" "$@" -MM "$scratch/redlock.cpp" | grep -o '[^ ]*[.]hpp' |
+            grep -v '/impl/instances[.]hpp$' | sort -u
+    }
     diff <(headers) <(headers -DREDLOCK_COMPILED) || fail 'with REDLOCK_COMPILED src.hpp lacks the definitions above'
     for source in "$scratch/redlock.cpp" "$frozen"; do
         "$CXX" -std=c++20 "${strict[@]}" -DREDLOCK_COMPILED "-I$source_dir/include" -c "$source" \
