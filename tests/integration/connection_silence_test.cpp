@@ -119,6 +119,20 @@ TEST(ConnectionSilence, R19_one_that_was_only_slow_is_kept) {
     EXPECT_TRUE(driven.is_answered({"SET", "name", "token"}));
 }
 
+// If it did not, no thread would drive the second connect between a program's calls. It would time out, and
+// so would every later one.
+TEST(ConnectionSilence, R19_the_second_connect_counts_as_unfinished_work) {
+    DeafNode deaf{2};
+    DrivenTransport driven{{deaf.node().uri()}, brief_rounds()};
+    ASSERT_TRUE(driven.comes_up());
+    ASSERT_EQ(driven.send({"SET", "name", "token"}), Sent::accepted);
+    ASSERT_TRUE(driven.poll_until([&] { return !driven.transport().unfinished(); })) << "the SET is written";
+    ASSERT_TRUE(driven.poll_until([&] { return driven.transport().unfinished() || driven.ups.size() == 2; }));
+    ASSERT_EQ(driven.ups.size(), 1U) << "the connect was never reported as unfinished";
+    ASSERT_TRUE(driven.poll_until([&] { return !driven.transport().unfinished(); }));
+    EXPECT_EQ(driven.ups.size(), 2U);
+}
+
 TEST(ConnectionSilence, R19_nobody_is_silent_who_was_not_asked) {
     FakeNode node = agreeable_node();
     DrivenTransport driven{{node.uri()}, brief_rounds()};

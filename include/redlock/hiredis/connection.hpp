@@ -84,7 +84,7 @@ class Connection {
     }
 
     [[nodiscard]] bool unfinished() const noexcept {
-        return is_held_ || (stream_ ? stream_->has_unwritten() : attempt_.has_value());
+        return is_held_ || attempt_ || (stream_ && stream_->has_unwritten());
     }
 
     void flush() {
