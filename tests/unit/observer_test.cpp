@@ -113,18 +113,23 @@ TEST(Observer, a_lease_that_expires_is_lost_and_not_released) {
               (Lines{"attempt ok 2 a 0/0", "acquired granted a 1/0", "lost expired a 0/0", "closed 0 0"}));
 }
 
+// The machine is suspended while the background thread sleeps, so the extension is the first to notice.
 TEST(Observer, what_an_extension_finds_expired_is_lost_from_then_on) {
     Observed one;
     {
-        auto lock = one.locks->try_lock("a", 1s);
-        ASSERT_TRUE(lock);
+        auto lock = one.locks->try_lock("a", 10s);
+        const auto brief = one.locks->try_lock("brief", 1s);
+        ASSERT_TRUE(lock && brief);
         one.world.clock.advance(2s);
+        ASSERT_TRUE(one.seen->hears("lost expired brief")) << "the background thread now sleeps for a second";
+        one.world.clock.advance(10s);
         EXPECT_EQ(lock->extend(1s).error(), errc::lost);
         EXPECT_TRUE(got(one.locks->try_lock("b", 10s)));  // the loss is reported before this
         EXPECT_EQ(lock->extend(1s).error(), errc::lost);
         EXPECT_EQ(lock->unlock().error(), errc::lost);
     }
-    EXPECT_EQ(one.end(), (Lines{"attempt ok 2 a 0/0", "acquired granted a 1/0", "lost expired a 0/0",
+    EXPECT_EQ(one.end(), (Lines{"attempt ok 2 a 0/0", "acquired granted a 1/0", "attempt ok 2 brief 1/0",
+                                "acquired granted brief 2/0", "lost expired brief 1/0", "lost expired a 0/0",
                                 "attempt ok 2 b 0/0", "acquired granted b 1/0", "released unlocked ok b 0/0",
                                 "closed 0 0"}));
 }
