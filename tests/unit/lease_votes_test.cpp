@@ -24,8 +24,8 @@ TEST(LeaseVotes, the_request_is_let_go_when_every_node_has_answered) {
     const auto lease = client.lock("name", {.ttl = 10s});
     ASSERT_TRUE(lease);
     client.pass(20ms);
-    EXPECT_EQ(lease->votes.use_count(), 1);
-    for (const auto& ballot : lease->votes->ballots) {
+    EXPECT_EQ(lease->summary.use_count(), 1);
+    for (const auto& ballot : lease->summary->ballots) {
         EXPECT_EQ(ballot.vote, Vote::granted) << "those that came late too";
         EXPECT_TRUE(ballot.values.empty()) << "the fencing tokens are settled";
     }
@@ -39,10 +39,10 @@ TEST(LeaseVotes, so_is_that_of_an_extension) {
     const auto extension = client.start_extend(lease, 20s);
     client.pass(20ms);
     ASSERT_TRUE(extension->is_done && extension->task.take());
-    const auto votes = lease->exchange_last_extension(nullptr);
-    ASSERT_TRUE(votes);
-    EXPECT_EQ(votes.use_count(), 1);
-    EXPECT_TRUE(std::all_of(votes->ballots.begin(), votes->ballots.end(),
+    const auto summary = lease->exchange_last_extension(nullptr);
+    ASSERT_TRUE(summary);
+    EXPECT_EQ(summary.use_count(), 1);
+    EXPECT_TRUE(std::all_of(summary->ballots.begin(), summary->ballots.end(),
                             [](const auto& ballot) { return ballot.values.empty(); }));
 }
 

@@ -60,7 +60,7 @@ class Adoption {
         if (validity.count() <= 0) {
             co_return Failure{errc::too_slow, describe(*claim), engine_.nodes().reports(round->ballots)};
         }
-        round->votes->took = engine_.now() - sent;
+        round->summary->took = engine_.now() - sent;
         expect_keys(*round, ttl);
         auto lease = make_ref<Lease<TimePoint>>(std::move(claim), std::move(token), std::move(fences), round,
                                                 sent, sent + (ttl - drift_of(ttl, engine_.options())));

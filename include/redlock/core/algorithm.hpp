@@ -93,7 +93,7 @@ class Algorithm {
             if (reporter()) reporter()->on_attempt(claim, last->ballots, std::nullopt, timing.took);
             rounds_.note_fences(fences);
             round->forget_values();
-            round->votes->took = timing.took;
+            round->summary->took = timing.took;
             const std::int64_t passes_left =
                 claim->is_fenced() ? attempt.tokens_to_reserve - 1 : Lease<TimePoint>::passes_unlimited;
             auto lease = make_ref<Lease<TimePoint>>(
@@ -364,7 +364,7 @@ class Algorithm {
 
     /// Restores the keys on the nodes that have lost them, now that a quorum has confirmed the lease.
     void put_back(Lease<TimePoint>& lease, const Round<TimePoint>& extension, std::chrono::milliseconds ttl) {
-        const auto before = lease.exchange_last_extension(extension.votes);
+        const auto before = lease.exchange_last_extension(extension.summary);
         RoundPtr round = rounds_.put_back(lease, extension, before.get(), ttl);
         if (!round) return;
         if (const auto held = lease.lock_if_held()) engine_.submit(std::move(round));

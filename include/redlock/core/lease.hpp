@@ -72,7 +72,7 @@ template <class TimePoint>
 class Lease : public Timer<TimePoint> {
    public:
     using RoundPtr = Ref<Round<TimePoint>>;
-    using VotesPtr = Ref<const Votes>;
+    using SummaryPtr = Ref<const RoundSummary>;
     using SuspendedPtr = Ref<Suspended<TimePoint>>;
 
     /// The ttl that the renewer asks for, and the time that the validity must not pass.
@@ -89,7 +89,7 @@ class Lease : public Timer<TimePoint> {
           token{std::move(proof)},
           fences{std::move(fencing_tokens)},
           passes_left{passes},
-          votes{acquire_round ? acquire_round->votes : nullptr},
+          summary{acquire_round ? acquire_round->summary : nullptr},
           keys{acquire_round ? acquire_round->keys : nullptr},
           granted_at{acquired},
           acquired_at{acquired},
@@ -101,7 +101,7 @@ class Lease : public Timer<TimePoint> {
           token{before.token},
           fences{before.fences},
           passes_left{before.passes_left - 1},
-          votes{before.votes},
+          summary{before.summary},
           keys{before.keys},
           granted_at{before.granted_at},
           acquired_at{now},
@@ -120,7 +120,7 @@ class Lease : public Timer<TimePoint> {
     /// How many reserved fencing tokens are left for later holders. This holder's is `fences[i] -
     /// passes_left`.
     const std::int64_t passes_left;
-    const VotesPtr votes;  ///< the acquire's votes; late ones are still added
+    const SummaryPtr summary;  ///< from the acquire; late votes are still added
     const Ref<KeyRecords<TimePoint>> keys;
     const TimePoint granted_at;   ///< when the granting round started, before its first byte was sent
     const TimePoint acquired_at;  ///< when this holder got the lease
@@ -327,10 +327,10 @@ class Lease : public Timer<TimePoint> {
         return lost_.get_token();
     }
 
-    /// Stores the votes on an extension, and returns those on the previous one. Late votes are still added.
-    VotesPtr exchange_last_extension(VotesPtr extension_votes) {
+    /// Stores the summary of an extension, and returns the previous one. Late votes are still added.
+    SummaryPtr exchange_last_extension(SummaryPtr extension) {
         const std::lock_guard lock{mutex_};
-        return std::exchange(last_extension_, std::move(extension_votes));
+        return std::exchange(last_extension_, std::move(extension));
     }
 
    private:
@@ -376,7 +376,7 @@ class Lease : public Timer<TimePoint> {
     bool is_loss_reported_ = false;
     ExtensionState extension_state_ = ExtensionState::free;
     std::optional<TimePoint> confirmed_from_;  ///< when the last confirmed extension began
-    VotesPtr last_extension_;
+    SummaryPtr last_extension_;
     std::stop_source lost_{std::nostopstate};  ///< created on first use
 
     std::vector<SuspendedPtr> extensions_;  ///< driver only: the queued extensions, usually none

@@ -86,9 +86,9 @@ struct Suspended : Timer<TimePoint> {
     return false;
 }
 
-/// The ballots of a round. A lease keeps these and lets the rest of the round go.
-struct Votes final : Counted {
-    explicit Votes(std::size_t node_count) : ballots(node_count) {}
+/// What a lease keeps of a round. The rest of the round is freed.
+struct RoundSummary final : Counted {
+    explicit RoundSummary(std::size_t node_count) : ballots(node_count) {}
 
     std::vector<Ballot> ballots;
     std::chrono::nanoseconds drift{0};  ///< how far the clocks may differ by the end of the lease
@@ -110,13 +110,13 @@ struct Round final : Suspended<TimePoint> {
           command{std::move(what)},
           started{start},
           tally{node_count},
-          votes{make_ref<Votes>(node_count)} {}
+          summary{make_ref<RoundSummary>(node_count)} {}
 
     Command command;
     TimePoint started;
     Tally tally;
-    const Ref<Votes> votes;
-    std::vector<Ballot>& ballots = votes->ballots;
+    const Ref<RoundSummary> summary;
+    std::vector<Ballot>& ballots = summary->ballots;
 
     IfUnconnected if_unconnected = IfUnconnected::send;
     std::optional<std::size_t> arbiter;  ///< the node to ask first; if empty, all are asked at once
@@ -128,7 +128,7 @@ struct Round final : Suspended<TimePoint> {
     std::chrono::nanoseconds key_lifetime{0};  ///< how long the keys last at least, once the command runs
     /// The votes that granted the lease which this round extends. A yes does not count if the node's clock
     /// has jumped by more than the drift since then (R35).
-    Ref<const Votes> granted_by;
+    Ref<const RoundSummary> granted_by;
 
     /// Records a vote on behalf of a node that is not asked, or has not answered.
     void set_vote(std::size_t node, Vote vote) {

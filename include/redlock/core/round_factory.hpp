@@ -65,7 +65,7 @@ struct AttemptTiming {
 
 /// Returns true if the node lacks the lease's key. Its vote on this extension decides or, if that is still
 /// pending, its vote on the previous one.
-[[nodiscard]] inline bool lacks_key(const std::vector<Ballot>& extension, const Votes* before,
+[[nodiscard]] inline bool lacks_key(const std::vector<Ballot>& extension, const RoundSummary* before,
                                     std::size_t node) noexcept {
     const Vote vote = extension[node].vote;
     if (vote == Vote::pending) return before != nullptr && before->ballots[node].vote == Vote::absent;
@@ -151,7 +151,7 @@ class RoundFactory {
     /// Restores the key on the nodes that lack it, just after a quorum has confirmed the lease. `before` has
     /// the votes on the previous extension, if any. Returns null if no node lacks the key.
     [[nodiscard]] RoundPtr put_back(const LeaseType& lease, const Round<TimePoint>& extension,
-                                    const Votes* before, std::chrono::milliseconds ttl) const {
+                                    const RoundSummary* before, std::chrono::milliseconds ttl) const {
         RoundPtr round;
         for (std::size_t i = 0; i < engine_.size(); ++i) {
             if (round || !lacks_key(extension.ballots, before, i)) continue;
@@ -219,14 +219,14 @@ class RoundFactory {
             hold_command(kind, *lease.claim, lease.token, ttl, counter_ttl(), lease.fences, exactly);
         RoundPtr round = engine_.make_round(std::move(command), engine_.now(), TimePoint{});
         round->keys = lease.keys;
-        round->granted_by = lease.votes;
+        round->granted_by = lease.summary;
         set_key_lifetime(*round, ttl);
         return round;
     }
 
     void set_key_lifetime(Round<TimePoint>& round, std::chrono::milliseconds ttl) const {
-        round.votes->drift = drift_of(ttl, engine_.options());
-        round.key_lifetime = ttl + round.votes->drift;
+        round.summary->drift = drift_of(ttl, engine_.options());
+        round.key_lifetime = ttl + round.summary->drift;
     }
 
     [[nodiscard]] KeyRecordsPtr new_records() const {

@@ -68,9 +68,8 @@ class Engine final : private TransportEvents {
     [[nodiscard]] std::size_t size() const noexcept { return transport_->size(); }
     [[nodiscard]] Transport& transport() const noexcept { return *transport_; }
     [[nodiscard]] Upcalls<TimePoint>& upcalls() const noexcept { return upcalls_; }
-    [[nodiscard]] Reporter<Engine>* reporter() const noexcept {
-        return reporter_.get();
-    }  ///< null without an observer
+    /// Returns null without an observer.
+    [[nodiscard]] Reporter<Engine>* reporter() const noexcept { return reporter_.get(); }
     [[nodiscard]] OuterLoop<Engine, Transport>& outer_loop() noexcept { return outer_loop_; }
 
     // ---- what coroutines await; `call`, if not null, can cancel the wait ---------------------------

@@ -25,8 +25,8 @@ template <class System>
 struct NodeMemory {
     Refusals refusals{};
     std::optional<Master> master{};  ///< the master that the sentinels last named
-    typename System::CredentialsPtr
-        credentials_call{};  ///< in progress, or finished too late for its connect
+    /// This call is in progress, or finished too late for its connect.
+    typename System::CredentialsPtr credentials_call{};
 };
 
 /// Belongs to one Connection and outlives its connect attempts.

@@ -34,9 +34,9 @@ template <class ImplPtr, class LeasePtr>
 /// Collects the node reports. The zero-length sleep resumes on the driver, after it has read the votes that
 /// have arrived.
 template <class Engine>
-Task<std::vector<NodeReport>> gather_reports(Engine& engine, Ref<const Votes> votes) {
+Task<std::vector<NodeReport>> gather_reports(Engine& engine, Ref<const RoundSummary> summary) {
     co_await engine.after_io();
-    co_return engine.nodes().reports(votes->ballots);
+    co_return engine.nodes().reports(summary->ballots);
 }
 
 }  // namespace detail
@@ -149,8 +149,8 @@ Handoff BasicLock<Transport, Clock>::detach() {
 
 template <class Transport, class Clock>
 std::vector<NodeReport> BasicLock<Transport, Clock>::nodes() const {
-    if (!lease_ || impl_->is_forked() || !lease_->votes) return {};
-    return impl_->engine().run(detail::gather_reports(impl_->engine(), lease_->votes));
+    if (!lease_ || impl_->is_forked() || !lease_->summary) return {};
+    return impl_->engine().run(detail::gather_reports(impl_->engine(), lease_->summary));
 }
 
 }}  // namespace redlock

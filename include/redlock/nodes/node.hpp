@@ -46,8 +46,8 @@ class Node {
     Link<TimePoint> link;
     RequestQueue<TimePoint> in_flight;  ///< given to the transport; replies come in this order
     RequestQueue<TimePoint> unsent;     ///< waiting for a connection
-    std::size_t resendable_in_flight =
-        0;  ///< counts the requests in flight for which Round::may_need_resend()
+    /// Counts the requests in flight for which Round::may_need_resend() is true.
+    std::size_t resendable_in_flight = 0;
     PendingReleases<TimePoint> pending_releases;
     Eligibility<TimePoint> eligibility;
     ClockWatch<TimePoint> clock_watch;
@@ -452,7 +452,7 @@ class Node {
     void apply_clock_jump(const Round<TimePoint>& round, Ballot& answer) const {
         round.ballots[index_].clock_jumped = clock_watch.jumped();
         if (!round.granted_by || answer.vote != Vote::granted) return;
-        const Votes& granted = *round.granted_by;
+        const RoundSummary& granted = *round.granted_by;
         if (clock_watch.jumped() - granted.ballots[index_].clock_jumped <= granted.drift) return;
         answer.vote = Vote::refused;
         answer.text =

@@ -28,8 +28,8 @@ struct LocalQueue {
     std::int64_t count = 0;        ///< the length of `waiters`
     std::size_t deciding = 0;      ///< counts the waiters that have stepped out to run RetryPolicy::decide
     Ref<Lease<TimePoint>> held{};  ///< the lease that a waiter got, until it is released
-    std::optional<TimePoint>
-        silent_since{};  ///< when the nodes stopped answering; empty while a quorum answers
+    /// When the nodes stopped answering. It is empty while a quorum answers.
+    std::optional<TimePoint> silent_since{};
 
     // Fairness towards other processes.
     std::int64_t passes = 0;                 ///< how often the held lease was passed on
@@ -121,8 +121,8 @@ struct LocalQueue {
     /// latency is unreliable.
     void note_round_trip(const Lease<TimePoint>& lease, const Options& options) noexcept {
         const std::chrono::nanoseconds longest = options.node_timeout;
-        round_trip =
-            has_rivals && lease.votes ? std::min(lease.votes->took, longest) : std::chrono::nanoseconds{0};
+        round_trip = has_rivals && lease.summary ? std::min(lease.summary->took, longest)
+                                                 : std::chrono::nanoseconds{0};
     }
 };
 
