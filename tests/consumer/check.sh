@@ -201,6 +201,12 @@ several_targets)
             fail "$name.cpp contains the library"
         fi
     done
+    # A file that changes the standard library's classes cannot use the target's instances.
+    for macro in _GLIBCXX_DEBUG _GLIBCXX_USE_CXX11_ABI=0; do
+        declared=$("$CXX" -std=c++20 -E -I"$REDLOCK_PREFIX/include" -DREDLOCK_EXTERN_TEMPLATES -D"$macro" \
+            -include cstddef -x c++ - <<<'#include <redlock/impl/instances.hpp>')
+        [[ $declared != *'extern template BasicRedlock'* ]] || fail "a file with $macro uses the instances"
+    done
     ;;
 tls)
     # Works with either library. Also tests pkg-config if it is installed.

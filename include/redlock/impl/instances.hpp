@@ -23,6 +23,8 @@
 // NOLINTEND(bugprone-macro-parentheses)
 // clang-format on
 
-#ifdef REDLOCK_EXTERN_TEMPLATES
+// A file that sets one of these macros for itself has other standard classes than the target's instances.
+#if defined(REDLOCK_EXTERN_TEMPLATES) && !defined(_GLIBCXX_DEBUG) && \
+    (!defined(_GLIBCXX_USE_CXX11_ABI) || _GLIBCXX_USE_CXX11_ABI)
 REDLOCK_INSTANCES(extern template)
 #endif

@@ -7,6 +7,11 @@ project(several_targets LANGUAGES CXX)
 find_package(redlock REQUIRED)
 find_package(redlock REQUIRED) # a second call must be harmless
 
+# The project's cache variables must not influence the choice.
+foreach(name IN ITEMS allowed choice is_unity libraries owner sources targets)
+  set(${name} exported CACHE STRING "")
+endforeach()
+
 foreach(name IN ITEMS a b flagged)
   file(CONFIGURE OUTPUT "${name}.cpp" CONTENT "")
 endforeach()
@@ -23,6 +28,7 @@ endfunction()
 
 # The linker gets the instances of both targets, because it cannot skip the objects of an object library.
 user(objects OBJECT redlock::redlock ../project/other.cpp "${a}")
+set_target_properties(objects PROPERTIES REDLOCK_ONCE_PER_TARGET ON)
 add_executable(program ../project/main.cpp "${a}")
 target_link_libraries(program PRIVATE objects redlock::redlock)
 # Use -I instead of -isystem, so that warnings in our headers show.
@@ -43,12 +49,20 @@ set_target_properties(opted_out PROPERTIES REDLOCK_ONCE_PER_TARGET OFF)
 user(one_file STATIC redlock::redlock "${a}")
 user(downstream STATIC exported "${a}" "${b}")
 user(own_flags STATIC redlock::redlock "${a}" "${flagged}")
+user(conditional_file STATIC redlock::redlock "${a}" "${b}" "$<$<BOOL:ON>:${flagged}>")
+user(object_library OBJECT redlock::redlock "${a}" "${b}")
+add_library(conditional_link STATIC "${a}" "${b}")
+target_link_libraries(conditional_link PRIVATE "$<$<BOOL:OFF>:m;redlock::redlock;dl>")
 user(unity STATIC redlock::redlock "${a}" "${b}")
 set_target_properties(unity PROPERTIES UNITY_BUILD ON)
 user(precompiles STATIC redlock::redlock "${a}" "${b}")
 target_precompile_headers(precompiles PRIVATE <redlock/redlock.hpp>)
 user(reuses STATIC precompiles "${a}" "${b}")
 target_precompile_headers(reuses REUSE_FROM precompiles)
+user(precompiles_too STATIC redlock::redlock "${a}" "${b}")
+target_precompile_headers(precompiles_too PRIVATE <redlock/redlock.hpp>)
+user(reuses_late STATIC precompiles_too "${a}")
+cmake_language(DEFER CALL target_precompile_headers reuses_late REUSE_FROM precompiles_too)
 user(copies_macros STATIC redlock::redlock "${a}")
 target_compile_definitions(copies_macros PRIVATE "$<TARGET_PROPERTY:exported,COMPILE_DEFINITIONS>")
 
