@@ -23,7 +23,7 @@ test_slots=$((2 * jobs))  # tests/CMakeLists.txt says which tests take one and w
 
 # --all runs the parts in this order. The function leg_<name> (with _ for -) runs a part, and fails if it
 # does.
-legs_in_order=(format shell python tidy site asan-ubsan tsan-clang fuzz bare matrix packages tsan long main tests chaos)
+legs_in_order=(format shell python site asan-ubsan tsan-clang fuzz bare matrix packages tidy tsan long main tests chaos)
 declare -A about=(
     [format]='clang-format on the C++ files'
     [shell]='shellcheck on the shell scripts'
@@ -118,6 +118,27 @@ leg_tidy() {
     { printf '%s\0' build/dev-clang/tests/header/all_headers.cpp && new_tests &&
         find "${folders[@]}" -name '*.cpp' -not -path 'bench/compare/*' -print0; } |
         xargs -0 -P "$jobs" -n 1 clang-tidy --quiet -p build/dev-clang
+}
+
+# clang-tidy takes ten minutes, and the parts before it often leave a processor idle. So it starts with them, at the
+# lowest priority. It gets its own process group, so that it can be ended with this script.
+start_tidy_in_background() {
+    set -m
+    (
+        chrt --idle --pid 0 "$BASHPID" || renice -n 19 -p "$BASHPID" || true
+        leg_tidy
+    ) </dev/null >build/tidy.log 2>&1 &
+    tidy_pid=$!
+    set +m
+    trap '[[ -z $tidy_pid ]] || kill -- "-$tidy_pid" 2>/dev/null || true' EXIT
+}
+
+finish_tidy() {
+    local status=0
+    wait "$tidy_pid" || status=$?
+    tidy_pid=
+    cat build/tidy.log
+    return "$status"
 }
 
 # Lists the test sources that were added after this commit. clang-tidy checks no other tests.
@@ -406,7 +427,9 @@ export CCACHE_BASEDIR=$PWD CCACHE_NOHASHDIR=1
 failed=()
 reasons=()
 said=()
+tidy_pid=
 mkdir -p build
+if [[ $all == yes && " ${legs[*]} " == *' tidy '* ]]; then start_tidy_in_background; fi
 for index in "${!legs[@]}"; do
     leg=${legs[$index]}
     printf '\n=== %d of %d, after %d s: %s (%s)\n' \
@@ -414,12 +437,16 @@ for index in "${!legs[@]}"; do
     began=$SECONDS
     touch build/leg-began
     : >build/leg-reasons
-    # Use a subshell, because -e has no effect inside a condition.
     set +e
-    (
-        set -e
-        "leg_${leg//-/_}"
-    )
+    if [[ $leg == tidy && -n $tidy_pid ]]; then
+        finish_tidy
+    else
+        # Use a subshell, because -e has no effect inside a condition.
+        (
+            set -e
+            "leg_${leg//-/_}"
+        )
+    fi
     status=$?
     set -e
     if [[ $status -ne 0 ]]; then
