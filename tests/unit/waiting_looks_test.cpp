@@ -59,6 +59,8 @@ TEST(WaitingLooks, R8_a_waiter_that_would_try_again_much_later_can_be_notified_b
     nodes.world.hears = false;
     nodes.hold("another", 1h);
     const auto waiter = nodes.client.start_lock("name", {.wait = forever});
+    for (int i = 0; i < 100 && !nodes.world.listens; ++i) nodes.client.pass(1ms);
+    ASSERT_TRUE(nodes.world.listens);
     nodes.client.pass(3ms);
     EXPECT_EQ(nodes.world.handed_to(0, "enlist").size(), 0U);
     nodes.world.hears = true;
