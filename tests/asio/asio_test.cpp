@@ -68,8 +68,8 @@ TEST(ASIO_SUITE, coroutines) {
     };
     for (const char* name : {"a", "a", "b"}) net::co_spawn(context, work(name), net::detached);
     context.run();
-    EXPECT_EQ(cycles, 60) << "the loop ends when nothing is in progress, and not before";
-    EXPECT_TRUE(is_clean(cluster)) << "what destructors have released needs no loop";
+    EXPECT_EQ(cycles, 60) << "the loop must run until all calls have finished";
+    EXPECT_TRUE(is_clean(cluster)) << "releases by destructors must finish without a running loop";
 }
 
 TEST(ASIO_SUITE, futures_callbacks_and_executors) {
@@ -87,7 +87,7 @@ TEST(ASIO_SUITE, futures_callbacks_and_executors) {
         called_on = std::this_thread::get_id();
     }));
     context.run();
-    EXPECT_EQ(called_on, std::this_thread::get_id()) << "the executor of the handler";
+    EXPECT_EQ(called_on, std::this_thread::get_id()) << "the handler must run on its own executor";
     EXPECT_EQ(locks.async_try_lock("", 60s, net::use_future).get().error(), errc::invalid_argument);
 }
 
@@ -204,7 +204,7 @@ struct OnAllocator {
     [[nodiscard]] allocator_type get_allocator() const noexcept { return allocator_type{in_use}; }
     void operator()(const Result<Lock>& lock) const {
         EXPECT_TRUE(lock) << lock.error().message();
-        EXPECT_EQ(in_use, 0) << "the memory is given back before";
+        EXPECT_EQ(in_use, 0) << "the memory must be freed before the handler runs";
         was_called = true;
     }
 };

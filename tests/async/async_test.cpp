@@ -95,7 +95,8 @@ TEST(Async, R32_coroutines_resume_on_the_thread_that_calls_run_and_may_block_the
         auto lock = co_await locks.async_try_lock("name", 60s);
         EXPECT_TRUE(lock) << lock.error().message();
         resumed_on = std::this_thread::get_id();
-        EXPECT_TRUE(got(locks.try_lock("other", 60s))) << "it may use the same Redlock, and wait";
+        EXPECT_TRUE(got(locks.try_lock("other", 60s)))
+            << "a coroutine may make a blocking call on the same Redlock";
         is_done = true;
     };
     const Started started = work();
@@ -209,7 +210,7 @@ TEST(Async, io_thread_drives_without_anybody) {
     };
     spawn(work());
     EXPECT_TRUE(eventually(patience, [&] { return is_done.load(); }));
-    EXPECT_TRUE(got(locks.try_lock("name", 60s))) << "blocking calls leave the driving to it";
+    EXPECT_TRUE(got(locks.try_lock("name", 60s))) << "a blocking call must work while the I/O thread drives";
 }
 
 TEST(Async, a_coroutine_that_works_for_long_keeps_no_renewal_waiting) {
@@ -291,12 +292,12 @@ TEST(AsyncLoop, the_handle_says_when_to_poll) {
         ASSERT_EQ(::poll(&ready, 1, 20'000), 1);
         locks.poll();
     }
-    EXPECT_LT(polls, 10'000) << "it is not readable forever";
+    EXPECT_LT(polls, 10'000) << "the handle must not stay readable forever";
     for (RedisServer& node : cluster) node.restart();
     cycles = 0;
     const Started more = work();
     for (pollfd ready{handle, POLLIN, 0}; !more.is_done();) {
-        ASSERT_EQ(::poll(&ready, 1, 20'000), 1) << "whatever reconnects";
+        ASSERT_EQ(::poll(&ready, 1, 20'000), 1) << "the handle must still become readable after reconnects";
         locks.poll();
     }
 }
@@ -498,7 +499,7 @@ TEST(AsyncEnd, within_a_task_that_owns_the_redlock) {
         const auto other = co_await locks.async_try_lock("other", 60s);
         EXPECT_EQ(cancelled, 0);
         { const Redlock ending = std::move(locks); }
-        EXPECT_EQ(cancelled, 3) << "they go on within the destructor";
+        EXPECT_EQ(cancelled, 3) << "the waiters must resume before the destructor returns";
     };
     sync_wait(program());
 }
@@ -531,7 +532,7 @@ TEST(AsyncEnd, the_destructor_of_its_lock_never_waits) {
     lock.reset();
     EXPECT_LT(std::chrono::steady_clock::now() - before, 20s);
     cluster.resume_all();
-    EXPECT_TRUE(is_clean(cluster)) << "without a thread that drives";
+    EXPECT_TRUE(is_clean(cluster)) << "the keys must be released even if no thread drives";
 }
 
 TEST(AsyncEnd, a_lock_outlives_its_redlock) {
@@ -638,7 +639,7 @@ TEST(AsyncMany, locks_that_are_dropped_together_leave_no_key) {
         return std::all_of(keys.begin(), keys.end(), is_counter);
     }));
     cluster[2].resume();
-    EXPECT_TRUE(is_clean(cluster)) << "without a thread that drives";
+    EXPECT_TRUE(is_clean(cluster)) << "the keys must be released even if no thread drives";
 }
 
 TEST(AsyncMany, R18_dropped_locks_do_not_prolong_the_destructor_if_a_quorum_hangs) {

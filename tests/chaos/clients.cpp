@@ -103,7 +103,7 @@ void Clients::stop_all() {
         client.is_expected_to_run = false;
         if (!has_ended) {
             client.process.kill();
-            problems_.push_back("client " + std::to_string(i) + " did not end when it was told to");
+            problems_.push_back("client " + std::to_string(i) + " did not exit when asked to");
         } else if (client.process.status() != 0) {
             note_end(i);
         }

@@ -185,7 +185,7 @@ std::optional<std::string> Nodes::ended_by_itself() {
         if (servers_[i].running()) continue;
         constexpr std::size_t enough = 2000;
         const std::string log = servers_[i].log();
-        return "node " + std::to_string(i) + " has ended by itself:\n" +
+        return "node " + std::to_string(i) + " exited unexpectedly:\n" +
                log.substr(log.size() - std::min(log.size(), enough));
     }
     return std::nullopt;

@@ -83,7 +83,7 @@ Nanoseconds Section::end_of_validity() const {
     const Nanoseconds end = ns(lock_.expires_at().reading(0));
     if (end <= now) return std::max(end, valid_at_);
     ++shared_->counts.ended_early;
-    std::fprintf(stderr, "worker %zu lost resource %zu, token %llu, %.3f ms before its time\n", worker_,
+    std::fprintf(stderr, "worker %zu lost resource %zu, token %llu, %.3f ms early\n", worker_,
                  holds_.front().resource, static_cast<unsigned long long>(holds_.front().token),
                  static_cast<double>(end - now) / 1e6);
     return valid_at_;

@@ -115,7 +115,7 @@ SharedMemory::SharedMemory(const std::string& directory, Open how) {
     if (!records_ || !file) test::throw_errno("the shared files in " + directory);
     // Allocate all blocks now. Writing to a mapped page on a full disk would kill the process.
     if (is_new) errno = ::posix_fallocate(file.get(), 0, sizeof(SharedState));
-    if (is_new && errno != 0) test::throw_errno("room for the shared file in " + directory);
+    if (is_new && errno != 0) test::throw_errno("allocating space for the shared file in " + directory);
     void* address = ::mmap(nullptr, sizeof(SharedState), PROT_READ | PROT_WRITE, MAP_SHARED, file.get(), 0);
     if (address == MAP_FAILED) test::throw_errno("mmap");
     state_ = is_new ? new (address) SharedState : static_cast<SharedState*>(address);

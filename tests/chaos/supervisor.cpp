@@ -158,8 +158,8 @@ void Supervisor::count_gaps(bool is_minority) {
     gap.note(shared_->last_acquisition, time_now());
     if (!is_minority) gap.since = Gap::not_counted;
     if (gap.longest < ns(progress_bound)) return;
-    violate("nobody acquired for " + std::to_string(seconds(gap.longest)) +
-            " s, while at most a minority of the nodes was in trouble: " + nodes_.troubles());
+    violate("no worker acquired a lock for " + std::to_string(seconds(gap.longest)) +
+            " s, although at most a minority of the nodes had faults: " + nodes_.troubles());
     gap.longest = 0;
 }
 
@@ -170,7 +170,7 @@ void Supervisor::expect_everybody_to_acquire() {
     while (!is_to_stop() && !std::all_of(workers.begin(), workers.end(), has_acquired)) {
         if (time_now() - began > ns(recovery_bound)) {
             const auto left_out = std::count_if(workers.begin(), workers.end(), std::not_fn(has_acquired));
-            return violate(std::to_string(left_out) + " workers got no lock although all is well");
+            return violate(std::to_string(left_out) + " workers got no lock after the faults had ended");
         }
         wait(tick);
     }
@@ -181,7 +181,8 @@ void Supervisor::expect_no_keys() {
     const Nanoseconds began = time_now();
     for (auto keys = nodes_.keys_left(); !keys.empty(); keys = nodes_.keys_left()) {
         if (time_now() - began > ns(recovery_bound)) {
-            return violate(std::to_string(keys.size()) + " keys are left, the first at " + keys.front());
+            return violate(std::to_string(keys.size()) + " keys were left behind; the first is at " +
+                           keys.front());
         }
         wait(look_every);
     }

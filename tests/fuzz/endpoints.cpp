@@ -80,10 +80,11 @@ template <class List>
 void must_be_stable(const Endpoint& node) {
     const std::string shown = node.display();
     must(node.port() != 0, "a port is at least 1", shown);
-    must(node.user().empty() || !node.password().empty(), "a user has a password", shown);
+    must(node.user().empty() || !node.password().empty(), "a node with a user also has a password", shown);
     const bool is_socket = node.scheme() == Endpoint::Scheme::unix_socket;
     const bool has_sentinels = node.scheme() == Endpoint::Scheme::sentinel;
-    must(node.sentinels().empty() != has_sentinels, "only a node of sentinels has some", shown);
+    must(node.sentinels().empty() != has_sentinels,
+         "a node lists sentinels if and only if it is a sentinel node", shown);
     const std::string& address = has_sentinels ? node.master_name() : is_socket ? node.path() : node.host();
     must(!address.empty(), "a node has an address", shown);
     // display() shows the path without escapes, so only a plain path can be parsed again.
@@ -92,10 +93,11 @@ void must_be_stable(const Endpoint& node) {
         if (!is_plain(sentinel.host)) return;
     }
     const Outcome again = read(shown);
-    must(again.nodes && again.nodes->list().size() == 1, "what display() shows can be read", shown);
+    must(again.nodes && again.nodes->list().size() == 1, "the output of display() can be parsed", shown);
     const Endpoint& read_again = again.nodes->list().front();
-    must(read_again.display() == shown, "what display() shows is stable", shown);
-    must(read_again.same_server(node) && read_again.db() == node.db(), "it is the same node", shown);
+    must(read_again.display() == shown, "the output of display() is the same after a round trip", shown);
+    must(read_again.same_server(node) && read_again.db() == node.db(),
+         "parsing the output of display() gives the same node", shown);
 }
 
 /// Returns true if a comma after `item` separates sentinels and so belongs to the same URI.
@@ -140,13 +142,14 @@ void must_be_stable(const Endpoint& node) {
 }
 
 void must_be_alike(const Outcome& text, const Outcome& range) {
-    must(text.error == range.error, "a text and a range fail alike", text.error + " / " + range.error);
+    must(text.error == range.error, "a string and a range give the same error",
+         text.error + " / " + range.error);
     if (!text.nodes || !range.nodes) return;
     const auto& nodes = text.nodes->list();
-    must(nodes.size() == range.nodes->list().size(), "a text and a range have as many nodes");
+    must(nodes.size() == range.nodes->list().size(), "a string and a range give the same number of nodes");
     for (std::size_t i = 0; i < nodes.size(); ++i) {
-        must(nodes[i].display() == range.nodes->list()[i].display(), "they have the same nodes",
-             nodes[i].display());
+        must(nodes[i].display() == range.nodes->list()[i].display(),
+             "a string and a range give the same nodes", nodes[i].display());
     }
 }
 
@@ -162,8 +165,8 @@ void try_input(std::string_view input) {
     const Outcome outcome = read(text);
     const bool may_tell = has_secret_for_address(items);
     must(may_tell || !tells_a_secret(outcome.error), "no error shows a part of a password", outcome.error);
-    must(outcome.error.empty() || outcome.error.starts_with("redlock: "), "an error begins with our name",
-         outcome.error);
+    must(outcome.error.empty() || outcome.error.starts_with("redlock: "),
+         "every error begins with 'redlock: '", outcome.error);
     if (outcome.nodes) {
         for (const Endpoint& node : outcome.nodes->list()) {
             must(may_tell || !tells_a_secret(node.display()), "no node shows a part of its password",
@@ -172,7 +175,7 @@ void try_input(std::string_view input) {
         }
     }
     const bool has_gap = std::find(items.begin(), items.end(), "") != items.end();
-    must(!has_gap || !outcome.nodes, "no URI of a list is empty", text);
+    must(!has_gap || !outcome.nodes, "a list with an empty URI is rejected", text);
     if (!has_gap) must_be_alike(outcome, read(items));
 }
 

@@ -42,20 +42,20 @@ constexpr std::size_t huge = std::size_t{1} << 18U;
             "redlock: this is not the text of a Handoff",
             "redlock: this is the text of an empty Handoff: the lock was no longer held",
             "redlock: a token must be 1 to 128 printable characters without spaces"};
-        must(std::find(reasons.begin(), reasons.end(), why) != reasons.end(), "an error repeats nothing",
-             why);
+        must(std::find(reasons.begin(), reasons.end(), why) != reasons.end(),
+             "an error does not echo the input", why);
         return std::nullopt;
     }
 }
 
 void must_be_sound(const Handoff& handoff, std::string_view text) {
-    must(handoff.str() == text, "what is accepted is written as it was", text);
-    must(static_cast<bool>(handoff), "what is accepted hands something on", text);
-    must(!handoff.token.str().empty(), "it has a token", text);
-    must(handoff.remaining.count() >= 0, "its validity is not negative", text);
+    must(handoff.str() == text, "str() reproduces the parsed text", text);
+    must(static_cast<bool>(handoff), "a parsed Handoff is not empty", text);
+    must(!handoff.token.str().empty(), "a parsed Handoff has a token", text);
+    must(handoff.remaining.count() >= 0, "the remaining validity is not negative", text);
     const auto& fences = handoff.fencing_tokens;
-    must(fences.empty() || fences.size() == handoff.resources.size(), "one fencing token each, or none",
-         text);
+    must(fences.empty() || fences.size() == handoff.resources.size(),
+         "there is one fencing token per resource, or none at all", text);
     for (const std::uint64_t fence : fences) {
         must(fence > 0 && fence <= fencing_token_max, "a fencing token is in its range", text);
     }
@@ -88,11 +88,11 @@ void try_input(std::string_view input) {
 
     const Handoff made = made_of(input);
     const auto again = read(made.str());
-    must(again.has_value(), "what str() writes is accepted", made.str());
+    must(again.has_value(), "the output of str() can be parsed", made.str());
     must_be_sound(*again, made.str());
     must(again->resources == made.resources && again->token == made.token &&
              again->fencing_tokens == made.fencing_tokens && again->remaining == made.remaining,
-         "what str() writes is read as it was", made.str());
+         "parsing the output of str() gives the same Handoff", made.str());
 }
 
 }  // namespace redlock::test

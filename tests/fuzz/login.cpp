@@ -42,7 +42,7 @@ class Listener {
         address.path = directory.file("node.sock");
         listener_ = listen_on(address);
         name_ = FileDescriptor{::open(address.path.c_str(), O_PATH | O_CLOEXEC)};
-        must(static_cast<bool>(name_), "there is a socket", address.path);
+        must(static_cast<bool>(name_), "the socket was created", address.path);
     }
     [[nodiscard]] std::string path() const { return "/proc/self/fd/" + std::to_string(name_.get()); }
     [[nodiscard]] FileDescriptor accept() const {
@@ -109,7 +109,8 @@ class Client final : private redlock::detail::TransportEvents {
     void listen() { transport_.listen("channel"); }
     void connect() { static_cast<void>(transport_.connect(0)); }
     void poll() {
-        must(transport_.poll(*this, std::chrono::nanoseconds{0}), "nobody else polls");
+        must(transport_.poll(*this, std::chrono::nanoseconds{0}),
+             "poll() succeeds, since no other thread polls");
         must_hide_secrets(transport_.fault(0).text);
     }
     [[nodiscard]] std::size_t ups() const noexcept { return ups_; }
@@ -118,13 +119,13 @@ class Client final : private redlock::detail::TransportEvents {
     void on_waiting() override {}
     bool on_awake() override { return true; }
     void on_up(std::size_t, const redlock::detail::NodeInfo& info) override {
-        must(info.is_master, "a replica is no node");
+        must(info.is_master, "a replica is never reported as up");
         must_hide_secrets(info.scripts_refusal);
         ++ups_;
         unanswered_ = 2;
         for (std::size_t i = 0; i < unanswered_; ++i) {
             const auto sent = transport_.send(0, "*1\r\n$4\r\nPING\r\n");
-            must(sent == redlock::detail::Sent::accepted, "what is up takes requests");
+            must(sent == redlock::detail::Sent::accepted, "a node that is up accepts requests");
         }
     }
     void on_reply(std::size_t, const redlock::detail::Reply& reply) override {
@@ -138,9 +139,9 @@ class Client final : private redlock::detail::TransportEvents {
     }
     void on_down(std::size_t, const redlock::detail::Fault& fault) override {
         // A server may send an error without a text.
-        must(!fault.text.empty() || fault.vote == Vote::refused, "there is a reason for every end");
+        must(!fault.text.empty() || fault.vote == Vote::refused, "every disconnect has a reason");
         must(fault.vote == Vote::refused || fault.vote == Vote::unreachable || fault.vote == Vote::timeout,
-             "which is a vote", fault.text);
+             "a disconnect counts as refused, unreachable or timeout", fault.text);
         must_hide_secrets(fault.text);
         unanswered_ = 0;
     }
@@ -177,10 +178,10 @@ void try_input(std::string_view input) {
         client.poll();
         goes_on = node.turn();
         client.poll();
-        must(memory_in_use() <= before + stated, "no node makes us take more memory than is stated");
+        must(memory_in_use() <= before + stated, "memory use stays within the documented limit");
     }
     const bool is_refused = words.starts_with('-') && words.find('\3') == std::string::npos;
-    must(!is_refused || client.ups() == 0, "no connection without a password that is right", words);
+    must(!is_refused || client.ups() == 0, "a node that refuses the login is never reported as up", words);
 }
 
 }  // namespace redlock::test

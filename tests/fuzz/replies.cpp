@@ -93,16 +93,17 @@ void must_be_sound(const Command& command, const redisReply& reply, const redloc
          "only a documented reply grants", command.bytes());
     must(answer.vote == Vote::granted || answer.vote == Vote::denied || answer.vote == Vote::absent ||
              answer.vote == Vote::refused,
-         "a reply is a vote", command.bytes());
+         "every reply maps to a valid vote", command.bytes());
     must(answer.values.size() <= reply.elements || command.kind() == Kind::release,
-         "no value without an element");
+         "an answer has no more values than the reply has elements");
     if (!is_error) return;
     must(answer.text.size() <= 256 + 8, "a refusal is short", answer.text);
     for (const std::string_view secret : {token_text, resource}) {
         // A peek contains no token.
         if (command.bytes().find(secret) == std::string::npos || command.kind() == Kind::load) continue;
         must(answer.text.find(secret) == std::string::npos, "no error repeats a secret", answer.text);
-        must(answer.text.find(secret.substr(0, 8)) == std::string::npos, "nor its beginning", answer.text);
+        must(answer.text.find(secret.substr(0, 8)) == std::string::npos,
+             "no error repeats the beginning of a secret", answer.text);
     }
 }
 
@@ -129,9 +130,9 @@ void read_all(std::string_view bytes, std::size_t piece) {
         for (;;) {
             const redisReply* reply = nullptr;
             const Next next = reader.next(reply, error);
-            must(next != Next::malformed || !error.empty(), "rubbish has a reason");
+            must(next != Next::malformed || !error.empty(), "a malformed reply comes with an error message");
             if (next == Next::malformed) return;
-            must(memory_in_use() <= before + stated, "a reply takes no more memory than is stated");
+            must(memory_in_use() <= before + stated, "memory use stays within the documented limit");
             if (next == Next::none) break;
             must(count_elements(*reply) <= hiredis::ReplyReader::max_elements,
                  "a reply has no more elements than allowed");

@@ -102,7 +102,7 @@ class SimClient final {
             engine_.take_turn();
             if (is_keeping_) renewer_due_ = locker_.renewer().run_due();
         } while ((async_.run_due() || transport().take_wants_turn()) && ++turns < enough);
-        if (turns == enough) history_.report(Property::running, "a driver never comes to wait");
+        if (turns == enough) history_.report(Property::running, "a driver keeps spinning and never waits");
         if (transport().is_stopped_in_flush()) pause(pause_mid_send_);
         history_.look_at(index_);
     }
@@ -356,9 +356,9 @@ class SimClient final {
             lease->renewal = {how.ttl, lease->acquired_at + how.renew_limit};
             keep(lease);
         }
-        std::optional<TimePoint> told_at;
+        std::optional<TimePoint> loss_reported_at;
         const std::stop_token lost = random.chance(70) ? lease->lost_token() : std::stop_token{};
-        const std::stop_callback on_lost{lost, [&] { told_at = engine_.now(); }};
+        const std::stop_callback on_lost{lost, [&] { loss_reported_at = engine_.now(); }};
         if (lost.stop_possible()) keep(lease);
 
         const std::int64_t steps = plan_.holds_to_the_end ? 0 : random.between(0, 3);
@@ -371,7 +371,7 @@ class SimClient final {
         if ((ending >= 7 || plan_.holds_to_the_end) && !is_over_) {
             constexpr std::chrono::nanoseconds bit = std::chrono::milliseconds{1};
             co_await engine_.sleep_until(lease->valid_until() + bit, nullptr);
-            if (lost.stop_possible()) check_told(*lease, told_at);
+            if (lost.stop_possible()) check_loss_reported(*lease, loss_reported_at);
         }
         if (is_over_) co_return false;
         if (plan_.hands_over && random.chance(80)) co_return co_await hand_over(lease, random);
@@ -421,7 +421,7 @@ class SimClient final {
         note("has ", lease->token.str().substr(0, 6), " for ", lease->remaining(engine_.now()),
              ", fencing token ", lease->fences.empty() ? 0 : lease->fences.front());
         if ((lease->remaining(engine_.now()) + (delayed() - delayed_before)).count() <= 0) {
-            history_.report(Property::told_of_loss, "a lock is given whose validity is over");
+            history_.report(Property::loss_reported, "a call returned a lock that had already expired");
         }
         history_.acquired(index_, lease, time_);
         co_return std::move(*result);
@@ -493,7 +493,8 @@ class SimClient final {
         if (result) history_.extended(*lease, began_true);
         const TimePoint asked_for = began + (ttl - detail::drift_of(ttl, plan_.options));
         if (result && lease->state() == detail::LeaseState::held && lease->valid_until() < asked_for) {
-            history_.report(Property::bounded, "an extension succeeded, and the lease lasts less than asked");
+            history_.report(Property::bounded,
+                            "an extension succeeded, but the lease is shorter than requested");
         }
         co_return result.has_value();
     }
@@ -529,7 +530,8 @@ class SimClient final {
         note(text);
         for (const std::string& secret : {plan_.wiring.password, plan_.wiring.user}) {
             if (secret.empty() || text.find(secret) == std::string_view::npos) continue;
-            history_.report(Property::no_secrets, "a text shows a password or user: " + std::string{text});
+            history_.report(Property::no_secrets,
+                            "a message reveals a password or user name: " + std::string{text});
         }
     }
 
@@ -547,17 +549,18 @@ class SimClient final {
     }
 
     /// After the end of the validity: by then the holder must have been told, unless the process was paused.
-    void check_told(const SimLease& lease, const std::optional<TimePoint>& told_at) {
+    void check_loss_reported(const SimLease& lease, const std::optional<TimePoint>& loss_reported_at) {
         const TimePoint resumed = time_.at(paused_until_);
         const auto since_both = [&](TimePoint when) {
             return std::min(when - lease.valid_until(), when - resumed);
         };
         const bool is_over = since_both(engine_.now()).count() > 0;
-        if (!told_at && is_over) history_.report(Property::told_of_loss, "lost() was never triggered");
-        if (!told_at || lease.state() == detail::LeaseState::released) return;
+        if (!loss_reported_at && is_over)
+            history_.report(Property::loss_reported, "lost() was never triggered");
+        if (!loss_reported_at || lease.state() == detail::LeaseState::released) return;
         constexpr std::chrono::nanoseconds slack = std::chrono::microseconds{1};
-        if (since_both(*told_at) <= slack) return;
-        history_.report(Property::told_of_loss, "lost() was triggered after the end of the validity");
+        if (since_both(*loss_reported_at) <= slack) return;
+        history_.report(Property::loss_reported, "lost() was triggered after the end of the validity");
     }
 
     // ---- what is drawn -----------------------------------------------------------------------------

@@ -70,7 +70,7 @@ class History {
                 const bool rests_on_counter = is_shared(lease);
                 fencing_violated("an extension of token " + std::to_string(lease.fences[i]) +
                                      " was confirmed after token " + std::to_string(other.fence) +
-                                     " was given",
+                                     " was issued",
                                  rests_on_counter);
             }
         }
@@ -116,7 +116,7 @@ class History {
     void check_exclusion(const Tenure& tenure) {
         if (!tenure.is_valid()) {
             if (tenure.lease->state() == detail::LeaseState::held) {
-                report(Property::exclusion, "a lease was given whose validity was over");
+                report(Property::exclusion, "a lease had already expired when it was granted");
             }
             return;
         }
@@ -154,8 +154,8 @@ class History {
                 if (other.resource != resource) continue;
                 const bool is_before = other.at < began;
                 if (other.fence != fence && (!is_before || other.fence < fence)) continue;
-                fencing_violated("token " + std::to_string(fence) + " of " + resource + " comes after " +
-                                 std::to_string(other.fence));
+                fencing_violated("token " + std::to_string(fence) + " of " + resource +
+                                 " was issued after token " + std::to_string(other.fence));
             }
             completions_.push_back({now_, resource, fence});
         }

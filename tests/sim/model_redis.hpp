@@ -497,9 +497,9 @@ class ModelRedis {
             if (!ModelStore::is_waiter(first)) return false;
             store_.erase_member(queue, first);
             if (!permissions_.channels) return false;
-            const std::size_t blank = first.find(' ');
-            const std::string payload = first.substr(blank + 1).append(" ").append(resource);
-            if (publish(std::string_view{first}.substr(0, blank), payload) > 0) return true;
+            const std::size_t space_at = first.find(' ');
+            const std::string payload = first.substr(space_at + 1).append(" ").append(resource);
+            if (publish(std::string_view{first}.substr(0, space_at), payload) > 0) return true;
         }
         return false;
     }

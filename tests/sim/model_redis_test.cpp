@@ -277,7 +277,7 @@ class ModelAgainstRedis : public testing::Test {
             for (const std::string_view word : words_) words.emplace_back(word);
             const std::string wanted = words_of(ask(user, words));
             const std::string published = hear(0) + "| " + hear(1);
-            if (begins_anew()) continue;
+            if (reset_if_ambiguous()) continue;
             notice_count_ += published.size() > 2 ? 1 : 0;
             ASSERT_TRUE(agrees(request, wanted, published))
                 << "request " << i << ": " << request << "\nRedis: " << wanted << ", published " << published
@@ -287,7 +287,7 @@ class ModelAgainstRedis : public testing::Test {
 
     /// Resets both servers and returns true if it is unclear in which millisecond the real server ran a
     /// request, or whether a key still existed.
-    bool begins_anew() {
+    bool reset_if_ambiguous() {
         const bool is_expiring = std::exchange(is_expiring_, false);
         if (!std::exchange(is_blurred_, false) && !is_expiring) return false;
         server_.query({"DEL", "red", "blue", "{red}:redlock-fence", "{blue}:redlock-fence",
@@ -480,13 +480,13 @@ TEST_F(ModelAgainstRedis, expires_at_the_same_millisecond) {
                           milliseconds{1 + i % 4}))
                 .take();
         const std::string stored = words_of(ask({"SET", "red", "x", "NX", "PX", std::to_string(1 + i % 4)}));
-        if (begins_anew()) continue;
+        if (reset_if_ambiguous()) continue;
         ASSERT_TRUE(agrees(set, stored));
         const std::string get = std::move(detail::RequestWriter{2}.arg("PTTL").arg("red")).take();
         for (std::string left; left != "-2";) {
             left = words_of(ask({"PTTL", "red"}));
             if (is_expiring_) continue;
-            if (begins_anew()) break;
+            if (reset_if_ambiguous()) break;
             ASSERT_TRUE(agrees(get, left)) << "Redis: " << left << ", model: " << got_;
         }
     }

@@ -122,11 +122,12 @@ class ModelStore {
     /// A waiter has the form "redlock:<40 hex digits> <number>".
     [[nodiscard]] static bool is_waiter(std::string_view member) {
         constexpr std::string_view prefix = "redlock:";
-        constexpr std::size_t blank = prefix.size() + 40;
-        if (!member.starts_with(prefix) || member.size() < blank + 2 || member[blank] != ' ') return false;
+        constexpr std::size_t space_at = prefix.size() + 40;
+        if (!member.starts_with(prefix) || member.size() < space_at + 2 || member[space_at] != ' ')
+            return false;
         const std::string_view channel = member.substr(prefix.size(), 40);
         return channel.find_first_not_of("0123456789abcdef") == std::string_view::npos &&
-               is_digits(member.substr(blank + 1));
+               is_digits(member.substr(space_at + 1));
     }
 
     [[nodiscard]] std::int64_t pttl(std::string_view key) {

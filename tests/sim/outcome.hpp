@@ -19,17 +19,17 @@ enum class Property : char {
     bounded = 'c',     ///< every call returns within its bound
     /// Once the faults stop, someone gets the lock; without faults, a release notifies a waiter.
     progress = 'd',
-    told_of_loss = 'e',  ///< lost() is triggered no later than the validity ends
-    fencing = 'f',       ///< tokens are unique, and increase from one acquisition to the next
-    service = 'g',       ///< a node votes again within a bounded time after its fault ends
-    few_connects = 'h',  ///< the number of connects to a node per second is bounded
-    no_secrets = 'i',    ///< no message reveals a password
-    only_ours = 'j',     ///< data that is not ours is never changed
-    in_bounds = 'k',     ///< the amount of unsent data is bounded
-    reason_told = 'm',   ///< if a node says why it closes a connection, that reason is reported
-    nothing_owed = 'l',  ///< no work is left for keys that can no longer exist
-    one_wins = 'n',      ///< of simultaneous attempts for a free resource, exactly one succeeds
-    running = 'r',       ///< the simulation terminates
+    loss_reported = 'e',    ///< lost() is triggered no later than the validity ends
+    fencing = 'f',          ///< tokens are unique, and increase from one acquisition to the next
+    service = 'g',          ///< a node votes again within a bounded time after its fault ends
+    few_connects = 'h',     ///< the number of connects to a node per second is bounded
+    no_secrets = 'i',       ///< no message reveals a password
+    only_ours = 'j',        ///< data that is not ours is never changed
+    in_bounds = 'k',        ///< the amount of unsent data is bounded
+    reason_reported = 'm',  ///< if a node says why it closes a connection, that reason is reported
+    nothing_owed = 'l',     ///< no work is left for keys that can no longer exist
+    one_wins = 'n',         ///< of simultaneous attempts for a free resource, exactly one succeeds
+    running = 'r',          ///< the simulation terminates
 };
 
 struct Violation {

@@ -29,8 +29,9 @@ class Relay {
         const auto excess = took - bound_ - (was_first_holder ? interval_ : std::chrono::nanoseconds{0});
         if (excess.count() > 0) gap_left_ -= excess;
         if (gap_left_.count() >= 0) return;
-        history_.report(Property::progress, "who waited was not called: it took " +
-                                                std::to_string(took.count()) + " ns, for messages of " +
+        history_.report(Property::progress, "a waiter was not notified: it got the lock after " +
+                                                std::to_string(took.count()) +
+                                                " ns, although messages take " +
                                                 std::to_string(bound_.count() / delays_max) + " ns each");
     }
 

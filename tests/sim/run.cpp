@@ -20,11 +20,11 @@ Plan plan_of(std::uint64_t seed, Broken broken, Depth depth) {
     return depth == Depth::streams ? deep::Planner{std::move(plan)}.draw() : plan;
 }
 
-Outcome run(const Plan& plan, bool is_told) {
-    Outcome outcome = plan.depth == Depth::streams ? run_on_streams(plan, is_told)
-                                                   : World<MessageFloor>{plan, is_told}.run();
+Outcome run(const Plan& plan, bool with_timeline) {
+    Outcome outcome = plan.depth == Depth::streams ? run_on_streams(plan, with_timeline)
+                                                   : World<MessageFloor>{plan, with_timeline}.run();
     if (outcome.violation || !plan.ends_with_race) return outcome;
-    Outcome race = run(race_of(plan.seed, plan.depth), is_told);
+    Outcome race = run(race_of(plan.seed, plan.depth), with_timeline);
     return race.violation ? race : outcome;
 }
 

@@ -18,9 +18,9 @@ namespace redlock::sim {
 
 [[nodiscard]] Plan plan_of(std::uint64_t seed, Broken broken, Depth depth = Depth::messages);
 
-[[nodiscard]] Outcome run(const Plan& plan, bool is_told = false);
+[[nodiscard]] Outcome run(const Plan& plan, bool with_timeline = false);
 /// Runs a schedule at Depth::streams.
-[[nodiscard]] Outcome run_on_streams(const Plan& plan, bool is_told);
+[[nodiscard]] Outcome run_on_streams(const Plan& plan, bool with_timeline);
 
 struct Seeds {
     std::uint64_t first = 1;

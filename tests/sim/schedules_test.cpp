@@ -36,7 +36,7 @@ TEST_P(Schedules, none_of_2000_violates_a_property) {
     const Totals totals = run_many({1 + GetParam() * 2000, 2000}, Broken::none);
     EXPECT_FALSE(totals.violation) << story_of(totals, Broken::none);
     EXPECT_TRUE(totals.overlapping.empty());
-    EXPECT_GT(totals.acquired, totals.schedules) << "they must do something";
+    EXPECT_GT(totals.acquired, totals.schedules) << "the schedules acquired too few locks to prove anything";
     for (std::size_t i = 0; i < Fault::kind_count; ++i) {
         const auto kind = static_cast<Fault::Kind>(i);
         const bool is_allowed = kind != Fault::Kind::clock_forward && !Fault::is_of_streams(kind);
@@ -52,7 +52,7 @@ TEST_P(DeepSchedules, none_of_500_violates_a_property) {
     const Totals totals = run_many({1 + GetParam() * 500, 500}, Broken::none, Depth::streams);
     EXPECT_FALSE(totals.violation) << story_of(totals, Broken::none, Depth::streams);
     EXPECT_TRUE(totals.overlapping.empty());
-    EXPECT_GT(totals.acquired, totals.schedules) << "they must do something";
+    EXPECT_GT(totals.acquired, totals.schedules) << "the schedules acquired too few locks to prove anything";
     for (std::size_t i = 0; i < Fault::kind_count; ++i) {
         const auto kind = static_cast<Fault::Kind>(i);
         const bool is_allowed = kind != Fault::Kind::clock_forward && !Fault::is_of_messages(kind);
@@ -93,7 +93,7 @@ class BrokenAssumption : public testing::TestWithParam<Broken> {};
 
 TEST_P(BrokenAssumption, costs_exclusion_and_nothing_else) {
     const Totals totals = run_many({1, 3000}, GetParam());
-    EXPECT_FALSE(totals.overlapping.empty()) << "the checker of exclusion sees nothing";
+    EXPECT_FALSE(totals.overlapping.empty()) << "the exclusion check should have found overlapping leases";
     EXPECT_FALSE(totals.violation) << story_of(totals, GetParam());
 }
 
@@ -115,7 +115,7 @@ TEST_P(Simulator, tells_the_same_story_for_the_same_seed) {
         const Outcome again = run(plan, true);
         EXPECT_EQ(once.timeline, again.timeline);
         EXPECT_FALSE(once.timeline.empty());
-        EXPECT_EQ(run(plan, false).events, once.events) << "telling must not change what happens";
+        EXPECT_EQ(run(plan, false).events, once.events) << "recording a timeline must not change the run";
     }
 }
 
@@ -126,7 +126,7 @@ TEST_P(Simulator, makes_a_failing_schedule_smaller) {
     const Plan smaller = Shrinker{plan, [](const Outcome& outcome) { return outcome.overlaps > 0; }}.shrink();
     EXPECT_GT(run(smaller).overlaps, 0U);
     EXPECT_LT(smaller.faults.size(), plan.faults.size());
-    EXPECT_TRUE(smaller.may_forget()) << "what made it fail stays";
+    EXPECT_TRUE(smaller.may_forget()) << "shrinking must keep the fault that causes the failure";
 }
 
 INSTANTIATE_TEST_SUITE_P(OfBoth, Simulator, testing::Values(Depth::messages, Depth::streams),

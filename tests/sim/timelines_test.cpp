@@ -57,9 +57,9 @@ TEST_P(Timelines, are_as_in_their_files) {
 TEST_P(Timelines, are_short_enough_to_be_read) {
     const std::string text = text_in(timeline_file(GetParam()));
     const auto lines = lines_of(text);
-    const auto blank = std::find(lines.begin(), lines.end(), "");
-    const auto about = blank - lines.begin();
-    EXPECT_TRUE(about >= 2 && about <= 4) << "it says in 2 to 4 lines what it shows, not in " << about;
+    const auto empty_line = std::find(lines.begin(), lines.end(), "");
+    const auto about = empty_line - lines.begin();
+    EXPECT_TRUE(about >= 2 && about <= 4) << "the description must have 2 to 4 lines, but has " << about;
     EXPECT_LE(lines.size(), 60U);
     for (const std::string_view line : lines) EXPECT_LE(line.size(), 110U) << line;
 }

@@ -30,9 +30,9 @@ class World {
     using Network = typename Floor::Network;
     using Client = SimClient<Floor>;
 
-    World(const Plan& plan, bool is_told)
+    World(const Plan& plan, bool with_timeline)
         : plan_{plan},
-          timeline_{is_told},
+          timeline_{with_timeline},
           network_{plan_, now_, queue_, timeline_},
           history_{plan_, now_, timeline_} {
         for (std::uint32_t c = 0; c < plan_.client_count; ++c)
@@ -95,11 +95,12 @@ class World {
         for (std::uint32_t c = 0; c < clients_.size(); ++c) step(c);
         while (!history_.violation() && !(are_all_done() && now_ >= faults_end)) {
             if (queue_.empty()) {
-                if (!are_all_done()) history_.report(Property::running, "a call never ends");
+                if (!are_all_done()) history_.report(Property::running, "a call never returns");
                 break;
             }
             if (now_ > latest || outcome_.events > events_max()) {
-                return history_.report(Property::running, "the workers do not come to their end");
+                return history_.report(Property::running,
+                                       "the workers did not finish within the time or event limit");
             }
             happen();
         }
@@ -116,7 +117,9 @@ class World {
         const Instant until = now_ + more + plan_.options.connect_timeout + 2 * plan_.options.reconnect_max +
                               std::chrono::seconds{5};
         while (!queue_.empty() && queue_.next().at <= until && !history_.violation()) {
-            if (outcome_.events > events_max()) return history_.report(Property::running, "there is no end");
+            if (outcome_.events > events_max())
+                return history_.report(Property::running,
+                                       "the simulation did not settle within the event limit");
             happen();
         }
     }
@@ -127,7 +130,7 @@ class World {
             SimNode& node = network_.nodes()[n];
             for (const ModelStore::Entry& entry : node.redis().entries_at(node.wall_us())) {
                 if (entry.expires_ms == ModelStore::forever_ms) {
-                    history_.report(Property::no_orphans, "a key without a ttl: " + entry.key);
+                    history_.report(Property::no_orphans, "a key has no ttl: " + entry.key);
                 }
                 if (ModelStore::is_counter(entry) || is_excused(n)) continue;
                 if (ModelStore::is_queue(entry)) {
@@ -145,12 +148,12 @@ class World {
     void check_queue(std::size_t n, const ModelStore::Entry& queue) {
         const milliseconds life = 2 * std::max(milliseconds{1000}, 4 * plan_.options.retry.cap);
         const milliseconds left{queue.expires_ms - network_.nodes()[n].wall_us() / 1000};
-        const std::string what = "node " + std::to_string(n) + " has the queue " + queue.key;
+        const std::string what = "node " + std::to_string(n) + " keeps the queue " + queue.key;
         if (left > life) history_.report(Property::no_orphans, what + " for too long");
         // A waiter stays in a queue until the queue expires if the delist came too late (the node did not
         // know the script) or was never sent (a slow node's backlog was full).
         if (plan_.is_calm() && plan_.loads_scripts && plan_.options.backlog > 16) {
-            history_.report(Property::no_orphans, what + " though nobody waits");
+            history_.report(Property::no_orphans, what + " although no client is waiting");
         }
     }
 
@@ -205,7 +208,7 @@ class World {
         const bool has_progressed = std::any_of(clients_.begin(), clients_.end(),
                                                 [](const Client& client) { return client.has_progressed(); });
         if (is_anyone_alive && !has_progressed && !history_.violation()) {
-            history_.report(Property::progress, "nobody got the lock though all was well");
+            history_.report(Property::progress, "no client got the lock after the faults had ended");
         }
     }
 
@@ -223,7 +226,8 @@ class World {
         for (std::uint32_t c = 0; c < clients_.size() && !history_.violation(); ++c) {
             if (clients_[c].unserved_by() < 0) continue;
             history_.report(Property::service, "node " + std::to_string(clients_[c].unserved_by()) +
-                                                   " does not serve client " + std::to_string(c) + " again");
+                                                   " still does not serve client " + std::to_string(c) +
+                                                   " after the faults have ended");
         }
     }
 
@@ -236,7 +240,8 @@ class World {
         if (has_useless && plan_.has(Fault::Kind::moved)) return;
         for (std::uint32_t c = 0; c < clients_.size(); ++c) {
             if (clients_[c].is_crashed() || clients_[c].is_settled()) continue;
-            history_.report(Property::nothing_owed, "client " + std::to_string(c) + " has work left");
+            history_.report(Property::nothing_owed,
+                            "client " + std::to_string(c) + " still has pending work");
         }
     }
 
@@ -247,7 +252,8 @@ class World {
         clients_.front().start_holding();
         step(0);
         settle();
-        if (!clients_.front().is_holding()) return history_.report(Property::progress, "nobody got the lock");
+        if (!clients_.front().is_holding())
+            return history_.report(Property::progress, "the first client did not get the free lock");
         std::size_t waiter_count = 0;
         for (std::uint32_t c = 0; c < clients_.size(); ++c) {
             clients_[c].start_waiting_for_turns(relay);
@@ -259,7 +265,7 @@ class World {
         step(0);
         settle(6 * plan_.options.retry.cap * waiter_count);
         if (relay.turns() != waiter_count && !history_.violation()) {
-            history_.report(Property::progress, "not everybody got a turn");
+            history_.report(Property::progress, "not every waiter got the lock");
         }
         if (!history_.violation()) check_orphans();
     }

@@ -40,8 +40,10 @@ class PostgresServer {
     // Returns why the server cannot run here, or nothing if it can.
     [[nodiscard]] static std::optional<std::string> objection() {
         if (!find_postgres("postgres") || !find_postgres("initdb")) return "PostgreSQL is not installed";
-        if (::geteuid() == 0 && !find_executable("setpriv")) return "we are root, and there is no setpriv";
-        if (::geteuid() == 0 && user() == nullptr) return "we are root, and there is nobody else";
+        if (::geteuid() == 0 && !find_executable("setpriv"))
+            return "running as root, and setpriv is not installed";
+        if (::geteuid() == 0 && user() == nullptr)
+            return "running as root, and there is no other user to run PostgreSQL as";
         return std::nullopt;
     }
 
@@ -58,7 +60,7 @@ class PostgresServer {
         server_.start(command({*find_postgres("postgres"), "-D", data, "-k", directory_.path().string(), "-c",
                                "listen_addresses=", "-c", "fsync=off"}));
         if (!eventually(patience, [&] { return PQping(where().c_str()) == PQPING_OK; })) {
-            throw std::runtime_error{"PostgreSQL is not ready in time"};
+            throw std::runtime_error{"PostgreSQL did not become ready in time"};
         }
     }
     PostgresServer(const PostgresServer&) = delete;

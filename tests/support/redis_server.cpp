@@ -77,12 +77,12 @@ void RedisServer::begin_restart(Data data) {
 void RedisServer::wait_until_ready() {
     const bool decided = eventually(options_.start_timeout, [this] {
         if (process_.running()) return answers_ping();
-        if (!port_was_taken()) throw std::runtime_error("redis-server ended at its start:\n" + log());
+        if (!port_was_taken()) throw std::runtime_error("redis-server exited during startup:\n" + log());
         if (!started_once_) choose_ports();
         start();
         return false;
     });
-    if (!decided) throw std::runtime_error("redis-server is not ready in time:\n" + log());
+    if (!decided) throw std::runtime_error("redis-server did not become ready in time:\n" + log());
     started_once_ = true;
 }
 

@@ -47,14 +47,14 @@ void SentinelServer::start() {
                     directory_.path().string(),
                     directory_.file("sentinel.log")});
     const bool answers = eventually(std::chrono::seconds{20}, [this] {
-        if (!process_.running()) throw std::runtime_error("the sentinel ended at its start:\n" + log());
+        if (!process_.running()) throw std::runtime_error("the sentinel exited during startup:\n" + log());
         try {
             return query({"PING"}).text == "PONG";
         } catch (const ClientError&) {
             return false;
         }
     });
-    if (!answers) throw std::runtime_error("the sentinel is not ready in time:\n" + log());
+    if (!answers) throw std::runtime_error("the sentinel did not become ready in time:\n" + log());
 }
 
 Reply SentinelServer::query(const std::vector<std::string>& arguments) {
@@ -62,7 +62,7 @@ Reply SentinelServer::query(const std::vector<std::string>& arguments) {
         return client_->query(arguments);
     } catch (const ClientError&) {
         if (is_killed_ || process_.running()) throw;
-        throw std::runtime_error("the sentinel ended by itself:\n" + log());
+        throw std::runtime_error("the sentinel exited unexpectedly:\n" + log());
     }
 }
 
@@ -128,7 +128,8 @@ SentinelSetup::SentinelSetup(const Settings& settings) : settings_{settings} {
         }
         return true;
     });
-    if (!know_all) throw std::runtime_error("the sentinels do not know each other:\n" + sentinel(0).log());
+    if (!know_all)
+        throw std::runtime_error("the sentinels did not discover each other:\n" + sentinel(0).log());
 }
 
 std::string SentinelSetup::uri() const {
@@ -178,14 +179,14 @@ void SentinelSetup::fail_over() {
         if (!is_pending && !first.query({"SENTINEL", "FAILOVER", "main"}).is_error()) ++begun;
         return false;
     });
-    if (!is_done) throw std::runtime_error("no failover is possible:\n" + first.log());
+    if (!is_done) throw std::runtime_error("the failover did not finish in time:\n" + first.log());
     master_ = 1 - master_;
 }
 
 void SentinelSetup::wait_for_replica() {
     const bool is_done =
         eventually(std::chrono::seconds{60}, [this] { return is_in_step(other(), master()); });
-    if (!is_done) throw std::runtime_error("the replica is not in step:\n" + other().log());
+    if (!is_done) throw std::runtime_error("the replica is not in sync:\n" + other().log());
 }
 
 bool SentinelSetup::is_in_step(RedisServer& replica, RedisServer& master) {

@@ -85,7 +85,7 @@ class MemoryServer {
             SSL_CTX_use_certificate_chain_file(context_.get(), files.file("certificate").c_str()) == 1 &&
             SSL_CTX_use_PrivateKey_file(context_.get(), files.file("key").c_str(), SSL_FILETYPE_PEM) == 1 &&
             SSL_CTX_load_verify_file(context_.get(), files.file("ca").c_str()) == 1;
-        if (!is_ready) throw std::runtime_error("a TLS server cannot be made");
+        if (!is_ready) throw std::runtime_error("cannot create the TLS server");
         SSL_CTX_set_min_proto_version(context_.get(), options.min_version);
         SSL_CTX_set_max_proto_version(context_.get(), options.max_version);
         SSL_CTX_set_max_send_fragment(context_.get(), options.record_size);

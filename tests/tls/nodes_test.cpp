@@ -393,7 +393,7 @@ TEST_F(TlsNodes, R22_the_last_good_files_serve_while_new_ones_are_incomplete) {
     write_file(path("client"), foreign.certificate);
     EXPECT_EQ(connect(), "");
     write_file(path("client.key"), foreign.key);
-    EXPECT_NE(connect(), "") << "the complete pair is used";
+    EXPECT_NE(connect(), "") << "the new certificate must be used once its key is written too";
 }
 
 TEST_F(TlsNodes, R22_a_certificate_in_a_directory_may_be_empty_for_a_moment) {
@@ -417,7 +417,8 @@ TEST_F(TlsNodes, R22_a_refused_resumption_costs_no_connect) {
         Options client = over_tls(openssl_tls(mutual()));
         for (int i = 0; i < 4; ++i) EXPECT_EQ(reason(server.tls_uri(), client), "") << version;
         const std::string log = server.log();
-        EXPECT_EQ(log.find("Error accepting"), log.rfind("Error accepting")) << "the refusal is remembered";
+        EXPECT_EQ(log.find("Error accepting"), log.rfind("Error accepting"))
+            << "a refused resumption must not be tried again";
 
         // Used as a sentinel, the server completes the handshake and then refuses the command.
         client.tls = openssl_tls(mutual());
@@ -433,7 +434,7 @@ TEST_F(TlsNodes, R22_a_refused_resumption_costs_no_connect) {
 
 TEST_F(TlsNodes, a_forked_child_uses_the_same_object_and_leaves_the_parents_connections_alone) {
 #if REDLOCK_TEST_IS_SANITIZED
-    GTEST_SKIP() << "sanitizers do not know the threads of a forked child";
+    GTEST_SKIP() << "sanitizers do not support threads in a forked child";
 #endif
     Cluster cluster{3, with_tls()};
     const auto shared = tls();

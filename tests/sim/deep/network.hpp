@@ -210,7 +210,7 @@ class Network {
 
     void crash(std::uint32_t node) {
         nodes_[node].go_down();
-        servers_[node].begin_anew();
+        servers_[node].replace_process();
         for (ConnectionId id = 0; id < connections_.size(); ++id) {
             if (connections_[id].server == node && connections_[id].place == 0) end_both(id);
         }
@@ -457,14 +457,14 @@ class Network {
     void check_request(const Connection& connection, bool is_late, std::string_view token) {
         const Session& session = *connection.session;
         if (session.db != plan_.wiring.db) {
-            report(Property::only_ours, "a request ran in database " + std::to_string(session.db));
+            report(Property::only_ours, "a request ran in the wrong database: " + std::to_string(session.db));
         }
         if (connection.server != connection.node) astray_tokens_.emplace_back(token);
         if (!is_late) return;
         late_tokens_.emplace_back(token);
         has_shortened_late_ |= plan_.hides_run_ids && words_.back() == "exactly";
         if (!plan_.hides_run_ids && is_replaced(connection)) {
-            report(Property::no_orphans, "a request ran on a connection that another has replaced");
+            report(Property::no_orphans, "a request ran on a connection that had been replaced");
         }
     }
 
@@ -519,7 +519,7 @@ class Network {
             if (other.session->id != session_id || other.session->generation != by.session->generation)
                 continue;
             if (other.client != by.client) {
-                report(Property::only_ours, "a client ended the connection of another");
+                report(Property::only_ours, "a client killed another client's connection");
             }
             post_to_client(id, {Piece::Kind::end});
             end_at_server(id);
@@ -622,7 +622,7 @@ class Network {
     void fail_over(const Fault& fault) {
         SimNode& node = nodes_[fault.node];
         if (fault.amount > 0) node.redis().store().undo_last_writes(static_cast<std::size_t>(fault.amount));
-        servers_[fault.node].begin_anew();
+        servers_[fault.node].replace_process();
         node.be_replaced();
         for (ConnectionId id = 0; id < connections_.size(); ++id) {
             const Connection& connection = connections_[id];

@@ -5,8 +5,8 @@
 
 namespace redlock::sim {
 
-Outcome run_on_streams(const Plan& plan, bool is_told) {
-    return World<deep::StreamFloor>{plan, is_told}.run();
+Outcome run_on_streams(const Plan& plan, bool with_timeline) {
+    return World<deep::StreamFloor>{plan, with_timeline}.run();
 }
 
 }  // namespace redlock::sim

@@ -126,7 +126,7 @@ class Server {
     // ---- faults ------------------------------------------------------------------------------------
 
     /// Replaces the server process. The new process has its own ids.
-    void begin_anew() noexcept {
+    void replace_process() noexcept {
         ++generation_;
         next_id_ = first_id;
         started_ = now_;

@@ -254,11 +254,11 @@ TEST(ServerAgainstRedis, a_rejected_client_gets_the_same_error) {
     const test::FileDescriptor client = test::connect_to(test::Address::unix_path(server.socket_path()));
     std::string heard;
     char letter = 0;
-    const bool is_told = test::eventually(test::patience, [&] {
+    const bool has_reply = test::eventually(test::patience, [&] {
         while (::read(client.get(), &letter, 1) == 1) heard.push_back(letter);
         return heard.ends_with("\r\n");
     });
-    EXPECT_TRUE(is_told);
+    EXPECT_TRUE(has_reply);
     EXPECT_EQ(heard, "-ERR max number of clients reached\r\n");
 }
 

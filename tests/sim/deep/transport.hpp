@@ -42,8 +42,9 @@ class Watch final : public detail::TransportEvents {
         const bool is_sure = machine_.is_prompt && plan.wiring.nodes[node].decoys.empty();
         if (is_sure && machine_.network.is_turned_away(machine_.client, index) &&
             fault.text.find("max number of clients") == std::string_view::npos) {
-            machine_.network.report(Property::reason_told, "told of node " + std::to_string(node) +
-                                                               " was: " + std::string{fault.text});
+            machine_.network.report(Property::reason_reported, "the wrong reason was reported for node " +
+                                                                   std::to_string(node) + ": " +
+                                                                   std::string{fault.text});
         }
         machine_.in_flight[node] = 0;
         events_.on_down(node, fault);
@@ -137,8 +138,8 @@ class Transport : private HasMachine, public hiredis::BasicTransport<System> {
         const auto most =
             static_cast<std::int64_t>((detail::needs_run_id(options) ? 4U : 3U) * options.backlog);
         if (++machine.in_flight[node] <= most) return;
-        machine.network.report(Property::in_bounds, "node " + std::to_string(node) + " is sent more than " +
-                                                        std::to_string(most) + " requests unanswered");
+        machine.network.report(Property::in_bounds, "node " + std::to_string(node) + " has more than " +
+                                                        std::to_string(most) + " unanswered requests");
     }
 
     [[nodiscard]] static std::vector<Endpoint> endpoints_of(const Plan& plan) {
