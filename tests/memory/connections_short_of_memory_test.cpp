@@ -138,7 +138,7 @@ constexpr long more_than_enough = 10'000;  // allocations
         ++ends[end.number];
         if (end.returned(enough)) return ends;
     }
-    ADD_FAILURE() << "there is no end of it";
+    ADD_FAILURE() << "the call still runs out of memory at the allocation limit";
     return ends;
 }
 
@@ -152,7 +152,7 @@ class Short : public testing::Test {
 
     static void try_all(const Trial& trial) {
         const Ends library = with_ever_more_memory(trial, cluster->uris(), Source::operator_new);
-        EXPECT_GT(library.size(), 1U) << "or nothing was tried";
+        EXPECT_GT(library.size(), 1U) << "the call never ran out of memory, so nothing was tested";
         // Only one node's connection is affected, so a quorum remains.
         const Ends hiredis = with_ever_more_memory(trial, cluster->uris(), Source::malloc);
         EXPECT_TRUE(HIREDIS_MAJOR == 0 || hiredis.count(process_ended) == 0);

@@ -55,11 +55,11 @@ struct Frugal {
             memory::fail_never();
             check(was_short);
             if (!was_short) {
-                EXPECT_GT(count, 0) << "or nothing was tried";
+                EXPECT_GT(count, 0) << "the call never ran out of memory, so nothing was tested";
                 return;
             }
         }
-        FAIL() << "there is no end of it";
+        FAIL() << "the call still runs out of memory after 1000 allocations";
     }
 
     World world{5};

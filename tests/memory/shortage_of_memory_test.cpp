@@ -164,7 +164,7 @@ TEST(ShortageOfMemory, A_client_that_could_not_be_made_leaves_nothing_behind) {
     World world{5};
     bool has_thrown = true;
     for (long count = 0; has_thrown; ++count) {
-        ASSERT_LT(count, 1'000) << "there is no end of it";
+        ASSERT_LT(count, 1'000) << "the constructor still runs out of memory after 1000 allocations";
         auto transport = std::make_unique<ExemptTransport>(world);
         const long before = memory::blocks_in_use();
         memory::fail_after(count);
@@ -174,7 +174,8 @@ TEST(ShortageOfMemory, A_client_that_could_not_be_made_leaves_nothing_behind) {
         EXPECT_EQ(memory::has_failed(), has_thrown);
         memory::fail_never();
         transport.reset();
-        EXPECT_LT(memory::blocks_in_use(), before) << "the transport is gone, and all that was made with it";
+        EXPECT_LT(memory::blocks_in_use(), before)
+            << "the transport and everything allocated with it must be freed";
         EXPECT_EQ(world.transports, 0);
     }
 }

@@ -44,7 +44,8 @@ void expect_all(const std::function<void(Checks&)>& work) {
         work(checks);
         return checks.result();
     });
-    EXPECT_TRUE(end.returned(0)) << "the check of this number does not hold, or: " << end.text();
+    EXPECT_TRUE(end.returned(0)) << "the child failed (an exit status is the number of the failed check): "
+                                 << end.text();
 }
 
 // Uses up all descriptors that the process may have.
@@ -194,7 +195,7 @@ TEST_F(ShortageOfTheSystem, A_socket_that_fails_for_want_of_memory_costs_one_vot
         for (const int error : {ENOBUFS, ENOMEM}) {
             bool has_refused = true;
             for (long after = 0; has_refused; ++after) {
-                ASSERT_LT(after, 500) << "there is no end of it";
+                ASSERT_LT(after, 500) << "the scenario never stops making system calls";
                 constexpr int was_refused = 50;
                 const ChildEnd end = run_in_child([&] {
                     Checks checks;

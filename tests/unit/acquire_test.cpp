@@ -120,7 +120,7 @@ TEST(Acquire, R5_decides_as_soon_as_a_quorum_has_granted) {
     for (std::size_t i = 0; i < 5; ++i) world[i]->round_trip = round_trips[i];
     const auto before = world.clock.now();
     ASSERT_TRUE(locks.try_lock("name", 10s));
-    EXPECT_EQ(world.clock.now() - before, 3ms) << "as long as the third fastest node takes";
+    EXPECT_EQ(world.clock.now() - before, 3ms) << "the call must take as long as the third fastest node";
 }
 
 TEST(Acquire, R5_decides_as_soon_as_a_quorum_has_become_impossible) {
@@ -158,7 +158,8 @@ TEST(Acquire, R5_the_deadline_holds_also_for_nodes_that_are_not_connected) {
         world.clock.advance(world.backoff);
         const auto again = world.clock.now();
         EXPECT_FALSE(got(locks.try_lock("name", 10s)));
-        EXPECT_LE(world.clock.now() - again, Options{}.node_timeout) << "they are known to be in trouble";
+        EXPECT_LE(world.clock.now() - again, Options{}.node_timeout)
+            << "the call must not wait for nodes that already failed to connect";
     }
 }
 
@@ -173,9 +174,10 @@ TEST(Acquire, R22_the_first_attempt_waits_for_connections_and_then_has_its_full_
     const auto before = world.clock.now();
     const auto lock = locks.try_lock("name", 10s);
     ASSERT_TRUE(lock) << lock.error().message();
-    EXPECT_EQ(world.clock.now() - before, 82ms + 40ms) << "a quorum is enough";
+    EXPECT_EQ(world.clock.now() - before, 82ms + 40ms)
+        << "the call must wait for only a quorum of the connections";
     EXPECT_GT(lock->remaining(), 10s - 40ms - detail::drift_of(10s, Options{}) - 1ms)
-        << "R1: counted from the send";
+        << "R1: the validity must count from the send";
 }
 
 TEST(Acquire, R22_it_waits_for_connections_no_longer_than_its_wait) {

@@ -54,7 +54,7 @@ TEST(Adopt, R4_nothing_is_taken_over_whose_validity_is_over) {
     World world{3};
     auto locks = connected_to(world);
     leave_on(world, 3);
-    ASSERT_TRUE(locks.adopt("name", passed_on, 20s)) << "so that the nodes know the script";
+    ASSERT_TRUE(locks.adopt("name", passed_on, 20s)) << "this call loads the script on the nodes";
     world.let_arrive();
     leave_on(world, 3);
     for (std::size_t i = 0; i < 3; ++i) world[i]->round_trip = 40ms;
@@ -90,7 +90,8 @@ TEST(Adopt, what_was_never_fenced_gets_a_fencing_token_too) {
     leave_on(world, 2);
     const auto lock = locks.adopt("name", passed_on, 20s);
     ASSERT_TRUE(lock) << lock.error().message();
-    EXPECT_GT(lock->fencing_token(), 1'000'000'000'000'000U) << "at the height of the clock";
+    EXPECT_GT(lock->fencing_token(), 1'000'000'000'000'000U)
+        << "the fencing token must start from the wall clock";
 }
 
 TEST(Adopt, agrees_on_the_largest_if_the_counters_differ) {
@@ -147,7 +148,7 @@ TEST_F(AdoptedTwice, none_takes_the_number_that_a_node_gave_the_other) {
 
 TEST_F(AdoptedTwice, only_the_first_commits_a_number) {
     const auto lock = adopt_while_counter_becomes(7);  // the other client has committed 7
-    ASSERT_FALSE(lock) << "with the number " << lock->fencing_token() - ahead;
+    ASSERT_FALSE(lock) << "the lock was adopted with fencing token offset " << lock->fencing_token() - ahead;
     EXPECT_EQ(lock.error().code(), errc::unknown) << lock.error().message();
     EXPECT_EQ(counter_at(world, 0), ahead + 7);
 }
@@ -247,7 +248,7 @@ TEST(Adopt, R7_nothing_is_left_of_a_lock_that_was_over_when_it_was_handed_on) {
     EXPECT_FALSE(lock->detach());
     world.let_arrive();
     EXPECT_EQ(world.count_holding("name"), 0U);
-    EXPECT_FALSE(lock->detach()) << "again";
+    EXPECT_FALSE(lock->detach()) << "a second detach() must fail too";
 }
 
 // The shortening extension could reach a node after the next holder has extended the lock. Found by the

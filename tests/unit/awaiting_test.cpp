@@ -96,7 +96,7 @@ TEST(Awaiting, R36_a_coroutine_that_is_destroyed_when_it_was_passed_the_lock_lea
             loop.turn();
             loop.world.forget_handed();
             ASSERT_TRUE(held->unlock());
-            EXPECT_TRUE(loop.world.handed().empty()) << "it was passed on";
+            EXPECT_TRUE(loop.world.handed().empty()) << "the lock must be passed on without a request";
             for (std::size_t i = 0; i < turns; ++i) loop.turn();
         }
         loop.turn_for(10ms);
@@ -112,7 +112,7 @@ TEST(Awaiting, R36_a_coroutine_that_is_destroyed_before_it_goes_on_leaves_no_key
     const AsyncOptions later{[&](std::function<void()> work) { posted.push_back(std::move(work)); }};
     const auto work = [&]() -> Started {
         const auto lock = co_await loop.locks.async_try_lock("name", 10s, later);
-        EXPECT_FALSE(lock) << "it is destroyed before";
+        EXPECT_FALSE(lock) << "the coroutine must be destroyed before it resumes";
     };
     {
         const Started started = work();
@@ -153,7 +153,7 @@ TEST(Awaiting, R36_an_adoption_that_is_given_up_releases_nothing) {
     for (int turns = 0; turns < 10; ++turns) {
         const auto adopt = [&]() -> Started {
             const auto adopted = co_await loop.locks.async_adopt(handoff, {.ttl = 10s});
-            EXPECT_FALSE(adopted) << "it is destroyed before";
+            EXPECT_FALSE(adopted) << "the coroutine must be destroyed before it resumes";
         };
         {
             const Started started = adopt();
@@ -208,7 +208,7 @@ TEST(Awaiting, R37_a_burst_waits_here_and_its_time_has_not_begun) {
     EXPECT_EQ(burst.attempts(), Burst::at_once);
     burst.turn_for(600ms);
     EXPECT_EQ(burst.locked, all.size());
-    EXPECT_EQ(burst.failed, 0U) << "the last ones began when their node_timeout would have been over";
+    EXPECT_EQ(burst.failed, 0U) << "node_timeout must not run while a call waits to be admitted";
 }
 
 TEST(Awaiting, R37_what_is_given_up_takes_nobodys_place) {

@@ -23,7 +23,7 @@ TEST(Backlog, R19_the_release_of_a_lock_comes_after_its_acquire_on_every_node) {
     World world{5};
     auto locks = connected_to(world);
     for (std::size_t i = 0; i < 5; ++i) world[i]->round_trip = std::chrono::milliseconds{10 * i + 1};
-    ASSERT_TRUE(locks.try_lock("name", 10s)) << "and unlocked, while the slow ones have not answered yet";
+    ASSERT_TRUE(locks.try_lock("name", 10s)) << "locks and unlocks before the slow nodes have answered";
     for (std::size_t i = 0; i < 5; ++i) {
         EXPECT_EQ(kinds_at(world, i), (std::vector<std::string>{"acquire", "release"})) << i;
     }
@@ -79,7 +79,8 @@ TEST(Backlog, R19_past_the_bound_a_node_votes_timeout_and_is_sent_nothing) {
     }
     EXPECT_LE(world.handed_to(sick, "acquire").size(), 16U);
     EXPECT_TRUE(early.extend(1h));
-    EXPECT_EQ(world.handed_to(sick, "extend").size(), 1U) << "a lease that is held needs no luck to stay";
+    EXPECT_EQ(world.handed_to(sick, "extend").size(), 1U)
+        << "an extension must be sent even if the backlog is full";
     world.resume(sick);
     world.clock.advance(1s);
     static_cast<void>(locks.try_lock("other", 10s));
@@ -87,7 +88,7 @@ TEST(Backlog, R19_past_the_bound_a_node_votes_timeout_and_is_sent_nothing) {
     auto lock = locks.try_lock("name", 10s);
     ASSERT_TRUE(lock);
     world.clock.advance(10ms);
-    EXPECT_EQ(lock->nodes()[sick].vote, Vote::granted) << "and votes again when it has caught up";
+    EXPECT_EQ(lock->nodes()[sick].vote, Vote::granted) << "the node must vote again once it has caught up";
 }
 
 // A hung node must not use unbounded memory, even for releases.
@@ -131,7 +132,8 @@ TEST(Backlog, R19_a_node_that_owes_as_many_releases_is_sent_no_more_acquires) {
     EXPECT_LE(world.handed_to(sick, "acquire").size(), 17U);
     ASSERT_TRUE(early->extend(1h));
     world.clock.advance(1ms);
-    EXPECT_FALSE(world.handed_to(sick, "extend").empty()) << "what it has is not lost for that";
+    EXPECT_FALSE(world.handed_to(sick, "extend").empty())
+        << "the node must still get extensions for its locks";
     world[sick]->says = {};
     for (int i = 0; i < 30; ++i) {
         world.clock.advance(100ms);
@@ -140,7 +142,8 @@ TEST(Backlog, R19_a_node_that_owes_as_many_releases_is_sent_no_more_acquires) {
     early.reset();
     world.let_arrive();
     EXPECT_TRUE(world[sick]->memory.lock_keys(world.clock.now().time_since_epoch()).empty());
-    EXPECT_GT(world.handed_to(sick, "acquire").size(), 20U) << "and then it is asked again";
+    EXPECT_GT(world.handed_to(sick, "acquire").size(), 20U)
+        << "the node must get acquires again once it accepts releases";
 }
 
 TEST(Backlog, R19_an_extension_finds_room_beside_any_number_of_pending_releases) {
@@ -167,7 +170,8 @@ TEST(Backlog, R19_an_extension_finds_room_beside_any_number_of_pending_releases)
     EXPECT_EQ(world.handed_to(sick, "extend").size(), 50U);
     const std::size_t releases = world.handed_to(sick, "release").size();
     EXPECT_GT(releases, 10U);
-    EXPECT_LT(releases, 100U) << "an extension has to wait for those that were sent before";
+    EXPECT_LT(releases, 100U)
+        << "pending releases must go out in batches, so that extensions do not wait long";
 }
 
 // Requests that were lost with a broken connection no longer count as unanswered.
@@ -199,7 +203,7 @@ TEST(Backlog, R19_the_bound_on_bytes_counts_what_is_on_its_way_on_this_connectio
 TEST(PendingReleases, R20_a_release_that_a_lost_connection_swallowed_goes_out_with_the_next_one) {
     World world{3};
     auto locks = connected_to(world);
-    ASSERT_TRUE(locks.try_lock("name", 10s)) << "and unlocked";
+    ASSERT_TRUE(locks.try_lock("name", 10s)) << "this call locks and unlocks at once";
     world.let_arrive();
     auto lock = locks.try_lock("name", 10s);
     ASSERT_TRUE(lock);
@@ -217,7 +221,8 @@ TEST(PendingReleases, R20_a_release_that_a_lost_connection_swallowed_goes_out_wi
     world.let_arrive();
     EXPECT_FALSE(world.get(sick, "name"));
     ASSERT_FALSE(kinds_at(world, sick).empty());
-    EXPECT_EQ(kinds_at(world, sick).front(), "release") << "before anything new";
+    EXPECT_EQ(kinds_at(world, sick).front(), "release")
+        << "the pending release must go out before any new request";
 }
 
 TEST(PendingReleases, R20_a_release_that_was_in_flight_when_the_connection_broke_is_pending) {
@@ -292,7 +297,7 @@ TEST(PendingReleases, R19_are_sent_in_portions_of_bytes_too) {
     }
     const std::size_t sent = world.handed_to(sick, "release").size();
     EXPECT_GT(sent, 2U);
-    EXPECT_LT(sent, 10U) << "of 480 kB each: an eighth of 16 MiB at once";
+    EXPECT_LT(sent, 10U) << "releases are 480 kB each, and at most 2 MiB may be sent at once";
 }
 
 // Other requests are always in flight, and they outnumber a batch of pending releases.
@@ -360,7 +365,7 @@ TEST(PendingReleases, R20_a_release_that_a_loading_node_refused_is_repeated) {
     };
     ASSERT_TRUE(lock->unlock());
     world.let_arrive();
-    ASSERT_TRUE(locks.try_lock("other", 10s)) << "what the node says is heard";
+    ASSERT_TRUE(locks.try_lock("other", 10s)) << "this call reads the node's error reply";
     world[sick]->says = {};
     for (int i = 0; i < 3; ++i) {
         world.clock.advance(100ms);
@@ -376,7 +381,7 @@ TEST(PendingReleases, R20_the_release_of_a_key_that_was_put_back_is_pending) {
     auto locks = connected_to(world);
     world.refuse(sick);
     world.clock.advance(1s);
-    ASSERT_TRUE(locks.try_lock("other", 10s)) << "by now it is known that it is down";
+    ASSERT_TRUE(locks.try_lock("other", 10s)) << "this call detects that the node is down";
     auto lock = locks.try_lock("name", 10s);
     ASSERT_TRUE(lock);
     ASSERT_EQ(lock->nodes()[sick].vote, Vote::unreachable);
@@ -384,10 +389,11 @@ TEST(PendingReleases, R20_the_release_of_a_key_that_was_put_back_is_pending) {
     world.resume(sick);
     for (int i = 0; i < 3 && !world.get(sick, "name"); ++i) {
         world.clock.advance(1s);
-        ASSERT_TRUE(lock->extend(10s)) << "which finds nothing there, and puts it back";
+        ASSERT_TRUE(lock->extend(10s)) << "this extension finds the key missing and puts it back";
         world.let_arrive();
     }
-    ASSERT_EQ(world.get(sick, "name"), lock->token().str()) << "and no later extension tells of the key";
+    ASSERT_EQ(world.get(sick, "name"), lock->token().str())
+        << "the key must be back, although no later extension confirmed it";
     world.refuse(sick);
     ASSERT_TRUE(lock->unlock());
     world.resume(sick);
@@ -415,7 +421,7 @@ TEST(PendingReleases, R17_a_node_that_refuses_a_release_again_and_again_votes_on
     world[sick]->round_trip = 1500ms;
     const auto unlocked = lock->unlock();
     EXPECT_TRUE(unlocked) << unlocked.error().message();
-    EXPECT_GT(world.handed_to(0, "release").size(), 2U) << "it was asked again";
+    EXPECT_GT(world.handed_to(0, "release").size(), 2U) << "the refused release must be sent again";
 }
 
 TEST(PendingReleases, R22_a_node_that_is_down_costs_no_time) {

@@ -51,9 +51,9 @@ TEST(ClockWatch, R35_what_goes_beyond_the_drift_is_a_jump) {
     EXPECT_LT(jump, 61'100ms);
     EXPECT_GT(clocks.watch.jumped(), 60'900ms);
     EXPECT_LT(clocks.watch.jumped(), 61'300ms);
-    EXPECT_EQ(clocks.hears(40s + 80ms + 61s, 40s), 0us) << "it was one jump";
+    EXPECT_EQ(clocks.hears(40s + 80ms + 61s, 40s), 0us) << "a jump must be reported only once";
     EXPECT_LT(clocks.hears(50s + 80ms, 50s), -60'900ms);
-    EXPECT_GT(clocks.watch.jumped(), 121'800ms) << "back is no way to make up for ahead";
+    EXPECT_GT(clocks.watch.jumped(), 121'800ms) << "a jump back must not cancel out a jump forward";
     EXPECT_EQ(clocks.watch.last_jump()->noticed, Watching::at(50s + 1ms));
 }
 
@@ -81,12 +81,14 @@ TEST(ClockWatch, R35_many_steps_within_the_floor_are_a_jump) {
 TEST(ClockWatch, R35_a_late_answer_tells_less_and_is_no_jump) {
     Watching clocks;
     clocks.hears(0s, 0s);
-    EXPECT_EQ(clocks.hears(10s, Watching::at(10s), Watching::at(40s)), 0us) << "it was in a long queue";
+    EXPECT_EQ(clocks.hears(10s, Watching::at(10s), Watching::at(40s)), 0us)
+        << "a reply that was read late is not a jump";
     EXPECT_EQ(clocks.hears(41s, 41s), 0us);
-    EXPECT_EQ(clocks.hears(70s, Watching::at(42s), Watching::at(72s)), 0us) << "asked long before";
+    EXPECT_EQ(clocks.hears(70s, Watching::at(42s), Watching::at(72s)), 0us)
+        << "a request that ran late is not a jump";
     EXPECT_EQ(clocks.hears(73s, 73s), 0us);
     EXPECT_EQ(clocks.watch.jumped(), 0us);
-    EXPECT_GT(clocks.hears(85s, 75s), 9'900ms) << "and what was known before is still known";
+    EXPECT_GT(clocks.hears(85s, 75s), 9'900ms) << "a jump must still be detected after late replies";
 }
 
 TEST(ClockWatch, R35_a_suspension_of_this_machine_is_no_jump) {
@@ -104,7 +106,7 @@ TEST(ClockWatch, R35_a_leap_second_is_reported_and_costs_no_lease) {
     clocks.hears(0s, 0s);
     EXPECT_LT(clocks.hears(9s, 10s), -900ms);
     EXPECT_EQ(clocks.watch.jumped(), 0us);
-    EXPECT_GT(clocks.hears(21s, 20s), 1'900ms) << "ahead, it ends keys early";
+    EXPECT_GT(clocks.hears(21s, 20s), 1'900ms) << "a jump forward must count, because it expires keys early";
     EXPECT_GT(clocks.watch.jumped(), 1'900ms);
 }
 
@@ -115,7 +117,8 @@ TEST(ClockWatch, R35_the_clock_of_another_server_must_continue_from_the_previous
     clocks.watch.on_other_server();
     EXPECT_EQ(clocks.hears(1s, 1s), 0us);
     EXPECT_GT(clocks.hears(71s, 10s), 60s);
-    EXPECT_FALSE(clocks.watch.last_jump()->is_of_another_server) << "it had said its time before";
+    EXPECT_FALSE(clocks.watch.last_jump()->is_of_another_server)
+        << "the new server had already reported its time before the jump";
     clocks.watch.on_other_server();
     EXPECT_GT(clocks.hears(81s, 11s), 8s);
     EXPECT_GT(clocks.watch.jumped(), 68s);
@@ -158,12 +161,12 @@ TEST_F(ClockJumps, R35_a_node_that_jumped_does_not_count_in_extensions_of_leases
     EXPECT_EQ(nodes[0].vote, Vote::refused);
     EXPECT_EQ(nodes[0].detail, "its clock has jumped by +61.0 s");
     EXPECT_EQ(nodes[1].detail, "its clock has jumped by -61.0 s");
-    EXPECT_TRUE(lock.owns_lock()) << "the old deadline stands";
+    EXPECT_TRUE(lock.owns_lock()) << "the old deadline must still apply";
 
     ASSERT_TRUE(lock.unlock());
     auto next = locks.try_lock("name", 60s).value();
     pass_time();
-    EXPECT_TRUE(next.extend(60s)) << "it was granted after the jumps";
+    EXPECT_TRUE(next.extend(60s)) << "the lock was granted after the jumps";
 }
 
 // A lease gives up the drift to cover such steps: 602 ms of a minute.
@@ -183,7 +186,7 @@ TEST_F(ClockJumps, R35_steps_within_the_drift_cost_no_lease) {
         pass_time();
         EXPECT_TRUE(locks.try_lock("what brings a question", 60s).value().unlock());
     }
-    EXPECT_FALSE(other.extend(60s)) << "they add up";
+    EXPECT_FALSE(other.extend(60s)) << "small steps must add up to a jump";
 }
 
 TEST_F(ClockJumps,
@@ -243,7 +246,7 @@ TEST_F(ClockJumps, The_time_is_asked_for_beside_requests_and_at_most_once_a_seco
     }
     EXPECT_EQ(world[0]->times_asked, before + 1);
     world.clock.advance(1s);
-    EXPECT_EQ(world[0]->times_asked, before + 1) << "nothing of its own accord";
+    EXPECT_EQ(world[0]->times_asked, before + 1) << "TIME must be sent only along with another request";
     static_cast<void>(lock.extend(60s));
     EXPECT_EQ(world[0]->times_asked, before + 2);
 }

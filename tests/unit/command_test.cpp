@@ -76,7 +76,7 @@ TEST(Command, commit_extend_put_back_and_release) {
               (Request{"EVALSHA", name_of(put_back_script), "1", "orders/42", some_token.str(), "9000"}));
     EXPECT_EQ(words_of(release_command(fenced, some_token).bytes()),
               (Request{"EVALSHA", name_of(release_script), "1", "orders/42", some_token.str()}))
-        << "the counter stays";
+        << "a release must not touch the fencing counter";
 }
 
 TEST(Command, the_full_form_has_the_text_in_place_of_the_name_and_nothing_else_changed) {
@@ -115,7 +115,8 @@ TEST(FenceKey, is_on_the_hash_slot_of_its_resource) {
     EXPECT_EQ(fence_key("orders/42"), "{orders/42}:redlock-fence");
     EXPECT_EQ(fence_key("{tenant}/orders"), "{tenant}/orders::redlock-fence");
     EXPECT_EQ(fence_key("a{b}c{d}"), "a{b}c{d}::redlock-fence");
-    EXPECT_EQ(fence_key("{}x"), "{{}x}:redlock-fence") << "an empty tag is no tag: the whole name counts";
+    EXPECT_EQ(fence_key("{}x"), "{{}x}:redlock-fence")
+        << "empty braces are not a hash tag, so the whole name is hashed";
     EXPECT_EQ(fence_key("a}b"), "{a}b}:redlock-fence");
     EXPECT_EQ(fence_key("a{b"), "{a{b}:redlock-fence");
 }
@@ -153,7 +154,8 @@ TEST(KeysBesideAResource, are_on_its_slot_but_for_a_closing_brace_without_a_tag_
         if (is_tagged || name.find('}') == std::string::npos) {
             EXPECT_EQ(slot_of(key), slot_of(name)) << name;
         } else {
-            EXPECT_EQ(key, "{" + name + "}:redlock-fence") << "wherever that is";
+            EXPECT_EQ(key, "{" + name + "}:redlock-fence")
+                << "the key must keep the usual form, even if its slot differs";
         }
     }
 }

@@ -205,7 +205,7 @@ TEST(Calls, a_lock_has_so_many_resources_and_bytes_of_names_and_no_more) {
     const std::string count = refusal_of(many_names(1025));
     EXPECT_NE(count.find("1025 names, but the limit is 1024"), std::string::npos) << count;
     EXPECT_NE(refusal_of(std::vector<std::string>(100'000)).find("100000 names"), std::string::npos)
-        << "the number before the contents";
+        << "the number of names must be checked before the names themselves";
     EXPECT_EQ(refusal_of(many_names(64, 16'384)), "");
     const std::string bytes = refusal_of(many_names(65, 16'384));
     EXPECT_NE(bytes.find("1064960 bytes in total, but the limit is 1048576"), std::string::npos) << bytes;
@@ -253,7 +253,7 @@ TEST(Calls, what_can_never_work_is_an_error_that_names_it_and_sends_nothing) {
     expect(locks.lock("a", {.ttl = 10s, .wait = -1ms}), "wait is -1 ms");
     expect(locks.lock("a", {.ttl = 10s, .renew = true, .renew_limit = 9s}), "renew_limit is 9000 ms");
     EXPECT_TRUE(world.handed().empty());
-    EXPECT_TRUE(locks.try_lock("a", 3ms)) << "the shortest that leaves some validity";
+    EXPECT_TRUE(locks.try_lock("a", 3ms)) << "3 ms is the shortest ttl that leaves some validity";
 }
 
 // Values that a caller could swap by mistake have different types and do not convert to each other.
@@ -300,7 +300,7 @@ TEST(Lock, what_was_read_from_it_lives_as_long_as_the_lock_though_it_was_handed_
     EXPECT_EQ(handoff.token, token);
     EXPECT_EQ(resource, "name");
     EXPECT_FALSE(lock->owns_lock());
-    EXPECT_FALSE(lock->detach()) << "nothing is left";
+    EXPECT_FALSE(lock->detach()) << "a second detach() must return an empty Handoff";
     EXPECT_EQ(lock->unlock().error(), errc::lost);
 }
 

@@ -82,7 +82,8 @@ TEST(ExtendOrder, R33_the_last_counts_whether_it_is_shorter_or_longer) {
         EXPECT_TRUE(first->task.take());
         EXPECT_TRUE(second->task.take());
         const auto expected = lasting(long_first ? 1s : 60s);
-        EXPECT_GT(nodes.remaining(), expected - 40ms) << "success means that it lasts what was asked";
+        EXPECT_GT(nodes.remaining(), expected - 40ms)
+            << "a successful extension must last for the requested ttl";
         EXPECT_LE(nodes.remaining(), expected);
     }
 }
@@ -176,13 +177,14 @@ TEST(ExtendOrder, R33_whose_turn_does_not_come_in_time_sends_nothing_and_says_wh
     EXPECT_NE(result.error().message().find("another extension"), std::string::npos)
         << result.error().message();
     EXPECT_EQ(nodes.sent(), 1U);
-    EXPECT_EQ(nodes.lease->valid_until(), until) << "it was not sent, so it shortens nothing";
+    EXPECT_EQ(nodes.lease->valid_until(), until)
+        << "an extension that was never sent must not shorten the lease";
     for (std::size_t i = 0; i < 3; ++i) nodes.world.resume(i);
     nodes.client.pass(20ms);
     const auto third = nodes.client.start_extend(nodes.lease, 30s);
     nodes.client.pass(20ms);
     ASSERT_TRUE(third->is_done);
-    EXPECT_TRUE(third->task.take()) << "the turn is free again";
+    EXPECT_TRUE(third->task.take()) << "the timed-out extension must not block the next one";
 }
 
 TEST(ExtendOrder, R10_a_waiter_waits_no_longer_than_the_validity) {
@@ -223,7 +225,7 @@ TEST(ExtendOrder, R13_those_that_wait_when_unlock_begins_end_with_lost_and_send_
     nodes.client.pass(40ms);
     ASSERT_TRUE(first->is_done && unlock->is_done);
     EXPECT_TRUE(unlock->task.take());
-    EXPECT_EQ(outcome_of(first), errc::lost) << "whatever the nodes said";
+    EXPECT_EQ(outcome_of(first), errc::lost) << "the extension must report lost, whatever the nodes replied";
     for (const Extending& one : waiting) {
         ASSERT_TRUE(one->is_done);
         EXPECT_EQ(outcome_of(one), errc::lost);
@@ -290,7 +292,7 @@ TEST(ExtendOrder, R10_what_an_extension_in_progress_shortens_is_not_handed_on_wi
     nodes.client.pass(20ms);
     ASSERT_TRUE(extension->is_done && letting_go->is_done);
     EXPECT_FALSE(letting_go->task.take());
-    EXPECT_TRUE(extension->task.take()) << "it goes on being held";
+    EXPECT_TRUE(extension->task.take()) << "the lease must still be held after the failed detach";
     EXPECT_GT(nodes.remaining(), 0ns);
 }
 
@@ -308,7 +310,7 @@ TEST(ExtendOrder, R13_what_waits_when_the_lease_is_handed_on_ends_with_lost_and_
     EXPECT_EQ(outcome_of(second), errc::lost);
     EXPECT_EQ(nodes.sent(), 1U);
     EXPECT_FALSE(nodes.lease->was_shortened());
-    EXPECT_EQ(nodes.lease->valid_until(), until) << "what is handed on does not change any more";
+    EXPECT_EQ(nodes.lease->valid_until(), until) << "the validity must not change after the handover";
     EXPECT_EQ(nodes.world.count_holding("name"), 3U);
 }
 

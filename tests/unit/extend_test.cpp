@@ -73,7 +73,7 @@ TEST(Extend, R10_an_extension_that_ends_after_the_old_deadline_does_not_count) {
     auto locks = connected_to(world);
     auto lock = locks.try_lock("name", 10s);
     ASSERT_TRUE(lock);
-    ASSERT_TRUE(lock->extend(10s)) << "so that the nodes know the script";
+    ASSERT_TRUE(lock->extend(10s)) << "this call loads the script on the nodes";
     world.let_arrive();
     static_cast<void>(lock->nodes());
     world.clock.advance(9s);
@@ -183,7 +183,7 @@ TEST(Extend, R11_nodes_that_say_nothing_make_it_unknown_and_the_old_deadline_sta
     EXPECT_TRUE(lock->owns_lock());
     world.resume(0);
     world.clock.advance(100ms);
-    EXPECT_TRUE(lock->extend(20s)) << "with a quorum back it can be extended still";
+    EXPECT_TRUE(lock->extend(20s)) << "the extension must succeed once a quorum is back";
 }
 
 TEST(Extend, R12_a_key_that_vanished_on_a_minority_is_put_back_with_our_token) {
@@ -196,7 +196,7 @@ TEST(Extend, R12_a_key_that_vanished_on_a_minority_is_put_back_with_our_token) {
     world.erase(3, "name");
     ASSERT_TRUE(lock->extend(10s));
     world.let_arrive();
-    ASSERT_TRUE(lock->extend(10s)) << "nodes that were too late with their word the first time";
+    ASSERT_TRUE(lock->extend(10s)) << "this extension covers nodes that answered the first one too late";
     world.let_arrive();
     EXPECT_EQ(world.count_holding("name"), 5U);
     EXPECT_EQ(world.get(0, "name"), lock->token().str());

@@ -130,7 +130,7 @@ TEST(FenceGuard, what_is_beyond_2_to_the_53_is_no_token) {
         EXPECT_EQ(refused.error().code(), errc::invalid_argument) << token;
     }
     EXPECT_FALSE(has_run);
-    EXPECT_EQ(guard.largest("file"), 0U) << "it would keep all others out";
+    EXPECT_EQ(guard.largest("file"), 0U) << "a recorded invalid token would block all valid ones";
     EXPECT_TRUE(guard.admit("file", (std::uint64_t{1} << 53U) - 1));
 }
 
@@ -141,8 +141,8 @@ TEST(FenceGuard, an_action_that_throws_leaves_its_token_noted) {
     const auto fail = [] { throw std::runtime_error{"disk full"}; };
     EXPECT_THROW(static_cast<void>(guard.apply("file", 5, fail)), std::runtime_error);
     EXPECT_EQ(guard.largest("file"), 5U);
-    EXPECT_FALSE(guard.admit("file", 4)) << "late";
-    EXPECT_TRUE(guard.admit("file", 5)) << "the same may try again";
+    EXPECT_FALSE(guard.admit("file", 4)) << "an older token must be refused";
+    EXPECT_TRUE(guard.admit("file", 5)) << "the same token must be able to retry";
     EXPECT_TRUE(guard.admit("file", 6)) << "the action that threw has ended";
 }
 
@@ -152,8 +152,9 @@ TEST(FenceGuard, an_action_may_ask_the_guard_again) {
     const auto outer = guard.apply("file", 5, [&] {
         ++runs;
         EXPECT_EQ(guard.largest("file"), 5U);
-        EXPECT_TRUE(guard.admit("file", 5)) << "the same token";
-        EXPECT_TRUE(guard.apply("index", 9, [&] { ++runs; })) << "another resource";
+        EXPECT_TRUE(guard.admit("file", 5)) << "an action must be able to use its own token again";
+        EXPECT_TRUE(guard.apply("index", 9, [&] { ++runs; }))
+            << "an action must be able to use another resource";
         const auto late = guard.admit("file", 4);
         ASSERT_FALSE(late);
         EXPECT_EQ(late.error().code(), errc::fenced);
@@ -175,7 +176,7 @@ TEST(FenceGuard, within_an_action_no_later_token_is_admitted_to_its_resource) {
     });
     EXPECT_TRUE(outer);
     EXPECT_EQ(guard.largest("file"), 5U);
-    EXPECT_TRUE(guard.admit("file", 6)) << "after it";
+    EXPECT_TRUE(guard.admit("file", 6)) << "the later token must be admitted once the action has ended";
 }
 
 TEST(FenceGuard, gives_back_what_the_action_gave) {

@@ -172,7 +172,7 @@ TEST(Fencing, a_node_put_back_gets_our_token_as_its_counter) {
 TEST(Fencing, the_counter_outlives_the_lock) {
     World world{3};
     auto locks = fenced_locks(world);
-    ASSERT_TRUE(locks.try_lock("name", 10s)) << "and unlocked";
+    ASSERT_TRUE(locks.try_lock("name", 10s)) << "this call locks and unlocks at once";
     world.let_arrive();
     EXPECT_EQ(world.count_holding("name"), 0U);
     EXPECT_EQ(world.count_holding(detail::fence_key("name")), 3U);

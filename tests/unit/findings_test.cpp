@@ -83,11 +83,11 @@ TEST_F(Findings, A_clock_is_compared_with_most_others) {
     EXPECT_EQ(only().code, Code::clock_offset);
     EXPECT_EQ(only().node, 0U);
     for (auto& node : nodes) node.clock_offset = 5s;
-    EXPECT_EQ(only().node, std::nullopt) << "the nodes agree: it is this machine's clock";
+    EXPECT_EQ(only().node, std::nullopt) << "the nodes agree, so this machine's clock is the wrong one";
     EXPECT_EQ(only().what, "the wall clock of this machine is -5.0 s from that of most nodes");
     for (auto& node : nodes) node.latency = 5s;
     options.node_timeout = 1min;
-    EXPECT_TRUE(report().findings.empty()) << "with such latencies it cannot be told";
+    EXPECT_TRUE(report().findings.empty()) << "the offset cannot be measured at such high latencies";
 }
 
 // One node is down, so this machine's clock decides which of the other two is wrong.
@@ -108,7 +108,7 @@ TEST_F(Findings, Replicas_are_reported_unless_a_failover_to_them_is_noticed) {
         EXPECT_EQ(only().severity, Severity::warning);
     }
     nodes[0].endpoint = "redis+sentinel://a/main";
-    EXPECT_EQ(only().code, Code::failover) << "there the quarantine covers it";
+    EXPECT_EQ(only().code, Code::failover) << "behind sentinels, the quarantine covers a failover";
 }
 
 TEST_F(Findings, What_a_write_is_refused_for_tells_what_INFO_may_not) {
@@ -164,11 +164,11 @@ TEST_F(Findings, What_is_not_said_is_not_known) {
     EXPECT_EQ(only().code, Code::durability_unknown);
     EXPECT_EQ(only().severity, Severity::note);
     options.restart_quarantine = 10s;
-    EXPECT_TRUE(report().findings.empty()) << "then it does not matter";
+    EXPECT_TRUE(report().findings.empty()) << "durability does not matter if a quarantine is set";
     nodes[0].server = "NOPERM this user has no permissions to run the 'info' command";
     nodes[0].info = detail::Denial::command;
     EXPECT_EQ(only().code, Code::missing_rights);
-    EXPECT_EQ(only().severity, Severity::error) << "with a quarantine it is needed";
+    EXPECT_EQ(only().severity, Severity::error) << "a quarantine needs the right to run INFO";
 }
 
 TEST_F(Findings, Why_a_node_has_no_connection_says_what_is_wrong) {

@@ -86,7 +86,7 @@ TEST(HandoffText, Whatever_is_read_is_written_the_same_way) {
         ++count_read;
         ASSERT_EQ(read->str(), text);
     }
-    EXPECT_GT(count_read, 1'000) << "or it shows nothing";
+    EXPECT_GT(count_read, 1'000) << "too few texts were parsed for this test to prove anything";
 }
 
 TEST(HandoffText, A_number_is_written_in_one_way_only) {
@@ -146,7 +146,7 @@ TEST(HandoffText, Anything_else_is_refused) {
 TEST(HandoffText, That_of_an_empty_one_is_refused_as_such) {
     try {
         static_cast<void>(Handoff::parse(Handoff{}.str()));
-        ADD_FAILURE() << "it was read";
+        ADD_FAILURE() << "parse() accepted an empty Handoff";
     } catch (const std::invalid_argument& refusal) {
         EXPECT_NE(std::string{refusal.what()}.find("empty Handoff"), std::string::npos) << refusal.what();
     }

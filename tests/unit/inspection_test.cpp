@@ -90,7 +90,7 @@ TEST(Inspection, A_counter_that_gives_no_token_makes_nothing_available_with_fenc
     for (const std::int64_t counter : {foreign_counter, static_cast<std::int64_t>(fencing_token_max)}) {
         World world{3};
         for (std::size_t i = 0; i < 3; ++i) says(world[i], "", no_key, i < 2 ? counter : 0);
-        EXPECT_EQ(seen_in(world).state, State::available) << "without fencing nobody asks for it";
+        EXPECT_EQ(seen_in(world).state, State::available) << "the counter does not matter without fencing";
         Options options = plain_options();
         options.fencing = true;
         const auto seen = seen_in(world, options);

@@ -33,11 +33,13 @@ TEST(KeyRecords, R34_are_there_for_a_ttl_from_the_answer_however_late_that_is) {
     const Link link{1, hour_and(0s)};
     keys.on_sent(0, link, 10s);
     EXPECT_TRUE(keys.may_yet_run(0, link));
-    EXPECT_EQ(keys.release_needed_until(0, link, hour_and(5s)), hour_and(15s)) << "it may have run just now";
+    EXPECT_EQ(keys.release_needed_until(0, link, hour_and(5s)), hour_and(15s))
+        << "the request may have run just now";
     keys.on_answered(0, hour_and(60s) + 10s);
     EXPECT_FALSE(keys.may_yet_run(0, link));
     EXPECT_EQ(keys.release_needed_until(0, link, hour_and(60s)), hour_and(70s));
-    EXPECT_FALSE(keys.release_needed_until(0, link, hour_and(70s))) << "the ttl has done its work";
+    EXPECT_FALSE(keys.release_needed_until(0, link, hour_and(70s)))
+        << "the key has expired, so no release is needed";
     EXPECT_FALSE(keys.release_needed_until(1, link, hour_and(60s))) << "each node has a record of its own";
 }
 
@@ -61,7 +63,7 @@ TEST(KeyRecords, R34_a_shorter_one_does_not_lower_what_a_longer_one_may_have_mad
     keys.on_sent(0, link, 1s);
     keys.on_answered(0, hour_and(10s));
     EXPECT_EQ(keys.release_needed_until(0, link, hour_and(1s)), hour_and(11s))
-        << "the longest of those that are unanswered";
+        << "the longest ttl of the unanswered requests must count";
     keys.on_answered(0, hour_and(2s));
     EXPECT_EQ(keys.release_needed_until(0, link, hour_and(1s)), hour_and(10s));
 }
@@ -70,11 +72,11 @@ TEST(KeyRecords, R34_what_was_lost_with_its_connection_may_run_until_the_next_on
     Keys keys{1};
     const Link old{1, hour_and(0s)};
     keys.on_sent(0, old, 10s);
-    EXPECT_TRUE(keys.may_yet_run(0, old)) << "and no next one has come";
+    EXPECT_TRUE(keys.may_yet_run(0, old)) << "the request may still run until a new connection is up";
     const Link next{2, hour_and(100s)};
-    EXPECT_FALSE(keys.may_yet_run(0, next)) << "which has ended the old one";
+    EXPECT_FALSE(keys.may_yet_run(0, next)) << "the new connection has ended the old one";
     EXPECT_EQ(keys.release_needed_until(0, next, hour_and(105s)), hour_and(110s))
-        << "it may have run at the last moment";
+        << "the request may have run just before the new connection came up";
     EXPECT_FALSE(keys.release_needed_until(0, next, hour_and(110s)));
 }
 
@@ -89,7 +91,7 @@ TEST(KeyRecords, R34_a_confirmed_release_ends_the_record) {
     const Link next{2, hour_and(5s)};
     keys.on_released(0, next);
     EXPECT_FALSE(keys.release_needed_until(0, next, hour_and(6s)))
-        << "what was sent before it cannot run after it";
+        << "a request sent before the release cannot run after it";
 }
 
 // One of this machine's clocks may be slewed to run fast while the node's clock is not.
@@ -142,7 +144,8 @@ TEST(PendingReleases, R34_are_urgent_until_the_keys_are_gone_by_both_clocks) {
              end);
     owed.expire(0, link, {110s, 58s});
     ASSERT_TRUE(owed.are_urgent());
-    EXPECT_EQ(owed.next_due(), (Point{112s, 60s})) << "it is looked at again when it may be over by both";
+    EXPECT_EQ(owed.next_due(), (Point{112s, 60s}))
+        << "the next check must be when both clocks may have reached the end";
     owed.expire(0, link, {111s, 60s});
     EXPECT_TRUE(owed.empty());
 }
@@ -194,7 +197,7 @@ TEST(PendingReleases, R34_are_kept_but_worth_no_connection_if_the_acquire_may_ye
     owed.add(release_of(keys), hour_and(10s));
     owed.expire(0, link, hour_and(10s));
     EXPECT_FALSE(owed.are_urgent());
-    EXPECT_FALSE(owed.next_due()) << "no timer either";
+    EXPECT_FALSE(owed.next_due()) << "no timer must be set either";
     ASSERT_EQ(owed.load().count, 1U);
     // The acquire may have run just before the next connection came up.
     owed.on_link(0, Link{2, hour_and(60s)}, hour_and(61s));
@@ -251,7 +254,7 @@ TEST(PendingReleases, R34_a_node_that_is_gone_for_good_is_not_asked_for_any_more
     }
     world.refuse(far);
     client.pass(100ms);
-    EXPECT_TRUE(world[far]->is_wanted) << "while there may be a key";
+    EXPECT_TRUE(world[far]->is_wanted) << "the client must keep reconnecting while a key may exist";
     client.pass(2s);
     EXPECT_FALSE(world[far]->is_wanted);
     EXPECT_TRUE(client.is_settled());

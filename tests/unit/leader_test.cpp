@@ -78,34 +78,34 @@ TEST(LeaderElection, does_the_work_again_and_again_until_it_is_stopped) {
 
 TEST(LeaderElection, the_work_is_asked_to_stop_when_the_lock_is_lost) {
     Office office;
-    bool was_told = false;
+    bool was_notified = false;
     Election election{*office.locks,
                       "office",
                       [&](const ScriptedLock&, const std::stop_token& lost) {
                           for (std::size_t i = 0; i < 3; ++i) office.world.put(i, "office", "another", 24h);
-                          was_told = office.passes_until(lost);
+                          was_notified = office.passes_until(lost);
                           EXPECT_FALSE(election.is_leader());
                           office.stop.request_stop();
                       },
                       {.ttl = 300ms}};
     election.run(office.stop.get_token());
-    EXPECT_TRUE(was_told);
+    EXPECT_TRUE(was_notified);
     EXPECT_EQ(office.world.count_holding("office"), 3U) << "the lock of the next leader was deleted";
 }
 
 TEST(LeaderElection, the_work_is_asked_to_stop_when_its_term_is_over) {
     Office office;
-    bool was_told = false;
+    bool was_notified = false;
     Election election{*office.locks,
                       "office",
                       [&](const ScriptedLock&, const std::stop_token& lost) {
-                          was_told = office.passes_until(lost);
+                          was_notified = office.passes_until(lost);
                           office.stop.request_stop();
                       },
                       {.ttl = 300ms, .term = 1s}};
     const auto began = office.world.clock.now();
     election.run(office.stop.get_token());
-    EXPECT_TRUE(was_told);
+    EXPECT_TRUE(was_notified);
     EXPECT_GE(office.world.clock.now() - began, 900ms);
 }
 
@@ -154,8 +154,9 @@ TEST(LeaderElection, gives_the_office_up_when_the_work_throws) {
 TEST(LeaderElection, a_stop_ends_the_wait_for_the_office) {
     Office office;
     for (std::size_t i = 0; i < 3; ++i) office.world.put(i, "office", "another", 24h);
-    Election election{*office.locks, "office",
-                      [](const ScriptedLock&, const std::stop_token&) { FAIL() << "another leads"; }};
+    Election election{*office.locks, "office", [](const ScriptedLock&, const std::stop_token&) {
+                          FAIL() << "the work ran although another client is the leader";
+                      }};
     std::thread candidate{[&] { election.run(office.stop.get_token()); }};
     EXPECT_TRUE(eventually(patience, [&] { return !office.world.handed("acquire").empty(); }));
     office.stop.request_stop();

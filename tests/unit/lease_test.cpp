@@ -65,7 +65,7 @@ TEST(Lease, an_extension_that_succeeded_in_time_moves_the_end) {
     const auto lease = lease_until(10s);
     auto extension = extension_by(20s, 5s);
     ASSERT_EQ(begin(*lease, extension, 5s), ExtensionStart::begun);
-    EXPECT_EQ(lease->valid_until(), at(10s)) << "not before it is carried";
+    EXPECT_EQ(lease->valid_until(), at(10s)) << "the validity must not grow before the extension succeeds";
     EXPECT_TRUE(lease->end_extension(extension, true, at(6s)));
     EXPECT_EQ(lease->valid_until(), new_end(25s));
 }
@@ -84,13 +84,13 @@ TEST(Lease, R10_an_extension_that_failed_or_came_too_late_moves_nothing) {
 }
 
 TEST(Lease, R10_a_sooner_end_counts_from_before_the_send_whatever_comes_back) {
-    for (const bool carried : {true, false}) {
+    for (const bool succeeded : {true, false}) {
         const auto lease = lease_until(10s);
         auto extension = extension_by(2s, 5s);
         ASSERT_EQ(begin(*lease, extension, 5s), ExtensionStart::begun);
         EXPECT_TRUE(extension.may_shorten);
         EXPECT_EQ(lease->valid_until(), new_end(7s));
-        EXPECT_EQ(lease->end_extension(extension, carried, at(6s)), carried);
+        EXPECT_EQ(lease->end_extension(extension, succeeded, at(6s)), succeeded);
         EXPECT_EQ(lease->valid_until(), new_end(7s));
     }
 }
@@ -104,7 +104,7 @@ TEST(Lease, R33_one_extension_is_in_progress_at_a_time) {
     EXPECT_EQ(begin(*lease, second, 5s), ExtensionStart::busy);
     EXPECT_EQ(lease->next_extension(), nullptr) << "the first has not ended";
     EXPECT_TRUE(lease->end_extension(first, true, at(5s)));
-    EXPECT_EQ(begin(*lease, second, 5s), ExtensionStart::busy) << "those in the queue come before";
+    EXPECT_EQ(begin(*lease, second, 5s), ExtensionStart::busy) << "queued extensions must go first";
     EXPECT_EQ(lease->next_extension(), nullptr);
     EXPECT_EQ(begin(*lease, second, 5s), ExtensionStart::begun);
 }
@@ -122,11 +122,12 @@ TEST(Lease, R33_the_turn_goes_to_the_first_in_line_and_on_from_one_that_does_not
     EXPECT_TRUE(lease->end_extension(first, true, at(5s)));
     EXPECT_EQ(lease->next_extension(), second.in_queue);
     auto late = extension_by(50s, 5s);
-    EXPECT_EQ(begin(*lease, late, 5s), ExtensionStart::busy) << "the turn is offered, but to another";
-    EXPECT_EQ(begin(*lease, second, 6s), ExtensionStart::busy) << "its time is over";
+    EXPECT_EQ(begin(*lease, late, 5s), ExtensionStart::busy) << "another extension is next in the queue";
+    EXPECT_EQ(begin(*lease, second, 6s), ExtensionStart::busy)
+        << "an extension must not begin after its deadline";
     EXPECT_EQ(lease->next_extension(), third.in_queue);
     EXPECT_EQ(begin(*lease, third, 5500ms), ExtensionStart::begun);
-    EXPECT_EQ(third.started, at(5500ms)) << "and not when it was asked for";
+    EXPECT_EQ(third.started, at(5500ms)) << "an extension must count from its start, not from the call";
     EXPECT_EQ(lease->next_extension(), nullptr);
     EXPECT_TRUE(lease->end_extension(third, true, at(5600ms)));
     EXPECT_EQ(lease->valid_until(), new_end(45500ms));
@@ -150,7 +151,8 @@ TEST(Lease, R33_none_is_served_by_one_that_was_begun_before_it_asked) {
     ASSERT_EQ(begin(*lease, first, 5s), ExtensionStart::begun);
     auto second = extension_by(20s, 5050ms);
     EXPECT_TRUE(lease->end_extension(first, true, at(5150ms)));
-    EXPECT_EQ(begin_in_queue(*lease, second, 5200ms), ExtensionStart::begun) << "though it lasts long enough";
+    EXPECT_EQ(begin_in_queue(*lease, second, 5200ms), ExtensionStart::begun)
+        << "an extension that began before the call must not serve it";
 }
 
 TEST(Lease, R33_none_is_served_by_one_that_failed_or_asked_for_less_or_for_more) {
@@ -172,12 +174,13 @@ TEST(Lease, R33_a_renewal_asks_for_what_it_gives_when_its_turn_has_come) {
     ASSERT_EQ(begin(*lease, first, 5s), ExtensionStart::begun);
     Extension renewal{std::nullopt, at(5s), at(6s)};
     EXPECT_TRUE(lease->end_extension(first, true, at(5s)));
-    EXPECT_EQ(begin_in_queue(*lease, renewal, 5s), ExtensionStart::needless) << "it would shorten";
+    EXPECT_EQ(begin_in_queue(*lease, renewal, 5s), ExtensionStart::needless)
+        << "the renewal would shorten the lease";
     EXPECT_EQ(lease->next_extension(), nullptr);
     EXPECT_EQ(lease->valid_until(), new_end(17s));
     Extension next{std::nullopt, at(12s), at(13s)};
     ASSERT_EQ(begin(*lease, next, 12s), ExtensionStart::begun);
-    EXPECT_EQ(next.ttl, 8s) << "up to its limit";
+    EXPECT_EQ(next.ttl, 8s) << "the renewal must stop at the renewal limit";
     EXPECT_FALSE(next.may_shorten);
 }
 
@@ -222,7 +225,7 @@ TEST(Lease, lost_stays_lost_and_nothing_extends_it) {
     EXPECT_TRUE(lease->expire_if_due(at(10s)));
     EXPECT_TRUE(lease->expire_if_due(at(1s)));
     EXPECT_LE(lease->remaining(at(1s)), 0ns);
-    EXPECT_FALSE(token.stop_requested()) << "whoever watches it tells";
+    EXPECT_FALSE(token.stop_requested()) << "the renewer triggers lost(), not the lease itself";
     lease->lost_source().request_stop();
     EXPECT_TRUE(token.stop_requested());
     auto extension = extension_by(20s, 2s);

@@ -26,8 +26,8 @@ TEST(LeaseVotes, the_request_is_let_go_when_every_node_has_answered) {
     client.pass(20ms);
     EXPECT_EQ(lease->summary.use_count(), 1);
     for (const auto& ballot : lease->summary->ballots) {
-        EXPECT_EQ(ballot.vote, Vote::granted) << "those that came late too";
-        EXPECT_TRUE(ballot.values.empty()) << "the fencing tokens are settled";
+        EXPECT_EQ(ballot.vote, Vote::granted) << "late votes must be recorded too";
+        EXPECT_TRUE(ballot.values.empty()) << "the values must be dropped once the fencing tokens are known";
     }
 }
 

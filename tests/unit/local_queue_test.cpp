@@ -29,7 +29,8 @@ TEST(LocalQueue, of_all_who_wait_in_one_process_one_contends) {
     client.pass(1s);
     EXPECT_EQ(world.handed_to(0, "acquire").size(), 1U);
     client.pass(1min);
-    EXPECT_TRUE(first->is_done && second->is_done && third->is_done) << "each within its own wait";
+    EXPECT_TRUE(first->is_done && second->is_done && third->is_done)
+        << "every waiter must finish within its own wait";
 }
 
 TEST(LocalQueue, a_release_is_followed_at_once_by_the_attempt_of_a_local_waiter) {
@@ -55,7 +56,8 @@ TEST(LocalQueue, the_winner_leaves_the_queue_and_the_next_gets_it_after_the_rele
     client.pass(100ms);
     ASSERT_TRUE(first->is_done);
     ASSERT_FALSE(second->is_done);
-    EXPECT_EQ(world.handed_to(0, "acquire").size(), 1U) << "this process holds it itself";
+    EXPECT_EQ(world.handed_to(0, "acquire").size(), 1U)
+        << "the waiter must not ask the nodes while this process holds the lock";
     const auto unlock = client.start_unlock(first->task.take().value());
     client.pass(5ms);
     ASSERT_TRUE(second->is_done);

@@ -45,7 +45,7 @@ TEST(Scripts, R23_are_called_by_SHA_and_resent_in_place_if_unknown) {
     world.clock.advance(100ms);
     world.forget_handed();
     ASSERT_TRUE(locks.try_lock("name", 10s));
-    EXPECT_EQ(count_of(world.handed(), "EVAL"), 0U) << "they know it by now";
+    EXPECT_EQ(count_of(world.handed(), "EVAL"), 0U) << "the nodes already know the script";
 }
 
 TEST(Scripts, R23_are_healed_after_a_restart_too) {
@@ -95,7 +95,7 @@ TEST(Scripts, R23_an_extension_that_was_decided_without_the_node_is_not_healed) 
     auto locks = connected_to(world, Options{});
     auto lock = locks.try_lock("name", 10s);
     ASSERT_TRUE(lock);
-    ASSERT_TRUE(lock->extend(10s)) << "the others know the script";
+    ASSERT_TRUE(lock->extend(10s)) << "this call loads the script on the nodes";
     world.let_arrive();
     world[0]->memory.flush_scripts();
     world[0]->round_trip = 20ms;
@@ -103,7 +103,7 @@ TEST(Scripts, R23_an_extension_that_was_decided_without_the_node_is_not_healed) 
     ASSERT_TRUE(lock->extend(20s));
     for (int i = 0; i < 3; ++i) {
         world.clock.advance(50ms);
-        ASSERT_EQ(lock->nodes().size(), 3U) << "what the node says is heard";
+        ASSERT_EQ(lock->nodes().size(), 3U) << "this call reads the slow node's reply";
     }
     EXPECT_EQ(count_of(world.handed_to(0, "extend"), "EVALSHA"), 1U);
     EXPECT_EQ(count_of(world.handed_to(0), "EVAL"), 0U);
@@ -118,7 +118,7 @@ TEST(Quorum, R24_two_uris_of_one_server_are_one_vote) {
     EXPECT_EQ(report.vote, Vote::refused);
     EXPECT_NE(report.detail.find("same server"), std::string::npos) << report.detail;
     world.hang(2);
-    EXPECT_FALSE(got(locks.try_lock("name", 10s))) << "one server of three is no quorum";
+    EXPECT_FALSE(got(locks.try_lock("name", 10s))) << "one server out of three is not a quorum";
 }
 
 // A bug in other libraries: they compute the quorum from the connected nodes only.
@@ -154,7 +154,7 @@ TEST(Quarantine, R25_a_node_that_restarted_a_short_while_ago_does_not_vote) {
     const NodeReport report = report_of(locks, world, 0);
     EXPECT_EQ(report.vote, Vote::quarantined);
     EXPECT_FALSE(report.detail.empty());
-    EXPECT_TRUE(world.handed_to(0, "acquire").empty()) << "nothing to undo there";
+    EXPECT_TRUE(world.handed_to(0, "acquire").empty()) << "a quarantined node must not be sent an acquire";
     world.clock.advance(26s);
     EXPECT_EQ(report_of(locks, world, 0).vote, Vote::granted);
 }
@@ -225,9 +225,10 @@ TEST(Quarantine, R25_a_node_that_may_not_be_asked_does_not_vote) {
     const NodeReport report = report_of(locks, world, 0);
     EXPECT_EQ(report.vote, Vote::quarantined);
     EXPECT_NE(report.detail.find("INFO"), std::string::npos) << report.detail;
-    EXPECT_TRUE(world.handed_to(0, "acquire").empty()) << "nothing to undo there";
+    EXPECT_TRUE(world.handed_to(0, "acquire").empty()) << "a quarantined node must not be sent an acquire";
     world.clock.advance(1h);
-    EXPECT_EQ(report_of(locks, world, 0).vote, Vote::quarantined) << "time tells nothing";
+    EXPECT_EQ(report_of(locks, world, 0).vote, Vote::quarantined)
+        << "the quarantine must not end while the uptime is unknown";
     world[0]->info.run_id = "known at last";
     world.cut(0);
     static_cast<void>(locks.try_lock("finds out", 10s));
@@ -348,7 +349,7 @@ TEST(Role, R29_a_replica_is_asked_again_and_votes_soon_after_it_was_promoted) {
     ASSERT_EQ(report_of(locks, world, 0).vote, Vote::refused);
     const std::size_t drops = world[0]->drops;
     for (int i = 0; i < 20; ++i) ASSERT_TRUE(locks.try_lock("at once", 10s));
-    EXPECT_LE(world[0]->drops, drops + 2) << "with the backoff";
+    EXPECT_LE(world[0]->drops, drops + 2) << "reconnects must follow the backoff";
     world[0]->info.is_master = true;
     world.clock.advance(world.backoff);
     ASSERT_TRUE(locks.try_lock("connects", 10s));
@@ -429,7 +430,7 @@ TEST(Rights, a_node_that_runs_no_scripts_grants_nothing) {
     world[0]->info.scripts = detail::Scripts::by_name;
     world.clock.advance(world.backoff);
     ASSERT_TRUE(locks.try_lock("connects", 10s));
-    EXPECT_EQ(report_of(locks, world, 0).vote, Vote::granted) << "rights may be given later";
+    EXPECT_EQ(report_of(locks, world, 0).vote, Vote::granted) << "the node must vote once it allows scripts";
 }
 
 TEST(Rights, a_node_that_runs_scripts_by_their_text_alone_gets_the_text) {
@@ -464,7 +465,7 @@ TEST(Rights, R29_a_node_that_turns_out_to_run_scripts_by_their_text_alone_gets_t
             EXPECT_FALSE(world.get(0, "name")) << error;
         }
         EXPECT_EQ(world[0]->drops, 0U);
-        EXPECT_EQ(count_of(world.handed_to(0), "EVALSHA"), 1U) << "once";
+        EXPECT_EQ(count_of(world.handed_to(0), "EVALSHA"), 1U) << "EVALSHA must be tried only once";
     }
 }
 
@@ -485,7 +486,7 @@ TEST(Quorum, R24_a_server_that_moves_counts_where_it_is_up) {
     world.resume(0);
     world.clock.advance(100ms);
     static_cast<void>(locks.try_lock("connects", 10s));
-    EXPECT_EQ(report_of(locks, world, 0).vote, Vote::granted) << "both are right again";
+    EXPECT_EQ(report_of(locks, world, 0).vote, Vote::granted) << "both nodes must vote again";
     EXPECT_EQ(report_of(locks, world, 1).vote, Vote::granted);
 }
 
@@ -498,7 +499,7 @@ TEST(Quorum, R24_a_name_that_was_wrong_once_is_not_wrong_forever) {
     world[0]->info.run_id = own;
     for (int i = 0; i < 30; ++i) {
         world.clock.advance(1s);
-        ASSERT_TRUE(locks.try_lock("finds out", 10ms)) << "one of the two votes, always";
+        ASSERT_TRUE(locks.try_lock("finds out", 10ms)) << "one of the two duplicate nodes must always vote";
     }
     EXPECT_EQ(report_of(locks, world, 0).vote, Vote::granted);
     EXPECT_EQ(report_of(locks, world, 1).vote, Vote::granted);
@@ -572,7 +573,7 @@ TEST(Quorum, R24_what_is_pending_for_a_node_does_not_go_to_the_server_that_stand
     client.pass(100ms);
     EXPECT_TRUE(unlock->is_done);
     EXPECT_TRUE(world.handed_to(1, "release").empty());
-    EXPECT_GE(world[1]->drops, 2U) << "it is looked up again and again";
+    EXPECT_GE(world[1]->drops, 2U) << "the client must keep reconnecting to look the name up again";
     world[1]->info.run_id = own;
     client.pass(100ms);
     EXPECT_FALSE(world.get(1, "name"));
@@ -599,7 +600,7 @@ TEST(Quorum, R24_a_server_that_moves_during_a_round_has_one_vote_in_it) {
     client.pass(2 * Options{}.node_timeout);
     EXPECT_EQ(world.handed_to(1, "extend").size(), asked_before);
     ASSERT_TRUE(extension->is_done);
-    EXPECT_FALSE(extension->task.take()) << "one server, asked twice";
+    EXPECT_FALSE(extension->task.take()) << "one server must not vote twice in a round";
 }
 
 TEST(Errors, R26_every_error_is_a_refusal_with_the_nodes_own_text) {
@@ -647,7 +648,7 @@ TEST(Errors, a_holder_is_distinguished_from_nodes_that_do_not_answer) {
     ASSERT_FALSE(lock);
     EXPECT_EQ(lock.error().code(), errc::contended);
     ASSERT_TRUE(lock.error().holder_remaining());
-    EXPECT_GT(*lock.error().holder_remaining(), 8s) << "what the last of them has left";
+    EXPECT_GT(*lock.error().holder_remaining(), 8s) << "the longest remaining ttl must be reported";
     EXPECT_LE(*lock.error().holder_remaining(), 9s);
 }
 

@@ -162,7 +162,7 @@ TEST_F(Passing, R38_not_what_was_handed_to_another_process) {
     const auto detached = client.start_detach(held);
     client.pass(20ms);
     EXPECT_TRUE(detached->is_done);
-    EXPECT_FALSE(next->is_done) << "the keys are there";
+    EXPECT_FALSE(next->is_done) << "the waiter must keep waiting while the keys exist";
     for (std::size_t i = 0; i < 3; ++i) world.erase(i, "name");
     client.pass(2s);
     const LeasePtr lease = got(next);
@@ -228,7 +228,7 @@ TEST_F(Passing, a_lease_that_is_lost_before_its_time_is_not_waited_for) {
 TEST_F(Passing, R38_to_a_waiter_that_has_a_moment_left) {
     const auto next = client.start_lock("name", {.ttl = 10s, .wait = 5ms});
     client.pass(4ms);
-    ASSERT_FALSE(next->is_done) << "which is too little for an attempt, and enough for this";
+    ASSERT_FALSE(next->is_done) << "the waiter must still wait: 1 ms is enough to pass the lock on";
     const auto unlock = client.start_unlock(held);
     client.pass(1ms);
     EXPECT_TRUE(got(next));
@@ -246,7 +246,7 @@ TEST_F(Passing, R38_each_holder_has_its_own_renewal_and_loss_notification) {
     const auto lost = passed->lost_token();
     client.keep(passed);
     client.pass(10s);
-    EXPECT_TRUE(world.handed("extend").empty()) << "the next one did not ask for renewal";
+    EXPECT_TRUE(world.handed("extend").empty()) << "the next holder did not ask for renewal";
     EXPECT_TRUE(lost.stop_requested());
     EXPECT_FALSE(not_lost.stop_requested());
 }

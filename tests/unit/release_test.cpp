@@ -78,7 +78,7 @@ TEST(Release, R17_what_no_quorum_confirmed_is_unknown) {
     ASSERT_FALSE(unlocked);
     EXPECT_EQ(unlocked.error().code(), errc::unknown);
     EXPECT_EQ(world.clock.now() - before, Options{}.node_timeout);
-    EXPECT_FALSE(lock->owns_lock()) << "whatever came of it, it is given up";
+    EXPECT_FALSE(lock->owns_lock()) << "the lock must be given up even if the unlock fails";
     EXPECT_EQ(unlocked.error().nodes().size(), 5U);
 }
 
@@ -142,7 +142,7 @@ TEST(Release, R18_the_last_redlock_waits_for_what_is_in_flight) {
     {
         auto locks = connected_to(world);
         world[2]->round_trip = 20ms;
-        ASSERT_TRUE(locks.try_lock("name", 10s)) << "and unlocked at once";
+        ASSERT_TRUE(locks.try_lock("name", 10s)) << "this call locks and unlocks at once";
     }
     EXPECT_EQ(world.count_holding("name"), 0U);
 }
@@ -189,7 +189,7 @@ TEST(Release, moving_a_lock_moves_the_duty_to_unlock) {
     world.let_arrive();
     first = std::move(second);
     world.let_arrive();
-    EXPECT_EQ(world.count_holding("first"), 0U) << "what the target held was unlocked";
+    EXPECT_EQ(world.count_holding("first"), 0U) << "the assignment must unlock the target's old lock";
     EXPECT_EQ(world.count_holding("second"), 3U);
     EXPECT_EQ(first.resource(), "second");
     EXPECT_FALSE(second.owns_lock());  // NOLINT(bugprone-use-after-move): its state is documented

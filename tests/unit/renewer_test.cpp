@@ -22,7 +22,7 @@ TEST(Renewer, R14_a_lease_is_renewed_up_to_its_limit_and_no_further) {
     ASSERT_TRUE(lease);
     const auto lost = lease->lost_token();
     client.pass(900ms);
-    EXPECT_GT(lease->remaining(world.clock.now()), 0ns) << "renewed twice and more";
+    EXPECT_GT(lease->remaining(world.clock.now()), 0ns) << "the lease must have been renewed several times";
     EXPECT_FALSE(lost.stop_requested());
     EXPECT_LE(lease->valid_until() - lease->acquired_at, 1s);
     client.pass(100ms);
@@ -103,7 +103,7 @@ TEST(Renewer, R14_renewal_goes_on_after_a_longer_extension) {
     EXPECT_GT(lease->remaining(world.clock.now()), 0ns);
     const std::size_t sent = world.handed_to(0, "extend").size();
     EXPECT_GT(sent, 10U);
-    EXPECT_LT(sent, 30U) << "not while there is nothing to gain";
+    EXPECT_LT(sent, 30U) << "no renewal must be sent while it would not lengthen the lease";
 }
 
 }  // namespace

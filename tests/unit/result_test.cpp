@@ -62,10 +62,10 @@ TEST(Printable, What_is_not_utf8_is_shown_byte_by_byte) {
                         "31m"),
               R"(\x9b31m)");
     EXPECT_EQ(printable("M\xFCller"), R"(M\xfcller)");
-    EXPECT_EQ(printable("\xC3"), R"(\xc3)") << "cut short";
+    EXPECT_EQ(printable("\xC3"), R"(\xc3)") << "a truncated sequence must be escaped";
     EXPECT_EQ(printable("\xE2\x82|\xF0\x9F\x94"), R"(\xe2\x82|\xf0\x9f\x94)");
     EXPECT_EQ(printable("\xC0\x8A\xE0\x80\x8A\xF0\x80\x80\x8A"), R"(\xc0\x8a\xe0\x80\x8a\xf0\x80\x80\x8a)")
-        << "a line feed in too many bytes";
+        << "an overlong encoding of a line feed must be escaped";
     EXPECT_EQ(printable("\xED\xA0\x80|\xF4\x90\x80\x80|\xFF"), R"(\xed\xa0\x80|\xf4\x90\x80\x80|\xff)");
     EXPECT_EQ(printable("\xC3ü\x80"), R"(\xc3ü\x80)") << "decoding restarts after a bad byte";
 }
@@ -134,7 +134,7 @@ TEST(Result, value_throws_what_the_failure_says) {
     const Result<int> bad{sample()};
     try {
         static_cast<void>(bad.value());
-        FAIL() << "it has no value";
+        FAIL() << "value() must throw if there is no value";
     } catch (const Error& error) {
         EXPECT_EQ(error.code(), errc::contended);
         EXPECT_EQ(std::string{error.what()}, sample().message());

@@ -259,7 +259,7 @@ TEST(Retry, it_waits_for_a_holder_but_not_for_nodes_that_do_not_answer) {
     auto locks = connected_to(world);
     occupy(world, "name", 10s);
     const LockOptions how{.ttl = 10s, .wait = forever, .wait_unreachable = 1s};
-    EXPECT_TRUE(locks.lock("name", how)) << "after ten times as long";
+    EXPECT_TRUE(locks.lock("name", how)) << "the call must wait for the holder, even beyond wait_unreachable";
     for (std::size_t i = 0; i < 3; ++i) world.hang(i);
     const auto before = world.clock.now();
     const auto lock = locks.lock("name", how);

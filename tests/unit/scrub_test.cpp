@@ -38,7 +38,8 @@ TEST(Scrub, a_secret_is_hidden_wherever_it_stands) {
     EXPECT_EQ(without({"hunter2"}, "ERR no hunter2, no xhunter2x"), "ERR no ***, no x***x");
     EXPECT_EQ(without({"alice", "hunter2"}, "alice:hunter2"), "***:***");
     EXPECT_EQ(without({"hunt"}, "hunt"), "***");
-    EXPECT_EQ(without({"abcdef", "defghi"}, "-abcdefghi-"), "-***-") << "they share some letters";
+    EXPECT_EQ(without({"abcdef", "defghi"}, "-abcdefghi-"), "-***-")
+        << "overlapping secrets must be hidden together";
     EXPECT_EQ(without({"ab, with args c"}, "ERR ab, with args c"), "ERR ***");
 }
 

@@ -57,7 +57,7 @@ TEST_F(SentinelAnswersOfThree, R25_a_majority_that_is_behind_is_believed_if_nobo
     EXPECT_EQ(believed(), "new");
     says("b", "other", 1);
     says("c", "other", 1);
-    EXPECT_FALSE(answers.is_settled()) << "the one that was ahead may say it again";
+    EXPECT_FALSE(answers.is_settled()) << "the sentinel with the newer epoch may still answer";
     says("a", "new", 9);
     EXPECT_EQ(believed(), "new");
     says("b", "other", 1);
@@ -92,7 +92,7 @@ TEST_F(SentinelAnswersOfThree, R25_the_next_best_is_believed_if_a_master_was_of_
     says("a", "old", 1);
     says("b", "new", 2);
     answers.forget({"new", 6379});
-    EXPECT_EQ(believed(), "old") << "which has to say that it is a master";
+    EXPECT_EQ(believed(), "old") << "the old master must be tried next; the login checks its role";
 }
 
 TEST_F(SentinelAnswersOfThree, R25_the_longest_time_that_one_of_them_knows_the_master_for_counts) {

@@ -59,7 +59,7 @@ TEST(SentinelQuarantine, R25_a_master_that_was_a_replica_in_between_sits_it_out_
     Met node;
     node.meet("a", "x", 1h);
     node.meet("a", "x", 1h);
-    ASSERT_TRUE(node.votes()) << "a reconnect is nothing";
+    ASSERT_TRUE(node.votes()) << "a reconnect must not start a quarantine";
     node.meet("a", "z", 1h);
     EXPECT_FALSE(node.votes_in(quarantine - 1ns));
     EXPECT_TRUE(node.votes_in(1ns));

@@ -66,7 +66,7 @@ TEST(WaitingLooks, R8_a_waiter_that_would_try_again_much_later_can_be_notified_b
     nodes.world.hears = true;
     nodes.client.pass(10ms);
     EXPECT_GE(nodes.world.handed_to(0, "enlist").size(), 1U);
-    EXPECT_EQ(nodes.attempts(), 1U) << "and nothing else is asked";
+    EXPECT_EQ(nodes.attempts(), 1U) << "joining the queue must not cause another attempt";
     nodes.give_up();
     nodes.until_done(waiter, 20s);
     EXPECT_TRUE(got_it(waiter));
@@ -115,7 +115,7 @@ TEST(WaitingLooks, one_after_the_other_when_a_lease_ends_that_nobody_released) {
     }
     EXPECT_GT(looks[1], looks[0] + round);
     EXPECT_GT(looks[2], looks[1] + round);
-    EXPECT_LT(looks[3], 500ms) << "no longer than that, however many are before it";
+    EXPECT_LT(looks[3], 500ms) << "the delay must be capped, however many waiters are ahead";
 }
 
 // If the first waiter tried only at the end of its wait, the waiters after it would time out on a free lock.
@@ -149,7 +149,7 @@ TEST(WaitingLooks, R8_by_the_retry_policy_once_the_holder_has_changed_without_a_
     nodes.client.pass(700ms);  // one attempt, which sees the new holder
     nodes.world.forget_handed();
     nodes.client.pass(5s);
-    EXPECT_GE(nodes.attempts(), 9U) << "cap is 500 ms";
+    EXPECT_GE(nodes.attempts(), 9U) << "the waiter must retry at least every 500 ms";
     nodes.give_up();
     EXPECT_LE(nodes.until_done(waiter, 5s), 510ms);
     const auto unlock = nodes.client.start_unlock(waiter->task.take().value());
@@ -158,7 +158,7 @@ TEST(WaitingLooks, R8_by_the_retry_policy_once_the_holder_has_changed_without_a_
     nodes.world.forget_handed();
     const auto next = nodes.client.start_lock("name", {.wait = forever});
     nodes.client.pass(5s);
-    EXPECT_GE(nodes.attempts(), 9U) << "it is remembered for those who wait later";
+    EXPECT_GE(nodes.attempts(), 9U) << "later waiters must poll at the same rate";
     nodes.give_up();
     nodes.until_done(next, 5s);
     EXPECT_TRUE(got_it(next));
@@ -256,7 +256,8 @@ TEST(WaitingLooks, R8_silence_is_counted_from_an_attempt_that_nobody_answers) {
         EXPECT_FALSE(waiter->is_done || behind->is_done) << limit.count();
         EXPECT_LE(nodes.attempts(), 4U);
         for (std::size_t i = 0; i < 3; ++i) nodes.world.hang(i);
-        EXPECT_LE(nodes.until_done(waiter, 5s), 1s + plain_options().node_timeout) << "at its next look";
+        EXPECT_LE(nodes.until_done(waiter, 5s), 1s + plain_options().node_timeout)
+            << "the waiter must give up at its next attempt";
         ASSERT_TRUE(waiter->is_done);
         EXPECT_EQ(waiter->task.take().error().code(), errc::unreachable);
         EXPECT_LE(nodes.until_done(behind, 5s), plain_options().node_timeout + 1ms);

@@ -169,7 +169,7 @@ TEST(Waiting, a_waiter_that_rejoins_a_queue_has_a_new_name_there) {
     const auto left = names_in("delist");
     ASSERT_GT(came.size(), 2U);
     EXPECT_EQ(std::set<std::string>(came.begin(), came.end()).size(), came.size());
-    EXPECT_EQ(came, left) << "each leaves by the name it came with";
+    EXPECT_EQ(came, left) << "each delist must use the name of its enlist";
 }
 
 // A slow node has forgotten the script, and says so after a quorum has already removed the waiter. A waiter's
@@ -193,7 +193,7 @@ TEST(Waiting, R23_a_leaving_waiter_is_removed_even_if_the_script_was_unknown_and
     ASSERT_FALSE(got(locks.lock("name", {.ttl = 10s, .wait = 1s})));
     for (int i = 0; i < 3; ++i) {
         world.clock.advance(50ms);
-        ASSERT_TRUE(locks.try_lock("other", 10s)) << "whoever drives hears what the node says";
+        ASSERT_TRUE(locks.try_lock("other", 10s)) << "this call reads the slow node's reply";
     }
     const auto said = world.handed_to(0, "delist");
     const auto with_text = std::count_if(said.begin(), said.end(),
@@ -422,7 +422,7 @@ TEST_F(Rivals, R8_have_had_their_turn_if_their_release_notifies_this_waiter) {
     client.notify(0, name.substr(name.find(' ') + 1) + " x");
     client.pass(500ms);
     EXPECT_TRUE(again->is_done);
-    EXPECT_EQ(world.handed_to(0, "enlist").size(), 1U) << "to yield still";
+    EXPECT_EQ(world.handed_to(0, "enlist").size(), 1U) << "the waiter must stop yielding after the notice";
 }
 
 class RivalsOfMany : public Rivals {
@@ -527,12 +527,12 @@ TEST(Waiting, a_subscription_that_nobody_needs_is_closed_though_nobody_calls) {
     ASSERT_FALSE(got(locks.lock("name", {.ttl = 10s, .wait = 50ms})));
     world.clock.advance(5s);
     ASSERT_TRUE(locks.inspect("other"));
-    EXPECT_TRUE(world.listens) << "it was needed since";
+    EXPECT_TRUE(world.listens) << "the subscription was used recently, so it must stay open";
     ASSERT_TRUE(eventually(30s, [&] {
         const std::size_t polls = world.polls();
         std::this_thread::sleep_for(50ms);
         return polls == world.polls();
-    })) << "nothing is left over that is a reason for a turn";
+    })) << "the event loop must become idle";
     world.clock.advance(6s);
     EXPECT_TRUE(eventually(30s, [&] { return !world.listens; }));
 }
