@@ -45,7 +45,7 @@ TEST_P(Basics, a_lock_that_is_held_is_denied_to_others_until_it_is_released) {
     EXPECT_EQ(denied.error().code(), errc::contended) << denied.error().message();
     EXPECT_GT(denied.error().holder_remaining().value_or(0ms), 30s);
     EXPECT_EQ(denied.error().nodes().size(), GetParam());
-    EXPECT_FALSE(got(ours.try_lock("name", 60s))) << "it is not re-entrant";
+    EXPECT_FALSE(got(ours.try_lock("name", 60s))) << "the lock must not be re-entrant";
     ASSERT_TRUE(lock->unlock());
     EXPECT_TRUE(theirs.lock("name", {.ttl = 60s, .wait = 20s}));
     EXPECT_TRUE(is_clean(cluster));
@@ -60,11 +60,12 @@ TEST_P(Basics, a_lock_that_nobody_extends_expires_and_another_gets_it) {
     ASSERT_TRUE(lock) << lock.error().message();
     const auto next = theirs.lock("name", {.ttl = 60s, .wait = 30s});
     ASSERT_TRUE(next) << next.error().message();
-    EXPECT_FALSE(lock->owns_lock()) << "the validity ends before the key does";
+    EXPECT_FALSE(lock->owns_lock()) << "the validity must end before the key expires";
     EXPECT_EQ(lock->extend(60s).error().code(), errc::lost);
     EXPECT_EQ(lock->unlock().error().code(), errc::lost);
     EXPECT_TRUE(next->owns_lock());
-    EXPECT_GE(cluster.count_holding("name"), GetParam() / 2 + 1) << "what the next one holds was not touched";
+    EXPECT_GE(cluster.count_holding("name"), GetParam() / 2 + 1)
+        << "the next holder's keys must be untouched";
 }
 
 INSTANTIATE_TEST_SUITE_P(Nodes, Basics, ::testing::Values(1, 3, 5, 7),

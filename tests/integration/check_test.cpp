@@ -104,7 +104,7 @@ TEST(Check, Finds_that_a_node_may_forget_or_evict_locks) {
     cluster[2].query({"CONFIG", "SET", "maxmemory-policy", "allkeys-lru"});
     CheckReport report = check_of(cluster.uris());
     EXPECT_EQ(codes_of(report), (std::vector{Code::not_durable, Code::not_durable}))
-        << "without a limit nothing is evicted: " << report;
+        << "nothing is evicted if there is no memory limit: " << report;
     EXPECT_EQ(found(report, Code::not_durable, 0).what, "appendonly is no");
     EXPECT_EQ(found(report, Code::not_durable, 1).what, "appendfsync is everysec");
     EXPECT_EQ(report.worst(), Severity::warning);
@@ -121,9 +121,9 @@ TEST(Check, Finds_that_a_node_may_forget_or_evict_locks) {
     Options options = patient();
     options.restart_quarantine = 1h;
     report = check_of(cluster.uris(), options);
-    EXPECT_FALSE(has(report, Code::not_durable)) << "the quarantine is for that";
+    EXPECT_FALSE(has(report, Code::not_durable)) << "the quarantine makes up for missing persistence";
     EXPECT_EQ(found(report, Code::quarantined, 0).severity, Severity::error)
-        << "all three are in it: nothing is locked: " << report;
+        << "all three nodes are in quarantine, so nothing can be locked: " << report;
     EXPECT_THAT(found(report, Code::quarantined, 0).what, HasSubstr(" s more"));
 }
 
@@ -217,7 +217,7 @@ TEST(Check, A_node_that_hangs_in_the_middle_costs_the_others_nothing) {
     Redlock locks{{cluster[0].uri(), cluster[1].uri(), node.uri()}, options};
     warm_up(locks);
     const CheckReport report = locks.check("orders/42").value();
-    EXPECT_LE(unanswered, options.backlog / 2) << "after the first batch it is asked no more";
+    EXPECT_LE(unanswered, options.backlog / 2) << "the hung node must get no requests after the first batch";
     EXPECT_TRUE(report.nodes[0].has_answered) << report;
     EXPECT_TRUE(report.nodes[1].has_answered) << report;
     EXPECT_EQ(found(report, Code::no_answer, 2).severity, Severity::error);
@@ -340,7 +340,7 @@ TEST(Check, A_database_that_is_not_there_is_named) {
 class CheckedRights : public ::testing::Test {
    protected:
     void SetUp() override {
-        if (!knows_channel_rights()) GTEST_SKIP() << "this server has no rights for channels";
+        if (!knows_channel_rights()) GTEST_SKIP() << "this server has no channel permissions";
     }
 
     [[nodiscard]] CheckReport check(const std::string& resource = {}) {
@@ -388,7 +388,7 @@ TEST_F(CheckedRights, Keys_and_channels_are_looked_at_too) {
     const Finding channels = found(check(), Code::missing_rights, 0);
     EXPECT_EQ(channels.severity, Severity::warning);
     EXPECT_EQ(channels.what, "the user has no rights to the channels redlock:*");
-    EXPECT_EQ(channels.remedy, "ACL SETUSER <user> &redlock:*") << "what the locks are called is not known";
+    EXPECT_EQ(channels.remedy, "ACL SETUSER <user> &redlock:*") << "check() does not know the resource names";
     EXPECT_EQ(channels.why, "as a result, waiters poll");
     const Finding missing = found(check("orders/4*"), Code::missing_rights, 0);
     EXPECT_EQ(missing.severity, Severity::error);
@@ -396,7 +396,7 @@ TEST_F(CheckedRights, Keys_and_channels_are_looked_at_too) {
     EXPECT_THAT(missing.remedy, HasSubstr(R"(~{orders/4\*}:redlock-fence ~{orders/4\*}:redlock-queue)"));
     apply(missing.remedy);
     EXPECT_FALSE(has(check("orders/4*"), Code::missing_rights)) << check("orders/4*");
-    EXPECT_TRUE(has(check("orders/42"), Code::missing_rights)) << "it grants no other keys";
+    EXPECT_TRUE(has(check("orders/42"), Code::missing_rights)) << "the remedy must grant no other keys";
 }
 
 TEST_F(CheckedRights, A_refusal_of_writes_is_found_if_only_some_keys_may_be_written) {
@@ -519,7 +519,7 @@ TEST_F(CheckedClocks, R35_a_node_whose_clock_jumped_counts_in_no_extension_of_an
     ASSERT_TRUE(locks.check());
     shift_clock((*nodes)[0], 61s);
     EXPECT_FALSE(locks.check().value().is_fit());
-    EXPECT_TRUE(lock.extend(1h)) << "the other two count";
+    EXPECT_TRUE(lock.extend(1h)) << "the other two nodes still count";
     shift_clock((*nodes)[1], 61s);
     const auto report = locks.check().value();
     EXPECT_THAT(found(report, Code::clock_jumped, 0).what, HasSubstr("its clock has jumped by +61.0 s"))

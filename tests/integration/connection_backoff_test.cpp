@@ -36,12 +36,14 @@ TEST(ConnectionBackoff, R22_a_request_that_was_answered_ends_it_for_its_own_conn
     ASSERT_TRUE(driven.is_answered({"SET", "name", "token"}));
     node.close_connections();
     ASSERT_TRUE(driven.poll_until([&] { return driven.downs.size() == 1; }));
-    EXPECT_EQ(driven.connect(), Sent::connecting) << "it was well a moment ago";
+    EXPECT_EQ(driven.connect(), Sent::connecting)
+        << "the last connection answered a request, so there is no backoff";
     EXPECT_TRUE(driven.transport().is_promising(0));
     ASSERT_TRUE(driven.poll_until([&] { return driven.ups.size() == 2; }));
     node.close_connections();
     ASSERT_TRUE(driven.poll_until([&] { return driven.downs.size() == 2; }));
-    EXPECT_EQ(driven.connect(), Sent::down) << "the second answered nothing";
+    EXPECT_EQ(driven.connect(), Sent::down)
+        << "the second connection answered nothing, so the backoff applies";
 }
 
 TEST(ConnectionBackoff, R22_an_answer_does_not_end_it_if_the_node_hangs_up_again_and_again) {
@@ -73,7 +75,8 @@ TEST(ConnectionBackoff, R22_a_server_that_closes_at_once_is_not_taken_for_one_th
     DrivenTransport driven{{node.uri()}, waits_long()};
     ASSERT_TRUE(driven.comes_up());
     node.close_connections();
-    ASSERT_TRUE(eventually(patience, [&] { return driven.connect() != Sent::accepted; })) << "nobody polls";
+    ASSERT_TRUE(eventually(patience, [&] { return driven.connect() != Sent::accepted; }))
+        << "the close must be noticed without poll()";
     EXPECT_EQ(driven.connect(), Sent::down);
     EXPECT_EQ(node.accepted(), 1U);
 }
@@ -84,7 +87,8 @@ TEST(ConnectionBackoff, R22_one_that_was_closed_idle_after_it_had_answered_is_re
     ASSERT_TRUE(driven.comes_up());
     ASSERT_TRUE(driven.is_answered({"SET", "name", "token"}));
     node.close_connections();
-    ASSERT_TRUE(eventually(patience, [&] { return driven.connect() != Sent::accepted; })) << "nobody polls";
+    ASSERT_TRUE(eventually(patience, [&] { return driven.connect() != Sent::accepted; }))
+        << "the close must be noticed without poll()";
     EXPECT_EQ(driven.connect(), Sent::connecting);
     EXPECT_TRUE(driven.transport().is_promising(0));
 }
@@ -92,15 +96,15 @@ TEST(ConnectionBackoff, R22_one_that_was_closed_idle_after_it_had_answered_is_re
 TEST(ConnectionBackoff, R22_only_if_nothing_has_failed_a_connection_is_promising) {
     const FakeNode node = hanging_up();
     DrivenTransport driven{{node.uri()}, tries_often()};
-    EXPECT_FALSE(driven.transport().is_promising(0)) << "none is being made";
+    EXPECT_FALSE(driven.transport().is_promising(0)) << "no connect is in progress";
     ASSERT_EQ(driven.connect(), Sent::connecting);
-    EXPECT_TRUE(driven.transport().is_promising(0)) << "the first";
+    EXPECT_TRUE(driven.transport().is_promising(0)) << "the first connect must be promising";
     ASSERT_TRUE(driven.poll_until([&] { return driven.ups.size() == 1; }));
-    EXPECT_FALSE(driven.transport().is_promising(0)) << "it is up";
+    EXPECT_FALSE(driven.transport().is_promising(0)) << "the connection is already up";
     ASSERT_EQ(driven.send({"SET", "name", "token"}), Sent::accepted);
     ASSERT_TRUE(driven.poll_until([&] { return driven.downs.size() == 1; }));
     ASSERT_TRUE(eventually(patience, [&] { return driven.connect() == Sent::connecting; }));
-    EXPECT_FALSE(driven.transport().is_promising(0)) << "that one took a log-in and no more";
+    EXPECT_FALSE(driven.transport().is_promising(0)) << "the last connection failed right after the login";
 }
 
 TEST(ConnectionBackoff, R22_a_subscription_that_is_hung_up_on_right_away_is_made_ever_more_seldom) {
@@ -124,7 +128,7 @@ TEST(ConnectionBackoff, R22_poll_itself_connects_while_a_node_is_to_be_kept_tryi
     DrivenTransport driven{{node.uri()}, tries_often()};
     ASSERT_EQ(driven.connect(), Sent::connecting);
     driven.poll_for(100ms);
-    EXPECT_EQ(node.accepted(), 1U) << "nobody wants it";
+    EXPECT_EQ(node.accepted(), 1U) << "must not reconnect before keep_trying() is called";
     driven.transport().keep_trying(0, true);
     EXPECT_TRUE(driven.poll_until([&] { return node.accepted() >= 3; }));
     is_well = true;

@@ -15,9 +15,9 @@ using redlock::detail::Scripts;
 FakeNode objecting_to(const std::string& question, const std::string& error,
                       std::atomic<int>* times = nullptr) {
     return scripted_node([=](const Request& request) -> Answer {
-        const auto blank = question.find(' ');
-        const bool is_it = says(request, question.substr(0, blank),
-                                blank == std::string::npos ? std::string{} : question.substr(blank + 1));
+        const auto space = question.find(' ');
+        const bool is_it = says(request, question.substr(0, space),
+                                space == std::string::npos ? std::string{} : question.substr(space + 1));
         if (!is_it || (times != nullptr && (*times)-- <= 0)) return agreeable_answer(request);
         return error + "\r\n";
     });
@@ -162,7 +162,7 @@ TEST(ConnectionLogin, R29_also_in_life_to_nobodys_question) {
         FakeNode node = agreeable_node();
         DrivenTransport driven{{node.uri()}, waits_long()};
         ASSERT_TRUE(driven.comes_up());
-        ASSERT_TRUE(driven.is_answered({"PING"})) << "and so is all that follows the login";
+        ASSERT_TRUE(driven.is_answered({"PING"})) << "the PING waits out the requests that follow the login";
         node.push("-ERR idle for too long\r\n");
         node.close_connections();
         const auto has_noticed = [&] { return driven.connect() != redlock::detail::Sent::accepted; };
@@ -218,7 +218,8 @@ TEST(ConnectionLogin, it_finds_out_how_scripts_can_be_run) {
     EXPECT_EQ(info_where(no, no).scripts, Scripts::never);
     EXPECT_EQ(info_where(no, no).scripts_refusal, no.substr(1));
     const std::string about_keys = "-ERR at least one key is needed";
-    EXPECT_EQ(info_where(about_keys, about_keys).scripts, Scripts::by_name) << "our scripts have keys";
+    EXPECT_EQ(info_where(about_keys, about_keys).scripts, Scripts::by_name)
+        << "this error does not apply to our scripts, which have keys";
 }
 
 // A proxy or a security filter may close the connection when it sees a script.
@@ -236,7 +237,7 @@ TEST(ConnectionLogin, a_node_that_hangs_up_on_scripts_is_not_asked_about_them_ag
         node.close_connections();
         ASSERT_TRUE(driven.poll_until([&] { return driven.downs.size() == 1; }));
         ASSERT_TRUE(driven.comes_up());
-        EXPECT_EQ(node.accepted(), 3U) << "it is known now";
+        EXPECT_EQ(node.accepted(), 3U) << "must remember that the node hangs up on scripts";
     }
 }
 
@@ -258,7 +259,7 @@ TEST(ConnectionLogin, R20_the_connection_to_each_server_process_is_remembered) {
     for (int i = 0; i < 100; ++i) former.add({100 + i, std::to_string(i)});
     EXPECT_EQ(former.id_at("one"), std::nullopt) << "old ids are forgotten";
     former.add({1, ""});
-    EXPECT_EQ(former.id_at(""), std::nullopt) << "it is not known which process that is";
+    EXPECT_EQ(former.id_at(""), std::nullopt) << "an empty run id identifies no server process";
 }
 
 TEST(ConnectionLogin, a_request_that_the_socket_takes_piece_by_piece_is_sent_whole) {

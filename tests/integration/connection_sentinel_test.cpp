@@ -45,7 +45,7 @@ TEST(Sentinel, the_master_it_names_is_connected_to) {
     ASSERT_TRUE(driven.comes_up()) << fault_of(driven);
     EXPECT_EQ(driven.ups[0].run_id, "a");
     EXPECT_EQ(driven.ups[0].history, "epoch 3");
-    EXPECT_EQ(driven.ups[0].uptime, 5s) << "no longer than it has been the master";
+    EXPECT_EQ(driven.ups[0].uptime, 5s) << "the uptime must be capped at the time since the promotion";
     EXPECT_TRUE(driven.is_answered({"SET", "name", "token"}));
     EXPECT_EQ(driven.transport().endpoint(0), sentinel_uri({sentinel.place()}));
 }
@@ -208,11 +208,12 @@ TEST(Sentinel, R25_after_idle_time_nothing_is_sent_to_a_master_that_is_not_confi
     ASSERT_TRUE(node.is_up_at_first());
     node.fail_over();
     ASSERT_TRUE(eventually(patience, [&] { return node.driven.connect() != Sent::accepted; }))
-        << "for two seconds at most";
+        << "a confirmation must expire within two seconds";
     const std::size_t before = node.first.count("SET");
-    EXPECT_TRUE(node.driven.transport().is_promising(0)) << "it is worth waiting for";
+    EXPECT_TRUE(node.driven.transport().is_promising(0)) << "a round should wait for the confirmation";
     EXPECT_TRUE(node.comes_up_at_second());
-    EXPECT_TRUE(node.driven.downs.empty()) << "a round waits for one answer, not for two connects";
+    EXPECT_TRUE(node.driven.downs.empty())
+        << "the switch of master must not be reported as the node going down";
     EXPECT_EQ(node.first.count("SET"), before);
 }
 
@@ -233,7 +234,7 @@ TEST(Sentinel, R25_one_that_is_confirmed_after_idle_time_is_used_again) {
     EXPECT_TRUE(node.driven.comes_up());
     EXPECT_EQ(node.driven.ups.back().run_id, "a");
     EXPECT_TRUE(node.driven.is_answered({"SET", "name", "token"}));
-    EXPECT_EQ(node.first.accepted(), 1U) << "the connection is the same";
+    EXPECT_EQ(node.first.accepted(), 1U) << "the connection must be reused";
     EXPECT_EQ(node.sentinel.node().accepted(), 1U);
 }
 
@@ -256,7 +257,7 @@ TEST(Sentinel, a_connected_master_stays_in_use_while_no_sentinel_answers) {
     EXPECT_TRUE(node.driven.is_answered({"SET", "name", "token"}));
     EXPECT_TRUE(node.driven.downs.empty());
     node.fail_over();
-    EXPECT_TRUE(node.comes_up_at_second()) << "one is asked again and again";
+    EXPECT_TRUE(node.comes_up_at_second()) << "the sentinel must be asked again until it answers";
 }
 
 // The sentinels did not answer last time, and the transport has been idle since.
@@ -270,7 +271,7 @@ TEST(Sentinel, R25_after_idle_time_they_are_asked_again_though_none_answered_bef
     node.fail_over();
     ASSERT_TRUE(eventually(patience, [&] { return node.driven.connect() != Sent::accepted; }));
     EXPECT_TRUE(node.comes_up_at_second());
-    EXPECT_TRUE(node.driven.downs.empty()) << "the old one is never said to be up";
+    EXPECT_TRUE(node.driven.downs.empty()) << "the old master must never be reported as up";
     EXPECT_EQ(node.driven.ups.size(), 2U);
 }
 
@@ -281,7 +282,7 @@ TEST(Sentinel, R25_a_request_that_any_server_may_take_is_sent_while_the_master_i
     node.sentinel.say({.is_silent = true});
     ASSERT_TRUE(eventually(patience, [&] { return node.driven.connect() == Sent::connecting; }));
     EXPECT_TRUE(node.driven.is_answered({"DEL", "name"}));
-    EXPECT_EQ(node.driven.connect(), Sent::connecting) << "it is not confirmed by that";
+    EXPECT_EQ(node.driven.connect(), Sent::connecting) << "a reply must not confirm the master";
 }
 
 TEST(Sentinel, R25_what_is_in_flight_at_a_master_that_is_not_confirmed_is_undecided) {
@@ -365,7 +366,7 @@ TEST(Sentinel, a_majority_of_the_list_that_agrees_is_believed_though_it_is_behin
     ASSERT_TRUE(driven.poll_until([&] {
         static_cast<void>(driven.connect());
         return fault_of(driven).find(two.place() + ": it is behind another sentinel") != std::string::npos;
-    })) << "they do not agree: "
+    })) << "the sentinels disagree: "
         << fault_of(driven);
     ASSERT_EQ(second.accepted(), 0U);
     one.say({.port = port_of(second), .epoch = 5});
@@ -449,7 +450,7 @@ TEST(Sentinel, R25_a_master_is_believed_by_a_majority_of_the_sentinels) {
     const std::size_t asked = leader.count();
     DrivenTransport driven{{sentinel_uri({names[0], names[1], names[2]})}};
     ASSERT_TRUE(driven.comes_up());
-    EXPECT_EQ(leader.count(), asked) << "two are enough";
+    EXPECT_EQ(leader.count(), asked) << "two agreeing sentinels are enough, so the third must not be asked";
 }
 
 // The restarted sentinel counts from its own start, and is asked first.

@@ -81,7 +81,8 @@ TEST(ConnectionSilence, R19_a_connection_that_answers_nothing_is_ended_and_repla
         Lines killed;
         driven.when_up = [&] { killed = deaf.said({"CLIENT KILL"}); };
         driven.when_down = [&] {
-            EXPECT_EQ(driven.connect(), Sent::connecting) << "the new one is reported next";
+            EXPECT_EQ(driven.connect(), Sent::connecting)
+                << "the new connection must not be reported as up yet";
             EXPECT_EQ(driven.ups.size(), 1U);
         };
         ASSERT_TRUE(driven.poll_until([&] { return driven.ups.size() == 2; }));
@@ -89,7 +90,8 @@ TEST(ConnectionSilence, R19_a_connection_that_answers_nothing_is_ended_and_repla
         ASSERT_EQ(driven.downs.size(), 1U);
         EXPECT_EQ(driven.downs[0].vote, Vote::timeout);
         EXPECT_NE(driven.downs[0].text.find("no answer for 2 s"), std::string::npos) << driven.downs[0].text;
-        EXPECT_EQ(killed, Lines{"2 CLIENT KILL ID 101"}) << "before the new one is reported";
+        EXPECT_EQ(killed, Lines{"2 CLIENT KILL ID 101"})
+            << "the old connection must be killed before the new one is reported";
         EXPECT_TRUE(driven.is_answered({"SET", "name", "token"}));
         EXPECT_EQ(deaf.node().accepted(), 2U);
     }
@@ -104,12 +106,14 @@ TEST(ConnectionSilence, R19_one_that_was_only_slow_is_kept) {
     options.connect_timeout = 1h;  // so the second attempt to connect does not time out
     DrivenTransport driven{{node.uri()}, options};
     ASSERT_TRUE(driven.comes_up());
-    ASSERT_TRUE(driven.is_answered({"PING"})) << "and so is all that follows the login";
+    ASSERT_TRUE(driven.is_answered({"PING"})) << "the PING waits out the requests that follow the login";
     is_slow = true;
     ASSERT_EQ(driven.send({"SET", "name", "token"}), Sent::accepted);
-    ASSERT_TRUE(driven.poll_until([&] { return node.accepted() == 2; })) << "a second connection is tried";
+    ASSERT_TRUE(driven.poll_until([&] { return node.accepted() == 2; }))
+        << "a second connection must be tried";
     ASSERT_TRUE(driven.poll_until([&] { return node.count("INFO") > 2; }));
-    EXPECT_EQ(driven.send({"SET", "other", "token"}), Sent::accepted) << "on the first";
+    EXPECT_EQ(driven.send({"SET", "other", "token"}), Sent::accepted)
+        << "the first connection must still accept requests";
     EXPECT_TRUE(driven.poll_until([&] { return node.count("SET") == 2; }));
     is_slow = false;
     node.push("+OK\r\n");  // on both connections, but the second has no SET to answer
@@ -126,7 +130,8 @@ TEST(ConnectionSilence, R19_the_second_connect_counts_as_unfinished_work) {
     DrivenTransport driven{{deaf.node().uri()}, brief_rounds()};
     ASSERT_TRUE(driven.comes_up());
     ASSERT_EQ(driven.send({"SET", "name", "token"}), Sent::accepted);
-    ASSERT_TRUE(driven.poll_until([&] { return !driven.transport().unfinished(); })) << "the SET is written";
+    ASSERT_TRUE(driven.poll_until([&] { return !driven.transport().unfinished(); }))
+        << "the SET was never written";
     ASSERT_TRUE(driven.poll_until([&] { return driven.transport().unfinished() || driven.ups.size() == 2; }));
     ASSERT_EQ(driven.ups.size(), 1U) << "the connect was never reported as unfinished";
     ASSERT_TRUE(driven.poll_until([&] { return !driven.transport().unfinished(); }));

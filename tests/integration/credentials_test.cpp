@@ -108,7 +108,7 @@ TEST(CredentialsCalls, are_made_for_each_log_in_on_a_thread_of_their_own) {
     warm_up(locks);
     EXPECT_EQ(vault.calls(), 3);
     warm_up(locks);
-    EXPECT_EQ(vault.calls(), 3) << "a connection that there is needs none";
+    EXPECT_EQ(vault.calls(), 3) << "an open connection needs no new credentials";
     for (RedisServer& node : cluster) end_connections(node);
     warm_up(locks);
     EXPECT_EQ(vault.calls(), 6);
@@ -177,7 +177,7 @@ TEST(CredentialsTrouble, a_call_that_hangs_costs_its_node_alone_and_is_made_once
         EXPECT_TRUE(lock) << lock.error().message();
         return cluster.count_holding("name") == 3;
     }));
-    EXPECT_EQ(vault.calls(), calls) << "what came late is used";
+    EXPECT_EQ(vault.calls(), calls) << "the credentials that arrived late must be used";
 }
 
 TEST(CredentialsTrouble, what_is_thrown_is_the_reason_of_the_node) {
@@ -274,7 +274,7 @@ TEST(CredentialsTrouble, a_call_may_outlive_its_redlock) {
         EXPECT_FALSE(got(locks.try_lock("name", 60s)));
         EXPECT_EQ(vault.running(), 1);
     }
-    EXPECT_GT(vault.owners(), 1) << "the call owns it";
+    EXPECT_GT(vault.owners(), 1) << "the running call must keep the callback alive";
     vault.open();
     EXPECT_TRUE(eventually(patience, [&] { return vault.owners() == 1; }));
 }
@@ -315,7 +315,7 @@ TEST(PasswordChanged, with_a_callable_nothing_is_noticed) {
     ASSERT_TRUE(lock) << lock.error().message();
     set_password(cluster, "second-secret");
     vault.change("second-secret");
-    EXPECT_TRUE(lock->extend(60s)) << "the connections are those of before";
+    EXPECT_TRUE(lock->extend(60s)) << "open connections must survive the password change";
     EXPECT_EQ(vault.calls(), 3);
     for (RedisServer& node : cluster) end_connections(node);
     EXPECT_TRUE(eventually(patience, [&] { return lock->extend(60s).has_value(); }));
@@ -329,11 +329,11 @@ TEST(PasswordChanged, with_a_callable_nothing_is_noticed) {
 
 TEST(PasswordChanged, with_a_URI_it_is_noticed_at_the_next_log_in) {
     Cluster cluster = guarded(1);
-    if (cluster[0].major_version() < 6) GTEST_SKIP() << "Redis 5 has other words for it";
+    if (cluster[0].major_version() < 6) GTEST_SKIP() << "Redis 5 words this error differently";
     Redlock locks{{"unix://:first-secret@" + cluster[0].socket_path()}, patient()};
     warm_up(locks);
     set_password(cluster, "second-secret");
-    EXPECT_TRUE(got(locks.try_lock("name", 60s))) << "the connection is that of before";
+    EXPECT_TRUE(got(locks.try_lock("name", 60s))) << "the open connection must survive the password change";
     end_connections(cluster[0]);
     EXPECT_TRUE(is_refused_with(locks, "WRONGPASS"));
     set_password(cluster, "first-secret");
@@ -373,13 +373,13 @@ TEST_F(UserChanged, a_right_that_is_taken_away_is_a_refusal_and_comes_back) {
     set({"alice", "-eval", "-evalsha"});
     EXPECT_FALSE(lock->extend(60s));
     const auto unlocked = lock->unlock();
-    ASSERT_FALSE(unlocked) << "it may not be released";
+    ASSERT_FALSE(unlocked) << "the user has no right to run the release script";
     EXPECT_EQ(unlocked.error().code(), errc::unknown);
     EXPECT_NE(unlocked.error().message().find("NOPERM"), std::string::npos) << unlocked.error().message();
     EXPECT_TRUE(is_refused_with(locks, "it cannot run the script that releases locks: NOPERM"));
     set({"alice", "+eval", "+evalsha"});
     EXPECT_TRUE(got(locks.lock("other", {.ttl = 60s, .wait = 20s})));
-    EXPECT_TRUE(is_clean(cluster)) << "what could not be released is released now";
+    EXPECT_TRUE(is_clean(cluster)) << "the pending release must succeed now";
 }
 
 // The server closes the connections of a deleted user.

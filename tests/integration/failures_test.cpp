@@ -51,7 +51,8 @@ TEST_P(Minority, stopped_it_costs_no_time_and_leaves_no_key_when_it_goes_on) {
         EXPECT_TRUE(lock->extend(60s));
         EXPECT_TRUE(lock->unlock());
     }
-    EXPECT_LT(std::chrono::steady_clock::now() - before, patient().node_timeout) << "fifteen rounds of it";
+    EXPECT_LT(std::chrono::steady_clock::now() - before, patient().node_timeout)
+        << "all fifteen rounds together must take less than one node_timeout";
     cluster.resume_all();
     EXPECT_TRUE(is_clean(cluster));
 }
@@ -114,15 +115,15 @@ TEST(Majority, stopped_the_failure_comes_after_node_timeout_and_nothing_is_left_
     ASSERT_FALSE(lock);
     EXPECT_EQ(lock.error().code(), errc::unreachable) << lock.error().message();
     EXPECT_GE(elapsed, brisk().node_timeout - 1ms);
-    EXPECT_LT(elapsed, 2 * brisk().node_timeout + 2s) << "one deadline, not three";
-    EXPECT_TRUE(is_clean(cluster)) << "on those that answer";
+    EXPECT_LT(elapsed, 2 * brisk().node_timeout + 2s) << "the three hung nodes must share one deadline";
+    EXPECT_TRUE(is_clean(cluster)) << "no key may be left on the nodes that answer";
     cluster.resume_all();  // the nodes run the SETs now, after the attempt has ended
     EXPECT_TRUE(eventually(patience, [&] {
         for (RedisServer& node : cluster) {
             if (node.command_stat("evalsha") + node.command_stat("eval") < 4) return false;
         }
         return true;
-    })) << "acquire and release of the warm-up and of the attempt";
+    })) << "each node must run the acquire and release of both the warm-up and the attempt";
     EXPECT_TRUE(is_clean(cluster));
 }
 
@@ -136,7 +137,7 @@ TEST(Majority, killed_while_a_lock_is_held_its_destructor_is_quiet_and_soon_over
     const auto extended = lock->extend(60s);
     ASSERT_FALSE(extended);
     EXPECT_EQ(extended.error().code(), errc::unknown) << extended.error().message();
-    EXPECT_TRUE(lock->owns_lock()) << "the old deadline stands";
+    EXPECT_TRUE(lock->owns_lock()) << "the old deadline must still apply";
     const auto before = std::chrono::steady_clock::now();
     lock.reset();
     locks.reset();
@@ -232,7 +233,7 @@ TEST(Restart, R12_of_a_majority_that_comes_back_empty_is_a_loss) {
         return outcome == errc::lost;
     }));
     EXPECT_FALSE(lock->owns_lock());
-    EXPECT_EQ(cluster.count_holding("name"), 1U) << "nothing was acquired again";
+    EXPECT_EQ(cluster.count_holding("name"), 1U) << "the lost keys must not be reacquired";
 }
 
 TEST(Restart, R25_a_node_that_restarted_sits_out_its_quarantine) {
@@ -241,10 +242,11 @@ TEST(Restart, R25_a_node_that_restarted_sits_out_its_quarantine) {
     options.restart_quarantine = 1h;
     auto locks = connect_to(cluster, options);
     const auto lock = locks.try_lock("name", 60s);
-    ASSERT_FALSE(lock) << "all of them have just started";
+    ASSERT_FALSE(lock) << "all nodes have just started, so they are in quarantine";
     EXPECT_EQ(lock.error().code(), errc::unreachable);
     const auto votes = votes_of(lock.error().nodes());
-    EXPECT_GE(std::count(votes.begin(), votes.end(), Vote::quarantined), 2) << "the third was not waited for";
+    EXPECT_GE(std::count(votes.begin(), votes.end(), Vote::quarantined), 2)
+        << "a majority must report quarantine; the third node may be pending";
 }
 
 // Each call returns without waiting. If it did not read either, the replies to its requests would pile up.
@@ -323,7 +325,7 @@ TEST_F(Promotion, R25_starts_a_quarantine_on_an_idle_connection_and_after_a_reco
     node.query({"CLIENT", "KILL", "TYPE", "normal"});
     expect_quarantine(locks);
     node.query({"CLIENT", "KILL", "TYPE", "normal"});
-    EXPECT_EQ(vote_for(locks), Vote::granted) << "one quarantine per promotion";
+    EXPECT_EQ(vote_for(locks), Vote::granted) << "a reconnect must not repeat the quarantine of a promotion";
     resync_and_promote();
     EXPECT_EQ(locks.nodes().front().state, NodeStatus::State::quarantined);
 }
@@ -343,12 +345,12 @@ TEST_F(Promotion, R25_other_changes_of_the_replication_id_start_no_quarantine) {
     std::string before = id();
     replicate(other, node);
     ASSERT_NE(id(), before);
-    EXPECT_EQ(vote_for(locks), Vote::granted) << "the first replica attached";
+    EXPECT_EQ(vote_for(locks), Vote::granted) << "attaching the first replica must not start a quarantine";
     before = id();
     other.kill();
     node.query({"CONFIG", "SET", "repl-backlog-ttl", "1"});
     ASSERT_TRUE(eventually(patience, [&] { return id() != before; }));
-    EXPECT_EQ(vote_for(locks), Vote::granted) << "the backlog was freed";
+    EXPECT_EQ(vote_for(locks), Vote::granted) << "freeing the backlog must not start a quarantine";
 }
 
 TEST_F(Promotion, R25_a_grant_counts_only_if_the_node_confirms_that_it_is_a_master) {

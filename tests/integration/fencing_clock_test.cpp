@@ -53,14 +53,16 @@ TEST_F(Clocks, a_jump_ahead_on_a_quorum_gives_a_live_lock_away_and_the_fence_hol
     auto early = first.locks.try_lock("name", 30s);
     ASSERT_TRUE(early) << early.error().message();
     ASSERT_TRUE(eventually(patience, [&] { return nodes->count_holding("name") == 3; }));
-    ASSERT_FALSE(got(second.locks.try_lock("name", 30s))) << "there is exclusion";
+    ASSERT_FALSE(got(second.locks.try_lock("name", 30s)))
+        << "the lock must exclude others before any clock jumps";
 
     jump(0, 60s);
-    ASSERT_FALSE(got(second.locks.try_lock("name", 30s))) << "one node of three changes nothing";
+    ASSERT_FALSE(got(second.locks.try_lock("name", 30s)))
+        << "a jump on one node of three must not free the lock";
     jump(1, 60s);
     auto late = second.locks.lock("name", {.ttl = 30s, .wait = 5s});
     ASSERT_TRUE(late) << late.error().message();
-    EXPECT_TRUE(early->owns_lock()) << "two holders: what no Redlock can rule out";
+    EXPECT_TRUE(early->owns_lock()) << "two holders are expected here: Redlock cannot prevent that";
     EXPECT_GT(late->fencing_token(), early->fencing_token());
 
     FenceGuard guard;
@@ -95,7 +97,7 @@ TEST_F(Clocks, a_jump_back_only_makes_waiters_wait) {
     for (std::size_t i = 0; i < 3; ++i) jump(i, -60s);
     for (auto& node : *nodes) EXPECT_GT(node.pttl("name").value_or(0ms), 80s);
     EXPECT_TRUE(lock->owns_lock());
-    EXPECT_LE(lock->remaining(), 30s) << "the holder counts on its own clock";
+    EXPECT_LE(lock->remaining(), 30s) << "the holder must measure the validity on its own clock";
     EXPECT_FALSE(got(second.locks.try_lock("name", 30s)));
     const std::uint64_t token = lock->fencing_token();
     ASSERT_TRUE(lock->unlock());

@@ -57,14 +57,15 @@ TEST(FencingCost, an_acquisition_is_one_command_to_each_node_with_fencing_and_wi
     constexpr double requests = 3.0 * acquisitions;
     Cluster fenced{3};
     teach(fenced);
-    EXPECT_EQ(acquire_many(fenced, fencing_options()), 0U) << "no second round trips";
+    EXPECT_EQ(acquire_many(fenced, fencing_options()), 0U)
+        << "no acquisition should need a second round trip";
     // A login sends one EVALSHA and one EVAL, to find out whether scripts can be run.
     const auto by_name = [](Cluster& nodes) {
         return sum(nodes, "evalsha", "calls") - sum(nodes, "eval", "calls");
     };
     EXPECT_TRUE(eventually(10s, [&] { return by_name(fenced) == requests; }));
-    EXPECT_EQ(sum(fenced, "set", "calls"), 2 * requests) << "within the script: the counter and the lock";
-    EXPECT_EQ(sum(fenced, "eval", "calls"), 3) << "of the log-ins";
+    EXPECT_EQ(sum(fenced, "set", "calls"), 2 * requests) << "the script must set the counter and the lock";
+    EXPECT_EQ(sum(fenced, "eval", "calls"), 3) << "only the logins should send EVAL";
     print("with fencing, the first of a resource", fenced, "evalsha");
 
     for (auto& node : fenced) {
@@ -74,8 +75,9 @@ TEST(FencingCost, an_acquisition_is_one_command_to_each_node_with_fencing_and_wi
     EXPECT_EQ(acquire_many(fenced, fencing_options()), 0U);
     EXPECT_TRUE(eventually(10s, [&] { return by_name(fenced) == requests; }));
     EXPECT_EQ(sum(fenced, "set", "calls"), 2 * requests);
-    EXPECT_EQ(sum(fenced, "get", "calls"), requests) << "the counter";
-    EXPECT_EQ(sum(fenced, "exists", "calls") + sum(fenced, "pttl", "calls"), 0) << "as when it is the first";
+    EXPECT_EQ(sum(fenced, "get", "calls"), requests) << "the script must read the counter once";
+    EXPECT_EQ(sum(fenced, "exists", "calls") + sum(fenced, "pttl", "calls"), 0)
+        << "later acquisitions must not call EXISTS or PTTL either";
     print("with fencing, the next ones", fenced, "evalsha");
 
     Cluster plain{3};
@@ -84,7 +86,7 @@ TEST(FencingCost, an_acquisition_is_one_command_to_each_node_with_fencing_and_wi
     acquire_many(plain, options);
     EXPECT_TRUE(eventually(10s, [&] { return sum(plain, "set", "calls") == requests; }));
     EXPECT_EQ(by_name(plain), 0);
-    EXPECT_EQ(sum(plain, "eval", "calls"), 3) << "of the log-ins";
+    EXPECT_EQ(sum(plain, "eval", "calls"), 3) << "only the logins should send EVAL";
     print("without", plain, "set");
 }
 

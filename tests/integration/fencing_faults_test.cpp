@@ -169,7 +169,7 @@ struct Trouble {
             const std::uint64_t until = clients.board->acquired + 5 + random() % 40;
             const bool is_getting_on =
                 eventually(patience, [&] { return clients.board->acquired >= until || !clients.running(); });
-            EXPECT_TRUE(is_getting_on) << "a majority is up";
+            EXPECT_TRUE(is_getting_on) << "the clients made no progress although a majority is up";
             return is_getting_on && clients.running();
         };
         while (wait_for_some()) {

@@ -87,7 +87,8 @@ TEST_F(FencingOrder, tokens_grow_from_one_client_to_the_next_in_one_round_trip) 
         }
     }
     // When a node grants a failed attempt, the counters differ once, which costs a second round trip.
-    EXPECT_LE(first.sent->commits + second.sent->commits + fast.sent->commits, 30U) << "a tenth at the most";
+    EXPECT_LE(first.sent->commits + second.sent->commits + fast.sent->commits, 30U)
+        << "at most a tenth of the acquisitions may need a second round trip";
 }
 
 TEST_F(FencingOrder, the_wall_clock_is_the_token_if_no_counter_is_ahead) {
@@ -98,7 +99,8 @@ TEST_F(FencingOrder, the_wall_clock_is_the_token_if_no_counter_is_ahead) {
     EXPECT_GE(token_of(lock), before);
     EXPECT_LE(token_of(lock), LeaseClock::wall_us());
     EXPECT_TRUE(eventually(patience, [&] { return count_at(nodes, token_of(lock)) == 3; }));
-    EXPECT_EQ(nodes[0].get(core::fence_key("name")), std::to_string(token_of(lock))) << "every digit";
+    EXPECT_EQ(nodes[0].get(core::fence_key("name")), std::to_string(token_of(lock)))
+        << "the counter must store every digit of the token";
 }
 
 TEST_F(FencingOrder, each_of_several_resources_has_its_own_token) {
@@ -121,7 +123,8 @@ TEST_F(FencingOrder, each_of_several_resources_has_its_own_token) {
     }
     const auto alone = client.locks.lock("a", {.ttl = 10s, .wait = 5s});
     ASSERT_TRUE(alone);
-    EXPECT_GT(token_of(alone), last_a) << "the counter of a resource is one, alone or in company";
+    EXPECT_GT(token_of(alone), last_a)
+        << "a resource has the same counter whether it is locked alone or with others";
 }
 
 // --- two round trips -------------------------------------------------------------------------------------
@@ -132,8 +135,10 @@ TEST_F(FencingOrder, if_the_nodes_differ_the_largest_is_written_back_to_a_quorum
     Watched client{nodes.uris()};
     const auto lock = client.locks.try_lock("name", 10s);
     ASSERT_TRUE(lock) << lock.error().message();
-    EXPECT_GE(count_at(nodes, token_of(lock)), 2U) << "before try_lock() returned";
-    EXPECT_GT(token_of(lock), base + 5) << "a quorum has a node with 5 or one with 10";
+    EXPECT_GE(count_at(nodes, token_of(lock)), 2U)
+        << "a quorum must have the token before try_lock() returns";
+    EXPECT_GT(token_of(lock), base + 5)
+        << "every quorum includes a node whose counter is base + 5 or base + 10";
     EXPECT_GT(client.sent->commits, 0U);
 }
 
@@ -189,7 +194,7 @@ TEST_F(FencingOrder, both_round_trips_are_within_one_deadline) {
     Watched client{far.uris(), options};
     ASSERT_TRUE(client.locks.lock("connects", {.ttl = 10s, .wait = 5s}));
     const auto lock = client.locks.try_lock("name", 10s);
-    ASSERT_FALSE(lock) << "two round trips take 160 ms";
+    ASSERT_FALSE(lock) << "two round trips take 160 ms, which exceeds node_timeout";
     EXPECT_TRUE(nothing_left(nodes));
 }
 
@@ -218,7 +223,7 @@ TEST_F(BetweenTheRounds, nothing_happens_and_it_is_granted) {
 TEST_F(BetweenTheRounds, the_key_vanishes_and_the_commit_is_refused) {
     EXPECT_FALSE(got(attempt([&] { nodes[0].query({"DEL", "name"}); })));
     EXPECT_TRUE(nothing_left(nodes));
-    EXPECT_EQ(counter(nodes[0]), base + 6) << "only the owner raises it";
+    EXPECT_EQ(counter(nodes[0]), base + 6) << "only the lock's owner may raise the counter";
 }
 
 TEST_F(BetweenTheRounds, another_takes_the_key_and_keeps_it) {
@@ -249,7 +254,7 @@ class AdoptedBetweenTheRounds : public BetweenTheRounds {
         for (std::size_t i = 0; i < 2; ++i) nodes[i].query({"SET", "name", token.str(), "PX", "60000"});
         client.sent->before_commit = std::move(between);
         auto lock = client.locks.adopt("name", token, 10s);
-        EXPECT_EQ(client.sent->commits, 2U) << "one for each of the nodes";
+        EXPECT_EQ(client.sent->commits, 2U) << "expected one commit per node";
         return lock;
     }
 };
@@ -257,7 +262,8 @@ class AdoptedBetweenTheRounds : public BetweenTheRounds {
 TEST_F(AdoptedBetweenTheRounds, a_value_that_another_was_given_is_not_taken) {
     const auto lock = adopt([&] { set_counter(nodes[0], base + 11); });
     ASSERT_TRUE(lock) << lock.error().message();
-    EXPECT_EQ(token_of(lock), base + 12) << "above both that it was given, 6 and 11";
+    EXPECT_EQ(token_of(lock), base + 12)
+        << "the token must exceed both values that the nodes returned, 6 and 11";
 }
 
 TEST_F(AdoptedBetweenTheRounds, a_value_that_another_has_committed_is_not_taken) {
@@ -273,12 +279,12 @@ TEST_F(FencingOrder, an_extension_does_not_count_a_node_whose_counter_is_past_ou
     ASSERT_TRUE(lock);
     ASSERT_TRUE(eventually(patience, [&] { return count_at(nodes, token_of(lock)) == 3; }));
     set_counter(nodes[0], token_of(lock) + 1);
-    EXPECT_TRUE(lock->extend(10s)) << "two are left";
+    EXPECT_TRUE(lock->extend(10s)) << "the other two nodes still count";
     set_counter(nodes[1], token_of(lock) + 1);
     const auto refused = lock->extend(10s);
     ASSERT_FALSE(refused);
     EXPECT_EQ(refused.error().code(), errc::lost);
-    EXPECT_EQ(counter(nodes[0]), token_of(lock) + 1) << "and does not lower it";
+    EXPECT_EQ(counter(nodes[0]), token_of(lock) + 1) << "the extension must not lower the counter";
 }
 
 TEST_F(FencingOrder, an_extension_keeps_the_token_and_renews_the_counters) {
@@ -350,7 +356,7 @@ TEST_F(FencingOrder, a_clock_before_1970_is_as_good_as_any) {
         EXPECT_GT(token_of(lock), last);
         last = token_of(lock);
     }
-    EXPECT_LT(last, 100) << "the counters alone";
+    EXPECT_LT(last, 100) << "the tokens must come from the counters, not from the clock";
 }
 
 // --- forgetting ------------------------------------------------------------------------------------------
@@ -392,7 +398,8 @@ TEST_F(FencingOrder, a_node_that_forgot_a_fast_clients_token_must_not_vote) {
     Watched careless{nodes.uris()};
     const auto lock = careless.locks.try_lock("name", 10s);
     ASSERT_TRUE(lock) << lock.error().message();
-    EXPECT_LT(token_of(lock), first) << "which is why docs/fencing.md asks for it";
+    EXPECT_LT(token_of(lock), first)
+        << "the token is expected to go back, which is why docs/fencing.md requires a quarantine";
 }
 
 TEST_F(FencingOrder, the_counters_end_fence_ttl_after_their_last_use) {
@@ -405,7 +412,7 @@ TEST_F(FencingOrder, the_counters_end_fence_ttl_after_their_last_use) {
         ASSERT_TRUE(lock) << lock.error().message();
         ASSERT_TRUE(eventually(patience, [&] { return nodes.count_holding("name") == 3; }));
     }
-    ASSERT_TRUE(nothing_left(nodes)) << "but the counters";
+    ASSERT_TRUE(nothing_left(nodes)) << "only the counters may be left";
     for (auto& node : nodes) {
         const auto left = node.pttl(core::fence_key("name"));
         ASSERT_TRUE(left);
@@ -503,7 +510,7 @@ TEST_F(FencingOrder, off_nothing_of_it_is_sent_or_stored) {
         std::size_t keys = 0;
         for (auto& node : nodes) keys += node.keys().size();
         return keys == 0;
-    })) << "not even a counter";
+    })) << "no key may be left, not even a counter";
 }
 
 }  // namespace

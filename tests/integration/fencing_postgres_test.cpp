@@ -106,7 +106,8 @@ TEST_F(FencedPostgres, what_is_no_token_is_an_error_and_notes_nothing) {
     for (const std::uint64_t token : {std::uint64_t{0}, fencing_token_max + 1}) {
         EXPECT_EQ(sqlstate_of([&] { admits(session, resource, token); }), check_violation) << token;
     }
-    EXPECT_THAT(remembered(session, resource), ElementsAre()) << "it would keep all others out";
+    EXPECT_THAT(remembered(session, resource), ElementsAre())
+        << "an invalid token must not be stored: it could lock out all writers";
     EXPECT_TRUE(admits(session, resource, 1));
     EXPECT_EQ(sqlstate_of([&] { admits(session, resource, fencing_token_max + 1); }), check_violation);
     EXPECT_THAT(remembered(session, resource), ElementsAre("1"));

@@ -72,7 +72,7 @@ TEST_F(FencedRedis, set_goes_through_for_the_largest_token_and_not_for_a_lower) 
     EXPECT_EQ(late.error().code(), errc::fenced);
     EXPECT_THAT(late.error().message(), HasSubstr(std::to_string(today)));
     EXPECT_EQ(node->get(key), "same token");
-    EXPECT_EQ(node->get(fence), std::to_string(today)) << "a refusal notes nothing";
+    EXPECT_EQ(node->get(fence), std::to_string(today)) << "a refused write must not change the fence";
     ASSERT_TRUE(run(today + 1, {"SET", key, "next"}));
     EXPECT_FALSE(run(today, {"SET", key, "late"}));
     EXPECT_EQ(node->get(key), "next");
@@ -105,7 +105,7 @@ TEST_F(FencedRedis, any_command_gives_its_own_reply) {
     ASSERT_FALSE(late);
     EXPECT_EQ(late.error().code(), errc::fenced);
     EXPECT_EQ(node->query({"HGET", key, "a"}).text, "1");
-    EXPECT_TRUE(run(today, {"PING"})) << "a command without a key";
+    EXPECT_TRUE(run(today, {"PING"})) << "a command without a key must work";
 }
 
 TEST_F(FencedRedis, bytes_of_all_kinds_arrive) {
@@ -146,7 +146,8 @@ TEST_F(FencedRedis, a_key_that_is_no_fence_of_ours_is_left_alone) {
 TEST_F(FencedRedis, what_was_to_be_written_is_in_no_message) {
     const auto echoed = run(today, {"XPENDING", key, "hunter2"});
     ASSERT_FALSE(echoed);
-    EXPECT_THAT(echoed.error().message(), HasSubstr("***")) << "the node has repeated it";
+    EXPECT_THAT(echoed.error().message(), HasSubstr("***"))
+        << "the node echoed the value, so it must be masked";
     EXPECT_EQ(echoed.error().message().find("hunter2"), std::string::npos) << echoed.error().message();
 }
 
@@ -230,7 +231,7 @@ TEST_F(FencedRedis, what_is_beyond_2_to_the_53_is_no_token) {
         EXPECT_THROW(static_cast<void>(fenced_command(fence, token, command)), std::invalid_argument)
             << token;
     }
-    EXPECT_FALSE(node->get(fence)) << "it would keep all others out";
+    EXPECT_FALSE(node->get(fence)) << "an invalid token must not be stored: it could lock out all writers";
     EXPECT_FALSE(node->get(key));
 }
 
@@ -253,12 +254,12 @@ TEST_F(FencedRedis, a_command_does_not_take_its_own_fence_away) {
                                                     {"MSET", key, "1", fence, "0"},
                                                     {"RENAME", key, fence}}) {
         node->query({"SET", key, "7"});
-        const auto told = run(today, command);
-        ASSERT_FALSE(told) << command[0];
-        EXPECT_EQ(told.error().code(), errc::unknown) << command[0];
+        const auto result = run(today, command);
+        ASSERT_FALSE(result) << command[0];
+        EXPECT_EQ(result.error().code(), errc::unknown) << command[0];
         EXPECT_EQ(node->get(fence), std::to_string(today)) << command[0];
     }
-    EXPECT_TRUE(run(today, {"SET", key, fence})) << "its name is a value like any other";
+    EXPECT_TRUE(run(today, {"SET", key, fence})) << "the fence's name must be allowed as a value";
 }
 
 // A fence of another type would refuse all later writers.
@@ -267,9 +268,9 @@ TEST_F(FencedRedis, a_command_does_not_leave_its_fence_with_another_type) {
          {std::vector<std::string>{"RENAME", key, fence}, {"SORT", key, "STORE", fence}}) {
         node->query({"DEL", key});
         node->query({"RPUSH", key, "2", "1"});
-        const auto told = run(today, command);
-        ASSERT_FALSE(told) << command[0];
-        EXPECT_THAT(told.error().message(), HasSubstr("put back")) << command[0];
+        const auto result = run(today, command);
+        ASSERT_FALSE(result) << command[0];
+        EXPECT_THAT(result.error().message(), HasSubstr("put back")) << command[0];
         EXPECT_EQ(node->query({"GET", fence}).text, std::to_string(today)) << command[0];
     }
 }
@@ -391,7 +392,7 @@ TEST_F(FencedRedis, a_script_sees_its_own_keys_and_arguments_alone) {
     EXPECT_EQ(seen.elements[0].number(), 1);
     EXPECT_EQ(seen.elements[1].number(), 1);
     EXPECT_EQ(seen.elements[2].number(), 1);
-    EXPECT_EQ(seen.elements[3].text, "unseen") << "no name of the fence's is in its way";
+    EXPECT_EQ(seen.elements[3].text, "unseen") << "the fence's variables must not be visible to the script";
     EXPECT_EQ(node->get(fence), std::to_string(today));
 }
 
@@ -406,7 +407,7 @@ TEST_F(FencedRedis, a_script_that_names_its_language_is_fenced_too) {
         EXPECT_TRUE(late.text.starts_with("FENCED ")) << late.text;
     }
     EXPECT_EQ(node->get(key), "3");
-    EXPECT_FALSE(eval("#!lua", {fence}, {std::to_string(today)}).is_error()) << "a script of one line";
+    EXPECT_FALSE(eval("#!lua", {fence}, {std::to_string(today)}).is_error()) << "a one-line script must work";
 }
 
 TEST_F(FencedRedis, a_script_is_given_its_fence) {
@@ -424,7 +425,8 @@ TEST_F(FencedRedis, a_script_is_given_its_fence) {
     const auto no_token = hiredis::fenced_eval(*connection, fence, std::uint64_t{1} << 53U, add);
     ASSERT_FALSE(no_token);
     EXPECT_EQ(no_token.error().code(), errc::invalid_argument);
-    EXPECT_EQ(node->query(fenced_eval(fence, today, add)).number(), 20) << "through any client";
+    EXPECT_EQ(node->query(fenced_eval(fence, today, add)).number(), 20)
+        << "the command must work through any client";
     EXPECT_EQ(node->get(key), "20");
 }
 
@@ -448,7 +450,7 @@ TEST_F(FencedTransaction, a_fenced_command_within_MULTI_fails_and_nothing_of_the
         say({"MULTI"});
         EXPECT_STREQ(say({"SET", key + ":before", "written"})->str, "QUEUED");
         const auto refused = run(token, {"SET", key, "written"});
-        ASSERT_FALSE(refused) << "QUEUED was taken for success";
+        ASSERT_FALSE(refused) << "QUEUED was mistaken for success";
         EXPECT_EQ(refused.error().code(), errc::invalid_argument);
         EXPECT_THAT(refused.error().message(), HasSubstr("MULTI"));
         say({"SET", key + ":after", "written"});
@@ -459,7 +461,7 @@ TEST_F(FencedTransaction, a_fenced_command_within_MULTI_fails_and_nothing_of_the
         EXPECT_FALSE(node->get(key + ":before"));
         EXPECT_FALSE(node->get(key + ":after"));
     }
-    EXPECT_TRUE(run(today, {"SET", key, "after it"})) << "the connection is as it was";
+    EXPECT_TRUE(run(today, {"SET", key, "after it"})) << "the connection must still be usable";
 }
 
 // This is why MULTI is refused: during EXEC, a script's error neither undoes nor stops the other commands.

@@ -132,7 +132,7 @@ TEST_F(Flight, a_round_in_flight_takes_as_much_memory_among_ten_thousand_as_amon
 // A hung node does not answer its requests; the rounds end without it.
 TEST_F(Flight, rounds_that_a_hung_node_still_owes_an_answer_do_not_keep_the_others_waiting) {
     std::size_t bytes_each = 0;
-    ASSERT_EQ(release(acquire(10, bytes_each)), 10U) << "connected";
+    ASSERT_EQ(release(acquire(10, bytes_each)), 10U) << "the warm-up must connect to the nodes";
     cluster[0].pause();
     const auto leases = acquire(2'000, bytes_each);
     EXPECT_EQ(leases.size(), 2'000U);
@@ -155,7 +155,7 @@ Task<Result<LeasePtr>> attempt_and_look(Engine& engine, Algorithm& algorithm,
 TEST_F(Flight, a_listener_that_hears_that_a_node_went_down_may_connect_at_once) {
     constexpr std::size_t many = 50;
     std::size_t bytes_each = 0;
-    ASSERT_EQ(release(acquire(10, bytes_each)), 10U) << "connected";
+    ASSERT_EQ(release(acquire(10, bytes_each)), 10U) << "the warm-up must connect to the nodes";
     for (std::size_t i = 0; i < 3; ++i) cluster[i].pause();
     Flock<Result<LeasePtr>> flock{engine};
     for (std::size_t i = 0; i < many; ++i) {

@@ -93,7 +93,7 @@ TEST(ForeignKeys, R30_a_waiter_does_not_line_up_in_what_is_no_queue_of_ours) {
         auto waiting = wait_in_thread(locks, "name");
         ASSERT_TRUE(eventually(patience, [&] {
             return node.command_stat("evalsha") + node.command_stat("eval") > scripts_before + 4;
-        })) << "it polls, and tries to line up";
+        })) << "the waiter must keep polling and trying to join the queue";
         vacate(cluster, "name");
         ASSERT_TRUE(is_soon_over(waiting)) << foreign.what;
         auto lock = waiting.get();
@@ -270,7 +270,8 @@ TEST_F(ForeignCounter, R30_has_the_last_number_below_2_to_the_53_and_no_more) {
     EXPECT_EQ(node().get(fence_key("name")), "9007199254740991");
     EXPECT_TRUE(last->extend(60s));
     const Token token = last->detach().token;
-    EXPECT_FALSE(got(locks_.adopt("name", token, 60s))) << "which would need another number";
+    EXPECT_FALSE(got(locks_.adopt("name", token, 60s)))
+        << "an adoption needs another fencing token, and none is left";
     node().query({"DEL", "name"});
     const auto lock = locks_.try_lock("name", 60s);
     ASSERT_FALSE(lock) << lock->fencing_token();

@@ -18,7 +18,7 @@ TEST(Foreign, R2_what_another_client_set_denies_us_and_ours_denies_it) {
         ASSERT_FALSE(denied);
         EXPECT_EQ(denied.error().code(), errc::contended) << denied.error().message();
         warm_up(locks);  // follows the release, so every node has run that afterwards
-        EXPECT_EQ(cluster.count_holding("name"), 3U) << "theirs was not touched";
+        EXPECT_EQ(cluster.count_holding("name"), 3U) << "the other client's keys must be untouched";
         for (std::size_t i = 0; i < 3; ++i) cluster[i].query({"DEL", "name"});
 
         auto lock = locks.lock("name", {.ttl = 60s, .wait = 20s});
@@ -100,7 +100,7 @@ TEST(Names, a_database_is_selected) {
     Redlock locks{{server.uri() + "?db=5"}, patient()};
     const auto lock = locks.try_lock("name", 60s);
     ASSERT_TRUE(lock) << lock.error().message();
-    EXPECT_TRUE(server.keys().empty()) << "of database 0";
+    EXPECT_TRUE(server.keys().empty()) << "database 0 must stay empty";
     EXPECT_NE(server.info("keyspace", "db5"), "");
 }
 

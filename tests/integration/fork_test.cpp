@@ -81,7 +81,7 @@ TEST(Fork, the_child_gets_a_clear_error_and_the_parents_lock_and_connections_are
         locks.reset();
         return 0;
     });
-    EXPECT_EQ(destroys, 0) << "no value: it hung";
+    EXPECT_EQ(destroys, 0) << "an empty status means that the child hung";
 
     EXPECT_EQ(cluster.count_holding("name"), 3U);
     EXPECT_EQ(cluster[0].info("stats", "total_connections_received"), connections);
@@ -109,7 +109,7 @@ TEST(Fork, a_coroutine_that_awaits_ends_in_the_child_without_a_word) {
         const auto attempt = sync_wait(locks.async_try_lock("other", 60s));
         return attempt ? 1 : check_refused(attempt.error());
     });
-    EXPECT_EQ(ends, 0) << "no value: it hung";
+    EXPECT_EQ(ends, 0) << "an empty status means that the child hung";
     EXPECT_FALSE(waiting->is_done());
     EXPECT_EQ(cluster.count_holding("name"), 3U);
 }
@@ -186,7 +186,7 @@ TEST(Fork, a_mutex_can_be_unlocked_in_the_child_though_a_thread_of_the_parent_wa
             mutex.unlock();
             return 0;
         });
-        EXPECT_EQ(status, 0) << "no value: it hung";
+        EXPECT_EQ(status, 0) << "an empty status means that the child hung";
         if (status != 0) break;
     }
     is_over = true;
@@ -228,7 +228,7 @@ TEST(Fork, the_child_may_destroy_what_it_inherited_while_a_thread_of_the_library
             locks.reset();
             return 0;
         });
-        ASSERT_EQ(destroyed, 0) << "no value: it hung";
+        ASSERT_EQ(destroyed, 0) << "an empty status means that the child hung";
     }
     EXPECT_TRUE(lock->owns_lock());
     EXPECT_FALSE(lost.stop_requested());
@@ -259,7 +259,7 @@ TEST(Fork, nothing_in_the_child_waits_for_a_thread_that_was_inside_a_call) {
             if (lock.lost().stop_possible() || lock.extend(60s) || lock.unlock()) return 2;
             return got(locks.try_lock("name", 60s)) ? 3 : 0;
         });
-        EXPECT_EQ(status, 0) << "no value: it hung";
+        EXPECT_EQ(status, 0) << "an empty status means that the child hung";
         if (status != 0) break;
     }
     is_over = true;
@@ -289,7 +289,8 @@ TEST(Fork, a_program_that_is_executed_inherits_no_connection) {
     auto others = connect_to(cluster);
     const auto held = others.try_lock("name", 60s);
     ASSERT_TRUE(held);
-    EXPECT_FALSE(got(locks.lock("name", {.ttl = 60s, .wait = 300ms}))) << "and a subscriber while it waits";
+    EXPECT_FALSE(got(locks.lock("name", {.ttl = 60s, .wait = 300ms})))
+        << "this wait must time out; it is here to open the subscriber connections";
     EXPECT_EQ(inheritable_sockets(), before);
 }
 

@@ -53,11 +53,11 @@ class Peer : public testing::Environment {
             return false;
         }
         write_whole(directory + "adopted", "fence " + std::to_string(lock->fencing_token()));
-        const bool was_told = eventually(patience, [&] {
+        const bool was_asked_to_unlock = eventually(patience, [&] {
             if (lock->remaining() < 1500ms) lock->extend(2s).value();
             return std::filesystem::exists(directory + "unlock");
         });
-        return was_told && lock->owns_lock() && lock->unlock();
+        return was_asked_to_unlock && lock->owns_lock() && lock->unlock();
     }
 };
 

@@ -212,17 +212,17 @@ TEST(HoldingLost, Many_leases_are_all_notified_and_none_early) {
     constexpr std::size_t count = 2000;
     std::vector<Lock> held;
     std::vector<std::unique_ptr<OnLost>> callbacks;
-    std::atomic<std::size_t> told{0};
+    std::atomic<std::size_t> notified{0};
     std::atomic<std::size_t> early{0};
     held.reserve(count);
     for (std::size_t i = 0; i < count; ++i) {
         held.push_back(nodes.locks.lock("name/" + std::to_string(i), {.ttl = 1s, .wait = 5s}).value());
         callbacks.push_back(std::make_unique<OnLost>(held.back().lost(), [&, lock = &held.back()] {
             if (lock->owns_lock()) ++early;
-            ++told;
+            ++notified;
         }));
     }
-    EXPECT_TRUE(eventually(patience, [&] { return told == count; }));
+    EXPECT_TRUE(eventually(patience, [&] { return notified == count; }));
     EXPECT_EQ(early, 0U);
 }
 

@@ -22,10 +22,10 @@ testing::AssertionResult holds_for_ttls(int count, Lock& lock, Contender& conten
     if (!never_within(short_ttl * count, ends_early)) {
         return testing::AssertionFailure()
                << (contender.is_in() ? "another client got in" : "it was lost") << " after "
-               << contender.attempts() << " attempts of another; remaining "
+               << contender.attempts() << " attempts by the contender; remaining "
                << std::chrono::duration<double, std::milli>(lock.remaining()).count() << " ms";
     }
-    if (!lock.owns_lock()) return testing::AssertionFailure() << "it is not owned any more";
+    if (!lock.owns_lock()) return testing::AssertionFailure() << "the lock is no longer owned";
     return testing::AssertionSuccess();
 }
 

@@ -45,7 +45,8 @@ class HotResource : public testing::Test {
         EXPECT_EQ(section.count(), threads * turns);
         EXPECT_TRUE(is_clean(cluster));
         const auto sent = (cluster.command_stat("evalsha") - scripts) / cluster.size();
-        EXPECT_LT(sent, threads * turns / 4) << "it would be two for each turn";
+        EXPECT_LT(sent, threads * turns / 4)
+            << "without passing the lock on, each turn would run two scripts";
     }
     void pass(std::uint64_t token) {
         section.pass();

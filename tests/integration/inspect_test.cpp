@@ -150,7 +150,7 @@ TEST_F(InspectTest, R25_what_would_not_be_granted_is_not_available) {
     options.restart_quarantine = 1h;
     Redlock locks{cluster().uris(), options};
     const auto seen = locks.inspect("name").value();
-    EXPECT_EQ(seen.state, State::undecided) << "all of them have just started";
+    EXPECT_EQ(seen.state, State::undecided) << "all nodes have just started, so they are in quarantine";
     for (const auto& node : seen.nodes) EXPECT_EQ(node.report.vote, Vote::quarantined);
     EXPECT_EQ(locks.try_lock("name", 60s).error(), errc::unreachable);
 
@@ -171,7 +171,7 @@ TEST_F(InspectTest, Long_owners_stay_distinct_in_tokens_that_every_release_can_a
         Redlock holder{cluster().uris(), options};
         const Lock lock = holder.lock(owner, {.ttl = 60s, .wait = 30s}).value();
         EXPECT_LE(lock.token().str().size(), 128U);
-        EXPECT_EQ(holder.inspect(owner).value().owner, owner) << "a holder recognises itself";
+        EXPECT_EQ(holder.inspect(owner).value().owner, owner) << "a holder must see its own owner name";
         return nodes.locks.inspect(owner).value().owner;
     };
     EXPECT_EQ(shown(std::string(87, 'x')), std::string(87, 'x'));

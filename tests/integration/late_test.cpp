@@ -21,7 +21,7 @@ TEST(Late, R6_the_first_lock_of_a_fresh_redlock_soon_has_the_votes_of_all_nodes)
     const auto lock = locks.try_lock("name", 60s);
     ASSERT_TRUE(lock) << lock.error().message();
     EXPECT_TRUE(eventually(patience, [&] { return cluster.count_holding("name") == 5; }))
-        << "with nobody asking for it";
+        << "the key must reach all nodes without another call";
     EXPECT_TRUE(
         eventually(patience, [&] { return votes_of(lock->nodes()) == std::vector<Vote>(5, Vote::granted); }));
 }
@@ -120,7 +120,7 @@ TEST(Late, R20_the_first_thing_a_new_connection_does_is_to_end_the_old_one) {
         EXPECT_EQ(said[i + 1], "KILL " + std::to_string(number - 1)) << ::testing::PrintToString(said);
     }
     EXPECT_GE(number, 102);
-    EXPECT_GE(node.count("EVALSHA"), 1U) << "the release that was owed";
+    EXPECT_GE(node.count("EVALSHA"), 1U) << "the pending release must be sent";
 }
 
 }  // namespace

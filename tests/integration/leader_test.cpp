@@ -23,7 +23,7 @@ class Candidate {
         : locks_{connect_to(cluster, options_of(name))},
           election_{locks_, "office",
                     [&leaders](const Lock& lock, const std::stop_token& lost) {
-                        EXPECT_EQ(++leaders, 1) << "two lead at once";
+                        EXPECT_EQ(++leaders, 1) << "there are two leaders at once";
                         EXPECT_TRUE(eventually(2 * patience, [&] { return lost.stop_requested(); }));
                         // The next leader has to wait until the validity has ended.
                         if (lock.owns_lock())

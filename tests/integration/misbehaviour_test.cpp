@@ -30,7 +30,7 @@ std::string with_login(const RedisServer& server, const std::string& login) {
 
 TEST(Refusal, R26_a_wrong_password) {
     Cluster good{2};
-    if (good[0].major_version() < 6) GTEST_SKIP() << "Redis 5 has other words for it";
+    if (good[0].major_version() < 6) GTEST_SKIP() << "Redis 5 words this error differently";
     RedisServer guarded{{.password = "right"}};
     EXPECT_EQ(report_of(good, with_login(guarded, ":right")).vote, Vote::granted);
     const NodeReport wrong = report_of(good, with_login(guarded, ":hunter2"));
@@ -53,7 +53,7 @@ TEST(Refusal, R26_users_and_what_they_may_do) {
     EXPECT_EQ(bob.vote, Vote::refused);
     EXPECT_NE(bob.detail.find("NOPERM"), std::string::npos) << bob.detail;
     EXPECT_EQ(report_of(good, with_login(guarded, "carol:secret")).vote, Vote::granted)
-        << "the log-in asks more than a user must be allowed";
+        << "the login must work even if the user may not run its optional commands";
 }
 
 TEST(Refusal, R26_a_replica) {
@@ -219,7 +219,7 @@ TEST(Misbehaviour, R21_a_connection_that_closes_raises_no_SIGPIPE) {
             const auto lock = locks.lock("name", {.ttl = 60s, .wait = 5s});
             EXPECT_TRUE(lock) << lock.error().message();
         }
-        EXPECT_GE(node.accepted(), 20U) << "every connection was closed under us";
+        EXPECT_GE(node.accepted(), 20U) << "the node closes every connection, so each lock must reconnect";
     }
     EXPECT_EQ(pipe_signals, 0);
     ::sigaction(SIGPIPE, &old, nullptr);

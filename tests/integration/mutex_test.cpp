@@ -133,7 +133,8 @@ TEST_F(MutexTest, Try_lock_for_and_until_end_in_time) {
     EXPECT_TRUE(held.unlock());
     EXPECT_TRUE(mutex.try_lock_for(10s));
     mutex.unlock();
-    EXPECT_TRUE(mutex.try_lock_for(std::chrono::hours::max())) << "longer than any clock can say";
+    EXPECT_TRUE(mutex.try_lock_for(std::chrono::hours::max()))
+        << "a timeout that overflows the clock must work";
     mutex.unlock();
     std::unique_lock by_time{mutex, std::chrono::system_clock::now() + 10s};
     EXPECT_TRUE(by_time.owns_lock());
@@ -166,7 +167,7 @@ TEST_F(MutexTest, Throws_when_the_nodes_are_dead_and_works_when_they_are_back) {
     cluster.kill_first(2);
     try {
         mutex.lock();
-        FAIL() << "it is locked";
+        FAIL() << "lock() succeeded, but should have thrown";
     } catch (const Error& error) {
         EXPECT_EQ(error.code(), errc::unreachable);
         EXPECT_EQ(error.nodes().size(), 3U);
@@ -197,7 +198,7 @@ TEST_F(MutexTest, A_stop_ends_the_wait_for_another_client) {
     std::thread waiter{[&] {
         try {
             stoppable.lock();
-            ADD_FAILURE() << "it is locked";
+            ADD_FAILURE() << "lock() succeeded, but should have thrown";
         } catch (const Error& error) {
             EXPECT_EQ(error.code(), errc::cancelled);
         }
@@ -213,7 +214,7 @@ TEST_F(MutexTest, A_stop_ends_the_wait_for_a_thread_of_the_same_process) {
     std::thread waiter{[&] {
         try {
             stoppable.lock();
-            ADD_FAILURE() << "it is locked";
+            ADD_FAILURE() << "lock() succeeded, but should have thrown";
         } catch (const Error& error) {
             EXPECT_EQ(error.code(), errc::cancelled);
         }

@@ -116,7 +116,8 @@ TEST(ObserverOnNodes, is_notified_of_waiting_and_of_the_notice) {
     ASSERT_TRUE(held) << held.error().message();
     std::thread waiter{[&] { EXPECT_TRUE(got(locks.lock("name", {.ttl = 60s, .wait = 60s}))); }};
     EXPECT_TRUE(seen->hears("waiting name 0/1")) << seen->text();
-    EXPECT_TRUE(eventually(patience, [&] { return cluster.keys_left().size() > 3; })) << "it is in no queue";
+    EXPECT_TRUE(eventually(patience, [&] { return cluster.keys_left().size() > 3; }))
+        << "the waiter never joined a queue";
     EXPECT_TRUE(held->unlock());
     waiter.join();
     EXPECT_TRUE(seen->hears("acquired granted name 1/0")) << seen->text();

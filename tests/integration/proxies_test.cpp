@@ -242,19 +242,19 @@ void hold_extend_and_wait(const Proxy& proxy, const Options& options) {
 TEST(Proxies, twemproxy_which_knows_no_questions) {
     Cluster cluster{1};
     Proxy proxy = nutcracker(cluster[0]);
-    if (!proxy.is_installed()) GTEST_SKIP() << "there is no nutcracker (twemproxy)";
+    if (!proxy.is_installed()) GTEST_SKIP() << "nutcracker (twemproxy) is not installed";
     ASSERT_TRUE(proxy.starts()) << proxy.log();
     hold_extend_and_wait(proxy, unasking());
     EXPECT_TRUE(is_clean(cluster));
     const auto lock = Redlock{{proxy.uri()}, brisk()}.try_lock("name", 60s);
-    ASSERT_FALSE(lock) << "it hangs up on INFO";
+    ASSERT_FALSE(lock) << "twemproxy hangs up on INFO";
     EXPECT_EQ(lock.error().code(), errc::unreachable);
 }
 
 TEST(Proxies, twemproxy_whose_server_ends_and_comes_back) {
     Cluster cluster{1};
     Proxy proxy = nutcracker(cluster[0], "  server_retry_timeout: 100\n  auto_eject_hosts: false\n");
-    if (!proxy.is_installed()) GTEST_SKIP() << "there is no nutcracker (twemproxy)";
+    if (!proxy.is_installed()) GTEST_SKIP() << "nutcracker (twemproxy) is not installed";
     ASSERT_TRUE(proxy.starts()) << proxy.log();
     Redlock locks{{proxy.uri()}, unasking()};
     const auto first = locks.try_lock("other", 60s);
@@ -270,7 +270,7 @@ TEST(Proxies, twemproxy_whose_server_ends_and_comes_back) {
 TEST(Proxies, haproxy_which_passes_everything_on) {
     Cluster cluster{1};
     Proxy proxy = haproxy("unix@" + cluster[0].socket_path());
-    if (!proxy.is_installed()) GTEST_SKIP() << "there is no haproxy";
+    if (!proxy.is_installed()) GTEST_SKIP() << "haproxy is not installed";
     ASSERT_TRUE(proxy.starts()) << proxy.log();
     hold_extend_and_wait(proxy, notified_only());
     EXPECT_TRUE(is_clean(cluster));
@@ -281,7 +281,7 @@ TEST(Proxies, haproxy_which_passes_everything_on) {
 
 TEST(Proxies, haproxy_without_its_server) {
     Proxy proxy = haproxy("unix@/nonexistent/redis.sock");
-    if (!proxy.is_installed()) GTEST_SKIP() << "there is no haproxy";
+    if (!proxy.is_installed()) GTEST_SKIP() << "haproxy is not installed";
     ASSERT_TRUE(proxy.starts()) << proxy.log();
     for (const bool asks : {true, false}) {
         Options options = brisk();
@@ -297,7 +297,7 @@ TEST(Proxies, haproxy_without_its_server) {
 TEST(Proxies, stunnel_as_a_tunnel_of_TLS) {
     Cluster cluster{1};
     Proxy far_end = stunnel(false, cluster[0].socket_path());
-    if (!far_end.is_installed()) GTEST_SKIP() << "there is no stunnel";
+    if (!far_end.is_installed()) GTEST_SKIP() << "stunnel is not installed";
     ASSERT_TRUE(far_end.starts()) << far_end.log();
     Proxy near_end = stunnel(true, "127.0.0.1:" + std::to_string(far_end.port()));
     ASSERT_TRUE(near_end.starts()) << near_end.log();

@@ -111,7 +111,8 @@ TEST(Resolver, R22_an_answer_that_takes_longer_than_a_connection_may_is_used_all
         return !lock && lock.error().nodes().at(0).detail.find("100 ms") != std::string::npos;
     };
     for (int i = 0; i < 3; ++i) ASSERT_TRUE(eventually(patience, says_that_it_took_too_long));
-    EXPECT_TRUE(eventually(patience, [&] { return slow_resolver().count(name) == 1; })) << "one at a time";
+    EXPECT_TRUE(eventually(patience, [&] { return slow_resolver().count(name) == 1; }))
+        << "only one lookup may run at a time";
     slow_resolver().answer(name);
     EXPECT_TRUE(eventually(patience, [&] { return got(locks.try_lock("name", 60s)); }));
     EXPECT_EQ(slow_resolver().count(name), 1);
@@ -128,7 +129,7 @@ TEST(Resolver, A_name_is_asked_for_once_at_a_time_by_all_of_a_process) {
     Redlock one{uri, options};
     Redlock other{uri, options};
     for (Redlock* locks : {&one, &other}) EXPECT_FALSE(got(locks->try_lock("name", 60s)));
-    EXPECT_EQ(slow_resolver().count(name), 1) << "a thread for each would be as many as there are calls";
+    EXPECT_EQ(slow_resolver().count(name), 1) << "all clients must share one lookup thread per name";
     slow_resolver().answer(name);
     for (Redlock* locks : {&one, &other}) {
         EXPECT_TRUE(eventually(patience, [&] { return got(locks->try_lock("name", 60s)); }));
@@ -155,7 +156,7 @@ TEST(Resolver, A_sentinel_is_looked_up_again_without_a_busy_loop) {
     ASSERT_TRUE(driven.poll_until([&] { return slow_resolver().count(name) == 2; }));
     std::size_t polls = 0;
     driven.poll_for(500ms, [&] { ++polls; });
-    EXPECT_LE(polls, 300U) << "each waits 2 ms";
+    EXPECT_LE(polls, 300U) << "too many polls: each one should wait 2 ms";
     slow_resolver().answer(name);
     EXPECT_TRUE(driven.poll_until([&] { return driven.connect() == redlock::detail::Sent::accepted; }));
 }
@@ -175,7 +176,7 @@ TEST(Resolver, A_name_that_hangs_keeps_no_other_from_being_looked_up) {
 // The parent's lookup thread does not exist in the child.
 TEST(Resolver, A_forked_child_does_not_wait_for_what_its_parent_looks_up) {
 #if REDLOCK_TEST_IS_SANITIZED
-    GTEST_SKIP() << "sanitizers do not know the threads of a forked child";
+    GTEST_SKIP() << "sanitizers do not support threads in a forked child";
 #endif
     RedisServer server{{.tcp = true}};
     const std::string name = "forked.slow.redlock.test";
@@ -221,7 +222,7 @@ NodeReport report_of_last(Redlock& locks) { return locks.inspect("name").value()
 
 TEST(Resolver, Where_no_thread_can_be_had_the_other_nodes_go_on_and_the_report_says_so) {
 #if REDLOCK_TEST_IS_SANITIZED
-    GTEST_SKIP() << "sanitizers give threads stacks of their own";
+    GTEST_SKIP() << "sanitizers allocate thread stacks themselves";
 #endif
     std::deque<RedisServer> servers;
     std::vector<std::string> uris;
@@ -263,7 +264,8 @@ TEST(Resolver, A_node_whose_name_is_not_known_for_a_while_is_looked_for_where_it
     slow_resolver().be_sure(false);
     EXPECT_TRUE(is_reconnected());
     Redlock newcomer{std::string{"redis://"} + unsure_name + ":" + std::to_string(server.port()), options};
-    EXPECT_EQ(newcomer.try_lock("other", 60s).error(), errc::unreachable) << "it was nowhere yet";
+    EXPECT_EQ(newcomer.try_lock("other", 60s).error(), errc::unreachable)
+        << "a new client has no earlier address to fall back on";
     slow_resolver().be_sure(true);
 }
 
@@ -305,7 +307,7 @@ TEST(Addresses, R22_the_next_is_tried_within_one_connect) {
     FakeNode second = agreeable_node({}, Family::tcp);
     {
         DrivenTransport driven{{uri_of_two(second)}, waits_long()};
-        EXPECT_TRUE(driven.comes_up()) << "connecting to the first is refused";
+        EXPECT_TRUE(driven.comes_up()) << "must try the second address after the first refuses";
         EXPECT_TRUE(driven.downs.empty());
     }
     for (const auto& behaviour :
@@ -326,7 +328,8 @@ TEST(Addresses, R22_one_that_is_silent_has_no_more_than_its_share_of_the_time) {
     DrivenTransport driven{{uri_of_two(second)}, options};
     const auto before = std::chrono::steady_clock::now();
     EXPECT_TRUE(driven.comes_up());
-    EXPECT_GE(std::chrono::steady_clock::now() - before, 400ms) << "half of it, less the look-up";
+    EXPECT_GE(std::chrono::steady_clock::now() - before, 400ms)
+        << "the silent address must get half of connect_timeout, minus the lookup";
     EXPECT_TRUE(driven.downs.empty());
 }
 

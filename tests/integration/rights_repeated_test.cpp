@@ -35,7 +35,7 @@ struct Denied {
 class RefusedOnce : public ::testing::TestWithParam<Denied> {
    protected:
     void SetUp() override {
-        if (node().major_version() < 7) GTEST_SKIP() << "this server does not count what it refuses";
+        if (node().major_version() < 7) GTEST_SKIP() << "this server does not count refused commands";
         node().query({"ACL", "SETUSER", "locks", "on", ">secret", "~*", "&*", "+@all"});
         std::istringstream words{GetParam().rights};
         for (std::string word; words >> word;) node().query({"ACL", "SETUSER", "locks", word});
@@ -77,7 +77,8 @@ TEST(RefusedToOneUser, R29_is_asked_again_for_another) {
     options.restart_quarantine = 1ms;
     options.credentials = [&](const Endpoint&) { return Credentials{is_rich ? "rich" : "poor", "secret"}; };
     Redlock locks{{node.uri()}, options};
-    EXPECT_FALSE(got(locks.lock("name", {.ttl = 60s, .wait = 100ms}))) << "when it started is not known";
+    EXPECT_FALSE(got(locks.lock("name", {.ttl = 60s, .wait = 100ms})))
+        << "without INFO the node's uptime is unknown, so it must not vote";
     is_rich = true;
     node.query({"CLIENT", "KILL", "USER", "poor"});
     EXPECT_TRUE(got(locks.lock("name", {.ttl = 60s, .wait = 20s})));
@@ -139,13 +140,15 @@ TEST(RefusalMemory, R29_holds_for_a_while_and_for_one_server_process) {
     refusals.on_server("one");
     refusals.note(Question::id, now);
     EXPECT_TRUE(refusals.forbid(Question::id, now + Refusals::retry_after - 1ms));
-    EXPECT_FALSE(refusals.forbid(Question::id, now + Refusals::retry_after)) << "a right may have been given";
+    EXPECT_FALSE(refusals.forbid(Question::id, now + Refusals::retry_after))
+        << "the refusal must expire, since the right may have been granted";
     EXPECT_FALSE(refusals.forbid(Question::info, now));
     refusals.on_server("one");
     refusals.on_server("");
     EXPECT_TRUE(refusals.forbid(Question::id, now));
     refusals.on_server("two");
-    EXPECT_FALSE(refusals.forbid(Question::id, now)) << "another process";
+    EXPECT_FALSE(refusals.forbid(Question::id, now))
+        << "the refusal must not apply to another server process";
 }
 
 TEST(RefusalMemory, R29_holds_for_one_user) {
@@ -197,8 +200,8 @@ TEST(RefusalMemory, R29_ends_with_the_server_process) {
     };
     ASSERT_TRUE(driven.comes_up());
     ASSERT_TRUE(driven.is_answered({"SET", "name", "token"}));
-    EXPECT_EQ(node.count("SCRIPT"), 1U) << "where the first is refused the rest is not sent";
-    EXPECT_EQ(loads_after_reconnect(), 0U) << "the same process";
+    EXPECT_EQ(node.count("SCRIPT"), 1U) << "if the first SCRIPT LOAD is refused, the rest must not be sent";
+    EXPECT_EQ(loads_after_reconnect(), 0U) << "the same server process must not be asked again";
     EXPECT_EQ(loads_after_reconnect(), 9U);
 }
 
@@ -224,7 +227,8 @@ TEST(RefusalMemory,
     driven.transport().keep_trying(0, true);
     EXPECT_TRUE(driven.poll_until([&] { return driven.ups.size() > 1 || node.accepted() > 10; }));
     EXPECT_EQ(driven.ups.size(), 2U);
-    EXPECT_EQ(node.accepted(), 4U) << "one that hangs up, and one that is not asked about scripts";
+    EXPECT_EQ(node.accepted(), 4U)
+        << "expected two more connections: one that hangs up, and one that skips the script check";
     ASSERT_TRUE(driven.is_answered({"SET", "name", "token"}));
 }
 

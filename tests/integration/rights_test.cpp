@@ -103,7 +103,7 @@ class LimitedUser {
 class Rights : public ::testing::Test {
    protected:
     void SetUp() override {
-        if (!knows_channel_rights()) GTEST_SKIP() << "this server has no rights for channels";
+        if (!knows_channel_rights()) GTEST_SKIP() << "this server has no channel permissions";
         ASSERT_GT(rule.size(), 20U) << "docs/permissions.md has no such rule";
     }
 
@@ -146,7 +146,7 @@ TEST_F(Rights, of_the_readme_are_all_needed) {
 class FewestRights : public ::testing::Test {
    protected:
     void SetUp() override {
-        if (!knows_channel_rights()) GTEST_SKIP() << "this server has no rights for channels";
+        if (!knows_channel_rights()) GTEST_SKIP() << "this server has no channel permissions";
         ASSERT_GT(rule.size(), 10U) << "docs/permissions.md has no such rule";
     }
 

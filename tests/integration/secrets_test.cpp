@@ -199,7 +199,8 @@ TEST(Secrets, R31_of_requests_that_a_server_repeats_in_its_errors) {
         }
     }
     EXPECT_GT(tokens.size(), 20U);
-    EXPECT_NE(said.text().find("***"), std::string::npos) << "it did repeat them";
+    EXPECT_NE(said.text().find("***"), std::string::npos)
+        << "the server echoed the secrets, so they must appear masked";
     said.expect_none_of({password, user, secret_name, "Tk5-Ew8c-Bv3a-Ix7"});
     said.expect_none_of(tokens);
 }

@@ -42,7 +42,7 @@ constexpr auto quarantine = 5s;
         return vote == wanted;
     });
     if (does) return testing::AssertionSuccess();
-    return testing::AssertionFailure() << "it is still " << to_string(vote) << ": " << detail;
+    return testing::AssertionFailure() << "the vote is still " << to_string(vote) << ": " << detail;
 }
 
 // Several clients, each with its own Redlock, that keep taking the same lock.
@@ -100,7 +100,8 @@ TEST(SentinelFailover, R25_the_new_master_votes_after_the_quarantine_and_exclusi
     setup.wait_for_replica();
     EXPECT_TRUE(load.goes_on());
     EXPECT_TRUE(comes_to_vote(witness, 2, Vote::granted));
-    EXPECT_EQ(killed.command_stat("evalsha") + killed.command_stat("eval"), 0U) << "nobody logged in there";
+    EXPECT_EQ(killed.command_stat("evalsha") + killed.command_stat("eval"), 0U)
+        << "no client may log in to the old master";
 
     setup.fail_over();
     ASSERT_TRUE(comes_to_vote(witness, 2, Vote::quarantined));
@@ -133,7 +134,7 @@ TEST(SentinelFailover, R25_two_failovers_that_nobody_saw_are_a_change_too) {
     setup.fail_over();
     setup.fail_over();
     ASSERT_EQ(setup.master().port(), port);
-    EXPECT_EQ(vote_of(sleeper, 0), Vote::quarantined) << "at the first call";
+    EXPECT_EQ(vote_of(sleeper, 0), Vote::quarantined) << "the very first call must notice the failovers";
     EXPECT_TRUE(comes_to_vote(sleeper, 0, Vote::granted));
 }
 
@@ -141,7 +142,8 @@ TEST(SentinelFailover, R25_a_later_client_waits_for_what_is_left_according_to_th
     SentinelSetup setup;
     setup.fail_over();
     Redlock newcomer{setup.uri(), with_quarantine(1h)};
-    EXPECT_EQ(vote_of(newcomer, 0), Vote::quarantined) << "though the server was up before";
+    EXPECT_EQ(vote_of(newcomer, 0), Vote::quarantined)
+        << "the quarantine must run from the promotion, not from the server's start";
     ASSERT_TRUE(
         eventually(60s, [&] { return std::stoul(setup.sentinel(0).field("role-reported-time")) > 5'000; }));
     for (std::size_t i = 1; i < setup.sentinel_count(); ++i) setup.sentinel(i).kill();

@@ -54,12 +54,12 @@ class ServerState : public ::testing::Test {
     }
     // Call this while the third node refuses releases.
     void expect_release_by_the_others(Lock& held) {
-        EXPECT_TRUE(held.unlock()) << "by the two others";
+        EXPECT_TRUE(held.unlock()) << "the other two nodes are enough to unlock";
         EXPECT_EQ(cluster.count_holding("held"), 1U);
     }
     void expect_all_is_well() {
         EXPECT_TRUE(reports(Vote::granted));
-        EXPECT_TRUE(is_clean(cluster)) << "what could not be released is released now";
+        EXPECT_TRUE(is_clean(cluster)) << "the pending release must succeed now";
     }
 
     Cluster cluster{3};

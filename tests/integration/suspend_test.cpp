@@ -44,7 +44,7 @@ TEST_P(Suspend, R15_lost_is_triggered_soon_after_the_resume) {
     const std::stop_token lost = lock->lost();
     ASSERT_FALSE(eventually(100ms, [&] { return lost.stop_requested(); }));
     clock.suspend_for(1h);
-    EXPECT_FALSE(lock->owns_lock()) << "that is known at once";
+    EXPECT_FALSE(lock->owns_lock()) << "owns_lock() must notice the expiry at once";
     EXPECT_TRUE(eventually(patience, [&] { return lost.stop_requested(); }));
     cluster.resume_all();
 }

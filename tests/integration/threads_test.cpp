@@ -104,7 +104,8 @@ TEST(Threads, a_stop_ends_a_waiting_lock_at_once) {
             return lock ? errc::unknown : lock.error().code();
         }));
     }
-    EXPECT_FALSE(got(locks.try_lock("name", 60s))) << "so that some of them are surely waiting by now";
+    EXPECT_FALSE(got(locks.try_lock("name", 60s)))
+        << "the lock is held; this call gives the waiters time to start";
     EXPECT_EQ(outcomes[0].wait_for(0s), std::future_status::timeout);
     const auto before = std::chrono::steady_clock::now();
     source.request_stop();
@@ -144,7 +145,7 @@ TEST(Threads, one_lock_used_by_several_threads_at_once) {
             if (i % 3 == 1) static_cast<void>(lock->nodes().size() + (lock->owns_lock() ? 1U : 0U));
             if (i % 3 == 2 && lock->unlock()) ++unlocked;
         });
-        EXPECT_EQ(unlocked, 1) << "only one of them unlocks it";
+        EXPECT_EQ(unlocked, 1) << "exactly one thread's unlock() must succeed";
         EXPECT_FALSE(lost.stop_requested());
     }
     EXPECT_TRUE(is_clean(cluster));
@@ -175,7 +176,7 @@ TEST(Threads, those_of_the_library_take_no_signal_of_the_process) {
         return std::ranges::none_of(blocked_by_thread(), [&before](const auto& thread) {
             return !before.contains(thread.first) && (thread.second & (1ULL << (SIGSEGV - 1))) != 0;
         });
-    })) << "a fault of its own reaches the thread";
+    })) << "a library thread must not block SIGSEGV";
     std::size_t ours = 0;
     for (const auto& [thread, blocked] : blocked_by_thread()) {
         if (before.contains(thread)) continue;
@@ -184,7 +185,7 @@ TEST(Threads, those_of_the_library_take_no_signal_of_the_process) {
             EXPECT_NE(blocked & (1ULL << (number - 1)), 0U) << number;
         }
     }
-    EXPECT_EQ(ours, 1U) << "the one that renews";
+    EXPECT_EQ(ours, 1U) << "the renewer must be the library's only thread";
 }
 
 }  // namespace

@@ -91,7 +91,7 @@ TEST_F(WaitingLocalQueue, of_64_threads_one_contends) {
         });
     }
     EXPECT_TRUE(eventually(patience, [&] { return clock.asked() >= before + 63; }));
-    EXPECT_EQ(cluster.command_stat("set"), sets) << "nobody tried who came after the first";
+    EXPECT_EQ(cluster.command_stat("set"), sets) << "only the first waiter may make attempts";
     EXPECT_TRUE(are_queued(cluster, "name", 1));
     EXPECT_TRUE(held->unlock());
     EXPECT_TRUE(first.get().value().unlock());
@@ -100,7 +100,7 @@ TEST_F(WaitingLocalQueue, of_64_threads_one_contends) {
     EXPECT_EQ(granted, 63U);
     const auto sent = cluster.command_stat("set") - sets;
     EXPECT_LE(sent, 3U * 64U * 3U / 2U)
-        << "64 of them got the lock, one by one: one attempt each, or little more";
+        << "64 threads got the lock in turn, so expect about one attempt each";
     EXPECT_TRUE(is_clean(cluster));
 }
 

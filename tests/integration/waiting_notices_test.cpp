@@ -43,7 +43,8 @@ TEST(WaitingNotices, so_does_the_release_by_a_destructor_and_that_of_an_adopted_
         held.reset();
         EXPECT_TRUE(is_soon_over(waiting));
         EXPECT_TRUE(waiting.get());
-        EXPECT_TRUE(is_clean(cluster)) << "though nobody waited for the last release";
+        EXPECT_TRUE(is_clean(cluster))
+            << "the keys must be released although nobody waited for the last release";
     }
 }
 
@@ -132,7 +133,7 @@ TEST(WaitingNotices, several_resources_are_waited_for_together) {
         ASSERT_TRUE(are_queued(cluster, "b", 1));
         ASSERT_TRUE((is_a_first ? a : b).unlock());
         ASSERT_TRUE(are_queued(cluster, is_a_first ? "a" : "b", 0));
-        ASSERT_TRUE(are_queued(cluster, is_a_first ? "b" : "a", 1)) << "the other one is still held";
+        ASSERT_TRUE(are_queued(cluster, is_a_first ? "b" : "a", 1)) << "the other resource is still held";
         ASSERT_TRUE((is_a_first ? b : a).unlock());
         EXPECT_TRUE(is_soon_over(waiting));
         auto both = waiting.get();

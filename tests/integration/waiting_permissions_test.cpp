@@ -40,7 +40,7 @@ Cluster with_users() {
 
 // With fencing and without, the rights for locking alone are enough.
 TEST(WaitingPermissions, try_lock_extend_and_unlock_need_none_that_waiting_needs) {
-    if (!knows_channel_rights()) GTEST_SKIP() << "this server has no rights for channels";
+    if (!knows_channel_rights()) GTEST_SKIP() << "this server has no channel permissions";
     Cluster cluster = with_users();
     for (const User& user : users()) {
         for (const bool fencing : {true, false}) {
@@ -60,7 +60,7 @@ TEST(WaitingPermissions, try_lock_extend_and_unlock_need_none_that_waiting_needs
 }
 
 TEST(WaitingPermissions, a_user_without_them_waits_a_little_longer) {
-    if (!knows_channel_rights()) GTEST_SKIP() << "this server has no rights for channels";
+    if (!knows_channel_rights()) GTEST_SKIP() << "this server has no channel permissions";
     Cluster cluster = with_users();
     for (const User& user : users()) {
         const auto uris = cluster.tcp_uris(user.name + ":secret");

@@ -23,7 +23,8 @@ TEST(WaitingQueue, goes_with_those_who_stand_in_it_whatever_ends_their_wait) {
     ASSERT_TRUE(are_queued(cluster, "name", 1));
     source.request_stop();
     EXPECT_EQ(stopped.get().error().code(), errc::cancelled);
-    EXPECT_TRUE(are_queued(cluster, "name", 0)) << "at once, though the holder's ttl is an hour";
+    EXPECT_TRUE(are_queued(cluster, "name", 0))
+        << "the waiter must leave the queue at once, although the holder's ttl is an hour";
 
     auto late = wait_in_thread(locks, "name", {.ttl = 1h, .wait = 2s});
     EXPECT_EQ(late.get().error().code(), errc::contended);
@@ -48,7 +49,7 @@ TEST(WaitingQueue, ends_by_itself_if_those_who_stood_in_it_are_gone) {
             left = node.pttl(redlock::detail::queue_key("name"));
             return left.has_value();
         }));
-        EXPECT_LE(left, 2s) << "twice the time after which who waits looks again";
+        EXPECT_LE(left, 2s) << "the queue's ttl must be at most twice the waiter's recheck interval";
     }
     source.request_stop();
     EXPECT_FALSE(got(waiting.get()));
@@ -157,7 +158,8 @@ TEST(WaitingQueue, a_node_that_was_restarted_calls_again) {
         if (is_restarted) cluster[0].restart();
         auto held = holding.lock("name", for_long).value();
         auto waiting = wait_in_thread(locks, "name");
-        ASSERT_TRUE(are_queued(cluster, "name", 1)) << "it stands there only while it hears of the calls";
+        ASSERT_TRUE(are_queued(cluster, "name", 1))
+            << "the waiter must join the queue, which it does only while it is subscribed";
         ASSERT_TRUE(held.unlock());
         EXPECT_TRUE(is_soon_over(waiting));
         auto lock = waiting.get();

@@ -101,7 +101,8 @@ TEST(WaitingRetry, two_processes_draw_different_delays) {
     for (std::size_t i = 0; i < delays[0].size(); ++i) {
         largest_difference = std::max(largest_difference, std::abs(delays[0][i] - delays[1][i]));
     }
-    EXPECT_GT(largest_difference, 5.0) << "ms, of 60: those who wake at once collide again and again";
+    EXPECT_GT(largest_difference, 5.0)
+        << "the delays (up to 60 ms) must differ, or the waiters keep colliding";
 }
 
 TEST(WaitingRetry, a_waiter_that_is_killed_once_it_was_notified_holds_up_nobody_for_long) {

@@ -52,7 +52,7 @@ TEST(WaitingSplit, after_a_split_vote_one_node_is_asked_first_and_its_no_is_enou
         for (std::size_t n = 0; n < 4; ++n) sent[n] -= before[n] + 1;
         const auto most = *std::max_element(sent.begin(), sent.end());
         const auto least = *std::min_element(sent.begin(), sent.end());
-        EXPECT_EQ(most, 6U) << "attempts";
+        EXPECT_EQ(most, 6U) << "the busiest node must see every attempt";
         if (least < most) ++led;
     }
     EXPECT_GT(led, 0U);
