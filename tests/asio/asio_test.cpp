@@ -108,7 +108,7 @@ TEST(ASIO_SUITE, the_loop_of_a_handler_may_be_destroyed_as_soon_as_it_has_run) {
     }
 }
 
-TEST(ASIO_SUITE, what_a_handler_throws_comes_out_of_the_loop) {
+TEST(ASIO_SUITE, an_exception_from_a_handler_propagates_out_of_the_loop) {
     Cluster cluster{3};
     net::io_context context;
     AsioRedlock locks{context, cluster.uris(), patient()};
@@ -118,7 +118,7 @@ TEST(ASIO_SUITE, what_a_handler_throws_comes_out_of_the_loop) {
     EXPECT_TRUE(is_clean(cluster));
 }
 
-TEST(ASIO_SUITE, calls_end_with_their_redlock_and_locks_stay) {
+TEST(ASIO_SUITE, destroying_the_redlock_ends_its_calls_but_keeps_its_locks) {
     Cluster cluster{3};
     net::io_context context;
     std::optional<AsioRedlock> locks{std::in_place, context, cluster.uris(), patient()};
@@ -141,7 +141,7 @@ TEST(ASIO_SUITE, calls_end_with_their_redlock_and_locks_stay) {
 }
 
 // The handlers are destroyed with the loop, and never called.
-TEST(ASIO_SUITE, a_loop_that_is_destroyed_first) {
+TEST(ASIO_SUITE, the_loop_may_be_destroyed_first) {
     Cluster cluster{3};
     auto context = std::make_unique<net::io_context>();
     std::optional<AsioRedlock> locks{std::in_place, *context, cluster.uris(), patient()};
@@ -154,7 +154,7 @@ TEST(ASIO_SUITE, a_loop_that_is_destroyed_first) {
 }
 
 // The Redlock is owned by a handler that the loop never calls.
-TEST(ASIO_SUITE, a_redlock_that_its_own_call_owns_ends_with_the_loop) {
+TEST(ASIO_SUITE, a_redlock_owned_by_its_own_call_is_destroyed_with_the_loop) {
     Cluster cluster{3};
     auto context = std::make_unique<net::io_context>();
     auto locks = std::make_shared<AsioRedlock>(*context, cluster.uris(), patient());
@@ -209,7 +209,7 @@ struct OnAllocator {
     }
 };
 
-TEST(ASIO_SUITE, the_allocator_of_the_handler) {
+TEST(ASIO_SUITE, uses_the_allocator_of_the_handler) {
     Cluster cluster{3};
     net::io_context context;
     AsioRedlock locks{context, cluster.uris(), patient()};
@@ -221,7 +221,7 @@ TEST(ASIO_SUITE, the_allocator_of_the_handler) {
     EXPECT_TRUE(was_called);
 }
 
-TEST(ASIO_SUITE, a_callback_that_is_used_twice_and_tokens_by_default) {
+TEST(ASIO_SUITE, reused_callbacks_and_default_completion_tokens) {
     Cluster cluster{3};
     net::io_context context;
     auto locks = net::use_awaitable.as_default_on(AsioRedlock{context, cluster.uris(), patient()});
@@ -241,7 +241,7 @@ TEST(ASIO_SUITE, a_callback_that_is_used_twice_and_tokens_by_default) {
     EXPECT_EQ(calls, 3);
 }
 
-TEST(ASIO_SUITE, a_loop_that_many_threads_run) {
+TEST(ASIO_SUITE, many_threads_may_run_the_loop) {
     Cluster cluster{3};
     net::thread_pool pool{4};
     AsioRedlock locks{pool, cluster.uris(), patient()};

@@ -30,7 +30,7 @@ namespace {
 
 using testing::HasSubstr;
 
-TEST(Async, gives_what_the_blocking_calls_give) {
+TEST(Async, returns_the_same_results_as_the_blocking_calls) {
     Cluster cluster{3};
     auto locks = connect_to(cluster);
     const auto all = [&]() -> Task<int> {
@@ -58,7 +58,7 @@ TEST(Async, gives_what_the_blocking_calls_give) {
     EXPECT_TRUE(is_clean(cluster));
 }
 
-TEST(Async, what_can_never_work_fails_at_once) {
+TEST(Async, a_call_that_can_never_succeed_fails_at_once) {
     Redlock locks{dead_unix_uri()};
     EXPECT_EQ(sync_wait(locks.async_try_lock("", 60s)).error(), errc::invalid_argument);
     EXPECT_EQ(sync_wait(locks.async_lock("name", {.ttl = 0s})).error(), errc::invalid_argument);
@@ -71,7 +71,7 @@ TEST(Async, what_can_never_work_fails_at_once) {
               errc::invalid_argument);
 }
 
-TEST(Async, throws_what_the_blocking_call_throws) {
+TEST(Async, throws_the_same_exceptions_as_the_blocking_call) {
     Cluster cluster{3};
     Options options = patient();
     options.retry.decide = [](std::uint32_t, const Failure&) -> std::optional<std::chrono::milliseconds> {
@@ -198,7 +198,7 @@ TEST(Async, a_thread_that_waits_behind_another_drives_for_coroutines_that_begin_
     next.join();
 }
 
-TEST(Async, io_thread_drives_without_anybody) {
+TEST(Async, io_thread_completes_calls_without_run_or_poll) {
     Cluster cluster{3};
     Options options = patient();
     options.io_thread = true;
@@ -213,7 +213,7 @@ TEST(Async, io_thread_drives_without_anybody) {
     EXPECT_TRUE(got(locks.try_lock("name", 60s))) << "a blocking call must work while the I/O thread drives";
 }
 
-TEST(Async, a_coroutine_that_works_for_long_keeps_no_renewal_waiting) {
+TEST(Async, a_long_running_coroutine_does_not_delay_renewals) {
     Cluster cluster{3};
     Options options = patient();
     options.io_thread = true;
@@ -235,7 +235,7 @@ TEST(Async, a_coroutine_that_works_for_long_keeps_no_renewal_waiting) {
 }
 
 // A thread in sync_wait() runs only its own task.
-TEST(Async, R32_sync_wait_resumes_nobody_elses_coroutine) {
+TEST(Async, R32_sync_wait_does_not_resume_other_coroutines) {
     Cluster cluster{3};
     auto locks = connect_to(cluster);
     bool is_done = false;
@@ -302,7 +302,7 @@ TEST(AsyncLoop, the_handle_says_when_to_poll) {
     }
 }
 
-TEST(AsyncLoop, asking_for_the_handle_gives_it_nothing_to_do) {
+TEST(AsyncLoop, native_handle_does_not_wake_the_loop) {
     Cluster cluster{3};
     auto locks = connect_to(cluster);
     warm_up(locks);
@@ -339,7 +339,7 @@ TEST(AsyncLoop, a_coroutine_may_wait_in_a_loop_of_its_own) {
     EXPECT_TRUE(has_other);
 }
 
-TEST(AsyncLoop, a_lock_is_released_though_the_thread_that_drives_works_for_long) {
+TEST(AsyncLoop, a_lock_is_released_even_if_the_driver_is_busy) {
     Cluster cluster{3};
     auto locks = connect_to(cluster);
     auto other = connect_to(cluster);
@@ -411,7 +411,7 @@ TEST(AsyncEnd, calls_in_progress_are_cancelled_with_their_redlock) {
 }
 
 // The objects that the coroutine uses may be destroyed right after the Redlock.
-TEST(AsyncEnd, a_coroutine_that_works_on_another_thread_is_waited_for) {
+TEST(AsyncEnd, the_destructor_waits_for_a_coroutine_running_on_another_thread) {
     Cluster cluster{3};
     Options options = patient();
     options.node_timeout = 300ms;  // lets the other thread start, even on a busy machine
@@ -440,7 +440,7 @@ TEST(AsyncEnd, a_coroutine_that_works_on_another_thread_is_waited_for) {
 }
 
 // As above, but the coroutine is already running.
-TEST(AsyncEnd, a_coroutine_that_works_is_waited_for_however_long_that_takes) {
+TEST(AsyncEnd, the_destructor_waits_for_a_running_coroutine_without_a_time_limit) {
     Cluster cluster{3};
     Options options = patient();
     options.node_timeout = 50ms;
@@ -483,7 +483,7 @@ TEST(AsyncEnd, a_coroutine_may_block_for_another_call_while_its_redlock_ends) {
     EXPECT_TRUE(is_clean(cluster));
 }
 
-TEST(AsyncEnd, within_a_task_that_owns_the_redlock) {
+TEST(AsyncEnd, a_task_may_destroy_the_redlock_that_it_owns) {
     Cluster cluster{3};
     int cancelled = 0;
     const auto program = [&]() -> Task<> {
@@ -504,7 +504,7 @@ TEST(AsyncEnd, within_a_task_that_owns_the_redlock) {
     sync_wait(program());
 }
 
-TEST(AsyncEnd, a_stop_ends_a_wait) {
+TEST(AsyncEnd, a_stop_request_ends_a_wait) {
     Cluster cluster{3};
     auto locks = connect_to(cluster);
     const auto held = locks.try_lock("name", 600s);
@@ -521,7 +521,7 @@ TEST(AsyncEnd, a_stop_ends_a_wait) {
 }
 
 // R17: it does not wait even if nodes hang.
-TEST(AsyncEnd, the_destructor_of_its_lock_never_waits) {
+TEST(AsyncEnd, the_destructor_of_an_async_lock_never_waits) {
     Cluster cluster{3};
     Options options = patient();
     options.node_timeout = 60s;
@@ -584,7 +584,7 @@ TEST(AsyncLoop, is_not_woken_for_sockets_that_are_closed) {
 
 constexpr std::size_t many = REDLOCK_TEST_IS_SANITIZED != 0 ? 10'000 : 100'000;
 
-TEST(AsyncMany, all_are_served_and_no_more_than_allowed_begin) {
+TEST(AsyncMany, all_calls_are_served_within_the_concurrency_limit) {
     constexpr std::size_t count = many;
     Cluster cluster{3};
     Options options = patient();
@@ -658,7 +658,7 @@ TEST(AsyncMany, R18_dropped_locks_do_not_prolong_the_destructor_if_a_quorum_hang
     cluster.resume_all();
 }
 
-TEST(AsyncMany, that_wait_for_one_resource_end_with_their_redlock) {
+TEST(AsyncMany, waiters_for_one_resource_end_when_their_redlock_is_destroyed) {
     Cluster cluster{3};
     auto other = connect_to(cluster);
     const auto held = other.try_lock("name", 600s);

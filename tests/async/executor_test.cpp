@@ -124,7 +124,7 @@ TEST(AsyncExecutor, R18_work_that_it_waits_for_may_destroy_the_redlock) {
 }
 
 // Only the renewer runs the I/O here, so it is the thread that finds the call finished.
-TEST(AsyncExecutor, R15_one_that_blocks_delays_no_renewal) {
+TEST(AsyncExecutor, R15_a_blocking_executor_does_not_delay_renewals) {
     Cluster cluster{1};
     auto locks = connect_to(cluster);
     const auto renewed = locks.lock("renewed", {.ttl = 1s, .wait = patience, .renew = true}).value();

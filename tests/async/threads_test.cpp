@@ -52,7 +52,7 @@ void use_blocking(Redlock& locks, Field& field, unsigned seed) {
     }
 }
 
-TEST(AsyncThreads, no_two_hold_one_resource) {
+TEST(AsyncThreads, a_resource_never_has_two_holders) {
     Cluster cluster{3};
     auto locks = connect_to(cluster);
     Field field;

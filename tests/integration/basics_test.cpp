@@ -71,7 +71,7 @@ TEST_P(Basics, a_lock_that_nobody_extends_expires_and_another_gets_it) {
 INSTANTIATE_TEST_SUITE_P(Nodes, Basics, ::testing::Values(1, 3, 5, 7),
                          [](const auto& nodes) { return "N" + std::to_string(nodes.param); });
 
-TEST(Scripts, R23_are_known_again_after_script_flush) {
+TEST(Scripts, R23_are_reloaded_after_script_flush) {
     Cluster cluster{3};
     auto locks = connect_to(cluster);
     auto lock = locks.try_lock("name", 60s);

@@ -138,7 +138,7 @@ TEST(Check, Finds_that_a_node_is_full_or_refuses_writes) {
     EXPECT_FALSE(has(report, Code::missing_rights)) << report;
 }
 
-TEST(Check, Finds_nodes_that_are_no_independent_masters) {
+TEST(Check, Finds_nodes_that_are_not_independent_masters) {
     ServerOptions tcp = durable;
     tcp.tcp = true;
     Cluster cluster{2, tcp};
@@ -161,7 +161,7 @@ TEST(Check, Finds_nodes_that_are_no_independent_masters) {
     EXPECT_TRUE(is_json(to_json(report)));
 }
 
-TEST(Check, Nodes_that_hang_cost_its_bound_and_no_more) {
+TEST(Check, Hung_nodes_delay_it_no_longer_than_its_time_limit) {
     Cluster cluster{5, durable};
     Options options = patient();
     options.connect_timeout = 1s;
@@ -183,7 +183,7 @@ TEST(Check, Nodes_that_hang_cost_its_bound_and_no_more) {
     cluster.resume_all();
 }
 
-TEST(Check, A_node_that_hangs_takes_no_time_from_those_that_are_slow) {
+TEST(Check, A_hung_node_does_not_use_up_the_time_of_slow_nodes) {
     Cluster cluster{3, durable};
     const DelayProxy slow{cluster.uris(), 150ms};  // each way: more than half of the node_timeout
     Options options = patient();
@@ -199,7 +199,7 @@ TEST(Check, A_node_that_hangs_takes_no_time_from_those_that_are_slow) {
 }
 
 // With a small backlog the questions go out in several batches. One node hangs during the first.
-TEST(Check, A_node_that_hangs_in_the_middle_costs_the_others_nothing) {
+TEST(Check, A_node_that_hangs_midway_does_not_affect_the_others) {
     Cluster cluster{2, durable};
     std::atomic<std::size_t> unanswered{0};
     const FakeNode node = scripted_node([&](const Request& request) {
@@ -224,7 +224,7 @@ TEST(Check, A_node_that_hangs_in_the_middle_costs_the_others_nothing) {
 }
 
 // A closed connection does not mean that the node refuses writes.
-TEST(Check, A_connection_that_ends_in_the_middle_is_no_refusal) {
+TEST(Check, A_connection_lost_midway_is_not_reported_as_a_refusal) {
     std::atomic<int> ended{0};
     const FakeNode node = scripted_node([&](const Request& request) {
         if (says(request, "TIME")) return Answer{"*2\r\n$10\r\n1764372000\r\n$1\r\n1\r\n"};
@@ -293,7 +293,7 @@ TEST(Check, A_sentinel_is_distinguished_from_a_server) {
     }
 }
 
-TEST(Check, A_sentinel_that_wants_a_password_is_named_with_the_option) {
+TEST(Check, A_sentinel_that_needs_a_password_is_reported_with_the_option_to_set) {
     FakeSentinel guarded{{.port = 1, .password = "s3cret"}};
     Options options = patient();
     options.restart_quarantine = 10s;
@@ -302,7 +302,7 @@ TEST(Check, A_sentinel_that_wants_a_password_is_named_with_the_option) {
     EXPECT_THAT(found(report, Code::failover, std::nullopt).remedy, HasSubstr("longest ttl")) << report;
 }
 
-TEST(Check, A_sentinel_without_a_password_or_without_room_has_its_own_remedy) {
+TEST(Check, A_sentinel_that_has_no_password_or_is_full_gets_its_own_remedy) {
     SentinelServer open{{"maxclients 8"}};
     Options options = patient();
     options.restart_quarantine = 10s;
@@ -317,7 +317,7 @@ TEST(Check, A_sentinel_without_a_password_or_without_room_has_its_own_remedy) {
     EXPECT_THAT(remedy(""), HasSubstr("maxclients"));
 }
 
-TEST(Check, Credentials_that_there_are_none_of_are_named) {
+TEST(Check, Unavailable_credentials_are_reported) {
     RedisServer node{durable};
     Options options = patient();
     options.credentials = [](const Endpoint&) -> Credentials {
@@ -329,7 +329,7 @@ TEST(Check, Credentials_that_there_are_none_of_are_named) {
     EXPECT_THAT(finding.remedy, HasSubstr("Options::credentials"));
 }
 
-TEST(Check, A_database_that_is_not_there_is_named) {
+TEST(Check, A_missing_database_is_reported) {
     RedisServer node{durable};
     const CheckReport report = check_of({node.uri() + "?db=99"});
     EXPECT_THAT(found(report, Code::login_refused, 0).remedy, HasSubstr("a database in the URI")) << report;
@@ -363,7 +363,7 @@ class CheckedRights : public ::testing::Test {
     RedisServer node{durable};
 };
 
-TEST_F(CheckedRights, What_is_missing_is_named_with_the_line_that_grants_it) {
+TEST_F(CheckedRights, Missing_rights_are_reported_with_the_command_that_grants_them) {
     set_user({"reset", "on", ">secret", "~orders/*", "~{orders/*", "resetchannels", "&redlock:*", "+@all"});
     EXPECT_FALSE(has(check("orders/42"), Code::missing_rights)) << check("orders/42");
     const std::vector<std::string> rights{
@@ -383,7 +383,7 @@ TEST_F(CheckedRights, What_is_missing_is_named_with_the_line_that_grants_it) {
     }
 }
 
-TEST_F(CheckedRights, Keys_and_channels_are_looked_at_too) {
+TEST_F(CheckedRights, Key_and_channel_rights_are_checked_too) {
     set_user({"reset", "on", ">secret", "~orders/*", "resetchannels", "+@all"});
     const Finding channels = found(check(), Code::missing_rights, 0);
     EXPECT_EQ(channels.severity, Severity::warning);
@@ -416,7 +416,7 @@ TEST_F(CheckedRights, The_line_that_grants_a_key_can_be_typed) {
     EXPECT_FALSE(has(check(name), Code::missing_rights)) << check(name);
 }
 
-TEST_F(CheckedRights, Without_scripts_the_right_to_them_is_named) {
+TEST_F(CheckedRights, A_missing_right_to_run_scripts_is_reported) {
     set_user({"reset", "on", ">secret", "~*", "&*", "+@all", "-eval", "-evalsha"});
     const Finding missing = found(check(), Code::missing_rights, 0);
     EXPECT_EQ(missing.severity, Severity::error) << missing.what;
@@ -446,7 +446,7 @@ TEST_F(CheckedRights, All_missing_rights_are_listed_for_a_user_with_none) {
 
 // ---- alongside other clients -------------------------------------------------------------------------
 
-TEST(Check, Works_beside_other_calls) {
+TEST(Check, Works_concurrently_with_other_calls) {
     Cluster cluster{3, durable};
     Redlock locks{cluster.uris(), patient()};
     std::atomic<bool> is_over = false;
@@ -470,7 +470,7 @@ TEST(Check, Works_within_the_smallest_backlog) {
     EXPECT_TRUE(report.findings.empty()) << report;
 }
 
-TEST(Check, What_can_never_be_checked_is_an_error) {
+TEST(Check, Invalid_arguments_are_an_error) {
     Cluster cluster{1};
     Redlock locks{cluster.uris()};
     EXPECT_EQ(locks.check(std::string(70'000, 'x')).error(), errc::invalid_argument);
@@ -511,7 +511,7 @@ TEST_F(CheckedClocks, A_wrong_clock_is_found) {
     EXPECT_EQ(ours.findings.size(), 1U) << ours;
 }
 
-TEST_F(CheckedClocks, R35_a_node_whose_clock_jumped_counts_in_no_extension_of_an_older_lease) {
+TEST_F(CheckedClocks, R35_a_node_whose_clock_jumped_does_not_count_when_an_older_lease_is_extended) {
     Redlock locks{nodes->uris(), patient()};
     auto lock = locks.lock("name", {.ttl = 1h, .wait = 30s}).value();
     const bool is_everywhere = eventually(patience, [&] { return nodes->count_holding("name") == 3; });

@@ -21,7 +21,7 @@ FakeNode hanging_up(const std::string& last_reply = {}) {
     });
 }
 
-TEST(ConnectionBackoff, R22_a_login_does_not_end_it) {
+TEST(ConnectionBackoff, R22_a_login_does_not_reset_the_backoff) {
     const FakeNode node = hanging_up();
     DrivenTransport driven{{node.uri()}};
     driven.poll_for(1s, [&] { static_cast<void>(driven.send({"SET", "name", "token"})); });
@@ -29,7 +29,7 @@ TEST(ConnectionBackoff, R22_a_login_does_not_end_it) {
     EXPECT_LE(node.accepted(), a_few);
 }
 
-TEST(ConnectionBackoff, R22_a_request_that_was_answered_ends_it_for_its_own_connection) {
+TEST(ConnectionBackoff, R22_an_answered_request_resets_the_backoff_only_for_its_own_connection) {
     FakeNode node = agreeable_node();
     DrivenTransport driven{{node.uri()}, waits_long()};
     ASSERT_TRUE(driven.comes_up());
@@ -46,7 +46,7 @@ TEST(ConnectionBackoff, R22_a_request_that_was_answered_ends_it_for_its_own_conn
         << "the second connection answered nothing, so the backoff applies";
 }
 
-TEST(ConnectionBackoff, R22_an_answer_does_not_end_it_if_the_node_hangs_up_again_and_again) {
+TEST(ConnectionBackoff, R22_an_answer_does_not_reset_the_backoff_if_the_node_keeps_hanging_up) {
     const FakeNode node = scripted_node([](const Request& request) {
         return Answer{agreeable_answer(request).bytes, says(request, "SET")};
     });
@@ -56,7 +56,7 @@ TEST(ConnectionBackoff, R22_an_answer_does_not_end_it_if_the_node_hangs_up_again
     EXPECT_LE(node.accepted(), a_few + 4);
 }
 
-TEST(ConnectionBackoff, R22_an_error_does_not_end_it) {
+TEST(ConnectionBackoff, R22_an_error_reply_does_not_reset_the_backoff) {
     for (const std::string error :
          {"-READONLY You can't write against a read only replica.", "-MOVED 1 a:1",
           "-NOAUTH Authentication required.", "-DENIED no", "-ERR rate limit exceeded"}) {
@@ -70,7 +70,7 @@ TEST(ConnectionBackoff, R22_an_error_does_not_end_it) {
 }
 
 // The call that finds the connection closed gets no event. Calls must not each open a new connection.
-TEST(ConnectionBackoff, R22_a_server_that_closes_at_once_is_not_taken_for_one_that_closes_idle_connections) {
+TEST(ConnectionBackoff, R22_an_immediate_close_is_not_mistaken_for_an_idle_timeout) {
     FakeNode node = agreeable_node();
     DrivenTransport driven{{node.uri()}, waits_long()};
     ASSERT_TRUE(driven.comes_up());
@@ -81,7 +81,7 @@ TEST(ConnectionBackoff, R22_a_server_that_closes_at_once_is_not_taken_for_one_th
     EXPECT_EQ(node.accepted(), 1U);
 }
 
-TEST(ConnectionBackoff, R22_one_that_was_closed_idle_after_it_had_answered_is_replaced_at_once) {
+TEST(ConnectionBackoff, R22_a_working_connection_that_is_closed_while_idle_is_replaced_at_once) {
     FakeNode node = agreeable_node();
     DrivenTransport driven{{node.uri()}, waits_long()};
     ASSERT_TRUE(driven.comes_up());
@@ -93,7 +93,7 @@ TEST(ConnectionBackoff, R22_one_that_was_closed_idle_after_it_had_answered_is_re
     EXPECT_TRUE(driven.transport().is_promising(0));
 }
 
-TEST(ConnectionBackoff, R22_only_if_nothing_has_failed_a_connection_is_promising) {
+TEST(ConnectionBackoff, R22_a_connect_is_promising_only_if_nothing_has_failed) {
     const FakeNode node = hanging_up();
     DrivenTransport driven{{node.uri()}, tries_often()};
     EXPECT_FALSE(driven.transport().is_promising(0)) << "no connect is in progress";
@@ -107,7 +107,7 @@ TEST(ConnectionBackoff, R22_only_if_nothing_has_failed_a_connection_is_promising
     EXPECT_FALSE(driven.transport().is_promising(0)) << "the last connection failed right after the login";
 }
 
-TEST(ConnectionBackoff, R22_a_subscription_that_is_hung_up_on_right_away_is_made_ever_more_seldom) {
+TEST(ConnectionBackoff, R22_a_subscription_that_is_closed_right_away_is_retried_less_and_less_often) {
     const FakeNode node = scripted_node([](const Request& request) {
         Answer answer = agreeable_answer(request);
         answer.then_close = says(request, "SUBSCRIBE");
@@ -120,7 +120,7 @@ TEST(ConnectionBackoff, R22_a_subscription_that_is_hung_up_on_right_away_is_made
     EXPECT_LE(node.accepted(), a_few);
 }
 
-TEST(ConnectionBackoff, R22_poll_itself_connects_while_a_node_is_to_be_kept_trying) {
+TEST(ConnectionBackoff, R22_poll_reconnects_by_itself_while_keep_trying_is_set) {
     std::atomic<bool> is_well{false};
     const FakeNode node = scripted_node([&](const Request& request) {
         return is_well ? agreeable_answer(request) : Answer{"", true};
@@ -146,7 +146,7 @@ TEST(ConnectionBackoff, R22_poll_waits_no_longer_than_until_the_next_try) {
     EXPECT_LT(std::chrono::steady_clock::now() - before, 5s);
 }
 
-TEST(ConnectionBackoff, R29_one_that_is_dropped_says_why_delivers_nothing_and_reconnects_after_the_backoff) {
+TEST(ConnectionBackoff, R29_a_dropped_connection_reports_why_delivers_nothing_and_reconnects_after_backoff) {
     FakeNode node = agreeable_node();
     DrivenTransport driven{{node.uri()}, waits_long()};
     driven.when_up = [&] { driven.transport().drop(0, {Vote::refused, "it is a replica, not a master"}); };
@@ -159,7 +159,7 @@ TEST(ConnectionBackoff, R29_one_that_is_dropped_says_why_delivers_nothing_and_re
 }
 
 // Without a backoff, the client would reconnect in a tight loop.
-TEST(ConnectionBackoff, R22_a_node_that_tells_the_time_and_refuses_the_rest_is_backed_off_from) {
+TEST(ConnectionBackoff, R22_the_backoff_applies_to_a_node_that_answers_only_TIME) {
     FakeNode node = scripted_node([](const Request& request) -> Answer {
         if (request[0] == "TIME") return "*2\r\n$10\r\n1750000000\r\n$1\r\n0\r\n";
         const bool is_of_lock = request[0].starts_with("EVAL") && request.size() > 2 && request[2] != "0";

@@ -23,7 +23,7 @@ FakeNode objecting_to(const std::string& question, const std::string& error,
     });
 }
 
-TEST(ConnectionLogin, R29_an_error_that_passes_is_no_answer) {
+TEST(ConnectionLogin, R29_a_transient_error_fails_the_login_which_is_then_retried) {
     for (const std::string question : {"INFO", "CLIENT ID", "CLIENT SETNAME", "SCRIPT", "EVALSHA", "EVAL"}) {
         for (const std::string text :
              {"BUSY Redis is busy running a script.", "LOADING Redis is loading the dataset in memory",
@@ -43,7 +43,7 @@ TEST(ConnectionLogin, R29_an_error_that_passes_is_no_answer) {
     }
 }
 
-TEST(ConnectionLogin, R29_what_may_not_be_asked_is_no_reason_to_do_without_the_node) {
+TEST(ConnectionLogin, R29_a_node_is_used_even_if_it_forbids_the_optional_commands) {
     for (const std::string question : {"INFO", "CLIENT ID", "CLIENT SETNAME", "SCRIPT"}) {
         for (const std::string error :
              {"-NOPERM this user has no permissions", "-ERR unknown command", "-invalid request"}) {
@@ -80,7 +80,7 @@ void expect_text(const std::string& uri, const std::string& text) {
     }
 }
 
-TEST(ConnectionLogin, R29_what_a_server_says_before_it_hangs_up_is_the_reason) {
+TEST(ConnectionLogin, R29_an_error_sent_before_hanging_up_is_reported_as_the_reason) {
     for (const Family family : {Family::unix_socket, Family::tcp}) {
         for (const std::string& text : last_replies()) {
             FakeNode::Behaviour behaviour;
@@ -92,7 +92,7 @@ TEST(ConnectionLogin, R29_what_a_server_says_before_it_hangs_up_is_the_reason) {
     }
 }
 
-TEST(ConnectionLogin, R29_also_in_answer_to_any_question) {
+TEST(ConnectionLogin, R29_an_error_before_hanging_up_is_reported_for_any_login_command) {
     for (const Family family : {Family::unix_socket, Family::tcp}) {
         for (const std::string& text : last_replies()) {
             for (const std::string question : {"INFO", "CLIENT", "SCRIPT"}) {
@@ -109,7 +109,7 @@ TEST(ConnectionLogin, R29_also_in_answer_to_any_question) {
     }
 }
 
-TEST(ConnectionLogin, R29_even_if_nothing_is_asked_at_login) {
+TEST(ConnectionLogin, R29_an_error_before_hanging_up_is_reported_even_if_the_login_sends_nothing) {
     for (const std::string& text : last_replies()) {
         FakeNode::Behaviour behaviour;
         behaviour.close_at_once = true;
@@ -147,7 +147,7 @@ TEST(ConnectionLogin, R29_a_request_that_was_refused_is_no_reason_to_hang_up) {
     }
 }
 
-TEST(ConnectionLogin, R29_an_error_without_a_text_has_a_reason_too) {
+TEST(ConnectionLogin, R29_an_empty_error_still_gives_a_reason) {
     const FakeNode node = scripted_node([](const Request& request) {
         return says(request, "INFO") ? Answer{"-\r\n"} : agreeable_answer(request);
     });
@@ -157,7 +157,7 @@ TEST(ConnectionLogin, R29_an_error_without_a_text_has_a_reason_too) {
     EXPECT_EQ(driven.downs[0].text, "an error without a message");
 }
 
-TEST(ConnectionLogin, R29_also_in_life_to_nobodys_question) {
+TEST(ConnectionLogin, R29_an_unsolicited_error_after_the_login_is_reported_as_the_reason) {
     for (const bool is_polled : {true, false}) {
         FakeNode node = agreeable_node();
         DrivenTransport driven{{node.uri()}, waits_long()};
@@ -177,7 +177,7 @@ TEST(ConnectionLogin, R29_also_in_life_to_nobodys_question) {
     }
 }
 
-TEST(ConnectionLogin, R31_the_error_of_a_server_does_not_repeat_user_and_password_and_is_short) {
+TEST(ConnectionLogin, R31_a_server_error_is_shortened_and_does_not_reveal_user_or_password) {
     const FakeNode node = scripted_node([](const Request& request) -> Answer {
         if (!says(request, "AUTH")) return agreeable_answer(request);
         return {"-ERR no '" + request[1] + "' with '" + request[2] + "' " + std::string(1000, 'x') + "\r\n",
@@ -204,7 +204,7 @@ redlock::detail::NodeInfo info_where(const std::string& evalsha, const std::stri
     return driven.ups.empty() ? redlock::detail::NodeInfo{} : driven.ups[0];
 }
 
-TEST(ConnectionLogin, it_finds_out_how_scripts_can_be_run) {
+TEST(ConnectionLogin, detects_how_scripts_can_be_run) {
     const std::string no = "-NOPERM this user has no permissions to run the command";
     const std::string unknown =
         "-ERR unknown command `EVAL`, with args beginning with: `return 1`, `0`, `-`, ";
@@ -262,7 +262,7 @@ TEST(ConnectionLogin, R20_the_connection_to_each_server_process_is_remembered) {
     EXPECT_EQ(former.id_at(""), std::nullopt) << "an empty run id identifies no server process";
 }
 
-TEST(ConnectionLogin, a_request_that_the_socket_takes_piece_by_piece_is_sent_whole) {
+TEST(ConnectionLogin, a_request_is_sent_completely_despite_partial_writes) {
     const FakeNode node = agreeable_node();
     DrivenTransport driven{{node.uri()}, waits_long()};
     ASSERT_TRUE(driven.comes_up());
@@ -302,7 +302,7 @@ TEST(ConnectionLogin, a_reply_with_more_elements_than_any_of_ours_is_refused) {
     }
 }
 
-TEST(ConnectionLogin, the_largest_reply_of_ours_is_taken_any_number_of_times) {
+TEST(ConnectionLogin, our_largest_reply_is_accepted_any_number_of_times) {
     std::string reply = "*1025\r\n";
     for (int i = 0; i < 1025; ++i) reply += ":9007199254740991\r\n";
     const FakeNode node = agreeable_node({{"SET", reply}});

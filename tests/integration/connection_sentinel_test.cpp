@@ -38,7 +38,7 @@ using redlock::detail::Sent;
     return std::string{driven.transport().fault(0).text};
 }
 
-TEST(Sentinel, the_master_it_names_is_connected_to) {
+TEST(Sentinel, connects_to_the_master_that_the_sentinel_names) {
     FakeNode master = master_node("a");
     FakeSentinel sentinel{{.port = port_of(master), .epoch = 3, .since_ms = 5'900}};
     DrivenTransport driven{{sentinel_uri({sentinel.place()})}};
@@ -50,7 +50,7 @@ TEST(Sentinel, the_master_it_names_is_connected_to) {
     EXPECT_EQ(driven.transport().endpoint(0), sentinel_uri({sentinel.place()}));
 }
 
-TEST(Sentinel, R25_how_long_it_is_the_master_is_not_known_in_a_failover_or_if_it_may_not_be_asked) {
+TEST(Sentinel, R25_the_time_as_master_is_unknown_during_a_failover_or_without_the_right_to_ask) {
     FakeNode master = master_node("a");
     const std::uint16_t port = port_of(master);
     const FakeSentinel::Says unsure[] = {{.port = port, .port_in_details = 1},
@@ -118,7 +118,7 @@ TEST(Sentinel, has_credentials_of_its_own) {
 }
 
 // The named master is a replica, does not listen, or does not resolve. Another sentinel may know better.
-TEST(Sentinel, R25_a_replica_and_a_dead_address_are_no_master) {
+TEST(Sentinel, R25_a_replica_or_a_dead_address_is_not_accepted_as_master) {
     FakeNode master = master_node("a");
     FakeNode replica = master_node("b", "slave");
     const std::uint16_t dead = Endpoint{dead_tcp_uri()}.port();
@@ -139,7 +139,7 @@ TEST(Sentinel, R25_a_replica_and_a_dead_address_are_no_master) {
     EXPECT_EQ(replica.count("SET"), 0U);
 }
 
-TEST(Sentinel, a_hung_master_is_looked_for_with_the_next_sentinel) {
+TEST(Sentinel, the_next_sentinel_is_asked_if_the_master_hangs) {
     FakeNode master = master_node("a");
     FakeNode hung = silent_node(Family::tcp);
     FakeSentinel names_hung{{.port = port_of(hung)}};
@@ -178,7 +178,7 @@ struct Followed {
 };
 
 // The old master is healthy, and does not know about the failover.
-TEST(Sentinel, R25_a_master_that_is_replaced_is_left_while_the_transport_is_driven) {
+TEST(Sentinel, R25_switches_to_the_new_master_while_the_transport_is_polled) {
     Followed node;
     ASSERT_TRUE(node.is_up_at_first());
     node.fail_over();
@@ -191,7 +191,7 @@ TEST(Sentinel, R25_a_master_that_is_replaced_is_left_while_the_transport_is_driv
     EXPECT_EQ(node.first.connections(), 0U);
 }
 
-TEST(Sentinel, R25_what_is_in_flight_at_the_master_that_is_left_is_undecided) {
+TEST(Sentinel, R25_requests_in_flight_at_the_old_master_are_undecided) {
     Followed node;
     ASSERT_TRUE(node.is_up_at_first());
     ASSERT_EQ(node.driven.send({"SET", "name", "token"}), Sent::accepted);
@@ -217,7 +217,7 @@ TEST(Sentinel, R25_after_idle_time_nothing_is_sent_to_a_master_that_is_not_confi
     EXPECT_EQ(node.first.count("SET"), before);
 }
 
-TEST(Sentinel, R25_nor_if_an_earlier_request_is_unanswered) {
+TEST(Sentinel, R25_an_unconfirmed_master_gets_nothing_even_if_an_earlier_request_is_unanswered) {
     Followed node;
     ASSERT_TRUE(node.is_up_at_first());
     ASSERT_EQ(node.driven.send({"SET", "unread", "token"}), Sent::accepted);
@@ -227,7 +227,7 @@ TEST(Sentinel, R25_nor_if_an_earlier_request_is_unanswered) {
     EXPECT_TRUE(node.comes_up_at_second());
 }
 
-TEST(Sentinel, R25_one_that_is_confirmed_after_idle_time_is_used_again) {
+TEST(Sentinel, R25_a_master_that_is_confirmed_after_idle_time_is_reused) {
     Followed node;
     ASSERT_TRUE(node.is_up_at_first());
     ASSERT_TRUE(eventually(patience, [&] { return node.driven.connect() != Sent::accepted; }));
@@ -261,7 +261,7 @@ TEST(Sentinel, a_connected_master_stays_in_use_while_no_sentinel_answers) {
 }
 
 // The sentinels did not answer last time, and the transport has been idle since.
-TEST(Sentinel, R25_after_idle_time_they_are_asked_again_though_none_answered_before) {
+TEST(Sentinel, R25_after_idle_time_the_sentinels_are_asked_again_even_if_none_answered_before) {
     Followed node;
     ASSERT_TRUE(node.is_up_at_first());
     node.sentinel.say({.is_silent = true});
@@ -276,7 +276,7 @@ TEST(Sentinel, R25_after_idle_time_they_are_asked_again_though_none_answered_bef
 }
 
 // A release is harmless on a server that has stopped being the master.
-TEST(Sentinel, R25_a_request_that_any_server_may_take_is_sent_while_the_master_is_confirmed) {
+TEST(Sentinel, R25_a_request_that_is_safe_on_any_server_does_not_wait_for_the_confirmation) {
     Followed node;
     ASSERT_TRUE(node.is_up_at_first());
     node.sentinel.say({.is_silent = true});
@@ -285,7 +285,7 @@ TEST(Sentinel, R25_a_request_that_any_server_may_take_is_sent_while_the_master_i
     EXPECT_EQ(node.driven.connect(), Sent::connecting) << "a reply must not confirm the master";
 }
 
-TEST(Sentinel, R25_what_is_in_flight_at_a_master_that_is_not_confirmed_is_undecided) {
+TEST(Sentinel, R25_requests_in_flight_at_an_unconfirmed_master_are_undecided) {
     FakeNode first = scripted_node(
         [](const Request& request) { return says(request, "DEL") ? Answer{} : agreeable_answer(request); },
         Family::tcp);
@@ -319,7 +319,7 @@ TEST(Sentinel, R25_a_release_is_sent_at_once_though_the_sentinels_are_hung) {
 }
 
 // The sentinel and the old master are partitioned from the others.
-TEST(Sentinel, R25_a_sentinel_that_is_behind_is_not_believed) {
+TEST(Sentinel, R25_an_outdated_sentinel_is_not_trusted) {
     FakeNode first = master_node("a");
     FakeNode second = master_node("b");
     FakeSentinel leader{{.port = port_of(second), .epoch = 2}};
@@ -347,7 +347,7 @@ TEST(Sentinel, R25_a_sentinel_that_is_behind_is_not_believed) {
 
 // Either two sentinels have lost their state and the third is gone for good, or the third was wrong and is
 // gone.
-TEST(Sentinel, a_majority_of_the_list_that_agrees_is_believed_though_it_is_behind) {
+TEST(Sentinel, a_majority_of_sentinels_that_agree_is_trusted_even_if_outdated) {
     FakeNode first = master_node("a");
     FakeNode second = master_node("b");
     FakeSentinel one{{.port = port_of(second), .epoch = 4}};
@@ -373,7 +373,7 @@ TEST(Sentinel, a_majority_of_the_list_that_agrees_is_believed_though_it_is_behin
     EXPECT_TRUE(driven.poll_until(is_up_at_second)) << fault_of(driven);
 }
 
-TEST(Sentinel, a_majority_that_is_behind_is_not_believed_while_one_says_the_newer) {
+TEST(Sentinel, an_outdated_majority_is_not_trusted_while_one_sentinel_reports_a_newer_master) {
     FakeNode first = master_node("a");
     FakeNode second = master_node("b");
     FakeSentinel one{{.port = port_of(first), .epoch = 1}};
@@ -394,7 +394,7 @@ TEST(Sentinel, a_majority_that_is_behind_is_not_believed_while_one_says_the_newe
 }
 
 // One sentinel names the master by its address, the other by its host name.
-TEST(Sentinel, another_name_of_one_server_is_no_failover) {
+TEST(Sentinel, a_second_name_for_the_same_server_is_not_a_failover) {
     FakeNode master = master_node("a");
     FakeSentinel one{{.port = port_of(master), .epoch = 5, .run_id = "a"}};
     FakeSentinel two{{.host = "localhost", .port = port_of(master), .epoch = 5, .run_id = "a"}};
@@ -413,7 +413,7 @@ TEST(Sentinel, another_name_of_one_server_is_no_failover) {
     }));
 }
 
-TEST(Sentinel, R29_what_the_old_master_refused_the_new_one_is_asked) {
+TEST(Sentinel, R29_commands_that_the_old_master_refused_are_tried_on_the_new_one) {
     FakeNode first = scripted_node(
         [](const Request& request) {
             if (!says(request, "INFO")) return agreeable_answer(request);
@@ -433,7 +433,7 @@ TEST(Sentinel, R29_what_the_old_master_refused_the_new_one_is_asked) {
 }
 
 // The first sentinel that a client asks may be partitioned together with the old master.
-TEST(Sentinel, R25_a_master_is_believed_by_a_majority_of_the_sentinels) {
+TEST(Sentinel, R25_a_master_is_accepted_if_a_majority_of_the_sentinels_names_it) {
     FakeNode first = master_node("a");
     FakeNode second = master_node("b");
     FakeSentinel behind{{.port = port_of(first), .epoch = 1}};
@@ -454,7 +454,7 @@ TEST(Sentinel, R25_a_master_is_believed_by_a_majority_of_the_sentinels) {
 }
 
 // The restarted sentinel counts from its own start, and is asked first.
-TEST(Sentinel, R25_the_sentinel_that_knows_the_master_for_longest_says_for_how_long) {
+TEST(Sentinel, R25_the_time_as_master_comes_from_the_sentinel_that_has_known_it_longest) {
     FakeNode master = master_node("a");
     FakeSentinel restarted{{.port = port_of(master), .epoch = 1, .since_ms = 10}};
     FakeSentinel other{{.port = port_of(master), .epoch = 1, .since_ms = 60'000}};
@@ -464,7 +464,7 @@ TEST(Sentinel, R25_the_sentinel_that_knows_the_master_for_longest_says_for_how_l
 }
 
 // Each question to the hung sentinel uses up part of the time that a call may have to wait.
-TEST(Sentinel, one_that_hangs_is_asked_once_while_others_answer) {
+TEST(Sentinel, a_hung_sentinel_is_asked_only_once_while_others_answer) {
     FakeNode master = master_node("a");
     FakeSentinel hung{{.is_silent = true}};
     FakeSentinel second{{.port = port_of(master)}};
@@ -475,7 +475,7 @@ TEST(Sentinel, one_that_hangs_is_asked_once_while_others_answer) {
     EXPECT_EQ(hung.count(), 1U);
 }
 
-TEST(Sentinel, R25_a_subscription_follows_too) {
+TEST(Sentinel, R25_a_subscription_follows_a_failover_too) {
     Followed node;
     node.driven.transport().listen("channel");
     ASSERT_TRUE(node.driven.poll_until([&] { return node.driven.transport().listening() == 1; }));
@@ -485,7 +485,7 @@ TEST(Sentinel, R25_a_subscription_follows_too) {
     EXPECT_EQ(node.first.connections(), 0U);
 }
 
-TEST(Sentinel, one_that_closes_idle_connections_is_asked_on_another) {
+TEST(Sentinel, a_sentinel_that_closes_idle_connections_is_asked_on_a_new_one) {
     Followed node;
     ASSERT_TRUE(node.is_up_at_first());
     node.sentinel.node().close_connections();
@@ -495,7 +495,7 @@ TEST(Sentinel, one_that_closes_idle_connections_is_asked_on_another) {
     EXPECT_EQ(node.sentinel.node().accepted(), 2U);
 }
 
-TEST(Sentinel, an_answer_that_is_no_address_is_refused) {
+TEST(Sentinel, an_answer_that_is_not_an_address_is_rejected) {
     for (const std::string& reply :
          {"*1\r\n" + bulk("h"), "*2\r\n" + bulk("") + bulk("1"), "*2\r\n" + bulk("h") + bulk("0"),
           "*2\r\n" + bulk("h") + bulk("65536"), "*2\r\n" + bulk("h h") + bulk("1"),

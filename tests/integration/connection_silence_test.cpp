@@ -98,7 +98,7 @@ TEST(ConnectionSilence, R19_a_connection_that_answers_nothing_is_ended_and_repla
 }
 
 // The slow connection stays in use, and its late answer shows that it is alive.
-TEST(ConnectionSilence, R19_one_that_was_only_slow_is_kept) {
+TEST(ConnectionSilence, R19_a_connection_that_was_only_slow_is_kept) {
     std::atomic<bool> is_slow{false};
     FakeNode node =
         scripted_node([&](const Request& request) { return is_slow ? Answer{} : agreeable_answer(request); });
@@ -138,7 +138,7 @@ TEST(ConnectionSilence, R19_the_second_connect_counts_as_unfinished_work) {
     EXPECT_EQ(driven.ups.size(), 2U);
 }
 
-TEST(ConnectionSilence, R19_nobody_is_silent_who_was_not_asked) {
+TEST(ConnectionSilence, R19_a_connection_without_requests_does_not_count_as_silent) {
     FakeNode node = agreeable_node();
     DrivenTransport driven{{node.uri()}, brief_rounds()};
     ASSERT_TRUE(driven.comes_up());
@@ -148,7 +148,7 @@ TEST(ConnectionSilence, R19_nobody_is_silent_who_was_not_asked) {
     EXPECT_TRUE(driven.is_answered({"SET", "name", "token"}));
 }
 
-TEST(ConnectionSilence, R19_what_a_connection_owed_when_it_ended_the_next_does_not_owe) {
+TEST(ConnectionSilence, R19_unanswered_requests_do_not_count_against_the_next_connection) {
     DeafNode deaf{2};
     DrivenTransport driven{{deaf.node().uri()}, brief_rounds()};
     ASSERT_TRUE(driven.comes_up());
@@ -166,7 +166,7 @@ TEST(ConnectionSilence, R19_what_a_connection_owed_when_it_ended_the_next_does_n
 }
 
 // The time counts from the request, not from the connection's last reply.
-TEST(ConnectionSilence, R19_one_that_was_idle_for_long_has_time_to_answer) {
+TEST(ConnectionSilence, R19_a_connection_that_was_idle_for_long_gets_time_to_answer) {
     DeafNode deaf{2};
     DrivenTransport driven{{deaf.node().uri()}, brief_rounds()};
     ASSERT_TRUE(driven.comes_up());
@@ -178,7 +178,7 @@ TEST(ConnectionSilence, R19_one_that_was_idle_for_long_has_time_to_answer) {
     EXPECT_TRUE(driven.poll_until([&] { return driven.ups.size() == 2; }));
 }
 
-TEST(ConnectionSilence, R22_a_node_that_is_hung_is_tried_beside_with_the_backoff) {
+TEST(ConnectionSilence, R22_second_connections_to_a_hung_node_follow_the_backoff) {
     std::atomic<bool> is_hung{false};
     FakeNode node = scripted_node([&](const Request& request) {
         return is_hung ? Answer{"", says(request, "INFO")} : agreeable_answer(request);
@@ -196,7 +196,7 @@ TEST(ConnectionSilence, R22_a_node_that_is_hung_is_tried_beside_with_the_backoff
 
 // One node's subscription is dead. The other's is alive, though it has no messages and the node refuses the
 // second SUBSCRIBE.
-TEST(ConnectionSilence, R19_a_subscription_is_asked_and_replaced_when_it_does_not_answer) {
+TEST(ConnectionSilence, R19_a_subscription_is_probed_and_replaced_if_it_does_not_answer) {
     DeafNode deaf{2};
     std::atomic<int> asked{0};
     FakeNode quiet = scripted_node([&](const Request& request) {

@@ -115,7 +115,7 @@ TEST(CredentialsCalls, are_made_for_each_log_in_on_a_thread_of_their_own) {
     EXPECT_FALSE(vault.was_asked_by(std::this_thread::get_id()));
 }
 
-TEST(CredentialsCalls, are_made_for_the_connection_for_notices_too) {
+TEST(CredentialsCalls, are_made_for_the_subscriber_connection_too) {
     Cluster cluster = guarded(1);
     const Vault vault{"first-secret"};
     Redlock locks{cluster.uris(), vault.options(notified_only())};
@@ -149,7 +149,7 @@ TEST(CredentialsCalls, without_a_password_there_is_no_log_in) {
 
 // ---- callables that are slow, throw or are wrong -------------------------------------------------------
 
-TEST(CredentialsTrouble, a_call_that_hangs_costs_its_node_alone_and_is_made_once) {
+TEST(CredentialsTrouble, a_hung_callback_affects_only_its_node_and_is_called_once) {
     Cluster cluster = guarded(3);
     Vault vault{"first-secret"};
     Options options = vault.options();
@@ -180,7 +180,7 @@ TEST(CredentialsTrouble, a_call_that_hangs_costs_its_node_alone_and_is_made_once
     EXPECT_EQ(vault.calls(), calls) << "the credentials that arrived late must be used";
 }
 
-TEST(CredentialsTrouble, what_is_thrown_is_the_reason_of_the_node) {
+TEST(CredentialsTrouble, an_exception_is_reported_as_the_reason_for_that_node) {
     Cluster cluster = guarded(3);
     const auto expect = [&](const std::function<Credentials()>& call, const std::string& text) {
         Options options = patient();
@@ -210,7 +210,7 @@ TEST(CredentialsTrouble, what_is_thrown_is_the_reason_of_the_node) {
     expect([] { return Credentials{std::string(16'385, 'x'), "x"}; }, "the user has more than 16384 bytes");
 }
 
-TEST(CredentialsTrouble, a_uri_takes_the_longest_password_that_redis_does_and_no_more) {
+TEST(CredentialsTrouble, a_uri_accepts_passwords_up_to_the_length_that_redis_accepts) {
     const std::string longest(16'384, 'x');
     RedisServer server;
     server.query({"CONFIG", "SET", "requirepass", longest});
@@ -223,7 +223,7 @@ TEST(CredentialsTrouble, a_uri_takes_the_longest_password_that_redis_does_and_no
     }
 }
 
-TEST(CredentialsTrouble, after_a_refusal_or_a_throw_it_is_asked_again) {
+TEST(CredentialsTrouble, the_callback_is_called_again_after_a_refusal_or_an_exception) {
     Cluster cluster = guarded(1);
     std::atomic<int> calls{0};
     Options options = patient();
@@ -240,7 +240,7 @@ TEST(CredentialsTrouble, after_a_refusal_or_a_throw_it_is_asked_again) {
 }
 
 // R31: earlier credentials stay secret, even after the callable has returned new ones.
-TEST(CredentialsTrouble, R31_the_error_of_a_server_does_not_repeat_what_it_gave) {
+TEST(CredentialsTrouble, R31_a_server_error_does_not_reveal_the_credentials) {
     const FakeNode node = scripted_node([](const Request& request) -> Answer {
         if (!says(request, "AUTH")) return agreeable_answer(request);
         return "-WRONGPASS no '" + request.back() + "' for '" + request[1] + "'\r\n";
@@ -279,7 +279,7 @@ TEST(CredentialsTrouble, a_call_may_outlive_its_redlock) {
     EXPECT_TRUE(eventually(patience, [&] { return vault.owners() == 1; }));
 }
 
-TEST(CredentialsTrouble, a_password_in_a_URI_besides_is_refused) {
+TEST(CredentialsTrouble, a_password_in_a_URI_is_rejected_if_there_is_a_callback) {
     const Vault vault{"first-secret"};
     try {
         const Redlock locks{{"redis://a", "redis://bob:hunter2@b:7"}, vault.options()};
@@ -306,7 +306,7 @@ TEST(CredentialsTrouble, a_password_in_a_URI_besides_is_refused) {
 }
 
 // An existing connection stays logged in. Only the next login needs the new password.
-TEST(PasswordChanged, with_a_callable_nothing_is_noticed) {
+TEST(PasswordChanged, causes_no_failure_with_a_credentials_callback) {
     Cluster cluster = guarded(3);
     Vault vault{"first-secret"};
     Redlock locks{cluster.uris(), vault.options()};
@@ -357,7 +357,7 @@ class UserChanged : public ::testing::Test {
     Redlock locks{cluster.uris(), vault.options()};
 };
 
-TEST_F(UserChanged, a_new_password_is_for_the_next_log_in) {
+TEST_F(UserChanged, a_new_password_applies_to_the_next_login) {
     set({"alice", "resetpass", ">second-secret"});
     vault.change("second-secret");
     EXPECT_TRUE(got(locks.try_lock("name", 60s)));
@@ -367,7 +367,7 @@ TEST_F(UserChanged, a_new_password_is_for_the_next_log_in) {
     EXPECT_EQ(vault.calls(), 2);
 }
 
-TEST_F(UserChanged, a_right_that_is_taken_away_is_a_refusal_and_comes_back) {
+TEST_F(UserChanged, a_revoked_right_causes_refusals_until_it_is_granted_again) {
     auto lock = locks.try_lock("name", 60s);
     ASSERT_TRUE(lock) << lock.error().message();
     set({"alice", "-eval", "-evalsha"});
@@ -383,14 +383,14 @@ TEST_F(UserChanged, a_right_that_is_taken_away_is_a_refusal_and_comes_back) {
 }
 
 // The server closes the connections of a deleted user.
-TEST_F(UserChanged, one_that_is_deleted_is_refused_until_it_is_there_again) {
+TEST_F(UserChanged, a_deleted_user_is_refused_until_it_is_recreated) {
     cluster[0].query({"ACL", "DELUSER", "alice"});
     EXPECT_TRUE(is_refused_with(locks, "WRONGPASS"));
     set({"alice", "on", ">first-secret", "~*", "&*", "+@all"});
     EXPECT_TRUE(got(locks.lock("name", {.ttl = 60s, .wait = 20s})));
 }
 
-TEST_F(UserChanged, one_that_is_switched_off_keeps_its_connections) {
+TEST_F(UserChanged, a_disabled_user_keeps_its_connections) {
     set({"alice", "off"});
     EXPECT_TRUE(got(locks.try_lock("name", 60s)));
     end_connections(cluster[0]);

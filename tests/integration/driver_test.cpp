@@ -120,7 +120,7 @@ struct Driven {
 };
 
 // Regression test: try_lock() took 3 s with a node_timeout of 50 ms.
-TEST(Driver, a_thread_stuck_in_its_wait_keeps_nobody_from_the_nodes) {
+TEST(Driver, a_thread_stuck_in_its_wait_does_not_block_other_calls) {
     Driven it;
     auto held = it.holding->try_lock("name", 1h).value();
     {
@@ -156,7 +156,7 @@ TEST(Driver, a_thread_stuck_in_its_wait_does_not_delay_the_release_at_scope_exit
 }
 
 // While the driver is stopped, other threads wait for their replies and take turns as the driver.
-TEST(Driver, several_that_do_not_come_back_are_passed_over) {
+TEST(Driver, several_stuck_threads_are_skipped) {
     Driven it;
     auto first = it.holding->try_lock("first", 1h).value();
     auto second = it.holding->try_lock("second", 1h).value();
@@ -181,7 +181,7 @@ TEST(Driver, several_that_do_not_come_back_are_passed_over) {
 }
 
 // The previous driver has chosen its successor, but that thread is stopped and never starts.
-TEST(Driver, the_next_driver_keeps_nobody_from_the_nodes_when_it_does_not_begin) {
+TEST(Driver, a_next_driver_that_never_starts_does_not_block_other_calls) {
     Driven it;
     auto first = it.holding->try_lock("first", 1h).value();
     auto second = it.holding->try_lock("second", 1h).value();

@@ -18,7 +18,7 @@ class Minority : public ::testing::TestWithParam<std::size_t> {
 
 // In some other libraries, lock() throws or never returns if one of five nodes is down or hung. And unlock
 // stops at the first dead node and leaves keys on the rest.
-TEST_P(Minority, killed_it_changes_nothing_for_the_rest) {
+TEST_P(Minority, locking_works_if_it_is_killed) {
     auto locks = connect_to(cluster);
     warm_up(locks);
     cluster.kill_first(GetParam());
@@ -31,7 +31,7 @@ TEST_P(Minority, killed_it_changes_nothing_for_the_rest) {
     EXPECT_TRUE(is_clean(cluster));
 }
 
-TEST_P(Minority, dead_from_the_beginning_it_changes_nothing_either) {
+TEST_P(Minority, locking_works_if_it_is_dead_from_the_start) {
     cluster.kill_first(GetParam());
     auto locks = connect_to(cluster);
     auto lock = locks.try_lock("name", 60s);
@@ -40,7 +40,7 @@ TEST_P(Minority, dead_from_the_beginning_it_changes_nothing_either) {
     EXPECT_TRUE(is_clean(cluster));
 }
 
-TEST_P(Minority, stopped_it_costs_no_time_and_leaves_no_key_when_it_goes_on) {
+TEST_P(Minority, causes_no_delay_if_stopped_and_keeps_no_key_after_it_resumes) {
     auto locks = connect_to(cluster);
     warm_up(locks);
     cluster.pause_first(GetParam());
@@ -57,7 +57,7 @@ TEST_P(Minority, stopped_it_costs_no_time_and_leaves_no_key_when_it_goes_on) {
     EXPECT_TRUE(is_clean(cluster));
 }
 
-TEST_P(Minority, stopped_before_the_first_connection_it_costs_no_time_either) {
+TEST_P(Minority, causes_no_delay_if_stopped_before_the_first_connection) {
     cluster.pause_first(GetParam());
     auto locks = connect_to(cluster);
     const auto before = std::chrono::steady_clock::now();
@@ -71,7 +71,7 @@ TEST_P(Minority, stopped_before_the_first_connection_it_costs_no_time_either) {
     EXPECT_TRUE(is_clean(cluster));
 }
 
-TEST_P(Minority, stopped_between_acquire_and_release_it_keeps_no_key_when_it_goes_on) {
+TEST_P(Minority, keeps_no_key_if_stopped_between_acquire_and_release) {
     auto locks = connect_to(cluster);
     warm_up(locks);
     auto lock = locks.try_lock("name", 60s);
@@ -86,7 +86,7 @@ TEST_P(Minority, stopped_between_acquire_and_release_it_keeps_no_key_when_it_goe
 INSTANTIATE_TEST_SUITE_P(Of5, Minority, ::testing::Values(1, 2),
                          [](const auto& count) { return std::to_string(count.param) + "_of_5"; });
 
-TEST(Majority, killed_the_failure_is_clear_and_soon_and_nothing_is_left_on_the_live_nodes) {
+TEST(Majority, if_killed_locking_fails_fast_and_clearly_and_leaves_no_key_on_live_nodes) {
     Cluster cluster{5};
     auto locks = connect_to(cluster, brisk());
     warm_up(locks);
@@ -104,7 +104,7 @@ TEST(Majority, killed_the_failure_is_clear_and_soon_and_nothing_is_left_on_the_l
     EXPECT_TRUE(is_clean(cluster));
 }
 
-TEST(Majority, stopped_the_failure_comes_after_node_timeout_and_nothing_is_left_when_they_go_on) {
+TEST(Majority, if_stopped_locking_fails_after_node_timeout_and_leaves_no_key_after_resuming) {
     Cluster cluster{5};
     auto locks = connect_to(cluster, brisk());
     warm_up(locks);
@@ -128,7 +128,7 @@ TEST(Majority, stopped_the_failure_comes_after_node_timeout_and_nothing_is_left_
 }
 
 // In some other libraries the destructor throws here, which terminates the program.
-TEST(Majority, killed_while_a_lock_is_held_its_destructor_is_quiet_and_soon_over) {
+TEST(Majority, if_killed_while_a_lock_is_held_the_destructor_returns_quickly_and_quietly) {
     Cluster cluster{3};
     std::optional<Redlock> locks = connect_to(cluster, brisk());
     warm_up(*locks);
@@ -146,7 +146,7 @@ TEST(Majority, killed_while_a_lock_is_held_its_destructor_is_quiet_and_soon_over
 
 // The vote that ends one attempt lets its caller reconnect, and that connection is refused with a different
 // text. The later votes must still report why their own connection ended.
-TEST(Killed, with_several_requests_unanswered_a_node_has_the_same_error_for_all) {
+TEST(Killed, all_unanswered_requests_to_a_node_get_the_same_error) {
     Cluster cluster{3};
     constexpr std::size_t callers = 4;
     std::mutex mutex;
@@ -196,7 +196,7 @@ TEST(Restart, of_all_nodes_between_calls_costs_no_attempt) {
     }
 }
 
-TEST(Restart, R12_of_a_minority_that_comes_back_empty_is_made_good_by_the_next_extensions) {
+TEST(Restart, R12_a_minority_that_restarts_empty_is_repaired_by_the_next_extensions) {
     Cluster cluster{5};
     auto locks = connect_to(cluster);
     auto lock = locks.try_lock("name", 60s);
@@ -217,7 +217,7 @@ TEST(Restart, R12_of_a_minority_that_comes_back_empty_is_made_good_by_the_next_e
 }
 
 // In some other libraries a refresh silently reacquires the lock after it has expired.
-TEST(Restart, R12_of_a_majority_that_comes_back_empty_is_a_loss) {
+TEST(Restart, R12_the_lock_is_lost_if_a_majority_restarts_empty) {
     Cluster cluster{3};
     auto locks = connect_to(cluster);
     auto lock = locks.try_lock("name", 60s);

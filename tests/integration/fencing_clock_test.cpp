@@ -47,7 +47,7 @@ class Clocks : public ::testing::Test {
     std::unique_ptr<RedisServer> data;
 };
 
-TEST_F(Clocks, a_jump_ahead_on_a_quorum_gives_a_live_lock_away_and_the_fence_holds) {
+TEST_F(Clocks, a_forward_jump_on_a_quorum_frees_a_held_lock_but_fencing_still_protects) {
     Watched first{nodes->uris()};
     Watched second{nodes->uris()};
     auto early = first.locks.try_lock("name", 30s);

@@ -253,7 +253,7 @@ TEST(FencingFaults, the_clock_is_the_floor_if_a_node_lost_its_data) {
 }
 
 // Durable counters need no clock: each client's clock is an hour behind that of the one before.
-TEST(FencingFaults, what_was_persisted_needs_no_clock) {
+TEST(FencingFaults, persisted_counters_do_not_depend_on_the_clock) {
     ServerOptions options;
     options.append_only = true;
     Cluster nodes{3, options};

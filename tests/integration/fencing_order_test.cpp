@@ -142,7 +142,7 @@ TEST_F(FencingOrder, if_the_nodes_differ_the_largest_is_written_back_to_a_quorum
     EXPECT_GT(client.sent->commits, 0U);
 }
 
-TEST_F(FencingOrder, the_second_round_goes_only_to_those_that_gave_less) {
+TEST_F(FencingOrder, the_second_round_goes_only_to_nodes_that_returned_a_lower_value) {
     spread_counters();
     nodes[2].kill();
     Watched client{nodes.uris()};
@@ -154,7 +154,7 @@ TEST_F(FencingOrder, the_second_round_goes_only_to_those_that_gave_less) {
     EXPECT_EQ(client.sent->commits, 1U);
 }
 
-TEST_F(FencingOrder, whichever_quorum_comes_next_has_the_larger_token_and_one_round_trip_will_do) {
+TEST_F(FencingOrder, any_next_quorum_gives_a_larger_token_in_one_round_trip) {
     for (std::size_t absent = 0; absent < 3; ++absent) {
         spread_counters();
         Watched client{nodes.uris()};
@@ -216,7 +216,7 @@ class BetweenTheRounds : public FencingOrder {
     Watched client{nodes.uris()};
 };
 
-TEST_F(BetweenTheRounds, nothing_happens_and_it_is_granted) {
+TEST_F(BetweenTheRounds, the_lock_is_granted_if_nothing_changes) {
     EXPECT_TRUE(attempt([] {}));
 }
 
@@ -226,7 +226,7 @@ TEST_F(BetweenTheRounds, the_key_vanishes_and_the_commit_is_refused) {
     EXPECT_EQ(counter(nodes[0]), base + 6) << "only the lock's owner may raise the counter";
 }
 
-TEST_F(BetweenTheRounds, another_takes_the_key_and_keeps_it) {
+TEST_F(BetweenTheRounds, another_client_takes_the_key_and_keeps_it) {
     EXPECT_FALSE(got(attempt([&] { nodes[0].query({"SET", "name", "another", "PX", "60000"}); })));
     EXPECT_TRUE(eventually(patience, [&] { return !nodes[1].get("name"); }));
     EXPECT_EQ(nodes[0].get("name"), "another");
@@ -259,14 +259,14 @@ class AdoptedBetweenTheRounds : public BetweenTheRounds {
     }
 };
 
-TEST_F(AdoptedBetweenTheRounds, a_value_that_another_was_given_is_not_taken) {
+TEST_F(AdoptedBetweenTheRounds, a_value_given_to_another_adopter_is_not_reused) {
     const auto lock = adopt([&] { set_counter(nodes[0], base + 11); });
     ASSERT_TRUE(lock) << lock.error().message();
     EXPECT_EQ(token_of(lock), base + 12)
         << "the token must exceed both values that the nodes returned, 6 and 11";
 }
 
-TEST_F(AdoptedBetweenTheRounds, a_value_that_another_has_committed_is_not_taken) {
+TEST_F(AdoptedBetweenTheRounds, a_value_committed_by_another_adopter_is_not_reused) {
     EXPECT_FALSE(got(adopt([&] { set_counter(nodes[0], base + 12); })));
     EXPECT_EQ(counter(nodes[0]), base + 12);
 }
@@ -309,7 +309,7 @@ TEST_F(FencingOrder, an_extension_keeps_the_token_and_renews_the_counters) {
 
 // --- the cap on proposals ----------------------------------------------------------------------------------
 
-TEST_F(FencingOrder, a_wild_clock_cannot_spend_the_range) {
+TEST_F(FencingOrder, a_wildly_wrong_clock_cannot_use_up_the_token_range) {
     Watched wild{nodes.uris(), fencing_options(), 24h * 36'500};
     const std::int64_t before = time_us(nodes[0]);
     std::int64_t spent = 0;
@@ -328,7 +328,7 @@ TEST_F(FencingOrder, a_wild_clock_cannot_spend_the_range) {
     EXPECT_LE(token_of(next), time_us(nodes[0]) + day_us);
 }
 
-TEST_F(FencingOrder, a_counter_just_below_the_cap_is_passed_and_one_above_it_goes_on_by_one) {
+TEST_F(FencingOrder, a_counter_just_below_the_cap_is_overtaken_and_one_above_it_grows_by_one) {
     Watched wild{nodes.uris(), fencing_options(), 24h * 365};
     const std::int64_t below = time_us(nodes[0]) + day_us - 2'000'000;
     for (auto& node : nodes) set_counter(node, below);
@@ -347,7 +347,7 @@ TEST_F(FencingOrder, a_counter_just_below_the_cap_is_passed_and_one_above_it_goe
     EXPECT_EQ(token_of(lock), above + 1);
 }
 
-TEST_F(FencingOrder, a_clock_before_1970_is_as_good_as_any) {
+TEST_F(FencingOrder, a_clock_before_1970_works) {
     Watched client{nodes.uris(), fencing_options(), -24h * 36'500};
     std::int64_t last = 0;
     for (int i = 0; i < 5; ++i) {
@@ -402,7 +402,7 @@ TEST_F(FencingOrder, a_node_that_forgot_a_fast_clients_token_must_not_vote) {
         << "the token is expected to go back, which is why docs/fencing.md requires a quarantine";
 }
 
-TEST_F(FencingOrder, the_counters_end_fence_ttl_after_their_last_use) {
+TEST_F(FencingOrder, the_counters_expire_fence_ttl_after_their_last_use) {
     constexpr auto most_more = std::chrono::milliseconds{1h} / 16;
     Options options = fencing_options();
     options.fence_ttl = 1h;
@@ -491,7 +491,7 @@ TEST(FencingFresh, the_first_lock_on_fresh_nodes_leaves_nothing) {
 
 // --- off -------------------------------------------------------------------------------------------------
 
-TEST_F(FencingOrder, off_nothing_of_it_is_sent_or_stored) {
+TEST_F(FencingOrder, with_fencing_off_no_counter_is_sent_or_stored) {
     Options options = fencing_options();
     options.fencing = false;
     Watched client{nodes.uris(), options};

@@ -87,7 +87,7 @@ class FencedPostgres : public ::testing::Test {
 
 PostgresServer* FencedPostgres::server = nullptr;
 
-TEST_F(FencedPostgres, admits_the_largest_again_and_refuses_what_is_lower_by_one) {
+TEST_F(FencedPostgres, admits_the_largest_token_again_and_refuses_the_one_below) {
     PostgresSession session{*server};
     EXPECT_TRUE(admits(session, resource, any_day));
     EXPECT_TRUE(admits(session, resource, any_day));
@@ -100,7 +100,7 @@ TEST_F(FencedPostgres, admits_the_largest_again_and_refuses_what_is_lower_by_one
     EXPECT_FALSE(admits(session, resource, fencing_token_max - 1));
 }
 
-TEST_F(FencedPostgres, what_is_no_token_is_an_error_and_notes_nothing) {
+TEST_F(FencedPostgres, an_invalid_token_is_an_error_and_is_not_stored) {
     PostgresSession session{*server};
     constexpr const char* check_violation = "23514";
     for (const std::uint64_t token : {std::uint64_t{0}, fencing_token_max + 1}) {
@@ -113,7 +113,7 @@ TEST_F(FencedPostgres, what_is_no_token_is_an_error_and_notes_nothing) {
     EXPECT_THAT(remembered(session, resource), ElementsAre("1"));
 }
 
-TEST_F(FencedPostgres, a_transaction_that_is_undone_leaves_no_token) {
+TEST_F(FencedPostgres, a_rolled_back_transaction_leaves_no_token) {
     PostgresSession session{*server};
     EXPECT_TRUE(admits(session, resource, any_day));
     session.run("BEGIN");
@@ -123,7 +123,7 @@ TEST_F(FencedPostgres, a_transaction_that_is_undone_leaves_no_token) {
 }
 
 // Such a name is an error (see docs/fencing.md), so no resource is written without a fence.
-TEST_F(FencedPostgres, a_name_that_PostgreSQL_cannot_keep_is_an_error) {
+TEST_F(FencedPostgres, a_name_that_PostgreSQL_cannot_store_is_an_error) {
     PostgresSession session{*server};
     constexpr const char* not_in_repertoire = "22021";
     constexpr const char* limit_exceeded = "54000";
@@ -139,7 +139,7 @@ TEST_F(FencedPostgres, a_name_that_PostgreSQL_cannot_keep_is_an_error) {
 }
 
 // IF NOT EXISTS alone checks before it waits for the other session's transaction.
-TEST_F(FencedPostgres, two_may_make_the_table_at_once) {
+TEST_F(FencedPostgres, two_sessions_may_create_the_table_at_once) {
     PostgresSession first{*server};
     PostgresSession second{*server};
     first.run("CREATE SCHEMA made_at_once");
@@ -236,7 +236,7 @@ TEST_P(FencedPostgresAt, admits_and_refuses_in_sequence) {
 }
 
 // Check and write are one step: the second writer waits for the first one's commit, and then sees its token.
-TEST_P(FencedPostgresAt, a_late_writer_waits_for_the_transaction_of_the_newer_and_is_refused) {
+TEST_P(FencedPostgresAt, a_late_writer_waits_for_the_newer_transaction_and_is_refused) {
     for (const bool is_first_token : {true, false}) {
         const std::string name = resource + (is_first_token ? ", first" : ", second");
         PostgresSession newer{*server};
@@ -253,7 +253,7 @@ TEST_P(FencedPostgresAt, a_late_writer_waits_for_the_transaction_of_the_newer_an
     }
 }
 
-TEST_P(FencedPostgresAt, a_newer_writer_waits_for_the_transaction_of_the_earlier_and_goes_on) {
+TEST_P(FencedPostgresAt, a_newer_writer_waits_for_the_earlier_transaction_and_proceeds) {
     for (const bool is_first_token : {true, false}) {
         const std::string name = resource + (is_first_token ? ", first" : ", second");
         PostgresSession earlier{*server};
@@ -271,7 +271,7 @@ TEST_P(FencedPostgresAt, a_newer_writer_waits_for_the_transaction_of_the_earlier
 }
 
 // A transaction that has read before the fence sees an old snapshot, and must not write over newer data.
-TEST_P(FencedPostgresAt, what_was_read_before_the_fence_makes_no_late_write) {
+TEST_P(FencedPostgresAt, a_read_before_the_fence_does_not_allow_a_late_write) {
     PostgresSession newer{*server};
     PostgresSession late{*server};
     ASSERT_TRUE(admits(newer, resource, any_day));
@@ -282,7 +282,7 @@ TEST_P(FencedPostgresAt, what_was_read_before_the_fence_makes_no_late_write) {
     EXPECT_FALSE(is_admitted(late, resource, any_day + 1));
 }
 
-TEST_P(FencedPostgresAt, of_many_writers_at_once_none_goes_back) {
+TEST_P(FencedPostgresAt, tokens_never_go_back_with_many_concurrent_writers) {
     constexpr std::uint64_t writers = 4;
     constexpr std::uint64_t writes = 40;
     PostgresSession{*server}.run(

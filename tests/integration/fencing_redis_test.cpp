@@ -130,7 +130,7 @@ TEST_F(FencedRedis, an_error_of_the_command_is_not_a_refusal) {
 }
 
 // R30: if the value at the fence's key is not a token, it is neither compared nor changed.
-TEST_F(FencedRedis, a_key_that_is_no_fence_of_ours_is_left_alone) {
+TEST_F(FencedRedis, a_foreign_value_in_the_fence_key_is_left_alone) {
     for (const char* value : {"nan", "1e3", "-1", "0x1", " 1", "9007199254740992", "invoice", ""}) {
         node->query({"SET", fence, value});
         const auto refused = run(today, {"SET", key, "written"});
@@ -143,7 +143,7 @@ TEST_F(FencedRedis, a_key_that_is_no_fence_of_ours_is_left_alone) {
 }
 
 // R31
-TEST_F(FencedRedis, what_was_to_be_written_is_in_no_message) {
+TEST_F(FencedRedis, error_messages_do_not_reveal_the_written_value) {
     const auto echoed = run(today, {"XPENDING", key, "hunter2"});
     ASSERT_FALSE(echoed);
     EXPECT_THAT(echoed.error().message(), HasSubstr("***"))
@@ -180,7 +180,7 @@ TEST_F(FencedRedis, a_dead_data_node_raises_no_SIGPIPE) {
     EXPECT_EQ(signals_seen, 0);
 }
 
-TEST_F(FencedRedis, a_script_of_the_users_keeps_its_keys_and_arguments) {
+TEST_F(FencedRedis, a_user_script_keeps_its_keys_and_arguments) {
     const std::string body = "return redis.call('INCRBY', KEYS[1], ARGV[1])";
     const auto count = [&](std::uint64_t token) {
         return eval(body, {key, fence}, {"10", std::to_string(token)});
@@ -193,7 +193,7 @@ TEST_F(FencedRedis, a_script_of_the_users_keeps_its_keys_and_arguments) {
     EXPECT_EQ(node->get(key), "20");
 }
 
-TEST_F(FencedRedis, of_many_writers_at_once_none_goes_back) {
+TEST_F(FencedRedis, tokens_never_go_back_with_many_concurrent_writers) {
     constexpr std::uint64_t writers = 4;
     constexpr std::uint64_t writes = 300;
     std::atomic<int> failures{0};
@@ -222,7 +222,7 @@ TEST_F(FencedRedis, of_many_writers_at_once_none_goes_back) {
     EXPECT_EQ(last, today + writers * writes - 1);
 }
 
-TEST_F(FencedRedis, what_is_beyond_2_to_the_53_is_no_token) {
+TEST_F(FencedRedis, a_token_beyond_2_to_the_53_is_rejected) {
     const std::vector<std::string> command{"SET", key, "value"};
     for (const std::uint64_t token : {std::uint64_t{0}, std::uint64_t{1} << 53U, ~std::uint64_t{0}}) {
         const auto refused = run(token, command);
@@ -236,7 +236,7 @@ TEST_F(FencedRedis, what_is_beyond_2_to_the_53_is_no_token) {
 }
 
 // The write would replace the token, or the token would replace the data.
-TEST_F(FencedRedis, the_key_of_the_data_cannot_be_that_of_the_fence) {
+TEST_F(FencedRedis, the_data_key_cannot_be_the_fence_key) {
     node->query({"SET", key, "7"});
     const std::vector<std::string> command{"INCR", key};
     const auto refused = hiredis::fenced(*connection, key, today, command);
@@ -249,7 +249,7 @@ TEST_F(FencedRedis, the_key_of_the_data_cannot_be_that_of_the_fence) {
     EXPECT_EQ(node->get(key), "7");
 }
 
-TEST_F(FencedRedis, a_command_does_not_take_its_own_fence_away) {
+TEST_F(FencedRedis, a_command_cannot_remove_its_own_fence) {
     for (const std::vector<std::string>& command : {std::vector<std::string>{"DEL", key, fence},
                                                     {"MSET", key, "1", fence, "0"},
                                                     {"RENAME", key, fence}}) {
@@ -263,7 +263,7 @@ TEST_F(FencedRedis, a_command_does_not_take_its_own_fence_away) {
 }
 
 // A fence of another type would refuse all later writers.
-TEST_F(FencedRedis, a_command_does_not_leave_its_fence_with_another_type) {
+TEST_F(FencedRedis, a_command_cannot_change_the_type_of_its_fence) {
     for (const std::vector<std::string>& command :
          {std::vector<std::string>{"RENAME", key, fence}, {"SORT", key, "STORE", fence}}) {
         node->query({"DEL", key});
@@ -275,7 +275,7 @@ TEST_F(FencedRedis, a_command_does_not_leave_its_fence_with_another_type) {
     }
 }
 
-TEST_F(FencedRedis, a_connection_that_does_not_block_is_refused) {
+TEST_F(FencedRedis, a_non_blocking_connection_is_refused) {
     connection.reset(redisConnectUnixNonBlock(node->socket_path().c_str()));
     const auto refused = run(today, {"SET", key, "value"});
     ASSERT_FALSE(refused);
@@ -350,7 +350,7 @@ TEST_F(FencedRedis, a_long_command_that_cannot_run_in_batches_changes_nothing) {
 // --- a user's script -------------------------------------------------------------------------------------
 
 // R30: only a token is stored at the fence's key.
-TEST_F(FencedRedis, a_script_notes_nothing_but_a_token) {
+TEST_F(FencedRedis, a_script_stores_only_valid_tokens) {
     for (const char* token : {"abc", "", "0", "-1", "1.5", "1e3", "0x1f", " 7", "9007199254740992",
                               "18446744073709551615", "nan", "inf"}) {
         const Reply refused = eval("return redis.call('SET', KEYS[1], 'written')", {key, fence}, {token});
@@ -382,7 +382,7 @@ TEST_F(FencedRedis, a_key_of_another_type_is_left_alone_by_a_script) {
     EXPECT_EQ(node->query({"LRANGE", fence, "0", "-1"}).elements.size(), 1U);
 }
 
-TEST_F(FencedRedis, a_script_sees_its_own_keys_and_arguments_alone) {
+TEST_F(FencedRedis, a_script_sees_only_its_own_keys_and_arguments) {
     const std::string body =
         "return {#KEYS, #ARGV, redis.call('DEL', unpack(KEYS)), "
         "pcall(function() return fence end) and 'seen' or 'unseen'}";
@@ -396,7 +396,7 @@ TEST_F(FencedRedis, a_script_sees_its_own_keys_and_arguments_alone) {
     EXPECT_EQ(node->get(fence), std::to_string(today));
 }
 
-TEST_F(FencedRedis, a_script_that_names_its_language_is_fenced_too) {
+TEST_F(FencedRedis, a_script_with_a_shebang_is_fenced_too) {
     if (node->major_version() < 7) GTEST_SKIP() << "scripts that begin with #! are new in Redis 7";
     for (const char* first_line : {"#!lua\n", "#!lua flags=allow-stale\n", "#!lua\r\n"}) {
         const std::string body = first_line + std::string{"return redis.call('INCR', KEYS[1])"};

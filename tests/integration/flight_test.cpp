@@ -130,7 +130,7 @@ TEST_F(Flight, a_round_in_flight_takes_as_much_memory_among_ten_thousand_as_amon
 }
 
 // A hung node does not answer its requests; the rounds end without it.
-TEST_F(Flight, rounds_that_a_hung_node_still_owes_an_answer_do_not_keep_the_others_waiting) {
+TEST_F(Flight, rounds_that_a_hung_node_has_not_answered_do_not_delay_others) {
     std::size_t bytes_each = 0;
     ASSERT_EQ(release(acquire(10, bytes_each)), 10U) << "the warm-up must connect to the nodes";
     cluster[0].pause();
@@ -152,7 +152,7 @@ Task<Result<LeasePtr>> attempt_and_look(Engine& engine, Algorithm& algorithm,
 }
 
 // Fails under AddressSanitizer when the text about a lost connection is read after the next one has begun.
-TEST_F(Flight, a_listener_that_hears_that_a_node_went_down_may_connect_at_once) {
+TEST_F(Flight, a_listener_may_reconnect_from_its_node_down_callback) {
     constexpr std::size_t many = 50;
     std::size_t bytes_each = 0;
     ASSERT_EQ(release(acquire(10, bytes_each)), 10U) << "the warm-up must connect to the nodes";

@@ -52,7 +52,7 @@ const std::vector<Foreign>& foreign_queues() {
     return list;
 }
 
-TEST(ForeignKeys, R30_a_release_pops_nothing_from_what_is_no_queue_of_ours) {
+TEST(ForeignKeys, R30_a_release_pops_nothing_from_a_foreign_queue_key) {
     Cluster cluster{1};
     auto locks = connect_to(cluster);
     for (const Foreign& foreign : foreign_queues()) {
@@ -68,7 +68,7 @@ TEST(ForeignKeys, R30_a_release_pops_nothing_from_what_is_no_queue_of_ours) {
 }
 
 // A release skips waiters without a subscriber, and stops at the first member that is not ours.
-TEST(ForeignKeys, R30_a_release_pops_its_waiters_up_to_what_is_none) {
+TEST(ForeignKeys, R30_a_release_pops_waiters_only_up_to_the_first_foreign_entry) {
     Cluster cluster{1};
     auto locks = connect_to(cluster);
     RedisServer& node = cluster[0];
@@ -80,7 +80,7 @@ TEST(ForeignKeys, R30_a_release_pops_its_waiters_up_to_what_is_none) {
     EXPECT_EQ(node.query({"ZRANGE", queue_key("name"), "0", "0"}).elements.at(0).text, "job");
 }
 
-TEST(ForeignKeys, R30_a_waiter_does_not_line_up_in_what_is_no_queue_of_ours) {
+TEST(ForeignKeys, R30_a_waiter_does_not_join_a_foreign_queue_key) {
     Cluster cluster{1};
     auto locks = connect_to(cluster, soon_again());
     auto watching = connect_to(cluster, soon_again());
@@ -118,7 +118,7 @@ TEST(ForeignKeys, R30_a_wait_that_times_out_reports_why_it_could_not_join_the_qu
         << lock.error().message();
 }
 
-TEST(ForeignKeys, R30_of_several_resources_one_with_a_foreign_queue_keeps_all_from_lining_up) {
+TEST(ForeignKeys, R30_one_foreign_queue_key_keeps_a_waiter_out_of_the_queues_of_all_its_resources) {
     RedisServer node;
     const core::Claim claim{{"a", "b"}, {}, {queue_key("a"), queue_key("b")}};
     put(node, queue_key("b"), foreign_queues().front());
@@ -187,7 +187,7 @@ class ForeignCounter : public testing::Test {
     const char* what_ = "";
 };
 
-TEST_F(ForeignCounter, R30_is_not_counted_on_by_an_acquire) {
+TEST_F(ForeignCounter, R30_is_not_incremented_by_an_acquire) {
     for (const Foreign& foreign : foreign_counters()) {
         put_foreign(foreign);
         const auto lock = locks_.try_lock("name", 60s);
@@ -197,7 +197,7 @@ TEST_F(ForeignCounter, R30_is_not_counted_on_by_an_acquire) {
     }
 }
 
-TEST_F(ForeignCounter, R30_of_one_resource_keeps_the_others_as_they_are) {
+TEST_F(ForeignCounter, R30_on_one_resource_leaves_the_other_resources_unchanged) {
     for (const Foreign& foreign : foreign_counters()) {
         put_foreign(foreign);
         const auto lock = locks_.try_lock({"another", "name", "third"}, 60s);
@@ -228,7 +228,7 @@ TEST_F(ForeignCounter, R30_is_not_written_by_an_extension_or_an_adoption) {
     }
 }
 
-TEST_F(ForeignCounter, R30_is_not_written_by_a_commit_or_what_is_put_back) {
+TEST_F(ForeignCounter, R30_is_not_written_by_a_commit_or_when_a_key_is_put_back) {
     const core::Claim claim{{"name"}, {fence_key("name")}};
     for (const Foreign& foreign : foreign_counters()) {
         put_foreign(foreign);
@@ -247,7 +247,7 @@ TEST_F(ForeignCounter, R30_is_not_written_by_a_commit_or_what_is_put_back) {
     }
 }
 
-TEST_F(ForeignCounter, R30_does_not_keep_one_from_looking_or_letting_go) {
+TEST_F(ForeignCounter, R30_does_not_prevent_inspect_or_unlock) {
     for (const Foreign& foreign : foreign_counters()) {
         node().query({"DEL", "name", fence_key("name")});
         auto lock = locks_.try_lock("name", 60s).value();
@@ -262,7 +262,7 @@ TEST_F(ForeignCounter, R30_does_not_keep_one_from_looking_or_letting_go) {
     }
 }
 
-TEST_F(ForeignCounter, R30_has_the_last_number_below_2_to_the_53_and_no_more) {
+TEST_F(ForeignCounter, R30_counts_up_to_the_last_number_below_2_to_the_53_and_no_further) {
     node().query({"SET", fence_key("name"), "9007199254740990", "PX", "3600000"});
     auto last = locks_.try_lock("name", 60s);
     ASSERT_TRUE(last) << last.error().message();
@@ -279,7 +279,7 @@ TEST_F(ForeignCounter, R30_has_the_last_number_below_2_to_the_53_and_no_more) {
     EXPECT_EQ(node().keys(), std::vector{fence_key("name")});
 }
 
-TEST_F(ForeignCounter, R30_that_has_no_ttl_is_used_and_is_given_none) {
+TEST_F(ForeignCounter, R30_without_a_ttl_is_used_and_gets_no_ttl) {
     for (const char* value : {"5", "9000000000000000"}) {
         node().query({"SET", fence_key("name"), value});
         const auto stays = [&] { return node().query({"PTTL", fence_key("name")}).number() == -1; };
@@ -296,7 +296,7 @@ TEST_F(ForeignCounter, R30_that_has_no_ttl_is_used_and_is_given_none) {
 }
 
 // A foreign value at a resource's key belongs to another client, and must not stop a release half-way.
-TEST(ForeignKeys, R30_a_resource_that_became_something_else_is_not_ours_any_more) {
+TEST(ForeignKeys, R30_a_resource_whose_key_changed_type_is_no_longer_ours) {
     Cluster cluster{1};
     auto locks = connect_to(cluster);
     auto lock = locks.try_lock({"a", "b", "c"}, 60s).value();

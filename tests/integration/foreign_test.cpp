@@ -5,7 +5,7 @@
 namespace redlock::test {
 namespace {
 
-TEST(Foreign, R2_what_another_client_set_denies_us_and_ours_denies_it) {
+TEST(Foreign, R2_our_locks_and_those_of_another_client_exclude_each_other) {
     Cluster cluster{5};
     for (const bool fencing : {true, false}) {
         Options options = patient();
@@ -34,7 +34,7 @@ TEST(Foreign, R2_what_another_client_set_denies_us_and_ours_denies_it) {
     }
 }
 
-TEST(Foreign, a_key_without_a_ttl_is_a_lock_for_good) {
+TEST(Foreign, a_key_without_a_ttl_is_a_permanent_lock) {
     Cluster cluster{1};
     cluster[0].query({"SET", "name", "theirs"});
     auto locks = connect_to(cluster);
@@ -43,7 +43,7 @@ TEST(Foreign, a_key_without_a_ttl_is_a_lock_for_good) {
     EXPECT_EQ(lock.error().code(), errc::contended);
 }
 
-TEST(Foreign, a_name_that_is_no_string_there_is_denied_and_left_alone) {
+TEST(Foreign, a_key_that_is_not_a_string_denies_the_lock_and_is_left_alone) {
     Cluster cluster{1};
     cluster[0].query({"RPUSH", "name", "x"});
     auto locks = connect_to(cluster);

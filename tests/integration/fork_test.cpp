@@ -92,7 +92,7 @@ TEST(Fork, the_child_gets_a_clear_error_and_the_parents_lock_and_connections_are
     EXPECT_TRUE(is_clean(cluster));
 }
 
-TEST(Fork, a_coroutine_that_awaits_ends_in_the_child_without_a_word) {
+TEST(Fork, a_suspended_coroutine_ends_silently_in_the_child) {
     Cluster cluster{3};
     auto locks = connect_to(cluster);
     const auto held = locks.try_lock("name", 60s);

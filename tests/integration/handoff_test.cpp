@@ -95,7 +95,7 @@ class PeerProcess {
     ChildProcess process_;
 };
 
-TEST(HandoffTest, Another_process_goes_on_holding_and_nobody_gets_in_between) {
+TEST(HandoffTest, Another_process_takes_over_and_nobody_gets_the_lock_in_between) {
     Nodes nodes{3};
     auto lock = nodes.hold_everywhere({.ttl = 10s, .renew = true});
     Contender contender{nodes.cluster.uris(), "name", [] { return true; }};
@@ -170,7 +170,7 @@ TEST(HandoffTest, Several_resources_are_handed_over_as_one) {
     EXPECT_TRUE(eventually(patience, [&] { return nodes.cluster.keys_left().empty(); }));
 }
 
-TEST(HandoffTest, An_adopted_lock_is_watched_as_any_other) {
+TEST(HandoffTest, An_adopted_lock_is_watched_like_any_other) {
     Nodes nodes{3};
     auto lock = nodes.locks.try_lock("name", 10s).value();
     auto adopted = nodes.locks.adopt(lock.detach(), 300ms).value();
@@ -193,7 +193,7 @@ TEST(HandoffTest, A_wrong_token_is_lost_and_disturbs_nobody) {
     EXPECT_TRUE(lock.extend(10s));
 }
 
-TEST(HandoffTest, With_too_few_nodes_it_is_unknown) {
+TEST(HandoffTest, The_outcome_is_unknown_if_too_few_nodes_answer) {
     Nodes nodes{3};
     auto lock = nodes.hold_everywhere({.ttl = 60s});
     const Handoff handoff = lock.detach();
@@ -210,7 +210,7 @@ TEST(HandoffTest, With_too_few_nodes_it_is_unknown) {
     EXPECT_GT(nodes.locks.adopt("name", token, 60s).value().fencing_token(), lock.fencing_token());
 }
 
-TEST(HandoffTest, What_is_adopted_may_be_renewed) {
+TEST(HandoffTest, An_adopted_lock_can_be_renewed) {
     Nodes nodes{3};
     const Handoff handoff = nodes.hold_everywhere({.ttl = 500ms}).detach();
     auto adopted = nodes.locks.adopt(handoff, {.ttl = 500ms, .renew = true}).value();
@@ -219,7 +219,7 @@ TEST(HandoffTest, What_is_adopted_may_be_renewed) {
     EXPECT_TRUE(adopted.unlock());
 }
 
-TEST(HandoffTest, So_is_what_is_adopted_by_the_token_alone) {
+TEST(HandoffTest, A_lock_adopted_by_token_alone_can_be_renewed) {
     Nodes nodes{3};
     const Token token = nodes.hold_everywhere({.ttl = 500ms}).detach().token;
     auto adopted = nodes.locks.adopt("name", token, {.ttl = 500ms, .renew = true}).value();
@@ -228,7 +228,7 @@ TEST(HandoffTest, So_is_what_is_adopted_by_the_token_alone) {
     EXPECT_TRUE(adopted.unlock());
 }
 
-TEST(HandoffTest, By_the_token_alone_there_is_a_larger_fencing_token) {
+TEST(HandoffTest, Adopting_by_token_alone_gives_a_larger_fencing_token) {
     Nodes nodes{3};
     auto lock = nodes.hold_everywhere({.ttl = 60s});
     const auto fence = lock.fencing_token();
@@ -252,7 +252,7 @@ TEST(HandoffTest, A_foreign_clients_lock_is_adopted_by_its_token) {
     EXPECT_TRUE(eventually(patience, [&] { return nodes.cluster.keys_left().empty(); }));
 }
 
-TEST(HandoffTest, Without_fencing_it_is_handed_over_as_well) {
+TEST(HandoffTest, Works_without_fencing) {
     Cluster cluster{3};
     Options plain = holding_options();
     plain.fencing = false;
@@ -265,7 +265,7 @@ TEST(HandoffTest, Without_fencing_it_is_handed_over_as_well) {
     EXPECT_TRUE(adopted.unlock());
 }
 
-TEST(HandoffTest, What_can_never_work_is_an_error) {
+TEST(HandoffTest, Invalid_arguments_are_an_error) {
     Nodes nodes{3};
     auto lock = nodes.locks.try_lock("name", 10s).value();
     const Handoff handoff = lock.detach();

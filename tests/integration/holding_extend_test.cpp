@@ -33,7 +33,7 @@ void await_renewal(const Lock& lock, std::chrono::microseconds left) {
     while (is_longer()) std::this_thread::yield();
 }
 
-TEST(HoldingExtend, R33_two_threads_beside_a_renewal_get_what_they_asked_for) {
+TEST(HoldingExtend, R33_two_threads_that_extend_during_renewal_get_the_ttl_they_asked_for) {
     Nodes nodes{3};
     Outcome outcome;
     for (int n = 0; n < 300; ++n) {
@@ -54,7 +54,7 @@ TEST(HoldingExtend, R33_two_threads_beside_a_renewal_get_what_they_asked_for) {
     EXPECT_EQ(outcome.broken_promises, 0U);
 }
 
-TEST(HoldingExtend, R33_many_threads_that_extend_and_look_all_the_time_see_it_held) {
+TEST(HoldingExtend, R33_the_lock_stays_held_while_many_threads_extend_and_check_it) {
     Nodes nodes{3};
     auto lock = nodes.hold_everywhere({.ttl = 20s, .renew = true});
     const auto lost = lock.lost();
@@ -80,7 +80,7 @@ TEST(HoldingExtend, R33_many_threads_that_extend_and_look_all_the_time_see_it_he
     EXPECT_TRUE(eventually(patience, [&] { return nodes.cluster.keys_left().empty(); }));
 }
 
-TEST(HoldingExtend, R13_an_unlock_beside_extensions_leaves_nothing_behind) {
+TEST(HoldingExtend, R13_an_unlock_during_extensions_leaves_no_key) {
     Nodes nodes{3};
     for (int n = 0; n < 100; ++n) {
         auto lock = nodes.locks.try_lock("name " + std::to_string(n), 60s).value();

@@ -90,7 +90,7 @@ TEST(HoldingLost, Is_triggered_when_a_quorum_says_no_long_before_the_validity_en
     EXPECT_EQ(lock.remaining(), 0ns);
 }
 
-TEST(HoldingLost, Is_triggered_already_when_asked_for_late) {
+TEST(HoldingLost, Is_already_triggered_if_requested_after_the_loss) {
     Nodes nodes{3};
     auto lock = nodes.locks.try_lock("name", 100ms).value();
     ASSERT_TRUE(eventually(patience, [&] { return !lock.owns_lock(); }));
@@ -146,7 +146,7 @@ TEST(HoldingLost, R10_a_lowered_deadline_stays_when_the_nodes_come_back) {
     EXPECT_GT(lock.remaining(), 50s);
 }
 
-TEST(HoldingLost, R11_extending_what_has_ended_is_lost_and_acquires_nothing) {
+TEST(HoldingLost, R11_extending_an_expired_lock_returns_lost_and_acquires_nothing) {
     Nodes nodes{3};
     auto lock = nodes.locks.try_lock("name", 100ms).value();
     ASSERT_TRUE(eventually(patience, [&] { return nodes.cluster.keys_left().empty(); }));
@@ -280,7 +280,7 @@ TEST(HoldingLost, The_token_outlives_lock_and_Redlock) {
 }
 
 // One thread learns from the nodes that the lock is gone; at about that moment another one calls lost().
-TEST(HoldingLost, Is_triggered_though_it_was_asked_for_while_the_nodes_said_no) {
+TEST(HoldingLost, Is_triggered_even_if_requested_while_the_nodes_deny_an_extension) {
     using Steady = std::chrono::steady_clock;
     Nodes nodes{1};
     auto delay = std::chrono::nanoseconds{100us};

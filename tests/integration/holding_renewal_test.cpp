@@ -100,7 +100,7 @@ TEST(HoldingRenewal, R12_a_minority_that_restarts_empty_lets_no_contender_in) {
     EXPECT_TRUE(lock.unlock());
 }
 
-TEST(HoldingRenewal, R12_what_a_quorum_has_lost_is_not_reacquired) {
+TEST(HoldingRenewal, R12_a_lock_that_a_quorum_has_lost_is_not_reacquired) {
     Nodes nodes{5};
     auto lock = nodes.hold_everywhere(renewing());
     const auto lost = lock.lost();
@@ -125,7 +125,7 @@ TEST(HoldingRenewal, R12_nothing_is_put_back_over_another_holder) {
     EXPECT_EQ(nodes.cluster[0].get("name"), "of another");
 }
 
-TEST(HoldingRenewal, A_majority_killed_ends_the_right_before_another_gets_in) {
+TEST(HoldingRenewal, If_a_majority_is_killed_the_lock_is_lost_before_another_client_gets_it) {
     ServerOptions durable;
     durable.append_only = true;
     Nodes nodes{5, durable};
@@ -145,7 +145,7 @@ TEST(HoldingRenewal, A_majority_killed_ends_the_right_before_another_gets_in) {
     EXPECT_EQ(lock.unlock().error(), errc::lost);
 }
 
-TEST(HoldingRenewal, A_majority_that_hangs_ends_the_right_before_another_gets_in) {
+TEST(HoldingRenewal, If_a_majority_hangs_the_lock_is_lost_before_another_client_gets_it) {
     Nodes nodes{5};
     auto lock = nodes.hold_everywhere(renewing());
     const auto lost = lock.lost();
@@ -160,7 +160,7 @@ TEST(HoldingRenewal, A_majority_that_hangs_ends_the_right_before_another_gets_in
 }
 
 // The majority comes back before the validity ends, and a retry before that saves the lease.
-TEST(HoldingRenewal, A_majority_that_hangs_shortly_is_survived) {
+TEST(HoldingRenewal, The_lock_survives_a_majority_that_hangs_briefly) {
     Nodes nodes{5};
     auto lock = nodes.hold_everywhere({.ttl = 2s, .renew = true, .renew_limit = forever});
     const auto lost = lock.lost();
@@ -172,7 +172,7 @@ TEST(HoldingRenewal, A_majority_that_hangs_shortly_is_survived) {
     EXPECT_TRUE(lock.unlock());
 }
 
-TEST(HoldingRenewal, R14_a_stuck_holder_is_let_go_at_the_limit) {
+TEST(HoldingRenewal, R14_a_stuck_holder_loses_the_lock_at_the_limit) {
     Nodes nodes{5};
     constexpr auto limit = 900ms;
     const auto began = LeaseClock::now();

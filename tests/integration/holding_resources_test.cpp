@@ -128,7 +128,7 @@ TEST_P(HoldingResources, Opposite_orders_never_deadlock) {
     EXPECT_TRUE(none_left());
 }
 
-TEST_P(HoldingResources, What_can_never_work_is_an_error_and_asks_no_node) {
+TEST_P(HoldingResources, Invalid_arguments_are_an_error_and_reach_no_node) {
     const auto commands = [this] { return cluster.command_stat("set") + cluster.command_stat("evalsha"); };
     const auto before = commands();
     EXPECT_EQ(locks.try_lock(std::vector<std::string>{}, 30s).error(), errc::invalid_argument);

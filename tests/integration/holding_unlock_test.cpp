@@ -91,7 +91,7 @@ TEST(HoldingUnlock, R13_unlock_amid_a_renewal_leaves_no_key) {
     EXPECT_TRUE(never_within(50ms, [&] { return !nodes.cluster.keys_left().empty(); }));
 }
 
-TEST(HoldingUnlock, R13_unlock_against_extend_of_another_thread_leaves_no_key) {
+TEST(HoldingUnlock, R13_unlock_racing_with_extend_in_another_thread_leaves_no_key) {
     FarNodes nodes;
     for (int i = 0; i < 150; ++i) {
         const auto name = "name/" + std::to_string(i);
@@ -110,7 +110,7 @@ TEST(HoldingUnlock, R13_unlock_against_extend_of_another_thread_leaves_no_key) {
     EXPECT_TRUE(never_within(50ms, [&] { return !nodes.cluster.keys_left().empty(); }));
 }
 
-TEST(HoldingUnlock, A_lock_goes_on_being_renewed_when_its_Redlock_is_gone) {
+TEST(HoldingUnlock, A_lock_is_still_renewed_after_its_Redlock_is_destroyed) {
     Cluster cluster{3};
     auto locks = std::make_unique<Redlock>(cluster.uris(), holding_options());
     std::vector<Lock> held;
@@ -167,7 +167,7 @@ TEST(HoldingUnlock, All_leases_are_renewed_by_one_thread) {
     }));
 }
 
-TEST(HoldingUnlock, R18_what_is_left_at_the_end_of_a_Redlock_is_released) {
+TEST(HoldingUnlock, R18_leftover_keys_are_released_when_a_Redlock_is_destroyed) {
     Cluster cluster{5};
     {
         Redlock locks{cluster.uris(), holding_options()};

@@ -97,7 +97,7 @@ TEST_F(HotResource, R38_several_resources_are_passed_on_together) {
 }
 
 // The next holder has asked for renewal, but the previous one has not.
-TEST_F(HotResource, R38_what_was_passed_on_is_renewed_for_its_new_holder) {
+TEST_F(HotResource, R38_a_lease_that_was_passed_on_is_renewed_for_its_new_holder) {
     std::atomic<std::size_t> turn{0};
     take_turns([&] {
         const auto lock = locks.lock("name", {.ttl = 60s, .wait = forever, .renew = ++turn % 2 == 0});

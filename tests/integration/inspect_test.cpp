@@ -28,7 +28,7 @@ class InspectTest : public testing::Test {
     Nodes nodes{5};
 };
 
-TEST_F(InspectTest, What_nobody_holds_is_available) {
+TEST_F(InspectTest, A_resource_that_nobody_holds_is_available) {
     const auto seen = inspect();
     EXPECT_EQ(seen.state, State::available);
     EXPECT_TRUE(seen.holder.empty());
@@ -41,7 +41,7 @@ TEST_F(InspectTest, What_nobody_holds_is_available) {
     }
 }
 
-TEST_F(InspectTest, A_held_resource_shows_a_digest_of_the_token_and_what_is_left) {
+TEST_F(InspectTest, A_held_resource_shows_a_digest_of_the_token_and_the_remaining_time) {
     auto lock = nodes.hold_everywhere({.ttl = 60s});
     const auto seen = inspect();
     EXPECT_EQ(seen.state, State::held);
@@ -98,7 +98,7 @@ TEST_F(InspectTest, Split_votes_are_undecided) {
     EXPECT_TRUE(seen.nodes[4].holder.empty());
 }
 
-TEST_F(InspectTest, What_is_left_is_what_a_quorum_will_still_have) {
+TEST_F(InspectTest, The_remaining_time_is_how_long_a_quorum_keeps_the_key) {
     for (std::size_t i = 0; i < 5; ++i) {
         const auto ttl_ms = std::to_string(20'000 * (i + 1));
         cluster()[i].query({"SET", "name", "their-token", "PX", ttl_ms});
@@ -108,7 +108,7 @@ TEST_F(InspectTest, What_is_left_is_what_a_quorum_will_still_have) {
     EXPECT_GT(left, 45s);
 }
 
-TEST_F(InspectTest, A_minority_that_is_down_or_hung_is_said_so_and_the_rest_decides) {
+TEST_F(InspectTest, A_minority_that_is_down_or_hung_is_reported_and_the_rest_decides) {
     auto lock = nodes.hold_everywhere({.ttl = 60s});
     cluster()[0].kill();
     cluster()[1].pause();
@@ -135,7 +135,7 @@ TEST_F(InspectTest, A_key_of_another_type_is_refused_with_the_nodes_own_error) {
     EXPECT_THAT(seen.nodes[0].report.detail, HasSubstr("WRONGTYPE"));
 }
 
-TEST_F(InspectTest, A_foreign_clients_lock_is_seen_and_so_is_one_that_never_ends) {
+TEST_F(InspectTest, A_foreign_clients_lock_and_a_lock_without_a_ttl_are_both_reported) {
     for (auto& node : cluster()) node.query({"SET", "name", "their-token"});
     const auto seen = inspect();
     EXPECT_EQ(seen.state, State::held);
@@ -145,7 +145,7 @@ TEST_F(InspectTest, A_foreign_clients_lock_is_seen_and_so_is_one_that_never_ends
     EXPECT_EQ(nodes.locks.try_lock("name", 10s).error(), errc::contended);
 }
 
-TEST_F(InspectTest, R25_what_would_not_be_granted_is_not_available) {
+TEST_F(InspectTest, R25_a_resource_is_not_available_if_a_lock_would_not_be_granted) {
     Options options = holding_options();
     options.restart_quarantine = 1h;
     Redlock locks{cluster().uris(), options};

@@ -42,7 +42,7 @@ TEST(Refusal, R26_a_wrong_password) {
     EXPECT_NE(none.detail.find("NOAUTH"), std::string::npos) << none.detail;
 }
 
-TEST(Refusal, R26_users_and_what_they_may_do) {
+TEST(Refusal, R26_acl_users_and_their_rights) {
     Cluster good{2};
     if (good[0].major_version() < 6) GTEST_SKIP() << "Redis 5 has no users";
     RedisServer guarded{{.users = {"alice on >secret ~* +@all", "bob on >secret ~other:* +@all",
@@ -90,7 +90,7 @@ TEST(Refusal, R26_no_memory_denies_new_locks_but_not_the_release_of_old_ones) {
     EXPECT_TRUE(is_clean(cluster));
 }
 
-TEST(Misbehaviour, of_a_minority_is_a_vote_with_a_text) {
+TEST(Misbehaviour, by_a_minority_is_reported_as_a_vote_with_a_reason) {
     Cluster good{2};
     const FakeNode silent = silent_node();
     const FakeNode closing = closing_node();
@@ -112,7 +112,7 @@ TEST(Misbehaviour, of_a_minority_is_a_vote_with_a_text) {
     EXPECT_LT(std::chrono::steady_clock::now() - before, patience);
 }
 
-TEST(Misbehaviour, of_every_node_fails_within_node_timeout_and_a_little) {
+TEST(Misbehaviour, by_every_node_fails_the_call_within_about_node_timeout) {
     for (const auto& make : {silent_node, closing_node}) {
         const FakeNode a = make(Family::unix_socket);
         const FakeNode b = make(Family::tcp);
@@ -126,7 +126,7 @@ TEST(Misbehaviour, of_every_node_fails_within_node_timeout_and_a_little) {
     }
 }
 
-TEST(Misbehaviour, a_reply_without_an_end_does_not_fill_the_memory) {
+TEST(Misbehaviour, an_endless_reply_does_not_exhaust_memory) {
     Cluster good{2};
     const FileDescriptor listener = listen_on(Address::loopback(0));
     const std::string uri = Address::loopback(local_port(listener.get())).uri();

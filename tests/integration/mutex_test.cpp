@@ -71,7 +71,7 @@ TEST_F(MutexTest, A_scoped_lock_takes_two_in_any_order) {
     EXPECT_EQ(together, 0);
 }
 
-TEST_F(MutexTest, Lock_over_two_of_two_processes_never_deadlocks) {
+TEST_F(MutexTest, Std_lock_on_two_mutexes_in_two_processes_never_deadlocks) {
     std::atomic<int> inside{0};
     std::atomic<int> together{0};
     const auto work = [&](Redlock& from, const char* first, const char* second) {
@@ -153,7 +153,7 @@ TEST_F(MutexTest, Try_lock_for_gets_in_when_the_holder_leaves) {
     waiter.join();
 }
 
-TEST_F(MutexTest, A_thread_of_the_same_process_waits_no_longer_than_it_may) {
+TEST_F(MutexTest, A_thread_of_the_same_process_waits_no_longer_than_its_timeout) {
     const std::lock_guard guard{mutex};
     std::thread other{[&] {
         EXPECT_FALSE(mutex.try_lock());
@@ -179,7 +179,7 @@ TEST_F(MutexTest, Throws_when_the_nodes_are_dead_and_works_when_they_are_back) {
     mutex.unlock();
 }
 
-TEST_F(MutexTest, Lock_gives_up_after_the_wait_that_it_was_made_with) {
+TEST_F(MutexTest, Lock_gives_up_after_the_wait_given_to_the_constructor) {
     Mutex hasty{locks, "name", {.ttl = 30s, .wait = 150ms}};
     {
         const auto held = others.try_lock("name", 30s);

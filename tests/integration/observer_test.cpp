@@ -144,7 +144,7 @@ TEST(ObserverOnNodes, learns_who_passes_a_lock_on) {
     EXPECT_EQ(seen->count("acquired passed_on"), seen->count("released passed_on")) << seen->text();
 }
 
-TEST(ObserverOnNodes, R31_no_event_has_a_secret) {
+TEST(ObserverOnNodes, R31_no_event_contains_a_secret) {
     const std::string password = "Xq7-vaulted-Lm3-Zk9w";
     Cluster cluster{3, {.tcp = true, .password = password}};
     std::mutex mutex;

@@ -31,7 +31,7 @@ namespace {
     });
 }
 
-TEST(AskNodes, R29_off_nothing_is_said_to_a_node_but_AUTH_and_SELECT) {
+TEST(AskNodes, R29_if_off_the_login_sends_only_AUTH_and_SELECT) {
     const FakeNode node = strict_proxy();
     std::string uri = node.uri() + "?db=3";
     uri.insert(uri.find("://") + 3, ":secret@");
@@ -48,7 +48,7 @@ TEST(AskNodes, R29_off_nothing_is_said_to_a_node_but_AUTH_and_SELECT) {
     EXPECT_EQ(node.requests(), expected);
 }
 
-TEST(AskNodes, R29_on_such_a_proxy_cannot_be_used_and_says_why) {
+TEST(AskNodes, R29_if_on_a_restrictive_proxy_is_unusable_and_the_error_says_why) {
     const FakeNode node = strict_proxy();
     Redlock locks{{node.uri()}, brisk()};
     const auto lock = locks.try_lock("name", 60s);
@@ -56,7 +56,7 @@ TEST(AskNodes, R29_on_such_a_proxy_cannot_be_used_and_says_why) {
     EXPECT_EQ(lock.error().nodes()[0].vote, Vote::unreachable);
 }
 
-TEST(AskNodes, off_a_lock_is_got_extended_and_released) {
+TEST(AskNodes, if_off_a_lock_is_acquired_extended_and_released) {
     const FakeNode node = strict_proxy();
     Options options = unasking();
     options.fencing = false;  // this node has no counter
@@ -71,7 +71,7 @@ TEST(AskNodes, off_a_lock_is_got_extended_and_released) {
 
 // A script that is not loaded at login is sent as text once per connection, so it never gets a NOSCRIPT. A
 // release that had to be resent would run after the next acquire.
-TEST(AskNodes, R23_off_each_script_is_sent_by_its_text_once_and_then_by_its_name) {
+TEST(AskNodes, R23_if_off_each_script_is_sent_in_full_once_and_then_by_its_hash) {
     Cluster cluster{3};
     Redlock locks{cluster.uris(), unasking()};
     for (int i = 0; i < 20; ++i) {
@@ -95,7 +95,7 @@ TEST(AskNodes, R23_off_each_script_is_sent_by_its_text_once_and_then_by_its_name
     EXPECT_TRUE(is_clean(cluster));
 }
 
-TEST(AskNodes, off_a_replica_is_noticed_by_its_first_answer) {
+TEST(AskNodes, if_off_a_replica_is_detected_by_its_first_reply) {
     Cluster good{2};
     RedisServer master{{.tcp = true}};
     RedisServer replica;
@@ -239,7 +239,7 @@ void hold_extend_and_wait(const Proxy& proxy, const Options& options) {
     EXPECT_GT(next->fencing_token(), lock->fencing_token());
 }
 
-TEST(Proxies, twemproxy_which_knows_no_questions) {
+TEST(Proxies, twemproxy_works_only_with_ask_nodes_off) {
     Cluster cluster{1};
     Proxy proxy = nutcracker(cluster[0]);
     if (!proxy.is_installed()) GTEST_SKIP() << "nutcracker (twemproxy) is not installed";
@@ -251,7 +251,7 @@ TEST(Proxies, twemproxy_which_knows_no_questions) {
     EXPECT_EQ(lock.error().code(), errc::unreachable);
 }
 
-TEST(Proxies, twemproxy_whose_server_ends_and_comes_back) {
+TEST(Proxies, twemproxy_whose_server_restarts) {
     Cluster cluster{1};
     Proxy proxy = nutcracker(cluster[0], "  server_retry_timeout: 100\n  auto_eject_hosts: false\n");
     if (!proxy.is_installed()) GTEST_SKIP() << "nutcracker (twemproxy) is not installed";
@@ -294,7 +294,7 @@ TEST(Proxies, haproxy_without_its_server) {
     }
 }
 
-TEST(Proxies, stunnel_as_a_tunnel_of_TLS) {
+TEST(Proxies, stunnel_as_a_TLS_tunnel) {
     Cluster cluster{1};
     Proxy far_end = stunnel(false, cluster[0].socket_path());
     if (!far_end.is_installed()) GTEST_SKIP() << "stunnel is not installed";

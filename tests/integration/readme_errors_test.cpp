@@ -55,7 +55,7 @@ TEST(ReadmeErrors, The_table_has_the_names_and_the_texts_of_the_header) {
     }
 }
 
-TEST(ReadmeErrors, Every_vote_is_named_there) {
+TEST(ReadmeErrors, Every_vote_is_documented) {
     const std::string page = text_of_file(project_folder() / "docs" / "errors.md");
     const std::string votes = text_between(page, "A node's vote is one of", "\n\n");
     for (int i = 0; i <= static_cast<int>(Vote::quarantined); ++i) {

@@ -98,7 +98,7 @@ namespace redlock::test {
 namespace {
 
 // A dead first nameserver costs five seconds; a connection may take one second by default.
-TEST(Resolver, R22_an_answer_that_takes_longer_than_a_connection_may_is_used_all_the_same) {
+TEST(Resolver, R22_a_lookup_that_outlasts_the_connect_timeout_is_still_used) {
     RedisServer server{{.tcp = true}};
     Options options = brisk();
     options.connect_timeout = 100ms;
@@ -118,7 +118,7 @@ TEST(Resolver, R22_an_answer_that_takes_longer_than_a_connection_may_is_used_all
     EXPECT_EQ(slow_resolver().count(name), 1);
 }
 
-TEST(Resolver, A_name_is_asked_for_once_at_a_time_by_all_of_a_process) {
+TEST(Resolver, A_process_runs_only_one_lookup_of_a_name_at_a_time) {
     RedisServer server{{.tcp = true}};
     Options options = brisk();
     options.connect_timeout = 20ms;
@@ -161,7 +161,7 @@ TEST(Resolver, A_sentinel_is_looked_up_again_without_a_busy_loop) {
     EXPECT_TRUE(driven.poll_until([&] { return driven.connect() == redlock::detail::Sent::accepted; }));
 }
 
-TEST(Resolver, A_name_that_hangs_keeps_no_other_from_being_looked_up) {
+TEST(Resolver, A_hung_lookup_does_not_block_other_names) {
     std::deque<RedisServer> servers;
     std::vector<std::string> uris;
     for (const std::string name : {"hung.slow.redlock.test", "1.redlock.test", "1-1.redlock.test"}) {
@@ -174,7 +174,7 @@ TEST(Resolver, A_name_that_hangs_keeps_no_other_from_being_looked_up) {
 }
 
 // The parent's lookup thread does not exist in the child.
-TEST(Resolver, A_forked_child_does_not_wait_for_what_its_parent_looks_up) {
+TEST(Resolver, A_forked_child_does_not_wait_for_its_parents_lookup) {
 #if REDLOCK_TEST_IS_SANITIZED
     GTEST_SKIP() << "sanitizers do not support threads in a forked child";
 #endif
@@ -220,7 +220,7 @@ class [[maybe_unused]] NoThreads {
 
 NodeReport report_of_last(Redlock& locks) { return locks.inspect("name").value().nodes.back().report; }
 
-TEST(Resolver, Where_no_thread_can_be_had_the_other_nodes_go_on_and_the_report_says_so) {
+TEST(Resolver, If_no_thread_can_be_started_the_other_nodes_work_and_the_report_says_so) {
 #if REDLOCK_TEST_IS_SANITIZED
     GTEST_SKIP() << "sanitizers allocate thread stacks themselves";
 #endif
@@ -245,7 +245,7 @@ TEST(Resolver, Where_no_thread_can_be_had_the_other_nodes_go_on_and_the_report_s
 }
 
 // A temporary failure to resolve the name says nothing about the node.
-TEST(Resolver, A_node_whose_name_is_not_known_for_a_while_is_looked_for_where_it_was) {
+TEST(Resolver, The_last_known_address_is_used_while_a_name_does_not_resolve) {
     RedisServer server{{.tcp = true}};
     Options options = brisk();
     options.reconnect_max = options.reconnect_min = 5ms;
@@ -320,7 +320,7 @@ TEST(Addresses, R22_the_next_is_tried_within_one_connect) {
     }
 }
 
-TEST(Addresses, R22_one_that_is_silent_has_no_more_than_its_share_of_the_time) {
+TEST(Addresses, R22_a_silent_address_gets_only_its_share_of_the_timeout) {
     FakeNode second = agreeable_node({}, Family::tcp);
     const FakeNode first = first_beside(second, {});
     Options options = waits_long();
@@ -333,7 +333,7 @@ TEST(Addresses, R22_one_that_is_silent_has_no_more_than_its_share_of_the_time) {
     EXPECT_TRUE(driven.downs.empty());
 }
 
-TEST(Addresses, R22_the_one_that_worked_is_the_first_next_time) {
+TEST(Addresses, R22_the_address_that_worked_is_tried_first_next_time) {
     FakeNode second = agreeable_node({}, Family::tcp);
     const FakeNode first = first_beside(second, closing());
     DrivenTransport driven{{uri_of_two(second)}, waits_long()};
@@ -349,7 +349,7 @@ TEST(Addresses, R22_the_one_that_worked_is_the_first_next_time) {
 }
 
 // The first address is a replica or a former primary. The name may also resolve to the current primary.
-TEST(Addresses, R29_the_one_that_was_of_no_use_is_the_last_next_time) {
+TEST(Addresses, R29_the_address_that_failed_is_tried_last_next_time) {
     FakeNode second = agreeable_node({}, Family::tcp);
     const FakeNode first = first_beside(second, agreeable());
     DrivenTransport driven{{uri_of_two(second)}, tries_often()};
@@ -364,7 +364,7 @@ TEST(Addresses, R29_the_one_that_was_of_no_use_is_the_last_next_time) {
 }
 
 // One name covers a primary and its replicas, and the user may not ask a server for its role.
-TEST(Addresses, R29_each_has_its_turn_if_several_were_of_no_use) {
+TEST(Addresses, R29_addresses_take_turns_if_several_have_failed) {
     const FakeNode primary = agreeable_node({}, Family::tcp);
     const FakeNode second = first_beside(primary, agreeable());
     const FakeNode third{agreeable(), Address::loopback(primary.port(), 3)};
@@ -380,7 +380,7 @@ TEST(Addresses, R29_each_has_its_turn_if_several_were_of_no_use) {
     }
 }
 
-TEST(Addresses, R29_the_most_telling_of_all_reasons_is_given) {
+TEST(Addresses, R29_the_most_informative_reason_is_reported) {
     Options options = waits_long();
     options.connect_timeout = 200ms;
     const auto reason_with = [&](FakeNode::Behaviour one, FakeNode::Behaviour other) {
@@ -404,7 +404,7 @@ TEST(Addresses, R29_the_most_telling_of_all_reasons_is_given) {
 }
 
 // One name covers all sentinels, as under an orchestrator.
-TEST(Addresses, R22_of_a_sentinels_name_all_are_tried) {
+TEST(Addresses, R22_all_addresses_of_a_sentinel_are_tried) {
     FakeNode master = agreeable_node({}, Family::tcp);
     FakeSentinel good{{.port = Endpoint{master.uri()}.port()}};
     const std::string place = "2-1.redlock.test:" + std::to_string(good.node().port());

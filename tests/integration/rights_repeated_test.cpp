@@ -69,7 +69,7 @@ TEST_P(RefusedOnce, R29_in_a_hundred_locks_with_reconnects) {
 }
 
 // Options::credentials may return a different user.
-TEST(RefusedToOneUser, R29_is_asked_again_for_another) {
+TEST(RefusedToOneUser, R29_is_tried_again_for_another_user) {
     RedisServer node{{.users = {"poor on >secret ~* &* +@all -info", "rich on >secret ~* &* +@all"}}};
     if (node.major_version() < 6) GTEST_SKIP() << "Redis 5 has no users";
     std::atomic<bool> is_rich{false};
@@ -85,7 +85,7 @@ TEST(RefusedToOneUser, R29_is_asked_again_for_another) {
 }
 
 // The user lacks the right at first and gets it later, while the connection stays open.
-TEST(RefusedToOneUser, R25_a_node_that_may_say_again_who_it_is_votes_again) {
+TEST(RefusedToOneUser, R25_a_node_votes_again_once_INFO_is_allowed) {
     RedisServer node{{.users = {"locks on >secret ~* &* +@all -info"}}};
     if (node.major_version() < 6) GTEST_SKIP() << "Redis 5 has no users";
     Options options = soon_again();
@@ -118,7 +118,7 @@ INSTANTIATE_TEST_SUITE_P(Kinds, RefusedOnce,
 
 // ---- what is remembered, and for how long ------------------------------------------------------------
 
-TEST(RefusalText, R29_is_about_rights_or_may_pass) {
+TEST(RefusalText, R29_is_classified_as_a_missing_right_or_as_transient) {
     for (const std::string_view lasting :
          {"NOPERM this user has no permissions to run the 'info' command", "ERR unknown command 'INFO'",
           "ERR Unknown subcommand or wrong number of arguments for 'ID'", "ERR unsupported command",
@@ -164,7 +164,7 @@ TEST(RefusalMemory, R29_holds_for_one_user) {
 }
 
 // A failed login says nothing about rights: INFO may get "ERR max number of clients reached".
-TEST(RefusalMemory, R29_what_a_login_that_fails_was_refused_is_asked_again) {
+TEST(RefusalMemory, R29_commands_refused_during_a_failed_login_are_tried_again) {
     FakeNode::Behaviour behaviour;
     behaviour.on_numbered_request = [](const Request& request, std::size_t connection) -> Answer {
         if (connection > 1) return agreeable_answer(request);
@@ -206,8 +206,7 @@ TEST(RefusalMemory, R29_ends_with_the_server_process) {
 }
 
 // This is how a proxy behaves in front of several servers that all hang up on scripts.
-TEST(RefusalMemory,
-     R22_a_node_that_hangs_up_at_scripts_and_is_another_each_time_is_not_connected_to_again_and_again) {
+TEST(RefusalMemory, R22_no_reconnect_loop_if_a_node_hangs_up_on_scripts_and_keeps_changing_its_run_id) {
     FakeNode::Behaviour behaviour;
     behaviour.on_numbered_request = [](const Request& request, std::size_t connection) -> Answer {
         if (says(request, "INFO")) {
@@ -234,7 +233,7 @@ TEST(RefusalMemory,
 
 // ---- what is reported while the next connect hangs -----------------------------------------------------
 
-TEST(HungConnect, R29_the_reason_of_the_one_before_stays) {
+TEST(HungConnect, R29_the_reason_for_the_previous_failure_is_kept) {
     const FakeNode silent = silent_node();
     Options options = tries_often();
     options.connect_timeout = 200ms;
@@ -250,7 +249,7 @@ TEST(HungConnect, R29_the_reason_of_the_one_before_stays) {
 
 // ---- scripts that are loaded after the login ----------------------------------------------------------
 
-TEST(Loading, R29_scripts_are_loaded_before_the_first_request_and_their_replies_are_nobodys) {
+TEST(Loading, R29_scripts_are_loaded_before_the_first_request_and_the_replies_are_discarded) {
     const FakeNode node = agreeable_node();
     DrivenTransport driven{{node.uri()}, waits_long()};
     ASSERT_TRUE(driven.comes_up());
@@ -261,7 +260,7 @@ TEST(Loading, R29_scripts_are_loaded_before_the_first_request_and_their_replies_
 }
 
 // Replies are not read between calls.
-TEST(Loading, R29_replies_that_were_not_read_yet_end_no_connection) {
+TEST(Loading, R29_unread_replies_do_not_close_the_connection) {
     FakeNode node = agreeable_node();
     DrivenTransport driven{{node.uri()}, waits_long()};
     ASSERT_TRUE(driven.comes_up());
@@ -278,7 +277,7 @@ TEST(Loading, R29_replies_that_were_not_read_yet_end_no_connection) {
 }
 
 // A node may refuse to load a script, for example if it is out of memory. It then gets the text on first use.
-TEST(Loading, R29_of_a_script_may_fail) {
+TEST(Loading, R29_a_script_may_fail_to_load) {
     for (const std::string error :
          {"-OOM command not allowed", "-MISCONF no", "-NOPERM no", "-ERR unknown"}) {
         const FakeNode node = agreeable_node({{"SCRIPT", error + "\r\n"}});

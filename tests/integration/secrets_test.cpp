@@ -81,7 +81,7 @@ class Said {
     std::string text_;
 };
 
-TEST(Secrets, R31_of_a_bad_URI_wherever_they_stand) {
+TEST(Secrets, R31_in_any_part_of_a_bad_URI_are_not_revealed) {
     Said said;
     const std::vector<std::string> heads{"",        "redis://", "unix://", "rediss://", "redis+sentinel://",
                                          "http://", "REDIS://", "redis:/", "//"};
@@ -162,7 +162,7 @@ void use(Said& said, Redlock& locks) {
     if (!mutex.try_lock()) said.add(mutex.last_failure().value_or(Failure{errc::unknown}));
 }
 
-TEST(Secrets, R31_of_requests_that_a_server_repeats_in_its_errors) {
+TEST(Secrets, R31_that_a_server_echoes_in_its_errors_are_not_revealed) {
     Said said;
     std::vector<std::string> tokens;
     const std::string named = "NOPERM ACL failure: User " + user + " has no permissions";  // Redis 8
@@ -205,7 +205,7 @@ TEST(Secrets, R31_of_requests_that_a_server_repeats_in_its_errors) {
     said.expect_none_of(tokens);
 }
 
-TEST(Secrets, R31_of_users_and_keys_on_a_real_server) {
+TEST(Secrets, R31_of_users_and_keys_on_a_real_server_are_not_revealed) {
     Cluster cluster{1, {.password = password}};
     if (cluster[0].major_version() < 6) GTEST_SKIP() << "Redis 5 has no users";
     const auto uri = [&](const std::string& login) {
@@ -240,7 +240,7 @@ TEST(Secrets, R31_of_users_and_keys_on_a_real_server) {
     said.expect_none_of({password, user, secret_name, wrong});
 }
 
-TEST(Secrets, R31_of_locks_that_are_held_handed_over_and_lost) {
+TEST(Secrets, R31_of_held_handed_over_and_lost_locks_are_not_revealed) {
     Cluster cluster{3};
     Redlock locks = connect_to(cluster);
     Said said;
@@ -267,7 +267,7 @@ TEST(Secrets, R31_of_locks_that_are_held_handed_over_and_lost) {
 }
 
 // A fenced write, through the user's own connection.
-TEST(Secrets, R31_of_fenced_writes) {
+TEST(Secrets, R31_of_fenced_writes_are_not_revealed) {
     RedisServer server;
     Said said;
     const std::string value = "Vl2-Oc9d-Cx4s-Fa6";

@@ -110,7 +110,7 @@ TEST(SentinelFailover, R25_the_new_master_votes_after_the_quarantine_and_exclusi
     EXPECT_EQ(load.overlaps(), 0U);
 }
 
-TEST(SentinelFailover, R25_a_sentinel_node_alone_excludes_through_a_failover_of_a_hung_master) {
+TEST(SentinelFailover, R25_a_single_sentinel_node_keeps_exclusion_through_the_failover_of_a_hung_master) {
     SentinelSetup setup;
     Load load{{setup.uri()}, 3};
     ASSERT_TRUE(load.goes_on());
@@ -126,7 +126,7 @@ TEST(SentinelFailover, R25_a_sentinel_node_alone_excludes_through_a_failover_of_
 }
 
 // When A is the master again it has B's data, and an idle client has seen neither failover.
-TEST(SentinelFailover, R25_two_failovers_that_nobody_saw_are_a_change_too) {
+TEST(SentinelFailover, R25_two_unobserved_failovers_also_start_a_quarantine) {
     SentinelSetup setup;
     Redlock sleeper{setup.uri(), with_quarantine()};
     ASSERT_TRUE(comes_to_vote(sleeper, 0, Vote::granted));
@@ -138,7 +138,7 @@ TEST(SentinelFailover, R25_two_failovers_that_nobody_saw_are_a_change_too) {
     EXPECT_TRUE(comes_to_vote(sleeper, 0, Vote::granted));
 }
 
-TEST(SentinelFailover, R25_a_later_client_waits_for_what_is_left_according_to_the_sentinel) {
+TEST(SentinelFailover, R25_a_new_client_waits_out_the_rest_of_the_quarantine_as_the_sentinel_reports_it) {
     SentinelSetup setup;
     setup.fail_over();
     Redlock newcomer{setup.uri(), with_quarantine(1h)};
@@ -171,7 +171,7 @@ TEST(SentinelFailover, the_master_keeps_voting_while_all_sentinels_are_down_and_
     EXPECT_TRUE(comes_to_vote(newcomer, 0, Vote::granted));
 }
 
-TEST(SentinelFailover, a_waiter_is_notified_by_the_master_of_now) {
+TEST(SentinelFailover, a_waiter_is_notified_by_the_current_master) {
     SentinelSetup setup;
     Redlock holder{setup.uri(), with_quarantine(0ms)};
     Redlock waiter{setup.uri(), with_quarantine(0ms)};

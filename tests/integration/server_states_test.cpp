@@ -94,7 +94,7 @@ TEST_F(ServerState, timeout_does_not_end_the_wait_for_a_notice) {
     EXPECT_TRUE(waiting.get());
 }
 
-TEST_F(ServerState, maxclients_is_the_reason_and_passes) {
+TEST_F(ServerState, maxclients_is_reported_as_the_reason_and_the_node_recovers) {
     node().query({"CLIENT", "KILL", "TYPE", "normal", "SKIPME", "yes"});
     configure("maxclients", "1");
     EXPECT_TRUE(is_refused_with("ERR max number of clients reached"));
@@ -119,7 +119,7 @@ TEST_F(ServerState, a_pause_of_one_node_costs_no_time_and_leaves_no_key) {
     }
 }
 
-TEST_F(ServerState, a_pause_of_a_node_alone_is_a_timeout_and_passes) {
+TEST_F(ServerState, a_pause_of_the_only_node_is_a_timeout_and_the_node_recovers) {
     Redlock alone{{node().uri()}, brisk()};
     warm_up(alone);
     ASSERT_EQ(node().query({"CLIENT", "PAUSE", "2000"}).text, "OK");
@@ -164,7 +164,7 @@ TEST_F(ServerState, a_subscription_that_is_killed_is_restored) {
     EXPECT_TRUE(waiting.get());
 }
 
-TEST_F(ServerState, MISCONF_is_a_refusal_also_of_a_release_which_is_made_later) {
+TEST_F(ServerState, MISCONF_is_a_refusal_and_a_refused_release_is_retried_later) {
     auto held = held_by_all();
     ASSERT_TRUE(held) << held.error().message();
     // A folder in place of the dump file makes the save fail.
@@ -181,7 +181,7 @@ TEST_F(ServerState, MISCONF_is_a_refusal_also_of_a_release_which_is_made_later) 
     expect_all_is_well();
 }
 
-TEST_F(ServerState, NOREPLICAS_is_a_refusal_also_of_a_release_which_is_made_later) {
+TEST_F(ServerState, NOREPLICAS_is_a_refusal_and_a_refused_release_is_retried_later) {
     auto held = held_by_all();
     ASSERT_TRUE(held) << held.error().message();
     configure("min-replicas-to-write", "1");
@@ -192,7 +192,7 @@ TEST_F(ServerState, NOREPLICAS_is_a_refusal_also_of_a_release_which_is_made_late
     expect_all_is_well();
 }
 
-TEST_F(ServerState, BUSY_is_a_refusal_and_passes) {
+TEST_F(ServerState, BUSY_is_a_refusal_and_the_node_recovers) {
     configure(node().major_version() < 7 ? "lua-time-limit" : "busy-reply-threshold", "5");
     RedisClient client{Address::unix_path(node().socket_path())};
     auto script = std::async(std::launch::async, [&] {
@@ -209,7 +209,7 @@ TEST_F(ServerState, BUSY_is_a_refusal_and_passes) {
     expect_all_is_well();
 }
 
-TEST_F(ServerState, READONLY_after_a_failover_is_looked_at_again_until_it_is_a_master) {
+TEST_F(ServerState, READONLY_after_a_failover_is_rechecked_until_the_node_is_a_master) {
     RedisServer other{{.tcp = true}};
     ASSERT_EQ(node().query({"REPLICAOF", "127.0.0.1", std::to_string(other.port())}).text, "OK");
     EXPECT_TRUE(is_refused_with("it is a replica, not a master"));
@@ -219,7 +219,7 @@ TEST_F(ServerState, READONLY_after_a_failover_is_looked_at_again_until_it_is_a_m
 }
 
 // Each key takes a while to load.
-TEST(ServerStart, LOADING_is_a_refusal_and_passes) {
+TEST(ServerStart, LOADING_is_a_refusal_and_the_node_recovers) {
     Cluster good{2};
     ServerOptions options;
     options.arguments = {"--key-load-delay", "1000", "--loading-process-events-interval-bytes", "1024"};

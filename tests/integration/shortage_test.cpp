@@ -35,7 +35,7 @@ struct Shortage {
     ~Shortage() { no_more_threads = false; }
 };
 
-TEST(Shortage, what_a_call_leaves_over_is_left_to_the_next_call) {
+TEST(Shortage, unfinished_work_of_a_call_is_left_to_the_next_call) {
     Cluster cluster{3};
     auto locks = connect_to(cluster);
     {

@@ -29,7 +29,7 @@ int option(const Socket& socket, int level, int name) {
     return value;
 }
 
-TEST(Sockets, requests_leave_at_once_and_a_vanished_peer_is_noticed) {
+TEST(Sockets, requests_are_sent_at_once_and_a_vanished_peer_is_noticed) {
     const auto listener = listen_on(Address::loopback(0));
     const Socket socket = Socket::to_address("127.0.0.1", local_port(listener.get()));
     ASSERT_EQ(socket.error(), "");
@@ -37,7 +37,7 @@ TEST(Sockets, requests_leave_at_once_and_a_vanished_peer_is_noticed) {
     EXPECT_EQ(option(socket, SOL_SOCKET, SO_KEEPALIVE), 1);
 }
 
-TEST(Sockets, a_unix_socket_whose_queue_of_connections_is_full_says_so) {
+TEST(Sockets, a_unix_socket_with_a_full_backlog_is_reported) {
     const TemporaryDirectory directory;
     const Address address = Address::unix_path(directory.file("full.sock"));
     const auto listener = listen_on(address, 0);

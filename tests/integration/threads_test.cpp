@@ -114,7 +114,7 @@ TEST(Threads, a_stop_ends_a_waiting_lock_at_once) {
     EXPECT_TRUE(held->owns_lock());
 }
 
-TEST(Threads, a_redlock_may_go_before_its_locks_and_they_work_on) {
+TEST(Threads, locks_keep_working_after_their_redlock_is_destroyed) {
     Cluster cluster{3};
     std::optional<Redlock> locks = connect_to(cluster);
     std::vector<Lock> held;
@@ -165,7 +165,7 @@ TEST(Threads, one_lock_used_by_several_threads_at_once) {
 }
 
 // An application may rely on its signal handlers running on its own threads.
-TEST(Threads, those_of_the_library_take_no_signal_of_the_process) {
+TEST(Threads, library_threads_receive_no_process_signals) {
     Cluster cluster{3};  // the cluster may start threads too, so it comes before the count
     const auto before = blocked_by_thread();
     auto locks = connect_to(cluster);

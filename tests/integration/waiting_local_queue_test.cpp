@@ -77,7 +77,7 @@ class WaitingLocalQueue : public testing::Test {
     std::future<Result<Locks::lock_type>> first;
 };
 
-TEST_F(WaitingLocalQueue, of_64_threads_one_contends) {
+TEST_F(WaitingLocalQueue, only_one_of_64_threads_contends) {
     const auto sets = cluster.command_stat("set");
     std::vector<std::thread> crowd;
     std::atomic<std::size_t> failures{0};
@@ -122,7 +122,7 @@ TEST_F(WaitingLocalQueue, serves_in_the_order_of_arrival) {
     EXPECT_EQ(order, (std::vector<std::size_t>{0, 1, 2, 3, 4, 5, 6, 7}));
 }
 
-TEST_F(WaitingLocalQueue, is_left_at_once_by_a_waiter_that_is_stopped_or_has_waited_long_enough) {
+TEST_F(WaitingLocalQueue, a_waiter_leaves_at_once_if_it_is_stopped_or_times_out) {
     std::stop_source source;
     auto stopped = enter({.ttl = 1h, .wait = forever, .stop = source.get_token()});
     auto brief = enter({.ttl = 1h, .wait = 20ms});
@@ -159,7 +159,7 @@ TEST_F(WaitingLocalQueue, lets_the_next_one_contend_when_the_first_gives_up) {
 }
 
 // The waiter of the Redlock that hands the lock over is in the local queue, and not in the nodes' queues.
-TEST_F(WaitingLocalQueue, hears_of_the_release_of_a_lock_that_was_handed_to_another_process) {
+TEST_F(WaitingLocalQueue, is_notified_of_the_release_of_a_lock_that_was_handed_to_another_process) {
     auto second = enter();
     ASSERT_TRUE(held->unlock());
     auto& served = served_first(first, second);
@@ -203,7 +203,7 @@ TEST_F(WaitingLocalQueue, R8_a_stopped_waiter_makes_no_attempt_while_another_thr
 
 // The driver may finish a release, and so destroy the coroutine, before the sending thread has returned from
 // that coroutine. ThreadSanitizer detects the race.
-TEST_F(WaitingLocalQueue, a_release_may_end_on_the_driving_thread_before_its_own_goes_on) {
+TEST_F(WaitingLocalQueue, a_release_may_finish_on_the_driver_before_its_own_thread_continues) {
     std::vector<std::jthread> threads;
     for (const char* name : {"one", "another", "a third"}) {
         threads.emplace_back([this, name] {

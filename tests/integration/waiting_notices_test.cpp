@@ -31,7 +31,7 @@ TEST(WaitingNotices, the_release_notifies_a_waiter) {
     EXPECT_TRUE(is_clean(cluster));
 }
 
-TEST(WaitingNotices, so_does_the_release_by_a_destructor_and_that_of_an_adopted_lock) {
+TEST(WaitingNotices, a_release_by_a_destructor_or_of_an_adopted_lock_notifies_a_waiter) {
     Cluster cluster{3};
     auto holding = connect_to(cluster, notified_only());
     auto locks = connect_to(cluster, notified_only());
@@ -90,7 +90,7 @@ TEST(WaitingNotices, a_notice_that_is_lost_delays_a_waiter_no_longer_than_the_tt
     EXPECT_TRUE(is_clean(cluster));
 }
 
-TEST(WaitingNotices, a_holder_that_crashed_is_waited_for_no_longer_than_its_ttl) {
+TEST(WaitingNotices, a_crashed_holder_delays_a_waiter_no_longer_than_its_ttl) {
     Cluster cluster{3};
     auto locks = connect_to(cluster, notified_only());
     const auto before = std::chrono::steady_clock::now();
@@ -101,7 +101,7 @@ TEST(WaitingNotices, a_holder_that_crashed_is_waited_for_no_longer_than_its_ttl)
     EXPECT_TRUE(lock->unlock());
 }
 
-TEST(WaitingNotices, a_holder_that_notifies_nobody_is_looked_for_now_and_then) {
+TEST(WaitingNotices, a_waiter_polls_in_case_the_holder_sends_no_notice) {
     Cluster cluster{3};
     auto locks = connect_to(cluster, soon_again());
     for (const auto ttl : {1h, 0h}) {

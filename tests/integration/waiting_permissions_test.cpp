@@ -39,7 +39,7 @@ Cluster with_users() {
 }
 
 // With fencing and without, the rights for locking alone are enough.
-TEST(WaitingPermissions, try_lock_extend_and_unlock_need_none_that_waiting_needs) {
+TEST(WaitingPermissions, try_lock_extend_and_unlock_do_not_need_the_rights_for_waiting) {
     if (!knows_channel_rights()) GTEST_SKIP() << "this server has no channel permissions";
     Cluster cluster = with_users();
     for (const User& user : users()) {
@@ -59,7 +59,7 @@ TEST(WaitingPermissions, try_lock_extend_and_unlock_need_none_that_waiting_needs
     }
 }
 
-TEST(WaitingPermissions, a_user_without_them_waits_a_little_longer) {
+TEST(WaitingPermissions, a_user_without_the_rights_for_waiting_waits_a_little_longer) {
     if (!knows_channel_rights()) GTEST_SKIP() << "this server has no channel permissions";
     Cluster cluster = with_users();
     for (const User& user : users()) {

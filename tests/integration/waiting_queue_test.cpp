@@ -11,7 +11,7 @@
 namespace redlock::test {
 namespace {
 
-TEST(WaitingQueue, goes_with_those_who_stand_in_it_whatever_ends_their_wait) {
+TEST(WaitingQueue, is_removed_with_its_last_waiter_however_the_wait_ends) {
     Cluster cluster{3};
     auto holding = connect_to(cluster, notified_only());
     Options options = notified_only();
@@ -37,7 +37,7 @@ TEST(WaitingQueue, goes_with_those_who_stand_in_it_whatever_ends_their_wait) {
     EXPECT_TRUE(is_clean(cluster));
 }
 
-TEST(WaitingQueue, ends_by_itself_if_those_who_stood_in_it_are_gone) {
+TEST(WaitingQueue, expires_if_its_waiters_are_gone) {
     Cluster cluster{3};
     auto locks = connect_to(cluster, soon_again());
     occupy(cluster, "name", 1h);
@@ -80,7 +80,7 @@ std::vector<std::size_t> order_of_turns(Cluster& cluster) {
 // On a busy machine a notice may be so late that the waiter retries without it and rejoins the queue. So the
 // test tries up to three times. A queue that ignored arrival would give this order at most once in a hundred
 // times.
-TEST(WaitingQueue, calls_in_the_order_of_arrival) {
+TEST(WaitingQueue, notifies_in_the_order_of_arrival) {
     Cluster cluster{3};
     const std::vector<std::size_t> of_arrival{0, 1, 2, 3, 4};
     std::vector<std::size_t> order;
@@ -150,7 +150,7 @@ TEST(WaitingQueue, a_waiter_cancelled_while_it_lets_others_go_first_leaves_the_q
     EXPECT_TRUE(was_polite);
 }
 
-TEST(WaitingQueue, a_node_that_was_restarted_calls_again) {
+TEST(WaitingQueue, a_restarted_node_sends_notices_again) {
     Cluster cluster{1};
     auto holding = connect_to(cluster, soon_again());
     auto locks = connect_to(cluster, soon_again());
@@ -169,7 +169,7 @@ TEST(WaitingQueue, a_node_that_was_restarted_calls_again) {
     EXPECT_TRUE(is_clean(cluster));
 }
 
-TEST(WaitingQueue, without_notify_nothing_of_it_is_sent) {
+TEST(WaitingQueue, without_notify_no_queue_commands_are_sent) {
     Cluster cluster{3};
     Options options = soon_again();
     options.notify = false;
@@ -187,7 +187,7 @@ TEST(WaitingQueue, without_notify_nothing_of_it_is_sent) {
     }
 }
 
-TEST(WaitingQueue, a_client_that_never_waits_joins_none_and_subscribes_to_nothing) {
+TEST(WaitingQueue, a_client_that_never_waits_joins_no_queue_and_subscribes_to_nothing) {
     Cluster cluster{3};
     auto locks = connect_to(cluster);
     for (int i = 0; i < 10; ++i) EXPECT_TRUE(locks.try_lock("name", 60s));
@@ -195,7 +195,7 @@ TEST(WaitingQueue, a_client_that_never_waits_joins_none_and_subscribes_to_nothin
     for (const char* command : {"zadd", "subscribe"}) EXPECT_EQ(cluster.command_stat(command), 0U) << command;
 }
 
-TEST(WaitingQueue, one_subscription_per_node_serves_all_who_wait_in_a_redlock) {
+TEST(WaitingQueue, one_subscription_per_node_serves_all_waiters_of_a_redlock) {
     Cluster cluster{3};
     auto holding = connect_to(cluster, notified_only());
     auto locks = connect_to(cluster, notified_only());

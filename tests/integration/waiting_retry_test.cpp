@@ -105,7 +105,7 @@ TEST(WaitingRetry, two_processes_draw_different_delays) {
         << "the delays (up to 60 ms) must differ, or the waiters keep colliding";
 }
 
-TEST(WaitingRetry, a_waiter_that_is_killed_once_it_was_notified_holds_up_nobody_for_long) {
+TEST(WaitingRetry, a_waiter_killed_after_its_notice_delays_nobody_for_long) {
     Cluster cluster{3};
     auto holding = connect_to(cluster, soon_again());
     auto locks = connect_to(cluster, soon_again());
@@ -146,7 +146,7 @@ TEST(WaitingRetry, the_users_callable_sees_each_attempt_and_may_end_the_wait) {
     EXPECT_EQ(lock.error().attempts(), 4U);
 }
 
-TEST(WaitingRetry, the_users_callable_may_end_a_wait_for_calls_too) {
+TEST(WaitingRetry, the_users_callable_may_also_end_a_wait_for_a_notice) {
     Cluster cluster{3};
     occupy(cluster, "name", 1h);
     Options options = soon_again();
@@ -161,7 +161,7 @@ TEST(WaitingRetry, the_users_callable_may_end_a_wait_for_calls_too) {
     EXPECT_EQ(waiting.get().error().attempts(), 3U);
 }
 
-TEST(WaitingRetry, a_wait_that_ran_out_says_what_it_saw) {
+TEST(WaitingRetry, a_wait_that_times_out_reports_what_it_saw) {
     Cluster cluster{3};
     occupy(cluster, "name", 1h);
     for (const bool notify : {true, false}) {

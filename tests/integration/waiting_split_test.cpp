@@ -28,7 +28,7 @@ std::vector<std::uint64_t> sets_of(Cluster& cluster, Redlock& locks) {
     return sets;
 }
 
-TEST(WaitingSplit, after_a_split_vote_one_node_is_asked_first_and_its_no_is_enough) {
+TEST(WaitingSplit, after_a_split_vote_the_arbiter_is_asked_first_and_its_denial_is_enough) {
     Cluster cluster{4};
     Options options = polling();
     std::string name;
@@ -93,7 +93,7 @@ TEST(WaitingSplit, contenders_at_different_distances_all_get_their_turns) {
     }
 }
 
-TEST(WaitingSplit, a_first_node_that_hangs_or_is_dead_falls_to_the_next) {
+TEST(WaitingSplit, the_next_node_takes_over_if_the_arbiter_hangs_or_is_dead) {
     Cluster cluster{5};
     Options options = polling();
     options.node_timeout = 150ms;

@@ -219,7 +219,7 @@ TEST_F(Short, A_destructor) {
     try_all({take, [](Attempt& at) { return at.lock.reset(), 0; }});
 }
 
-TEST_F(Short, A_renewal_whichever_thread_does_it) {
+TEST_F(Short, A_renewal_on_any_thread) {
     try_all(
         {[](Attempt& at) { at.lock.emplace(at.locks.lock(at.name, {.ttl = 90ms, .renew = true}).value()); },
          [](Attempt& at) {

@@ -57,7 +57,7 @@ TEST(FailingMemory, every_way_to_allocate_is_counted) {
     }
 }
 
-TEST(FailingMemory, every_way_to_allocate_fails_when_it_is_to) {
+TEST(FailingMemory, every_way_to_allocate_fails_on_demand) {
     for (const Way& way : ways) {
         memory::fail_after(0, way.source);
         void* failed = way.allocate();
@@ -68,7 +68,7 @@ TEST(FailingMemory, every_way_to_allocate_fails_when_it_is_to) {
     }
 }
 
-TEST(FailingMemory, what_realloc_makes_of_no_size_is_no_block) {
+TEST(FailingMemory, realloc_to_size_zero_frees_the_block) {
     volatile std::size_t nothing = 0;
     const long before = memory::blocks_in_use();
     void* const rest = std::realloc(std::malloc(size), nothing);
@@ -77,7 +77,7 @@ TEST(FailingMemory, what_realloc_makes_of_no_size_is_no_block) {
     EXPECT_EQ(after - before, 0);
 }
 
-TEST(FailingMemory, posix_memalign_says_what_is_wrong_and_leaves_the_rest) {
+TEST(FailingMemory, posix_memalign_returns_the_error_and_leaves_the_pointer_unchanged) {
     int something = 0;
     void* const untouched = &something;
     void* memory = untouched;

@@ -40,7 +40,7 @@ TEST(ShortageOfMemory, An_unlock_says_that_it_is_unknown_and_the_key_ends_by_its
                                  });
 }
 
-TEST(ShortageOfMemory, The_end_of_a_lock_is_the_end_of_its_right_and_no_more) {
+TEST(ShortageOfMemory, Destroying_a_lock_never_throws_and_the_key_expires) {
     Frugal client;
     std::optional<FrugalLock> lock{waited_for(client).value()};
     client.with_ever_more_memory([&] { lock.reset(); },
@@ -50,13 +50,13 @@ TEST(ShortageOfMemory, The_end_of_a_lock_is_the_end_of_its_right_and_no_more) {
                                  });
 }
 
-TEST(ShortageOfMemory, Unlocking_what_is_not_held_needs_none) {
+TEST(ShortageOfMemory, Unlocking_an_empty_lock_does_not_throw) {
     Frugal client;
     FrugalLock none;
     client.with_ever_more_memory([&] { EXPECT_FALSE(none.unlock()); }, [](bool) {});
 }
 
-TEST(ShortageOfMemory, R33_after_an_extension_that_failed_for_it_the_next_can_be_had) {
+TEST(ShortageOfMemory, R33_an_extension_succeeds_after_one_ran_out_of_memory) {
     Frugal client;
     auto lock = client.locks.try_lock("name", 10s).value();
     bool has_thrown = false;
@@ -75,7 +75,7 @@ TEST(ShortageOfMemory, R33_after_an_extension_that_failed_for_it_the_next_can_be
         });
 }
 
-TEST(ShortageOfMemory, After_an_attempt_that_failed_for_it_the_next_can_be_had) {
+TEST(ShortageOfMemory, An_attempt_succeeds_after_one_ran_out_of_memory) {
     Frugal client;
     client.with_ever_more_memory(
         [&] {
@@ -127,7 +127,7 @@ TEST(ShortageOfMemory,
         });
 }
 
-TEST(ShortageOfMemory, A_hand_over_that_failed_for_it_is_no_lock_forever) {
+TEST(ShortageOfMemory, A_failed_handover_does_not_block_the_resource_forever) {
     Frugal client{fenced_options()};
     std::optional<FrugalLock> lock{client.locks.try_lock("name", 10s).value()};
     client.with_ever_more_memory(
@@ -147,7 +147,7 @@ TEST(ShortageOfMemory, A_hand_over_that_failed_for_it_is_no_lock_forever) {
         });
 }
 
-TEST(ShortageOfMemory, An_inspection_that_failed_for_it_can_be_had_again) {
+TEST(ShortageOfMemory, An_inspection_succeeds_after_one_ran_out_of_memory) {
     Frugal client{fenced_options()};
     const auto lock = client.locks.try_lock("name", 10s).value();
     bool has_thrown = false;

@@ -105,7 +105,7 @@ class ShortageOfTheSystem : public testing::Test {
 // ---- descriptors
 // -------------------------------------------------------------------------------------------
 
-TEST_F(ShortageOfTheSystem, No_descriptors_for_a_client_is_an_exception_and_none_is_kept) {
+TEST_F(ShortageOfTheSystem, The_constructor_throws_and_leaks_nothing_if_descriptors_run_out) {
     expect_all([](Checks& checks) {
         bool is_made = false;
         std::size_t wanted = 0;
@@ -127,7 +127,7 @@ TEST_F(ShortageOfTheSystem, No_descriptors_for_a_client_is_an_exception_and_none
     });
 }
 
-TEST_F(ShortageOfTheSystem, No_descriptors_for_connections_costs_the_votes_that_need_them) {
+TEST_F(ShortageOfTheSystem, A_node_loses_its_vote_if_no_descriptor_is_left_for_it) {
     for (const std::size_t left : {0U, 1U, 2U}) {
         expect_all([left](Checks& checks) {
             Redlock locks{cluster->uris(), patient()};
@@ -144,7 +144,7 @@ TEST_F(ShortageOfTheSystem, No_descriptors_for_connections_costs_the_votes_that_
     }
 }
 
-TEST_F(ShortageOfTheSystem, No_descriptors_for_a_name_look_up_is_no_answer_that_lasts) {
+TEST_F(ShortageOfTheSystem, A_name_lookup_recovers_after_descriptors_ran_out) {
     expect_all([](Checks& checks) {
         Redlock locks{names(), patient()};
         {
@@ -165,7 +165,7 @@ struct NoEvents final : redlock::detail::TransportEvents {
     void on_message(std::size_t, std::string_view) override {}
 };
 
-TEST_F(ShortageOfTheSystem, No_descriptor_for_a_take_over_is_none_and_the_next_can_be_had) {
+TEST_F(ShortageOfTheSystem, A_takeover_fails_without_a_descriptor_and_succeeds_later) {
     expect_all([](Checks& checks) {
         hiredis::Transport transport{{Endpoint{cluster->uris().front()}}, patient()};
         NoEvents events;
@@ -190,7 +190,7 @@ TEST_F(ShortageOfTheSystem, No_descriptor_for_a_take_over_is_none_and_the_next_c
 }
 
 // Fails each call in turn. A failure costs at most one node's vote.
-TEST_F(ShortageOfTheSystem, A_socket_that_fails_for_want_of_memory_costs_one_vote) {
+TEST_F(ShortageOfTheSystem, A_socket_that_runs_out_of_memory_costs_one_vote) {
     for (const SystemCall call : {SystemCall::socket, SystemCall::send, SystemCall::recv}) {
         for (const int error : {ENOBUFS, ENOMEM}) {
             bool has_refused = true;
@@ -223,7 +223,7 @@ TEST_F(ShortageOfTheSystem, A_socket_that_fails_for_want_of_memory_costs_one_vot
     }
 }
 
-TEST_F(ShortageOfTheSystem, Sockets_that_all_fail_for_want_of_memory_are_nodes_that_cannot_be_reached) {
+TEST_F(ShortageOfTheSystem, Nodes_are_unreachable_if_all_sockets_run_out_of_memory) {
     for (const SystemCall call : {SystemCall::socket, SystemCall::send, SystemCall::recv}) {
         expect_all([call](Checks& checks) {
             Redlock locks{cluster->uris(), patient()};
@@ -250,7 +250,7 @@ TEST_F(ShortageOfTheSystem, Sockets_that_all_fail_for_want_of_memory_are_nodes_t
 // ---- threads
 // -----------------------------------------------------------------------------------------------
 
-TEST_F(ShortageOfTheSystem, No_thread_for_a_name_look_up_is_no_answer_that_lasts) {
+TEST_F(ShortageOfTheSystem, A_name_lookup_recovers_after_threads_ran_out) {
     expect_all([](Checks& checks) {
         Redlock locks{names(), patient()};
         {

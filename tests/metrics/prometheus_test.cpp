@@ -97,7 +97,7 @@ TEST_F(Metrics, each_node_votes_once_per_attempt) {
 }
 
 // Resource names as labels would create an unbounded number of time series.
-TEST_F(Metrics, name_resources_only_as_the_user_says) {
+TEST_F(Metrics, label_resources_only_as_configured) {
     {
         PrometheusObserver observer{registry};
         observer.on_lost(of<LostEvent>(&one));

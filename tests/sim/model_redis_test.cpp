@@ -346,7 +346,7 @@ TEST_F(ModelAgainstRedis, gives_the_same_replies) {
     EXPECT_GT(source.foreign_count(), 200U);
 }
 
-TEST_F(ModelAgainstRedis, forbids_the_same_to_one_who_may_not_publish) {
+TEST_F(ModelAgainstRedis, agrees_if_the_user_may_not_publish) {
     server_.query({"ACL", "SETUSER", "quiet", "on", ">any", "~*", "+@all", "resetchannels"});
     test::RedisClient quiet{address_, {"quiet", "any"}};
     RequestSource source{8};
@@ -360,7 +360,7 @@ TEST_F(ModelAgainstRedis, forbids_the_same_to_one_who_may_not_publish) {
     EXPECT_TRUE(quiet.query({"SUBSCRIBE", RequestSource::channels[0]}).is_error());
 }
 
-TEST_F(ModelAgainstRedis, forbids_the_same_to_one_who_may_not_touch_the_queues) {
+TEST_F(ModelAgainstRedis, agrees_if_the_user_may_not_access_the_queues) {
     server_.query({"ACL", "SETUSER", "lone", "on", ">any", "~red", "~blue", "~*:redlock-fence", "+@all",
                    "allchannels"});
     test::RedisClient lone{address_, {"lone", "any"}};
@@ -374,7 +374,7 @@ TEST_F(ModelAgainstRedis, forbids_the_same_to_one_who_may_not_touch_the_queues) 
 }
 
 // A proposal is capped at one day ahead of the node's clock, unless it is close to the counter.
-TEST_F(ModelAgainstRedis, cuts_wild_proposals_alike) {
+TEST_F(ModelAgainstRedis, both_cap_oversized_proposals) {
     constexpr std::int64_t wild = 5'000'000'000'000'000;
     const detail::Claim claim{{"red"}, {detail::fence_key("red")}};
     const std::array<std::int64_t, 1> proposals{wild};
@@ -414,7 +414,7 @@ TEST_F(ModelAgainstRedis, cuts_wild_proposals_alike) {
 }
 
 // Puts various values at the queue's key and compares what release, enlist and delist do with them.
-TEST_F(ModelAgainstRedis, leaves_the_queues_of_others_alone_alike) {
+TEST_F(ModelAgainstRedis, both_leave_foreign_queues_alone) {
     const std::string key = detail::queue_key("red");
     const detail::Claim claim{{"red"}, {}, {key}};
     const Token token = Token::parse("ours");
@@ -455,7 +455,7 @@ TEST_F(ModelAgainstRedis, leaves_the_queues_of_others_alone_alike) {
 }
 
 // The commit of an adoption must be above the counter; the commit of an acquisition need not.
-TEST_F(ModelAgainstRedis, commits_above_the_counter_alike) {
+TEST_F(ModelAgainstRedis, agrees_on_commits_above_the_counter) {
     const detail::Claim claim{{"red"}, {detail::fence_key("red")}};
     const Token token = Token::parse("ours");
     using Both = std::pair<std::int64_t, std::int64_t>;

@@ -91,7 +91,7 @@ INSTANTIATE_TEST_SUITE_P(Part, DeepSchedulesLong, testing::Range(std::uint64_t{0
 
 class BrokenAssumption : public testing::TestWithParam<Broken> {};
 
-TEST_P(BrokenAssumption, costs_exclusion_and_nothing_else) {
+TEST_P(BrokenAssumption, violates_only_mutual_exclusion) {
     const Totals totals = run_many({1, 3000}, GetParam());
     EXPECT_FALSE(totals.overlapping.empty()) << "the exclusion check should have found overlapping leases";
     EXPECT_FALSE(totals.violation) << story_of(totals, GetParam());
@@ -108,7 +108,7 @@ INSTANTIATE_TEST_SUITE_P(Each, BrokenAssumption, testing::Values(Broken::drift, 
 
 class Simulator : public testing::TestWithParam<Depth> {};
 
-TEST_P(Simulator, tells_the_same_story_for_the_same_seed) {
+TEST_P(Simulator, gives_the_same_timeline_for_the_same_seed) {
     for (std::uint64_t seed = 1; seed <= 20; ++seed) {
         const Plan plan = plan_of(seed, Broken::none, GetParam());
         const Outcome once = run(plan, true);

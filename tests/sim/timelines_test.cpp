@@ -45,7 +45,7 @@ std::vector<std::string_view> lines_of(std::string_view text) {
 
 class Timelines : public testing::TestWithParam<NamedScenario> {};
 
-TEST_P(Timelines, are_as_in_their_files) {
+TEST_P(Timelines, match_the_recorded_files) {
     const std::string timeline = GetParam().timeline();
     const std::filesystem::path path = timeline_file(GetParam());
     if (std::getenv("REDLOCK_UPDATE_TIMELINES") != nullptr) {

@@ -78,7 +78,7 @@ TEST_F(CheckedTls, A_server_without_tls) {
                 StartsWith("tls_failed: redis:// in the URI"));
 }
 
-TEST_F(CheckedTls, A_password_is_no_matter_of_tls) {
+TEST_F(CheckedTls, A_refused_login_is_not_a_tls_failure) {
     ServerOptions guarded = with_tls();
     guarded.password = "secret";
     RedisServer server{guarded};

@@ -66,7 +66,7 @@ class TlsFiles : public testing::Test {
     TemporaryDirectory files_;
 };
 
-TEST_F(TlsFiles, the_systems_and_ones_own_are_taken) {
+TEST_F(TlsFiles, system_and_custom_certificates_are_accepted) {
     EXPECT_EQ(complaint_about({}), "");
     EXPECT_EQ(complaint_about({.ca_file = path("ca")}), "");
     EXPECT_EQ(complaint_about({.cert_file = path("cert"), .key_file = path("key")}), "");
@@ -110,7 +110,7 @@ TEST_F(TlsFiles, a_message_names_the_field_the_file_and_what_is_wrong) {
            "which has no certificate with a name from `openssl rehash`");
 }
 
-TEST_F(TlsFiles, R31_no_message_holds_what_is_in_a_file) {
+TEST_F(TlsFiles, R31_no_message_reveals_the_contents_of_a_file) {
     write("secret", "hunter2");
     for (const TlsOptions& options : {TlsOptions{.ca_file = path("secret")},
                                       TlsOptions{.cert_file = path("secret"), .key_file = path("secret")},
@@ -126,7 +126,7 @@ TEST_F(TlsFiles, R21_a_failure_leaves_no_error_in_the_queue) {
     EXPECT_EQ(ERR_peek_error(), 0U);
 }
 
-TEST_F(TlsFiles, a_directory_of_certificates_is_one_by_their_hashes) {
+TEST_F(TlsFiles, a_ca_directory_needs_regular_files_with_hashed_names) {
     const std::string directory = path("directory");
     const std::string entry = directory + "/" + hashed_name_of(CertificateAuthority{}.certificate());
     std::filesystem::create_symlink(path("ca"), entry);
@@ -163,7 +163,7 @@ TEST_F(TlsFiles, a_path_is_not_cut_at_a_nul) {
     }
 }
 
-TEST_F(TlsFiles, a_version_must_be_one_of_the_two) {
+TEST_F(TlsFiles, min_version_must_be_tls_1_2_or_1_3) {
     EXPECT_EQ(
         complaint_about({.min_version = static_cast<TlsVersion>(9)}),
         "redlock: TlsOptions::min_version is 9, but must be TlsVersion::tls_1_2 or TlsVersion::tls_1_3");
@@ -171,7 +171,7 @@ TEST_F(TlsFiles, a_version_must_be_one_of_the_two) {
 }
 
 // A distribution or an administrator can set a minimum version in openssl.cnf.
-TEST_F(TlsFiles, a_stricter_version_of_the_system_stays) {
+TEST_F(TlsFiles, a_stricter_system_minimum_version_is_kept) {
     write("openssl.cnf",
           "openssl_conf = all\n[all]\nssl_conf = ssl\n[ssl]\nsystem_default = here\n"
           "[here]\nMinProtocol = TLSv1.3\n");
@@ -206,7 +206,7 @@ TEST_F(TlsFiles, R31_a_key_in_place_of_a_file_name_is_in_no_message) {
     EXPECT_NE(complaint_about({.ca_file = typo}).find(typo), std::string::npos);
 }
 
-TEST_F(TlsFiles, the_rights_of_the_effective_user_count) {
+TEST_F(TlsFiles, the_permissions_of_the_effective_user_apply) {
     constexpr uid_t nobody = 65534;
     ASSERT_EQ(::chmod(path("ca").c_str(), 0600), 0);
     if (::geteuid() != 0 || ::setreuid(nobody, 0) != 0) GTEST_SKIP() << "needs root";
@@ -216,7 +216,7 @@ TEST_F(TlsFiles, the_rights_of_the_effective_user_count) {
     ASSERT_EQ(::setreuid(0, 0), 0);
 }
 
-TEST_F(TlsFiles, files_that_stay_are_not_read_again) {
+TEST_F(TlsFiles, unchanged_files_are_not_read_again) {
     const auto tls = openssl_tls({.ca_file = path("ca")});
     // Change the contents but keep the size and the times. Reading the file again would now fail.
     struct stat before {};

@@ -44,7 +44,7 @@ class TlsNodes : public TlsTest {
     }
 };
 
-TEST_F(TlsNodes, a_lock_is_taken_extended_waited_for_and_given_back) {
+TEST_F(TlsNodes, a_lock_is_acquired_extended_waited_for_and_released) {
     Cluster cluster{3, with_tls()};
     Redlock locks{tls_uris(cluster), over_tls()};
     Redlock others{tls_uris(cluster), over_tls()};
@@ -181,7 +181,7 @@ TEST_F(TlsNodes, certificates_of_the_server_that_are_not_accepted) {
 }
 
 // Without ask_nodes the login sends nothing, so the connect consists of the handshake alone.
-TEST_F(TlsNodes, a_node_that_is_asked_nothing_is_up_when_the_handshake_is_over) {
+TEST_F(TlsNodes, a_node_is_up_after_the_handshake_if_no_setup_commands_are_needed) {
     RedisServer server{with_tls()};
     const auto failure_with = [&](const std::string& uri, const std::string& ca, bool asks,
                                   std::chrono::milliseconds connect_timeout) {
@@ -236,7 +236,7 @@ TEST_F(TlsNodes, mutual_tls_of_version_1_2) {
               "TLS: it requires a client certificate; see TlsOptions::cert_file (handshake failure)");
 }
 
-TEST_F(TlsNodes, the_wrong_scheme_is_named) {
+TEST_F(TlsNodes, the_error_points_out_a_wrong_scheme) {
     ServerOptions both = with_tls();
     both.tcp = true;
     RedisServer server{both};
@@ -273,7 +273,7 @@ TEST_F(TlsNodes, a_server_that_answers_in_tls_or_not_at_all) {
 }
 
 // Simulates a third-party TLS library that fails without giving a reason.
-TEST_F(TlsNodes, if_tls_cannot_begin_nothing_is_sent_in_plain) {
+TEST_F(TlsNodes, nothing_is_sent_in_plaintext_if_tls_cannot_start) {
     class Unable : public Tls {
         [[nodiscard]] std::unique_ptr<TlsSession> connect(const std::string& /*host*/, std::uint16_t /*port*/,
                                                           std::string& /*error*/) const override {
@@ -361,7 +361,7 @@ TEST_F(TlsNodes, reconnects_resume_the_session) {
     }
 }
 
-TEST_F(TlsNodes, certificates_are_rotated_while_it_runs) {
+TEST_F(TlsNodes, certificates_can_be_rotated_at_run_time) {
     Cluster cluster{3, with_tls(true)};
     Redlock locks{tls_uris(cluster), over_tls(openssl_tls(mutual()))};
     warm_up(locks);
@@ -380,7 +380,7 @@ TEST_F(TlsNodes, certificates_are_rotated_while_it_runs) {
     EXPECT_TRUE(lock->unlock());
 }
 
-TEST_F(TlsNodes, R22_the_last_good_files_serve_while_new_ones_are_incomplete) {
+TEST_F(TlsNodes, R22_the_last_good_files_are_used_while_new_ones_are_incomplete) {
     RedisServer server{with_tls(true)};
     const auto shared = openssl_tls(mutual());
     const auto connect = [&] { return reason(server.tls_uri(), over_tls(shared)); };
@@ -409,7 +409,7 @@ TEST_F(TlsNodes, R22_a_certificate_in_a_directory_may_be_empty_for_a_moment) {
 }
 
 // With these settings Redis issues tickets, and aborts each handshake that presents one.
-TEST_F(TlsNodes, R22_a_refused_resumption_costs_no_connect) {
+TEST_F(TlsNodes, R22_a_refused_resumption_does_not_fail_the_connect) {
     for (const std::string version : {"TLSv1.2", "TLSv1.3"}) {
         ServerOptions options = with_tls(true);
         options.tls->arguments = {"--tls-protocols", version, "--tls-session-caching", "no"};

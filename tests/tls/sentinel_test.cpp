@@ -70,7 +70,7 @@ TEST_F(TlsSentinels, a_master_is_followed_through_a_failover_on_few_connections)
 }
 
 // A handshake and an answer take two round trips, which is more than the sentinel's share of the time.
-TEST_F(TlsSentinels, one_that_is_far_away_is_asked_again_on_the_same_connection) {
+TEST_F(TlsSentinels, a_distant_sentinel_is_asked_again_on_the_same_connection) {
     SentinelSetup setup{{.tls = server_files()}};
     DelayProxy proxy{{"redis://" + setup.sentinel(0).place()}, 60ms, Family::tcp};
     Options options = over(tls());
@@ -81,7 +81,7 @@ TEST_F(TlsSentinels, one_that_is_far_away_is_asked_again_on_the_same_connection)
     EXPECT_TRUE(lock) << lock.error().message();
 }
 
-TEST_F(TlsSentinels, what_is_wrong_with_tls_is_the_reason) {
+TEST_F(TlsSentinels, a_tls_error_is_reported_as_the_reason) {
     // This node parses nothing, because the random bytes of a handshake may contain a line end.
     const FakeNode plain{FakeNode::Behaviour{}, Family::tcp};
     const Finding without =

@@ -132,7 +132,7 @@ std::size_t length_of_record(const std::string& bytes) {
 }
 
 // A peer may send these bytes before it has shown a certificate. OpenSSL skips any amount of them.
-TEST(TlsStream, bytes_without_end_that_say_nothing_do_not_keep_the_thread) {
+TEST(TlsStream, endless_records_without_data_do_not_block_the_thread) {
     Pair pair{{.max_version = TLS1_2_VERSION}};
     const std::string hello_request{"\x16\x03\x03\x00\x04\x00\x00\x00\x00", 9};
     std::string& coming = pair.wire().to_client;
@@ -145,7 +145,7 @@ TEST(TlsStream, bytes_without_end_that_say_nothing_do_not_keep_the_thread) {
 }
 
 // If a request were lost silently, the reply to the next request would be mistaken for its reply.
-TEST(TlsStream, what_is_sent_while_half_a_ticket_has_arrived_is_not_lost) {
+TEST(TlsStream, data_sent_while_a_ticket_is_half_received_is_not_lost) {
     Pair pair{{.asks_for_certificate = true, .record_size = 512}};
     pair.connect_as(ca().issue());  // the ticket contains it, and so takes two records
     ASSERT_EQ(pair.stream().send("login"), 5);
@@ -190,7 +190,7 @@ TEST(TlsStream, bytes_pass_in_pieces_of_any_size) {
     }
 }
 
-TEST(TlsStream, plain_bytes_that_wait_for_the_handshake_are_nothing_to_be_sent) {
+TEST(TlsStream, plaintext_waiting_for_the_handshake_does_not_count_as_pending_output) {
     Pair pair;
     ASSERT_TRUE(pair.stream().flush());
     EXPECT_EQ(pair.stream().send("a request"), 9);
@@ -201,7 +201,7 @@ TEST(TlsStream, plain_bytes_that_wait_for_the_handshake_are_nothing_to_be_sent) 
     EXPECT_EQ(pair.server().received(), "a request");
 }
 
-TEST(TlsStream, what_the_socket_does_not_take_waits) {
+TEST(TlsStream, data_that_the_socket_does_not_accept_is_buffered) {
     Pair pair;
     pair.turn();
     pair.wire().room = 10;
@@ -216,7 +216,7 @@ TEST(TlsStream, what_the_socket_does_not_take_waits) {
     EXPECT_EQ(pair.server().received(), text);
 }
 
-TEST(TlsStream, nothing_of_a_request_is_on_the_wire_in_plain) {
+TEST(TlsStream, no_part_of_a_request_is_sent_in_plaintext) {
     Pair pair;
     EXPECT_EQ(pair.stream().send("hunter2"), 7);
     std::string wire = pair.wire().to_server;
@@ -227,7 +227,7 @@ TEST(TlsStream, nothing_of_a_request_is_on_the_wire_in_plain) {
     EXPECT_FALSE(pair.wire().to_server.empty());
 }
 
-TEST(TlsStream, a_read_gives_all_that_has_arrived_as_far_as_it_fits) {
+TEST(TlsStream, a_read_returns_as_much_received_data_as_fits) {
     Pair pair;
     pair.turn();
     for (int i = 0; i < 100; ++i) pair.server().say("x");  // a record each
@@ -239,7 +239,7 @@ TEST(TlsStream, a_read_gives_all_that_has_arrived_as_far_as_it_fits) {
 
 // ---- news ----------------------------------------------------------------------------------------------
 
-TEST(TlsStream, what_tls_says_for_itself_is_no_news_and_no_end) {
+TEST(TlsStream, tls_control_messages_count_as_neither_data_nor_a_close) {
     Pair pair;
     pair.turn();
     EXPECT_FALSE(pair.stream().has_news());
@@ -260,7 +260,7 @@ TEST(TlsStream, what_tls_says_for_itself_is_no_news_and_no_end) {
     EXPECT_EQ(pair.end(), "");
 }
 
-TEST(TlsStream, tickets_that_come_late_are_no_news) {
+TEST(TlsStream, late_tickets_do_not_count_as_data) {
     Pair pair;
     static_cast<void>(pair.stream().flush());
     pair.server().turn();
@@ -272,7 +272,7 @@ TEST(TlsStream, tickets_that_come_late_are_no_news) {
     EXPECT_FALSE(pair.stream().has_news());
 }
 
-TEST(TlsStream, ends_are_news) {
+TEST(TlsStream, has_news_reports_a_closed_connection) {
     Pair pair;
     pair.turn();
     pair.server().say_goodbye();
@@ -291,7 +291,7 @@ TEST(TlsStream, ends_are_news) {
 
 // ---- ends ----------------------------------------------------------------------------------------------
 
-TEST(TlsStream, bytes_before_an_end_are_received_and_the_end_is_not_missed) {
+TEST(TlsStream, data_before_a_close_is_received_and_the_close_is_reported) {
     Pair pair;
     pair.turn();
     pair.server().say("the last words");
@@ -319,7 +319,7 @@ TEST(TlsStream, a_cut_connection_is_distinguished_from_a_closed_one) {
     EXPECT_EQ(in_handshake.end(), "the node closed the connection in the TLS handshake");
 }
 
-TEST(TlsStream, a_record_that_was_changed_on_the_way_ends_the_connection) {
+TEST(TlsStream, a_tampered_record_ends_the_connection) {
     Pair pair;
     pair.turn();
     pair.server().say("a reply");
@@ -329,7 +329,7 @@ TEST(TlsStream, a_record_that_was_changed_on_the_way_ends_the_connection) {
     EXPECT_TRUE(pair.stream().is_refusal());
 }
 
-TEST(TlsStream, whatever_comes_in_place_of_a_handshake_has_a_reason) {
+TEST(TlsStream, a_non_tls_reply_to_the_handshake_fails_with_a_reason) {
     for (const std::string text :
          {"-ERR unknown command\r\n", "HTTP/1.1 400 Bad Request\r\n\r\n", "+OK\r\n+OK\r\n"}) {
         Pair pair;
@@ -364,7 +364,7 @@ class FailsToWrite final : public TlsSession {
     std::string error_;
 };
 
-TEST(TlsStream, what_could_not_be_encrypted_is_not_taken_for_sent) {
+TEST(TlsStream, send_fails_if_encryption_fails) {
     Wire wire;
     WireEnd end{wire};
     Stream stream{end, std::make_unique<FailsToWrite>()};
@@ -406,12 +406,12 @@ TEST(TlsStream, a_common_name_counts_if_there_is_no_dns_name) {
               "TLS: its certificate is not for '127.0.0.1' (its subjectAltName has no such IP address)");
 }
 
-TEST(TlsStream, a_dns_name_does_not_stand_for_an_address) {
+TEST(TlsStream, a_dns_name_does_not_match_an_ip_address) {
     EXPECT_EQ(end_with(ca().issue({.names = "DNS:127.0.0.1"}), "rediss://127.0.0.1"),
               "TLS: its certificate is not for '127.0.0.1' (its subjectAltName has no such IP address)");
 }
 
-TEST(TlsStream, a_certificate_must_be_of_a_trusted_ca_and_of_today) {
+TEST(TlsStream, a_certificate_must_be_from_a_trusted_ca_and_currently_valid) {
     EXPECT_EQ(end_with(ca().issue({.until = -std::chrono::minutes{1}})),
               "TLS: its certificate, or a CA certificate in its chain, has expired");
     EXPECT_EQ(end_with(ca().issue({.from = std::chrono::hours{1}})), "TLS: its certificate is not valid yet");
@@ -428,7 +428,7 @@ TEST(TlsStream, a_certificate_must_be_of_a_trusted_ca_and_of_today) {
         "failure)");
 }
 
-TEST(TlsStream, a_certificate_may_be_trusted_itself) {
+TEST(TlsStream, a_certificate_may_be_trusted_directly) {
     for (const Certificate& own : {CertificateAuthority::self_signed(), CertificateAuthority{}.issue()}) {
         Pair pair{{}, 1'000'000, own};
         write_file(pair.files().file("own"), own.certificate);
@@ -464,7 +464,7 @@ TEST(TlsStream, the_server_name_takes_the_place_of_the_host) {
     EXPECT_EQ(pair.end(), "TLS: its certificate is not for 'other.example'");
 }
 
-TEST(TlsStream, versions_before_the_least_are_not_used) {
+TEST(TlsStream, versions_below_the_minimum_are_not_used) {
     Pair pair{{.max_version = TLS1_2_VERSION}};
     pair.turn();
     EXPECT_EQ(pair.end(), "");
@@ -474,7 +474,7 @@ TEST(TlsStream, versions_before_the_least_are_not_used) {
     EXPECT_EQ(pair.end(), "TLS: it refuses the connection (protocol version)");
 }
 
-TEST(TlsStream, a_server_that_wants_our_certificate_says_so_early_or_late) {
+TEST(TlsStream, a_missing_client_certificate_is_reported_in_tls_1_2_and_1_3) {
     for (const int version : {TLS1_2_VERSION, TLS1_3_VERSION}) {
         Pair pair{{.max_version = version, .asks_for_certificate = true}};
         static_cast<void>(pair.stream().send("a request"));
@@ -504,7 +504,7 @@ TEST(TlsStream, our_certificate_is_sent_and_may_be_refused) {
 // ---- sessions
 // ----------------------------------------------------------------------------------------------
 
-TEST(TlsStream, the_next_connection_goes_on_with_the_session) {
+TEST(TlsStream, the_next_connection_resumes_the_session) {
     for (const int version : {TLS1_2_VERSION, TLS1_3_VERSION}) {
         Pair pair{{.max_version = version}};
         pair.turn();
@@ -540,7 +540,7 @@ TEST(TlsStream, a_session_is_not_resumed_when_the_certificate_has_expired) {
 }
 
 // One name may lead to two servers. The ticket of the first comes after the handshake with the second.
-TEST(TlsStream, a_session_does_not_last_as_long_as_the_certificate_of_another_server) {
+TEST(TlsStream, a_session_does_not_take_its_expiry_from_another_servers_certificate) {
     Pair first{{}, 1'000'000, ca().issue({.until = 4s})};
     first.turn();
     first.connect();
@@ -558,7 +558,7 @@ TEST(TlsStream, a_session_does_not_last_as_long_as_the_certificate_of_another_se
     }));
 }
 
-TEST(TlsStream, a_session_ends_with_the_files_that_it_was_made_with) {
+TEST(TlsStream, a_session_is_not_resumed_after_the_files_change) {
     Pair pair;
     pair.turn();
     write_file(pair.files().file("ca"), ca().certificate() + "\n");
@@ -578,7 +578,7 @@ TEST(TlsStream, a_session_ends_with_the_files_that_it_was_made_with) {
 }
 
 // Overwriting a file does not change the directory itself.
-TEST(TlsStream, a_certificate_in_a_directory_may_be_written_over) {
+TEST(TlsStream, a_certificate_in_a_directory_may_be_overwritten) {
     Pair pair;
     const std::string directory = pair.files().file("directory");
     std::filesystem::create_directory(directory);
@@ -598,7 +598,7 @@ TEST(TlsStream, a_certificate_in_a_directory_may_be_written_over) {
 }
 
 // Locks inside OpenSSL's objects that another thread held at the fork stay locked in the child.
-TEST(TlsStream, a_forked_child_uses_nothing_of_what_the_parent_made) {
+TEST(TlsStream, a_forked_child_reuses_no_tls_state_of_the_parent) {
     Pair pair;
     pair.turn();
     const pid_t child = ::fork();

@@ -74,7 +74,7 @@ TEST(Acquire, R2_a_connection_being_made_delays_no_other_node) {
 }
 
 // A bug in other libraries: lock() throws or hangs forever if one of five nodes is down or hung.
-TEST(Acquire, R3_what_happens_to_a_minority_is_a_vote_and_ends_nothing) {
+TEST(Acquire, R3_failures_of_a_minority_count_as_votes_and_do_not_fail_the_call) {
     World world{5};
     auto locks = connected_to(world);
     world.refuse(0);
@@ -215,7 +215,7 @@ TEST(Acquire, R22_if_a_quorum_is_connected_nobody_waits_for_the_rest) {
     EXPECT_LE(world.clock.now() - before, 1ms);
 }
 
-TEST(Acquire, R22_if_no_quorum_can_be_hoped_for_nobody_waits) {
+TEST(Acquire, R22_the_call_does_not_wait_if_no_quorum_can_connect) {
     World world{3};
     world.refuse(0);
     world.refuse(1);
@@ -227,7 +227,7 @@ TEST(Acquire, R22_if_no_quorum_can_be_hoped_for_nobody_waits) {
 }
 
 // A fencing token proposed before the wait could be lower than one that was granted and forgotten meanwhile.
-TEST(Acquire, R22_what_waited_for_connections_proposes_a_number_of_now) {
+TEST(Acquire, R22_the_fencing_token_is_proposed_after_the_wait_for_connections) {
     World world{3};
     for (std::size_t i = 0; i < 3; ++i) world[i]->connect_time = 500ms;
     auto locks = connect_to(world, Options{});
@@ -271,7 +271,7 @@ TEST(Acquire, R7_a_failure_is_undone_on_every_node_even_one_that_did_not_answer)
 
 // A bug in other libraries: a failed attempt leaves keys because it releases with the resource instead of the
 // token.
-TEST(Acquire, R7_what_undoes_an_attempt_carries_the_token_of_that_attempt) {
+TEST(Acquire, R7_the_rollback_uses_the_token_of_its_attempt) {
     World world{3};
     auto locks = connected_to(world);
     world.put(0, "name", "another");
@@ -287,7 +287,7 @@ TEST(Acquire, R7_what_undoes_an_attempt_carries_the_token_of_that_attempt) {
     EXPECT_EQ(world.count_holding("name"), 2U);
 }
 
-TEST(Acquire, R7_after_too_slow_and_after_a_stop_nothing_stays_either) {
+TEST(Acquire, R7_a_cancelled_attempt_leaves_no_keys) {
     World world{3};
     auto locks = connected_to(world);
     std::stop_source source;
@@ -301,7 +301,7 @@ TEST(Acquire, R7_after_too_slow_and_after_a_stop_nothing_stays_either) {
 }
 
 // A request that is still waiting for a connection when the attempt fails is never sent.
-TEST(Acquire, R7_what_was_not_sent_when_the_attempt_failed_is_never_sent) {
+TEST(Acquire, R7_unsent_requests_are_dropped_when_the_attempt_fails) {
     World world{3};
     world[2]->connect_time = 60ms;
     world.put(0, "name", "another");

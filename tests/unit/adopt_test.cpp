@@ -17,7 +17,7 @@ void leave_on(World& world, std::size_t count) {
     for (std::size_t i = 0; i < count; ++i) world.put(i, "name", passed_on.str());
 }
 
-TEST(Adopt, takes_over_what_a_quorum_holds_by_that_token) {
+TEST(Adopt, adopts_a_lock_that_a_quorum_holds_with_that_token) {
     World world{3};
     auto locks = connected_to(world);
     leave_on(world, 2);
@@ -50,7 +50,7 @@ TEST(Adopt, R1_the_validity_counts_from_before_the_send) {
     EXPECT_LT(lock->expires_at() - before, 20s);
 }
 
-TEST(Adopt, R4_nothing_is_taken_over_whose_validity_is_over) {
+TEST(Adopt, R4_fails_if_the_validity_ends_during_the_round) {
     World world{3};
     auto locks = connected_to(world);
     leave_on(world, 3);
@@ -68,7 +68,7 @@ std::uint64_t counter_at(const World& world, std::size_t node) {
 }
 
 // The previous holder's fencing token equals the counters, and its late writes must be refused.
-TEST(Adopt, by_the_token_alone_gets_a_fencing_token_of_its_own) {
+TEST(Adopt, adopting_by_token_gets_a_new_fencing_token) {
     World world{3};
     auto locks = connected_to(world, Options{});
     const std::uint64_t former = locks.try_lock("name", 10s)->fencing_token();
@@ -84,7 +84,7 @@ TEST(Adopt, by_the_token_alone_gets_a_fencing_token_of_its_own) {
     EXPECT_GT(locks.try_lock("name", 10s)->fencing_token(), lock->fencing_token());
 }
 
-TEST(Adopt, what_was_never_fenced_gets_a_fencing_token_too) {
+TEST(Adopt, a_lock_taken_without_fencing_gets_a_fencing_token_too) {
     World world{3};
     auto locks = connected_to(world, Options{});
     leave_on(world, 2);
@@ -140,20 +140,20 @@ class AdoptedTwice : public ::testing::Test {
     ScriptedRedlock locks = connected_to(world, Options{});
 };
 
-TEST_F(AdoptedTwice, none_takes_the_number_that_a_node_gave_the_other) {
+TEST_F(AdoptedTwice, the_adopters_never_get_the_same_fencing_token) {
     const auto lock = adopt_while_counter_becomes(6);  // the other client has 6 from nodes 0 and 2
     ASSERT_TRUE(lock) << lock.error().message();
     EXPECT_GT(lock->fencing_token(), ahead + 6);
 }
 
-TEST_F(AdoptedTwice, only_the_first_commits_a_number) {
+TEST_F(AdoptedTwice, only_the_first_adopter_commits_a_fencing_token) {
     const auto lock = adopt_while_counter_becomes(7);  // the other client has committed 7
     ASSERT_FALSE(lock) << "the lock was adopted with fencing token offset " << lock->fencing_token() - ahead;
     EXPECT_EQ(lock.error().code(), errc::unknown) << lock.error().message();
     EXPECT_EQ(counter_at(world, 0), ahead + 7);
 }
 
-TEST(Adopt, says_of_each_node_whether_it_is_gone_or_anothers) {
+TEST(Adopt, reports_for_each_node_whether_the_key_is_missing_or_taken) {
     World world{3};
     for (const Options& options : {plain_options(), Options{}}) {
         auto locks = connected_to(world, options);
@@ -190,7 +190,7 @@ TEST(Adopt, R20_a_release_is_pending_for_as_long_as_the_keys_last) {
 }
 
 // One holder set all the keys, so the ttl that the other nodes report also applies to a silent node.
-TEST(Adopt, R20_a_release_is_pending_for_as_long_on_a_node_that_never_answered) {
+TEST(Adopt, R20_a_release_also_stays_pending_on_a_node_that_never_answered) {
     World world{3};
     auto locks = connected_to(world);
     for (std::size_t i = 0; i < 3; ++i) world.put(i, "name", passed_on.str(), 60s);
@@ -222,7 +222,7 @@ TEST(Adopt, R25_a_node_in_quarantine_gives_out_no_fencing_token) {
 }
 
 // A request still waiting for a connection at the handover could arrive after the next holder's unlock.
-TEST(Adopt, R7_what_was_not_sent_before_the_hand_over_is_never_sent) {
+TEST(Adopt, R7_unsent_requests_are_dropped_at_the_handover) {
     World world{3};
     auto locks = connected_to(world);
     world.cut(2);
@@ -237,7 +237,7 @@ TEST(Adopt, R7_what_was_not_sent_before_the_hand_over_is_never_sent) {
 }
 
 // A lock's keys outlive its validity by the drift, and by more after unconfirmed extensions.
-TEST(Adopt, R7_nothing_is_left_of_a_lock_that_was_over_when_it_was_handed_on) {
+TEST(Adopt, R7_detaching_an_expired_lock_releases_its_keys) {
     World world{3};
     auto locks = connected_to(world);
     auto lock = locks.try_lock("name", 10s);
@@ -253,7 +253,7 @@ TEST(Adopt, R7_nothing_is_left_of_a_lock_that_was_over_when_it_was_handed_on) {
 
 // The shortening extension could reach a node after the next holder has extended the lock. Found by the
 // simulator.
-TEST(Adopt, R10_what_was_shortened_is_handed_on_without_its_fencing_token) {
+TEST(Adopt, R10_a_shortened_lock_is_handed_over_without_its_fencing_token) {
     World world{3};
     auto locks = connected_to(world, Options{});
     auto lock = locks.try_lock("name", 60s);
@@ -270,7 +270,7 @@ TEST(Adopt, R10_what_was_shortened_is_handed_on_without_its_fencing_token) {
     EXPECT_GT(next->fencing_token(), former);
 }
 
-TEST(Adopt, R10_what_was_shortened_is_not_handed_on_without_fencing) {
+TEST(Adopt, R10_a_shortened_lock_is_not_handed_over_without_fencing) {
     World world{3};
     auto locks = connected_to(world);
     auto lock = locks.try_lock("name", 60s);

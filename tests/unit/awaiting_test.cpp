@@ -106,7 +106,7 @@ TEST(Awaiting, R36_a_coroutine_that_is_destroyed_when_it_was_passed_the_lock_lea
 }
 
 // This also holds if the call has finished but the executor has not resumed the coroutine yet.
-TEST(Awaiting, R36_a_coroutine_that_is_destroyed_before_it_goes_on_leaves_no_key) {
+TEST(Awaiting, R36_a_coroutine_that_is_destroyed_before_it_resumes_leaves_no_key) {
     Loop loop;
     std::vector<std::function<void()>> posted;
     const AsyncOptions later{[&](std::function<void()> work) { posted.push_back(std::move(work)); }};
@@ -200,7 +200,7 @@ struct Burst : Loop {
     std::vector<ScriptedLock> held;
 };
 
-TEST(Awaiting, R37_a_burst_waits_here_and_its_time_has_not_begun) {
+TEST(Awaiting, R37_a_burst_is_queued_locally_before_its_timeouts_start) {
     Burst burst;
     std::vector<Started> all;
     for (std::size_t i = 0; i < 5 * Burst::at_once; ++i) all.push_back(burst.take(i));
@@ -211,7 +211,7 @@ TEST(Awaiting, R37_a_burst_waits_here_and_its_time_has_not_begun) {
     EXPECT_EQ(burst.failed, 0U) << "node_timeout must not run while a call waits to be admitted";
 }
 
-TEST(Awaiting, R37_what_is_given_up_takes_nobodys_place) {
+TEST(Awaiting, R37_an_abandoned_call_frees_its_slot) {
     Burst burst;
     std::vector<Started> all;
     for (std::size_t i = 0; i < 5 * Burst::at_once; ++i) all.push_back(burst.take(i));

@@ -115,7 +115,7 @@ TEST(Backlog, R19_releases_are_bounded_as_well) {
 }
 
 // A node that grants locks but refuses to release them must not use unbounded memory either.
-TEST(Backlog, R19_a_node_that_owes_as_many_releases_is_sent_no_more_acquires) {
+TEST(Backlog, R19_a_node_with_too_many_pending_releases_is_sent_no_more_acquires) {
     Options options = plain_options();
     options.backlog = 16;
     World world{3};
@@ -146,7 +146,7 @@ TEST(Backlog, R19_a_node_that_owes_as_many_releases_is_sent_no_more_acquires) {
         << "the node must get acquires again once it accepts releases";
 }
 
-TEST(Backlog, R19_an_extension_finds_room_beside_any_number_of_pending_releases) {
+TEST(Backlog, R19_an_extension_is_sent_however_many_releases_are_pending) {
     Options options = plain_options();
     options.backlog = 32;
     World world{3};
@@ -175,7 +175,7 @@ TEST(Backlog, R19_an_extension_finds_room_beside_any_number_of_pending_releases)
 }
 
 // Requests that were lost with a broken connection no longer count as unanswered.
-TEST(Backlog, R19_the_bound_on_bytes_counts_what_is_on_its_way_on_this_connection) {
+TEST(Backlog, R19_the_byte_limit_counts_only_requests_on_the_current_connection) {
     World world{3};
     auto locks = connected_to(world);
     std::vector<std::string> large;
@@ -273,7 +273,7 @@ TEST(PendingReleases, R20_all_of_them_reach_a_node_that_was_slow) {
     EXPECT_EQ(left_behind(&World::hang), 0U);
 }
 
-TEST(PendingReleases, R19_are_sent_in_portions_of_bytes_too) {
+TEST(PendingReleases, R19_are_sent_in_batches_that_are_limited_in_bytes) {
     constexpr std::size_t count = 60;
     World world{3};
     auto locks = connected_to(world);
@@ -337,7 +337,7 @@ TEST(PendingReleases, R20_nothing_is_pending_if_nothing_was_sent) {
     for (const Handed& one : world.handed_to(sick, "release")) EXPECT_NE(one.request.at(3), "name");
 }
 
-TEST(PendingReleases, R20_none_is_kept_when_the_ttl_has_done_its_work) {
+TEST(PendingReleases, R20_are_dropped_once_the_keys_have_expired) {
     World world{3};
     auto locks = connected_to(world);
     auto lock = locks.try_lock("name", 1s);

@@ -277,7 +277,7 @@ std::string line_at(const std::string& text, std::size_t at) {
 
 std::filesystem::path path_of_document() { return test::project_folder() / "docs" / "bad_inputs.md"; }
 
-TEST(BadInputs, are_as_in_their_document) {
+TEST(BadInputs, match_the_generated_document) {
     const std::string text = document();
     if (std::getenv("REDLOCK_UPDATE_DOCS") != nullptr) std::ofstream{path_of_document()} << text;
     std::ifstream file{path_of_document()};

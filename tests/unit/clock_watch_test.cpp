@@ -40,7 +40,7 @@ struct Watching {
     detail::ClockWatch<Point> watch{};
 };
 
-TEST(ClockWatch, R35_what_goes_beyond_the_drift_is_a_jump) {
+TEST(ClockWatch, R35_a_change_larger_than_the_drift_is_a_jump) {
     Watching clocks;
     EXPECT_EQ(clocks.hears(0s, 0s), 0us) << "there is nothing to compare with";
     EXPECT_EQ(clocks.hears(10s, 10s), 0us);
@@ -78,7 +78,7 @@ TEST(ClockWatch, R35_many_steps_within_the_floor_are_a_jump) {
     EXPECT_GE(clocks.watch.jumped(), jump);
 }
 
-TEST(ClockWatch, R35_a_late_answer_tells_less_and_is_no_jump) {
+TEST(ClockWatch, R35_a_late_answer_is_not_a_jump) {
     Watching clocks;
     clocks.hears(0s, 0s);
     EXPECT_EQ(clocks.hears(10s, Watching::at(10s), Watching::at(40s)), 0us)
@@ -145,7 +145,7 @@ class ClockJumps : public testing::Test {
     World world{3};
 };
 
-TEST_F(ClockJumps, R35_a_node_that_jumped_does_not_count_in_extensions_of_leases_from_before) {
+TEST_F(ClockJumps, R35_a_node_that_jumped_does_not_count_in_extensions_of_older_leases) {
     auto locks = connected_to(world);
     auto lock = locks.try_lock("name", 60s).value();
     static_cast<void>(lock.nodes());
@@ -189,8 +189,7 @@ TEST_F(ClockJumps, R35_steps_within_the_drift_cost_no_lease) {
     EXPECT_FALSE(other.extend(60s)) << "small steps must add up to a jump";
 }
 
-TEST_F(ClockJumps,
-       R35_a_lease_that_the_nodes_gave_after_the_jump_is_extended_though_that_is_noticed_with_it) {
+TEST_F(ClockJumps, R35_a_lease_granted_after_a_jump_is_extended_even_if_its_round_detects_the_jump) {
     auto locks = connected_to(world);
     for (std::size_t i = 0; i < 3; ++i) jump(i, 61s);
     auto lock = locks.try_lock("name", 60s).value();
@@ -198,7 +197,7 @@ TEST_F(ClockJumps,
     EXPECT_TRUE(lock.extend(60s));
 }
 
-TEST_F(ClockJumps, R35_the_no_of_a_node_that_jumped_counts) {
+TEST_F(ClockJumps, R35_a_denial_from_a_node_that_jumped_counts) {
     auto locks = connected_to(world);
     auto lock = locks.try_lock("name", 60s).value();
     for (std::size_t i = 0; i < 2; ++i) {
@@ -235,7 +234,7 @@ TEST_F(ClockJumps, R35_the_wall_clock_of_the_client_does_not_matter) {
     EXPECT_TRUE(lock.extend(60s));
 }
 
-TEST_F(ClockJumps, The_time_is_asked_for_beside_requests_and_at_most_once_a_second) {
+TEST_F(ClockJumps, TIME_is_sent_only_with_other_requests_and_at_most_once_a_second) {
     auto locks = connected_to(world);
     const std::size_t before = world[0]->times_asked;
     auto lock = locks.try_lock("name", 60s).value();
@@ -268,7 +267,7 @@ TEST_F(ClockJumps, A_node_that_does_not_permit_TIME_is_asked_again_after_ten_min
     EXPECT_EQ(world[0]->times_asked, before + 1);
 }
 
-TEST_F(ClockJumps, Without_questions_at_login_no_node_is_asked_for_its_time) {
+TEST_F(ClockJumps, TIME_is_never_sent_if_ask_nodes_is_off) {
     Options options = plain_options();
     options.ask_nodes = false;
     auto locks = connected_to(world, options);

@@ -43,7 +43,7 @@ struct Closing {
 };
 
 // The release and the draining must share one node_timeout, not take one each.
-TEST(Closing, R18_the_last_owner_takes_one_node_timeout_for_all_that_is_to_be_done) {
+TEST(Closing, R18_the_last_owner_takes_at_most_one_node_timeout_in_total) {
     Closing it;
     auto held = std::make_optional(it.locks->try_lock("name", 10s));
     ASSERT_TRUE(*held);
@@ -52,7 +52,7 @@ TEST(Closing, R18_the_last_owner_takes_one_node_timeout_for_all_that_is_to_be_do
     EXPECT_LE(it.time_of([&] { held.reset(); }), one_timeout + 1ms);
 }
 
-TEST(Closing, R18_even_if_its_release_has_to_wait_for_room) {
+TEST(Closing, R18_closing_takes_one_node_timeout_even_if_the_backlog_is_full) {
     Closing it{16};
     std::vector<Result<ScriptedLock>> held;
     for (const char* name : {"a", "b", "c", "d", "e"}) held.push_back(it.locks->try_lock(name, 10s));
@@ -62,7 +62,7 @@ TEST(Closing, R18_even_if_its_release_has_to_wait_for_room) {
     EXPECT_LE(it.time_of([&] { held.clear(); }), one_timeout + 1ms);
 }
 
-TEST(Closing, R18_of_several_owners_each_takes_one) {
+TEST(Closing, R18_each_of_several_owners_takes_at_most_one_node_timeout) {
     Closing it;
     auto first = std::make_optional(it.locks->try_lock("first", 10s));
     auto second = std::make_optional(it.locks->try_lock("second", 10s));
@@ -74,7 +74,7 @@ TEST(Closing, R18_of_several_owners_each_takes_one) {
 
 // The renewer's thread advances the clock when it waits, possibly just before destruction starts. The test
 // therefore takes the shortest of several runs.
-TEST(Closing, R18_a_renewal_that_is_in_progress_takes_no_time_of_its_own) {
+TEST(Closing, R18_a_renewal_in_progress_does_not_delay_closing) {
     constexpr Nanoseconds most = one_timeout + 10ms;
     Nanoseconds shortest = 1h;
     for (int i = 0; i < 10 && shortest > most; ++i) {
@@ -94,7 +94,7 @@ TEST(Closing, R18_a_renewal_that_is_in_progress_takes_no_time_of_its_own) {
 }
 
 // A renewal that waits for connections could take ten times as long.
-TEST(Closing, R18_a_renewal_is_not_waited_for_beyond_that) {
+TEST(Closing, R18_a_renewal_that_waits_for_connections_does_not_delay_closing) {
     Closing it;
     auto held = it.locks->lock("name", {.ttl = 1h, .renew = true, .renew_limit = 24h});
     ASSERT_TRUE(held);

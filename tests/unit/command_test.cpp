@@ -35,7 +35,7 @@ TEST(Command, a_plain_acquire_is_set_nx_px) {
     EXPECT_EQ(command.script(), nullptr);
 }
 
-TEST(Command, a_name_goes_out_as_it_is) {
+TEST(Command, a_name_is_sent_unchanged) {
     const std::string name{"a\0b\r\n$5\r\nx", 11};
     const Command command = acquire_command({{name}, {}}, some_token, 10s);
     EXPECT_EQ(words_of(command.bytes()).at(1), name);
@@ -79,7 +79,7 @@ TEST(Command, commit_extend_put_back_and_release) {
         << "a release must not touch the fencing counter";
 }
 
-TEST(Command, the_full_form_has_the_text_in_place_of_the_name_and_nothing_else_changed) {
+TEST(Command, the_eval_form_replaces_only_the_sha1_with_the_script_text) {
     const std::vector<std::int64_t> one{1};
     const Command commands[] = {
         release_command(two, some_token),
@@ -136,7 +136,7 @@ unsigned slot_of(std::string_view key) {
 }
 
 // Tries all names of up to 6 characters. Only the braces matter.
-TEST(KeysBesideAResource, are_on_its_slot_but_for_a_closing_brace_without_a_tag_and_are_its_own) {
+TEST(KeysBesideAResource, are_unique_and_share_its_slot_unless_it_has_a_closing_brace_but_no_tag) {
     ASSERT_EQ(slot_of("123456789"), 0x31C3U % 16384);
     std::map<std::string, std::string> owners;
     std::vector<std::string> names{""};

@@ -191,7 +191,7 @@ std::vector<std::string> many_names(std::size_t count, std::size_t size = 8) {
 }
 
 // A list that is too long would block a node for all other clients.
-TEST(Calls, a_lock_has_so_many_resources_and_bytes_of_names_and_no_more) {
+TEST(Calls, the_number_and_total_size_of_resource_names_are_limited) {
     World world{3};
     auto locks = connected_to(world);
     const auto refusal_of = [&](const std::vector<std::string>& names) {
@@ -229,7 +229,7 @@ TEST(Calls, a_message_names_three_resources_and_counts_the_rest) {
     EXPECT_NE(message_of(3).find("'n0000000', 'n0000001', 'n0000002'"), std::string::npos) << message_of(3);
 }
 
-TEST(Calls, what_can_never_work_is_an_error_that_names_it_and_sends_nothing) {
+TEST(Calls, an_invalid_argument_is_named_in_the_error_and_nothing_is_sent) {
     World world{3};
     auto locks = connected_to(world);
     const auto expect = [&](const Result<ScriptedRedlock::lock_type>& result, const std::string& part) {
@@ -288,7 +288,7 @@ static_assert(std::is_nothrow_destructible_v<Lock> && std::is_nothrow_destructib
 static_assert(!std::is_convertible_v<Lock, bool>);
 static_assert(noexcept(std::declval<Lock&>().unlock()));
 
-TEST(Lock, what_was_read_from_it_lives_as_long_as_the_lock_though_it_was_handed_on) {
+TEST(Lock, token_and_resource_references_stay_valid_after_detach) {
     World world{3};
     auto locks = connected_to(world);
     auto lock = locks.try_lock("name", 10s);

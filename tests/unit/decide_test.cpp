@@ -107,7 +107,7 @@ TEST(Decide, R32_runs_on_the_thread_of_the_call_whoever_drives) {
     }
 }
 
-TEST(Decide, R32_a_stop_that_is_requested_meanwhile_is_not_forgotten) {
+TEST(Decide, R32_a_stop_requested_during_decide_cancels_the_call) {
     std::stop_source stop;
     Deciding it{[&](std::uint32_t) -> Delay {
         stop.request_stop();
@@ -120,7 +120,7 @@ TEST(Decide, R32_a_stop_that_is_requested_meanwhile_is_not_forgotten) {
     EXPECT_LT(it.world.clock.now() - before, 1s);
 }
 
-TEST(Decide, what_it_throws_the_call_throws_and_nothing_is_left_behind) {
+TEST(Decide, its_exception_propagates_to_the_caller_and_leaves_nothing_behind) {
     Deciding it{[](std::uint32_t attempt) -> Delay {
         if (attempt == 2) throw std::runtime_error{"enough"};
         return 10ms;

@@ -67,7 +67,7 @@ TEST(DestroyedBeneath, a_call_that_waits_ends_cancelled) {
     }
 }
 
-TEST(DestroyedBeneath, so_does_one_of_a_redlock_that_is_assigned_to) {
+TEST(DestroyedBeneath, assigning_to_the_redlock_cancels_a_waiting_call) {
     World other{3};
     Beneath it{true};
     const auto codes = it.outcomes([&] { *it.locks = connect_to(other); });

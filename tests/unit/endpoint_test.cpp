@@ -31,7 +31,7 @@ TEST(Endpoint, tcp_with_everything_left_out) {
     EXPECT_EQ(node.display(), "redis://example.com:6379");
 }
 
-TEST(Endpoint, tls_is_as_tcp) {
+TEST(Endpoint, a_tls_uri_has_the_same_parts_as_a_tcp_uri) {
     const Endpoint node{"rediss://alice:s%40cr%3At@Redis-1.Example.com:6380/15"};
     EXPECT_EQ(node.scheme(), Endpoint::Scheme::tls);
     EXPECT_TRUE(node.uses_tls());
@@ -54,13 +54,13 @@ TEST(Endpoint, tcp_with_everything_there) {
     EXPECT_EQ(node.display(), "redis://redis-1.example.com:6380/15");
 }
 
-TEST(Endpoint, a_password_alone_is_the_default_users) {
+TEST(Endpoint, a_password_without_a_user_is_for_the_default_user) {
     const Endpoint node{"redis://:secret@h"};
     EXPECT_TRUE(node.user().empty());
     EXPECT_EQ(node.password(), "secret");
 }
 
-TEST(Endpoint, a_password_may_hold_what_else_separates) {
+TEST(Endpoint, a_password_may_contain_separators) {
     EXPECT_EQ(Endpoint{"redis://u:a@b@h"}.password(), "a@b");
     EXPECT_EQ(Endpoint{"redis://u:a/b@h/3"}.password(), "a/b");
     EXPECT_EQ(Endpoint{"redis://u:a/b@h/3"}.db(), 3U);
@@ -203,7 +203,7 @@ TEST(Endpoint, every_malformed_uri_is_named_and_explained) {
 }
 
 // R31 applies whatever the password looks like and whatever is wrong with the URI.
-TEST(Endpoint, what_is_shown_of_it_breaks_no_line) {
+TEST(Endpoint, display_escapes_line_breaks) {
     const Endpoint node{"unix:///tmp/a%0Ab%C2%85c\u2028d"};
     EXPECT_EQ(node.path(),
               "/tmp/a\nb\xC2\x85"
@@ -246,7 +246,7 @@ TEST(Endpoint, a_password_is_in_no_message_and_in_no_display) {
     EXPECT_EQ(Endpoint{"unix://alice:hunter2@/a"}.display(), "unix:///a");
 }
 
-TEST(Endpoint, what_is_certainly_a_host_is_shown_so_that_one_finds_the_uri) {
+TEST(Endpoint, an_error_shows_the_host_if_it_cannot_be_a_secret) {
     const std::vector<std::pair<std::string, std::string>> bad = {
         {"redis://alice:hunter2@redis-1.example:x", "'redis://***@redis-1.example'"},
         {"redis://redis-1.example/x", "'redis://redis-1.example'"},
@@ -271,7 +271,7 @@ TEST(Endpoint, what_is_certainly_a_host_is_shown_so_that_one_finds_the_uri) {
 }
 
 // A comma in a password splits it, and either half is as secret as the whole.
-TEST(Endpoint, a_list_that_a_password_splits_shows_no_part_of_it) {
+TEST(Endpoint, a_password_with_a_comma_is_not_leaked_from_a_list) {
     const auto complaint_about_list = [](const auto& list) -> std::string {
         try {
             const Endpoints endpoints(list);
@@ -305,7 +305,7 @@ TEST(Endpoint, a_list_that_a_password_splits_shows_no_part_of_it) {
 }
 
 // If the last URI has a login, everything before it could be mistaken for credentials, and two nodes for one.
-TEST(Endpoint, a_list_with_other_separators_is_refused_and_the_comma_named) {
+TEST(Endpoint, a_list_with_other_separators_is_refused_and_the_error_suggests_commas) {
     for (const char* separator : {";", " ", "; ", "\n", "\t", "|", " | ", "+", "&", ""}) {
         for (const std::string first : {"redis://a", "redis://u:hunter2@a", "redis://a:1", "redis://a/1",
                                         "unix:///a", "unix://u:hunter2@/a", "redis://[::1]"}) {

@@ -112,7 +112,7 @@ class ThrowingObserver : public Recorder {
     }
 };
 
-TEST(EventQueue, what_an_observer_throws_is_ignored) {
+TEST(EventQueue, exceptions_from_an_observer_are_ignored) {
     const auto throwing = std::make_shared<ThrowingObserver>();
     const auto queue = detail::make_ref<EventQueue>(throwing);
     for (int i = 0; i < 3; ++i) tell_waiting(*queue);
@@ -160,7 +160,7 @@ class OwningObserver : public Recorder {
     std::optional<ScriptedLock> lock;
 };
 
-TEST(Observing, the_last_owner_of_a_redlock_may_go_within_an_observer) {
+TEST(Observing, an_observer_may_destroy_the_last_owner_of_a_redlock) {
     World world{3};
     world.all_move_time = true;
     const auto owning = std::make_shared<OwningObserver>();

@@ -101,7 +101,7 @@ TEST(ExtendOrder, R1_a_waiter_counts_from_its_own_send) {
 }
 
 // Regression test: extend(60s) must not succeed and leave only milliseconds.
-TEST(ExtendOrder, R33_an_extension_beside_a_renewal_lasts_what_was_asked) {
+TEST(ExtendOrder, R33_an_extension_during_a_renewal_lasts_for_the_requested_ttl) {
     Slow nodes{500ms, 300ms};
     nodes.lease->renewal = {300ms, nodes.lease->acquired_at + 1h};
     nodes.client.keep(nodes.lease);
@@ -131,7 +131,7 @@ TEST(ExtendOrder, R33_a_renewal_behind_a_longer_extension_sends_nothing_and_shor
     EXPECT_GT(nodes.remaining(), 58s);
 }
 
-TEST(ExtendOrder, R33_the_turn_is_handed_on_by_one_that_failed) {
+TEST(ExtendOrder, R33_a_failed_extension_lets_the_next_one_run) {
     Slow nodes{100ms};
     const auto until = nodes.lease->valid_until();
     nodes.hang_all();
@@ -149,7 +149,7 @@ TEST(ExtendOrder, R33_the_turn_is_handed_on_by_one_that_failed) {
     EXPECT_GT(nodes.remaining(), lasting(30s) - 30ms);
 }
 
-TEST(ExtendOrder, R5_waiting_for_the_turn_counts_for_the_node_timeout) {
+TEST(ExtendOrder, R5_time_in_the_queue_counts_toward_the_node_timeout) {
     Slow nodes{100ms};
     nodes.hang_all();
     const auto first = nodes.client.start_extend(nodes.lease, 20s);
@@ -163,7 +163,7 @@ TEST(ExtendOrder, R5_waiting_for_the_turn_counts_for_the_node_timeout) {
     EXPECT_EQ(outcome_of(second), errc::unknown);
 }
 
-TEST(ExtendOrder, R33_whose_turn_does_not_come_in_time_sends_nothing_and_says_why) {
+TEST(ExtendOrder, R33_an_extension_that_times_out_in_the_queue_sends_nothing_and_says_why) {
     Slow nodes{100ms};
     const auto until = nodes.lease->valid_until();
     nodes.hang_all();
@@ -215,7 +215,7 @@ TEST(ExtendOrder, R10_the_longest_waiter_ends_when_an_earlier_one_has_lowered_th
     EXPECT_LE(nodes.sent(), 2U);
 }
 
-TEST(ExtendOrder, R13_those_that_wait_when_unlock_begins_end_with_lost_and_send_nothing) {
+TEST(ExtendOrder, R13_queued_extensions_report_lost_and_send_nothing_once_unlock_begins) {
     Slow nodes;
     const auto first = nodes.client.start_extend(nodes.lease, 20s);
     std::vector<Extending> waiting;
@@ -234,7 +234,7 @@ TEST(ExtendOrder, R13_those_that_wait_when_unlock_begins_end_with_lost_and_send_
     EXPECT_EQ(nodes.world.count_holding("name"), 0U);
 }
 
-TEST(ExtendOrder, R11_those_that_wait_when_a_quorum_says_no_end_with_lost_and_send_nothing) {
+TEST(ExtendOrder, R11_queued_extensions_report_lost_and_send_nothing_once_a_quorum_denies) {
     Slow nodes;
     nodes.world.put(0, "name", "another");
     nodes.world.put(1, "name", "another");
@@ -251,7 +251,7 @@ TEST(ExtendOrder, R11_those_that_wait_when_a_quorum_says_no_end_with_lost_and_se
 
 // Any number of threads may extend one Lock. The nodes are a round trip away, and each call may take at most
 // one node_timeout.
-TEST(ExtendOrder, R33_of_many_that_ask_for_the_same_all_get_it_within_two_rounds) {
+TEST(ExtendOrder, R33_many_extensions_with_the_same_ttl_succeed_within_two_rounds) {
     Slow nodes{50ms};
     std::vector<Extending> all;
     for (int i = 0; i < 10'000; ++i) all.push_back(nodes.client.start_extend(nodes.lease, 20s));
@@ -285,7 +285,7 @@ TEST(ExtendOrder, R11_a_call_made_while_one_is_in_progress_is_not_served_by_its_
 
 // ---- handing over during an extension ---------------------------------------------------------------------
 
-TEST(ExtendOrder, R10_what_an_extension_in_progress_shortens_is_not_handed_on_without_fencing) {
+TEST(ExtendOrder, R10_detach_fails_without_fencing_during_an_extension_that_shortens_the_lease) {
     Slow nodes;
     const auto extension = nodes.client.start_extend(nodes.lease, 1s);
     const auto letting_go = nodes.client.start_detach(nodes.lease);
@@ -296,7 +296,7 @@ TEST(ExtendOrder, R10_what_an_extension_in_progress_shortens_is_not_handed_on_wi
     EXPECT_GT(nodes.remaining(), 0ns);
 }
 
-TEST(ExtendOrder, R13_what_waits_when_the_lease_is_handed_on_ends_with_lost_and_sends_nothing) {
+TEST(ExtendOrder, R13_queued_extensions_report_lost_and_send_nothing_after_a_handover) {
     Slow nodes;
     const auto until = nodes.lease->valid_until();
     const auto first = nodes.client.start_extend(nodes.lease, 20s);

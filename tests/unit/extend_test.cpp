@@ -133,7 +133,7 @@ TEST(Extend, R11_a_quorum_that_says_no_triggers_lost_and_nothing_more_is_sent) {
 
 // If a node is down or the node count is even, the first denial already rules out a quorum of grants. More
 // denials follow.
-TEST(Extend, R11_a_quorums_no_is_waited_for_if_no_quorum_can_say_yes) {
+TEST(Extend, R11_waits_for_a_quorum_of_denials_if_no_quorum_can_grant) {
     for (const std::size_t count : {std::size_t{3}, std::size_t{4}}) {
         World world{count};
         auto locks = connected_to(world);
@@ -152,7 +152,7 @@ TEST(Extend, R11_a_quorums_no_is_waited_for_if_no_quorum_can_say_yes) {
     }
 }
 
-TEST(Extend, R11_a_no_that_does_not_come_is_waited_for_no_longer_than_node_timeout) {
+TEST(Extend, R11_waits_for_missing_denials_no_longer_than_node_timeout) {
     World world{3};
     auto locks = connected_to(world);
     auto lock = locks.try_lock("name", 10s);
@@ -203,7 +203,7 @@ TEST(Extend, R12_a_key_that_vanished_on_a_minority_is_put_back_with_our_token) {
 }
 
 // A bug in other libraries: refreshing silently reacquires an expired lock.
-TEST(Extend, R12_a_gap_on_a_quorum_is_a_loss_and_nothing_is_put_back) {
+TEST(Extend, R12_a_key_missing_on_a_quorum_is_a_loss_and_nothing_is_put_back) {
     World world{5};
     auto locks = connected_to(world);
     auto lock = locks.try_lock("name", 10s);
@@ -235,7 +235,7 @@ TEST(Extend, R12_a_node_put_back_does_not_count_in_that_round) {
     EXPECT_TRUE(world.handed("put_back").empty());
 }
 
-TEST(Extend, R12_a_key_that_another_has_taken_on_a_minority_is_left_to_it) {
+TEST(Extend, R12_another_clients_key_on_a_minority_is_left_alone) {
     World world{5};
     auto locks = connected_to(world);
     auto lock = locks.try_lock("name", 10s);

@@ -21,7 +21,7 @@ using ::testing::HasSubstr;
 
 constexpr std::uint64_t guarded_token = 1'795'000'000'000'123;  // a typical token
 
-TEST(FenceGuard, admits_the_largest_again_and_refuses_what_is_lower_by_one) {
+TEST(FenceGuard, admits_the_largest_token_again_and_refuses_a_lower_one) {
     FenceGuard guard;
     EXPECT_EQ(guard.largest("file"), 0U);
     EXPECT_TRUE(guard.admit("file", guarded_token));
@@ -45,7 +45,7 @@ TEST(FenceGuard, resources_do_not_disturb_each_other) {
     EXPECT_EQ(guard.largest("a"), 7U);
 }
 
-TEST(FenceGuard, zero_is_no_token) {
+TEST(FenceGuard, zero_is_not_a_valid_token) {
     FenceGuard guard;
     bool has_run = false;
     const auto refused = guard.apply("file", 0, [&] { has_run = true; });
@@ -63,7 +63,7 @@ TEST(FenceGuard, a_late_action_does_not_run) {
     EXPECT_EQ(runs, 1);
 }
 
-TEST(FenceGuard, what_it_forgot_it_admits) {
+TEST(FenceGuard, admits_a_lower_token_after_forget) {
     FenceGuard guard;
     EXPECT_TRUE(guard.admit("file", 5));
     guard.forget("other");
@@ -121,7 +121,7 @@ TEST(FenceGuard, refusal_is_an_error_of_its_own) {
     }
 }
 
-TEST(FenceGuard, what_is_beyond_2_to_the_53_is_no_token) {
+TEST(FenceGuard, tokens_of_2_to_the_53_and_above_are_invalid) {
     FenceGuard guard;
     bool has_run = false;
     for (const std::uint64_t token : {std::uint64_t{1} << 53U, ~std::uint64_t{0}}) {
@@ -179,7 +179,7 @@ TEST(FenceGuard, within_an_action_no_later_token_is_admitted_to_its_resource) {
     EXPECT_TRUE(guard.admit("file", 6)) << "the later token must be admitted once the action has ended";
 }
 
-TEST(FenceGuard, gives_back_what_the_action_gave) {
+TEST(FenceGuard, apply_returns_the_result_of_the_action) {
     FenceGuard guard;
     const Result<int> bytes = guard.apply("file", 5, [] { return 42; });
     ASSERT_TRUE(bytes);

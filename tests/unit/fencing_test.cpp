@@ -71,7 +71,7 @@ TEST(Fencing, tokens_grow_though_the_wall_clock_runs_back_and_other_clients_are_
 }
 
 // The counters are set back, as after data loss. The client continues above the largest token it has seen.
-TEST(Fencing, what_a_client_has_seen_is_a_floor_and_saves_the_second_round) {
+TEST(Fencing, the_largest_token_seen_is_a_floor_and_saves_the_second_round) {
     World world{3};
     auto locks = fenced_locks(world);
     const std::int64_t ahead = world.clock.wall_us() + 1'000'000'000;
@@ -188,7 +188,7 @@ TEST(Fencing, several_resources_have_a_token_each) {
     EXPECT_EQ(lock->fencing_token(), lock->fencing_token("a"));
 }
 
-TEST(Fencing, off_the_token_is_zero_and_the_request_is_the_plain_set) {
+TEST(Fencing, if_disabled_the_token_is_zero_and_the_request_is_a_plain_set) {
     World world{3};
     auto locks = connected_to(world, plain_options());
     const auto lock = locks.try_lock("name", 10s);
@@ -199,7 +199,7 @@ TEST(Fencing, off_the_token_is_zero_and_the_request_is_the_plain_set) {
     EXPECT_EQ(world.count_holding(detail::fence_key("name")), 0U);
 }
 
-TEST(Fencing, the_counters_are_where_the_options_say) {
+TEST(Fencing, counter_keys_use_fence_suffix) {
     Options options;
     options.fence_suffix = "counter";
     World world{3};
@@ -214,7 +214,7 @@ TEST(Fencing, the_counters_are_where_the_options_say) {
 }
 
 // R30: a node with a foreign counter refuses, and the other nodes decide.
-TEST(Fencing, a_counter_that_is_not_ours_is_not_counted_on) {
+TEST(Fencing, a_node_with_a_foreign_counter_refuses) {
     World world{3};
     auto locks = fenced_locks(world);
     world.put(0, detail::fence_key("name"), "nan", 1h);

@@ -91,7 +91,7 @@ TEST_F(Findings, A_clock_is_compared_with_most_others) {
 }
 
 // One node is down, so this machine's clock decides which of the other two is wrong.
-TEST_F(Findings, Of_two_clocks_that_differ_the_one_like_ours_is_right) {
+TEST_F(Findings, If_two_clocks_differ_the_one_closer_to_ours_is_trusted) {
     nodes[2].clock_offset.reset();
     for (const auto wrong : {-10s, 10s}) {
         nodes[0].clock_offset = wrong;
@@ -111,7 +111,7 @@ TEST_F(Findings, Replicas_are_reported_unless_a_failover_to_them_is_noticed) {
     EXPECT_EQ(only().code, Code::failover) << "behind sentinels, the quarantine covers a failover";
 }
 
-TEST_F(Findings, What_a_write_is_refused_for_tells_what_INFO_may_not) {
+TEST_F(Findings, A_write_error_reveals_problems_that_INFO_may_not) {
     const auto of_refusal = [&](const std::string& text) {
         nodes[0].write_refusal = text;
         return only().code;
@@ -130,7 +130,7 @@ TEST_F(Findings, A_jump_is_still_reported_later) {
     EXPECT_EQ(only().what, "another server with another clock (-61.0 s), noticed 90 s ago");
 }
 
-TEST_F(Findings, A_sentinel_and_a_node_of_a_cluster_are_no_masters) {
+TEST_F(Findings, Sentinels_and_cluster_nodes_are_reported_as_unusable) {
     for (const std::string name : {"redis_mode", "server_mode"}) {  // Valkey uses the second name
         nodes[0].write_refusal.clear();
         nodes[0].server = "redis_version:7.2.4\r\n" + name + ":sentinel\r\n";
@@ -142,7 +142,7 @@ TEST_F(Findings, A_sentinel_and_a_node_of_a_cluster_are_no_masters) {
     }
 }
 
-TEST_F(Findings, Versions_are_numbers) {
+TEST_F(Findings, Versions_are_compared_numerically) {
     const auto of_version = [&](const std::string& version) {
         nodes[0].server = "redis_version:" + version + "\r\nredis_mode:standalone\r\n";
         const auto all = report().findings;
@@ -157,7 +157,7 @@ TEST_F(Findings, Versions_are_numbers) {
     }
 }
 
-TEST_F(Findings, What_is_not_said_is_not_known) {
+TEST_F(Findings, Denied_queries_are_reported_as_unknown_durability_or_missing_rights) {
     for (auto* said : {&nodes[0].memory, &nodes[0].persistence, &nodes[0].replication, &nodes[0].fsync}) {
         *said = "NOPERM this user has no permissions to run the 'info' command";
     }
@@ -171,7 +171,7 @@ TEST_F(Findings, What_is_not_said_is_not_known) {
     EXPECT_EQ(only().severity, Severity::error) << "a quarantine needs the right to run INFO";
 }
 
-TEST_F(Findings, Why_a_node_has_no_connection_says_what_is_wrong) {
+TEST_F(Findings, The_connection_error_determines_the_finding) {
     const auto of_fault = [&](Vote vote, const std::string& fault) {
         nodes[0] = {"memory://a", false, vote, fault};
         return only().code;
@@ -214,7 +214,7 @@ TEST_F(Findings, Why_a_login_failed_decides_the_remedy) {
         HasSubstr("not_a_master: "));
 }
 
-TEST_F(Findings, A_quarantine_is_more_than_a_note_if_nothing_is_locked) {
+TEST_F(Findings, A_quarantine_is_an_error_if_it_prevents_a_quorum) {
     options.restart_quarantine = 10s;
     nodes[0].quarantine = {"it restarted", 6200ms};
     EXPECT_EQ(only().severity, Severity::note);
@@ -226,7 +226,7 @@ TEST_F(Findings, A_quarantine_is_more_than_a_note_if_nothing_is_locked) {
     EXPECT_THAT(all.findings[0].why, HasSubstr("no lock can be acquired"));
 }
 
-TEST_F(Findings, The_quarantine_of_nodes_behind_sentinels_is_reported_with_what_it_is_for) {
+TEST_F(Findings, Sentinel_nodes_get_a_failover_finding_that_explains_the_quarantine) {
     nodes[0].endpoint = "redis+sentinel://a/main";
     options.restart_quarantine = 10s;
     EXPECT_EQ(only().code, Code::failover);
@@ -290,7 +290,7 @@ TEST(CheckTexts, are_printable_and_escaped) {
 }
 
 // The node's URI names the sentinels, so a problem with the master has to be fixed somewhere else.
-TEST_F(Findings, Tls_with_a_master_that_sentinels_name) {
+TEST_F(Findings, Tls_errors_on_a_master_found_through_sentinels_get_their_own_remedies) {
     detail::NodeFacts& node = nodes[0];
     node.has_answered = false;
     node.cause = detail::Cause::tls;
@@ -307,7 +307,7 @@ TEST_F(Findings, Tls_with_a_master_that_sentinels_name) {
     EXPECT_THAT(only().remedy, HasSubstr("a new certificate"));
 }
 
-TEST_F(Findings, A_server_that_hangs_up_without_a_word_may_want_tls) {
+TEST_F(Findings, A_server_that_closes_silently_may_require_tls) {
     nodes[0].has_answered = false;
     nodes[0].vote = Vote::unreachable;
     nodes[0].fault =

@@ -99,7 +99,7 @@ TEST(HandoffText, A_number_is_written_in_one_way_only) {
     }
 }
 
-TEST(HandoffText, Every_resource_has_a_fencing_token_or_none_has) {
+TEST(HandoffText, Either_all_resources_have_a_fencing_token_or_none_does) {
     EXPECT_TRUE(handoff_in("redlock1 token 5 7 1:a 8 1:b"));
     EXPECT_TRUE(handoff_in("redlock1 token 5 0 1:a 0 1:b"));
     EXPECT_FALSE(handoff_in("redlock1 token 5 0 1:a 8 1:b"));
@@ -143,7 +143,7 @@ TEST(HandoffText, Anything_else_is_refused) {
 }
 
 // The message must not be the one for a bad token.
-TEST(HandoffText, That_of_an_empty_one_is_refused_as_such) {
+TEST(HandoffText, An_empty_handoff_is_refused_with_its_own_message) {
     try {
         static_cast<void>(Handoff::parse(Handoff{}.str()));
         ADD_FAILURE() << "parse() accepted an empty Handoff";

@@ -42,7 +42,7 @@ Inspection seen_in(World& world, const Options& options = plain_options()) {
     return locks.inspect("name").value();
 }
 
-TEST(Inspection, R25_a_node_in_its_quarantine_makes_nothing_available) {
+TEST(Inspection, R25_a_quarantined_node_does_not_count_as_available) {
     World world{3};
     for (std::size_t i = 0; i < 3; ++i) says(world[i], "", no_key);
     for (std::size_t i = 0; i < 2; ++i) world[i]->info.uptime = 0s;
@@ -71,7 +71,7 @@ TEST(Inspecting, Needs_no_ttl_above_the_drift) {
     EXPECT_TRUE(locks.inspect("name"));
 }
 
-TEST(Inspection, R25_what_a_node_in_its_quarantine_has_counts_as_held) {
+TEST(Inspection, R25_a_key_on_a_quarantined_node_counts_as_held) {
     World world{3};
     for (std::size_t i = 0; i < 3; ++i) {
         says(world[i], "0a1b2c3d", 5'000, 7);
@@ -86,7 +86,7 @@ TEST(Inspection, R25_what_a_node_in_its_quarantine_has_counts_as_held) {
     EXPECT_EQ(seen.nodes[0].fence, 7U);
 }
 
-TEST(Inspection, A_counter_that_gives_no_token_makes_nothing_available_with_fencing) {
+TEST(Inspection, A_node_with_an_unusable_counter_does_not_count_as_available_with_fencing) {
     for (const std::int64_t counter : {foreign_counter, static_cast<std::int64_t>(fencing_token_max)}) {
         World world{3};
         for (std::size_t i = 0; i < 3; ++i) says(world[i], "", no_key, i < 2 ? counter : 0);

@@ -22,13 +22,13 @@ using Link = detail::Link<ManualClock::time_point>;
 
 ManualClock::time_point hour_and(Nanoseconds more) { return ManualClock::time_point{1h + more}; }
 
-TEST(KeyRecords, are_nowhere_before_anything_was_sent) {
+TEST(KeyRecords, are_empty_before_anything_is_sent) {
     Keys keys{2};
     EXPECT_FALSE(keys.release_needed_until(0, Link{}, hour_and(0s)));
     EXPECT_FALSE(keys.may_yet_run(0, Link{}));
 }
 
-TEST(KeyRecords, R34_are_there_for_a_ttl_from_the_answer_however_late_that_is) {
+TEST(KeyRecords, R34_last_one_ttl_from_the_answer_however_late_it_comes) {
     Keys keys{2};
     const Link link{1, hour_and(0s)};
     keys.on_sent(0, link, 10s);
@@ -43,7 +43,7 @@ TEST(KeyRecords, R34_are_there_for_a_ttl_from_the_answer_however_late_that_is) {
     EXPECT_FALSE(keys.release_needed_until(1, link, hour_and(60s))) << "each node has a record of its own";
 }
 
-TEST(KeyRecords, R34_an_answer_that_did_nothing_raises_nothing_and_lowers_nothing) {
+TEST(KeyRecords, R34_an_answer_that_set_no_key_leaves_the_record_unchanged) {
     Keys keys{1};
     const Link link{1, hour_and(0s)};
     keys.on_sent(0, link, 10s);
@@ -56,7 +56,7 @@ TEST(KeyRecords, R34_an_answer_that_did_nothing_raises_nothing_and_lowers_nothin
     EXPECT_EQ(keys.release_needed_until(0, link, hour_and(2s)), hour_and(11s));
 }
 
-TEST(KeyRecords, R34_a_shorter_one_does_not_lower_what_a_longer_one_may_have_made) {
+TEST(KeyRecords, R34_a_shorter_ttl_does_not_shorten_the_record_of_a_longer_one) {
     Keys keys{1};
     const Link link{1, hour_and(0s)};
     keys.on_sent(0, link, 10s);
@@ -68,7 +68,7 @@ TEST(KeyRecords, R34_a_shorter_one_does_not_lower_what_a_longer_one_may_have_mad
     EXPECT_EQ(keys.release_needed_until(0, link, hour_and(1s)), hour_and(10s));
 }
 
-TEST(KeyRecords, R34_what_was_lost_with_its_connection_may_run_until_the_next_one_is_there) {
+TEST(KeyRecords, R34_a_request_on_a_lost_connection_may_run_until_the_next_connection_is_up) {
     Keys keys{1};
     const Link old{1, hour_and(0s)};
     keys.on_sent(0, old, 10s);
@@ -165,7 +165,7 @@ TEST(PendingReleases, R34_are_urgent_for_longer_if_the_acquire_ran_late) {
 }
 
 // The Redis user may have lost access to one of the keys.
-TEST(PendingReleases, R20_one_that_is_refused_forever_keeps_no_other_back) {
+TEST(PendingReleases, R20_a_release_that_is_always_refused_does_not_block_the_others) {
     Owed owed;
     ManualClock clock;
     auto keys = detail::make_ref<Keys>(1U);
@@ -189,7 +189,7 @@ TEST(PendingReleases, R20_one_that_is_refused_forever_keeps_no_other_back) {
 }
 
 // A node is gone permanently and still has pending releases.
-TEST(PendingReleases, R34_are_kept_but_worth_no_connection_if_the_acquire_may_yet_run) {
+TEST(PendingReleases, R34_are_kept_without_reconnecting_if_the_acquire_may_still_run) {
     Owed owed;
     const Link link{1, hour_and(0s)};
     auto keys = detail::make_ref<Keys>(1U);
@@ -242,7 +242,7 @@ TEST(PendingReleases, R34_the_release_of_a_late_grant_is_kept_for_a_ttl_from_the
 }
 
 // Once its keys have expired, the client does nothing more for a node that never comes back.
-TEST(PendingReleases, R34_a_node_that_is_gone_for_good_is_not_asked_for_any_more) {
+TEST(PendingReleases, R34_reconnecting_to_a_dead_node_stops_once_its_keys_have_expired) {
     World world{3};
     HandDriven client{world};
     world.hang(far);
@@ -291,7 +291,7 @@ TEST(PendingReleases, R34_a_release_that_a_node_refuses_for_now_is_repeated_with
 }
 
 // After each pause the client retries one release, not all of them.
-TEST(PendingReleases, R34_a_node_that_refuses_releases_is_asked_with_one_of_them) {
+TEST(PendingReleases, R34_only_one_release_is_retried_while_a_node_refuses_them) {
     World world{3};
     HandDriven client{world};
     std::vector<HandDriven::LeasePtr> leases;
@@ -309,7 +309,7 @@ TEST(PendingReleases, R34_a_node_that_refuses_releases_is_asked_with_one_of_them
     EXPECT_TRUE(world[far]->memory.lock_keys(world.clock.now().time_since_epoch()).empty());
 }
 
-TEST(PendingReleases, R19_what_waits_for_a_connection_is_bounded_in_bytes) {
+TEST(PendingReleases, R19_requests_that_wait_for_a_connection_are_limited_in_bytes) {
     Options options = plain_options();
     options.backlog = 1'000'000;
     World world{3};

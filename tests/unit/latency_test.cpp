@@ -52,7 +52,7 @@ TEST(Latency, a_connection_that_ends_is_no_answer) {
 }
 
 // The second round of a fenced attempt asks only some of the nodes again.
-TEST(Latency, what_was_answered_in_the_first_round_has_the_latency_of_that) {
+TEST(Latency, a_node_asked_only_in_the_first_round_keeps_that_latency) {
     World world{3};
     Options options = plain_options();
     options.fencing = true;

@@ -32,7 +32,7 @@ std::string refusal(const LeaderOptions& options, const Election::Work& work,
     }
 }
 
-TEST(LeaderElection, refuses_what_can_never_work) {
+TEST(LeaderElection, rejects_invalid_arguments) {
     const auto work = [](const ScriptedLock&, const std::stop_token&) {};
     EXPECT_EQ(refusal({}, work), "none");
     EXPECT_NE(refusal({}, {}).find("needs a work function"), std::string::npos);
@@ -141,7 +141,7 @@ TEST(LeaderElection, leads_on_one_thread_when_the_overdue_work_of_another_ends) 
     EXPECT_FALSE(election.is_leader());
 }
 
-TEST(LeaderElection, gives_the_office_up_when_the_work_throws) {
+TEST(LeaderElection, gives_up_leadership_when_the_work_throws) {
     Office office;
     Election election{*office.locks, "office", [](const ScriptedLock&, const std::stop_token&) {
                           throw std::runtime_error{"no paper"};
@@ -151,7 +151,7 @@ TEST(LeaderElection, gives_the_office_up_when_the_work_throws) {
     EXPECT_TRUE(eventually(patience, [&] { return office.world.count_holding("office") == 0; }));
 }
 
-TEST(LeaderElection, a_stop_ends_the_wait_for_the_office) {
+TEST(LeaderElection, a_stop_ends_the_wait_for_leadership) {
     Office office;
     for (std::size_t i = 0; i < 3; ++i) office.world.put(i, "office", "another", 24h);
     Election election{*office.locks, "office", [](const ScriptedLock&, const std::stop_token&) {

@@ -83,7 +83,7 @@ TEST(Lease, R10_an_extension_that_failed_or_came_too_late_moves_nothing) {
     EXPECT_EQ(lease->valid_until(), at(10s));
 }
 
-TEST(Lease, R10_a_sooner_end_counts_from_before_the_send_whatever_comes_back) {
+TEST(Lease, R10_a_shorter_ttl_applies_before_the_send_whatever_the_result) {
     for (const bool succeeded : {true, false}) {
         const auto lease = lease_until(10s);
         auto extension = extension_by(2s, 5s);
@@ -109,7 +109,7 @@ TEST(Lease, R33_one_extension_is_in_progress_at_a_time) {
     EXPECT_EQ(begin(*lease, second, 5s), ExtensionStart::begun);
 }
 
-TEST(Lease, R33_the_turn_goes_to_the_first_in_line_and_on_from_one_that_does_not_take_it) {
+TEST(Lease, R33_queued_extensions_run_in_order_and_expired_ones_are_skipped) {
     const auto lease = lease_until(10s);
     auto first = extension_by(20s, 5s);
     ASSERT_EQ(begin(*lease, first, 5s), ExtensionStart::begun);
@@ -133,7 +133,7 @@ TEST(Lease, R33_the_turn_goes_to_the_first_in_line_and_on_from_one_that_does_not
     EXPECT_EQ(lease->valid_until(), new_end(45500ms));
 }
 
-TEST(Lease, R33_of_two_that_ask_for_the_same_one_serves_both_if_it_was_begun_after_both_asked) {
+TEST(Lease, R33_one_extension_serves_two_equal_calls_if_it_began_after_both) {
     for (const bool is_in_time : {true, false}) {
         const auto lease = lease_until(10s);
         auto first = extension_by(20s, 5s);
@@ -145,7 +145,7 @@ TEST(Lease, R33_of_two_that_ask_for_the_same_one_serves_both_if_it_was_begun_aft
     }
 }
 
-TEST(Lease, R33_none_is_served_by_one_that_was_begun_before_it_asked) {
+TEST(Lease, R33_a_call_is_not_served_by_an_extension_that_began_before_it) {
     const auto lease = lease_until(10s);
     auto first = extension_by(20'100ms, 5s);
     ASSERT_EQ(begin(*lease, first, 5s), ExtensionStart::begun);
@@ -155,7 +155,7 @@ TEST(Lease, R33_none_is_served_by_one_that_was_begun_before_it_asked) {
         << "an extension that began before the call must not serve it";
 }
 
-TEST(Lease, R33_none_is_served_by_one_that_failed_or_asked_for_less_or_for_more) {
+TEST(Lease, R33_a_call_is_not_served_by_an_extension_that_failed_or_had_another_ttl) {
     for (const auto ttl : {19s, 20s, 21s}) {
         const auto lease = lease_until(10s);
         auto first = extension_by(ttl, 5s);
@@ -167,7 +167,7 @@ TEST(Lease, R33_none_is_served_by_one_that_failed_or_asked_for_less_or_for_more)
     }
 }
 
-TEST(Lease, R33_a_renewal_asks_for_what_it_gives_when_its_turn_has_come) {
+TEST(Lease, R33_a_renewal_computes_its_ttl_when_its_turn_comes) {
     const auto lease = lease_until(10s);
     lease->renewal = {10s, at(20s)};
     auto first = extension_by(12s, 5s);
@@ -184,7 +184,7 @@ TEST(Lease, R33_a_renewal_asks_for_what_it_gives_when_its_turn_has_come) {
     EXPECT_FALSE(next.may_shorten);
 }
 
-TEST(Lease, extensions_one_after_the_other_do_not_touch_each_other) {
+TEST(Lease, consecutive_extensions_are_independent) {
     const auto lease = lease_until(10s);
     auto shorter = extension_by(4s, 5s);
     ASSERT_EQ(begin(*lease, shorter, 5s), ExtensionStart::begun);
@@ -233,7 +233,7 @@ TEST(Lease, lost_stays_lost_and_nothing_extends_it) {
     EXPECT_EQ(lease->begin_release(at(3s)), LeaseState::lost);
 }
 
-TEST(Lease, lost_asked_for_after_the_loss_is_triggered_already) {
+TEST(Lease, a_lost_token_requested_after_the_loss_is_already_triggered) {
     const auto lease = lease_until(10s);
     lease->expire_if_due(at(10s));
     lease->lost_source().request_stop();
@@ -251,7 +251,7 @@ TEST(Lease, a_callback_of_lost_may_look_at_the_lease) {
 
 // An extension must not gain time by the clock that runs ahead while it loses time by the other. Found by the
 // simulator.
-TEST(Lease, R33_a_renewal_gains_by_either_reading_of_the_clock_or_is_not_made) {
+TEST(Lease, R33_a_renewal_is_skipped_unless_it_gains_time_on_both_clocks) {
     using Point = LeaseClock::time_point;
     auto claim = detail::make_ref<detail::Claim>();
     claim->resources = {"name"};

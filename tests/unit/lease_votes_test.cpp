@@ -17,7 +17,7 @@ Options fenced_options() {
     return options;
 }
 
-TEST(LeaseVotes, the_request_is_let_go_when_every_node_has_answered) {
+TEST(LeaseVotes, the_request_is_freed_when_every_node_has_answered) {
     World world{5};
     HandDriven client{world, fenced_options()};
     world[3]->round_trip = world[4]->round_trip = 5ms;
@@ -31,7 +31,7 @@ TEST(LeaseVotes, the_request_is_let_go_when_every_node_has_answered) {
     }
 }
 
-TEST(LeaseVotes, so_is_that_of_an_extension) {
+TEST(LeaseVotes, the_request_of_an_extension_is_freed_too) {
     World world{5};
     HandDriven client{world, fenced_options()};
     const auto lease = client.lock("name", {.ttl = 10s});

@@ -18,7 +18,7 @@ void occupy_all(World& world, std::chrono::milliseconds ttl) {
     for (std::size_t i = 0; i < world.size(); ++i) world.put(i, "name", "another", ttl);
 }
 
-TEST(LocalQueue, of_all_who_wait_in_one_process_one_contends) {
+TEST(LocalQueue, only_one_waiter_per_process_contends) {
     World world{3};
     world.jitter = 255;
     HandDriven client{world, patient_options()};

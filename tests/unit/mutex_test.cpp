@@ -71,7 +71,7 @@ TEST(Mutex, keeps_its_place_in_the_queues_for_as_long_as_it_waits) {
     EXPECT_GT(world.handed_to(0, "enlist").size(), 5U);
 }
 
-TEST(Mutex, any_point_in_time_and_any_duration_will_do) {
+TEST(Mutex, accepts_any_time_point_and_any_duration) {
     World world{3};
     auto locks = connected_to(world);
     hold_elsewhere(world, "name");
@@ -87,7 +87,7 @@ TEST(Mutex, any_point_in_time_and_any_duration_will_do) {
     mutex.unlock();
 }
 
-TEST(Mutex, is_not_made_of_what_can_never_be_had) {
+TEST(Mutex, the_constructor_rejects_invalid_arguments) {
     World world{3};
     auto locks = connected_to(world);
     const auto years = [](std::int64_t count) { return std::chrono::hours{24 * 365 * count}; };
@@ -168,7 +168,7 @@ TEST(Mutex, does_not_give_up_before_the_time_is_over_on_the_callers_clock) {
     SlowClock::clock.reset();
 }
 
-TEST(Mutex, nor_if_a_thread_of_this_process_holds_it) {
+TEST(Mutex, does_not_give_up_early_if_a_thread_of_this_process_holds_it) {
     World world{3};
     world.all_move_time = true;
     auto locks = connected_to(world);
@@ -198,7 +198,7 @@ struct LastMomentClock {
 };
 
 // The time may run out just before the mutex would ask the nodes, which know no more than this process does.
-TEST(Mutex, held_here_costs_no_message_whenever_the_time_ends) {
+TEST(Mutex, sends_nothing_while_held_locally_whenever_the_timeout_ends) {
     World world{3};
     world.all_move_time = true;
     auto locks = connected_to(world);
@@ -266,7 +266,7 @@ TEST(Mutex, says_why_the_last_try_failed_until_one_succeeds) {
 }
 
 // These time points are too far away to express in nanoseconds.
-TEST(Mutex, points_in_time_of_coarse_clocks_overflow_nowhere) {
+TEST(Mutex, time_points_of_coarse_clocks_do_not_overflow) {
     World world{3};
     auto locks = connected_to(world);
     ScriptedMutex mutex{locks, "name"};

@@ -48,7 +48,7 @@ TEST(Scripts, R23_are_called_by_SHA_and_resent_in_place_if_unknown) {
     EXPECT_EQ(count_of(world.handed(), "EVAL"), 0U) << "the nodes already know the script";
 }
 
-TEST(Scripts, R23_are_healed_after_a_restart_too) {
+TEST(Scripts, R23_are_resent_after_a_restart_too) {
     World world{3};
     auto locks = connected_to(world, Options{});
     for (std::size_t i = 0; i < 3; ++i) world.restart_empty(i);
@@ -57,7 +57,7 @@ TEST(Scripts, R23_are_healed_after_a_restart_too) {
     ASSERT_TRUE(lock) << lock.error().message();
 }
 
-TEST(Scripts, R23_a_node_that_never_knows_is_asked_twice_and_no_more) {
+TEST(Scripts, R23_a_node_that_always_answers_NOSCRIPT_is_asked_only_twice) {
     World world{3};
     auto locks = connected_to(world, Options{});
     world[0]->says = [](const Request&) { return ScriptedReply::error("NOSCRIPT No matching script."); };
@@ -69,7 +69,7 @@ TEST(Scripts, R23_a_node_that_never_knows_is_asked_twice_and_no_more) {
 }
 
 // The script would run after the release that undoes it.
-TEST(Scripts, R23_an_attempt_that_was_given_up_is_not_healed) {
+TEST(Scripts, R23_an_abandoned_attempt_is_not_resent) {
     World world{3};
     auto locks = connected_to(world, Options{});
     world[0]->says = [](const Request& request) -> std::optional<ScriptedReply> {
@@ -90,7 +90,7 @@ TEST(Scripts, R23_an_attempt_that_was_given_up_is_not_healed) {
 
 // A resent extension would run after later requests, such as a shorter extension. The next request finds the
 // script loaded.
-TEST(Scripts, R23_an_extension_that_was_decided_without_the_node_is_not_healed) {
+TEST(Scripts, R23_an_extension_that_was_decided_without_the_node_is_not_resent) {
     World world{3};
     auto locks = connected_to(world, Options{});
     auto lock = locks.try_lock("name", 10s);
@@ -159,7 +159,7 @@ TEST(Quarantine, R25_a_node_that_restarted_a_short_while_ago_does_not_vote) {
     EXPECT_EQ(report_of(locks, world, 0).vote, Vote::granted);
 }
 
-TEST(Quarantine, R25_another_run_id_counts_for_the_whole_time_whatever_uptime_says) {
+TEST(Quarantine, R25_a_new_run_id_starts_a_full_quarantine_whatever_the_uptime) {
     Options options = plain_options();
     options.restart_quarantine = 30s;
     World world{3};
@@ -216,7 +216,7 @@ TEST(Quarantine, R25_it_still_takes_releases_and_extensions) {
 }
 
 // A missing permission must not switch off a quarantine that the user asked for.
-TEST(Quarantine, R25_a_node_that_may_not_be_asked_does_not_vote) {
+TEST(Quarantine, R25_a_node_that_denies_INFO_does_not_vote) {
     Options options = plain_options();
     options.restart_quarantine = 30s;
     World world{3};
@@ -246,7 +246,7 @@ TEST(Quarantine, R25_off_by_default) {
 }
 
 // The calls end immediately, so none of them waits to read the third node's answer.
-TEST(Quarantine, R19_calls_that_it_ends_at_once_read_the_answers_of_others) {
+TEST(Quarantine, R19_calls_that_fail_at_once_still_read_the_replies_of_other_nodes) {
     Options options = plain_options();
     options.restart_quarantine = 1h;
     options.backlog = 16;
@@ -262,7 +262,7 @@ TEST(Quarantine, R19_calls_that_it_ends_at_once_read_the_answers_of_others) {
 }
 
 // A server computes its uptime from truncated seconds, so the value may be up to one second too high.
-TEST(Quarantine, R25_an_uptime_counts_a_second_less) {
+TEST(Quarantine, R25_one_second_is_subtracted_from_the_uptime) {
     Options options = plain_options();
     options.restart_quarantine = 3s;
     World world{3};
@@ -277,7 +277,7 @@ TEST(Quarantine, R25_an_uptime_counts_a_second_less) {
 
 // Otherwise two clients could hold the lock: this client's clock is slewed to run fast, and the holder's is
 // not.
-TEST(Quarantine, R25_is_over_when_it_is_by_both_clocks) {
+TEST(Quarantine, R25_ends_only_when_both_clocks_have_passed_it) {
     struct Readings {
         LeaseClock::time_point point;
         [[nodiscard]] LeaseClock::time_point now() const { return point; }
@@ -291,7 +291,7 @@ TEST(Quarantine, R25_is_over_when_it_is_by_both_clocks) {
 }
 
 // The server's clock was set back, or far forward, after the server started.
-TEST(Quarantine, R25_is_never_longer_than_itself_whatever_a_server_says_of_its_uptime) {
+TEST(Quarantine, R25_never_exceeds_the_configured_time_whatever_the_uptime) {
     constexpr std::chrono::seconds wild[] = {-7200s, std::chrono::seconds::min()};
     for (const std::chrono::seconds uptime : wild) {
         Options options = plain_options();
@@ -393,7 +393,7 @@ TEST(Role, R29_other_errors_end_no_connection) {
 }
 
 // Requests sent after the one that got the READONLY reply are undecided, so their releases are pending.
-TEST(Role, R29_what_was_in_progress_when_a_reply_contradicted_is_undone_by_the_next_connection) {
+TEST(Role, R29_a_release_refused_with_READONLY_is_resent_on_the_next_connection) {
     World world{3};
     auto locks = connected_to(world);
     auto lock = locks.try_lock("name", 10s);
@@ -433,7 +433,7 @@ TEST(Rights, a_node_that_runs_no_scripts_grants_nothing) {
     EXPECT_EQ(report_of(locks, world, 0).vote, Vote::granted) << "the node must vote once it allows scripts";
 }
 
-TEST(Rights, a_node_that_runs_scripts_by_their_text_alone_gets_the_text) {
+TEST(Rights, a_node_that_allows_only_EVAL_gets_the_script_text) {
     World world{3};
     for (std::size_t i = 0; i < 3; ++i) world[i]->info.scripts = detail::Scripts::by_text;
     auto locks = connect_to(world, Options{});
@@ -446,7 +446,7 @@ TEST(Rights, a_node_that_runs_scripts_by_their_text_alone_gets_the_text) {
 }
 
 // A login that could not check the scripts reveals nothing about them, and permissions can change.
-TEST(Rights, R29_a_node_that_turns_out_to_run_scripts_by_their_text_alone_gets_the_text) {
+TEST(Rights, R29_a_node_that_turns_out_to_allow_only_EVAL_gets_the_script_text) {
     for (const char* error : {"NOPERM this user has no permissions to run the 'evalsha' command",
                               "ERR unknown command 'EVALSHA', with args beginning with: '1'"}) {
         World world{3};
@@ -491,7 +491,7 @@ TEST(Quorum, R24_a_server_that_moves_counts_where_it_is_up) {
 }
 
 // Node 0's name resolved to another node's server at connect time. Both connections work, so neither closes.
-TEST(Quorum, R24_a_name_that_was_wrong_once_is_not_wrong_forever) {
+TEST(Quorum, R24_a_node_recovers_after_its_name_resolved_to_the_wrong_server) {
     World world{3};
     const std::string own = std::exchange(world[0]->info.run_id, world[1]->info.run_id);
     auto locks = connect_to(world);
@@ -543,7 +543,7 @@ TEST(Quorum, R24_of_three_nodes_with_one_server_one_stays_up) {
 }
 
 // The later node in the list may connect first, and then the votes on its requests count.
-TEST(Quorum, R24_the_first_lock_does_not_fail_over_which_of_two_uris_is_connected_first) {
+TEST(Quorum, R24_the_first_lock_succeeds_whichever_of_two_duplicate_uris_connects_first) {
     World world{3};
     world[0]->connect_time = 100us;
     world[1]->info.run_id = world[0]->info.run_id;
@@ -559,7 +559,7 @@ TEST(Quorum, R24_the_first_lock_does_not_fail_over_which_of_two_uris_is_connecte
 
 // A name resolves to another node's server for a while. The pending releases are kept for the node's own
 // server.
-TEST(Quorum, R24_what_is_pending_for_a_node_does_not_go_to_the_server_that_stands_in_for_it) {
+TEST(Quorum, R24_pending_releases_are_not_sent_to_another_nodes_server) {
     World world{3};
     HandDriven client{world};
     const auto lease = client.lock("name", {.ttl = 60s});
@@ -652,7 +652,7 @@ TEST(Errors, a_holder_is_distinguished_from_nodes_that_do_not_answer) {
     EXPECT_LE(*lock.error().holder_remaining(), 9s);
 }
 
-TEST(Errors, what_a_holder_has_left_is_none_if_no_node_says_it) {
+TEST(Errors, holder_remaining_is_empty_if_no_node_reports_it) {
     World world{3};
     auto locks = connected_to(world);  // uses the plain SET, which denies with nil
     for (std::size_t i = 0; i < 3; ++i) world.put(i, "name", "another", 7s);
@@ -669,7 +669,7 @@ TEST(Errors, what_a_holder_has_left_is_none_if_no_node_says_it) {
 }
 
 // A key without a ttl never expires, which is not the same as having 0 ms left.
-TEST(Errors, a_key_without_a_ttl_has_no_time_left_and_its_node_says_so) {
+TEST(Errors, holder_remaining_is_empty_for_a_key_without_a_ttl_and_the_node_says_why) {
     World world{3};
     auto locks = connected_to(world, Options{});
     world.put(0, "name", "another", 7s);

@@ -114,7 +114,7 @@ TEST(Observer, a_lease_that_expires_is_lost_and_not_released) {
 }
 
 // The machine is suspended while the background thread sleeps, so the extension is the first to notice.
-TEST(Observer, what_an_extension_finds_expired_is_lost_from_then_on) {
+TEST(Observer, an_extension_reports_an_expired_lease_as_lost) {
     Observed one;
     {
         auto lock = one.locks->try_lock("a", 10s);
@@ -134,7 +134,7 @@ TEST(Observer, what_an_extension_finds_expired_is_lost_from_then_on) {
                                 "closed 0 0"}));
 }
 
-TEST(Observer, what_the_nodes_took_away_is_reported_once) {
+TEST(Observer, a_revoked_lock_is_reported_once) {
     Observed one;
     {
         auto lock = one.locks->try_lock("a", 10s);
@@ -149,7 +149,7 @@ TEST(Observer, what_the_nodes_took_away_is_reported_once) {
 }
 
 // Another client may have held the lock meanwhile, so this does not count as a release.
-TEST(Observer, what_an_unlock_finds_gone_is_a_loss) {
+TEST(Observer, an_unlock_that_finds_no_keys_reports_a_loss) {
     Observed one;
     {
         auto lock = one.locks->try_lock("a", 10s);
@@ -161,7 +161,7 @@ TEST(Observer, what_an_unlock_finds_gone_is_a_loss) {
               (Lines{"attempt ok 2 a 0/0", "acquired granted a 1/0", "lost revoked a 0/0", "closed 0 0"}));
 }
 
-TEST(Observer, a_call_that_throws_has_got_no_lock_and_does_not_wait_any_more) {
+TEST(Observer, a_call_that_throws_is_reported_as_not_acquired_and_no_longer_waiting) {
     Options options = plain_options();
     options.retry.decide = [](std::uint32_t attempts,
                               const Failure&) -> std::optional<std::chrono::milliseconds> {
@@ -288,7 +288,7 @@ TEST(NodeStatuses, say_how_each_node_is_now) {
     EXPECT_EQ(nodes[4].role, NodeStatus::Role::replica) << nodes[4].detail;
 }
 
-TEST(NodeStatuses, are_empty_of_a_redlock_that_was_moved_from) {
+TEST(NodeStatuses, are_empty_for_a_moved_from_redlock) {
     World world{3};
     auto locks = connect_to(world);
     const auto other = std::move(locks);

@@ -117,7 +117,7 @@ TEST(Options, the_edges_of_each_range_are_allowed) {
 
 TEST(Options, forever_is_longer_than_any_wait) { EXPECT_GT(forever, 87'600h); }
 
-TEST(Options, what_is_empty_is_assigned_as_such_also_to_decide) {
+TEST(Options, assigning_an_empty_function_leaves_decide_empty) {
     using Decide = std::function<std::optional<std::chrono::milliseconds>(std::uint32_t, const Failure&)>;
     const auto gives_up = [](std::uint32_t, const Failure&) {
         return std::optional<std::chrono::milliseconds>{};

@@ -72,7 +72,7 @@ TEST(Token, parse_takes_what_str_gives_and_what_other_clients_use) {
     EXPECT_EQ(Token::parse(std::string(128, 'x')).str().size(), 128U);
 }
 
-TEST(Token, parse_refuses_what_can_not_be_one) {
+TEST(Token, parse_rejects_invalid_tokens) {
     for (const std::string& text :
          {std::string{}, std::string{"two words"}, std::string{"line\n"}, std::string{"nul\0", 4},
           std::string{"caf\xc3\xa9"}, std::string(129, 'x')}) {
@@ -176,7 +176,7 @@ struct SlewedEntry : detail::Timer<Point> {
 
 // A timer that is due by one clock must not wait behind a timer that comes first by the other clock. That can
 // make lost() 500 ms late.
-TEST(Timers, R15_gives_what_is_due_by_whichever_clock) {
+TEST(Timers, R15_returns_timers_that_are_due_on_either_clock) {
     std::mt19937 random{20261127};
     detail::Timers<SlewedEntry> timers;
     std::vector<detail::Ref<SlewedEntry>> in;

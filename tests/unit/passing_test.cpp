@@ -100,7 +100,7 @@ TEST_F(Passing, R38_goes_by_the_order_of_arrival) {
     }
 }
 
-TEST_F(Passing, R38_gives_as_much_time_as_was_asked_for_and_no_more) {
+TEST_F(Passing, R38_passes_on_if_the_waiter_asks_for_a_slightly_longer_ttl) {
     EXPECT_TRUE(passes_on_to({.ttl = 12s, .wait = 1min}));
 }
 TEST_F(Passing, R38_does_not_give_much_less_time_than_was_asked_for) {
@@ -110,7 +110,7 @@ TEST_F(Passing, R38_does_not_give_more_time_than_was_asked_for) {
     EXPECT_FALSE(passes_on_to({.ttl = 9s, .wait = 1min}));
 }
 
-TEST_F(Passing, R38_ends_with_the_numbers_that_were_taken) {
+TEST_F(Passing, R38_ends_when_the_reserved_fencing_tokens_run_out) {
     std::set<std::uint64_t> numbers{held->fencing_token(0)};
     for (auto left = held->passes_left; left > 0; --left) {
         take_turn();
@@ -128,7 +128,7 @@ TEST_F(Passing, R38_ends_with_the_numbers_that_were_taken) {
 }
 
 // An extension may still run on some node, and it must not change the next holder's lease.
-TEST_F(Passing, R38_not_while_an_extension_is_in_progress) {
+TEST_F(Passing, R38_does_not_pass_on_during_an_extension) {
     for (std::size_t i = 0; i < 3; ++i) world[i]->round_trip = 20ms;
     const auto extension = client.start_extend(held, 10s);
     client.pass(1ms);
@@ -139,14 +139,14 @@ TEST_F(Passing, R38_not_while_an_extension_is_in_progress) {
     EXPECT_FALSE(world.handed("release").empty());
     EXPECT_TRUE(got(next));
 }
-TEST_F(Passing, R38_not_after_an_extension_that_shortened_it) {
+TEST_F(Passing, R38_does_not_pass_on_a_shortened_lease) {
     const auto extension = client.start_extend(held, 9500ms);
     client.pass(5ms);
     ASSERT_TRUE(extension->is_done);
     EXPECT_FALSE(passes_on_to(patient()));
 }
 
-TEST_F(Passing, R38_not_what_is_over) {
+TEST_F(Passing, R38_does_not_pass_on_a_nearly_expired_lease) {
     const auto next = start_waiting();
     client.pass(9s);
     const auto unlock = client.start_unlock(held);
@@ -157,7 +157,7 @@ TEST_F(Passing, R38_not_what_is_over) {
 }
 
 // The adopter gets the last of the fencing tokens, so no waiter in this process may use any of them.
-TEST_F(Passing, R38_not_what_was_handed_to_another_process) {
+TEST_F(Passing, R38_does_not_pass_on_a_lease_that_was_handed_over) {
     const auto next = start_waiting();
     const auto detached = client.start_detach(held);
     client.pass(20ms);
@@ -170,7 +170,7 @@ TEST_F(Passing, R38_not_what_was_handed_to_another_process) {
     EXPECT_GT(lease->fencing_token(0), static_cast<std::uint64_t>(held->fences[0]));
 }
 
-TEST_F(Passing, R38_not_to_a_waiter_that_has_given_up) {
+TEST_F(Passing, R38_skips_a_waiter_that_has_given_up) {
     const auto brief = start_waiting({.ttl = 10s, .wait = 20ms});
     const auto next = start_waiting();
     client.pass(30ms);
@@ -201,7 +201,7 @@ TEST(PassedOver, R38_the_next_waiter_asks_the_nodes_when_a_passed_on_lease_ends)
 }
 
 // This happens to a coroutine whose event loop is not running.
-TEST_F(Passing, R38_not_to_a_waiter_that_has_yet_to_notice_that_its_wait_is_over) {
+TEST_F(Passing, R38_skips_a_waiter_that_has_timed_out_but_not_yet_noticed) {
     const auto brief = start_waiting({.ttl = 10s, .wait = 20ms});
     const auto next = start_waiting();
     world.clock.advance(30ms);
@@ -225,7 +225,7 @@ TEST_F(Passing, a_lease_that_is_lost_before_its_time_is_not_waited_for) {
     EXPECT_TRUE(got(next));
 }
 
-TEST_F(Passing, R38_to_a_waiter_that_has_a_moment_left) {
+TEST_F(Passing, R38_passes_on_to_a_waiter_that_is_about_to_time_out) {
     const auto next = client.start_lock("name", {.ttl = 10s, .wait = 5ms});
     client.pass(4ms);
     ASSERT_FALSE(next->is_done) << "the waiter must still wait: 1 ms is enough to pass the lock on";
@@ -251,7 +251,7 @@ TEST_F(Passing, R38_each_holder_has_its_own_renewal_and_loss_notification) {
     EXPECT_FALSE(not_lost.stop_requested());
 }
 
-TEST(PassedNumbers, R38_are_taken_by_how_many_were_of_use) {
+TEST(PassedNumbers, R38_the_number_reserved_depends_on_how_many_were_used) {
     detail::LocalQueue<ManualClock::time_point> queue;
     EXPECT_EQ(queue.tokens_to_reserve, 1);
     queue.passes = 3;
@@ -262,7 +262,7 @@ TEST(PassedNumbers, R38_are_taken_by_how_many_were_of_use) {
     EXPECT_EQ(queue.tokens_to_reserve, 65'536);
 }
 
-TEST(PassLimit, R38_if_others_wait_each_here_has_sixteen_turns) {
+TEST(PassLimit, R38_each_local_waiter_gets_sixteen_turns_if_rivals_wait) {
     detail::LocalQueue<ManualClock::time_point> queue;
     queue.count = 2;
     queue.passes = 32;
@@ -274,7 +274,7 @@ TEST(PassLimit, R38_if_others_wait_each_here_has_sixteen_turns) {
 }
 
 // After pass_limit, waiters in other processes go first, even if none are known to exist.
-TEST(PassLimit, R38_ends_the_passing_that_long_after_the_nodes_were_asked) {
+TEST(PassLimit, R38_passing_stops_once_pass_limit_has_elapsed_since_the_grant) {
     for (const auto limit : {0ms, 40ms}) {
         World world{3};
         Options options = plain_options();

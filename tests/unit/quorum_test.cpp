@@ -70,14 +70,14 @@ TEST(Tally, counts_absent_as_a_no_and_silence_as_nothing) {
     EXPECT_EQ(tally.quorum(), 3U);
 }
 
-TEST(Tally, contended_is_when_another_has_what_a_working_quorum_could_have_given) {
+TEST(Tally, the_reason_is_contended_if_a_quorum_works_but_another_client_has_the_key) {
     EXPECT_EQ(tally_of(3, {Vote::denied, Vote::denied}).reason(), errc::contended);
     EXPECT_EQ(tally_of(3, {Vote::denied, Vote::granted, Vote::timeout}).reason(), errc::contended);
     EXPECT_EQ(tally_of(5, {Vote::denied, Vote::timeout, Vote::timeout, Vote::granted}).reason(),
               errc::contended);
 }
 
-TEST(Tally, unreachable_is_when_there_is_no_working_quorum) {
+TEST(Tally, the_reason_is_unreachable_if_no_quorum_works) {
     EXPECT_EQ(tally_of(3, {Vote::timeout, Vote::unreachable}).reason(), errc::unreachable);
     EXPECT_EQ(tally_of(3, {Vote::denied, Vote::timeout, Vote::refused}).reason(), errc::unreachable);
     EXPECT_EQ(tally_of(3, {Vote::granted, Vote::timeout, Vote::quarantined}).reason(), errc::unreachable);
@@ -107,7 +107,7 @@ TEST(Drift, is_exact_enough_for_the_longest_ttl) {
                 static_cast<double>((year / 100 + options.drift_floor).count()), 1e4);
 }
 
-TEST(Validity, is_ttl_less_elapsed_less_drift) {
+TEST(Validity, is_ttl_minus_elapsed_minus_drift) {
     const Options options;
     EXPECT_EQ(validity_of(10s, 0ns, options), 10s - drift_of(10s, options));
     EXPECT_EQ(validity_of(10s, 3s, options), 7s - drift_of(10s, options));

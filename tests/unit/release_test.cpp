@@ -29,7 +29,7 @@ TEST(Release, R16_one_script_to_all_nodes_and_never_a_plain_delete) {
     }
 }
 
-TEST(Release, R16_what_another_holds_meanwhile_is_not_touched) {
+TEST(Release, R16_another_clients_lock_is_not_touched) {
     World world{3};
     auto locks = connected_to(world);
     auto lock = locks.try_lock("name", 1s);
@@ -42,7 +42,7 @@ TEST(Release, R16_what_another_holds_meanwhile_is_not_touched) {
 }
 
 // A bug in other libraries: unlock stops at the first dead node and leaves keys on the rest.
-TEST(Release, R16_a_dead_node_keeps_no_other_from_being_released) {
+TEST(Release, R16_a_dead_node_does_not_block_the_release_on_other_nodes) {
     World world{5};
     auto locks = connected_to(world);
     auto lock = locks.try_lock("name", 10s);
@@ -67,7 +67,7 @@ TEST(Release, R17_returns_when_a_quorum_has_answered) {
     EXPECT_EQ(world.clock.now() - before, 3ms);
 }
 
-TEST(Release, R17_what_no_quorum_confirmed_is_unknown) {
+TEST(Release, R17_the_result_is_unknown_if_no_quorum_confirms) {
     World world{5};
     auto locks = connected_to(world);
     auto lock = locks.try_lock("name", 10s);
@@ -244,7 +244,7 @@ TEST(Release, R15_lost_is_triggered_when_the_validity_ends_with_no_network_at_al
     EXPECT_TRUE(lock->lost().stop_requested());
 }
 
-TEST(Release, R15_lost_that_is_first_asked_for_after_the_end_is_triggered_already_or_at_once) {
+TEST(Release, R15_lost_is_triggered_even_if_first_called_after_the_validity_ended) {
     World world{3};
     auto locks = connected_to(world);
     const auto lock = locks.try_lock("name", 300ms);

@@ -73,7 +73,7 @@ TEST(Renewer, R15_lost_is_triggered_when_the_validity_ends_and_not_before) {
     EXPECT_TRUE(lost.stop_requested());
 }
 
-TEST(Renewer, R15_lost_is_triggered_when_a_validity_ends_that_was_lowered) {
+TEST(Renewer, R15_lost_is_triggered_when_a_shortened_validity_ends) {
     World world{3};
     HandDriven client{world};
     const auto lease = client.lock("name", {.ttl = 10s});

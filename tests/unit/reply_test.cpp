@@ -93,7 +93,7 @@ TEST(Vote, of_lists_that_no_script_of_ours_returns) {
     }
 }
 
-TEST(Vote, of_a_release_2_is_a_yes_that_notified_a_waiter) {
+TEST(Vote, a_release_reply_of_2_is_a_grant_that_notified_a_waiter) {
     const auto answer = read_reply(Kind::release, number(2));
     EXPECT_EQ(answer.vote, Vote::granted);
     EXPECT_EQ(answer.values.size(), 1U);
@@ -129,7 +129,7 @@ TEST(Vote, only_noscript_means_that_a_script_is_unknown) {
 }
 
 // Redis 7 puts "User NAME" before the command, and a user can have any name.
-TEST(Vote, R23_an_error_forbids_the_command_that_it_names_and_not_what_a_user_is_called) {
+TEST(Vote, R23_a_user_name_in_an_error_is_not_mistaken_for_the_refused_command) {
     for (const std::string_view refused :
          {"NOPERM this user has no permissions to run the 'evalsha' command or its subcommand",
           "NOPERM User locks has no permissions to run the 'evalsha' command",
@@ -160,7 +160,7 @@ TEST(Vote, R23_an_error_forbids_the_command_that_it_names_and_not_what_a_user_is
 }
 
 // R31: a server may echo everything that it was sent.
-TEST(Vote, the_text_of_an_error_is_without_what_was_in_the_request) {
+TEST(Vote, request_arguments_are_removed_from_error_texts) {
     for (const Command& command : all_commands()) {
         std::string echo = "ERR";
         for (const std::string_view argument : command.arguments())
@@ -182,7 +182,7 @@ TEST(Vote, numbers_and_flags_of_a_request_are_no_secrets) {
 }
 
 // Adopted tokens may come from other Redlock clients and have other formats.
-TEST(Vote, a_token_of_digits_is_a_secret_all_the_same) {
+TEST(Vote, a_numeric_token_is_still_a_secret) {
     using namespace std::chrono_literals;
     const Claim one{{"name"}, {"{name}:f"}, {}};
     const std::vector<std::int64_t> fences{1};

@@ -44,7 +44,7 @@ TEST(Failure, its_message_is_printable_whatever_was_named_or_said) {
 
 // There are control characters beyond ASCII: C1 controls terminals, U+2028 ends a line, U+202E reverses text.
 // Invalid UTF-8 is shown byte by byte, because in other encodings 0x9b starts a terminal escape sequence.
-TEST(Printable, Nothing_but_what_can_be_seen_is_left_as_it_is) {
+TEST(Printable, Only_visible_characters_are_left_unescaped) {
     using detail::printable;
     const std::string letters = "a~ \\xü€\xF0\x9F\x94\x92\u00A0\u200C\u200D\u2027\u202F\uFFFD\U0010FFFF";
     EXPECT_EQ(printable(letters), letters);
@@ -130,7 +130,7 @@ TEST(Result, holds_a_value_or_a_failure) {
     EXPECT_EQ(bad.error().nodes().size(), 3U);
 }
 
-TEST(Result, value_throws_what_the_failure_says) {
+TEST(Result, value_throws_the_failure_as_an_error) {
     const Result<int> bad{sample()};
     try {
         static_cast<void>(bad.value());
@@ -145,7 +145,7 @@ TEST(Result, value_throws_what_the_failure_says) {
     EXPECT_NO_THROW(Result<void>{}.value());
 }
 
-TEST(Result, carries_what_can_only_be_moved) {
+TEST(Result, holds_move_only_types) {
     Result<std::unique_ptr<int>> result{std::make_unique<int>(5)};
     EXPECT_EQ(**result, 5);
     EXPECT_EQ(*result->get(), 5);

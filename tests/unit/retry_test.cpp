@@ -145,7 +145,7 @@ TEST(Retry, a_callable_may_return_any_duration) {
     }
 }
 
-TEST(Retry, R8_waiting_for_good_ends_with_the_lock) {
+TEST(Retry, R8_waiting_forever_ends_when_the_lock_is_acquired) {
     World world{3};
     auto locks = connected_to(world);
     occupy(world, "name", 60s);
@@ -220,7 +220,7 @@ TEST(Retry, R9_nothing_is_sent_again_after_its_connection_was_lost) {
 }
 
 // A wait is used in full, even a short one.
-TEST(Retry, R8_what_is_freed_shortly_before_the_end_of_the_wait_is_got) {
+TEST(Retry, R8_a_lock_freed_shortly_before_the_wait_ends_is_acquired) {
     for (const auto wait : {10ms, 50ms, 100ms, 1000ms}) {
         Options options = plain_options();
         options.retry = {.base = 1ms, .cap = 1ms};

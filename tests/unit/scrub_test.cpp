@@ -17,7 +17,7 @@ using Secrets = std::vector<std::string_view>;
     return scrubbed(words, secrets);
 }
 
-TEST(Scrub, what_names_no_secret_is_left_as_it_is) {
+TEST(Scrub, text_without_secrets_is_unchanged) {
     EXPECT_EQ(without({"hunter2"}, "READONLY You can't write against a read only replica."),
               "READONLY You can't write against a read only replica.");
     EXPECT_EQ(without({}, "OOM command not allowed"), "OOM command not allowed");
@@ -58,7 +58,7 @@ TEST(Scrub, the_beginning_of_a_secret_is_hidden_too) {
     EXPECT_EQ(without({huge}, "ERR '" + std::string(128, 'k') + "' is no key"), "ERR '***' is no key");
 }
 
-TEST(Scrub, quotes_and_what_is_not_printable_are_known_in_the_forms_that_servers_write) {
+TEST(Scrub, escaped_quotes_and_unprintable_characters_in_a_secret_are_recognized) {
     EXPECT_EQ(without({R"(hun"ter'2)"}, R"(ERR 'hun"ter'2')"), "ERR '***'");
     EXPECT_EQ(without({R"(hun"ter'2)"}, R"(ERR "hun\"ter'2")"), R"(ERR "***")");
     EXPECT_EQ(without({R"(hun"ter'2)"}, R"(ERR 'hun"ter\'2')"), "ERR '***'");
@@ -70,14 +70,14 @@ TEST(Scrub, quotes_and_what_is_not_printable_are_known_in_the_forms_that_servers
     EXPECT_EQ(without({"p\xC3\xA4ss"}, R"(ERR p\xc3\xa4ss, p\xC3\xA4ss, p??ss)"), "ERR ***, ***, ***");
 }
 
-TEST(Scrub, a_secret_with_a_nul_is_known_by_what_stands_before_it) {
+TEST(Scrub, a_secret_with_a_nul_is_recognized_by_its_prefix) {
     const std::string_view secret{"hunter\0two", 10};
     EXPECT_EQ(without({secret}, "ERR 'hunter' is wrong"), "ERR '***' is wrong");
     EXPECT_EQ(without({std::string_view{"a\0b", 3}}, "ERR a bad array"), "ERR *** bad array");
     EXPECT_EQ(without({std::string_view{"\0b", 2}}, "ERR a bad array"), "ERR a bad array");
 }
 
-TEST(Scrub, what_is_shown_is_bounded) {
+TEST(Scrub, the_output_length_is_limited) {
     EXPECT_EQ(without({}, std::string(300, 'x')), std::string(256, 'x'));
     EXPECT_EQ(without({}, std::string(255, 'x') + "\xC3\xA4"), std::string(255, 'x'));
     EXPECT_EQ(without({}, std::string(254, 'x') + "\xC3\xA4"), std::string(254, 'x') + "\xC3\xA4");
@@ -88,7 +88,7 @@ TEST(Scrub, what_is_shown_is_bounded) {
 }
 
 // The server's text may have been cut in the middle of a secret.
-TEST(Scrub, no_part_of_a_secret_is_shown_at_the_end_of_what_is_read) {
+TEST(Scrub, a_secret_cut_off_by_truncation_is_still_hidden) {
     const std::string filler(300, 'k');
     for (std::size_t size = 990; size < 1030; ++size) {
         std::string words;

@@ -52,7 +52,7 @@ TEST_F(SentinelAnswersOfThree, R25_one_alone_is_believed_unless_it_is_behind) {
     EXPECT_EQ(believed(), "newer");
 }
 
-TEST_F(SentinelAnswersOfThree, R25_a_majority_that_is_behind_is_believed_if_nobody_says_the_newer) {
+TEST_F(SentinelAnswersOfThree, R25_an_outdated_majority_is_trusted_if_no_sentinel_repeats_the_newer_answer) {
     says("a", "new", 9);
     EXPECT_EQ(believed(), "new");
     says("b", "other", 1);
@@ -66,7 +66,7 @@ TEST_F(SentinelAnswersOfThree, R25_a_majority_that_is_behind_is_believed_if_nobo
 }
 
 // For example, "localhost" answers on both IPv4 and IPv6.
-TEST_F(SentinelAnswersOfThree, R25_one_that_answers_at_two_addresses_is_one) {
+TEST_F(SentinelAnswersOfThree, R25_a_sentinel_with_two_addresses_counts_once) {
     says("a", "new", 9);
     EXPECT_EQ(believed(), "new");
     says("b", "old", 8);
@@ -88,14 +88,14 @@ TEST_F(SentinelAnswersOfThree, R25_if_not_all_report_the_epoch_a_majority_for_on
     EXPECT_EQ(answers.decide()->epoch, 2);
 }
 
-TEST_F(SentinelAnswersOfThree, R25_the_next_best_is_believed_if_a_master_was_of_no_use) {
+TEST_F(SentinelAnswersOfThree, R25_the_next_best_answer_is_used_if_a_master_is_unusable) {
     says("a", "old", 1);
     says("b", "new", 2);
     answers.forget({"new", 6379});
     EXPECT_EQ(believed(), "old") << "the old master must be tried next; the login checks its role";
 }
 
-TEST_F(SentinelAnswersOfThree, R25_the_longest_time_that_one_of_them_knows_the_master_for_counts) {
+TEST_F(SentinelAnswersOfThree, R25_the_longest_reported_age_of_the_master_counts) {
     using std::chrono::seconds;
     says("restarted", "new", 2, seconds{1});
     says("b", "new", 2, seconds{60});

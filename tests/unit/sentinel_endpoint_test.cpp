@@ -194,7 +194,7 @@ TEST(SentinelEndpoint, no_secret_is_in_a_message_or_in_what_is_displayed) {
     EXPECT_EQ(node.display(), "redis+sentinel://s1:26379/m");
 }
 
-TEST(SentinelEndpoint, two_are_the_same_node_if_the_name_and_one_sentinel_are) {
+TEST(SentinelEndpoint, two_uris_are_the_same_node_if_they_share_the_master_name_and_a_sentinel) {
     const Endpoint node{"redis+sentinel://s1,s2:7/m"};
     EXPECT_TRUE(node.same_server(Endpoint{"redis+sentinel://u:p@s3,S2:7/m/3?sentinel_password=x"}));
     EXPECT_TRUE(node.same_server(Endpoint{"redis+sentinel://s2.:7/m"}));
@@ -207,7 +207,7 @@ TEST(SentinelEndpoint, two_are_the_same_node_if_the_name_and_one_sentinel_are) {
 }
 
 // R25: the user has to state what a failover may cost.
-TEST(SentinelEndpoint, R25_a_redlock_with_one_needs_a_quarantine_or_an_explicit_zero) {
+TEST(SentinelEndpoint, R25_a_sentinel_node_requires_a_quarantine_or_an_explicit_zero) {
     const std::string nodes = "redis://a,redis+sentinel://u:hunter2@s1,s2/m,redis://b";
     try {
         const Redlock locks{nodes, Options{}};

@@ -41,7 +41,7 @@ struct Met {
     }
 };
 
-TEST(SentinelQuarantine, R25_a_new_master_sits_out_the_whole_time_however_long_it_runs) {
+TEST(SentinelQuarantine, R25_a_new_master_gets_a_full_quarantine_whatever_its_uptime) {
     Met node;
     node.meet("a", "x", 1h);
     ASSERT_TRUE(node.votes());
@@ -65,14 +65,14 @@ TEST(SentinelQuarantine, R25_a_master_that_was_a_replica_in_between_sits_it_out_
     EXPECT_TRUE(node.votes_in(1ns));
 }
 
-TEST(SentinelQuarantine, R25_the_first_master_sits_out_what_is_left) {
+TEST(SentinelQuarantine, R25_the_first_masters_uptime_counts_toward_its_quarantine) {
     Met node;
     node.meet("a", "x", 4s);  // the uptime is in whole seconds
     EXPECT_FALSE(node.votes_in(quarantine - 3s - 1ns));
     EXPECT_TRUE(node.votes_in(1ns));
 }
 
-TEST(SentinelQuarantine, R25_one_that_does_not_say_what_its_data_is_does_not_vote) {
+TEST(SentinelQuarantine, R25_a_master_that_reports_no_replication_history_does_not_vote) {
     Met node;
     node.meet("a", "", 1h);
     EXPECT_FALSE(node.votes());
@@ -83,7 +83,7 @@ TEST(SentinelQuarantine, R25_one_that_does_not_say_what_its_data_is_does_not_vot
     EXPECT_FALSE(node.votes());
 }
 
-TEST(SentinelQuarantine, R25_of_other_nodes_only_the_process_counts) {
+TEST(SentinelQuarantine, R25_only_the_run_id_counts_for_nodes_without_sentinels) {
     Met node;
     node.meet("a", std::nullopt, 1h);
     ASSERT_TRUE(node.votes());

@@ -67,7 +67,7 @@ TEST(TieBreak, R39_a_holder_is_seen_behind_the_leftovers_of_nearer_nodes) {
     EXPECT_EQ(world.clock.now() - began, 4ms);
 }
 
-TEST(TieBreak, R39_a_split_that_stays_takes_node_timeout_and_few_requests_and_is_reported) {
+TEST(TieBreak, R39_a_lasting_split_takes_node_timeout_and_few_requests_and_is_reported) {
     for (const bool fencing : {true, false}) {
         World world{3};
         Options options = with_fencing(fencing);
@@ -127,7 +127,7 @@ TEST(TieBreak, R39_a_policy_that_gives_up_at_once_breaks_the_tie_too) {
     EXPECT_TRUE(got(locks.lock("name", {.wait = 1s})));
 }
 
-TEST(TieBreak, R39_a_key_that_stays_beside_a_dead_node_is_a_holder) {
+TEST(TieBreak, R39_a_lasting_key_counts_as_a_holder_if_another_node_is_dead) {
     World world{3};
     auto locks = connected_to(world);
     world.put(0, "name", "holder");

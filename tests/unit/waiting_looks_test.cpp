@@ -52,7 +52,7 @@ bool got_it(const Waiter& waiter) {
 }
 
 // A waiter enters the queues as soon as its subscriptions exist, not after its first delay.
-TEST(WaitingLooks, R8_a_waiter_that_would_try_again_much_later_can_be_notified_before) {
+TEST(WaitingLooks, R8_a_waiter_joins_the_queues_before_its_first_delay_ends) {
     Options options = calling();
     options.retry.decide = [](std::uint32_t, const Failure&) { return 10s; };
     Uncalled nodes{options};
@@ -73,7 +73,7 @@ TEST(WaitingLooks, R8_a_waiter_that_would_try_again_much_later_can_be_notified_b
 }
 
 // The reply to a plain SET does not say how long the holder has left; the reply to an enlist does.
-TEST(WaitingLooks, at_the_end_of_the_holders_lease_with_fencing_and_without) {
+TEST(WaitingLooks, retries_when_the_holders_lease_ends_with_and_without_fencing) {
     for (const bool fencing : {false, true}) {
         Options options = calling();
         options.fencing = fencing;
@@ -86,7 +86,7 @@ TEST(WaitingLooks, at_the_end_of_the_holders_lease_with_fencing_and_without) {
 }
 
 // One node of five has a leftover key with a long ttl, which must not matter.
-TEST(WaitingLooks, at_the_time_at_which_a_quorum_will_be_free) {
+TEST(WaitingLooks, retries_when_a_quorum_becomes_free) {
     Uncalled nodes;
     nodes.hold("another", 200ms);
     nodes.world.put(2, "name", "left over", 1h);
@@ -96,7 +96,7 @@ TEST(WaitingLooks, at_the_time_at_which_a_quorum_will_be_free) {
 }
 
 // The longest-waiting waiter goes first even without a notice: its attempt ends before the next one begins.
-TEST(WaitingLooks, one_after_the_other_when_a_lease_ends_that_nobody_released) {
+TEST(WaitingLooks, waiters_retry_in_queue_order_when_a_lease_expires) {
     constexpr Nanoseconds round = 2ms;
     std::vector<Nanoseconds> looks;
     for (const std::int64_t rank : {0, 1, 2, 1000}) {
@@ -119,7 +119,7 @@ TEST(WaitingLooks, one_after_the_other_when_a_lease_ends_that_nobody_released) {
 }
 
 // If the first waiter tried only at the end of its wait, the waiters after it would time out on a free lock.
-TEST(WaitingLooks, while_there_is_time_left_for_those_behind) {
+TEST(WaitingLooks, retries_early_enough_for_the_waiters_behind_it) {
     for (const auto first_wait : {3s, 7s, 3600s}) {
         const auto wait = first_wait == 7s ? 7s : 3s;
         Uncalled nodes;
@@ -139,7 +139,7 @@ TEST(WaitingLooks, while_there_is_time_left_for_those_behind) {
 }
 
 // Otherwise waiters would time out while clients that poll keep getting the lock.
-TEST(WaitingLooks, R8_by_the_retry_policy_once_the_holder_has_changed_without_a_call) {
+TEST(WaitingLooks, R8_follows_the_retry_policy_once_the_holder_changes_without_a_notice) {
     Uncalled nodes;
     nodes.world.jitter = 255;
     nodes.hold("another", 1h);
@@ -164,7 +164,7 @@ TEST(WaitingLooks, R8_by_the_retry_policy_once_the_holder_has_changed_without_a_
     EXPECT_TRUE(got_it(next));
 }
 
-TEST(WaitingLooks, R8_soon_and_then_less_often_beside_a_holder_that_stays) {
+TEST(WaitingLooks, R8_backs_off_while_the_holder_stays_the_same) {
     Uncalled nodes;
     nodes.hold("another", 1h);
     const auto waiter = nodes.client.start_lock("name", {.wait = forever});
@@ -181,7 +181,7 @@ TEST(WaitingLooks, R8_soon_and_then_less_often_beside_a_holder_that_stays) {
 }
 
 // RetryPolicy::decide is documented as the delay before the next attempt.
-TEST(WaitingLooks, R8_when_the_users_own_policy_says_so) {
+TEST(WaitingLooks, R8_retries_when_decide_says_so) {
     Options options = calling();
     options.retry.decide = [](std::uint32_t, const Failure&) { return std::optional{70ms}; };
     Uncalled nodes{options};
@@ -198,7 +198,7 @@ TEST(WaitingLooks, R8_when_the_users_own_policy_says_so) {
 }
 
 // The holder shortens its lease. The waiter must not wait for the old deadline and time out on a free lock.
-TEST(WaitingLooks, R8_while_this_process_holds_it_for_an_end_that_comes_nearer) {
+TEST(WaitingLooks, R8_retries_early_if_a_local_holder_shortens_its_lease) {
     Uncalled nodes;
     const auto held = nodes.client.lock("name", {.ttl = 60s});
     ASSERT_TRUE(held);
@@ -212,7 +212,7 @@ TEST(WaitingLooks, R8_while_this_process_holds_it_for_an_end_that_comes_nearer) 
     EXPECT_TRUE(got_it(waiter));
 }
 
-TEST(WaitingLooks, R8_while_what_this_process_got_before_it_comes_to_an_early_end) {
+TEST(WaitingLooks, R8_retries_early_if_the_previous_local_waiter_shortens_its_lease) {
     Uncalled nodes;
     nodes.hold("another", 50ms);
     const auto first = nodes.client.start_lock("name", {.ttl = 60s, .wait = 10s});
@@ -226,7 +226,7 @@ TEST(WaitingLooks, R8_while_what_this_process_got_before_it_comes_to_an_early_en
     EXPECT_TRUE(got_it(second));
 }
 
-TEST(WaitingLooks, R8_no_later_than_it_is_to_put_up_with_silent_nodes) {
+TEST(WaitingLooks, R8_gives_up_on_silent_nodes_after_wait_unreachable) {
     Options options = calling();
     options.retry = {.base = 3s, .cap = 3s, .multiplier = 1.0};
     options.node_timeout = 50ms;
@@ -296,7 +296,7 @@ TEST(WaitingLooks, R8_all_later_waiters_learn_of_silent_nodes) {
 }
 
 // The holder does not ask the nodes, and the waiters after it must not mistake that for silence.
-TEST(WaitingLooks, R8_the_silence_is_over_when_one_of_them_gets_it) {
+TEST(WaitingLooks, R8_the_silence_ends_when_a_waiter_gets_the_lock) {
     Uncalled nodes;
     for (std::size_t i = 0; i < 3; ++i) nodes.world.hang(i);
     const auto first = nodes.client.start_lock("name", {.ttl = 60s, .wait = 50s});
@@ -337,7 +337,7 @@ TEST(WaitingLooks, a_notice_for_one_that_entered_twice_and_has_left_is_ignored) 
 }
 
 // Hung nodes must not end the wait early.
-TEST(WaitingLooks, R8_until_the_end_of_its_wait_if_nodes_hang) {
+TEST(WaitingLooks, R8_retries_until_its_wait_ends_if_nodes_hang) {
     Options options = calling();
     options.node_timeout = 300ms;
     Uncalled nodes{options};
@@ -351,7 +351,7 @@ TEST(WaitingLooks, R8_until_the_end_of_its_wait_if_nodes_hang) {
 }
 
 // The timer for the last attempt fires late.
-TEST(WaitingLooks, R8_a_last_time_even_if_its_timer_is_late) {
+TEST(WaitingLooks, R8_makes_a_last_attempt_even_if_its_timer_is_late) {
     Uncalled nodes;
     nodes.hold("another", 1h);
     const auto waiter = nodes.client.start_lock("name", {.wait = 1s});
@@ -364,7 +364,7 @@ TEST(WaitingLooks, R8_a_last_time_even_if_its_timer_is_late) {
 
 // Attempts that split the vote and are undone must not be mistaken for holders that publish no notice.
 // Otherwise the contenders poll, and none gets a quorum as long as two of five nodes hang.
-TEST(WaitingLooks, R8_soon_and_then_less_often_beside_attempts_that_split_the_votes) {
+TEST(WaitingLooks, R8_backs_off_while_other_attempts_split_the_votes) {
     Uncalled nodes;
     const auto waiter = nodes.client.start_lock("name", {.wait = forever});
     for (int turn = 0; turn < 200; ++turn) {

@@ -123,7 +123,7 @@ TEST(Waiting, a_waiter_that_finds_it_free_on_joining_tries_at_once_even_with_an_
 
 // Of five nodes, two have a leftover key and one of the other three does not vote, so no attempt can succeed.
 // The waiter must not retry without a pause until the leftover keys expire. Found by the simulator.
-TEST(Waiting, R8_what_seems_free_and_is_not_to_be_had_is_tried_at_the_pace_of_the_retry_policy) {
+TEST(Waiting, R8_a_lock_that_seems_free_but_cannot_be_acquired_follows_the_retry_policy) {
     Options options = with_calls();
     options.retry = {.base = 100ms, .cap = 100ms, .multiplier = 1.0};
     World world{5};
@@ -203,7 +203,7 @@ TEST(Waiting, R23_a_leaving_waiter_is_removed_even_if_the_script_was_unknown_and
 }
 
 // Without queues, the second resource's keys must not be mistaken for a queue.
-TEST(Waiting, a_waiter_that_must_not_use_the_queues_never_does_however_often_it_is_handed_on) {
+TEST(Waiting, the_queues_are_never_used_if_notify_is_off) {
     World world{3};
     world.hears = true;
     HandDriven client{world};
@@ -227,7 +227,7 @@ TEST(Waiting, a_waiter_that_must_not_use_the_queues_never_does_however_often_it_
 }
 
 // A process whose threads take the resource one after another must not starve other processes.
-TEST(Waiting, R8_after_sixteen_in_a_row_those_who_wait_elsewhere_come_first) {
+TEST(Waiting, R8_rivals_go_first_after_sixteen_local_locks_in_a_row) {
     World world{3};
     world.hears = true;
     for (std::size_t i = 0; i < 3; ++i) {
@@ -343,7 +343,7 @@ TEST_F(Rivals, R8_come_before_a_holder_that_locks_again_right_after_its_release)
     }
 }
 
-TEST_F(Rivals, R8_have_a_round_trip_at_least_whoever_is_next_here) {
+TEST_F(Rivals, R8_get_at_least_one_round_trip_whichever_local_waiter_is_next) {
     auto held = client.lock("name", {});
     auto next = client.start_lock("name", {.wait = forever});
     client.pass(100ms);
@@ -369,7 +369,7 @@ TEST_F(Rivals, R8_have_a_round_trip_at_least_whoever_is_next_here) {
 }
 
 // A round may have taken long because this process was busy. Found by the simulator.
-TEST_F(Rivals, R8_come_first_for_no_longer_than_the_nodes_take_by_now) {
+TEST_F(Rivals, R8_go_first_for_a_time_that_follows_the_current_latency) {
     auto held = lock_again(client.lock("name", {}));
     for (std::size_t i = 0; i < 3; ++i) world[i]->round_trip = 45ms;
     held = lock_again(held);
@@ -384,7 +384,7 @@ TEST_F(Rivals, R8_come_first_for_no_longer_than_the_nodes_take_by_now) {
 }
 
 // The process stalls twice: while acquiring the lock, and while asking whether someone else holds it.
-TEST_F(Rivals, R8_are_not_given_the_time_in_which_this_process_stood_still) {
+TEST_F(Rivals, R8_get_no_extra_time_if_this_process_stalls) {
     const auto held = lock_again(lock_again(client.lock("name", {})));
     auto unlock = client.start_unlock(held);
     auto again = client.start_lock("name", {.wait = forever});
@@ -480,7 +480,7 @@ TEST(Waiting, R8_a_waiter_lets_others_go_first_no_longer_than_its_wait) {
 }
 
 // 300 years do not fit into nanoseconds, so the key is treated like one that never expires.
-TEST(Waiting, R8_a_holder_with_ages_to_go_is_looked_for_at_the_usual_pace) {
+TEST(Waiting, R8_a_holder_with_a_huge_ttl_is_polled_at_the_usual_rate) {
     World world{3};
     world.hears = true;
     Options options;
@@ -498,7 +498,7 @@ TEST(Waiting, R8_a_holder_with_ages_to_go_is_looked_for_at_the_usual_pace) {
 }
 
 // No notice arrives. The holder's keys expire shortly before the wait ends.
-TEST(Waiting, R8_a_waiter_that_is_not_notified_looks_once_more_before_the_end_of_its_wait) {
+TEST(Waiting, R8_a_waiter_that_is_not_notified_tries_once_more_before_its_wait_ends) {
     World world{3};
     world.hears = true;
     auto locks = connected_to(world, with_calls());
@@ -516,7 +516,7 @@ TEST(Waiting, R8_a_waiter_that_is_not_notified_looks_once_more_before_the_end_of
 }
 
 // If only a later call closed the subscription, a process that makes no more calls would keep it forever.
-TEST(Waiting, a_subscription_that_nobody_needs_is_closed_though_nobody_calls) {
+TEST(Waiting, an_unused_subscription_is_closed_without_another_call) {
     World world{3};
     world.hears = true;
     auto locks = connected_to(world, with_calls());

@@ -129,7 +129,7 @@ const std::vector<Command>& requests() {
     return commands;
 }
 
-TEST(ServerAgainstRedis, a_login_is_answered_alike) {
+TEST(ServerAgainstRedis, a_login_gets_the_same_reply) {
     Pair both;
     auto client = both.connect();
     both.compare(client, {{"AUTH", "secret"}, {"AUTH", "user", "secret"}});
@@ -138,7 +138,7 @@ TEST(ServerAgainstRedis, a_login_is_answered_alike) {
     both.compare(client, {{"NONSENSE", "with", "arguments"}});
 }
 
-TEST(ServerAgainstRedis, what_info_says_has_the_same_fields) {
+TEST(ServerAgainstRedis, info_has_the_same_fields) {
     Pair both;
     auto client = both.connect();
     for (const char* field : {"\r\nrun_id:", "\r\nuptime_in_seconds:"}) {
@@ -154,7 +154,7 @@ TEST(ServerAgainstRedis, what_info_says_has_the_same_fields) {
     }
 }
 
-TEST(ServerAgainstRedis, a_promotion_leaves_the_same_trace) {
+TEST(ServerAgainstRedis, a_promotion_looks_the_same_in_info) {
     Pair both;
     auto client = both.connect();
     const auto expect = [&](const char* line) {
@@ -169,7 +169,7 @@ TEST(ServerAgainstRedis, a_promotion_leaves_the_same_trace) {
     expect("\nrepl_backlog_active:0\r");
 }
 
-TEST(ServerAgainstRedis, a_client_that_has_not_logged_in_is_refused_alike) {
+TEST(ServerAgainstRedis, a_client_that_has_not_logged_in_gets_the_same_errors) {
     for (const std::string user : {"", "worker"}) {
         test::ServerOptions options;
         if (user.empty()) options.password = "right";
@@ -187,7 +187,7 @@ TEST(ServerAgainstRedis, a_client_that_has_not_logged_in_is_refused_alike) {
     }
 }
 
-TEST(ServerAgainstRedis, what_is_not_permitted_is_refused_alike) {
+TEST(ServerAgainstRedis, forbidden_commands_get_the_same_errors) {
     using Denied = Wiring::Denied;
     const std::vector<std::pair<Denied, const char*>> all{{Denied::client, "-client"},
                                                           {Denied::script_load, "-script"},
@@ -206,7 +206,7 @@ TEST(ServerAgainstRedis, what_is_not_permitted_is_refused_alike) {
     }
 }
 
-TEST(ServerAgainstRedis, a_replica_refuses_the_same) {
+TEST(ServerAgainstRedis, a_replica_gives_the_same_errors) {
     Pair both;
     auto client = both.connect();
     client.query({"REPLICAOF", "127.0.0.1", "1"});
@@ -215,7 +215,7 @@ TEST(ServerAgainstRedis, a_replica_refuses_the_same) {
     both.compare(client, requests());
 }
 
-TEST(ServerAgainstRedis, one_without_enough_replicas_refuses_the_same) {
+TEST(ServerAgainstRedis, a_server_without_enough_replicas_gives_the_same_errors) {
     Pair both;
     auto client = both.connect();
     client.query({"CONFIG", "SET", "min-replicas-to-write", "1"});
@@ -224,7 +224,7 @@ TEST(ServerAgainstRedis, one_without_enough_replicas_refuses_the_same) {
     both.compare(client, requests());
 }
 
-TEST(ServerAgainstRedis, one_without_memory_refuses_the_same) {
+TEST(ServerAgainstRedis, a_server_that_is_out_of_memory_gives_the_same_errors) {
     Pair both;
     auto client = both.connect();
     both.compare(client, {requests()[0], requests()[2]});
@@ -235,7 +235,7 @@ TEST(ServerAgainstRedis, one_without_memory_refuses_the_same) {
     both.compare(client, {requests()[0], requests()[2], requests()[3], requests()[4]});
 }
 
-TEST(ServerAgainstRedis, one_that_runs_a_script_refuses_the_same) {
+TEST(ServerAgainstRedis, a_server_that_is_busy_with_a_script_gives_the_same_errors) {
     Pair both;
     auto client = both.connect();
     auto busy = both.connect();

@@ -33,7 +33,7 @@ std::string timeline_of(const scenarios::Scenario& scenario) {
 
 class DeepTimelines : public testing::TestWithParam<scenarios::Scenario> {};
 
-TEST_P(DeepTimelines, are_as_in_their_files) {
+TEST_P(DeepTimelines, match_the_recorded_files) {
     const std::string timeline = timeline_of(GetParam());
     const auto path = redlock::test::project_folder() / "tests/sim/deep/timelines" /
                       (std::string{GetParam().name} + ".txt");
