@@ -52,7 +52,10 @@ function(redlock_wants_instances target result)
 
   get_target_property(sources ${target} SOURCES)
   set(extension "[.](cpp|cc|cxx|c[+][+]|C)")
-  if(sources MATCHES "[$]<.*${extension}>") # the flags of a conditional file cannot be read yet
+  string(GENEX_STRIP "${sources}" unconditional)
+  string(REGEX MATCHALL "${extension}[;>]" all_files "${sources};")
+  string(REGEX MATCHALL "${extension}[;>]" unconditional_files "${unconditional};")
+  if(NOT all_files STREQUAL unconditional_files) # the flags of a conditional file cannot be read yet
     return()
   endif()
   list(FILTER sources INCLUDE REGEX "${extension}$")

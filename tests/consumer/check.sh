@@ -188,7 +188,7 @@ several_targets)
     # Each target that benefits compiles the library once, and the user's own objects do not contain it.
     "$cmake" -S "$here/several_targets" -B "$scratch/build" -DCMAKE_PREFIX_PATH="$REDLOCK_PREFIX" \
         -DCMAKE_CXX_FLAGS="${strict[*]}"
-    diff <(printf '%s: objects program exported opted_in\n' source macro) "$scratch/build/chosen.txt" ||
+    diff <(printf '%s: objects program exported with_objects opted_in\n' source macro) "$scratch/build/chosen.txt" ||
         fail 'the wrong targets instantiate the library'
     # Build in two steps, so that the second target finds the instances in the compiler cache.
     "$cmake" --build "$scratch/build" --target objects
@@ -202,10 +202,15 @@ several_targets)
         fi
     done
     # A file that changes the standard library's classes cannot use the target's instances.
+    declares_instances() {
+        local text
+        text=$("$CXX" -std=c++20 -E -I"$REDLOCK_PREFIX/include" -DREDLOCK_EXTERN_TEMPLATES "$@" \
+            -include cstddef -x c++ - <<<'#include <redlock/impl/instances.hpp>') || fail 'cannot preprocess'
+        [[ $text == *'extern template BasicRedlock'* ]]
+    }
+    declares_instances || fail 'an ordinary file does not use the instances'
     for macro in _GLIBCXX_DEBUG _GLIBCXX_USE_CXX11_ABI=0; do
-        declared=$("$CXX" -std=c++20 -E -I"$REDLOCK_PREFIX/include" -DREDLOCK_EXTERN_TEMPLATES -D"$macro" \
-            -include cstddef -x c++ - <<<'#include <redlock/impl/instances.hpp>')
-        [[ $declared != *'extern template BasicRedlock'* ]] || fail "a file with $macro uses the instances"
+        ! declares_instances -D"$macro" || fail "a file with $macro uses the instances"
     done
     ;;
 tls)
