@@ -123,8 +123,8 @@ TEST(ConnectionSilence, R19_a_connection_that_was_only_slow_is_kept) {
     EXPECT_TRUE(driven.is_answered({"SET", "name", "token"}));
 }
 
-// If it did not, no thread would drive the second connect between a program's calls. It would time out, and
-// so would every later one.
+// Between a program's calls, only unfinished work gets a driver. Without one the second connect would time
+// out, and so would every later one.
 TEST(ConnectionSilence, R19_the_second_connect_counts_as_unfinished_work) {
     DeafNode deaf{2};
     DrivenTransport driven{{deaf.node().uri()}, brief_rounds()};
