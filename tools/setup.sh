@@ -14,6 +14,9 @@ list=$here/packages.txt
 policy=/usr/sbin/policy-rc.d
 policy_mark='written by redlock tools/setup.sh'
 
+# shellcheck source=tools/progress.sh
+source "$here/progress.sh"
+
 say() { printf '%s\n' "setup: $*" >&2; }
 
 if [[ $# -eq 0 ]]; then
@@ -120,7 +123,7 @@ apt=(env DEBIAN_FRONTEND=noninteractive apt-get -q -y
 exec {one_at_a_time}</usr/sbin
 if ! flock -n "$one_at_a_time"; then
     say 'waiting for another run of this script'
-    flock "$one_at_a_time"
+    flock "$one_at_a_time" | show_progress setup waiting
     missing=$(find_missing | sort -u)
     [[ -n $missing ]] || exit 0
 fi
@@ -210,7 +213,9 @@ fi
 update_log=$(mktemp)
 trap 'rm -f -- "$update_log"' EXIT
 say 'reading the package lists'
-"${as_root[@]}" "${apt[@]}" update >"$update_log" 2>&1 {one_at_a_time}>&- || {
+"${as_root[@]}" true # if sudo asks for a password, no progress overwrites the question
+# The subshell keeps the pipe open until apt-get has ended.
+("${as_root[@]}" "${apt[@]}" update >"$update_log" 2>&1 {one_at_a_time}>&- || exit) | show_progress setup reading || {
     cat -- "$update_log" >&2
     say 'apt-get update failed; trying with the existing lists'
 }
@@ -236,20 +241,18 @@ if [[ ${#new_services[@]} -gt 0 ]]; then
     forbid_services
 fi
 
-# Reports the progress of apt-get, which prints "dlstatus:<package>:<percent>:..." and, while it unpacks,
-# "pmstatus:...".
-show_progress() {
-    awk -F: '/^(dl|pm)status:/ && int($3 / 25) > done[$1] {
-        done[$1] = int($3 / 25)
-        printf "setup: %s %d %%\n", $1 == "dlstatus" ? "downloaded" : "installed", 25 * done[$1]
-        fflush()
-    }' >&2
+# Turns apt-get's lines "dlstatus:<number>:<percent>:..." and "pmstatus:<package>:<percent>:..." into states for
+# show_progress. The package may end in ":<architecture>". (mawk would hold its input back until the end.)
+describe_status() {
+    sed -u -n -E 's/^dlstatus:[^:]*:([0-9]+).*/downloading, \1 %/p
+        s/^pmstatus:[^:]*(:[a-z][^:]*)?:([0-9]+).*/installing, \2 %/p'
 }
 
 # sudo closes all descriptors but the first three, so the one for the status is opened after it.
 # shellcheck disable=SC2016  # for the inner shell to expand
 if ! "${as_root[@]}" sh -c 'exec 3>&1 >&2; exec "$@"' sh "${apt[@]}" -o APT::Status-Fd=3 \
-    install --no-install-recommends "${packages[@]}" 2>"$update_log" {one_at_a_time}>&- | show_progress; then
+    install --no-install-recommends "${packages[@]}" 2>"$update_log" {one_at_a_time}>&- |
+    describe_status | show_progress setup 'waiting for apt-get'; then
     cat -- "$update_log" >&2
     say "apt-get install failed"
     exit 1
@@ -257,3 +260,4 @@ fi
 for service in "${new_services[@]}"; do
     disable_new_service "$service"
 done
+say "done in $SECONDS s"
