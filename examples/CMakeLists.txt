@@ -43,6 +43,8 @@ if(REDLOCK_BUILD_TESTS)
   add_test(NAME examples.cron COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/check_cron.sh" $<TARGET_FILE:example_cron>)
   add_test(NAME examples.run COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/check_run.sh" $<TARGET_FILE:example_quickstart>
                                      $<TARGET_FILE:example_cron>)
+  add_test(NAME examples.build COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/check_build.sh" "${CMAKE_CXX_COMPILER}")
+  set_tests_properties(examples.build PROPERTIES LABELS examples TIMEOUT 120)
   set(loops example_epoll)
   foreach(name IN ITEMS example_libuv example_accounts)
     if(TARGET ${name})

@@ -1,8 +1,9 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: Apache-2.0
 # Checks examples/run.sh when it runs twice at once, cannot write to its checkout or is killed with -9, and
-# when Docker fails:  check_run.sh QUICKSTART CRON
-# The arguments are the built programs. Stub scripts replace cmake and docker, to show how run.sh uses them.
+# when Docker fails, and what it installs:  check_run.sh QUICKSTART CRON
+# The arguments are the built programs. Stub scripts replace build.sh, setup.sh and docker, to show how run.sh
+# uses them. check_build.sh checks build.sh.
 set -euo pipefail
 
 source_dir=$(cd -- "$(dirname -- "${BASH_SOURCE[0]}")/.." && pwd)
@@ -20,28 +21,23 @@ clean_up() {
     rm -rf -- "$directory"
 }
 
-mkdir -p -- "$directory"/{checkout/examples,bin,tmp}
-cp -- "$source_dir/examples/run.sh" "$directory/checkout/examples"
+mkdir -p -- "$directory"/{checkout/examples,checkout/tools,bin,tmp}
+cp -R -- "$source_dir"/examples/{run.sh,run} "$directory/checkout/examples"
+cp -- "$source_dir/tools/progress.sh" "$directory/checkout/tools"
 cp -- "$1" "$directory/bin/built-quickstart"
 cp -- "$2" "$directory/bin/built-cron"
 
-# A stub for cmake. It takes some time, like a build, and fails if another build runs in the same directory.
-cat >"$directory/bin/cmake" <<'EOF'
+cat >"$directory/checkout/examples/run/build.sh" <<'EOF'
 #!/usr/bin/env bash
 set -e
-if [[ $1 == -S ]]; then
-    mkdir -- "$4/configuring" || exit 1
-    sleep 0.5
-    rmdir -- "$4/configuring"
-    exit
-fi
-mkdir -p -- "$2/examples"
-cp -- "$(dirname -- "$0")/built-${4#example_}" "$2/examples/new"
-mv -- "$2/examples/new" "$2/examples/${4#example_}"
+mkdir -p -- "$1/examples"
+cp -- "$(command -v "built-$2")" "$1/examples/new$$"
+mv -- "$1/examples/new$$" "$1/examples/$2"
 EOF
+printf '#!/bin/sh\necho "setup.sh $*"\n' >"$directory/checkout/tools/setup.sh"
 # A Docker engine that answers, but cannot start anything.
 printf '#!/bin/sh\ncase " $* " in *" up "*) echo no ports; exit 1 ;; esac\n' >"$directory/bin/docker"
-chmod 755 "$directory" "$directory"/bin/*
+chmod 755 "$directory" "$directory"/bin/* "$directory/checkout/tools/setup.sh"
 chmod 1777 "$directory/tmp"
 export PATH=$directory/bin:$PATH TMPDIR=$directory/tmp
 run=$directory/checkout/examples/run.sh
@@ -53,6 +49,22 @@ first=$!
 wait "$first" || fail 'the first of two at once'
 
 "$run" quickstart --no-setup >"$directory/docker.log" 2>&1 || fail 'where docker compose fails'
+
+# expect_setup <groups> <option>...: on a machine without a server, setup.sh is called once before the build.
+expect_setup() {
+    local groups=$1
+    shift
+    # Without built-tour, the build fails and ends the run.
+    PATH=$directory/serverless REDIS_SERVER='' "$run" "$@" >"$directory/setup.log" 2>&1 && fail 'a failed build is ignored'
+    [[ $(grep '^setup.sh' "$directory/setup.log") == "setup.sh $groups" ]] || fail "with '$*', it does not install $groups"
+}
+mkdir -- "$directory/serverless"
+for program in bash cp dirname mkdir; do ln -s -- "$(command -v "$program")" "$directory/serverless"; done
+expect_setup 'examples run'
+expect_setup examples --nodes "unix://$directory/none.sock"
+ln -s -- "$directory/bin/docker" "$directory/serverless"
+expect_setup examples --docker
+expect_setup 'examples run' --local
 
 # Run in another user's checkout. Root can write anywhere, so root runs the script as another user.
 as_user=()

@@ -17,8 +17,10 @@
 #                         docker compose if a Docker engine answers and the ports are free
 #   --no-setup            install nothing
 #
+# The first run takes up to a minute on two cores to install and build. Later runs start at once.
 # The programs are built in build/examples/examples; each says how to run it by hand. If the checkout is not
-# writable, they are rebuilt in a temporary directory on every run.
+# writable, they are rebuilt in a temporary directory on every run. They are not optimized, unless you set
+# CXXFLAGS=-O2. The build also uses $CXX, $LDFLAGS, $CMAKE_PREFIX_PATH and pkg-config.
 # The nodes start empty, leave nothing on disk and end with the script, even after Ctrl-C or kill -9.
 # $REDIS_SERVER sets the server binary, $REDIS_IMAGE the image, and $POSTGRES_BIN the folder of initdb and
 # postgres.
@@ -27,6 +29,10 @@ set -euo pipefail
 root=$(cd -- "$(dirname -- "${BASH_SOURCE[0]}")/.." && pwd)
 build=$root/build/examples
 node_count=5
+# shellcheck source=tools/progress.sh
+source "$root/tools/progress.sh"
+# shellcheck source=examples/run/postgres.sh
+source "$root/examples/run/postgres.sh"
 
 say() { printf '%s\n' "$*" >&2; }
 fail() {
@@ -193,6 +199,18 @@ run() {
     return "$status"
 }
 
+# run_with_progress <prefix> <state> <log> <command>...: like run(), with the output in the log.
+run_with_progress() {
+    local pid status=0
+    "${with_us[@]}" TERM "${@:4}" >"$3" 2>&1 &
+    pid=$!
+    programs+=("$pid")
+    tail --pid="$pid" --sleep-interval=0.1 --follow /dev/null | show_progress "$1" "$2" &
+    wait "$pid" || status=$?
+    wait "$!" || true
+    return "$status"
+}
+
 # --- building -------------------------------------------------------------------------------------------
 
 install_missing() {
@@ -209,25 +227,15 @@ choose_build_directory() {
     mkdir -- "$build"
 }
 
-build_examples() {
-    local log=$build/build.log lock
-    if [[ -x $build/examples/$example ]]; then
-        say 'building ...'
-    else
-        say 'building, which takes half a minute the first time ...'
-    fi
-    # One build at a time in one directory.
-    exec {lock}>"$build/lock"
-    flock "$lock"
-    {
-        cmake -S "$root" -B "$build" -G Ninja -DCMAKE_BUILD_TYPE=Release -DREDLOCK_BUILD_TESTS=OFF \
-            -DREDLOCK_BUILD_BENCH=OFF -DREDLOCK_BUILD_EXAMPLES=ON &&
-            cmake --build "$build" --target "example_$example"
-    } >"$log" 2>&1 {lock}>&- || {
-        tail -n 40 -- "$log" >&2
-        fail 'the build failed'
-    }
-    exec {lock}>&-
+# Installs all that this run needs in one go, and builds the example.
+prepare() {
+    local groups=(examples)
+    [[ $where != local || -n $(find_server) ]] || groups+=(run)
+    [[ -d $build/objects ]] ||
+        say 'the first run installs what is missing and builds, which takes up to a minute on two cores'
+    install_missing "${groups[@]}"
+    choose_build_directory
+    "$root/examples/run/build.sh" "$build" "$example" || exit
 }
 
 # --- the nodes: docker compose --------------------------------------------------------------------------
@@ -251,7 +259,7 @@ start_docker_nodes() {
     compose=(docker compose --project-name "redlock-tour-$$" --file "$root/docker-compose.yml")
     guard "${compose[@]}" down --volumes --timeout 1
     say 'starting five nodes with docker compose (the first time, the image is fetched) ...'
-    run "${compose[@]}" up --detach --wait >"$log" 2>&1 || {
+    run_with_progress docker starting "$log" "${compose[@]}" up --detach --wait || {
         tail -n 20 -- "$log" >&2
         return 1
     }
@@ -312,7 +320,7 @@ start_local_nodes() {
     local server names=() i
     server=$(find_server)
     if [[ -z $server ]]; then
-        install_missing run
+        install_missing run # only if docker compose has failed
         server=$(find_server)
     fi
     [[ -n $server ]] || fail 'neither redis-server nor valkey-server is installed'
@@ -333,101 +341,34 @@ start_local_nodes() {
         --wake-node4 "kill -CONT ${servers[3]}")
 }
 
-start_nodes() {
+# Sets `where` to docker, local or either, which tries docker first. It stays empty with --nodes.
+choose_where() {
     local busy
     if [[ $where == docker ]]; then
         has_docker || fail 'no Docker engine with docker compose answers'
-        start_docker_nodes || fail 'docker compose could not start the nodes; try --local'
-    elif [[ $where == local ]] || ! has_docker; then
-        start_local_nodes
-    else
+    elif [[ -z $where && -z $nodes ]]; then
+        where=local
+        has_docker || return 0
         busy=$(first_busy_port)
         if [[ -n $busy ]]; then
             say "port $busy is in use, so docker compose is not used"
-            start_local_nodes
-        elif ! start_docker_nodes; then
-            # Another program may have taken the ports since.
-            say 'docker compose could not start the nodes, so they are started without it'
-            start_local_nodes
+        else
+            where=either
         fi
     fi
 }
 
-# --- PostgreSQL, if it is installed ---------------------------------------------------------------------
-
-# Finds the folder of PostgreSQL's programs: $POSTGRES_BIN, the one in PATH, or Debian's newest.
-find_postgres() {
-    local folder folders=()
-    if [[ -n ${POSTGRES_BIN:-} ]]; then
-        folders=("$POSTGRES_BIN")
-    else
-        folder=$(command -v initdb) && folders=("$(dirname -- "$(readlink -f -- "$folder")")")
-        mapfile -t -O "${#folders[@]}" folders < <(printf '%s\n' /usr/lib/postgresql/*/bin | sort -rV)
-    fi
-    for folder in "${folders[@]}"; do
-        if [[ -x $folder/initdb && -x $folder/postgres ]]; then
-            printf '%s\n' "$folder"
-            return
-        fi
-    done
-}
-
-# PostgreSQL refuses to run as root, so root starts it as one of these users.
-find_postgres_user() {
-    local name
-    for name in postgres nobody; do
-        if id -u "$name" >/dev/null 2>&1; then
-            printf '%s\n' "$name"
-            return
-        fi
-    done
-}
-
-# Sets `postgres`, or `why_no_postgres` if PostgreSQL cannot be started; the example then runs without it.
-start_postgres() {
-    local bin home log user='' as_user tries
-    bin=$(find_postgres)
-    if [[ -z $bin ]]; then
-        why_no_postgres='initdb and postgres are not installed here, and --postgres gave no other'
-        return
-    fi
-    as_user=("${with_us[@]}" QUIT) # on QUIT PostgreSQL ends at once, with all its processes
-    if [[ $EUID -eq 0 ]]; then
-        user=$(find_postgres_user)
-        if [[ -z $user ]]; then
-            why_no_postgres='it refuses to run as root, and there is no other user'
-            return
-        fi
-        as_user+=("--reuid=$user" "--regid=$(id -g "$user")" --clear-groups)
-    fi
-    make_directory
-    home=$directory/postgres
-    log=$directory/postgres.log
-    mkdir -m 700 -- "$home"
-    if [[ -n $user ]]; then
-        chmod 711 -- "$directory" # so that the user can reach its own folder
-        chown -- "$user" "$home"
-    fi
-    as_user=(env "--chdir=$home" LC_ALL=C "${as_user[@]}" --)
-    say 'starting a private PostgreSQL ...'
-    run "${as_user[@]}" "$bin/initdb" --pgdata "$home/data" --auth=trust --username=example --no-sync \
-        --locale=C >"$log" 2>&1 || {
-        why_no_postgres="initdb failed: $(tail -n 1 -- "$log")"
-        return
-    }
-    "${as_user[@]}" "$bin/postgres" -D "$home/data" -k "$home" -p 5432 -c listen_addresses= -c fsync=off \
-        </dev/null >"$log" 2>&1 &
-    postgres_pid=$!
-    disown "$postgres_pid"
-    for ((tries = 0; ; ++tries)); do
-        grep -qs '^ready' "$home/data/postmaster.pid" && break
-        if [[ $tries -eq 200 ]] || ! is_ours "$postgres_pid"; then
-            why_no_postgres="it did not start: $(tail -n 1 -- "$log")"
-            return
-        fi
-        sleep 0.05
-    done
-    postgres="host=$home port=5432 user=example dbname=postgres"
+start_nodes() {
+    case $where in
+    docker) start_docker_nodes || fail 'docker compose could not start the nodes; try --local' ;;
+    local) start_local_nodes ;;
+    either)
+        start_docker_nodes && return
+        # Another program may have taken the ports since.
+        say 'docker compose could not start the nodes, so they are started without it'
+        start_local_nodes
+        ;;
+    esac
 }
 
 # --- the examples ---------------------------------------------------------------------------------------
@@ -473,10 +414,8 @@ play() {
 }
 
 break_options=()
-install_missing build
-choose_build_directory
-build_examples
-if [[ -z $nodes ]]; then
-    start_nodes
-fi
+choose_where
+prepare
+start_nodes
+[[ $SECONDS -lt 3 ]] || say "ready after $SECONDS s"
 play
