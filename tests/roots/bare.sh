@@ -5,7 +5,7 @@
 #
 #   tests/roots/bare.sh 12|13 [examples] [tests] [packages]
 #
-#   examples    ./examples/run.sh
+#   examples    ./examples/run.sh, which must install once, and neither install nor compile when it runs again
 #   tests       ./tests/run.sh, and the strict warnings, which differ between versions of g++
 #   packages    builds the Debian packages, installs them, and uses them
 #
@@ -52,6 +52,41 @@ make_root "$debian" "$folder/root" >"$folder/log" 2>&1 || {
     exit 0
 }
 
+fail() {
+    printf 'FAILED: %s\n' "$*" >&2
+    exit 1
+}
+
+run_part() { in_root "$folder/root" bash -c "cd /redlock && ${commands[$1]}"; }
+count_installs() { cat -- "$folder/root/var/log/apt/history.log" 2>/dev/null | grep -c '^Commandline:.* install ' || true; }
+list_built() { find "$folder/root/redlock/build" -type f -printf '%p %T@\n' | sort; }
+
+# Copies its input, and notes in a file when the tour's first line comes.
+watch_for_tour() {
+    local line began=$SECONDS
+    while IFS= read -r line; do
+        printf '%s\n' "$line"
+        [[ $line != 'One lock, two processes'* ]] || echo "$((SECONDS - began))" >"$folder/tour-began"
+    done
+}
+
+check_examples() {
+    local expected built
+    expected=$(count_installs)
+    # An earlier part may have installed everything.
+    [[ -e $folder/root/usr/bin/g++ && -e $folder/root/usr/bin/redis-server ]] || expected=$((expected + 1))
+    run_part examples 2>&1 | watch_for_tour
+    [[ -s $folder/tour-began ]] || fail 'the tour did not begin'
+    times+=("Debian $debian, examples: the tour began after $(<"$folder/tour-began") s")
+    [[ $(count_installs) -eq $expected ]] || fail "apt has installed $(count_installs) times, not $expected"
+
+    printf '\n--- Debian %s: the same again\n' "$debian"
+    built=$(list_built)
+    run_part examples 2>&1 | tee -- "$folder/again"
+    if [[ $(count_installs) -ne $expected ]] || grep -q '^setup:' "$folder/again"; then fail 'the second run called apt'; fi
+    [[ $(list_built) == "$built" ]] || fail 'the second run built something'
+}
+
 times=()
 for name in "$@"; do
     # Each part starts from a fresh checkout, but keeps the packages that earlier parts installed.
@@ -59,7 +94,7 @@ for name in "$@"; do
     copy_checkout "$folder/root/redlock"
     printf '\n--- Debian %s: %s\n' "$debian" "${commands[$name]}"
     began=$SECONDS
-    in_root "$folder/root" bash -c "cd /redlock && ${commands[$name]}"
+    if [[ $name == examples ]]; then check_examples; else run_part "$name"; fi
     times+=("Debian $debian, $name: $((SECONDS - began)) s")
 done
 printf '%s\n' "${times[@]}"
