@@ -45,6 +45,21 @@ consumer_case(two_hiredis)
 consumer_case(several_targets)
 set(installed find_package several_targets wrong_component wrong_version hiredis_target two_hiredis)
 
+find_program(REDLOCK_PYTHON3 python3)
+mark_as_advanced(REDLOCK_PYTHON3)
+if(REDLOCK_PYTHON3)
+  add_test(NAME consumer.single_header COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/single_header.sh"
+                                               "${CMAKE_CURRENT_BINARY_DIR}/single_header")
+  add_test(NAME consumer.single_header_text COMMAND "${REDLOCK_PYTHON3}" -B
+                                                    "${CMAKE_CURRENT_SOURCE_DIR}/single_header_test.py")
+  set_tests_properties(
+    consumer.single_header consumer.single_header_text
+    PROPERTIES LABELS consumer
+               TIMEOUT 180
+               PROCESSORS ${redlock_busy}
+               ENVIRONMENT "${consumer_common}")
+endif()
+
 find_program(REDLOCK_CLANG clang++)
 mark_as_advanced(REDLOCK_CLANG)
 set(other_compiler "${REDLOCK_CLANG}")
