@@ -3,14 +3,17 @@
 # Measures the cost of compiling a file that uses the library: user time and peak memory of the compiler, as
 # medians and as ratios to those of a baseline, which includes only hiredis and standard headers.
 #
-#   bench/compile_cost.sh    g++ and clang++ if installed, -O0 and -O2, header-only and compiled, five runs
+#   bench/compile_cost.sh    g++ and clang++ if installed, -O0 and -O2, all three modes, five runs
 #   --runs N                 runs N times
 #   --compiler NAME          uses this compiler (may be repeated)
+#   --level OPTION           uses this optimisation level, such as -O0 (may be repeated)
+#   --program NAME           measures include_only, one_try_lock or many_uses (may be repeated)
 #   --before DIR             also measures the older checkout DIR, alternating with ours, and prints our cost
 #                            divided by its cost. If it has no compiled mode, its header-only cost is used
 #   --at-most RATIO          with --before: fails if our header-only user time is more than RATIO times theirs
 #   --markdown               prints the table as markdown
 #
+# The modes are header-only (the installed headers), single-header (from tools/single_header.py) and compiled.
 # "Compiled" means a user of the compiled library (REDLOCK_COMPILED): it must include no hiredis header and cost at
 # most 1.5 times the baseline. $CPPFLAGS goes to all compilers, for example to find your own hiredis.
 #
@@ -19,8 +22,8 @@
 set -euo pipefail
 
 cd -- "$(dirname -- "${BASH_SOURCE[0]}")/.."
-programs=(include_only one_try_lock many_uses)
-levels=(-O0 -O2)
+programs=()
+levels=()
 runs=5
 compilers=()
 before=
@@ -39,9 +42,13 @@ fail() {
 
 while [[ $# -gt 0 ]]; do
     case $1 in
-    --runs | --compiler | --before | --at-most) [[ $# -gt 1 ]] || refuse "$1 needs a value (see --help)" ;;&
+    --runs | --compiler | --level | --program | --before | --at-most)
+        [[ $# -gt 1 ]] || refuse "$1 needs a value (see --help)"
+        ;;&
     --runs) runs=$2 && shift ;;
     --compiler) compilers+=("$2") && shift ;;
+    --level) levels+=("$2") && shift ;;
+    --program) programs+=("$2") && shift ;;
     --before) before=$2 && shift ;;
     --at-most) table_options+=("$1" "$2") && shift ;;
     --markdown) table_options+=("$1") ;;
@@ -88,6 +95,7 @@ measure_all_once() {
                 for mode in "${modes[@]}"; do
                     measure now include "$compiler" "$level" "$mode" "$program"
                 done
+                measure now "$scratch/single" "$compiler" "$level" single-header "$program"
             done
         done
     done
@@ -110,6 +118,11 @@ check_no_hiredis() {
 # --- main -----------------------------------------------------------------------------------------------
 
 [[ $runs =~ ^[1-9][0-9]*$ ]] || refuse "--runs must be a positive integer, not '$runs'"
+[[ ${#levels[@]} -gt 0 ]] || levels=(-O0 -O2)
+[[ ${#programs[@]} -gt 0 ]] || programs=(include_only one_try_lock many_uses)
+for program in "${programs[@]}"; do
+    [[ $program != baseline && -e bench/compile_cost/$program.cpp ]] || refuse "unknown program $program (see --help)"
+done
 command -v python3 >/dev/null || refuse 'python3 is not installed'
 if [[ ${#compilers[@]} -eq 0 ]]; then
     for compiler in g++ clang++; do
@@ -133,6 +146,10 @@ scratch=$(mktemp -d)
 trap 'rm -rf -- "$scratch"' EXIT
 # A cached result would cost nothing.
 export CCACHE_DISABLE=1
+
+# In this folder, the programs' includes lead to the single header.
+python3 -B tools/single_header.py "$scratch/single/redlock"
+echo '#include "redlock.hpp"' >"$scratch/single/redlock/mutex.hpp"
 
 if [[ " ${modes[*]} " == *' compiled '* ]]; then
     check_no_hiredis
