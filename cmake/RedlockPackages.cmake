@@ -43,6 +43,7 @@ if(redlock_compiled_type STREQUAL "SHARED_LIBRARY")
   set(CPACK_DEBIAN_PACKAGE_GENERATE_SHLIBS_POLICY ">=")
   file(WRITE "${PROJECT_BINARY_DIR}/debian/triggers" "activate-noawait ldconfig\n")
   set(CPACK_DEBIAN_REDLOCK_PACKAGE_CONTROL_EXTRA "${PROJECT_BINARY_DIR}/debian/triggers")
+  set(CPACK_POST_BUILD_SCRIPTS "${CMAKE_CURRENT_LIST_DIR}/RedlockDebianScripts.cmake")
   string(APPEND CPACK_DEBIAN_REDLOCK-DEV_PACKAGE_DEPENDS ", libredlock${soversion} (= ${PROJECT_VERSION})")
 endif()
 
