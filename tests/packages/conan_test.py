@@ -2,6 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Runs the Conan recipe against a stub of Conan, and compiles a program with the package."""
 
+import collections
 import fnmatch
 import importlib.util
 import pathlib
@@ -55,7 +56,9 @@ def stand_in():
     module("conan", ConanFile=ConanFile)
     module("conan.tools")
     module("conan.tools.build", check_min_cppstd=lambda _, standard: wanted.append(standard))
-    module("conan.tools.cmake", cmake_layout=lambda _: None)
+    module("conan.errors", ConanInvalidConfiguration=ValueError)
+    module("conan.tools.layout", basic_layout=lambda _, src_folder: None)
+    module("conan.tools.scm", Version=str)
     module("conan.tools.files", copy=copy, load=lambda _, path: pathlib.Path(path).read_text(encoding="utf-8"))
     return wanted
 
@@ -69,16 +72,19 @@ def main():
     requirements = []
     package.requires = lambda reference, **_: requirements.append(reference)
     package.cpp_info, package.info = Recorder(), Recorder()
+    package.cpp_info.components = collections.defaultdict(Recorder)
+    package.options = types.SimpleNamespace(**package.default_options)
+    package.settings = types.SimpleNamespace(os="Linux", compiler="another")
     package.recipe_folder = str(RECIPE.parent)
     with tempfile.TemporaryDirectory() as folder:
-        package.export_sources_folder = package.source_folder = folder + "/source"
+        package.export_sources_folder, package.source_folder = folder, folder + "/src"
         package.package_folder = folder + "/package"
         for step in ("set_version", "export_sources", "layout", "requirements", "validate", "package", "package_id", "package_info"):
             getattr(package, step)()
         header = (ROOT / "include/redlock/version.hpp").read_text(encoding="utf-8")
         assert package.version == re.search(r'REDLOCK_VERSION "(.*)"', header)[1]
         assert standards == [20] and requirements[0].startswith("hiredis/")
-        assert package.cpp_info.properties["cmake_target_name"] == "redlock::redlock"
+        assert package.cpp_info.components["core"].properties["cmake_target_name"] == "redlock::redlock"
         assert (pathlib.Path(package.package_folder) / "licenses" / "LICENSE").is_file()
         program = folder + "/example"
         subprocess.run(["g++", "-std=c++20", f"-I{package.package_folder}/include", str(RECIPE.parent / "test_package/example.cpp"),

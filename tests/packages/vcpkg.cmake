@@ -1,9 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0
-# Runs the port as vcpkg does, with stubs that mimic vcpkg's functions. Call it with -DOUT=<folder>.
+# Runs the port as vcpkg does, with stubs that mimic vcpkg's functions. Call it with -DOUT=<folder>, and
+# optionally with -DFEATURES=<list> and with -DPORT_DIR=<a release's port whose URL starts with file://>.
 cmake_minimum_required(VERSION 3.22)
 
 get_filename_component(project "${CMAKE_CURRENT_LIST_DIR}/../.." ABSOLUTE)
 set(CURRENT_PORT_DIR "${project}/packaging/vcpkg/ports/redlock")
+if(PORT_DIR)
+  set(CURRENT_PORT_DIR "${PORT_DIR}")
+endif()
 set(CURRENT_PACKAGES_DIR "${OUT}/packages/redlock")
 file(REMOVE_RECURSE "${OUT}")
 
@@ -12,6 +16,22 @@ function(run)
   if(status)
     message(FATAL_ERROR "${status}: ${ARGN}")
   endif()
+endfunction()
+
+function(vcpkg_download_distfile result)
+  cmake_parse_arguments(arg "" "URLS;FILENAME;SHA512" "" ${ARGN})
+  if(NOT arg_URLS MATCHES "^file://")
+    message(FATAL_ERROR "this test downloads only local files, not ${arg_URLS}")
+  endif()
+  file(DOWNLOAD "${arg_URLS}" "${OUT}/${arg_FILENAME}" EXPECTED_HASH "SHA512=${arg_SHA512}")
+  set(${result} "${OUT}/${arg_FILENAME}" PARENT_SCOPE)
+endfunction()
+
+function(vcpkg_extract_source_archive result)
+  cmake_parse_arguments(arg "" "ARCHIVE" "" ${ARGN})
+  file(ARCHIVE_EXTRACT INPUT "${arg_ARCHIVE}" DESTINATION "${OUT}/source")
+  file(GLOB top "${OUT}/source/*")
+  set(${result} "${top}" PARENT_SCOPE)
 endfunction()
 
 function(vcpkg_check_features)
@@ -85,7 +105,8 @@ function(vcpkg_install_copyright)
 endfunction()
 
 file(READ "${CURRENT_PORT_DIR}/vcpkg.json" manifest)
-string(JSON name GET "${manifest}" name)
+string(JSON PORT GET "${manifest}" name)
+string(JSON VERSION GET "${manifest}" version)
 include("${CURRENT_PORT_DIR}/portfile.cmake")
 
 # vcpkg makes these checks after each build.
@@ -94,11 +115,25 @@ foreach(unwanted IN ITEMS debug/include debug/share lib/cmake)
     message(FATAL_ERROR "${unwanted} must not be there")
   endif()
 endforeach()
-if(NOT EXISTS "${CURRENT_PACKAGES_DIR}/share/${name}/copyright" OR NOT EXISTS "${CURRENT_PACKAGES_DIR}/include/redlock")
-  message(FATAL_ERROR "the licence or the headers are missing")
+foreach(wanted IN ITEMS share/${PORT}/copyright share/${PORT}/usage include/redlock lib/pkgconfig/redlock.pc)
+  if(NOT EXISTS "${CURRENT_PACKAGES_DIR}/${wanted}")
+    message(FATAL_ERROR "${wanted} is missing")
+  endif()
+endforeach()
+
+set(modules redlock)
+set(with_tls OFF)
+if("tls" IN_LIST FEATURES)
+  list(APPEND modules redlock-tls)
+  set(with_tls ON)
+endif()
+set(ENV{PKG_CONFIG_PATH} "${CURRENT_PACKAGES_DIR}/lib/pkgconfig:$ENV{PKG_CONFIG_PATH}")
+execute_process(COMMAND pkg-config --cflags --libs ${modules} OUTPUT_VARIABLE flags COMMAND_ERROR_IS_FATAL ANY)
+if(NOT flags MATCHES "/packages/redlock/.*include.*-lhiredis" OR (with_tls AND NOT flags MATCHES "-lssl"))
+  message(FATAL_ERROR "pkg-config gives: ${flags}")
 endif()
 
 run("${CMAKE_COMMAND}" -S "${project}/packaging/conan/test_package" -B "${OUT}/user"
-    "-DCMAKE_PREFIX_PATH=${CURRENT_PACKAGES_DIR}" -DCMAKE_BUILD_TYPE=Debug)
+    "-DCMAKE_PREFIX_PATH=${CURRENT_PACKAGES_DIR}" -DCMAKE_BUILD_TYPE=Debug -DWITH_TLS=${with_tls})
 run("${CMAKE_COMMAND}" --build "${OUT}/user")
 run("${OUT}/user/example")

@@ -1,13 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
-// Tries to lock on a closed port and prints the error.
-#include <chrono>
+// Calls the library and each of its dependencies, without opening a connection.
 #include <iostream>
 
 #include <redlock/redlock.hpp>
+#ifdef WITH_TLS
+#include <redlock/tls.hpp>
+#endif
 
 int main() {
-    redlock::Redlock locks{"redis://127.0.0.1:1"};
-    const auto lock = locks.try_lock("example", std::chrono::seconds{1});
-    if (lock) return 1;
-    std::cout << "redlock " REDLOCK_VERSION ": " << lock.error().message() << '\n';
+    redlock::Options options;
+#ifdef WITH_TLS
+    options.tls = redlock::openssl_tls();
+#endif
+    options.validate();
+    redisReaderFree(redisReaderCreate());
+    std::cout << "redlock " REDLOCK_VERSION << (options.tls ? " with TLS" : " without TLS") << '\n';
 }
