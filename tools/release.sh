@@ -1,10 +1,18 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: Apache-2.0
-# Manages the library's version, which is set in include/redlock/version.hpp and repeated in other files.
+# Makes releases, and manages the library's version, which is set in include/redlock/version.hpp and repeated in other files.
 #
 #   tools/release.sh set X.Y.Z    writes a new version everywhere
 #   tools/release.sh versions     fails if a file's version differs from the header's
 #   tools/release.sh check        checks that this commit can be released: versions, changelog, clean tree, unused tag
+#   tools/release.sh build [URL [ARCHIVE_URL]]
+#                                 writes the source archive, the single header, their checksums and the recipes for
+#                                 vcpkg and Conan Center to build/dist/X.Y.Z
+#   tools/release.sh tag [URL [ARCHIVE_URL]]
+#                                 runs check and build, and then makes the annotated tag vX.Y.Z. It pushes nothing
+#
+# URL is the project's public page, by default that of the remote "origin". The recipes download the archive from
+# ARCHIVE_URL, by default URL/releases/download/vX.Y.Z/redlock-X.Y.Z.tar.gz.
 set -euo pipefail
 
 cd -- "$(dirname -- "${BASH_SOURCE[0]}")/.."
@@ -75,20 +83,93 @@ check_versions() {
     [[ $problems -eq 0 ]]
 }
 
+check_clean() {
+    [[ -e .git ]] || fail 'this folder is not a git checkout'
+    [[ -z $(git status --porcelain) ]] || fail 'there are uncommitted changes'
+}
+
 check_release() {
     local version
     version=$(version_of_header)
     check_versions || exit 1
     grep -qE "^## $version – [0-9]{4}-[0-9]{2}-[0-9]{2}\$" CHANGELOG.md || fail "the section $version of CHANGELOG.md has no date"
-    [[ -z $(git status --porcelain) ]] || fail 'there are uncommitted changes'
+    check_clean
     ! git rev-parse -q --verify "refs/tags/v$version" >/dev/null || fail "the tag v$version exists already"
-    printf 'release: all is well; after a green tests/run.sh: git tag -a v%s\n' "$version"
+}
+
+# Prints the web address of the remote "origin", without a login. Prints nothing if it is missing or a local path.
+url_of_remote() {
+    local remote
+    remote=$(git config remote.origin.url) || return 0
+    remote=${remote%/}
+    remote=${remote%.git}
+    if [[ $remote =~ ^(https?://)([^/]*@)?(.+)$ ]]; then
+        printf '%s' "${BASH_REMATCH[1]}${BASH_REMATCH[3]}"
+    elif [[ $remote =~ ^(ssh|git)://([^/]*@)?([^/:]+)(:[0-9]+)?/(.+)$ ]]; then
+        printf 'https://%s/%s' "${BASH_REMATCH[3]}" "${BASH_REMATCH[5]}"
+    elif [[ $remote =~ ^([^/@]*@)?([^/:]+):([^/].*)$ ]]; then
+        printf 'https://%s/%s' "${BASH_REMATCH[2]}" "${BASH_REMATCH[3]}"
+    fi
+}
+
+# check_url <name> <URL>: the recipes quote the URL, and publish it. The message omits it, in case it has a password.
+check_url() {
+    [[ $2 =~ ^(https?://[A-Za-z0-9.:-]+|file://)(/[A-Za-z0-9._~%+@/-]*)?$ ]] ||
+        fail "$1 is not a plain URL like https://HOST/PATH, without a login, a query or spaces"
+}
+
+# build_release [URL [ARCHIVE_URL]]: the output depends only on the commit and the URLs.
+build_release() {
+    local version name url archive_url out tagged
+    [[ $# -le 2 ]] || fail 'there are too many arguments'
+    check_versions || exit 1
+    check_clean
+    version=$(version_of_header)
+    name=redlock-$version
+    if tagged=$(git rev-parse -q --verify "refs/tags/v$version^{commit}"); then
+        [[ $tagged == "$(git rev-parse HEAD)" ]] || fail "the tag v$version is on another commit"
+    fi
+    url=${1:-$(url_of_remote)}
+    [[ -n $url ]] || fail "a release needs the project's URL: pass it, or point the remote \"origin\" to it"
+    url=${url%/}
+    archive_url=${2:-$url/releases/download/v$version/$name.tar.gz}
+    check_url URL "$url"
+    check_url ARCHIVE_URL "$archive_url"
+
+    out=build/dist/$version
+    rm -rf -- "$out"
+    mkdir -p -- "$out"
+    git -c tar.umask=022 -c core.autocrlf=false -c core.eol=lf -c core.attributesFile=/dev/null \
+        archive --format=tar --prefix="$name/" HEAD | env -u GZIP gzip -9n >"$out/$name.tar.gz"
+    # The rest comes from the archive, so that files which git ignores have no effect.
+    tar -xzf "$out/$name.tar.gz" -C "$out"
+    python3 -B "$out/$name/tools/single_header.py" "$out"
+    python3 -B "$out/$name/tools/recipes.py" --homepage "$url" --archive "$out/$name.tar.gz" \
+        --archive-url "$archive_url" "$out"
+    rm -rf -- "${out:?}/$name"
+    (cd -- "$out" && LC_ALL=C && sha256sum -- "$name.tar.gz" redlock*.hpp >SHA256SUMS)
+    printf 'release: wrote %s; its recipes download %s\n' "$out" "$archive_url"
+}
+
+tag_release() {
+    local version
+    version=$(version_of_header)
+    check_release
+    build_release "$@"
+    { printf 'redlock %s\n\nSHA-256:\n' "$version" && cat -- "build/dist/$version/SHA256SUMS"; } |
+        git tag --annotate --file=- "v$version"
+    printf 'release: tagged v%s and pushed nothing; docs/internals/release.md has the next steps\n' "$version"
 }
 
 case ${1:-} in
 set) set_version "${2:-}" ;;
 versions) check_versions ;;
-check) check_release ;;
+check)
+    check_release
+    echo 'release: all is well; after a green tests/run.sh --all: tools/release.sh tag'
+    ;;
+build) build_release "${@:2}" ;;
+tag) tag_release "${@:2}" ;;
 *)
     sed -n '3,/^set /s/^# \{0,1\}//p' "${BASH_SOURCE[0]}" >&2
     exit 2

@@ -4,7 +4,8 @@
 # both tools.
 #
 #   tests/packages/make.sh           the default packages, optimised
-#   tests/packages/make.sh shared    with the shared library, not optimised; checks them with lintian and CMake
+#   tests/packages/make.sh shared    with the shared library, not optimised; checks them with lintian and CMake. Also
+#                                    tests the release script and its recipes, with the real Conan if there is one
 set -euo pipefail
 
 cd -- "$(dirname -- "${BASH_SOURCE[0]}")/../.."
@@ -46,9 +47,7 @@ done
 [[ ${1:-} == shared ]] || exit 0
 
 printf 'checking them ...\n'
-# CPack always calls ldconfig from scripts, while Debian wants only the trigger.
-lintian --allow-root --fail-on error,warning --suppress-tags maintscript-calls-ldconfig "${packages[@]}" ||
-    fail 'lintian objects, see above'
+lintian --allow-root --fail-on error,warning "${packages[@]}" || fail 'lintian objects, see above'
 library=$(dpkg-deb --field libredlock*.deb Package)
 [[ $(dpkg-deb --field redlock-dev*.deb Depends) == *"$library (= "* ]] || fail "redlock-dev does not depend on $library"
 
@@ -60,3 +59,12 @@ dpkg-deb --extract redlock-dev*.deb root
 finds redlock::redlock || fail 'header-only users need the shared library'
 dpkg-deb --extract libredlock*.deb root
 finds redlock::compiled || fail 'the shared library is not found'
+
+printf 'a release and its recipes ...\n'
+tests=$project/../../packages
+"$tests/release.sh" "$out/release"
+features=
+if pkg-config --exists 'libssl >= 3.0'; then features=tls; fi
+cmake "-DOUT=$out/vcpkg" "-DPORT_DIR=$out/release/dist/vcpkg/ports/redlock" "-DFEATURES=$features" \
+    -P "$tests/vcpkg.cmake" >"$out/vcpkg.log" 2>&1 || fail "$(tail -n 20 "$out/vcpkg.log")"
+"$tests/conan.sh" "$out/conan" "$out/release/dist"
