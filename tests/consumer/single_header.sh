@@ -42,6 +42,7 @@ output=$("$source_dir/tests/compat/with_node.sh" ./program) || fail "$output"
 echo 'what it refuses'
 includes redlock.hpp | one_error 'does not support REDLOCK_COMPILED' -DREDLOCK_COMPILED
 includes redlock/fwd.hpp redlock.hpp | one_error 'both the single header and the installed headers' "${installed[@]}"
+includes redlock.hpp redlock/mutex.hpp | one_error 'both the single header and the installed headers' "${installed[@]}"
 
 echo 'the optional headers'
 cp -- ../headers/redlock_*.hpp .
