@@ -48,6 +48,8 @@ echo 'the optional headers'
 cp -- ../headers/redlock_*.hpp .
 usable=()
 for header in redlock_*.hpp; do
+    # A file can use only one Asio. single_header_test.py checks the text of both.
+    [[ $header != redlock_boost_asio.hpp || " ${usable[*]} " != *' redlock_asio.hpp '* ]] || continue
     # The installed header tells whether this machine has the library that it needs.
     if includes "redlock/${header#redlock_}" | "${cxx[@]}" "${installed[@]}" -E -x c++ - >/dev/null 2>&1; then
         usable+=("$header")
@@ -55,11 +57,4 @@ for header in redlock_*.hpp; do
         echo "skipped: $header, whose library is not installed"
     fi
 done
-# A file can use only one Asio. The second file has the headers in the opposite order.
-forward=() backward=()
-for header in "${usable[@]}"; do
-    [[ $header == redlock_boost_asio.hpp ]] || forward+=("$header")
-    [[ $header == redlock_asio.hpp ]] || backward=("$header" "${backward[@]}")
-done
-includes "${forward[@]}" redlock.hpp | "${cxx[@]}" -fsyntax-only -x c++ -
-includes "${backward[@]}" redlock.hpp | "${cxx[@]}" -fsyntax-only -x c++ -
+includes "${usable[@]}" redlock.hpp | "${cxx[@]}" -fsyntax-only -x c++ -
