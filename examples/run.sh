@@ -6,11 +6,12 @@
 #   examples/run.sh quickstart          the example of the README
 #   examples/run.sh cron                a periodic job that one of three instances runs
 #   examples/run.sh fencing             a holder that wakes up too late, with and without a fence
+#   examples/run.sh stream              holders append to a Redis Stream, and a reader drops the late entry
 #
 #   --nodes URI,URI,...   use these nodes instead of starting any; the examples lock on them but never kill them
 #   --node-timeout MS     for the tour: how long a node may take to answer (50)
-#   --data-node URI       for fencing: the Redis that stores the data. The default is a server that this script
-#                         starts, or the first node with --nodes or Docker
+#   --data-node URI       for fencing and stream: the Redis that stores the data. The default is a server that
+#                         this script starts, or the first node with --nodes or Docker
 #   --postgres CONNINFO   for fencing: a PostgreSQL that stores data too; the example creates a schema in it, and
 #                         drops it. By default the script starts one if initdb and postgres are installed
 #   --docker, --local     start the nodes with docker compose, or as local processes. The default is
@@ -56,7 +57,7 @@ where=
 setup=yes
 while [[ $# -gt 0 ]]; do
     case $1 in
-    tour | quickstart | cron | fencing)
+    tour | quickstart | cron | fencing | stream)
         [[ -z $example ]] || fail_usage "one example at a time, not $example and $1"
         example=$1
         ;;
@@ -85,6 +86,8 @@ while [[ $# -gt 0 ]]; do
 done
 example=${example:-tour}
 
+stores_data() { [[ $example == fencing || $example == stream ]]; }
+
 # check_uris <option> <URI,URI,...>: rejects invalid URIs before the build.
 check_uris() {
     local uri uris
@@ -100,7 +103,7 @@ check_uris() {
 check_options() {
     local name=${example/#tour/the tour}
     [[ -z $node_timeout || $example == tour ]] || fail_usage "--node-timeout is for the tour, not for $name"
-    [[ -z $data_node || $example == fencing ]] || fail_usage "--data-node is for fencing, not for $name"
+    [[ -z $data_node ]] || stores_data || fail_usage "--data-node is for fencing and stream, not for $name"
     [[ -z $postgres || $example == fencing ]] || fail_usage "--postgres is for fencing, not for $name"
     [[ -z $nodes || -z $where ]] || fail_usage "--$where starts nodes, but --nodes names existing ones: choose one"
     [[ -z $node_timeout || ($node_timeout =~ ^[1-9][0-9]{0,4}$ && $node_timeout -le 60000) ]] ||
@@ -331,7 +334,7 @@ start_local_nodes() {
         nodes+=${nodes:+,}unix://$directory/node$i.sock
         start_server "node$i"
     done
-    if [[ $example == fencing && -z $data_node ]]; then
+    if stores_data && [[ -z $data_node ]]; then
         names+=(data)
         data_node=unix://$directory/data.sock
         start_server data
@@ -410,6 +413,7 @@ play() {
     quickstart) run "$program" "$nodes" ;;
     cron) play_cron ;;
     fencing) play_fencing ;;
+    stream) run "$program" "$nodes" "${data_node:-${nodes%%,*}}" ;;
     esac
 }
 
