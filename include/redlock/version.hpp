@@ -2,6 +2,11 @@
 // The library's version and its compiler requirements. Every header that throws includes this.
 #pragma once
 
+#ifdef REDLOCK_SINGLE_HEADER
+// A missing file stops the compiler at once. After an #error, it would report every redefinition.
+#include <a file cannot include both the single header and the installed headers of redlock>
+#endif
+
 #if __cplusplus < 202002L
 #error "redlock needs C++20, for example -std=c++20; this causes all the errors below"
 #endif
