@@ -5,6 +5,7 @@ set(REDLOCK_SANITIZE
     ""
     CACHE STRING "Sanitizers for redlock's own programs: 'address,undefined' or 'thread'")
 option(REDLOCK_UNITY "Use unity builds for the test suites, which takes a third of the time" OFF)
+option(REDLOCK_POSIX "Use the portable system calls in redlock's own programs, instead of those of Linux" OFF)
 option(REDLOCK_WERROR "Treat warnings in redlock's own programs as errors" OFF)
 
 # Our programs either link the compiled library or test and measure the plain headers.
@@ -23,6 +24,9 @@ add_library(redlock_development INTERFACE)
 target_compile_options(
   redlock_development INTERFACE -Wall -Wextra -Wpedantic -Wconversion -Wshadow
                                 $<$<BOOL:${REDLOCK_WERROR}>:-Werror>)
+if(REDLOCK_POSIX)
+  target_compile_options(redlock_development INTERFACE -DREDLOCK_POSIX)
+endif()
 if(REDLOCK_UNITY)
   # A unity source includes its files by absolute path. Keep that path out of __FILE__, so that checkouts can share
   # ccache results.

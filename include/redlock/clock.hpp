@@ -80,7 +80,7 @@ class LeaseClock {
 
     /// Returns the current time.
     [[nodiscard]] static time_point now() noexcept {
-#if defined(CLOCK_BOOTTIME) && defined(CLOCK_MONOTONIC_RAW)
+#if defined(CLOCK_BOOTTIME) && defined(CLOCK_MONOTONIC_RAW) && !defined(REDLOCK_POSIX)
         return {read(CLOCK_BOOTTIME), read(CLOCK_MONOTONIC_RAW)};
 #else
         return {read(CLOCK_MONOTONIC), read(CLOCK_MONOTONIC)};

@@ -1,7 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 # Checks that the includes respect the layers. Call it with -DROOT=<include/redlock>.
 #
-#   - Only hiredis/ includes hiredis and the socket headers.
+#   - Only hiredis/ includes hiredis.
+#   - Only hiredis/, platform/ and testing/ include the socket headers.
+#   - Only platform/linux.hpp uses the calls that only Linux has.
 #   - No folder except impl/ and hiredis/ includes hiredis/ or redlock.hpp.
 #   - Only tls/ and tls.hpp include OpenSSL, directly or through another header.
 #
@@ -19,7 +21,17 @@ foreach(header IN LISTS headers)
     set(forbidden "<openssl/|redlock/tls(\\.hpp|/openssl)")
   endif()
   if(NOT header MATCHES "^hiredis/")
-    string(APPEND forbidden "|<hiredis/|<sys/(socket|epoll|un)|<poll\\.h|<netdb|<netinet")
+    string(APPEND forbidden "|<hiredis/")
+  endif()
+  if(NOT header MATCHES "^(hiredis|platform|testing)/")
+    string(APPEND forbidden "|<sys/(socket|un)|<poll\\.h|<netdb|<netinet")
+  endif()
+  if(NOT header STREQUAL "platform/linux.hpp")
+    file(STRINGS "${ROOT}/${header}" lines
+         REGEX "epoll[_.]|eventfd|timerfd|ppoll|pipe2|accept4|sigtimedwait|MSG_(NOSIGNAL|DONTWAIT)|SOCK_(CLOEXEC|NONBLOCK)")
+    foreach(line IN LISTS lines)
+      string(APPEND problems "  ${header}: ${line}\n")
+    endforeach()
   endif()
   if(header MATCHES "/" AND NOT header MATCHES "^(impl|hiredis)/")
     string(APPEND forbidden "|redlock/(hiredis/|redlock\\.hpp)")
@@ -34,5 +46,5 @@ foreach(header IN LISTS headers)
 endforeach()
 
 if(problems)
-  message(FATAL_ERROR "these includes cross the layers:\n${problems}")
+  message(FATAL_ERROR "these lines cross the layers:\n${problems}")
 endif()

@@ -13,8 +13,8 @@
 #include <utility>
 
 #include "redlock/endpoint.hpp"
+#include "redlock/hiredis/awaited.hpp"
 #include "redlock/hiredis/system.hpp"
-#include "redlock/hiredis/wake_up.hpp"
 #include "redlock/options.hpp"
 #include "redlock/support/threads.hpp"
 #include "redlock/text/printable.hpp"

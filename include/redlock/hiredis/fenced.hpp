@@ -2,10 +2,6 @@
 // Fenced writes to a Redis data node, over your own hiredis connection.
 #pragma once
 
-#include <pthread.h>
-#include <signal.h>
-#include <time.h>
-
 #include <cstddef>
 #include <cstdint>
 #include <memory>
@@ -17,6 +13,7 @@
 
 #include "redlock/fencing.hpp"
 #include "redlock/hiredis/api.hpp"
+#include "redlock/platform/no_sigpipe.hpp"
 #include "redlock/result.hpp"
 #include "redlock/text/printable.hpp"
 #include "redlock/text/scrub.hpp"
@@ -24,32 +21,7 @@
 namespace redlock { inline namespace v0_3 { namespace hiredis {
 
 /// Suppresses SIGPIPE on this thread while it lives. hiredis 0.14 can raise that signal on a write.
-class NoSigpipe {
-   public:
-    NoSigpipe() {
-        ::sigemptyset(&pipe_);
-        ::sigaddset(&pipe_, SIGPIPE);
-        sigset_t pending{};
-        ::sigpending(&pending);
-        was_pending_ = ::sigismember(&pending, SIGPIPE) == 1;
-        ::pthread_sigmask(SIG_BLOCK, &pipe_, &before_);
-    }
-    NoSigpipe(const NoSigpipe&) = delete;
-    NoSigpipe& operator=(const NoSigpipe&) = delete;
-    ~NoSigpipe() {
-        sigset_t pending{};
-        ::sigpending(&pending);
-        const timespec at_once{};
-        const bool is_ours = !was_pending_ && ::sigismember(&pending, SIGPIPE) == 1;
-        if (is_ours) ::sigtimedwait(&pipe_, nullptr, &at_once);
-        ::pthread_sigmask(SIG_SETMASK, &before_, nullptr);
-    }
-
-   private:
-    sigset_t pipe_{};
-    sigset_t before_{};
-    bool was_pending_ = false;
-};
+using NoSigpipe = detail::NoSigpipe;
 
 }}}  // namespace redlock::hiredis
 

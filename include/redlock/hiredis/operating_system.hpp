@@ -6,11 +6,10 @@
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <poll.h>
-#include <signal.h>
 #include <sys/socket.h>
-#include <time.h>
 #include <unistd.h>
 
+#include <atomic>
 #include <cerrno>
 #include <chrono>
 #include <cstddef>
@@ -25,13 +24,36 @@
 
 #include "redlock/endpoint.hpp"
 #include "redlock/hiredis/api.hpp"
+#include "redlock/hiredis/awaited.hpp"
 #include "redlock/hiredis/credentials.hpp"
-#include "redlock/hiredis/outer_handle.hpp"
 #include "redlock/hiredis/resolver.hpp"
 #include "redlock/hiredis/system.hpp"
-#include "redlock/hiredis/wake_up.hpp"
+#include "redlock/platform/descriptor.hpp"
+#include "redlock/platform/platform.hpp"
 
 namespace redlock { inline namespace v0_3 { namespace hiredis {
+
+using detail::platform::OuterHandle;
+
+/// Creates the OuterHandle on first use.
+class OuterHandleSlot {
+   public:
+    OuterHandleSlot() = default;
+    OuterHandleSlot(const OuterHandleSlot&) = delete;
+    OuterHandleSlot& operator=(const OuterHandleSlot&) = delete;
+    ~OuterHandleSlot() { delete get(); }
+
+    /// Returns null before open(). Thread-safe.
+    [[nodiscard]] OuterHandle* get() const noexcept { return handle_.load(std::memory_order_acquire); }
+
+    [[nodiscard]] OuterHandle& open() {
+        if (get() == nullptr) handle_.store(new OuterHandle, std::memory_order_release);
+        return *get();
+    }
+
+   private:
+    std::atomic<OuterHandle*> handle_{nullptr};
+};
 
 /// A non-blocking socket; see IsByteStream. hiredis only connects it, because the I/O functions of hiredis
 /// 0.14 raise SIGPIPE.
@@ -65,7 +87,7 @@ class Socket {
         ::close(fd_);
     }
 
-    /// `outer` holds the epoll instance that may watch this socket. It must outlive the socket.
+    /// `outer` holds the OuterHandle that may watch this socket. It must outlive the socket.
     void set_outer(const OuterHandleSlot& outer) noexcept { outer_ = &outer; }
 
     [[nodiscard]] const std::string& error() const noexcept { return error_; }
@@ -79,24 +101,22 @@ class Socket {
     }
 
     [[nodiscard]] std::ptrdiff_t send(std::string_view bytes) noexcept {
-        const auto size = retry_on_eintr(
-            [&] { return ::send(fd_, bytes.data(), bytes.size(), MSG_NOSIGNAL | MSG_DONTWAIT); });
-        return size < 0 && would_block(errno) ? 0 : size;
+        const auto size = retry_on_eintr([&] { return detail::platform::send(fd_, bytes); });
+        return size < 0 && detail::would_block(errno) ? 0 : size;
     }
 
     [[nodiscard]] Received receive(std::span<char> buffer) noexcept {
-        const auto size =
-            retry_on_eintr([&] { return ::recv(fd_, buffer.data(), buffer.size(), MSG_DONTWAIT); });
+        const auto size = retry_on_eintr([&] { return ::recv(fd_, buffer.data(), buffer.size(), 0); });
         if (size > 0) return {Received::Kind::bytes, static_cast<std::size_t>(size)};
         if (size == 0) return {Received::Kind::end};
-        if (would_block(errno)) return {};
+        if (detail::would_block(errno)) return {};
         return {Received::Kind::end, 0, errno};
     }
 
     [[nodiscard]] bool has_news() const noexcept {
         char byte = 0;
-        const auto size = retry_on_eintr([&] { return ::recv(fd_, &byte, 1, MSG_PEEK | MSG_DONTWAIT); });
-        return size >= 0 || !would_block(errno);
+        const auto size = retry_on_eintr([&] { return ::recv(fd_, &byte, 1, MSG_PEEK); });
+        return size >= 0 || !detail::would_block(errno);
     }
 
    private:
@@ -121,12 +141,6 @@ class Socket {
             size = call();
         } while (size < 0 && errno == EINTR);
         return size;
-    }
-
-    /// The two codes are equal on most systems, and g++ warns if one condition tests both.
-    [[nodiscard]] static bool would_block(int error) noexcept {
-        if (error == EAGAIN) return true;
-        return error == EWOULDBLOCK;
     }
 
     [[nodiscard]] bool has_peer() const noexcept {
@@ -184,12 +198,7 @@ struct OperatingSystem {
     }
 
     static void wait(std::vector<pollfd>& watched, std::optional<std::chrono::nanoseconds> timeout) noexcept {
-        timespec limit{};
-        if (timeout) {
-            limit.tv_sec = timeout->count() / 1'000'000'000;
-            limit.tv_nsec = timeout->count() % 1'000'000'000;
-        }
-        ::ppoll(watched.data(), watched.size(), timeout ? &limit : nullptr, nullptr);
+        detail::platform::wait(watched, timeout);
     }
 
     static void random(std::span<unsigned char> bytes) {

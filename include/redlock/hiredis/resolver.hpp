@@ -17,8 +17,8 @@
 #include <utility>
 #include <vector>
 
+#include "redlock/hiredis/awaited.hpp"
 #include "redlock/hiredis/system.hpp"
-#include "redlock/hiredis/wake_up.hpp"
 #include "redlock/support/fork.hpp"
 #include "redlock/support/threads.hpp"
 #include "redlock/text/ip_address.hpp"

@@ -230,10 +230,10 @@ class Transport : public BasicTransport<OperatingSystem> {
     }
 
     void signal() const noexcept {
-        if (const OuterHandle* outer = system().outer->get()) outer->signal();
+        if (OuterHandle* outer = system().outer->get()) outer->signal();
     }
     void clear_signal() const noexcept {
-        if (const OuterHandle* outer = system().outer->get()) outer->clear();
+        if (OuterHandle* outer = system().outer->get()) outer->clear();
     }
 };
 

@@ -36,7 +36,7 @@ class ForkMark {
     }
 
     [[nodiscard]] static Byte* make_page() noexcept {
-#ifdef MADV_WIPEONFORK
+#if defined(MADV_WIPEONFORK) && !defined(REDLOCK_POSIX)
         void* memory =
             ::mmap(nullptr, page_size(), PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
         if (memory == MAP_FAILED) return nullptr;

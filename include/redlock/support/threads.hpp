@@ -18,9 +18,9 @@ class SignalsBlocked {
    public:
     SignalsBlocked() noexcept {
         sigset_t all{};
-        ::sigfillset(&all);
+        sigfillset(&all);  // a macro on some systems
         for (const int own : {SIGSEGV, SIGBUS, SIGFPE, SIGILL, SIGTRAP, SIGSYS, SIGABRT})
-            ::sigdelset(&all, own);
+            sigdelset(&all, own);
         ::pthread_sigmask(SIG_SETMASK, &all, &before_);
     }
     SignalsBlocked(const SignalsBlocked&) = delete;

@@ -51,7 +51,11 @@ struct FileState {
     [[nodiscard]] static FileState of(const std::string& path) noexcept {
         struct stat found {};
         if (path.empty() || ::stat(path.c_str(), &found) != 0) return {};
+#ifdef __APPLE__
+        const timespec modified = found.st_mtimespec;
+#else
         const timespec modified = found.st_mtim;
+#endif
         return {found.st_dev, found.st_ino, found.st_size, modified.tv_sec, modified.tv_nsec};
     }
 };

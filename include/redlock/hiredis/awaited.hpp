@@ -1,49 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
-// How other threads wake the driver: directly, or by delivering a result that it waits for.
+// How another thread delivers a result that the driver waits for.
 #pragma once
 
-#include <sys/eventfd.h>
-#include <unistd.h>
-
-#include <cerrno>
-#include <cstdint>
 #include <memory>
 #include <mutex>
 #include <optional>
-#include <system_error>
 #include <utility>
 #include <vector>
 
-#include "redlock/version.hpp"
+#include "redlock/platform/platform.hpp"
 
 namespace redlock { inline namespace v0_3 { namespace hiredis {
 
-/// A file descriptor that becomes readable when wake() is called, from any thread.
-class WakeUp {
-   public:
-    WakeUp() : fd_{::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)} {
-        if (fd_ < 0) throw std::system_error{errno, std::generic_category(), "redlock: eventfd"};
-    }
-    WakeUp(const WakeUp&) = delete;
-    WakeUp& operator=(const WakeUp&) = delete;
-    ~WakeUp() { ::close(fd_); }
-
-    [[nodiscard]] int fd() const noexcept { return fd_; }
-
-    void wake() const noexcept {
-        const std::uint64_t one = 1;
-        [[maybe_unused]] const auto written =
-            ::write(fd_, &one, sizeof one);  // a full counter is readable too
-    }
-
-    void clear() const noexcept {
-        std::uint64_t count = 0;
-        [[maybe_unused]] const auto size = ::read(fd_, &count, sizeof count);
-    }
-
-   private:
-    int fd_;
-};
+using detail::platform::WakeUp;
 
 /// A result that another thread computes, shared by that thread and the connections that wait for it.
 template <class Result>

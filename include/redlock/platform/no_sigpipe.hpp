@@ -1,0 +1,45 @@
+// SPDX-License-Identifier: Apache-2.0
+// Suppresses SIGPIPE for writes that have no flag to do so.
+#pragma once
+
+#include <pthread.h>
+#include <signal.h>
+
+#include "redlock/version.hpp"
+
+namespace redlock { inline namespace v0_3 { namespace detail {
+
+/// Suppresses SIGPIPE on this thread while it lives. On some systems the sigset functions are macros.
+class NoSigpipe {
+   public:
+    NoSigpipe() noexcept {
+        sigemptyset(&pipe_);
+        sigaddset(&pipe_, SIGPIPE);
+        ::pthread_sigmask(SIG_BLOCK, &pipe_, &before_);
+    }
+    NoSigpipe(const NoSigpipe&) = delete;
+    NoSigpipe& operator=(const NoSigpipe&) = delete;
+    ~NoSigpipe() {
+        if (!was_pending_ && is_pending()) {
+            // The signal may be the process's, and another thread may take it first. Then sigwait() would
+            // block forever. Two signals for one thread merge, so it is safe to add one.
+            ::pthread_kill(::pthread_self(), SIGPIPE);
+            int taken = 0;
+            ::sigwait(&pipe_, &taken);
+        }
+        ::pthread_sigmask(SIG_SETMASK, &before_, nullptr);
+    }
+
+   private:
+    [[nodiscard]] static bool is_pending() noexcept {
+        sigset_t pending{};
+        ::sigpending(&pending);
+        return sigismember(&pending, SIGPIPE) == 1;
+    }
+
+    sigset_t pipe_{};
+    sigset_t before_{};
+    const bool was_pending_ = is_pending();
+};
+
+}}}  // namespace redlock::detail
