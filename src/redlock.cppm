@@ -85,6 +85,7 @@ using redlock::Event;
 using redlock::ExtendedEvent;
 using redlock::LateVoteEvent;
 using redlock::Level;
+using redlock::combine_observers;
 using redlock::log_to;
 using redlock::LostEvent;
 using redlock::MissedEvent;

@@ -5,6 +5,7 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <span>
 #include <string>
@@ -188,6 +189,12 @@ class Observer {
     [[nodiscard]] virtual bool wants_status() const noexcept { return false; }
     /// Called once a second from the first event on, even if nothing happens, and after on_missed().
     virtual void on_status(const StatusEvent& /*event*/) {}
+
+    /// Called on the caller's thread at the start of each call that acquires or adopts a lock, so it can read
+    /// thread-local state such as a trace context. Calls may overlap. If it returns an observer, that one
+    /// also receives every ResourceEvent of this call and of its lock, right after this observer. It is
+    /// destroyed later on any thread, so its destructor must neither block nor call the Redlock.
+    [[nodiscard]] virtual std::shared_ptr<Observer> observer_for_call() { return nullptr; }
 };
 
 }}  // namespace redlock

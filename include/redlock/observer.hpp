@@ -1,11 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
-// Observers for Options::observer: the base class, and one that writes log lines.
+// Observers for Options::observer: the base class, one that writes log lines, and one that combines others.
 #pragma once
 
 #include <cstdint>
 #include <functional>
 #include <memory>
 #include <string_view>
+#include <vector>
 
 #include "redlock/events.hpp"
 
@@ -37,6 +38,12 @@ enum class Level : std::uint8_t {
 /// Calls to `log` never overlap, even if several Redlocks share the observer. Its exceptions are ignored.
 [[nodiscard]] std::shared_ptr<Observer> log_to(std::function<void(Level level, std::string_view text)> log,
                                                Level least = Level::debug);
+
+/// Returns an observer that forwards each event to all `observers`, in order. An exception in one does not
+/// affect the others. Null pointers are skipped.
+///
+///     options.observer = redlock::combine_observers({metrics, traces, log});
+[[nodiscard]] std::shared_ptr<Observer> combine_observers(std::vector<std::shared_ptr<Observer>> observers);
 
 }}  // namespace redlock
 

@@ -3,6 +3,7 @@
 // other processes. No event may contain a secret (R31, R32).
 #include <gtest/gtest.h>
 
+#include <atomic>
 #include <memory>
 #include <mutex>
 #include <optional>
@@ -169,6 +170,31 @@ TEST(ObserverOnNodes, R31_no_event_contains_a_secret) {
     EXPECT_NE(log.find("is down"), std::string::npos) << log;
     EXPECT_EQ(log.find("vaulted"), std::string::npos) << log;
     for (const std::string& token : tokens) EXPECT_EQ(log.find(token.substr(0, 8)), std::string::npos) << log;
+}
+
+TEST(CallObserver, a_lock_that_is_passed_on_reports_to_the_call_of_its_new_holder) {
+    struct PerCall : Recorder {
+        std::shared_ptr<Observer> observer_for_call() override { return calls.at(count_of_calls++); }
+        const std::vector<std::shared_ptr<Recorder>> calls{std::make_shared<Recorder>(),
+                                                           std::make_shared<Recorder>()};
+        std::atomic<std::size_t> count_of_calls{0};
+    };
+    const auto seen = std::make_shared<PerCall>();
+    Cluster cluster{3};
+    Options options = patient();
+    options.observer = seen;
+    options.fencing = false;  // or the first holder would have to reserve a fencing token for the second
+    options.pass_limit = 1min;
+    auto locks = connect_to(cluster, options);
+    const LockOptions how{.ttl = 600s, .wait = patience};
+    auto lock = locks.lock("name", how).value();
+    const std::jthread waiter{[&] { EXPECT_TRUE(locks.lock("name", how).value().unlock()); }};
+    ASSERT_TRUE(seen->hears("waiting"));
+    EXPECT_TRUE(lock.unlock());
+    ASSERT_TRUE(seen->hears("released unlocked"));
+    EXPECT_EQ(seen->calls[0]->count("acquired"), 1U) << seen->calls[0]->text();
+    ASSERT_EQ(seen->calls[1]->count("acquired passed_on"), 1U) << seen->calls[1]->text();
+    EXPECT_TRUE(seen->calls[1]->hears("released unlocked"));
 }
 
 }  // namespace

@@ -3,11 +3,13 @@
 #pragma once
 
 #include <cstddef>
+#include <memory>
 #include <string>
 #include <string_view>
 #include <utility>
 #include <vector>
 
+#include "redlock/fwd.hpp"
 #include "redlock/support/ref.hpp"
 
 namespace redlock { inline namespace v0_3 { namespace detail {
@@ -40,7 +42,7 @@ namespace redlock { inline namespace v0_3 { namespace detail {
     return companion_key(resource, suffix);
 }
 
-/// The resources to lock, with the keys of their fencing counters and queues.
+/// The resources that one call locks, with the keys of their fencing counters and queues.
 struct Claim final : Counted {
     Claim() = default;
     // NOLINTNEXTLINE(google-explicit-constructor): {{"a", "b"}} is a claim
@@ -49,8 +51,9 @@ struct Claim final : Counted {
         : resources{std::move(names)}, counters{std::move(fence_keys)}, queues{std::move(queue_keys)} {}
 
     std::vector<std::string> resources{};
-    std::vector<std::string> counters{};  ///< empty without fencing
-    std::vector<std::string> queues{};    ///< empty if Options::notify is off
+    std::vector<std::string> counters{};   ///< empty without fencing
+    std::vector<std::string> queues{};     ///< empty if Options::notify is off
+    std::shared_ptr<Observer> observer{};  ///< from Observer::observer_for_call(); may be null
     [[nodiscard]] bool is_fenced() const noexcept { return !counters.empty(); }
 };
 

@@ -96,8 +96,8 @@ class Lease : public Timer<TimePoint> {
           valid_until_{until} {}
 
     /// Continues the lease that the previous holder passed on; see pass_on().
-    Lease(const Lease& before, TimePoint now)
-        : claim{before.claim},
+    Lease(const Lease& before, Ref<const Claim> next_claim, TimePoint now)
+        : claim{std::move(next_claim)},
           token{before.token},
           fences{before.fences},
           passes_left{before.passes_left - 1},
@@ -246,15 +246,15 @@ class Lease : public Timer<TimePoint> {
     /// null if the lease must be released instead. The next holder must get at least three quarters of the
     /// validity that it asked for, and no more than all of it. No extension that may still run on a node may
     /// change that.
-    [[nodiscard]] Ref<Lease> pass_on(std::chrono::milliseconds asked_for, TimePoint now,
-                                     const Options& options) {
+    [[nodiscard]] Ref<Lease> pass_on(const Ref<const Claim>& next_claim, std::chrono::milliseconds asked_for,
+                                     TimePoint now, const Options& options) {
         const std::lock_guard lock{mutex_};
         const bool has_stable_ttl = extension_state_ == ExtensionState::free && !was_shortened_;
         if (state_ != LeaseState::held || !has_stable_ttl || passes_left == 0) return nullptr;
         const std::chrono::nanoseconds left = time_until(valid_until_, now);
         const std::chrono::nanoseconds full = validity_of(asked_for, {}, options);
         if (left > full || left < 3 * (full / 4)) return nullptr;
-        auto next = make_ref<Lease>(*this, now);
+        auto next = make_ref<Lease>(*this, next_claim, now);
         leave_held(LeaseState::released);
         return next;
     }

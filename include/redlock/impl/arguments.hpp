@@ -14,8 +14,10 @@
 
 #include "redlock/core/claim.hpp"
 #include "redlock/core/quorum.hpp"
+#include "redlock/events.hpp"
 #include "redlock/options.hpp"
 #include "redlock/result.hpp"
+#include "redlock/support/ignore_exceptions.hpp"
 #include "redlock/support/ref.hpp"
 #include "redlock/text/printable.hpp"
 #include "redlock/token.hpp"
@@ -104,6 +106,7 @@ namespace redlock { inline namespace v0_3 { namespace detail {
     return std::nullopt;
 }
 
+/// Runs on the caller's thread.
 [[nodiscard]] inline Ref<const Claim> claim_of(const std::vector<std::string>& names,
                                                const Options& options) {
     auto claim = make_ref<Claim>();
@@ -112,6 +115,7 @@ namespace redlock { inline namespace v0_3 { namespace detail {
         if (options.fencing) claim->counters.push_back(fence_key(name, options.fence_suffix));
         if (options.notify) claim->queues.push_back(queue_key(name, options.queue_suffix));
     }
+    if (options.observer) ignore_exceptions([&] { claim->observer = options.observer->observer_for_call(); });
     return claim;
 }
 

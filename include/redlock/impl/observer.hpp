@@ -9,7 +9,9 @@
 #include <string>
 #include <string_view>
 #include <utility>
+#include <vector>
 
+#include "redlock/observe/combined_observer.hpp"
 #include "redlock/support/inline.hpp"
 #include "redlock/text/printable.hpp"
 #include "redlock/text/times.hpp"
@@ -123,6 +125,10 @@ class LogObserver final : public Observer {
 REDLOCK_INLINE std::shared_ptr<Observer> log_to(std::function<void(Level, std::string_view)> log,
                                                 Level least) {
     return std::make_shared<detail::LogObserver>(std::move(log), least);
+}
+
+REDLOCK_INLINE std::shared_ptr<Observer> combine_observers(std::vector<std::shared_ptr<Observer>> observers) {
+    return std::make_shared<detail::CombinedObserver>(std::move(observers));
 }
 
 }}  // namespace redlock

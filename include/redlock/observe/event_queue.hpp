@@ -16,8 +16,10 @@
 #include <utility>
 #include <vector>
 
+#include "redlock/core/claim.hpp"
 #include "redlock/events.hpp"
 #include "redlock/support/fork.hpp"
+#include "redlock/support/ignore_exceptions.hpp"
 #include "redlock/support/ref.hpp"
 #include "redlock/support/threads.hpp"
 
@@ -80,10 +82,12 @@ class EventQueue final : public Counted {
 
     // ---- delivery -----------------------------------------------------------------------------------
 
-    /// Queues a call of `function` with the event that `make` returns. `kept` keeps alive what the event
-    /// refers to. If the queue is full or memory runs out, the event counts as missed.
-    template <class E, class Make, class Kept = std::nullptr_t>
-    void post(void (Observer::*function)(const E&), const Make& make, Kept kept = {}) noexcept {
+    /// Queues a call of `function` with the event that `make` returns. A ResourceEvent refers to the names in
+    /// `claim`, and goes to its observer too. If the queue is full or memory runs out, the event counts as
+    /// missed.
+    template <class E, class Make>
+    void post(void (Observer::*function)(const E&), const Make& make,
+              Ref<const Claim> claim = nullptr) noexcept {
         try {
             E event = make();
             std::unique_lock lock{mutex_};
@@ -93,9 +97,9 @@ class EventQueue final : public Counted {
             }
             stamp(event);  // under the mutex, so that stamps follow the order of delivery
             queue_.push_back(
-                [function, event = std::move(event), kept = std::move(kept)](Observer& observer) {
-                    static_cast<void>(kept);
-                    (observer.*function)(event);
+                [function, event = std::move(event), claim = std::move(claim)](Observer& observer) {
+                    ignore_exceptions([&] { (observer.*function)(event); });
+                    if (claim && claim->observer) (*claim->observer.*function)(event);
                 });
             wake(lock);
         } catch (const std::exception&) {
@@ -210,10 +214,7 @@ class EventQueue final : public Counted {
 
     template <class Function>
     void deliver(const Function& function) noexcept {
-        try {
-            function(*observer_);
-        } catch (...) {  // the observer threw, and nobody else can handle that
-        }
+        ignore_exceptions([&] { function(*observer_); });
     }
 
     const std::shared_ptr<Observer> observer_;

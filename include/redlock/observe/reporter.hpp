@@ -119,7 +119,6 @@ class Reporter {
     }
 
    private:
-    /// The event refers to the claim's names, so the queue keeps the claim alive.
     template <class E, class Fill>
     void post(void (Observer::*function)(const E&), const ClaimPtr& claim, const Fill& fill) const noexcept {
         const auto make = [&] {

@@ -203,7 +203,7 @@ class LocalQueues {
         WaiterType* const next = queue != nullptr ? queue->next_at(now) : nullptr;
         if (next == nullptr || next->state != WaiterState::queued) return false;
         if (!queue->may_pass_on(now - lease.granted_at, engine_.options())) return false;
-        next->lease = lease.pass_on(next->how.ttl, now, engine_.options());
+        next->lease = lease.pass_on(next->claim, next->how.ttl, now, engine_.options());
         if (!next->lease) return false;
         if (auto* reporter = engine_.reporter()) {
             reporter->count_as_held(*next->lease);
