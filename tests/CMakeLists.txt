@@ -2,10 +2,10 @@
 # Every suite is a folder of *_test.cpp and *_parts.cpp files; new files are picked up automatically. The
 # suites use the compiled library if it is built. header/ and consumer/ test header-only use.
 #
-# Labels: unit, sim, integration, tls, async, asio, metrics, memory, fuzz, model, header, consumer, compat,
-# command, mutants, chaos, examples, bench, and long for tests that take minutes. A test suite whose name ends
-# in "Long" (TEST(RandomSchedulesLong, ...)) gets the label long instead of its folder's, REDLOCK_LONG=1 in
-# its environment, and a timeout of an hour. The test presets skip it.
+# Labels: unit, sim, integration, tls, async, asio, testing, metrics, opentelemetry, memory, fuzz, model,
+# header, consumer, compat, command, mutants, chaos, examples, bench, and long for tests that take minutes. A
+# test suite whose name ends in "Long" (TEST(RandomSchedulesLong, ...)) gets the label long instead of its
+# folder's, REDLOCK_LONG=1 in its environment, and a timeout of an hour. The test presets skip it.
 
 find_package(GTest REQUIRED)
 include(GoogleTest)
@@ -102,6 +102,11 @@ if(TARGET redlock::asio AND TARGET redlock::boost_asio)
   # The two files each define redlock::asio, so they cannot share a translation unit.
   set_target_properties(redlock_asio_tests PROPERTIES UNITY_BUILD OFF)
 endif()
+redlock_suite(testing 120 ${redlock_waiting} redlock_test_support)
+if(TARGET redlock::opentelemetry AND TARGET opentelemetry-cpp::in_memory_span_exporter)
+  redlock_suite(opentelemetry 120 ${redlock_waiting} redlock_test_support redlock::opentelemetry
+                opentelemetry-cpp::in_memory_span_exporter)
+endif()
 if(TARGET redlock::prometheus)
   redlock_suite(metrics 60 ${redlock_waiting} redlock_test_support redlock_test_places redlock::prometheus)
   add_dependencies(redlock_metrics_tests redlock_clock_shim)
@@ -118,6 +123,9 @@ if(TARGET redlock_integration_tests)
   add_dependencies(redlock_integration_tests redlock_clock_shim)
   redlock_use_libpq(redlock_integration_tests) # for the tests of fencing in PostgreSQL
 endif()
+
+# These are tests, so they are built even without the other examples.
+add_subdirectory("${PROJECT_SOURCE_DIR}/examples/testing" examples)
 
 add_subdirectory(sim)
 add_subdirectory(fuzz)

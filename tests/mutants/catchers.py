@@ -10,7 +10,7 @@ import shutil
 import subprocess
 import threading
 
-from mutants import ROOT, Wrong
+from mutants import MODEL, ROOT, Wrong
 
 TESTS = ROOT / "tests"
 SIMULATORS = {"simulator": "messages", "deep simulator": "streams"}
@@ -90,7 +90,7 @@ class Workshop:
     def compile(self, source, target, folder, is_simulator):
         """Compiles one source. Headers in `folder` override the project's. Only simulators get the mutated model of
         Redis, because a test that compares the model with real nodes needs the original."""
-        includes = [folder / "include", *([folder / "tests"] if is_simulator else []), ROOT / "include", TESTS]
+        includes = [folder / "include", *([folder / "model/include"] if is_simulator else []), ROOT / "include", TESTS]
         flags = ["-std=c++20", "-w", f'-DREDLOCK_PROJECT_FOLDER="{ROOT}"', '-DREDLOCK_CLOCK_SHIM=""']
         flags += ["-O1"] if is_simulator else ["-O0", *self.prefix]
         flags += [f"-I{path}" for path in includes]
@@ -133,8 +133,9 @@ class Workshop:
             if not target.exists():
                 folder.mkdir(exist_ok=True)
                 for path, text in (mutant.files() if mutant else {}).items():
-                    (folder / path).parent.mkdir(parents=True, exist_ok=True)
-                    (folder / path).write_text(text, encoding="utf-8")
+                    copy = (folder / "model" if path.startswith(MODEL + "/") else folder) / path
+                    copy.parent.mkdir(parents=True, exist_ok=True)
+                    copy.write_text(text, encoding="utf-8")
                 self.build(sources, target, folder, depth)
         return target
 

@@ -11,7 +11,7 @@ ROOT = HERE.parent.parent
 LIST = HERE / "mutants.list"
 
 LIBRARY = "include"
-MODEL = "tests/sim"
+MODEL = "include/redlock/testing"
 
 
 class Wrong(Exception):
@@ -93,8 +93,10 @@ def parse_edits(lines, name):
 
 @functools.cache
 def headers_in(folder):
-    return {path.relative_to(ROOT).as_posix(): path.read_text(encoding="utf-8")
-            for path in sorted((ROOT / folder).rglob("*.hpp"))}
+    """Returns the headers of the library or of the model. The model's folder is inside the library's."""
+    paths = [path.relative_to(ROOT).as_posix() for path in sorted((ROOT / folder).rglob("*.hpp"))]
+    return {path: (ROOT / path).read_text(encoding="utf-8") for path in paths
+            if path.startswith(MODEL + "/") == (folder == MODEL)}
 
 
 @functools.cache

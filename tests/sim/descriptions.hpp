@@ -9,7 +9,7 @@
 #include <string_view>
 #include <vector>
 
-#include "sim/model_redis.hpp"
+#include "sim/model.hpp"
 #include "sim/node.hpp"
 
 namespace redlock::sim {

@@ -6,7 +6,7 @@
 #include <span>
 
 #include "sim/clock.hpp"
-#include "sim/model_redis.hpp"
+#include "sim/model.hpp"
 
 namespace redlock::sim {
 

@@ -14,7 +14,7 @@
 #include <vector>
 
 #include "redlock/core/command.hpp"
-#include "sim/model_redis.hpp"
+#include "sim/model.hpp"
 #include "sim/random.hpp"
 #include "support/redis_client.hpp"
 #include "support/redis_server.hpp"
@@ -41,7 +41,7 @@ std::string words_of(const ModelReply& reply) {
         case ModelReply::Kind::text: return reply.text;
         case ModelReply::Kind::array: break;
     }
-    std::string words = "[";
+    std::string words = reply.has_text ? "[ " + reply.text : "[";
     for (const std::int64_t element : reply.elements) words += " " + std::to_string(element);
     return words;
 }
@@ -71,12 +71,13 @@ class RequestSource {
 
     [[nodiscard]] std::string next() {
         using Kind = detail::Command::Kind;
-        const std::uint64_t which = random_.below(14);
+        const std::uint64_t which = random_.below(15);
+        if (which == 14) return peek();
         if (which == 13) return of_others();
         if (which >= 9) return of_waiting(which);
         const bool is_fenced = which == 3 || which == 6 || random_.chance(70);
         const detail::Claim claim = draw_claim(is_fenced);
-        const Token token = Token::parse(random_.chance(50) ? "ours" : "theirs");
+        const Token token = Token::parse(random_.chance(50) ? "ours" : "theirs:" + std::string(40, 'a'));
         const milliseconds ttl = draw_ttl();
         std::vector<std::int64_t> fences;
         for (std::size_t i = 0; i < claim.counters.size(); ++i) fences.push_back(random_.between(1, 12));
@@ -119,6 +120,11 @@ class RequestSource {
         const std::int64_t since = 1'750'000'000'000'000 + random_.between(0, 3);
         return which == 12 ? bytes(detail::delist_command(claim, waiter))
                            : bytes(detail::enlist_command(claim, waiter, since, draw_ttl()));
+    }
+
+    [[nodiscard]] std::string peek() {
+        const std::array<std::string, 1> resource{random_.chance(50) ? "red" : "blue"};
+        return bytes(detail::peek_command(resource, std::array{detail::fence_key(resource[0])}));
     }
 
     [[nodiscard]] detail::Claim with_queues(detail::Claim claim) {
@@ -255,7 +261,7 @@ class ModelAgainstRedis : public testing::Test {
         EXPECT_TRUE(take_request(stream, words_));
         got_ = words_of(model_.execute(words_, now_us_));
         notices_ = {};
-        for (const ModelRedis::Notice& notice : model_.take_notices()) {
+        for (const ModelChannels::Notice& notice : model_.channels().take_notices()) {
             notices_[notice.subscriber] += notice.payload + "; ";
         }
         return got_ == wanted && notices_[0] + "| " + notices_[1] == published;
@@ -316,9 +322,9 @@ class ModelAgainstRedis : public testing::Test {
         is_subscribed_[id] = !is_subscribed_[id];
         subscribers_[id].query({is_subscribed_[id] ? "SUBSCRIBE" : "UNSUBSCRIBE", channel});
         if (is_subscribed_[id]) {
-            EXPECT_TRUE(model_.subscribe(id, channel));
+            EXPECT_TRUE(model_.channels().subscribe(id, channel));
         } else {
-            model_.unsubscribe(id);
+            model_.channels().unsubscribe(id);
         }
     }
 

@@ -302,7 +302,7 @@ class Network {
         Connection& connection = connections_[id];
         connection.is_at_node = false;
         connection.to_node.messages.clear();
-        if (connection.is_subscriber) nodes_[connection.node].redis().unsubscribe(id);
+        if (connection.is_subscriber) nodes_[connection.node].redis().channels().unsubscribe(id);
     }
 
     void end_all_at(std::uint32_t node, bool only_subscribers) {
@@ -357,7 +357,8 @@ class Network {
                 timeline_.note(now_, "    node ", node, ": ", how, name_of(words_), " ",
                                token_of(words_).substr(0, 6), " -> ", text_of(reply));
             }
-            for (const ModelRedis::Notice& notice : nodes_[node].redis().take_notices()) call(notice);
+            for (const ModelChannels::Notice& notice : nodes_[node].redis().channels().take_notices())
+                call(notice);
             if (id == no_connection) continue;
             if (plan_.hooks != nullptr) plan_.hooks->on_executed(ends_of(id), nodes_[node], words_, reply);
             if (!connections_[id].is_client_open) late_tokens_.emplace_back(token_of(words_));
@@ -368,7 +369,7 @@ class Network {
     }
 
     /// Sends a notice to a subscriber.
-    void call(const ModelRedis::Notice& notice) {
+    void call(const ModelChannels::Notice& notice) {
         const Connection& connection = connections_[notice.subscriber];
         Link& way = link(connection.client, connection.node);
         const bool is_lost = now_ < way.mute_until;

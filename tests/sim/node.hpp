@@ -12,7 +12,7 @@
 
 #include "redlock/nodes/transport.hpp"
 #include "sim/clock.hpp"
-#include "sim/model_redis.hpp"
+#include "sim/model.hpp"
 #include "sim/plan.hpp"
 #include "sim/timeline.hpp"
 
@@ -34,7 +34,7 @@ class SimNode {
     /// Returns a time by which all current locks will have expired.
     [[nodiscard]] Instant last_expiry() {
         Instant last = *now_;
-        for (const ModelStore::Entry& entry : redis_.entries_at(wall_us())) {
+        for (const auto& [key, entry] : redis_.entries_at(wall_us())) {
             if (ModelStore::is_counter(entry) || ModelStore::is_queue(entry)) continue;
             const std::int64_t left_us = (entry.expires_ms + 1) * 1000 - wall_us();
             last = std::max(last, *now_ + std::chrono::microseconds{left_us + left_us / 8});
@@ -66,7 +66,7 @@ class SimNode {
     /// Returns false if subscribing is not permitted.
     bool subscribe(std::uint32_t subscriber, std::string_view channel) {
         redis_.permit({*now_ >= no_channels_until_, *now_ >= no_queues_until_});
-        return redis_.subscribe(subscriber, channel);
+        return redis_.channels().subscribe(subscriber, channel);
     }
     // ---- faults ------------------------------------------------------------------------------------
 
@@ -131,10 +131,8 @@ class SimNode {
     for (std::size_t n = 0; n < nodes.size(); ++n) {
         if (wiring.is_useless(n)) continue;
         const auto& entries = nodes[n].redis().entries_at(nodes[n].wall_us());
-        const bool has = std::any_of(entries.begin(), entries.end(), [&](const ModelStore::Entry& entry) {
-            return entry.key == key && entry.value == value;
-        });
-        if (!has) return static_cast<std::int64_t>(n);
+        const auto found = entries.find(key);
+        if (found == entries.end() || found->second.value != value) return static_cast<std::int64_t>(n);
     }
     return -1;
 }

@@ -128,7 +128,7 @@ class World {
     void check_orphans() {
         for (std::size_t n = 0; n < network_.nodes().size(); ++n) {
             SimNode& node = network_.nodes()[n];
-            for (const ModelStore::Entry& entry : node.redis().entries_at(node.wall_us())) {
+            for (const auto& [key, entry] : node.redis().entries_at(node.wall_us())) {
                 if (entry.expires_ms == ModelStore::forever_ms) {
                     history_.report(Property::no_orphans, "a key has no ttl: " + entry.key);
                 }

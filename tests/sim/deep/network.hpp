@@ -25,7 +25,7 @@
 #include "sim/deep/server.hpp"
 #include "sim/events.hpp"
 #include "sim/links.hpp"
-#include "sim/model_redis.hpp"
+#include "sim/model.hpp"
 #include "sim/node.hpp"
 #include "sim/outcome.hpp"
 #include "sim/plan.hpp"
@@ -447,7 +447,8 @@ class Network {
         if (answer.kills) answer.bytes = resp_of_number(kill(connection, *answer.kills));
         note(connection, is_late, answer.bytes);
         reply(id, answer.bytes);
-        for (const ModelRedis::Notice& notice : nodes_[connection.server].redis().take_notices())
+        for (const ModelChannels::Notice& notice :
+             nodes_[connection.server].redis().channels().take_notices())
             call(notice);
         if (!answer.hangs_up || !connection.session) return;
         post_to_client(id, {Piece::Kind::end});
@@ -528,7 +529,7 @@ class Network {
         return count;
     }
 
-    void call(const ModelRedis::Notice& notice) {
+    void call(const ModelChannels::Notice& notice) {
         const Connection& connection = connections_[notice.subscriber];
         timeline_.note(now_, "    node ", connection.node, ": calls client ", connection.client);
         reply(notice.subscriber, resp_of_list({"message", connection.session->channel, notice.payload}));
@@ -537,7 +538,8 @@ class Network {
     void end_at_server(ConnectionId id) {
         Connection& connection = connections_[id];
         if (!connection.session) return;
-        if (!connection.session->channel.empty()) nodes_[connection.server].redis().unsubscribe(id);
+        if (!connection.session->channel.empty())
+            nodes_[connection.server].redis().channels().unsubscribe(id);
         connection.session.reset();
     }
 
@@ -628,7 +630,7 @@ class Network {
             const Connection& connection = connections_[id];
             const bool is_its =
                 connection.server == fault.node && connection.place == 0 && connection.session;
-            if (is_its && !connection.session->channel.empty()) node.redis().unsubscribe(id);
+            if (is_its && !connection.session->channel.empty()) node.redis().channels().unsubscribe(id);
         }
     }
 
@@ -642,7 +644,7 @@ class Network {
         node.redis().store().forget_all();
         if (fault.amount == 0) return;
         const std::int64_t ahead_ms = (node.wall_us() - master.wall_us()) / 1000;
-        for (const ModelStore::Entry& entry : master.redis().entries_at(master.wall_us())) {
+        for (const auto& [key, entry] : master.redis().entries_at(master.wall_us())) {
             if (ModelStore::is_string(entry))
                 node.redis().store().put(entry.key, entry.value, entry.expires_ms + ahead_ms);
         }

@@ -7,7 +7,6 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
-#include <initializer_list>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -20,6 +19,12 @@
 #include "sim/random.hpp"
 
 namespace redlock::sim::deep {
+
+using detail::resp_of;
+using detail::resp_of_bulk;
+using detail::resp_of_error;
+using detail::resp_of_list;
+using detail::resp_of_number;
 
 using ConnectionId = std::uint32_t;
 
@@ -44,39 +49,6 @@ struct Answer {
     bool hangs_up = false;
     std::optional<std::int64_t> kills{};  ///< the id of a connection to kill; the reply is the number killed
 };
-
-// ---- RESP --------------------------------------------------------------------------------------------
-
-[[nodiscard]] inline std::string resp_of_bulk(std::string_view text) {
-    return std::string{"$"}.append(std::to_string(text.size())).append("\r\n").append(text).append("\r\n");
-}
-[[nodiscard]] inline std::string resp_of_error(std::string_view text) {
-    return std::string{"-"}.append(text).append("\r\n");
-}
-[[nodiscard]] inline std::string resp_of_number(std::int64_t number) {
-    return std::string{":"}.append(std::to_string(number)).append("\r\n");
-}
-[[nodiscard]] inline std::string resp_of_list(std::initializer_list<std::string_view> words) {
-    std::string bytes = "*" + std::to_string(words.size()) + "\r\n";
-    for (const std::string_view word : words) bytes += resp_of_bulk(word);
-    return bytes;
-}
-[[nodiscard]] inline std::string resp_of(const ModelReply& reply) {
-    using Kind = ModelReply::Kind;
-    switch (reply.kind) {
-        case Kind::integer: return resp_of_number(reply.integer);
-        case Kind::error: return resp_of_error(reply.text);
-        case Kind::text: return reply.text == "OK" ? "+OK\r\n" : resp_of_bulk(reply.text);
-        case Kind::array: {
-            std::string bytes = "*" + std::to_string(reply.elements.size()) + "\r\n";
-            for (const std::int64_t element : reply.elements) {
-                bytes += reply.are_texts ? resp_of_bulk(std::to_string(element)) : resp_of_number(element);
-            }
-            return bytes;
-        }
-        default: return "$-1\r\n";
-    }
-}
 
 // ---- the server --------------------------------------------------------------------------------------
 

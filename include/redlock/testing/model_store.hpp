@@ -1,19 +1,22 @@
 // SPDX-License-Identifier: Apache-2.0
-// The keys of the Redis model: strings, sorted sets and other types. They expire lazily, by the node's wall
-// clock.
+// The keys of the Redis model: strings, sorted sets and other types. They expire by the node's wall clock.
 #pragma once
 
 #include <algorithm>
 #include <charconv>
 #include <cstddef>
 #include <cstdint>
+#include <functional>
+#include <map>
 #include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
 #include <vector>
 
-namespace redlock::sim {
+#include "redlock/version.hpp"
+
+namespace redlock { inline namespace v0_3 { namespace detail {
 
 class ModelStore {
    public:
@@ -29,22 +32,28 @@ class ModelStore {
     struct Entry {
         std::string key;
         std::string value{};
-        std::int64_t expires_ms = forever_ms;
-        std::vector<Member> members{};  ///< for a sorted set, which is never empty
-        bool is_other = false;          ///< has a type that the library never uses
+        std::int64_t expires_ms = forever_ms;  ///< set it with put() or expire()
+        std::vector<Member> members{};         ///< for a sorted set, which is never empty
+        bool is_other = false;                 ///< has a type that the library never uses
     };
-    using Entries = std::vector<Entry>;
+    using Entries = std::map<std::string, Entry, std::less<>>;
 
     /// Advances the time and removes expired keys.
     void set_time(std::int64_t wall_us) {
         now_us_ = wall_us;
         const std::int64_t last_ms = now_ms() - (expires_early_ ? 0 : 1);
-        const auto is_expired = [last_ms](const Entry& entry) { return last_ms >= entry.expires_ms; };
-        if (std::none_of(entries_.begin(), entries_.end(), is_expired)) return;
-        for (const Entry& entry : entries_) {
-            if (is_expired(entry) && is_counter(entry)) has_forgotten_counter_ = true;
+        if (last_ms < next_expiry_ms_) return;
+        next_expiry_ms_ = forever_ms;
+        for (auto at = entries_.begin(); at != entries_.end();) {
+            const Entry& entry = at->second;
+            if (last_ms < entry.expires_ms) {
+                next_expiry_ms_ = std::min(next_expiry_ms_, entry.expires_ms);
+                ++at;
+            } else {
+                if (is_counter(entry)) has_forgotten_counter_ = true;
+                at = entries_.erase(at);
+            }
         }
-        std::erase_if(entries_, is_expired);
     }
 
     /// Makes keys expire in their last millisecond, as in Redis 8, instead of after it.
@@ -53,7 +62,7 @@ class ModelStore {
     /// Returns true if `wall_ms` is the last millisecond of any key.
     [[nodiscard]] bool is_last_of_a_key(std::int64_t wall_ms) const {
         return std::any_of(entries_.begin(), entries_.end(),
-                           [wall_ms](const Entry& entry) { return entry.expires_ms == wall_ms; });
+                           [wall_ms](const auto& pair) { return pair.second.expires_ms == wall_ms; });
     }
 
     [[nodiscard]] std::int64_t now_us() const noexcept { return now_us_; }
@@ -73,11 +82,11 @@ class ModelStore {
     // ---- reading -----------------------------------------------------------------------------------
 
     [[nodiscard]] Entry* find(std::string_view key) {
-        for (Entry& entry : entries_) {
-            if (entry.key == key) return &entry;
-        }
-        return nullptr;
+        const auto found = entries_.find(key);
+        return found == entries_.end() ? nullptr : &found->second;
     }
+
+    [[nodiscard]] bool exists(std::string_view key) { return find(key) != nullptr; }
 
     [[nodiscard]] bool has(std::string_view key, std::string_view value) {
         const Entry* entry = find(key);
@@ -142,15 +151,25 @@ class ModelStore {
         return value;
     }
 
+    /// Returns when a key with this ttl expires.
+    [[nodiscard]] std::int64_t in_ms(std::string_view ttl_ms) const noexcept {
+        return now_ms() + std::min(number(ttl_ms), largest_counter);
+    }
+
     // ---- writing -----------------------------------------------------------------------------------
 
     void put(std::string_view key, std::string_view value, std::int64_t expires_ms) {
-        Entry* entry = find(key);
-        if (entry == nullptr) entry = &entries_.emplace_back(Entry{std::string{key}});
-        entry->value = value;
-        entry->expires_ms = expires_ms;
-        entry->members.clear();
-        entry->is_other = false;
+        Entry& entry = find_or_add(key);
+        entry.value = value;
+        entry.members.clear();
+        entry.is_other = false;
+        expire(key, expires_ms);
+    }
+
+    /// Sets when a key expires. It must exist.
+    void expire(std::string_view key, std::int64_t expires_ms) {
+        find(key)->expires_ms = expires_ms;
+        next_expiry_ms_ = std::min(next_expiry_ms_, expires_ms);
     }
 
     /// If the key exists without a ttl, it stays without one.
@@ -164,15 +183,22 @@ class ModelStore {
     }
 
     std::int64_t erase(std::string_view key) {
-        const auto count = std::erase_if(entries_, [&](const Entry& entry) { return entry.key == key; });
-        return static_cast<std::int64_t>(count);
+        const auto found = entries_.find(key);
+        if (found == entries_.end()) return 0;
+        entries_.erase(found);
+        return 1;
+    }
+
+    /// Erases a key as a client's write.
+    std::int64_t del(std::string_view key) {
+        before_write();
+        return erase(key);
     }
 
     void add_member(std::string_view key, std::int64_t score, std::string_view name) {
-        Entry* entry = find(key);
-        if (entry == nullptr) entry = &entries_.emplace_back(Entry{std::string{key}});
-        std::erase_if(entry->members, [&](const Member& member) { return member.name == name; });
-        entry->members.push_back({score, std::string{name}});
+        auto& members = find_or_add(key).members;
+        std::erase_if(members, [&](const Member& member) { return member.name == name; });
+        members.push_back({score, std::string{name}});
     }
 
     /// Returns true if the member existed.
@@ -214,21 +240,29 @@ class ModelStore {
         count = std::min(count, journal_.size());
         entries_ = journal_[journal_.size() - count];
         journal_.clear();
+        next_expiry_ms_ = 0;
     }
 
    private:
+    Entry& find_or_add(std::string_view key) {
+        if (Entry* entry = find(key)) return *entry;
+        return entries_.emplace(key, Entry{std::string{key}}).first->second;
+    }
+
     void note_counters_gone() {
-        const bool has_counter = std::any_of(entries_.begin(), entries_.end(), is_counter);
-        has_forgotten_counter_ = has_forgotten_counter_ || has_counter;
+        for (const auto& [key, entry] : entries_) {
+            if (is_counter(entry)) has_forgotten_counter_ = true;
+        }
     }
 
     Entries entries_;
     std::vector<Entries> journal_;
     std::int64_t now_us_ = 0;
+    std::int64_t next_expiry_ms_ = forever_ms;  ///< no key expires earlier
     std::string write_refusal_;
     bool expires_early_ = false;
     bool keeps_journal_ = false;
     bool has_forgotten_counter_ = false;
 };
 
-}  // namespace redlock::sim
+}}}  // namespace redlock::detail

@@ -1,0 +1,16 @@
+// SPDX-License-Identifier: Apache-2.0
+// The simulators run the same model of Redis as <redlock/testing.hpp>.
+#pragma once
+
+#include "redlock/testing/model_redis.hpp"
+#include "redlock/testing/resp.hpp"
+
+namespace redlock::sim {
+
+using detail::ModelChannels;
+using detail::ModelRedis;
+using detail::ModelReply;
+using detail::ModelStore;
+using detail::take_request;
+
+}  // namespace redlock::sim

@@ -1,0 +1,158 @@
+// SPDX-License-Identifier: Apache-2.0
+// Runs each scenario on test nodes and on real servers. A user's test must not pass on the one and fail on
+// the other.
+#include <gtest/gtest.h>
+
+#include <chrono>
+#include <cstddef>
+#include <future>
+#include <string>
+
+#include "integration/fixture.hpp"
+#include "redlock/inspect.hpp"
+#include "redlock/testing.hpp"
+#include "support/recorder.hpp"
+
+namespace redlock::test {
+namespace {
+
+struct InMemory {
+    [[nodiscard]] auto uris() const { return nodes.uris(); }
+    [[nodiscard]] bool has(std::size_t i, const std::string& key) { return nodes[i].is_locked(key); }
+    void hang(std::size_t i) { nodes[i].hang(); }
+    void resume(std::size_t i) { nodes[i].heal(); }
+    void kill(std::size_t i) { nodes[i].stop(); }
+    void restart_empty(std::size_t i) {
+        nodes[i].stop();
+        nodes[i].forget();
+        nodes[i].heal();
+    }
+    testing::Nodes nodes{3};
+};
+
+struct Real {
+    [[nodiscard]] auto uris() const { return nodes.uris(); }
+    [[nodiscard]] bool has(std::size_t i, const std::string& key) {
+        return nodes[i].query({"EXISTS", key}).number() == 1;
+    }
+    void hang(std::size_t i) { nodes[i].pause(); }
+    void resume(std::size_t i) { nodes[i].resume(); }
+    void kill(std::size_t i) { nodes[i].kill(); }
+    void restart_empty(std::size_t i) { nodes[i].restart(Data::discard); }
+    Cluster nodes{3};
+};
+
+template <class Nodes>
+class LikeRedis : public ::testing::Test {
+   protected:
+    [[nodiscard]] Redlock client(const Options& options = patient()) const {
+        return Redlock{nodes_.uris(), options};
+    }
+
+    [[nodiscard]] bool reaches_all(const std::string& key) {
+        return eventually(patience,
+                          [&] { return nodes_.has(0, key) && nodes_.has(1, key) && nodes_.has(2, key); });
+    }
+
+    Nodes nodes_;
+};
+
+using Kinds = ::testing::Types<InMemory, Real>;
+TYPED_TEST_SUITE(LikeRedis, Kinds, );
+
+TYPED_TEST(LikeRedis, a_lock_excludes_others_and_fencing_tokens_grow) {
+    auto ours = this->client();
+    auto theirs = this->client();
+    auto first = ours.try_lock({"a", "b"}, 60s).value();
+    const auto refused = theirs.try_lock("a", 60s);
+    ASSERT_FALSE(refused);
+    EXPECT_EQ(refused.error(), errc::contended);
+    EXPECT_TRUE(first.extend(90s));
+    const auto token = first.fencing_token();
+    EXPECT_TRUE(first.unlock());
+    EXPECT_GT(theirs.lock("a", {.ttl = 60s, .wait = patience}).value().fencing_token(), token);
+}
+
+TYPED_TEST(LikeRedis, an_abandoned_lock_expires) {
+    Options plain = patient();
+    plain.fencing = false;
+    auto locks = this->client(plain);
+    const auto began = std::chrono::steady_clock::now();
+    static_cast<void>(locks.lock("a", {.ttl = 300ms, .wait = patience}).value().detach());
+    EXPECT_TRUE(got(locks.lock("a", {.ttl = 60s, .wait = patience})));
+    EXPECT_GE(std::chrono::steady_clock::now() - began, 300ms);
+}
+
+TYPED_TEST(LikeRedis, a_release_notifies_a_waiter) {
+    auto ours = this->client();
+    const auto seen = std::make_shared<Recorder>();
+    Options options = patient();
+    options.observer = seen;
+    auto theirs = this->client(options);
+    // A waiter polls until it has subscribed, so not every round ends with a notice.
+    ASSERT_TRUE(eventually(patience, [&] {
+        auto held = ours.lock("a", {.ttl = 60s, .wait = patience}).value();
+        auto waiter = std::async([&] { return got(theirs.lock("a", {.ttl = 60s, .wait = patience})); });
+        EXPECT_EQ(waiter.wait_for(100ms), std::future_status::timeout);
+        EXPECT_TRUE(held.unlock());
+        EXPECT_TRUE(waiter.get());
+        return seen->count("notified") > 0;
+    }));
+}
+
+TYPED_TEST(LikeRedis, a_lock_is_handed_over_and_inspected) {
+    Options named = patient();
+    named.owner = "billing-7";
+    auto ours = this->client(named);
+    auto theirs = this->client();
+    EXPECT_EQ(ours.inspect("a").value().state, Inspection::State::available);
+    auto lock = theirs.adopt(ours.try_lock("a", 60s).value().detach(), 60s).value();
+    const Inspection seen = ours.inspect("a").value();
+    EXPECT_EQ(seen.state, Inspection::State::held);
+    EXPECT_EQ(seen.owner, "billing-7");
+    EXPECT_EQ(seen.holder, std::string(redlock::detail::sha1_hex(lock.token().str()).data(), 8));
+    EXPECT_GT(seen.remaining, 30s);
+}
+
+TYPED_TEST(LikeRedis, a_hung_majority_times_out_and_leaves_nothing_behind) {
+    auto locks = this->client(brisk());
+    const auto warm = locks.lock("warm-up", {.ttl = 60s, .wait = patience}).value();
+    ASSERT_TRUE(this->reaches_all("warm-up"));
+    this->nodes_.hang(0);
+    this->nodes_.hang(1);
+    const auto failed = locks.try_lock("a", 60s);
+    ASSERT_FALSE(failed);
+    EXPECT_EQ(failed.error(), errc::unreachable);
+    EXPECT_EQ(failed.error().nodes()[0].vote, Vote::timeout);
+    this->nodes_.resume(0);
+    this->nodes_.resume(1);
+    EXPECT_TRUE(got(this->client().lock("a", {.ttl = 60s, .wait = patience})));
+}
+
+TYPED_TEST(LikeRedis, a_killed_node_is_unreachable_at_once) {
+    auto locks = this->client();
+    this->nodes_.kill(0);
+    EXPECT_TRUE(got(locks.try_lock("a", 60s)));
+    this->nodes_.kill(1);
+    const auto failed = locks.try_lock("a", 60s);
+    ASSERT_FALSE(failed);
+    EXPECT_EQ(failed.error(), errc::unreachable);
+    EXPECT_EQ(failed.error().nodes()[1].vote, Vote::unreachable);
+}
+
+TYPED_TEST(LikeRedis, a_majority_that_forgets_grants_a_held_lock_again_unless_it_is_quarantined) {
+    auto ours = this->client();
+    const auto held = ours.try_lock("a", 60s).value();
+    ASSERT_TRUE(this->reaches_all("a"));
+    this->nodes_.restart_empty(0);
+    this->nodes_.restart_empty(1);
+    Options careful = patient();
+    careful.restart_quarantine = 60s;
+    const auto refused = this->client(careful).try_lock("a", 60s);
+    ASSERT_FALSE(refused);
+    EXPECT_NE(refused.error().message().find("quarantined"), std::string::npos) << refused.error().message();
+    EXPECT_TRUE(got(this->client().lock("a", {.ttl = 60s, .wait = patience})));
+}
+
+}  // namespace
+}  // namespace redlock::test
