@@ -57,6 +57,10 @@ endif()
 
 include(cmake/RedlockAsio.cmake)
 include(cmake/RedlockPrometheus.cmake)
+if(REDLOCK_BUILD_TESTS)
+  find_package(opentelemetry-cpp CONFIG QUIET)
+endif()
+include(cmake/RedlockOpenTelemetry.cmake)
 
 if(REDLOCK_BUILD_COMPILED)
   add_library(redlock_compiled src/redlock.cpp)

@@ -38,7 +38,7 @@ function(redlock_wants_instances target result)
 
   get_target_property(libraries ${target} LINK_LIBRARIES)
   string(GENEX_STRIP "${libraries}" libraries) # a conditional link may be off
-  if(NOT ";${libraries};" MATCHES ";redlock::(redlock|tls|asio|boost_asio|prometheus);"
+  if(NOT ";${libraries};" MATCHES ";redlock::(redlock|tls|asio|boost_asio|prometheus|opentelemetry);"
      OR "redlock::compiled" IN_LIST libraries)
     return()
   endif()

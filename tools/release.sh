@@ -33,6 +33,7 @@ README.md|find_package(redlock | REQUIRED
 docs/async.md|find_package(redlock | REQUIRED
 docs/install.md|find_package(redlock | REQUIRED
 docs/tls.md|find_package(redlock | REQUIRED
+docs/traces.md|find_package(redlock | REQUIRED
 packaging/vcpkg/ports/redlock/vcpkg.json|"version": "|"
 END
 }

@@ -81,6 +81,10 @@ if(TARGET redlock::tls)
   list(APPEND installed tls tls_without_openssl)
 endif()
 
+if(TARGET redlock::opentelemetry)
+  consumer_case(opentelemetry)
+endif()
+
 # Build the module with the newest clang++, if it supports modules.
 find_program(REDLOCK_MODULE_COMPILER NAMES clang++-20 clang++-19 clang++-18 clang++-17 clang++-16 clang++)
 mark_as_advanced(REDLOCK_MODULE_COMPILER)

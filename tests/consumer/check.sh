@@ -9,6 +9,7 @@
 #   CXX, CMAKE          the compiler and the cmake to use; cmake itself reads CMAKE_GENERATOR
 #   STANDARDS           pkg_config only: the -std of the frozen program and, after a comma, that of other.cpp
 #   REDLOCK_HIREDIS_1   hiredis_target only, and optional: the prefix of a real hiredis 1.x to use
+#   REDLOCK_CMAKE_FLAG  opentelemetry only, and optional: one more argument for cmake
 #   REDIS_SERVER        optional: the server program to run as the node
 set -euo pipefail
 
@@ -248,7 +249,7 @@ wrong_component)
         -DREDLOCK_COMPONENTS=tsl 2>&1); then
         fail 'found the misspelt component tsl'
     fi
-    grep -q "no component 'tsl'; the components are asio, boost_asio, compiled, module, prometheus and tls" <<<"$(tr '\n' ' ' <<<"$output" | tr -s ' ')" ||
+    grep -q "no component 'tsl'; the components are asio, boost_asio, compiled, module, opentelemetry, prometheus and tls" <<<"$(tr '\n' ' ' <<<"$output" | tr -s ' ')" ||
         fail "failed for the wrong reason: $output"
     ;;
 wrong_version)
@@ -337,6 +338,13 @@ module)
     "$CXX" -std=c++20 "-I$source_dir/include" -c "$source_dir/src/redlock.cpp" -o redlock.o
     "$CXX" main.o module.o redlock.o -lhiredis -pthread -o consumer_module
     ./consumer_module
+    ;;
+opentelemetry)
+    "$cmake" --install "$REDLOCK_BINARY_DIR" --prefix "$scratch/prefix" >/dev/null
+    configure -DREDLOCK_FROM=find_package -DCMAKE_PREFIX_PATH="$scratch/prefix" \
+        -DREDLOCK_COMPONENTS=opentelemetry ${REDLOCK_CMAKE_FLAG:+"$REDLOCK_CMAKE_FLAG"}
+    "$cmake" --build "$scratch/build" --target consumer_opentelemetry
+    "$scratch/build/consumer_opentelemetry"
     ;;
 prometheus)
     configure -DREDLOCK_FROM=find_package -DCMAKE_PREFIX_PATH="$REDLOCK_PREFIX" \

@@ -10,10 +10,6 @@ file(GLOB_RECURSE headers CONFIGURE_DEPENDS RELATIVE "${root}" "${root}/redlock/
 list(FILTER headers EXCLUDE REGEX "^redlock/impl/(async|check|endpoint|handoff|lock|mutex|observer|options|redlock|result)[.]hpp$")
 
 # Skip the headers whose optional dependency is missing.
-if(NOT TARGET redlock::prometheus)
-  list(REMOVE_ITEM headers redlock/prometheus.hpp)
-endif()
-
 if(NOT TARGET redlock::tls)
   list(FILTER headers EXCLUDE REGEX "^redlock/(tls[.]hpp|tls/openssl.*)$")
 endif()
@@ -21,7 +17,7 @@ endif()
 set(public "")
 set(internal "")
 set(all_headers "")
-foreach(name IN ITEMS asio boost_asio)
+foreach(name IN ITEMS asio boost_asio opentelemetry prometheus)
   if(NOT TARGET redlock::${name})
     list(REMOVE_ITEM headers redlock/${name}.hpp)
   endif()
@@ -49,7 +45,7 @@ redlock_program(redlock_header_tests "${CMAKE_CURRENT_BINARY_DIR}/all_headers.cp
 add_library(redlock_internal_headers OBJECT EXCLUDE_FROM_ALL ${internal})
 redlock_use(redlock_internal_headers)
 foreach(program IN ITEMS redlock_header_tests redlock_internal_headers)
-  foreach(name IN ITEMS tls asio boost_asio prometheus)
+  foreach(name IN ITEMS tls asio boost_asio opentelemetry prometheus)
     if(TARGET redlock::${name})
       target_link_libraries(${program} PRIVATE redlock::${name})
     endif()

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: Apache-2.0
-# Runs inside the root that run.sh creates. It checks each public header on its own, the unit tests, the
-# integration tests, the simulator's model of Redis against the real server, and the module.
+# Runs inside the root that run.sh creates. It checks each public header on its own, the suites with the
+# POSIX calls, the simulator's model of Redis against the real server, OpenTelemetry, Catch2 3 and the module.
 #
 #   tests/matrix/cells.sh JOBS
 set -euo pipefail
@@ -10,19 +10,22 @@ cd -- "$(dirname -- "${BASH_SOURCE[0]}")/../.."
 jobs=$1
 printf 'clang++ %s, hiredis %s, %s\n' "$(clang++ -dumpversion)" "$(pkg-config --modversion hiredis)" "$(valkey-server --version)"
 
-cmake --preset matrix >build/configure.log 2>&1 || {
+# OpenTelemetry's package looks for gRPC's RE2, which no test links. pkg-config needs a minute to find it.
+export REDLOCK_CMAKE_FLAG=-DCMAKE_DISABLE_FIND_PACKAGE_re2=ON
+cmake --preset matrix "$REDLOCK_CMAKE_FLAG" >build/configure.log 2>&1 || {
     cat -- build/configure.log
     exit 1
 }
-cmake --build build/matrix --target redlock_header_tests redlock_unit_tests redlock_sim_tests redlock_integration_tests -- \
-    -j "$jobs" -k 0
+cmake --build build/matrix --target example_testing_catch2 \
+    redlock_{header,unit,sim,integration,tls,async,asio,testing,memory,opentelemetry}_tests -- -j "$jobs" -k 0
 
 status=0
 run_tests() {
     REDIS_SERVER=valkey-server ctest --test-dir build/matrix -j "$((2 * jobs))" -LE '^long$' --no-tests=error \
         --output-on-failure "$@" || status=1
 }
-run_tests -L '^(header|unit|integration)$'
-run_tests -R 'AgainstRedis'
+run_tests -L '^(header|unit|integration|tls|async|asio|testing|memory)$'
+run_tests -L '^opentelemetry$'
+run_tests -R 'AgainstRedis|^examples[.]testing[.]catch2$|^consumer[.]opentelemetry$'
 CXX=clang++ tests/consumer/check.sh module build/module || status=1
 exit "$status"

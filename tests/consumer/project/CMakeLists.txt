@@ -98,11 +98,13 @@ foreach(name IN ITEMS asio boost_asio)
   endif()
 endforeach()
 
-if(TARGET redlock::prometheus)
-  add_executable(consumer_prometheus EXCLUDE_FROM_ALL prometheus.cpp)
-  target_link_libraries(consumer_prometheus PRIVATE ${REDLOCK_LINK} redlock::prometheus)
-  set_target_properties(consumer_prometheus PROPERTIES CXX_EXTENSIONS OFF)
-endif()
+foreach(name IN ITEMS opentelemetry prometheus)
+  if(TARGET redlock::${name})
+    add_executable(consumer_${name} EXCLUDE_FROM_ALL ${name}.cpp)
+    target_link_libraries(consumer_${name} PRIVATE ${REDLOCK_LINK} redlock::${name})
+    set_target_properties(consumer_${name} PROPERTIES CXX_EXTENSIONS OFF)
+  endif()
+endforeach()
 
 # This program mixes header-only and compiled units, and two C++ standards.
 if(REDLOCK_LINK STREQUAL "redlock::compiled")

@@ -1,0 +1,224 @@
+// SPDX-License-Identifier: Apache-2.0
+// Spans for OpenTelemetry. Use find_package(redlock COMPONENTS opentelemetry) and link
+// redlock::opentelemetry.
+#pragma once
+
+#include <algorithm>
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <span>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include <opentelemetry/context/runtime_context.h>
+#include <opentelemetry/trace/context.h>
+#include <opentelemetry/trace/provider.h>
+#include <opentelemetry/trace/tracer.h>
+
+#include "redlock/events.hpp"
+#include "redlock/text/printable.hpp"
+#include "redlock/version.hpp"
+
+namespace redlock { inline namespace v0_3 {
+
+/// The options of an OpenTelemetryObserver.
+struct OpenTelemetryOptions {
+    /// Creates the spans. If null, each call uses the global provider as it is at that time.
+    ::opentelemetry::nostd::shared_ptr<::opentelemetry::trace::TracerProvider> provider{};
+    /// Puts the names of the resources on the spans, also inside error messages. Turn it off if they are
+    /// personal data.
+    bool records_resources = true;
+};
+
+namespace detail {
+
+/// Turns the events of one call and its lock into spans. It creates each span at its end, with explicit
+/// times, so the exporter runs only on the observer's thread.
+class CallTracer final : public Observer {
+   public:
+    /// Runs on the caller's thread.
+    explicit CallTracer(std::shared_ptr<const OpenTelemetryOptions> options) : options_{std::move(options)} {}
+
+    void on_attempt(const AttemptEvent& event) override {
+        ++attempts_;
+        lease_began_ = event.at - event.took;
+    }
+    void on_waiting(const WaitingEvent& event) override {
+        if (!waited_from_) waited_from_ = event.at;
+    }
+
+    void on_acquired(const AcquiredEvent& event) override {
+        using Way = AcquiredEvent::Way;
+        fencing_token_ = static_cast<std::int64_t>(event.fencing_token);
+        const Span span = start_acquire(event, event.took);
+        acquire_ = span->GetContext();
+        held_from_ = event.at;
+        if (event.way == Way::passed_on) lease_began_ = event.at;
+        if (event.way == Way::adopted) lease_began_ = event.at - event.took;
+        end(*span, event.at,
+            event.way == Way::granted     ? "granted"
+            : event.way == Way::passed_on ? "passed_on"
+                                          : "adopted");
+    }
+
+    void on_not_acquired(const NotAcquiredEvent& event) override {
+        const errc code = event.failure.code();
+        const Span span = start_acquire(event, event.took);
+        if (code != errc::contended && code != errc::cancelled) {
+            fail(*span, to_string(code), options_->records_resources ? event.failure.message() : "");
+        }
+        end(*span, event.at, to_string(code));
+        finish();
+    }
+
+    void on_extended(const ExtendedEvent& event) override {
+        ++(event.failure ? failed_extensions_ : extensions_);
+    }
+
+    void on_lost(const LostEvent& event) override {
+        using Reason = LostEvent::Reason;
+        if (!held_from_) return;
+        const Span span = start_hold(event);
+        const std::string_view reason = event.reason == Reason::expired   ? "expired"
+                                        : event.reason == Reason::revoked ? "revoked"
+                                                                          : "renew_limit";
+        if (event.reason != Reason::renew_limit) fail(*span, reason, "the lock was lost while it was held");
+        end_hold(*span, event, event.held_for, reason);
+    }
+
+    void on_released(const ReleasedEvent& event) override {
+        using Way = ReleasedEvent::Way;
+        if (!held_from_) return;
+        const Span span = start_hold(event);
+        if (event.failure) fail(*span, to_string(*event.failure), "no quorum confirmed the release");
+        end_hold(*span, event, event.held_for,
+                 event.way == Way::unlocked    ? "unlocked"
+                 : event.way == Way::passed_on ? "passed_on"
+                                               : "handed_over");
+    }
+
+   private:
+    using Instant = std::chrono::steady_clock::time_point;
+    using Span = ::opentelemetry::nostd::shared_ptr<::opentelemetry::trace::Span>;
+    using SpanContext = ::opentelemetry::trace::SpanContext;
+    using Text = ::opentelemetry::nostd::string_view;
+
+    /// Starts the span of the call, and records the wait inside it.
+    [[nodiscard]] Span start_acquire(const ResourceEvent& event, std::chrono::microseconds took) {
+        const Instant began = std::min(event.at - took, waited_from_.value_or(event.at));
+        Span span = start("redlock.acquire", event, began, caller_);
+        span->SetAttribute("redlock.attempts", attempts_);
+        if (waited_from_) end(*start("redlock.wait", event, *waited_from_, span->GetContext()), event.at);
+        return span;
+    }
+
+    /// If the caller has no span, the hold joins the trace of the acquire.
+    [[nodiscard]] Span start_hold(const ResourceEvent& event) const {
+        Span span = start("redlock.hold", event, *held_from_, caller_.IsValid() ? caller_ : acquire_);
+        span->SetAttribute("redlock.extensions", extensions_);
+        span->SetAttribute("redlock.failed_extensions", failed_extensions_);
+        return span;
+    }
+
+    void end_hold(::opentelemetry::trace::Span& span, const Event& event, std::chrono::microseconds held_for,
+                  std::string_view outcome) {
+        end(span, std::clamp(lease_began_ + held_for, *held_from_, event.at), outcome);
+        finish();
+    }
+
+    /// The provider's destructor may block, so the observer's thread lets go of it, not our destructor.
+    void finish() noexcept {
+        held_from_.reset();
+        provider_ = nullptr;
+    }
+
+    [[nodiscard]] Span start(const char* name, const ResourceEvent& event, Instant when,
+                             const SpanContext& parent) const {
+        ::opentelemetry::trace::StartSpanOptions how;
+        how.parent = parent;
+        how.start_steady_time = ::opentelemetry::common::SteadyTimestamp{when};
+        how.start_system_time = ::opentelemetry::common::SystemTimestamp{
+            called_at_wall_ +
+            std::chrono::duration_cast<std::chrono::system_clock::duration>(when - called_at_)};
+        Span span = provider_->GetTracer("redlock", REDLOCK_VERSION)->StartSpan(name, how);
+        if (fencing_token_ != 0) span->SetAttribute("redlock.fencing_token", fencing_token_);
+        if (options_->records_resources && span->IsRecording()) set_resources(*span, event.resources);
+        return span;
+    }
+
+    /// Exporters need UTF-8, and drop a whole batch that is too large.
+    static void set_resources(::opentelemetry::trace::Span& span, std::span<const std::string> resources) {
+        constexpr std::size_t most = 16;
+        constexpr std::size_t longest = 256;
+        std::vector<std::string> names;
+        for (const std::string_view name : resources.first(std::min(resources.size(), most))) {
+            names.push_back(printable(cut_to(name, longest)));
+        }
+        const std::vector<Text> texts{names.begin(), names.end()};
+        span.SetAttribute("redlock.resources",
+                          ::opentelemetry::nostd::span<const Text>{texts.data(), texts.size()});
+    }
+
+    static void fail(::opentelemetry::trace::Span& span, std::string_view type, const std::string& message) {
+        span.SetAttribute("error.type", Text{type.data(), type.size()});
+        span.SetStatus(::opentelemetry::trace::StatusCode::kError, message);
+    }
+
+    static void end(::opentelemetry::trace::Span& span, Instant when, std::string_view outcome = {}) {
+        if (!outcome.empty()) span.SetAttribute("redlock.outcome", Text{outcome.data(), outcome.size()});
+        ::opentelemetry::trace::EndSpanOptions how;
+        how.end_steady_time = ::opentelemetry::common::SteadyTimestamp{when};
+        span.End(how);
+    }
+
+    const std::shared_ptr<const OpenTelemetryOptions> options_;
+    ::opentelemetry::nostd::shared_ptr<::opentelemetry::trace::TracerProvider> provider_ =
+        options_->provider ? options_->provider : ::opentelemetry::trace::Provider::GetTracerProvider();
+    const SpanContext caller_ =
+        ::opentelemetry::trace::GetSpan(::opentelemetry::context::RuntimeContext::GetCurrent())->GetContext();
+    const Instant called_at_ = std::chrono::steady_clock::now();
+    const std::chrono::system_clock::time_point called_at_wall_ = std::chrono::system_clock::now();
+    SpanContext acquire_ = SpanContext::GetInvalid();
+    std::optional<Instant> waited_from_;
+    Instant lease_began_{};  ///< `held_for` counts from here: the start of the round that granted the lock
+    std::optional<Instant> held_from_;  ///< empty unless the lock is held
+    std::int64_t attempts_ = 0;
+    std::int64_t extensions_ = 0;
+    std::int64_t failed_extensions_ = 0;
+    std::int64_t fencing_token_ = 0;
+};
+
+}  // namespace detail
+
+/// Records spans under the span that is active on the caller's thread when a call begins:
+///
+///     options.observer = std::make_shared<redlock::OpenTelemetryObserver>();
+///
+///   | span            | covers                                                    |
+///   |-----------------|-----------------------------------------------------------|
+///   | redlock.acquire | the whole call                                            |
+///   | redlock.wait    | the part of the call that waited for another holder       |
+///   | redlock.hold    | from the end of the call until the lock is freed or lost  |
+///
+/// Several Redlocks may share one observer.
+class OpenTelemetryObserver final : public Observer {
+   public:
+    /// Creates no span until a call ends.
+    explicit OpenTelemetryObserver(OpenTelemetryOptions options = {})
+        : options_{std::make_shared<const OpenTelemetryOptions>(std::move(options))} {}
+
+    /// Captures the caller's context.
+    [[nodiscard]] std::shared_ptr<Observer> observer_for_call() override {
+        return std::make_shared<detail::CallTracer>(options_);
+    }
+
+   private:
+    const std::shared_ptr<const OpenTelemetryOptions> options_;
+};
+
+}}  // namespace redlock
