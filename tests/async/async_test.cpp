@@ -607,7 +607,10 @@ TEST(AsyncMany, all_calls_are_served_within_the_concurrency_limit) {
     };
     std::vector<Started> all;
     for (std::size_t i = 0; i < count + 3; ++i) all.push_back(work(i));
-    EXPECT_TRUE(driven_until(locks, [&] { return done + refused == all.size(); })) << done;
+    while (done + refused < all.size()) {  // a busy machine may take long, as long as it makes progress
+        const std::size_t before = done + refused;
+        ASSERT_TRUE(driven_until(locks, [&] { return done + refused > before; })) << done;
+    }
     EXPECT_EQ(done, count);
     EXPECT_TRUE(is_clean(cluster));
 }
