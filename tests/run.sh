@@ -23,7 +23,7 @@ test_slots=$((2 * jobs))  # tests/CMakeLists.txt says which tests take one and w
 
 # --all runs the parts in this order. The function leg_<name> (with _ for -) runs a part, and fails if it
 # does.
-legs_in_order=(format shell python site asan-ubsan tsan-clang fuzz bare matrix packages tidy tsan long main tests chaos)
+legs_in_order=(format shell python site asan-ubsan tsan-clang fuzz bare matrix packages tidy tsan posix long main tests chaos)
 declare -A about=(
     [format]='clang-format on the C++ files'
     [shell]='shellcheck on the shell scripts'
@@ -34,9 +34,10 @@ declare -A about=(
     [tsan-clang]='ThreadSanitizer'
     [fuzz]='libFuzzer, each target for 15 seconds'
     [bare]='the two commands of the README, and the packages, in a bare Debian 13: g++ 14, hiredis 1.2, Redis 8'
-    [matrix]='clang++ 19, optimised, with Valkey 8, in a Debian 13 root'
+    [matrix]='clang++ 19, optimised, with the POSIX calls, Valkey 8 and OpenTelemetry, in a Debian 13 root'
     [packages]='the Debian packages, the vcpkg port and the Conan recipe'
     [tsan]='long: ThreadSanitizer with g++'
+    [posix]='long: all tests with g++ and the POSIX calls instead of those of Linux'
     [long]='long: tests that take minutes each, all mutants, and other slow checks'
     [main]='g++: all tests'
     [tests]='g++: unit tests, simulations and integration tests'
@@ -53,9 +54,10 @@ declare -A needs=(
     [tsan-clang]='build run test headers servers sanitize'
     [fuzz]='build test sanitize'
     [bare]='root'
-    [matrix]='root'
+    [matrix]='root build test tidy'
     [packages]='build packages lintian'
     [tsan]='build run test headers servers'
+    [posix]='build run test headers servers main'
     [long]='build run test headers servers main root'
     [main]='build run test headers servers main'
     [tests]='build run test'
@@ -103,25 +105,28 @@ leg_python() {
         xargs -0 -r -n 1 -P "$jobs" mypy --strict --no-error-summary
 }
 
-leg_tidy() {
-    # Each version of clang-tidy has different checks.
+# Each version of clang-tidy has different checks.
+has_our_clang_tidy() {
     local wanted=14 found
     found=$(clang-tidy --version | sed -n 's/.*version \([0-9]*\).*/\1/p')
-    if [[ $found != "$wanted" ]]; then
-        echo "skipped: this is clang-tidy $found; the checks need version $wanted"
-        return 0
-    fi
+    [[ $found == "$wanted" ]] && return
+    echo "skipped: this is clang-tidy $found; the checks need version $wanted"
+    return 1
+}
+
+leg_tidy() {
+    has_our_clang_tidy || return 0
     cmake --preset dev-clang >/dev/null
     # Each benchmark includes the whole library and takes half a minute to check.
     local folders=(examples tools)
     if [[ $long == yes ]]; then folders+=(bench); fi
     { printf '%s\0' build/dev-clang/tests/header/all_headers.cpp && new_tests &&
         find "${folders[@]}" -name '*.cpp' -not -path 'bench/compare/*' -print0; } |
-        xargs -0 -P "$jobs" -n 1 clang-tidy --quiet -p build/dev-clang
+        xargs -0 -P "$jobs" -n 1 tests/tidy.py build/dev-clang
 }
 
-# clang-tidy takes ten minutes, and the parts before it often leave a processor idle. So it starts with them, at the
-# lowest priority. It gets its own process group, so that it can be ended with this script.
+# After a change to a header clang-tidy takes ten minutes, and the parts before it often leave a processor idle. So it
+# starts with them, at the lowest priority. It gets its own process group, so that it can be ended with this script.
 start_tidy_in_background() {
     set -m
     (
@@ -145,7 +150,7 @@ finish_tidy() {
 new_tests() {
     local release=69b8ca7
     if git cat-file -e "$release"; then
-        git diff -z --name-only --diff-filter=A "$release" -- 'tests/*.cpp'
+        git diff -z --name-only --diff-filter=A "$release" -- 'tests/*.cpp' ':!*opentelemetry*'
     else
         echo 'skipping the tests, because git cannot tell which are new' >&2
     fi
@@ -155,7 +160,19 @@ leg_site() { docs/site.sh; }
 
 leg_bare() { tests/roots/bare.sh 13 examples tests packages; }
 
-leg_matrix() { tests/matrix/run.sh "$jobs"; }
+leg_matrix() {
+    tests/matrix/run.sh "$jobs"
+    tidy_opentelemetry
+}
+
+# Debian 12 has no OpenTelemetry, so this takes its headers from the root of the part "matrix".
+tidy_opentelemetry() {
+    local headers=${XDG_CACHE_HOME:-${HOME:-/root}/.cache}/redlock/debian-13/usr/include
+    [[ -d $headers/opentelemetry ]] && has_our_clang_tidy || return 0
+    printf '%s\0' tests/opentelemetry/*.cpp tests/consumer/project/opentelemetry.cpp |
+        xargs -0 -P "$jobs" -I {} clang-tidy --quiet {} -- -std=c++20 -Iinclude -Itests -DREDLOCK_COMPILED \
+            -DHAVE_ABSEIL -idirafter "$headers"
+}
 
 # The part "bare" builds the default packages, optimised and with g++.
 leg_packages() { CXX=clang++ tests/packages/make.sh shared; }
@@ -183,9 +200,9 @@ leg_tsan_clang() {
 # sanitize <preset>: runs the unit tests and the suites that use sockets or threads.
 sanitize() {
     local suite targets=()
-    for suite in unit integration tls async asio; do targets+=("redlock_${suite}_tests"); done
+    for suite in unit integration tls async asio testing; do targets+=("redlock_${suite}_tests"); done
     build "$1" "${targets[@]}"
-    without_address_randomness ctest --preset "$1" -j "$test_slots" -L '^(unit|integration|tls|async|asio)$'
+    without_address_randomness ctest --preset "$1" -j "$test_slots" -L '^(unit|integration|tls|async|asio|testing)$'
 }
 
 # Runs one fuzz target per processor at a time.
@@ -246,6 +263,11 @@ leg_long() {
 leg_main() {
     build ci all
     run_tests ci
+}
+
+leg_posix() {
+    build posix all
+    run_tests posix
 }
 
 leg_tests() {
@@ -400,12 +422,12 @@ fi
 
 if [[ ${#legs[@]} -eq 0 && $all == no ]]; then
     legs=(tests)
-    echo 'The first run takes five minutes on two cores, mostly for installing and compiling.'
+    echo 'The first run takes about eight minutes on two cores, mostly for installing and compiling.'
 elif [[ ${#legs[@]} -eq 0 ]]; then
     for leg in "${legs_in_order[@]}"; do
         case $leg in
         tests | chaos) ;; # main includes these
-        tsan | long) [[ $long == no ]] || legs+=("$leg") ;;
+        tsan | posix | long) [[ $long == no ]] || legs+=("$leg") ;;
         *) legs+=("$leg") ;;
         esac
     done
