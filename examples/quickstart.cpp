@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The README's example as a program:  quickstart URI,URI,...
+// The main calls in twenty lines:  quickstart URI,URI,...
 
 #include <chrono>
 #include <cstdint>
@@ -18,18 +18,19 @@
 
 namespace {
 
-void ship(std::string_view order, std::uint64_t fencing_token) {
-    std::cout << "shipping " << order << ", fencing token " << fencing_token << '\n';
+/// A real data store refuses the write if it has seen a larger token. The lock alone cannot stop a holder
+/// that stalled; see fencing.cpp.
+void save(std::string_view order, std::uint64_t fencing_token) {
+    std::cout << "saving " << order << ", fencing token " << fencing_token << '\n';
 }
 
-void send_parcel(int number) { std::cout << "parcel " << number << " is sent\n"; }
+void print_page(int number) { std::cout << "page " << number << " is printed\n"; }
 
 void transfer(std::string_view from, std::string_view to) {
     std::cout << "both are locked: from " << from << " to " << to << '\n';
 }
 
 void quickstart(const std::string& nodes) {
-    // [quickstart]
     using namespace std::chrono_literals;
 
     // For example "redis://10.0.0.1:6379,redis://10.0.0.2:6379,redis://10.0.0.3:6379". Connects on first use.
@@ -37,7 +38,7 @@ void quickstart(const std::string& nodes) {
 
     // One attempt, one round trip. The lock is held until the end of the scope, for at most 10 s.
     if (auto lock = locks.try_lock("orders/42", 10s)) {
-        ship("orders/42", lock->fencing_token());
+        save("orders/42", lock->fencing_token());
     } else {
         std::cerr << lock.error().message() << '\n';  // says why it failed and what each node replied
     }
@@ -45,7 +46,7 @@ void quickstart(const std::string& nodes) {
     // Waits up to 2 s, then renews the lock for as long as the work takes. lost() reports a loss.
     if (auto lock = locks.lock("orders/42", {.ttl = 10s, .wait = 2s, .renew = true})) {
         const std::stop_token lost = lock->lost();
-        for (int parcel = 1; parcel <= 3 && !lost.stop_requested(); ++parcel) send_parcel(parcel);
+        for (int page = 1; page <= 3 && !lost.stop_requested(); ++page) print_page(page);
     }
 
     // Locks both resources or neither.
@@ -54,7 +55,6 @@ void quickstart(const std::string& nodes) {
     // Works with std::scoped_lock, std::unique_lock and the like. Throws redlock::Error if it cannot lock.
     redlock::Mutex mutex{locks, "orders/42", {.ttl = 10s}};
     const std::scoped_lock guard{mutex};
-    // [quickstart end]
 }
 
 // ---- sharing the nodes with other applications ------------------------------------------------------

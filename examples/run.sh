@@ -3,7 +3,7 @@
 # Demonstrates redlock on a Debian or Ubuntu machine; first installs missing packages.
 #
 #   examples/run.sh                     the tour: about 20 seconds, two processes, five nodes, some disasters
-#   examples/run.sh quickstart          the example of the README
+#   examples/run.sh quickstart          the main calls in twenty lines
 #   examples/run.sh cron                a periodic job that one of three instances runs
 #   examples/run.sh fencing             a holder that wakes up too late, with and without a fence
 #   examples/run.sh stream              holders append to a Redis Stream, and a reader drops the late entry
