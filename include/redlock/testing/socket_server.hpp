@@ -174,8 +174,8 @@ class SocketServer {
     }
 
     void read(Client& client) {
-        constexpr int reads_max =
-            16;  // more than a socket holds; a client that keeps writing must not stall us
+        // This is more than a socket holds. A client that keeps writing must not stall the others.
+        constexpr int reads_max = 16;
         ModelServer::Session& session = model_.session(client.id);
         for (int i = 0; i < reads_max && !session.is_closed; ++i) {
             const ssize_t size = ::recv(client.socket.get(), buffer_.data(), buffer_.size(), 0);
