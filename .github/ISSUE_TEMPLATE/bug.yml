@@ -39,5 +39,5 @@ body:
   - type: textarea
     id: check
     attributes:
-      label: Output of `redlock check` or `check()`, and the log of a `LogObserver`
+      label: Output of `redlock check` or `check()`, and the log from `log_to()`
       render: text
