@@ -35,7 +35,7 @@ inline void wait(std::vector<pollfd>& watched, std::optional<std::chrono::nanose
         const std::chrono::nanoseconds longest = milliseconds{INT_MAX};
         limit = std::chrono::ceil<milliseconds>(std::clamp(*timeout, std::chrono::nanoseconds{0}, longest));
     }
-    ::poll(watched.data(), static_cast<nfds_t>(watched.size()), static_cast<int>(limit.count()));
+    ::poll(watched.data(), watched.size(), static_cast<int>(limit.count()));
 }
 
 [[nodiscard]] inline ssize_t send(int socket, std::string_view bytes) noexcept {
