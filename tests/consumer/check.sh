@@ -84,6 +84,7 @@ is_usable() {
     */tls.hpp) needed=openssl/ssl.h ;;
     */boost_asio.hpp) needed=boost/asio.hpp ;;
     */asio.hpp) needed=asio.hpp ;;
+    */opentelemetry.hpp) needed=opentelemetry/version.h ;;
     esac
     [[ -z $needed ]] || "$CXX" -E -x c++ - <<<"#include <$needed>" >/dev/null 2>&1
 }
