@@ -45,6 +45,11 @@ consumer_case(two_hiredis)
 consumer_case(several_targets)
 set(installed find_package several_targets wrong_component wrong_version hiredis_target two_hiredis)
 
+# This only gives clang-tidy flags for the files. The library's own redlock.hpp stands in for the single header.
+add_library(redlock_single_header_lint OBJECT EXCLUDE_FROM_ALL single_header/main.cpp single_header/other.cpp)
+redlock_use(redlock_single_header_lint COMPILED)
+target_include_directories(redlock_single_header_lint PRIVATE "${PROJECT_SOURCE_DIR}/include/redlock")
+
 find_program(REDLOCK_PYTHON3 python3)
 mark_as_advanced(REDLOCK_PYTHON3)
 if(REDLOCK_PYTHON3)
