@@ -422,7 +422,7 @@ fi
 
 if [[ ${#legs[@]} -eq 0 && $all == no ]]; then
     legs=(tests)
-    echo 'The first run takes about eight minutes on two cores, mostly for installing and compiling.'
+    echo 'The first run takes about ten minutes on two cores, mostly for installing and compiling.'
 elif [[ ${#legs[@]} -eq 0 ]]; then
     for leg in "${legs_in_order[@]}"; do
         case $leg in
