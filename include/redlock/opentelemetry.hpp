@@ -20,6 +20,7 @@
 #include <opentelemetry/trace/provider.h>
 #include <opentelemetry/trace/tracer.h>
 
+#include "redlock/clock.hpp"
 #include "redlock/events.hpp"
 #include "redlock/text/printable.hpp"
 #include "redlock/version.hpp"
@@ -142,9 +143,8 @@ class CallTracer final : public Observer {
         ::opentelemetry::trace::StartSpanOptions how;
         how.parent = parent;
         how.start_steady_time = ::opentelemetry::common::SteadyTimestamp{when};
-        how.start_system_time = ::opentelemetry::common::SystemTimestamp{
-            called_at_wall_ +
-            std::chrono::duration_cast<std::chrono::system_clock::duration>(when - called_at_)};
+        how.start_system_time =
+            ::opentelemetry::common::SystemTimestamp{called_at_wall_ + (when - called_at_)};
         Span span = provider_->GetTracer("redlock", REDLOCK_VERSION)->StartSpan(name, how);
         if (fencing_token_ != 0) span->SetAttribute("redlock.fencing_token", fencing_token_);
         if (options_->records_resources && span->IsRecording()) set_resources(*span, event.resources);
@@ -182,7 +182,7 @@ class CallTracer final : public Observer {
     const SpanContext caller_ =
         ::opentelemetry::trace::GetSpan(::opentelemetry::context::RuntimeContext::GetCurrent())->GetContext();
     const Instant called_at_ = std::chrono::steady_clock::now();
-    const std::chrono::system_clock::time_point called_at_wall_ = std::chrono::system_clock::now();
+    const std::chrono::microseconds called_at_wall_{LeaseClock::wall_us()};  ///< only dates the spans (R27)
     SpanContext acquire_ = SpanContext::GetInvalid();
     std::optional<Instant> waited_from_;
     Instant lease_began_{};  ///< `held_for` counts from here: the start of the round that granted the lock
