@@ -33,22 +33,22 @@ class Witness {
     }
 
     [[nodiscard]] bool saw(const signalfd_siginfo& signal) const {
-        channel_.parent.write(signal);
+        write_value(channel_.parent, signal);
         pollfd answered{channel_.parent.get(), POLLIN, 0};
         while (::poll(&answered, 1, 1000) == 0) ::kill(pid_, SIGCONT);  // somebody stopped it
-        return channel_.parent.read<bool>().value_or(signal.ssi_code == SI_KERNEL);
+        return read_value<bool>(channel_.parent).value_or(signal.ssi_code == SI_KERNEL);
     }
 
    private:
     [[noreturn]] void answer_questions() const noexcept {
         ::prctl(PR_SET_PDEATHSIG, SIGKILL);
         rename_this_process("lock-witness");
-        while (const auto signal = channel_.child.read<signalfd_siginfo>()) {
+        while (const auto signal = read_value<signalfd_siginfo>(channel_.child)) {
             const sigset_t wanted = set_of(static_cast<int>(signal->ssi_signo));
             const timespec patience{0, 20'000'000};  // timeout(1) signals its child first, then the group
             siginfo_t own{};
-            channel_.child.write(::sigtimedwait(&wanted, &own, &patience) > 0 &&
-                                 own.si_pid == static_cast<pid_t>(signal->ssi_pid));
+            write_value(channel_.child, ::sigtimedwait(&wanted, &own, &patience) > 0 &&
+                                            own.si_pid == static_cast<pid_t>(signal->ssi_pid));
         }
         ::_exit(0);
     }
@@ -128,7 +128,7 @@ Exit run_keeper(const std::function<Exit(const Front&)>& keep) {
     if (keeper == 0) {
         ::prctl(PR_SET_PDEATHSIG, SIGCONT);  // wakes even a stopped keeper
         rename_this_process("lock-keeper");  // pkill -9 redlock must leave it to end the job
-        result.child.write(keep(front));
+        write_value(result.child, keep(front));
         ::_exit(0);
     }
 
@@ -142,7 +142,7 @@ Exit run_keeper(const std::function<Exit(const Front&)>& keep) {
         has_exited = reap_until(keeper);
     }
     ::waitpid(keeper, nullptr, 0);
-    const auto exit = result.parent.read<Exit>();
+    const auto exit = read_value<Exit>(result.parent);
     if (!exit) throw std::runtime_error{"lock-keeper died; " + kill_orphaned_job(bystanders)};
     // After Ctrl-C, bash ends a script only if the current command dies of SIGINT.
     return is_interrupted ? Exit::by_signal(SIGINT) : *exit;

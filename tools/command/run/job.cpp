@@ -60,17 +60,17 @@ Job::Job(std::vector<std::string> words, std::vector<std::string> variables, con
     if (pid_ == 0) {
         // The parent has threads, so only async-signal-safe calls are allowed here.
         ::prctl(PR_SET_PDEATHSIG, SIGKILL);
-        if (!channel_.child.read<bool>()) ::_exit(failed);
+        if (!read_value<bool>(channel_.child)) ::_exit(failed);
         signals.restore();
         ::execvpe(arguments[0], arguments.data(), environment.data());
         const int error = errno;
-        channel_.child.write(error);
+        write_value(channel_.child, error);
         ::_exit(error == ENOENT ? not_found : cannot_execute);
     }
     // A new group is not enough. The kernel hangs up a stopped job whose shell has died only if none of its
     // processes has a parent in another group of the session.
     ::setsid();
-    channel_.parent.write(true);  // from now on the command may stop its group
+    write_value(channel_.parent, true);  // from now on the command may stop its group
 }
 
 void Job::reap() noexcept {
@@ -81,7 +81,7 @@ void Job::reap() noexcept {
             was_stopped_ = true;
         } else {
             exit_ = WIFSIGNALED(status) ? Exit::by_signal(WTERMSIG(status)) : Exit{WEXITSTATUS(status)};
-            exec_error_ = channel_.parent.read<int>().value_or(0);
+            exec_error_ = read_value<int>(channel_.parent).value_or(0);
         }
     }
 }

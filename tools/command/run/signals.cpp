@@ -30,7 +30,7 @@ int block_and_open(sigset_t& before) noexcept {
 
 }  // namespace
 
-Signals::Signals() : fd_{block_and_open(before_)} {}
+Signals::Signals() : fd_{checked(block_and_open(before_), "cannot open a file descriptor")} {}
 
 void Signals::wait(Clock::time_point deadline) const noexcept {
     const auto left = std::chrono::ceil<std::chrono::milliseconds>(deadline - Clock::now());
@@ -42,7 +42,7 @@ void Signals::wake() noexcept { ::kill(::getpid(), SIGCHLD); }
 
 std::optional<signalfd_siginfo> Signals::take() const noexcept {
     for (;;) {
-        const auto signal = fd_.read<signalfd_siginfo>();
+        const auto signal = read_value<signalfd_siginfo>(fd_);
         if (!signal || signal->ssi_signo != SIGCHLD) return signal;
     }
 }

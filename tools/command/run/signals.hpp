@@ -8,7 +8,7 @@
 #include <chrono>
 #include <optional>
 
-#include "run/descriptor.hpp"
+#include "run/channel.hpp"
 
 namespace command {
 
