@@ -28,21 +28,33 @@ extern redlock::Redlock& locks;
 extern redlock::Result<redlock::Lock>& lock;
 extern std::stop_token stop;
 """
-HEADERS = ("async", "check", "events", "fencing", "leader", "mutex", "observer", "redlock")
+HEADERS = ("iostream", "memory", "string", *(f"redlock/{name}.hpp" for name in (
+    "async", "check", "events", "fencing", "leader", "mutex", "observer", "redlock")))
+
+
+def is_program(code):
+    return "int main(" in code
+
+
+def precompile_headers(compiler, folder):
+    """Returns the options that include HEADERS. Parsing them takes longer than any block."""
+    header = folder / "given.hpp"
+    header.write_text("".join(f"#include <{name}>\n" for name in HEADERS), encoding="utf-8")
+    subprocess.run([*compiler, "-x", "c++-header", header, "-o", f"{header}.gch"], check=True)
+    return ["-include", header]
 
 
 def unit(path, line, marker, code):
     """Wraps a block in a source file whose compiler errors point into the document."""
-    if "int main(" in code:
+    if is_program(code):
         return f"#line {line} \"{path}\"\n{code}"
     own = "\n".join(re.findall(r"^ *#include.*$", code, re.MULTILINE))
     code = re.sub(r"^ *#include.*$", "", code, flags=re.MULTILINE)
     kind, _, given = marker.rpartition("given:")
     given, _, local = given.partition("local:")
     kind = kind.removeprefix("as ").strip(", ") or "redlock::Task<>"
-    includes = "".join(f"#include <redlock/{name}.hpp>\n" for name in HEADERS)
     # The inner braces let the block redeclare the names in GIVEN.
-    return (f"#include <iostream>\n#include <memory>\n#include <string>\n{includes}{own}\n{GIVEN}\n{given}\n"
+    return (f"{own}\n{GIVEN}\n{given}\n"
             f"{kind} block() {{\n{local}\n{{\n#line {line} \"{path}\"\n{code}\n}}\nco_return;\n}}\n")
 
 
@@ -57,15 +69,17 @@ def blocks():
 
 
 def main():
-    compiler = [*sys.argv[1:], "-std=c++20", "-fsyntax-only", f"-I{ROOT}/include", "-DREDLOCK_COMPILED",
+    compiler = [*sys.argv[1:], "-std=c++20", f"-I{ROOT}/include", "-DREDLOCK_COMPILED",
                 # Asio does not detect that clang++ 14 supports coroutines.
                 "-DASIO_HAS_CO_AWAIT=1", "-DASIO_HAS_STD_COROUTINE=1"]
     count = failed = 0
     with tempfile.TemporaryDirectory() as folder:
         source = pathlib.Path(folder) / "block.cpp"
+        headers = precompile_headers(compiler, source.parent)
         for path, line, marker, code in blocks():
             source.write_text(unit(path, line, marker, code), encoding="utf-8")
-            result = subprocess.run([*compiler, str(source)], capture_output=True, text=True, check=False)
+            command = [*compiler, "-fsyntax-only", *([] if is_program(code) else headers), source]
+            result = subprocess.run(command, capture_output=True, text=True, check=False)
             if missing := re.search(r"fatal error: '?([^' :]*)'?(: No such file| file not found)", result.stderr):
                 print(f"{path}:{line}: skipped, because {missing[1]} is not installed")
                 continue
