@@ -23,7 +23,7 @@ test_slots=$((2 * jobs))  # tests/CMakeLists.txt says which tests take one and w
 
 # --all runs the parts in this order. The function leg_<name> (with _ for -) runs a part, and fails if it
 # does.
-legs_in_order=(format shell python site asan-ubsan tsan-clang fuzz bare matrix packages tidy tsan posix long main tests chaos)
+legs_in_order=(format shell python site asan-ubsan tsan-clang fuzz bare matrix packages model tidy tsan posix long main tests chaos)
 declare -A about=(
     [format]='clang-format on the C++ files'
     [shell]='shellcheck on the shell scripts'
@@ -36,10 +36,11 @@ declare -A about=(
     [bare]='the two commands of the README, and the packages, in a bare Debian 13: g++ 14, hiredis 1.2, Redis 8'
     [matrix]='clang++ 19, optimised, with the POSIX calls, Valkey 8 and OpenTelemetry, in a Debian 13 root'
     [packages]='the Debian packages, the vcpkg port and the Conan recipe'
+    [model]='explores and proves the model of the fencing tokens'
     [tsan]='long: ThreadSanitizer with g++'
     [posix]='long: all tests with g++ and the POSIX calls instead of those of Linux'
     [long]='long: tests that take minutes each, all mutants, and other slow checks'
-    [main]='g++: all tests'
+    [main]='g++: all tests except the model'
     [tests]='g++: unit tests, simulations and integration tests'
     [chaos]='fault injection on real nodes and clients; REDLOCK_CHAOS_SEED repeats an earlier run'
 )
@@ -56,6 +57,7 @@ declare -A needs=(
     [bare]='root'
     [matrix]='root build test tidy'
     [packages]='build packages lintian'
+    [model]='build main'
     [tsan]='build run test headers servers'
     [posix]='build run test headers servers main'
     [long]='build run test headers servers main root'
@@ -125,27 +127,6 @@ leg_tidy() {
         xargs -0 -P "$jobs" -n 1 tests/tidy.py build/dev-clang
 }
 
-# After a change to a header clang-tidy takes ten minutes, and the parts before it often leave a processor idle. So it
-# starts with them, at the lowest priority. It gets its own process group, so that it can be ended with this script.
-start_tidy_in_background() {
-    set -m
-    (
-        chrt --idle --pid 0 "$BASHPID" || renice -n 19 -p "$BASHPID" || true
-        leg_tidy
-    ) </dev/null >build/tidy.log 2>&1 &
-    tidy_pid=$!
-    set +m
-    trap '[[ -z $tidy_pid ]] || kill -- "-$tidy_pid" 2>/dev/null || true' EXIT
-}
-
-finish_tidy() {
-    local status=0
-    wait "$tidy_pid" || status=$?
-    tidy_pid=
-    cat build/tidy.log
-    return "$status"
-}
-
 # Lists the test sources that were added after this commit. clang-tidy checks no other tests.
 new_tests() {
     local release=69b8ca7
@@ -157,6 +138,8 @@ new_tests() {
 }
 
 leg_site() { docs/site.sh; }
+
+leg_model() { tests/model/run.sh || [[ $? -eq 77 ]]; } # 77: a tool is missing, and CI is not set
 
 leg_bare() { tests/roots/bare.sh 13 examples tests packages; }
 
@@ -170,7 +153,7 @@ tidy_opentelemetry() {
     local headers=${XDG_CACHE_HOME:-${HOME:-/root}/.cache}/redlock/debian-13/usr/include
     [[ -d $headers/opentelemetry ]] && has_our_clang_tidy || return 0
     printf '%s\0' tests/opentelemetry/*.cpp tests/consumer/project/opentelemetry.cpp |
-        xargs -0 -P "$jobs" -I {} clang-tidy --quiet {} -- -std=c++20 -Iinclude -Itests -DREDLOCK_COMPILED \
+        xargs -0 -P "$jobs" -I {} tests/tidy.py {} -- -std=c++20 -Iinclude -Itests -DREDLOCK_COMPILED \
             -DHAVE_ABSEIL -idirafter "$headers"
 }
 
@@ -262,7 +245,7 @@ leg_long() {
 
 leg_main() {
     build ci all
-    run_tests ci
+    run_tests ci -E '^model$'
 }
 
 leg_posix() {
@@ -357,6 +340,38 @@ without_address_randomness() {
     "${wrapper[@]}" "$@"
 }
 
+# --- parts in the background ----------------------------------------------------------------------------
+
+# These parts only compute and have no timeouts, and the others often leave a processor idle. So --all starts them
+# first, at the lowest priority.
+background_legs=(model tidy)
+declare -A background_pids=()
+
+# The part gets its own process group, so that it can be ended with this script.
+start_in_background() {
+    set -m
+    (
+        chrt --idle --pid 0 "$BASHPID" || renice -n 19 -p "$BASHPID" || true
+        "leg_$1"
+    ) </dev/null >"build/$1.log" 2>&1 &
+    background_pids[$1]=$!
+    set +m
+    trap end_background_legs EXIT
+}
+
+finish_in_background() {
+    local status=0
+    wait "${background_pids[$1]}" || status=$?
+    unset "background_pids[$1]"
+    cat -- "build/$1.log"
+    return "$status"
+}
+
+end_background_legs() {
+    local pid
+    for pid in "${background_pids[@]}"; do kill -- "-$pid" 2>/dev/null || true; done
+}
+
 # --- the options ----------------------------------------------------------------------------------------
 
 usage() {
@@ -449,9 +464,10 @@ export CCACHE_BASEDIR=$PWD CCACHE_NOHASHDIR=1
 failed=()
 reasons=()
 said=()
-tidy_pid=
 mkdir -p build
-if [[ $all == yes && " ${legs[*]} " == *' tidy '* ]]; then start_tidy_in_background; fi
+for leg in "${background_legs[@]}"; do
+    if [[ $all == yes && " ${legs[*]} " == *" $leg "* ]]; then start_in_background "$leg"; fi
+done
 for index in "${!legs[@]}"; do
     leg=${legs[$index]}
     printf '\n=== %d of %d, after %d s: %s (%s)\n' \
@@ -460,8 +476,8 @@ for index in "${!legs[@]}"; do
     touch build/leg-began
     : >build/leg-reasons
     set +e
-    if [[ $leg == tidy && -n $tidy_pid ]]; then
-        finish_tidy
+    if [[ -n ${background_pids[$leg]:-} ]]; then
+        finish_in_background "$leg"
     else
         # Use a subshell, because -e has no effect inside a condition.
         (

@@ -15,5 +15,5 @@ endfunction()
 
 redlock_mutants_test(mutants.list mutants 30 --check)
 redlock_mutants_test(mutants.quick mutants 900 --quick)
-set_tests_properties(mutants.quick PROPERTIES COST 100) # the same as the test "model"
+set_tests_properties(mutants.quick PROPERTIES COST 100) # makes it start first
 redlock_mutants_test(mutants.long long 7200)
