@@ -28,9 +28,8 @@ class SocketFolder {
     }
     SocketFolder(const SocketFolder&) = delete;
     SocketFolder& operator=(const SocketFolder&) = delete;
-    ~SocketFolder() {
-        ::rmdir(path_.c_str());
-    }  // fails in a forked child, because the sockets are still there
+    /// In a forked child this removes nothing, because the sockets are still there.
+    ~SocketFolder() { ::rmdir(path_.c_str()); }
 
     [[nodiscard]] const std::string& path() const noexcept { return path_; }
 
