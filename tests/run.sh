@@ -141,7 +141,7 @@ leg_site() { docs/site.sh; }
 
 leg_model() { tests/model/run.sh || [[ $? -eq 77 ]]; } # 77: a tool is missing, and CI is not set
 
-leg_bare() { tests/roots/bare.sh 13 examples tests packages; }
+leg_bare() { tests/roots/bare.sh 13 --ccache examples tests packages; }
 
 leg_matrix() {
     tests/matrix/run.sh "$jobs"

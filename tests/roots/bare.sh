@@ -3,8 +3,10 @@
 # Does what a newcomer does, in a Debian that has only a shell, apt and this checkout. This reveals any
 # package that is missing from tools/packages.txt.
 #
-#   tests/roots/bare.sh 12|13 [examples] [tests] [packages]
+#   tests/roots/bare.sh 12|13 [--ccache] [examples] [tests] [packages]
 #
+#   --ccache    "tests" and "packages" reuse what earlier runs compiled, so their times are not a newcomer's. A missing
+#               package still fails them. The cache is in ${XDG_CACHE_HOME:-~/.cache}/redlock
 #   examples    ./examples/run.sh, which must install once, and neither install nor compile when it runs again
 #   tests       ./tests/run.sh, and the strict warnings, which differ between versions of g++
 #   packages    builds the Debian packages, installs them, and uses them
@@ -24,6 +26,10 @@ release_name "$debian" >/dev/null || {
     exit 2
 }
 shift
+if [[ ${1:-} == --ccache ]]; then
+    compiler_cache=${XDG_CACHE_HOME:-${HOME:-/root}/.cache}/redlock/ccache-bare-$debian
+    shift
+fi
 [[ $# -gt 0 ]] || set -- examples tests packages
 
 declare -A commands=(
@@ -92,6 +98,7 @@ for name in "$@"; do
     # Each part starts from a fresh checkout, but keeps the packages that earlier parts installed.
     rm -rf -- "$folder/root/redlock"
     copy_checkout "$folder/root/redlock"
+    if [[ -n ${compiler_cache:-} && $name != examples ]]; then in_root "$folder/root" /redlock/tools/setup.sh cache; fi
     printf '\n--- Debian %s: %s\n' "$debian" "${commands[$name]}"
     began=$SECONDS
     if [[ $name == examples ]]; then check_examples; else run_part "$name"; fi

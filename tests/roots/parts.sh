@@ -55,17 +55,22 @@ make_root() {
 }
 
 # in_root <folder> <command...>: runs the command there as root, with this machine's network but not its
-# environment.
+# environment. If $compiler_cache is set, that folder of this machine is ccache's folder there.
 in_root() {
     # shellcheck disable=SC2016  # for the inner shell to expand
     apart bash -ec '
-        root=$1
-        shift
+        root=$1 cache=$2
+        shift 2
         mount --bind "$root" "$root"
+        if [[ -n $cache ]]; then
+            mkdir -p -- "$cache" "$root/root/.cache/ccache"
+            mount --bind "$cache" "$root/root/.cache/ccache"
+        fi
         mount -t proc proc "$root/proc"
         mount --rbind /dev "$root/dev"
         mount -t tmpfs -o mode=1777 tmpfs "$root/tmp"
-        exec env -i PATH=/usr/sbin:/usr/bin:/sbin:/bin HOME=/root LC_ALL=C.UTF-8 chroot "$root" "$@"' in_root "$@"
+        exec env -i PATH=/usr/sbin:/usr/bin:/sbin:/bin HOME=/root LC_ALL=C.UTF-8 chroot "$root" "$@"' \
+        in_root "$1" "${compiler_cache:-}" "${@:2}"
 }
 
 # copy_checkout <folder>: copies this checkout without its history and build output.
