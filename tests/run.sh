@@ -446,7 +446,7 @@ elif [[ ${#legs[@]} -eq 0 ]]; then
         *) legs+=("$leg") ;;
         esac
     done
-    echo 'This takes half an hour on two cores, and a quarter of an hour more the first time.'
+    echo 'This takes about 40 minutes on two cores, and twice as long with an empty compiler cache.'
 fi
 
 # --- running the parts ----------------------------------------------------------------------------------
