@@ -4,8 +4,8 @@
 
 #include <gtest/gtest.h>
 
-#include <atomic>
-#include <optional>
+#include <mutex>
+#include <set>
 #include <stop_token>
 #include <string>
 #include <thread>
@@ -15,21 +15,37 @@
 namespace redlock::test {
 namespace {
 
+// The locks of all candidates that are doing the work. The work may outlast its lock, so only valid locks
+// count.
+class Leaders {
+   public:
+    void enter(const Lock& lock) {
+        const std::lock_guard guard{mutex_};
+        // In this order, both were valid when the first was asked.
+        for (const Lock* other : locks_)
+            EXPECT_FALSE(other->owns_lock() && lock.owns_lock()) << "there are two leaders at once";
+        locks_.insert(&lock);
+    }
+    void leave(const Lock& lock) {
+        const std::lock_guard guard{mutex_};
+        locks_.erase(&lock);
+    }
+
+   private:
+    std::mutex mutex_;
+    std::set<const Lock*> locks_;
+};
+
 // Stays the leader until it is asked to stop.
 class Candidate {
    public:
-    Candidate(const Cluster& cluster, const std::string& name, std::atomic<int>& leaders,
-              const LeaderOptions& options)
+    Candidate(const Cluster& cluster, const std::string& name, Leaders& leaders, const LeaderOptions& options)
         : locks_{connect_to(cluster, options_of(name))},
           election_{locks_, "office",
                     [&leaders](const Lock& lock, const std::stop_token& lost) {
-                        EXPECT_EQ(++leaders, 1) << "there are two leaders at once";
+                        leaders.enter(lock);
                         EXPECT_TRUE(eventually(2 * patience, [&] { return lost.stop_requested(); }));
-                        // The next leader has to wait until the validity has ended.
-                        if (lock.owns_lock())
-                            --leaders;
-                        else
-                            leaders = 0;
+                        leaders.leave(lock);
                     },
                     options},
           thread_{[this](const std::stop_token& stop) { election_.run(stop); }} {}
@@ -54,7 +70,7 @@ class Candidate {
 
 TEST(LeaderElectionOnNodes, another_takes_over_when_the_leader_resigns) {
     Cluster cluster{3};
-    std::atomic<int> leaders{0};
+    Leaders leaders;
     Candidate first{cluster, "first", leaders, {.ttl = 10s}};
     ASSERT_TRUE(eventually(patience, [&] { return first.is_leader(); }));
     Candidate second{cluster, "second", leaders, {.ttl = 10s}};
@@ -76,7 +92,7 @@ TEST(LeaderElectionOnNodes, another_takes_over_when_the_leader_resigns) {
 
 TEST(LeaderElectionOnNodes, each_leads_for_a_term) {
     Cluster cluster{3};
-    std::atomic<int> leaders{0};
+    Leaders leaders;
     Candidate first{cluster, "first", leaders, {.ttl = 2s, .term = 2s}};
     Candidate second{cluster, "second", leaders, {.ttl = 2s, .term = 2s}};
     EXPECT_TRUE(eventually(patience, [&] { return first.is_leader(); }));
@@ -86,7 +102,7 @@ TEST(LeaderElectionOnNodes, each_leads_for_a_term) {
 
 TEST(LeaderElectionOnNodes, nobody_leads_without_a_quorum_and_somebody_soon_after) {
     Cluster cluster{3};
-    std::atomic<int> leaders{0};
+    Leaders leaders;
     Candidate only{cluster, "only", leaders, {.ttl = 2s}};
     ASSERT_TRUE(eventually(patience, [&] { return only.is_leader(); }));
     cluster.pause_first(2);
