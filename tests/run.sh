@@ -139,7 +139,10 @@ new_tests() {
 
 leg_site() { docs/site.sh; }
 
-leg_model() { tests/model/run.sh || [[ $? -eq 77 ]]; } # 77: a tool is missing, and CI is not set
+leg_model() {
+    ulimit -t 900 # processor time, because in the background it may wait for long
+    tests/model/run.sh || [[ $? -eq 77 ]] # 77: a tool is missing, and CI is not set
+}
 
 leg_bare() { tests/roots/bare.sh 13 --ccache examples tests packages; }
 
@@ -342,7 +345,7 @@ without_address_randomness() {
 
 # --- parts in the background ----------------------------------------------------------------------------
 
-# These parts only compute and have no timeouts, and the others often leave a processor idle. So --all starts them
+# These parts only compute and have no deadlines, and the others often leave a processor idle. So --all starts them
 # first, at the lowest priority.
 background_legs=(model tidy)
 declare -A background_pids=()
