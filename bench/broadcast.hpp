@@ -58,7 +58,7 @@ class BroadcastListener {
         }
         socket_ = test::connect_to(test::Address::parse(nodes.list().front().display()));
         detail::RequestWriter subscribe{2};
-        const auto bytes = std::move(subscribe.arg("SUBSCRIBE").arg(resource)).take();
+        const auto bytes = subscribe.arg("SUBSCRIBE").arg(resource).bytes();
         const auto sent = ::send(socket_.get(), bytes.data(), bytes.size(), MSG_NOSIGNAL);
         constexpr std::chrono::seconds patience{5};
         if (sent < 0 || !hears(patience)) throw std::runtime_error("cannot subscribe");

@@ -35,17 +35,17 @@ struct CycleBytes {
 
     static CycleBytes of(const std::string& resource, Mode mode) {
         using namespace std::chrono_literals;
-        detail::Claim claim{{resource}, {}, {detail::queue_key(resource)}};
+        detail::Claim claim{{resource}, {}, "redlock-queue"};
         std::vector<std::int64_t> proposals;
         if (mode == Mode::fenced) {
             const auto now = std::chrono::system_clock::now().time_since_epoch();
-            claim.counters.push_back(detail::fence_key(resource));
+            claim.fence_suffix = "redlock-fence";
             proposals.push_back(std::chrono::duration_cast<std::chrono::microseconds>(now).count());
         }
         const auto token = Token::parse("0123456789abcdef0123456789abcdef01234567");
         // The request asks for no new number, so the same bytes act like a fresh clock proposal every time.
-        return {detail::acquire_command(claim, token, 10s, {24h, proposals, 0, 1}).bytes(),
-                detail::release_command(claim, token).bytes()};
+        return {std::string{detail::acquire_command(claim, token, 10s, {24h, proposals, 0, 1}).bytes()},
+                std::string{detail::release_command(claim, token).bytes()}};
     }
 };
 
@@ -160,8 +160,7 @@ class RawNodes {
     void load(const detail::Script& script) {
         detail::RequestWriter request{3};
         request.arg("SCRIPT").arg("LOAD").arg(script.text);
-        const auto bytes = std::move(request).take();
-        for (auto& node : nodes_) send(node, bytes, 1);
+        for (auto& node : nodes_) send(node, request.bytes(), 1);
         settle(0);
     }
 

@@ -87,8 +87,9 @@ class LeaseClock {
 #endif
     }
 
-    /// Returns the wall clock in microseconds since 1970. It is used to propose fencing tokens, order
-    /// waiters, and report on clock offsets and certificates, but never to measure a lease (R27).
+    /// Returns the wall clock in microseconds since 1970. It proposes fencing tokens, orders waiters, dates
+    /// spans, reports on clock offsets and certificates, and is the time of the test nodes. It never measures
+    /// a lease (R27).
     [[nodiscard]] static std::int64_t wall_us() noexcept {
         return std::chrono::duration_cast<std::chrono::microseconds>(read(CLOCK_REALTIME)).count();
     }

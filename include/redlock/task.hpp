@@ -10,6 +10,8 @@
 #include <optional>
 #include <utility>
 
+#include "redlock/support/recycler.hpp"
+
 namespace redlock { inline namespace v0_3 {
 
 template <class T = void>
@@ -53,7 +55,7 @@ class TaskBase {
     }
 
    protected:
-    struct Promise {
+    struct Promise : Recycled {
         std::exception_ptr error;
         std::coroutine_handle<> continuation;
         TaskDone* done = nullptr;
@@ -61,7 +63,7 @@ class TaskBase {
         struct AtEnd {
             const Promise& promise;
             [[nodiscard]] bool await_ready() const noexcept { return false; }
-            /// This must not be inlined; see Engine::Awaitable.
+            /// This must not be inlined; see Scheduler::Awaitable.
             [[nodiscard, gnu::noinline]] std::coroutine_handle<> await_suspend(
                 std::coroutine_handle<>) const noexcept {
                 if (promise.continuation) return promise.continuation;
@@ -148,7 +150,7 @@ namespace detail {
 /// Starts a task that nobody awaits. When it ends, `then(task)` runs and the task is destroyed.
 template <class T, class Then>
 void start_detached(Task<T> task, Then then) {
-    struct Detached final : TaskDone {
+    struct Detached final : TaskDone, Recycled {
         Detached(Task<T>&& own, Then&& function) : task{std::move(own)}, then{std::move(function)} {}
         void on_task_done() noexcept override {
             then(task);

@@ -33,7 +33,7 @@ const std::vector<Command>& commands() {
         const Token token = Token::parse(token_text);
         const std::string name{resource};
         const Claim plain{{name}, {}, {}};
-        const Claim claim{{name, "second"}, {"{a}:f", "{b}:f"}, {"{a}:q", "{b}:q"}};
+        const Claim claim{{name, "second"}, "f", "q"};
         const std::vector<std::int64_t> fences{1'750'000'000'000'001, 1'750'000'000'000'002};
         return std::vector<Command>{acquire_command(plain, token, 10s),
                                     acquire_command(claim, token, 10s, {24h, fences}),
@@ -42,7 +42,7 @@ const std::vector<Command>& commands() {
                                     hold_command(Kind::extend, claim, token, 10s, 24h, fences),
                                     hold_command(Kind::put_back, claim, token, 10s, 24h, fences),
                                     release_command(claim, token),
-                                    peek_command(claim.resources, claim.counters),
+                                    peek_command(claim),
                                     enlist_command(claim, "waiter", 1'750'000'000'000'000, 10s),
                                     delist_command(claim, "waiter"),
                                     load_command(release_script)};

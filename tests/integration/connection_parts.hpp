@@ -36,7 +36,7 @@ class DrivenTransport final : private redlock::detail::TransportEvents {
     redlock::detail::Sent send(std::initializer_list<std::string_view> arguments) {
         redlock::detail::RequestWriter writer{arguments.size()};
         for (const std::string_view argument : arguments) writer.arg(argument);
-        return transport_.send(0, std::move(writer).take());
+        return transport_.send(0, writer.bytes());
     }
     void poll(std::chrono::nanoseconds timeout = 2ms) { EXPECT_TRUE(transport_.poll(*this, timeout)); }
 

@@ -73,7 +73,7 @@ class Flight : public testing::Test {
         for (std::size_t i = 0; i < count; ++i) {
             auto claim = core::make_ref<core::Claim>();
             claim->resources.push_back("flight/" + std::to_string(i));
-            claim->counters.push_back(core::fence_key(claim->resources.front()));
+            claim->fence_suffix = "redlock-fence";
             flock.add(algorithm.acquire(std::move(claim), {60s}, timing, nullptr));
         }
         auto results = flock.run([&] {

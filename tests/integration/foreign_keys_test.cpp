@@ -120,13 +120,13 @@ TEST(ForeignKeys, R30_a_wait_that_times_out_reports_why_it_could_not_join_the_qu
 
 TEST(ForeignKeys, R30_one_foreign_queue_key_keeps_a_waiter_out_of_the_queues_of_all_its_resources) {
     RedisServer node;
-    const core::Claim claim{{"a", "b"}, {}, {queue_key("a"), queue_key("b")}};
+    const core::Claim claim{{"a", "b"}, {}, "redlock-queue"};
     put(node, queue_key("b"), foreign_queues().front());
     for (const char* key : {"a", "b"}) node.query({"SET", key, "theirs"});
     const auto run = [&](const core::Command& command) {
         std::string keys;
         Query query{"EVAL", std::string{command.script()->text}, "4", "a", "b"};
-        query.insert(query.end(), claim.queues.begin(), claim.queues.end());
+        query.insert(query.end(), {queue_key("a"), queue_key("b")});
         query.push_back(member + "1");
         if (command.kind() == core::Command::Kind::enlist) query.insert(query.end(), {"17", "60000"});
         return node.query(query);
@@ -229,7 +229,7 @@ TEST_F(ForeignCounter, R30_is_not_written_by_an_extension_or_an_adoption) {
 }
 
 TEST_F(ForeignCounter, R30_is_not_written_by_a_commit_or_when_a_key_is_put_back) {
-    const core::Claim claim{{"name"}, {fence_key("name")}};
+    const core::Claim claim{{"name"}, "redlock-fence"};
     for (const Foreign& foreign : foreign_counters()) {
         put_foreign(foreign);
         for (const core::Script* script : {&core::commit_script, &core::put_back_script}) {

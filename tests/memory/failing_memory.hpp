@@ -20,6 +20,9 @@ void fail_never();
 // Returns the number of blocks in use in the process, from both sources.
 [[nodiscard]] long blocks_in_use();
 
+// Returns how often this thread has called operator new.
+[[nodiscard]] long allocations();
+
 // While this object exists, no allocation fails on this thread. Use it for the test's own work and for the
 // stand-ins for sockets and nodes.
 class Exempt {

@@ -29,6 +29,7 @@ std::atomic<bool> failed{false};
 std::atomic<long> in_use{0};
 thread_local bool is_this_one = false;
 thread_local int exemptions = 0;
+thread_local long allocated = 0;
 
 [[nodiscard]] bool must_fail(Source source) noexcept {
     if (left < 0 || failing != source || exemptions > 0) return false;
@@ -52,6 +53,7 @@ void release(void* memory) noexcept {
 template <class Allocate>
 [[nodiscard]] void* allocate_or_throw(Allocate allocate) {
     if (must_fail(Source::operator_new)) throw std::bad_alloc{};
+    ++allocated;
     void* memory = counted(allocate());
     if (memory == nullptr) throw std::bad_alloc{};
     return memory;
@@ -82,6 +84,7 @@ void fail_never() {
 
 bool has_failed() { return failed; }
 long blocks_in_use() { return in_use; }
+long allocations() { return allocated; }
 
 Exempt::Exempt() { ++exemptions; }
 Exempt::~Exempt() { --exemptions; }

@@ -606,10 +606,8 @@ class SimClient final {
         auto claim = detail::make_ref<detail::Claim>();
         claim->resources = std::move(names);
         const bool calls = plan_.options.notify && !plan_.calls_nobody[index_];
-        for (const std::string& name : claim->resources) {
-            if (plan_.options.fencing) claim->counters.push_back(detail::fence_key(name));
-            if (calls) claim->queues.push_back(detail::queue_key(name));
-        }
+        if (plan_.options.fencing) claim->fence_suffix = "redlock-fence";
+        if (calls) claim->queue_suffix = "redlock-queue";
         return claim;
     }
 

@@ -80,7 +80,7 @@ class RequestSource {
         const Token token = Token::parse(random_.chance(50) ? "ours" : "theirs:" + std::string(40, 'a'));
         const milliseconds ttl = draw_ttl();
         std::vector<std::int64_t> fences;
-        for (std::size_t i = 0; i < claim.counters.size(); ++i) fences.push_back(random_.between(1, 12));
+        for (std::size_t i = 0; i < claim.counter_count(); ++i) fences.push_back(random_.between(1, 12));
         switch (which) {
             case 0:
             case 1: {
@@ -123,19 +123,19 @@ class RequestSource {
     }
 
     [[nodiscard]] std::string peek() {
-        const std::array<std::string, 1> resource{random_.chance(50) ? "red" : "blue"};
-        return bytes(detail::peek_command(resource, std::array{detail::fence_key(resource[0])}));
+        const std::string resource = random_.chance(50) ? "red" : "blue";
+        return bytes(detail::peek_command({{resource}, "redlock-fence"}));
     }
 
-    [[nodiscard]] detail::Claim with_queues(detail::Claim claim) {
-        for (const std::string& name : claim.resources) claim.queues.push_back(detail::queue_key(name));
+    [[nodiscard]] static detail::Claim with_queues(detail::Claim claim) {
+        claim.queue_suffix = "redlock-queue";
         return claim;
     }
 
     /// Encodes a command, sometimes with the script's text instead of its SHA.
     [[nodiscard]] std::string bytes(const detail::Command& command) {
         const bool has_text = command.script() != nullptr && random_.chance(30);
-        return has_text ? command.with_script_text() : command.bytes();
+        return has_text ? command.with_script_text() : std::string{command.bytes()};
     }
 
     [[nodiscard]] std::string plain(milliseconds ttl) {
@@ -144,7 +144,7 @@ class RequestSource {
         detail::RequestWriter writer{name == "PEXPIRE" ? 3U : 2U};
         writer.arg(name).arg(keys[random_.below(plain_keys_)]);
         if (name == "PEXPIRE") writer.arg(random_.one_in(5) ? milliseconds{0} : ttl);
-        return std::move(writer).take();
+        return std::string{writer.bytes()};
     }
 
     /// Generates a command that another application might run on our keys. Deletes are as frequent as writes,
@@ -173,7 +173,7 @@ class RequestSource {
         const auto request = [&](std::initializer_list<std::string_view> words) {
             detail::RequestWriter writer{words.size()};
             for (const std::string_view word : words) writer.arg(word);
-            return std::move(writer).take();
+            return std::string{writer.bytes()};
         };
         const std::string score = std::to_string(1'750'000'000'000'000 + random_.between(-1, 4));
         switch (random_.below(8)) {
@@ -195,8 +195,7 @@ class RequestSource {
         const std::uint64_t which = random_.below(3);
         if (which != 0) claim.resources.emplace_back("red");
         if (which != 1) claim.resources.emplace_back("blue");
-        if (!is_fenced) return claim;
-        for (const std::string& name : claim.resources) claim.counters.push_back(detail::fence_key(name));
+        if (is_fenced) claim.fence_suffix = "redlock-fence";
         return claim;
     }
 
@@ -382,7 +381,7 @@ TEST_F(ModelAgainstRedis, agrees_if_the_user_may_not_access_the_queues) {
 // A proposal is capped at one day ahead of the node's clock, unless it is close to the counter.
 TEST_F(ModelAgainstRedis, both_cap_oversized_proposals) {
     constexpr std::int64_t wild = 5'000'000'000'000'000;
-    const detail::Claim claim{{"red"}, {detail::fence_key("red")}};
+    const detail::Claim claim{{"red"}, "redlock-fence"};
     const std::array<std::int64_t, 1> proposals{wild};
     const auto [real, modelled] =
         replies_to(detail::acquire_command(claim, Token::parse("ours"), 10s, {1h, proposals}));
@@ -396,7 +395,8 @@ TEST_F(ModelAgainstRedis, both_cap_oversized_proposals) {
     const std::int64_t counter = modelled.elements[1];
     for (const std::int64_t ahead : {std::int64_t{-7}, std::int64_t{1}, day, day + 1, 5 * day}) {
         for (const std::vector<std::string>& words :
-             {std::vector<std::string>{"DEL", "red"}, {"SET", claim.counters[0], std::to_string(counter)}}) {
+             {std::vector<std::string>{"DEL", "red"},
+              {"SET", detail::fence_key("red"), std::to_string(counter)}}) {
             ask(words);
             const std::vector<std::string_view> same{words.begin(), words.end()};
             model_.execute(same, now_us_);
@@ -422,13 +422,13 @@ TEST_F(ModelAgainstRedis, both_cap_oversized_proposals) {
 // Puts various values at the queue's key and compares what release, enlist and delist do with them.
 TEST_F(ModelAgainstRedis, both_leave_foreign_queues_alone) {
     const std::string key = detail::queue_key("red");
-    const detail::Claim claim{{"red"}, {}, {key}};
+    const detail::Claim claim{{"red"}, {}, "redlock-queue"};
     const Token token = Token::parse("ours");
     const std::string waiter = std::string{RequestSource::channels[2]} + " 7";
     const auto request = [](const std::vector<std::string>& words) {
         detail::RequestWriter writer{words.size()};
         for (const std::string& word : words) writer.arg(word);
-        return std::move(writer).take();
+        return std::string{writer.bytes()};
     };
     const std::vector<std::string> asked{
         detail::release_command(claim, token).with_script_text(),
@@ -462,7 +462,7 @@ TEST_F(ModelAgainstRedis, both_leave_foreign_queues_alone) {
 
 // The commit of an adoption must be above the counter; the commit of an acquisition need not.
 TEST_F(ModelAgainstRedis, agrees_on_commits_above_the_counter) {
-    const detail::Claim claim{{"red"}, {detail::fence_key("red")}};
+    const detail::Claim claim{{"red"}, "redlock-fence"};
     const Token token = Token::parse("ours");
     using Both = std::pair<std::int64_t, std::int64_t>;
     const auto says_both = [&](const detail::Command& command) {
@@ -481,14 +481,18 @@ TEST_F(ModelAgainstRedis, agrees_on_commits_above_the_counter) {
 
 TEST_F(ModelAgainstRedis, expires_at_the_same_millisecond) {
     for (int i = 0; i < 20; ++i) {
-        const std::string set =
-            std::move(detail::RequestWriter{6}.arg("SET").arg("red").arg("x").arg("NX").arg("PX").arg(
-                          milliseconds{1 + i % 4}))
-                .take();
+        const std::string set{detail::RequestWriter{6}
+                                  .arg("SET")
+                                  .arg("red")
+                                  .arg("x")
+                                  .arg("NX")
+                                  .arg("PX")
+                                  .arg(1 + i % 4)
+                                  .bytes()};
         const std::string stored = words_of(ask({"SET", "red", "x", "NX", "PX", std::to_string(1 + i % 4)}));
         if (reset_if_ambiguous()) continue;
         ASSERT_TRUE(agrees(set, stored));
-        const std::string get = std::move(detail::RequestWriter{2}.arg("PTTL").arg("red")).take();
+        const std::string get{detail::RequestWriter{2}.arg("PTTL").arg("red").bytes()};
         for (std::string left; left != "-2";) {
             left = words_of(ask({"PTTL", "red"}));
             if (is_expiring_) continue;

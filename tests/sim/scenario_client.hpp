@@ -186,8 +186,8 @@ class ScenarioClient final {
         const std::string resource = "orders/42";
         auto claim = detail::make_ref<detail::Claim>();
         claim->resources = {resource};
-        claim->counters = {detail::fence_key(resource)};
-        if (engine_.options().notify) claim->queues.push_back(detail::queue_key(resource));
+        claim->fence_suffix = "redlock-fence";
+        if (engine_.options().notify) claim->queue_suffix = "redlock-queue";
         return claim;
     }
 

@@ -20,9 +20,9 @@ using test::words_of;
 
 const Token some_token = Token::parse("0123456789abcdef0123456789abcdef01234567");
 const Claim plain{{"orders/42"}, {}};
-const Claim fenced{{"orders/42"}, {"{orders/42}:redlock-fence"}};
+const Claim fenced{{"orders/42"}, "redlock-fence"};
 const Claim two{{"a", "b"}, {}};
-const Claim two_fenced{{"a", "b"}, {"{a}:redlock-fence", "{b}:redlock-fence"}};
+const Claim two_fenced{{"a", "b"}, "redlock-fence"};
 
 std::string name_of(const Script& script) { return std::string{sha1_of(script)}; }
 
@@ -84,8 +84,7 @@ TEST(Command, the_eval_form_replaces_only_the_sha1_with_the_script_text) {
     const Command commands[] = {
         release_command(two, some_token),
         hold_command(Command::Kind::extend, plain, some_token, 9s, 24h, {}),
-        acquire_command({{std::string{"\r\nEVALSHA\0", 10}}, {"{x}:redlock-fence"}}, some_token, 10s,
-                        {24h, one}),
+        acquire_command({{std::string{"\r\nEVALSHA\0", 10}}, "redlock-fence"}, some_token, 10s, {24h, one}),
     };
     for (const Command& command : commands) {
         Request expected = words_of(command.bytes());
@@ -108,7 +107,7 @@ TEST(Command, a_script_is_named_by_the_sha1_of_its_text) {
 TEST(Command, numbers_are_written_with_all_their_digits) {
     const std::vector<std::int64_t> fences{(std::int64_t{1} << 53U) - 1};
     EXPECT_EQ(words_of(commit_command(fenced, some_token, 24h, fences).bytes()).back(), "9007199254740991");
-    EXPECT_EQ(words_of(std::move(RequestWriter{1}.arg(INT64_MIN)).take()).front(), "-9223372036854775808");
+    EXPECT_EQ(words_of(RequestWriter{1}.arg(INT64_MIN).bytes()).front(), "-9223372036854775808");
 }
 
 TEST(FenceKey, is_on_the_hash_slot_of_its_resource) {

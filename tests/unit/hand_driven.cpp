@@ -47,10 +47,8 @@ HandDriven::StartedPtr<Result<HandDriven::LeasePtr>> HandDriven::start_lock_all(
     const std::vector<std::string>& names, const LockOptions& how) {
     auto claim = detail::make_ref<detail::Claim>();
     claim->resources = names;
-    for (const std::string& name : names) {
-        if (engine_.options().fencing) claim->counters.push_back(detail::fence_key(name));
-        if (engine_.options().notify) claim->queues.push_back(detail::queue_key(name));
-    }
+    if (engine_.options().fencing) claim->fence_suffix = "redlock-fence";
+    if (engine_.options().notify) claim->queue_suffix = "redlock-queue";
     return start(locker_.acquire(claim, how, nullptr));
 }
 

@@ -49,8 +49,8 @@ ExtensionStart begin_in_queue(Lease& lease, Extension& extension, Nanoseconds si
 std::unique_ptr<Lease> lease_until(Nanoseconds end) {
     auto claim = detail::make_ref<detail::Claim>();
     claim->resources = {"name"};
-    return std::make_unique<Lease>(std::move(claim), Token::parse("token"), std::vector<std::int64_t>{},
-                                   nullptr, at(0s), at(end));
+    return std::make_unique<Lease>(std::move(claim), Token::parse("token"), detail::Numbers{}, nullptr,
+                                   at(0s), at(end));
 }
 
 TEST(Lease, is_held_until_its_validity_ends) {

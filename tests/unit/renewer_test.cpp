@@ -32,6 +32,28 @@ TEST(Renewer, R14_a_lease_is_renewed_up_to_its_limit_and_no_further) {
     EXPECT_TRUE(world.handed("extend").empty());
 }
 
+// Returns how long after the first lease the second is renewed, if it was acquired `later` than the first.
+Nanoseconds time_between_renewals(std::chrono::milliseconds ttl, Nanoseconds later) {
+    World world{3};
+    HandDriven client{world};
+    const auto first = client.lock("first", {.ttl = ttl});
+    client.pass(later);
+    const auto second = client.lock("second", {.ttl = ttl});
+    for (const auto& lease : {first, second}) {
+        lease->renewal = {ttl, lease->acquired_at + 1h};
+        client.keep(lease);
+    }
+    client.pass(ttl / 2);
+    EXPECT_GT(second->remaining(world.clock.now()), ttl * 3 / 4) << "it must have been renewed";
+    return second->valid_until() - first->valid_until();
+}
+
+TEST(Renewer, R14_a_lease_that_is_almost_due_is_renewed_with_one_that_is_due) {
+    EXPECT_EQ(time_between_renewals(30s, 5ms), 0ns);
+    EXPECT_GT(time_between_renewals(30s, 20ms), 10ms) << "at most 10 ms early";
+    EXPECT_GT(time_between_renewals(600ms, 5ms), 2ms) << "at most a 512th of the validity early";
+}
+
 // A bug in other libraries: they treat the lock as lost if one node is down during renewal.
 TEST(Renewer, R14_a_lease_is_renewed_though_a_minority_is_down) {
     World world{3};

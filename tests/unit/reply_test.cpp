@@ -21,8 +21,7 @@ const Reply nil{};
 
 const std::string token_text = "0123456789abcdef0123456789abcdef01234567";
 const std::string waiter_name = "redlock:fedcba9876543210fedcba9876543210fedcba98 17";
-const Claim known_claim{
-    {"orders/42", "invoices"}, {"{orders/42}:f", "{invoices}:f"}, {"{orders/42}:q", "{invoices}:q"}};
+const Claim known_claim{{"orders/42", "invoices"}, "f", "q"};
 
 std::vector<Command> all_commands() {
     using namespace std::chrono_literals;
@@ -38,7 +37,7 @@ std::vector<Command> all_commands() {
             release_command(known_claim, ours),
             enlist_command(known_claim, waiter_name, 1'750'000'000'000'000, 10s),
             delist_command(known_claim, waiter_name),
-            peek_command(known_claim.resources, known_claim.counters)};
+            peek_command(known_claim)};
 }
 
 constexpr Kind all_kinds[] = {Kind::acquire, Kind::commit, Kind::extend, Kind::put_back, Kind::release};
@@ -61,7 +60,7 @@ TEST(Vote, of_a_granting_script_with_its_fencing_values) {
     const std::vector<Reply> elements{number(1), number(1'700'000'000'000'001), number(7)};
     const Ballot answer = read_reply(Kind::acquire, list(elements));
     EXPECT_EQ(answer.vote, Vote::granted);
-    EXPECT_EQ(answer.values, (std::vector<std::int64_t>{1'700'000'000'000'001, 7}));
+    EXPECT_EQ(answer.values, (Numbers{1'700'000'000'000'001, 7}));
     const std::vector<Reply> unfenced{number(1)};
     EXPECT_EQ(read_reply(Kind::acquire, list(unfenced)).vote, Vote::granted);
 }
@@ -70,7 +69,7 @@ TEST(Vote, of_a_denying_script_with_index_and_time_left) {
     const std::vector<Reply> elements{number(0), number(2), number(4711)};
     const Ballot answer = read_reply(Kind::acquire, list(elements));
     EXPECT_EQ(answer.vote, Vote::denied);
-    EXPECT_EQ(answer.values, (std::vector<std::int64_t>{2, 4711}));
+    EXPECT_EQ(answer.values, (Numbers{2, 4711}));
 }
 
 TEST(Vote, of_lists_that_no_script_of_ours_returns) {
@@ -184,7 +183,7 @@ TEST(Vote, numbers_and_flags_of_a_request_are_no_secrets) {
 // Adopted tokens may come from other Redlock clients and have other formats.
 TEST(Vote, a_numeric_token_is_still_a_secret) {
     using namespace std::chrono_literals;
-    const Claim one{{"name"}, {"{name}:f"}, {}};
+    const Claim one{{"name"}, "f", {}};
     const std::vector<std::int64_t> fences{1};
     const Command command = commit_command(one, Token::parse("12345678"), 24h, fences);
     EXPECT_EQ(read_reply(command, error("ERR 12345678 is wrong")).text, "ERR *** is wrong");

@@ -18,6 +18,7 @@
 #include "redlock/engine/engine.hpp"
 #include "redlock/options.hpp"
 #include "redlock/result.hpp"
+#include "redlock/support/recycler.hpp"
 #include "redlock/text/printable.hpp"
 
 namespace redlock { inline namespace v0_3 { namespace detail {
@@ -118,6 +119,7 @@ class AsyncCalls {
     /// resumes the coroutines of all calls; see Call::run_callback.
     void run(const std::stop_token& stop, const std::optional<TimePoint>& until, bool is_runner,
              std::function<void(Callback&)> run_callback = {}) {
+        Recycler recycler;
         Call call;
         call.is_runner = is_runner;
         call.run_callback = std::move(run_callback);

@@ -16,6 +16,7 @@
 #include <vector>
 
 #include "redlock/support/inline.hpp"
+#include "redlock/support/recycler.hpp"
 #include "redlock/support/ref.hpp"
 #include "redlock/task.hpp"
 
@@ -159,6 +160,7 @@ class TaskWaiter final : private TaskDone {
 
     /// Starts the task, and blocks until it has ended.
     void wait_for(TaskBase& task) {
+        Recycler recycler;
         task.start(*this);
         std::vector<Drivable> engines;
         while (!queue_->run()) {

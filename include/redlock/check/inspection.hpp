@@ -72,8 +72,8 @@ inline void conclude(Inspection& inspection) {
     }
 }
 
-[[nodiscard]] inline Inspection inspection_of(std::vector<NodeReport> reports,
-                                              const std::vector<Ballot>& ballots, const Options& options) {
+[[nodiscard]] inline Inspection inspection_of(std::vector<NodeReport> reports, const Ballots& ballots,
+                                              const Options& options) {
     Inspection inspection;
     for (std::size_t i = 0; i < reports.size(); ++i) {
         inspection.nodes.push_back(inspected_node(std::move(reports[i]), ballots[i], options));

@@ -42,9 +42,9 @@ class Adoption {
         if (request.takes_fences) {
             Result<void> taken = co_await ask(request);
             if (!taken) co_return std::move(taken).error();
-            fences = agreed_fences(request.round->ballots, claim->counters.size());
+            fences = agreed_fences(request.round->ballots, claim->counter_count());
             if (fences.empty()) {
-                fences = above(*request.round, claim->counters.size());
+                fences = above(*request.round, claim->counter_count());
                 request.round = rounds_.commit(*claim, token, *request.round, fences, true);
                 const Verdict verdict = co_await engine_.verdict_of(request.round, call);
                 if (verdict != Verdict::success) co_return failure_of(request, verdict);

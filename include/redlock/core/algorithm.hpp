@@ -60,7 +60,7 @@ class Algorithm {
     Task<Result<LeasePtr>> acquire(ClaimPtr claim, Attempt attempt, Timing& timing, Call* call,
                                    RoundPtr* failed_round = nullptr) {
         const Options& options = engine_.options();
-        const Token token = rounds_.fresh_token();
+        Token token = rounds_.fresh_token();
 
         RoundPtr round = rounds_.acquire(*claim, token, attempt, timing);
         Verdict verdict = co_await engine_.verdict_of(round, call);  // [9] [10]
@@ -79,9 +79,9 @@ class Algorithm {
         RoundPtr last = round;
         Fences fences;
         if (verdict == Verdict::success && claim->is_fenced()) {
-            fences = agreed_fences(round->ballots, claim->counters.size());
+            fences = agreed_fences(round->ballots, claim->counter_count());
             if (fences.empty()) {
-                fences = largest_fences(round->ballots, claim->counters.size());
+                fences = largest_fences(round->ballots, claim->counter_count());
                 last = rounds_.commit(*claim, token, *round, fences);
                 verdict = co_await engine_.verdict_of(last, call);
             }
@@ -97,7 +97,7 @@ class Algorithm {
             const std::int64_t passes_left =
                 claim->is_fenced() ? attempt.tokens_to_reserve - 1 : Lease<TimePoint>::passes_unlimited;
             auto lease = make_ref<Lease<TimePoint>>(
-                std::move(claim), token, std::move(fences), round, started,
+                std::move(claim), std::move(token), std::move(fences), round, started,
                 started + (attempt.ttl - drift_of(attempt.ttl, options)), passes_left);
             if (reporter()) reporter()->count_as_held(*lease);
             co_return lease;

@@ -2,6 +2,7 @@
 // The resources that a call asks for, and the library's own keys for each.
 #pragma once
 
+#include <array>
 #include <cstddef>
 #include <memory>
 #include <string>
@@ -11,50 +12,53 @@
 
 #include "redlock/fwd.hpp"
 #include "redlock/support/ref.hpp"
+#include "redlock/text/printable.hpp"
 
 namespace redlock { inline namespace v0_3 { namespace detail {
 
-/// Returns a key in the resource's hash slot, which its first '{…}' decides if it has one. No two names share
-/// a key.
+/// Returns the pieces of a key in the resource's hash slot, which its first '{…}' decides if it has one. No
+/// two names share a key.
 ///
 /// The exception is a name with a '}' but no such tag, such as `a}b` or `{}x`. A tag ends at its first '}',
 /// so no tag can cover the whole name, and a server in cluster mode answers CROSSSLOT.
-[[nodiscard]] inline std::string companion_key(std::string_view resource, std::string_view suffix) {
+[[nodiscard]] inline std::array<std::string_view, 4> companion_key(std::string_view resource,
+                                                                   std::string_view suffix) {
     const std::size_t open = resource.find('{');
     const std::size_t close = open == std::string_view::npos ? open : resource.find('}', open);
     const bool is_tagged = close != std::string_view::npos && close > open + 1;
-    std::string key;
-    key.reserve(resource.size() + suffix.size() + 3);
-    if (!is_tagged) key.push_back('{');
-    key.append(resource).append(is_tagged ? "::" : "}:").append(suffix);  // "x" and "{x}" are two resources
-    return key;
+    return {is_tagged ? "" : "{", resource,
+            is_tagged ? "::" : "}:", suffix};  // "x" and "{x}" are two resources
 }
 
 /// Returns the key of a resource's fencing counter.
 [[nodiscard]] inline std::string fence_key(std::string_view resource,
                                            std::string_view suffix = "redlock-fence") {
-    return companion_key(resource, suffix);
+    const auto pieces = companion_key(resource, suffix);
+    return joined({pieces[0], pieces[1], pieces[2], pieces[3]});
 }
 
 /// Returns the key of a resource's queue of waiters.
 [[nodiscard]] inline std::string queue_key(std::string_view resource,
                                            std::string_view suffix = "redlock-queue") {
-    return companion_key(resource, suffix);
+    return fence_key(resource, suffix);
 }
 
-/// The resources that one call locks, with the keys of their fencing counters and queues.
+/// The resources that one call locks, and the suffixes of their fencing counters and queues. The suffixes
+/// are views of the Options.
 struct Claim final : Counted {
     Claim() = default;
     // NOLINTNEXTLINE(google-explicit-constructor): {{"a", "b"}} is a claim
-    Claim(std::vector<std::string> names, std::vector<std::string> fence_keys = {},
-          std::vector<std::string> queue_keys = {})
-        : resources{std::move(names)}, counters{std::move(fence_keys)}, queues{std::move(queue_keys)} {}
+    Claim(std::vector<std::string> names, std::string_view fences = {}, std::string_view queues = {})
+        : resources{std::move(names)}, fence_suffix{fences}, queue_suffix{queues} {}
 
     std::vector<std::string> resources{};
-    std::vector<std::string> counters{};   ///< empty without fencing
-    std::vector<std::string> queues{};     ///< empty if Options::notify is off
+    std::string_view fence_suffix{};       ///< empty without fencing
+    std::string_view queue_suffix{};       ///< empty if Options::notify is off
     std::shared_ptr<Observer> observer{};  ///< from Observer::observer_for_call(); may be null
-    [[nodiscard]] bool is_fenced() const noexcept { return !counters.empty(); }
+
+    [[nodiscard]] bool is_fenced() const noexcept { return !fence_suffix.empty(); }
+    [[nodiscard]] bool has_queues() const noexcept { return !queue_suffix.empty(); }
+    [[nodiscard]] std::size_t counter_count() const noexcept { return is_fenced() ? resources.size() : 0; }
 };
 
 }}}  // namespace redlock::detail

@@ -16,6 +16,7 @@
 
 #include "redlock/core/claim.hpp"
 #include "redlock/core/scripts.hpp"
+#include "redlock/support/small_vector.hpp"
 #include "redlock/text/printable.hpp"
 #include "redlock/token.hpp"
 
@@ -24,15 +25,12 @@ namespace redlock { inline namespace v0_3 { namespace detail {
 /// Encodes one request in RESP.
 class RequestWriter {
    public:
-    explicit RequestWriter(std::size_t argument_count) {
-        constexpr std::size_t usual = 60;  // most arguments fit in this many bytes
-        bytes_.reserve(argument_count * usual);
-        header('*', argument_count);
-    }
+    explicit RequestWriter(std::size_t argument_count) { header('*', argument_count); }
 
-    RequestWriter& arg(std::string_view text) {
+    [[gnu::noinline]] RequestWriter& arg(std::string_view text) {
         header('$', text.size());
-        bytes_.append(text).append("\r\n");
+        bytes_.append(text);
+        bytes_.append(line_end);
         return *this;
     }
 
@@ -40,16 +38,29 @@ class RequestWriter {
 
     RequestWriter& arg(std::chrono::milliseconds duration) { return arg(std::int64_t{duration.count()}); }
 
-    [[nodiscard]] std::size_t size() const noexcept { return bytes_.size(); }
-    [[nodiscard]] std::string take() && { return std::move(bytes_); }
-
-   private:
-    void header(char kind, std::size_t value) {
-        bytes_.push_back(kind);
-        bytes_.append(Part{value}.text()).append("\r\n");
+    /// Writes each resource's companion_key(), unless the suffix is empty.
+    [[gnu::noinline]] void companion_keys(const Claim& claim, std::string_view suffix) {
+        if (suffix.empty()) return;
+        for (const std::string& resource : claim.resources) {
+            const auto pieces = companion_key(resource, suffix);
+            header('$', pieces[0].size() + pieces[1].size() + pieces[2].size() + pieces[3].size());
+            for (const std::string_view piece : pieces) bytes_.append(piece);
+            bytes_.append(line_end);
+        }
     }
 
-    std::string bytes_;
+    [[nodiscard]] std::string_view bytes() const noexcept { return {bytes_.begin(), bytes_.size()}; }
+
+   private:
+    static constexpr std::array<char, 2> line_end{'\r', '\n'};
+
+    void header(char kind, std::size_t value) {
+        bytes_.push_back(kind);
+        bytes_.append(Part{value}.text());
+        bytes_.append(line_end);
+    }
+
+    SmallVector<char, 320> bytes_;  ///< enough for one resource with a name of 40 bytes
 };
 
 /// One request, the same for every node.
@@ -71,27 +82,24 @@ class Command {
         probe
     };
 
-    Command(Kind kind, std::string bytes) : kind_{kind}, bytes_{std::move(bytes)} {}
-    Command(Kind kind, const Script& script, std::string bytes, std::size_t tail)
-        : kind_{kind}, script_{&script}, tail_{tail}, bytes_{std::move(bytes)} {}
+    /// If `script` is set, the request is an EVALSHA of it.
+    Command(Kind kind, RequestWriter&& request, const Script* script = nullptr)
+        : kind_{kind}, script_{script}, request_{std::move(request)} {}
 
     [[nodiscard]] Kind kind() const noexcept { return kind_; }
-    [[nodiscard]] const std::string& bytes() const noexcept { return bytes_; }
+    [[nodiscard]] std::string_view bytes() const noexcept { return request_.bytes(); }
     [[nodiscard]] const Script* script() const noexcept { return script_; }
 
     /// Returns the request as an EVAL with the script's text, for a node that does not know the SHA.
     [[nodiscard]] std::string with_script_text() const {
-        const std::size_t count = bytes_.find("\r\n");
-        std::string full = bytes_.substr(0, count + 2);
-        full.append(joined({"$4\r\nEVAL\r\n$", script_->text.size(), "\r\n"}));
-        full.append(script_->text).append("\r\n").append(bytes_, tail_);
-        return full;
+        const std::string_view sha = sha1_of(*script_);
+        return joined({bytes().substr(0, bytes().find('$')), "$4\r\nEVAL\r\n$", script_->text.size(), "\r\n",
+                       script_->text, bytes().substr(bytes().find(sha) + sha.size())});
     }
 
-    /// Returns the command's name and arguments, as views of its bytes. It is slow, so use it only for
-    /// errors.
-    [[nodiscard]] std::vector<std::string_view> arguments() const {
-        std::string_view rest = bytes_;
+    /// Returns the command's name and arguments, as views of its bytes.
+    [[nodiscard]] SmallVector<std::string_view, 6> arguments() const {
+        std::string_view rest = bytes();
         const auto number = [&rest]() -> std::size_t {
             const std::size_t end = rest.find("\r\n");
             std::uint64_t value = 0;
@@ -99,7 +107,7 @@ class Command {
             rest.remove_prefix(end + 2);
             return std::min<std::uint64_t>(value, rest.size());
         };
-        std::vector<std::string_view> list(number());
+        SmallVector<std::string_view, 6> list(number());
         for (std::string_view& argument : list) {
             const std::size_t size = number();
             argument = rest.substr(0, size);
@@ -110,8 +118,11 @@ class Command {
 
     /// Returns the keys, tokens and waiter names in the request, which no message may show (R31).
     [[nodiscard]] std::vector<std::string_view> secrets() const {
-        std::vector<std::string_view> list = arguments();
+        const auto all = arguments();
+        std::vector<std::string_view> list{all.begin(), all.end()};
         if (kind_ == Kind::load || kind_ == Kind::question || list.size() < 3) return {};
+        if (script_ == nullptr && kind_ == Kind::release)
+            return {list[1], list.back()};                  // DELEX key IFEQ token
         if (script_ == nullptr) return {list[1], list[2]};  // SET key token
         // EVALSHA sha count keys... token-or-waiter..., then numbers and flags
         std::uint64_t key_count = 0;
@@ -131,8 +142,7 @@ class Command {
    private:
     Kind kind_;
     const Script* script_ = nullptr;
-    std::size_t tail_ = 0;  // the offset just after the script's SHA
-    std::string bytes_;
+    RequestWriter request_;
 };
 
 /// Tells a node how to treat a kind of command.
@@ -185,18 +195,16 @@ static_assert([] {
     return command.kind() == Command::Kind::acquire || command.kind() == Command::Kind::extend;
 }
 
-/// Writes the start of an EVALSHA: SHA, key count and keys. Also returns the offset just after the SHA.
-[[nodiscard]] inline std::pair<RequestWriter, std::size_t> begin_script(
-    const Script& script, std::span<const std::string> keys, std::span<const std::string> more_keys,
-    std::size_t argument_count) {
-    const std::size_t key_count = keys.size() + more_keys.size();
+/// Writes the start of an EVALSHA: SHA, key count and keys. The keys are the resources and, if there is a
+/// suffix, their companion keys.
+[[nodiscard]] inline RequestWriter begin_script(const Script& script, const Claim& claim,
+                                                std::string_view suffix, std::size_t argument_count) {
+    const std::size_t key_count = claim.resources.size() * (suffix.empty() ? 1 : 2);
     RequestWriter writer{3 + key_count + argument_count};
-    writer.arg("EVALSHA").arg(sha1_of(script));
-    const std::size_t tail = writer.size();
-    writer.arg(static_cast<std::int64_t>(key_count));
-    for (const std::string& key : keys) writer.arg(key);
-    for (const std::string& key : more_keys) writer.arg(key);
-    return {std::move(writer), tail};
+    writer.arg("EVALSHA").arg(sha1_of(script)).arg(static_cast<std::int64_t>(key_count));
+    for (const std::string& resource : claim.resources) writer.arg(resource);
+    writer.companion_keys(claim, suffix);
+    return writer;
 }
 
 /// The fencing arguments of an acquire.
@@ -219,45 +227,45 @@ struct FenceRequest {
     if (!claim.is_fenced() && claim.resources.size() == 1 && !by_script) {
         RequestWriter writer{6};
         writer.arg("SET").arg(claim.resources.front()).arg(token.str()).arg("NX").arg("PX").arg(ttl);
-        return {kind, std::move(writer).take()};
+        return {kind, std::move(writer)};
     }
     if (!claim.is_fenced()) {
-        auto [writer, tail] = begin_script(acquire_script, claim.resources, {}, 2);
+        RequestWriter writer = begin_script(acquire_script, claim, {}, 2);
         writer.arg(token.str()).arg(ttl);
-        return {kind, acquire_script, std::move(writer).take(), tail};
+        return {kind, std::move(writer), &acquire_script};
     }
-    auto [writer, tail] =
-        begin_script(fenced_acquire_script, claim.resources, claim.counters, 5 + fence.proposals.size());
+    RequestWriter writer =
+        begin_script(fenced_acquire_script, claim, claim.fence_suffix, 5 + fence.proposals.size());
     writer.arg(token.str()).arg(ttl).arg(fence.ttl);
     for (const std::int64_t proposal : fence.proposals) writer.arg(proposal);
     writer.arg(fence.numbers).arg(fence.renewed_since);
-    return {kind, fenced_acquire_script, std::move(writer).take(), tail};
+    return {kind, std::move(writer), &fenced_acquire_script};
 }
 
 /// Asks whether the resources are free, and who holds them if not.
 [[nodiscard]] inline Command probe_command(const Claim& claim) {
-    auto [writer, tail] = begin_script(acquire_script, claim.resources, {}, 0);
-    return {Command::Kind::probe, acquire_script, std::move(writer).take(), tail};
+    RequestWriter writer = begin_script(acquire_script, claim, {}, 0);
+    return {Command::Kind::probe, std::move(writer), &acquire_script};
 }
 
 [[nodiscard]] inline Command adopt_command(const Claim& claim, const Token& token,
                                            std::chrono::milliseconds fence_ttl,
                                            std::span<const std::int64_t> proposals) {
-    auto [writer, tail] = begin_script(adopt_script, claim.resources, claim.counters, 2 + proposals.size());
+    RequestWriter writer = begin_script(adopt_script, claim, claim.fence_suffix, 2 + proposals.size());
     writer.arg(token.str()).arg(fence_ttl);
     for (const std::int64_t proposal : proposals) writer.arg(proposal);
-    return {Command::Kind::adopt, adopt_script, std::move(writer).take(), tail};
+    return {Command::Kind::adopt, std::move(writer), &adopt_script};
 }
 
 [[nodiscard]] inline Command commit_command(const Claim& claim, const Token& token,
                                             std::chrono::milliseconds fence_ttl,
                                             std::span<const std::int64_t> fences, bool above = false) {
     const std::size_t count = 2 + fences.size() + (above ? 1 : 0);
-    auto [writer, tail] = begin_script(commit_script, claim.resources, claim.counters, count);
+    RequestWriter writer = begin_script(commit_script, claim, claim.fence_suffix, count);
     writer.arg(token.str()).arg(fence_ttl);
     for (const std::int64_t fence : fences) writer.arg(fence);
     if (above) writer.arg("above");
-    return {Command::Kind::commit, commit_script, std::move(writer).take(), tail};
+    return {Command::Kind::commit, std::move(writer), &commit_script};
 }
 
 /// Builds an extend or a put_back, which take the same arguments. With `exactly`, an extension may shorten
@@ -267,52 +275,75 @@ struct FenceRequest {
                                           std::span<const std::int64_t> fences, bool exactly = false) {
     const Script& script = kind == Command::Kind::put_back ? put_back_script : extend_script;
     const std::size_t count = (claim.is_fenced() ? 3 + fences.size() : 2) + (exactly ? 1 : 0);
-    auto [writer, tail] = begin_script(script, claim.resources, claim.counters, count);
+    RequestWriter writer = begin_script(script, claim, claim.fence_suffix, count);
     writer.arg(token.str()).arg(ttl);
     if (claim.is_fenced()) writer.arg(fence_ttl);
     for (const std::int64_t fence : fences) writer.arg(fence);
     if (exactly) writer.arg("exactly");
-    return {kind, script, std::move(writer).take(), tail};
+    return {kind, std::move(writer), &script};
 }
 
 [[nodiscard]] inline Command release_command(const Claim& claim, const Token& token) {
-    auto [writer, tail] = begin_script(release_script, claim.resources, {}, 1 + claim.queues.size());
+    RequestWriter writer =
+        begin_script(release_script, claim, {}, 1 + (claim.has_queues() ? claim.resources.size() : 0));
     writer.arg(token.str());
-    for (const std::string& queue : claim.queues) writer.arg(queue);
-    return {Command::Kind::release, release_script, std::move(writer).take(), tail};
+    writer.companion_keys(claim, claim.queue_suffix);
+    return {Command::Kind::release, std::move(writer), &release_script};
+}
+
+/// A command with which a server deletes a key only if it has a given value.
+enum class ConditionalDelete : std::uint8_t {
+    none,
+    delex,    ///< Redis 8.4
+    delifeq,  ///< Valkey 9
+};
+
+/// Returns true for the release of one resource that notifies nobody. A conditional delete does the same.
+[[nodiscard]] inline bool is_simple_release(const Command& command) noexcept {
+    return command.script() == &release_script && command.bytes().starts_with("*5\r\n");
+}
+
+/// Builds the equivalent of a simple release. Its reply is the same, except for a key of the wrong type.
+[[nodiscard]] inline Command conditional_delete_command(const Command& release, ConditionalDelete how) {
+    const auto arguments = release.arguments();  // EVALSHA sha 1 resource token
+    const bool is_delex = how == ConditionalDelete::delex;
+    RequestWriter writer{is_delex ? 4U : 3U};
+    writer.arg(is_delex ? "DELEX" : "DELIFEQ").arg(arguments[3]);
+    if (is_delex) writer.arg("IFEQ");
+    writer.arg(arguments[4]);
+    return {Command::Kind::release, std::move(writer)};
 }
 
 [[nodiscard]] inline Command enlist_command(const Claim& claim, std::string_view waiter, std::int64_t since,
                                             std::chrono::milliseconds life) {
-    auto [writer, tail] = begin_script(enlist_script, claim.resources, claim.queues, 3);
+    RequestWriter writer = begin_script(enlist_script, claim, claim.queue_suffix, 3);
     writer.arg(waiter).arg(since).arg(life);
-    return {Command::Kind::enlist, enlist_script, std::move(writer).take(), tail};
+    return {Command::Kind::enlist, std::move(writer), &enlist_script};
 }
 
 [[nodiscard]] inline Command delist_command(const Claim& claim, std::string_view waiter) {
-    auto [writer, tail] = begin_script(delist_script, claim.resources, claim.queues, 1);
+    RequestWriter writer = begin_script(delist_script, claim, claim.queue_suffix, 1);
     writer.arg(waiter);
-    return {Command::Kind::delist, delist_script, std::move(writer).take(), tail};
+    return {Command::Kind::delist, std::move(writer), &delist_script};
 }
 
-[[nodiscard]] inline Command peek_command(std::span<const std::string> resources,
-                                          std::span<const std::string> counters) {
-    auto [writer, tail] = begin_script(peek_script, resources, counters, 0);
-    return {Command::Kind::peek, peek_script, std::move(writer).take(), tail};
+[[nodiscard]] inline Command peek_command(const Claim& claim) {
+    RequestWriter writer = begin_script(peek_script, claim, claim.fence_suffix, 0);
+    return {Command::Kind::peek, std::move(writer), &peek_script};
 }
 
 /// Loads a script without running it.
 [[nodiscard]] inline Command load_command(const Script& script) {
     RequestWriter writer{3};
     writer.arg("SCRIPT").arg("LOAD").arg(script.text);
-    return {Command::Kind::load, std::move(writer).take()};
+    return {Command::Kind::load, std::move(writer)};
 }
 
 /// Reads the node's wall clock.
 [[nodiscard]] inline Command time_command() {
     RequestWriter writer{1};
     writer.arg("TIME");
-    return {Command::Kind::time, std::move(writer).take()};
+    return {Command::Kind::time, std::move(writer)};
 }
 
 /// Shows whether the node is a replica, or was one.
@@ -322,7 +353,7 @@ inline constexpr std::string_view role_request = "*2\r\n$4\r\nINFO\r\n$11\r\nrep
 [[nodiscard]] inline Command question_command(std::span<const std::string> words) {
     RequestWriter writer{words.size()};
     for (const std::string& word : words) writer.arg(word);
-    return {Command::Kind::question, std::move(writer).take()};
+    return {Command::Kind::question, std::move(writer)};
 }
 
 }}}  // namespace redlock::detail

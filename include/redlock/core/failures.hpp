@@ -26,7 +26,7 @@ namespace redlock { inline namespace v0_3 { namespace detail {
 
 /// Returns true if no holder has a quorum of the votes. If all votes so far favour one holder, the pending
 /// votes count for that holder.
-[[nodiscard]] inline bool is_split(const std::vector<Ballot>& ballots) noexcept {
+[[nodiscard]] inline bool is_split(const Ballots& ballots) noexcept {
     std::size_t pending = 0;
     std::size_t cast = 0;
     for (const Ballot& ballot : ballots) {
@@ -38,8 +38,7 @@ namespace redlock { inline namespace v0_3 { namespace detail {
 }
 
 /// Builds the failure of an attempt. It says which resource another client holds, and for how long.
-[[nodiscard]] inline Failure attempt_failure(errc reason, const Claim& claim,
-                                             const std::vector<Ballot>& ballots,
+[[nodiscard]] inline Failure attempt_failure(errc reason, const Claim& claim, const Ballots& ballots,
                                              std::vector<NodeReport> nodes) {
     std::string what = describe(claim);
     std::int64_t remaining_ms = -1;  // -1 until a node reports it

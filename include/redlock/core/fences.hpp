@@ -8,7 +8,6 @@
 #include <atomic>
 #include <cstddef>
 #include <cstdint>
-#include <vector>
 
 #include "redlock/core/quorum.hpp"
 #include "redlock/core/reply.hpp"
@@ -47,7 +46,7 @@ class HighestFence {
 }
 
 /// Counts the nodes that gave this value for the resource at this index.
-[[nodiscard]] inline std::size_t count_of_fence(const std::vector<Ballot>& ballots, std::size_t count,
+[[nodiscard]] inline std::size_t count_of_fence(const Ballots& ballots, std::size_t count,
                                                 std::size_t resource, std::int64_t fence) noexcept {
     std::size_t same = 0;
     for (const Ballot& ballot : ballots) {
@@ -58,7 +57,7 @@ class HighestFence {
 
 /// Returns the value that a quorum gave for each resource. The result is empty if any resource has no such
 /// value.
-[[nodiscard]] inline Fences agreed_fences(const std::vector<Ballot>& ballots, std::size_t count) {
+[[nodiscard]] inline Fences agreed_fences(const Ballots& ballots, std::size_t count) {
     Fences agreed;
     for (std::size_t r = 0; r < count; ++r) {
         for (const Ballot& candidate : ballots) {
@@ -73,7 +72,7 @@ class HighestFence {
     return agreed;
 }
 
-[[nodiscard]] inline Fences largest_fences(const std::vector<Ballot>& ballots, std::size_t count) {
+[[nodiscard]] inline Fences largest_fences(const Ballots& ballots, std::size_t count) {
     Fences largest(count, 0);
     for (const Ballot& ballot : ballots) {
         if (!gave_fences(ballot, count)) continue;

@@ -8,8 +8,8 @@
 #include <cstddef>
 #include <cstdint>
 #include <optional>
-#include <vector>
 
+#include "redlock/core/quorum.hpp"
 #include "redlock/support/ref.hpp"
 
 namespace redlock { inline namespace v0_3 { namespace detail {
@@ -103,7 +103,7 @@ class KeyRecords final : public Counted {
         return record;
     }
 
-    std::vector<Record> records_;
+    PerNode<Record> records_;
 };
 
 }}}  // namespace redlock::detail

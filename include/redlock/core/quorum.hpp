@@ -8,11 +8,16 @@
 
 #include "redlock/options.hpp"
 #include "redlock/result.hpp"
+#include "redlock/support/small_vector.hpp"
 
 namespace redlock { inline namespace v0_3 { namespace detail {
 
 /// Returns a majority of the configured nodes, so any two quorums share a node.
 [[nodiscard]] constexpr std::size_t quorum_of(std::size_t node_count) noexcept { return node_count / 2 + 1; }
+
+/// Holds one T for each node. The usual five need no allocation.
+template <class T>
+using PerNode = SmallVector<T, 5>;
 
 /// The limit for any ttl: one year.
 inline constexpr std::chrono::milliseconds longest_ttl = std::chrono::hours{8'760};

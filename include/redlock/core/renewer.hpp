@@ -58,11 +58,15 @@ class Renewer {
     }
 
     /// Renews all leases that are due, or triggers their lost(). Returns when the next one is due.
+    ///
+    /// If it renews a lease, it also renews those that are almost due, so that one write carries them all.
     std::optional<TimePoint> run_due() {
         std::unique_lock lock{mutex_};
+        bool has_renewed = false;
         while (!leases_.empty()) {
             const TimePoint now = engine_.now();
-            const LeasePtr lease = leases_.due(now);
+            LeasePtr lease = leases_.due(now);
+            if (!lease && has_renewed) lease = almost_due(now);
             if (!lease) return leases_.next_due();
             if (lease->remaining(now).count() <= 0) {
                 leases_.remove(*lease);
@@ -83,6 +87,7 @@ class Renewer {
             reschedule(*lease);
             if (!should_renew) continue;
             ++renewals_;
+            has_renewed = true;
             lock.unlock();
             // The ttl is chosen when the renewal runs, because the holder may extend the lease first.
             start_detached(algorithm_.extend(lease, std::nullopt),
@@ -113,6 +118,16 @@ class Renewer {
         const bool can_gain =
             !lease.is_renewing && left > soonest && lease.renewal_ttl(next, engine_.options());
         return can_gain ? next : lease.valid_until();
+    }
+
+    /// Returns the next lease if its renewal is due within 10 ms, and within a 512th of the validity that it
+    /// has left.
+    [[nodiscard]] LeasePtr almost_due(TimePoint now) const {
+        LeasePtr next = leases_.earliest();
+        const auto early_max =
+            std::min<std::chrono::nanoseconds>(std::chrono::milliseconds{10}, next->remaining(now) / 512);
+        const bool is_near = time_until(next->deadline, now) <= early_max;
+        return is_near && !next->is_renewing && next->renewal_ttl(now, engine_.options()) ? next : nullptr;
     }
 
     /// A renewal is late if the previous one failed and less than a third of a renewal's validity is left.

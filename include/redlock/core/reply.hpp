@@ -16,7 +16,9 @@
 
 #include "redlock/core/command.hpp"
 
+#include "redlock/core/quorum.hpp"
 #include "redlock/result.hpp"
+#include "redlock/support/small_vector.hpp"
 #include "redlock/text/scrub.hpp"
 
 namespace redlock { inline namespace v0_3 { namespace detail {
@@ -30,53 +32,12 @@ struct Reply {
     std::span<const Reply> elements;  ///< set for an array
     /// The login's secrets, which an error text may repeat.
     std::span<const std::string_view> secrets{};
+    /// It was read together with the node's previous reply, so it had arrived when that one was reported.
+    bool came_with_previous = false;
 };
 
-/// A small vector of integers. Every ballot has one, so it stores up to three without allocating.
-class Numbers {
-   public:
-    Numbers() = default;
-    Numbers(std::initializer_list<std::int64_t> numbers) {
-        for (const std::int64_t number : numbers) push_back(number);
-    }
-    Numbers(const std::vector<std::int64_t>& numbers) {  // NOLINT(google-explicit-constructor)
-        for (const std::int64_t number : numbers) push_back(number);
-    }
-    Numbers(std::size_t count, std::int64_t number) {
-        while (size() < count) push_back(number);
-    }
-
-    void push_back(std::int64_t number) {
-        if (many_.empty() && few_count_ < few_.size()) {
-            few_[few_count_++] = number;
-            return;
-        }
-        if (many_.empty()) many_.assign(few_.begin(), few_.end());
-        many_.push_back(number);
-    }
-
-    [[nodiscard]] std::size_t size() const noexcept { return many_.empty() ? few_count_ : many_.size(); }
-    [[nodiscard]] bool empty() const noexcept { return size() == 0; }
-    [[nodiscard]] const std::int64_t* begin() const noexcept {
-        return many_.empty() ? few_.data() : many_.data();
-    }
-    [[nodiscard]] const std::int64_t* end() const noexcept { return begin() + size(); }
-    [[nodiscard]] std::int64_t front() const noexcept { return *begin(); }
-    [[nodiscard]] std::int64_t operator[](std::size_t i) const noexcept { return begin()[i]; }
-    [[nodiscard]] std::int64_t& operator[](std::size_t i) noexcept {
-        return many_.empty() ? few_[i] : many_[i];
-    }
-    void clear() noexcept { *this = {}; }
-
-    friend bool operator==(const Numbers& a, const Numbers& b) noexcept {
-        return std::equal(a.begin(), a.end(), b.begin(), b.end());
-    }
-
-   private:
-    std::array<std::int64_t, 3> few_{};
-    std::vector<std::int64_t> many_;  ///< holds all numbers once `few_` overflows
-    std::size_t few_count_ = 0;
-};
+/// Every ballot has these, and few have more than three.
+using Numbers = SmallVector<std::int64_t, 3>;
 
 /// What one node said in one round.
 struct Ballot {
@@ -106,6 +67,8 @@ struct Ballot {
         return values[2];
     }
 };
+
+using Ballots = PerNode<Ballot>;
 
 [[nodiscard]] inline bool is_unknown_script(const Reply& reply) noexcept {
     return reply.kind == Reply::Kind::error && reply.text.starts_with("NOSCRIPT");
@@ -150,6 +113,11 @@ struct Ballot {
     }
     return std::any_of(commands.begin(), commands.end(),
                        [&](std::string_view command) { return has_word(reply.text, command); });
+}
+
+/// Returns true if DELIFEQ or DELEX has found a key that is not a string. Such a key is not ours.
+[[nodiscard]] inline bool is_about_type(std::string_view error) noexcept {
+    return error.starts_with("WRONGTYPE") || error.starts_with("ERR Key should be of string type");
 }
 
 /// Returns true if the node refuses EVALSHA. EVAL may still work.
@@ -246,14 +214,12 @@ struct Ballot {
 
 /// Like the overload above, but removes the secrets of the request and the login from an error text.
 [[nodiscard]] inline Ballot read_reply(const Command& command, const Reply& reply) {
+    if (reply.kind != Reply::Kind::error) return read_reply(command.kind(), reply);
+    if (command.kind() == Command::Kind::release && is_about_type(reply.text)) return {Vote::denied, {}, {}};
     if (is_unknown_script(reply)) return {Vote::refused, "NOSCRIPT it does not know the script", {}};
-    Ballot answer = read_reply(command.kind(), reply);
-    if (reply.kind == Reply::Kind::error) {
-        std::vector<std::string_view> secrets = command.secrets();
-        secrets.insert(secrets.end(), reply.secrets.begin(), reply.secrets.end());
-        answer.text = scrubbed(reply.text, secrets);
-    }
-    return answer;
+    std::vector<std::string_view> secrets = command.secrets();
+    secrets.insert(secrets.end(), reply.secrets.begin(), reply.secrets.end());
+    return {Vote::refused, scrubbed(reply.text, secrets), {}};
 }
 
 }}}  // namespace redlock::detail

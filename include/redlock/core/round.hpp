@@ -9,7 +9,6 @@
 #include <cstdint>
 #include <optional>
 #include <utility>
-#include <vector>
 
 #include "redlock/core/command.hpp"
 #include "redlock/core/key_records.hpp"
@@ -66,7 +65,7 @@ struct Suspended : Timer<TimePoint> {
 
 /// Returns the largest number of denials that name the same holder. Denials that name nobody count as one
 /// holder's.
-[[nodiscard]] inline std::size_t denials_for_one(const std::vector<Ballot>& ballots) noexcept {
+[[nodiscard]] inline std::size_t denials_for_one(const Ballots& ballots) noexcept {
     std::size_t most = 0;
     for (const Ballot& one : ballots) {
         std::size_t same = 0;
@@ -79,7 +78,7 @@ struct Suspended : Timer<TimePoint> {
 }
 
 /// Returns true if a quorum names the same holder.
-[[nodiscard]] inline bool names_holder(const std::vector<Ballot>& ballots) noexcept {
+[[nodiscard]] inline bool names_holder(const Ballots& ballots) noexcept {
     for (const Ballot& ballot : ballots) {
         if (ballot.holder()) return denials_for_one(ballots) >= quorum_of(ballots.size());
     }
@@ -90,7 +89,7 @@ struct Suspended : Timer<TimePoint> {
 struct RoundSummary final : Counted {
     explicit RoundSummary(std::size_t node_count) : ballots(node_count) {}
 
-    std::vector<Ballot> ballots;
+    Ballots ballots;
     std::chrono::nanoseconds drift{0};  ///< how far the clocks may differ by the end of the lease
     std::chrono::nanoseconds took{0};   ///< how long the acquisition took
 };
@@ -105,7 +104,7 @@ enum class IfUnconnected : std::uint8_t {
 /// One command sent to all nodes. Late votes still go into the ballots, but do not change the verdict.
 template <class TimePoint>
 struct Round final : Suspended<TimePoint> {
-    Round(Command what, std::size_t node_count, TimePoint start, TimePoint until)
+    Round(Command&& what, std::size_t node_count, TimePoint start, TimePoint until)
         : Suspended<TimePoint>{until, Suspended<TimePoint>::Kind::round},
           command{std::move(what)},
           started{start},
@@ -116,7 +115,7 @@ struct Round final : Suspended<TimePoint> {
     TimePoint started;
     Tally tally;
     const Ref<RoundSummary> summary;
-    std::vector<Ballot>& ballots = summary->ballots;
+    Ballots& ballots = summary->ballots;
 
     IfUnconnected if_unconnected = IfUnconnected::send;
     std::optional<std::size_t> arbiter;  ///< the node to ask first; if empty, all are asked at once
@@ -138,7 +137,7 @@ struct Round final : Suspended<TimePoint> {
 
     /// Frees the values; a lease keeps only the votes.
     void forget_values() noexcept {
-        for (Ballot& ballot : ballots) ballot.values = {};
+        for (Ballot& ballot : ballots) ballot.values.clear();
     }
 
     /// Returns how long the keys may last after this answer. An extension may find a longer ttl than it asked

@@ -12,7 +12,6 @@
 #include <string>
 #include <string_view>
 #include <utility>
-#include <vector>
 
 #include "redlock/core/command.hpp"
 #include "redlock/core/fences.hpp"
@@ -65,7 +64,7 @@ struct AttemptTiming {
 
 /// Returns true if the node lacks the lease's key. Its vote on this extension decides or, if that is still
 /// pending, its vote on the previous one.
-[[nodiscard]] inline bool lacks_key(const std::vector<Ballot>& extension, const RoundSummary* before,
+[[nodiscard]] inline bool lacks_key(const Ballots& extension, const RoundSummary* before,
                                     std::size_t node) noexcept {
     const Vote vote = extension[node].vote;
     if (vote == Vote::pending) return before != nullptr && before->ballots[node].vote == Vote::absent;
@@ -103,9 +102,9 @@ class RoundFactory {
         const Options& options = engine_.options();
         const std::chrono::milliseconds ttl = attempt.ttl;
         const TimePoint started = engine_.now();  // [8] before the first byte is sent
-        const std::int64_t wall_us = engine_.clock().wall_us();
+        const std::int64_t wall_us = claim.is_fenced() ? engine_.clock().wall_us() : 0;
         const std::int64_t proposal = highest_fence_.proposal(wall_us, attempt.tokens_to_reserve);
-        const Fences proposals(claim.counters.size(), proposal);
+        const Fences proposals(claim.counter_count(), proposal);
         const FenceRequest fence{counter_ttl(), proposals, attempt.tokens_to_reserve,
                                  proposal == wall_us ? renewed_since(wall_us) : FenceRequest::never};
         const auto limit =
@@ -173,7 +172,7 @@ class RoundFactory {
     /// Takes new fencing tokens for a token that another client held.
     [[nodiscard]] RoundPtr adopt(const Claim& claim, const Token& token) const {
         const TimePoint started = engine_.now();
-        const Fences proposals(claim.counters.size(), highest_fence_.proposal(engine_.clock().wall_us(), 1));
+        const Fences proposals(claim.counter_count(), highest_fence_.proposal(engine_.clock().wall_us(), 1));
         return engine_.make_round(adopt_command(claim, token, counter_ttl(), proposals), started,
                                   end_of(started));
     }
@@ -192,10 +191,9 @@ class RoundFactory {
     }
 
     [[nodiscard]] RoundPtr peek(const std::string& resource) const {
-        const std::string counter = fence_key(resource, engine_.options().fence_suffix);
+        const Claim claim{{resource}, engine_.options().fence_suffix};
         const TimePoint started = engine_.now();
-        RoundPtr round =
-            engine_.make_round(peek_command({&resource, 1}, {&counter, 1}), started, end_of(started));
+        RoundPtr round = engine_.make_round(peek_command(claim), started, end_of(started));
         round->waits_for_all = true;
         return round;
     }

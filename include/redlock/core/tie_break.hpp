@@ -48,7 +48,7 @@ class TieBreak {
     explicit TieBreak(std::size_t node_count) : holders_(node_count), blocked_(node_count) {}
 
     /// Records the votes on an acquire or a probe.
-    void note(const std::vector<Ballot>& ballots) {
+    void note(const Ballots& ballots) {
         ++rounds_;
         for (std::size_t i = 0; i < ballots.size(); ++i) {
             const Vote vote = ballots[i].vote;

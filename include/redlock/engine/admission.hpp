@@ -6,7 +6,6 @@
 #include <chrono>
 #include <coroutine>
 #include <cstdint>
-#include <deque>
 #include <optional>
 #include <utility>
 
@@ -14,6 +13,7 @@
 #include "redlock/engine/call.hpp"
 #include "redlock/options.hpp"
 #include "redlock/support/ref.hpp"
+#include "redlock/support/ring.hpp"
 
 namespace redlock { inline namespace v0_3 { namespace detail {
 
@@ -28,6 +28,8 @@ class Admission {
         : fastest_{options.node_timeout},
           limit_max_{options.backlog / 4},
           limit_min_{std::min<std::uint32_t>(limit_max_, 128)} {}
+
+    TimePoint admitted_at{};  ///< when the calls that are being resumed were admitted
 
     [[nodiscard]] bool has_waiting() const noexcept { return !holders_.empty() || !others_.empty(); }
 
@@ -59,20 +61,15 @@ class Admission {
     /// Removes a waiting call without admitting it. Returns null if none waits.
     [[nodiscard]] SuspendedPtr pop_newest() {
         if (!has_waiting()) return nullptr;
-        std::deque<SuspendedPtr>& waiting = holders_.empty() ? others_ : holders_;
-        SuspendedPtr last = std::move(waiting.back());
-        waiting.pop_back();
-        return last;
+        return (holders_.empty() ? others_ : holders_).pop_back();
     }
 
    private:
-    [[nodiscard]] SuspendedPtr next_of(std::deque<SuspendedPtr>& waiting, std::uint32_t limit) {
-        while (!waiting.empty() && waiting.front()->decided) waiting.pop_front();
+    [[nodiscard]] SuspendedPtr next_of(Ring<SuspendedPtr>& waiting, std::uint32_t limit) {
+        while (!waiting.empty() && waiting[0]->decided) waiting.pop_front();
         if (waiting.empty() || count_ >= limit) return nullptr;
         ++count_;
-        SuspendedPtr first = std::move(waiting.front());
-        waiting.pop_front();
-        return first;
+        return waiting.pop_front();
     }
 
     std::chrono::nanoseconds fastest_;
@@ -80,8 +77,8 @@ class Admission {
     const std::uint32_t limit_min_;
     std::uint32_t limit_ = limit_min_;
     std::uint32_t count_ = 0;
-    std::deque<SuspendedPtr> holders_;
-    std::deque<SuspendedPtr> others_;
+    Ring<SuspendedPtr> holders_;
+    Ring<SuspendedPtr> others_;
 };
 
 /// A call's permission to send. `co_await slot` gives Verdict::success once the call has it, and the
@@ -100,13 +97,13 @@ class Slot {
     ~Slot() { free(); }
 
     void free() {
-        if (admitted_at_) engine_.admission().leave(engine_.now() - *admitted_at_);
+        if (admitted_at_) engine_.admission().leave(engine_.nodes().awake_at() - *admitted_at_);
         admitted_at_.reset();
     }
 
     [[nodiscard]] bool await_ready() const noexcept { return call_ == nullptr || call_->is_blocking(); }
 
-    /// Not inlined: see Engine::Awaitable.
+    /// Not inlined: see Scheduler::Awaitable.
     [[gnu::noinline]] void await_suspend(std::coroutine_handle<> continuation) {
         suspended_ = make_ref<Suspended<TimePoint>>(until_.value_or(TimePoint{}), kind_);
         suspended_->has_deadline = until_.has_value();
@@ -115,7 +112,7 @@ class Slot {
 
     Verdict await_resume() {
         if (!suspended_) return Verdict::success;
-        if (suspended_->verdict == Verdict::success) admitted_at_ = engine_.now();
+        if (suspended_->verdict == Verdict::success) admitted_at_ = engine_.admission().admitted_at;
         return suspended_->verdict;
     }
 

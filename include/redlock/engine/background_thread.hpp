@@ -18,6 +18,7 @@
 #include "redlock/core/renewer.hpp"
 #include "redlock/engine/callback_threads.hpp"
 #include "redlock/engine/engine.hpp"
+#include "redlock/support/recycler.hpp"
 #include "redlock/support/ref.hpp"
 #include "redlock/support/threads.hpp"
 
@@ -155,6 +156,7 @@ class BackgroundThread final {
     }
 
     void run() {
+        Recycler recycler;
         std::uint64_t unfinished_before = 0;
         for (;;) {
             std::optional<TimePoint> due = renewer_.run_due();

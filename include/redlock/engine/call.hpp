@@ -6,7 +6,6 @@
 #include <condition_variable>
 #include <cstddef>
 #include <cstdint>
-#include <deque>
 #include <functional>
 #include <memory>
 #include <stop_token>
@@ -17,6 +16,7 @@
 #include "redlock/options.hpp"
 #include "redlock/support/list.hpp"
 #include "redlock/support/ref.hpp"
+#include "redlock/support/ring.hpp"
 
 namespace redlock { inline namespace v0_3 { namespace detail {
 
@@ -64,8 +64,8 @@ struct Call {
     std::function<void(Callback&)> run_callback{};  ///< if set, it is called in place of Callback::run()
 
     // The state of a blocking call's thread.
-    bool has_bypassed_engine = false;  ///< its task was passed a lease before it first suspended
-    bool is_parked = false;            ///< whoever clears it notifies `spot`
+    bool has_bypassed_engine = false;    ///< its task was passed a lease before it first suspended
+    std::atomic<bool> is_parked{false};  ///< whoever clears it notifies `spot`; its thread may spin on it
     std::condition_variable* spot = nullptr;
     Call* previous = nullptr;
     Call* next = nullptr;
@@ -128,9 +128,7 @@ class Inbox {
     /// Moves up to `most` entries into each of the driver's lists.
     void take(std::size_t most, std::vector<SuspendedPtr>& started, std::vector<SuspendedPtr>& resumed,
               std::vector<SuspendedPtr>& cancelled) {
-        for (; !started_.empty() && started.size() < most; started_.pop_front()) {
-            started.push_back(std::move(started_.front()));
-        }
+        while (!started_.empty() && started.size() < most) started.push_back(started_.pop_front());
         for (; resumed_ && resumed.size() < most; resumed_ = std::move(resumed.back()->next_resumed)) {
             resumed.push_back(std::move(resumed_));
         }
@@ -145,7 +143,7 @@ class Inbox {
     }
 
    private:
-    std::deque<SuspendedPtr> started_;
+    Ring<SuspendedPtr> started_;
     SuspendedPtr resumed_;  ///< a stack, linked through next_resumed
     std::vector<Call*> cancelled_;
 };

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Runs the coroutines of all calls and their I/O, without a thread of its own.
+// Runs the scheduler and its I/O on the threads that wait for a call, without a thread of its own.
 //
 // One of the threads that wait for a call is the *driver*. In each *turn* it sends what all threads have
 // submitted, polls the transport, and resumes the coroutines whose rounds are decided. When its own call is
@@ -16,27 +16,22 @@
 
 #include <algorithm>
 #include <chrono>
-#include <coroutine>
 #include <cstddef>
 #include <cstdint>
 #include <memory>
 #include <mutex>
 #include <optional>
 #include <stop_token>
-#include <string_view>
 #include <utility>
 #include <vector>
 
 #include "redlock/clock.hpp"
 #include "redlock/core/round.hpp"
-#include "redlock/engine/admission.hpp"
 #include "redlock/engine/call.hpp"
 #include "redlock/engine/driver_election.hpp"
 #include "redlock/engine/outer_loop.hpp"
+#include "redlock/engine/scheduler.hpp"
 #include "redlock/engine/upcalls.hpp"
-#include "redlock/nodes/nodes.hpp"
-#include "redlock/nodes/transport.hpp"
-#include "redlock/observe/reporter.hpp"
 #include "redlock/options.hpp"
 #include "redlock/support/ref.hpp"
 #include "redlock/task.hpp"
@@ -44,145 +39,27 @@
 namespace redlock { inline namespace v0_3 { namespace detail {
 
 template <class Transport, class Clock>
-class Engine final : private TransportEvents {
+class Engine final : public Scheduler<Transport, Clock> {
+    using Base = Scheduler<Transport, Clock>;
+
    public:
-    using TimePoint = typename Clock::time_point;
-    using RoundPtr = Ref<Round<TimePoint>>;
-    using SuspendedPtr = Ref<Suspended<TimePoint>>;
+    using typename Base::SuspendedPtr;
+    using typename Base::TimePoint;
 
     static constexpr bool has_real_time = is_real_time<Clock>;
 
-    Engine(std::unique_ptr<Transport> transport, Clock clock, const Options& options,
-           Upcalls<TimePoint>& upcalls)
-        : transport_{std::move(transport)},
-          clock_{std::move(clock)},
-          options_{options},
-          upcalls_{upcalls},
-          reporter_{options.observer ? std::make_unique<Reporter<Engine>>(*this) : nullptr} {}
-    Engine(const Engine&) = delete;
-    Engine& operator=(const Engine&) = delete;
+    using Base::admission;
+    using Base::Base;
+    using Base::is_idle;
+    using Base::nodes;
+    using Base::now;
+    using Base::options;
+    using Base::reporter;
+    using Base::resume;
+    using Base::transport;
+    using Base::upcalls;
 
-    [[nodiscard]] const Clock& clock() const noexcept { return clock_; }
-    [[nodiscard]] TimePoint now() const { return clock_.now(); }
-    [[nodiscard]] const Options& options() const noexcept { return options_; }
-    [[nodiscard]] std::size_t size() const noexcept { return transport_->size(); }
-    [[nodiscard]] Transport& transport() const noexcept { return *transport_; }
-    [[nodiscard]] Upcalls<TimePoint>& upcalls() const noexcept { return upcalls_; }
-    /// Returns null without an observer.
-    [[nodiscard]] Reporter<Engine>* reporter() const noexcept { return reporter_.get(); }
     [[nodiscard]] OuterLoop<Engine, Transport>& outer_loop() noexcept { return outer_loop_; }
-
-    // ---- what coroutines await; `call`, if not null, can cancel the wait ---------------------------
-
-    /// Submits `suspended`, then calls `then`: whatever that submits is sent afterwards.
-    template <class Then = void (*)()>
-    struct Awaitable {
-        Engine& engine;
-        SuspendedPtr suspended;
-        Then then = [] {};
-
-        [[nodiscard]] bool await_ready() const noexcept { return false; }
-        /// Not inlined: clang++ before 17 may keep the local variables of an inlined function in the
-        /// coroutine's frame, which another thread may destroy meanwhile
-        /// (https://github.com/llvm/llvm-project/issues/56301).
-        [[gnu::noinline]] void await_suspend(std::coroutine_handle<> continuation) {
-            suspended->continuation = continuation;
-            const Then afterwards = then;
-            try {
-                engine.submit(SuspendedPtr{suspended});  // from here on another thread may destroy this frame
-            } catch (...) {
-                suspended->continuation = {};  // the exception resumes the coroutine, so nobody else may
-                throw;
-            }
-            afterwards();
-        }
-        Verdict await_resume() const noexcept { return suspended->verdict; }
-    };
-
-    [[nodiscard]] RoundPtr make_round(Command command, TimePoint started, TimePoint deadline) const {
-        return make_ref<Round<TimePoint>>(std::move(command), size(), started, deadline);
-    }
-
-    /// Sends a round to all nodes, and resumes with its verdict.
-    [[nodiscard]] Awaitable<> verdict_of(RoundPtr round, Call* call) {
-        return suspend(std::move(round), call);
-    }
-    template <class Then>
-    [[nodiscard]] Awaitable<Then> verdict_of(RoundPtr round, Call* call, Then then) {
-        round->call = call;
-        return {*this, std::move(round), std::move(then)};
-    }
-
-    [[nodiscard]] Awaitable<> sleep_until(TimePoint when, Call* call) {
-        return suspend(Kind::time, when, call);
-    }
-
-    /// Resumes on the driver, before any further I/O.
-    [[nodiscard]] Awaitable<> next_turn(Call* call) { return suspend(Kind::turn, {}, call); }
-
-    /// Resumes on the driver, after it has written what was submitted and read what has arrived.
-    [[nodiscard]] Awaitable<> after_io() { return sleep_until(now(), nullptr); }
-
-    /// Resumes when a quorum is connected, when no more connections are expected, or at `when`.
-    [[nodiscard]] Awaitable<> connections_until(TimePoint when, Call* call) {
-        return suspend(Kind::connections, when, call);
-    }
-
-    /// Resumes at the deadline, or earlier through resume() or resume_soon().
-    [[nodiscard]] Awaitable<> suspend(SuspendedPtr suspended, Call* call) {
-        suspended->call = call;
-        return {*this, std::move(suspended)};
-    }
-
-    /// A call awaits a Slot before it sends. Calls that hold a lock go first.
-    [[nodiscard]] Slot<Engine> slot(Call* call, std::optional<TimePoint> until) {
-        return {*this, Kind::slot, call, until};
-    }
-    [[nodiscard]] Slot<Engine> holder_slot(Call* call, std::optional<TimePoint> until) {
-        return {*this, Kind::holder_slot, call, until};
-    }
-
-    /// Stands for all asynchronous work that nobody awaits. It is never cancelled.
-    [[nodiscard]] Call* detached_call() noexcept { return &detached_call_; }
-
-    // ---- for the driver, which includes every resumed coroutine ------------------------------------
-
-    [[nodiscard]] Nodes<Engine>& nodes() noexcept { return nodes_; }
-    [[nodiscard]] Admission<TimePoint>& admission() noexcept { return admission_; }
-
-    /// Resumes the coroutine that waits on `suspended`. Only the first call has an effect.
-    void resume(Suspended<TimePoint>& suspended, Verdict verdict = Verdict::success) {
-        if (suspended.decided) return;
-        timers_.remove(suspended);
-        suspended.decided = true;
-        suspended.verdict = verdict;
-        if (suspended.call != nullptr) suspended.call->current = nullptr;
-        if (suspended.kind == Kind::round) nodes_.on_decided(static_cast<Round<TimePoint>&>(suspended));
-        if (suspended.continuation) std::exchange(suspended.continuation, {}).resume();
-    }
-
-    /// Moves the deadline to an earlier time.
-    void resume_by(Suspended<TimePoint>& suspended, TimePoint deadline) {
-        if (!(deadline < suspended.deadline)) return;
-        suspended.deadline = deadline;
-        timers_.update(suspended);
-    }
-
-    void on_connection_changed() {
-        if (awaiting_connections_.empty() || nodes_.lacks_connections()) return;
-        for (const SuspendedPtr& suspended : std::exchange(awaiting_connections_, {})) resume(*suspended);
-    }
-
-    /// Returns true if nothing needs a driver: no unwritten bytes, no waiting call, no node with work left.
-    [[nodiscard]] bool is_idle() const {
-        return !transport_->unfinished() && !admission_.has_waiting() && nodes_.are_idle();
-    }
-
-    [[nodiscard]] std::optional<TimePoint> next_timer() const {
-        const std::optional<TimePoint> due = nodes_.next_due();
-        if (timers_.empty()) return due;
-        return due ? first_of(timers_.next_due(), *due) : timers_.next_due();
-    }
 
     // ---- for any thread ----------------------------------------------------------------------------
 
@@ -207,10 +84,12 @@ class Engine final : private TransportEvents {
         const auto has_callback = [&] { return election_.has_callback_for(call) && is_waiting(); };
         bool has_stepped_down = call.is_runner;
         if (call.is_runner) ++election_.runners;
+        election_.on_arrival();
         while (is_waiting()) {
             if (run_next_callback(call, lock)) continue;
             if (election_.has_driver() && !park(call, until, lock)) continue;
             election_.become_driver();
+            if constexpr (has_real_time) election_.wait_for_returning(lock);
             while (is_waiting() && !election_.has_callback_for(call) && turn(lock, &call, until)) {
                 if (call.returns_when_idle && (is_idle() || election_.has_parked())) call.is_finished = true;
             }
@@ -226,8 +105,7 @@ class Engine final : private TransportEvents {
         if (has_stepped_down || !inbox_.empty()) leave_to_others(lock);
     }
 
-    /// Queues a round or a wait for the driver. A round that nobody awaits is sent anyway.
-    void submit(SuspendedPtr suspended) {
+    void submit(SuspendedPtr suspended) override {
         Lock lock{mutex_};
         inbox_.add(std::move(suspended));
         wake_driver(lock);
@@ -296,7 +174,7 @@ class Engine final : private TransportEvents {
     /// Returns true if some thread or event loop resumes the coroutines that have no executor.
     [[nodiscard]] bool has_runner() const {
         const Lock lock{mutex_};
-        return options_.io_thread || election_.runners > 0 || outer_loop_.is_active();
+        return options().io_thread || election_.runners > 0 || outer_loop_.is_active();
     }
 
     /// Takes one turn without blocking. Returns false, and does nothing, if another thread drives.
@@ -328,21 +206,20 @@ class Engine final : private TransportEvents {
         Lock lock{mutex_};
         election_.become_driver();
         take_inbox(lock);
-        const TimePoint latest = until + 20 * options_.node_timeout;
-        while (!is_over(until) && (!inbox_.empty() || transport_->unfinished() || nodes_.have_unanswered())) {
-            const std::uint64_t successes = nodes_.successful_rounds();
+        const TimePoint latest = until + 20 * options().node_timeout;
+        while (!is_over(until) &&
+               (!inbox_.empty() || transport().unfinished() || nodes().have_unanswered())) {
+            const std::uint64_t successes = nodes().successful_rounds();
             static_cast<void>(turn(lock, nullptr, until));
-            if (admission_.has_waiting() && nodes_.successful_rounds() != successes) {
-                until = first_of(latest, now() + options_.node_timeout);
+            if (admission().has_waiting() && nodes().successful_rounds() != successes) {
+                until = first_of(latest, now() + options().node_timeout);
             }
         }
     }
 
     /// After drain(): every present and future wait times out, and nothing more is sent.
     void end_waits() noexcept {
-        is_ending_ = true;
-        while (const SuspendedPtr waiting = admission_.pop_newest()) resume(*waiting, Verdict::timed_out);
-        while (!timers_.empty()) resume(*timers_.earliest(), Verdict::timed_out);
+        this->time_out_all();
         Lock lock{mutex_};
         while (!inbox_.empty()) take_inbox(lock);
     }
@@ -350,25 +227,15 @@ class Engine final : private TransportEvents {
    private:
     friend OuterLoop<Engine, Transport>;
     using Lock = std::unique_lock<std::mutex>;
-    using Kind = typename Suspended<TimePoint>::Kind;
-
-    [[nodiscard]] Awaitable<> suspend(Kind kind, TimePoint until, Call* call) {
-        return suspend(make_ref<Suspended<TimePoint>>(until, kind), call);
-    }
+    using Base::admit_waiting;
+    using Base::fire_timers;
+    using Base::start;
 
     [[nodiscard]] bool is_over(const std::optional<TimePoint>& until) const {
         return until && has_passed(*until, now());
     }
     [[nodiscard]] bool has_queued_work() const noexcept {
         return !inbox_.empty() || election_.has_callbacks();
-    }
-
-    /// Returns the time until the next timer or `until`, whichever comes first.
-    [[nodiscard]] std::optional<std::chrono::nanoseconds> time_left(std::optional<TimePoint> until) const {
-        const std::optional<TimePoint> timer = next_timer();
-        if (timer) until = until ? first_of(*until, *timer) : *timer;
-        if (!until) return std::nullopt;
-        return std::max(std::chrono::nanoseconds{0}, time_until(*until, now()));
     }
 
     // ---- a turn ------------------------------------------------------------------------------------
@@ -379,19 +246,19 @@ class Engine final : private TransportEvents {
     [[nodiscard]] bool turn(Lock& lock, const Call* own, const std::optional<TimePoint>& until) {
         take_inbox(lock);
         const bool is_finished = own != nullptr && own->is_finished;
-        if (is_finished && !nodes_.have_unanswered() && !transport_->unfinished()) return true;
+        if (is_finished && !nodes().have_unanswered() && !transport().unfinished()) return true;
         const bool has_callback = own != nullptr && election_.has_callback_for(*own);
         if (!has_callback) wake_runner();
         const bool may_block = !is_finished && !has_callback && inbox_.empty() && !election_.has_to_unpark();
         must_wake_driver_ = may_block;
         lock.unlock();
 
-        nodes_.repeat_releases();
-        upcalls_.on_turn();
+        nodes().repeat_releases();
+        upcalls().on_turn();
         const bool drives =
-            transport_->poll(*this, may_block ? time_left(until) : std::chrono::nanoseconds{0});
+            transport().poll(*this, may_block ? this->time_left(until) : std::chrono::nanoseconds{0});
         if (drives) {
-            if (reporter_) nodes_.report_silence();
+            if (reporter()) nodes().report_silence();
             fire_timers();
             admit_waiting();
             election_.unpark_finished();
@@ -426,46 +293,6 @@ class Engine final : private TransportEvents {
         }
     }
 
-    /// Starts a wait. If it is a round, sends it.
-    void start(SuspendedPtr suspended) {
-        if (suspended->decided) return;
-        if (is_ending_) return resume(*suspended, Verdict::timed_out);
-        if (suspended->call != nullptr) {
-            suspended->call->current = suspended.get();
-            if (suspended->call->cancelled) return resume(*suspended, Verdict::cancelled);
-        }
-        const Kind kind = suspended->kind;
-        if (kind == Kind::turn || suspended->was_resumed) return resume(*suspended);
-        if (suspended->continuation && suspended->has_deadline) timers_.add(suspended);
-        if (kind == Kind::slot || kind == Kind::holder_slot) return admission_.wait(std::move(suspended));
-        if (kind == Kind::connections) {
-            if (!nodes_.lacks_connections()) return resume(*suspended);
-            return awaiting_connections_.push_back(std::move(suspended));
-        }
-        if (kind != Kind::round) return;
-
-        const RoundPtr round{static_cast<Round<TimePoint>*>(suspended.get())};
-        if (round->traits().is_release && round->keys) round->keys->is_unwanted = true;
-        if (round->if_unconnected != IfUnconnected::send && nodes_.lacks_connections()) {
-            if (round->if_unconnected == IfUnconnected::defer) return resume(*round, Verdict::deferred);
-            round->deadline = round->deadline + options_.connect_timeout;
-            timers_.update(*round);
-        }
-        nodes_.send(round);
-    }
-
-    void fire_timers() {
-        if (!timers_.empty()) {
-            const TimePoint time = now();
-            while (const SuspendedPtr due = timers_.due(time)) resume(*due, Verdict::timed_out);
-        }
-        nodes_.expire_releases();
-    }
-
-    void admit_waiting() {
-        while (const SuspendedPtr admitted = admission_.next()) resume(*admitted);
-    }
-
     // ---- what the transport reports ----------------------------------------------------------------
 
     void on_waiting() override { election_.set_blocked(true); }
@@ -477,14 +304,9 @@ class Engine final : private TransportEvents {
             election_.set_blocked(false);
             must_wake_driver_ = false;
         }
-        nodes_.on_awake(now());
+        nodes().on_awake(now());
         return true;
     }
-
-    void on_reply(std::size_t i, const Reply& reply) override { nodes_[i].on_reply(reply); }
-    void on_up(std::size_t i, const NodeInfo& info) override { nodes_[i].on_up(info); }
-    void on_down(std::size_t i, const Fault& fault) override { nodes_[i].on_down(fault); }
-    void on_message(std::size_t i, std::string_view payload) override { upcalls_.on_notice(i, payload); }
 
     // ---- threads -----------------------------------------------------------------------------------
 
@@ -518,6 +340,7 @@ class Engine final : private TransportEvents {
     /// Returns true if this thread is to drive: it was elected, or the driver is stuck.
     [[nodiscard]] bool park(Call& call, const std::optional<TimePoint>& until, Lock& lock) {
         election_.add(call);
+        if constexpr (has_real_time) election_.spin_while_parked(call, lock);
         bool takes_over = false;
         std::chrono::nanoseconds check_after = check_interval();
         int checks = 40;
@@ -536,7 +359,7 @@ class Engine final : private TransportEvents {
     }
 
     [[nodiscard]] std::chrono::nanoseconds check_interval() const noexcept {
-        return std::chrono::nanoseconds{options_.node_timeout} / 4;
+        return std::chrono::nanoseconds{options().node_timeout} / 4;
     }
 
     /// The scheduler or a debugger may stop the driver while other calls need their answers. A parked thread
@@ -549,12 +372,12 @@ class Engine final : private TransportEvents {
         if (call.current != nullptr) {
             const auto& suspended = static_cast<const Suspended<TimePoint>&>(*call.current);
             const std::chrono::nanoseconds left = time_until(suspended.deadline, now());
-            if (left > options_.node_timeout) {
-                check_after = left - options_.node_timeout;
+            if (left > options().node_timeout) {
+                check_after = left - options().node_timeout;
                 return false;
             }
         }
-        return transport_->take_over();
+        return transport().take_over();
     }
 
     /// The driver leaves: it writes all that was submitted, and finds a successor if one is needed.
@@ -563,7 +386,7 @@ class Engine final : private TransportEvents {
         for (int again = 0; again < 2; ++again) {  // an asynchronous call may arrive meanwhile
             take_inbox(lock);
             lock.unlock();
-            transport_->flush();
+            transport().flush();
             election_.unpark_finished();
             was_idle = is_idle();
             lock.lock();
@@ -575,7 +398,7 @@ class Engine final : private TransportEvents {
         const bool has_more = !was_idle || !inbox_.empty() || election_.has_callback_for_any();
         if (!has_more || election_.has_free_runner()) return;
         lock.unlock();
-        upcalls_.on_unfinished();
+        upcalls().on_unfinished();
         lock.lock();
     }
 
@@ -591,7 +414,7 @@ class Engine final : private TransportEvents {
         while (!inbox_.empty()) {  // for example, the release of a failed attempt
             take_inbox(lock);
             lock.unlock();
-            transport_->flush();
+            transport().flush();
             lock.lock();
             if (election_.has_parked()) break;  // the next driver sends the rest
         }
@@ -603,7 +426,7 @@ class Engine final : private TransportEvents {
     void wake_driver(Lock& lock) {
         if (!std::exchange(must_wake_driver_, false)) return;
         lock.unlock();
-        transport_->wake();
+        transport().wake();
     }
 
     void wake_runner() {
@@ -628,22 +451,10 @@ class Engine final : private TransportEvents {
         return true;
     }
 
-    std::unique_ptr<Transport> transport_;
-    Clock clock_;
-    Options options_;
-    Upcalls<TimePoint>& upcalls_;
-    const std::unique_ptr<Reporter<Engine>> reporter_;
-
     // These belong to the driver.
-    Admission<TimePoint> admission_{options_};
-    Nodes<Engine> nodes_{*this};
-    Timers<Suspended<TimePoint>> timers_;
-    std::vector<SuspendedPtr> awaiting_connections_;
     std::vector<SuspendedPtr> starting_;
     std::vector<SuspendedPtr> resuming_;
     std::vector<SuspendedPtr> cancelling_;
-    Call detached_call_{CallbackThread::any};
-    bool is_ending_ = false;
 
     mutable std::mutex mutex_;
     Inbox<TimePoint> inbox_;

@@ -327,6 +327,7 @@ class Connection {
     bool take_replies(detail::TransportEvents& events) {
         const std::uint64_t serial = stream_serial_;
         const redisReply* reply = nullptr;
+        bool has_reported = false;
         while (stream_serial_ == serial) {
             const Next next = stream_->next(reply);
             if (next == Next::none) return true;
@@ -337,7 +338,7 @@ class Connection {
             } else if (is_subscription()) {
                 if (const auto payload = payload_of(*reply)) events.on_message(node_, *payload);
             } else if (!take_login_reply()) {
-                take_answer(*reply, events);
+                take_answer(*reply, std::exchange(has_reported, true), events);
             }
         }
         return false;
@@ -351,9 +352,10 @@ class Connection {
         return true;
     }
 
-    void take_answer(const redisReply& reply, detail::TransportEvents& events) {
+    void take_answer(const redisReply& reply, bool came_with_previous, detail::TransportEvents& events) {
         --unanswered_;
         detail::Reply plain = plain_of(reply, elements_);
+        plain.came_with_previous = came_with_previous;
         refusal_.clear();
         const bool is_first = !std::exchange(has_spoken_, true);
         if (plain.kind != detail::Reply::Kind::error) {

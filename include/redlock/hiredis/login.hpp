@@ -252,6 +252,7 @@ class Login {
             is_sentinel_ = detail::mode_of(text) == "sentinel";
             info_.run_id = detail::info_field(text, "run_id");
             refusals_.on_server(info_.run_id);
+            info_.conditional_delete = conditional_delete_of(text);
             const std::string_view uptime = detail::info_field(text, "uptime_in_seconds");
             std::uint64_t seconds = 0;  // also for a negative uptime: the clock was set back
             if (!detail::read_number(uptime, seconds)) seconds = 0;
@@ -267,6 +268,15 @@ class Login {
         } else if (step == Step::id) {
             id_ = reply.integer;
         }
+    }
+
+    /// Valkey also reports a redis_version, which stays at 7.2.
+    [[nodiscard]] static detail::ConditionalDelete conditional_delete_of(std::string_view info) noexcept {
+        using detail::ConditionalDelete;
+        if (detail::is_at_least(detail::info_field(info, "valkey_version"), 9, 0))
+            return ConditionalDelete::delifeq;
+        return detail::is_at_least(detail::info_field(info, "redis_version"), 8, 4) ? ConditionalDelete::delex
+                                                                                    : ConditionalDelete::none;
     }
 
     /// A server does not report when it was promoted. With a backlog and no replicas, it drops the evidence

@@ -37,7 +37,7 @@ class OutBuffer {
     [[gnu::noinline]] void append_command(std::initializer_list<std::string_view> arguments) {
         detail::RequestWriter writer{arguments.size()};
         for (const std::string_view argument : arguments) writer.arg(argument);
-        append(std::move(writer).take());
+        append(writer.bytes());
     }
 
     void consume(std::size_t count) {

@@ -111,10 +111,8 @@ namespace redlock { inline namespace v0_3 { namespace detail {
                                                const Options& options) {
     auto claim = make_ref<Claim>();
     claim->resources = names;
-    for (const std::string& name : names) {
-        if (options.fencing) claim->counters.push_back(fence_key(name, options.fence_suffix));
-        if (options.notify) claim->queues.push_back(queue_key(name, options.queue_suffix));
-    }
+    if (options.fencing) claim->fence_suffix = options.fence_suffix;
+    if (options.notify) claim->queue_suffix = options.queue_suffix;
     if (options.observer) ignore_exceptions([&] { claim->observer = options.observer->observer_for_call(); });
     return claim;
 }

@@ -21,6 +21,7 @@
 #include "redlock/core/round.hpp"
 #include "redlock/nodes/clock_watch.hpp"
 #include "redlock/nodes/eligibility.hpp"
+#include "redlock/nodes/native_release.hpp"
 #include "redlock/nodes/pending_releases.hpp"
 #include "redlock/nodes/request_queue.hpp"
 #include "redlock/nodes/transport.hpp"
@@ -123,7 +124,8 @@ class Node {
     /// A connection survives REPLICAOF and REPLICAOF NO ONE. So a vote waits for the reply to the
     /// role_request that follows it, which reveals any earlier promotion (R25).
     void on_reply(const Reply& reply) {
-        if (auto held = std::exchange(held_, std::nullopt)) return on_role(reply, *held);
+        if (!reply.came_with_previous) arrived_by_.reset();
+        if (held_) return on_role(reply, *std::exchange(held_, std::nullopt));
         Ballot answer = read_reply(in_flight.front().command, reply);
         if (!checks_role(in_flight.front())) return complete(reply, answer);
         held_ = HeldReply{reply.kind, std::string{reply.text}, std::move(answer)};
@@ -197,6 +199,7 @@ class Node {
         scripts_ = info.scripts;
         loads_scripts_ = info.loads_scripts;
         sent_by_text_ = 0;
+        native_release_.on_up(info);
         pending_releases.on_connection_changed();
         pending_releases.on_link(index_, link, engine_.now());
         clock_watch.on_connection_changed();
@@ -264,15 +267,22 @@ class Node {
         Sent sent = confirm_master(traits);
         if (sent == Sent::accepted) {
             if (options().ask_nodes && clock_watch.is_due(round->started)) ask_time();
-            by_text = round->command.script() != nullptr && needs_text(*round->command.script());
-            sent = by_text ? transport().send(index_, round->command.with_script_text())
-                           : transport().send(index_, round->command.bytes());
+            by_text = needs_text(round->command);
+            sent = write(round->command, by_text);
         }
         if (sent == Sent::connecting) return unsent.push(round);
         if (sent != Sent::accepted) return fail(round, transport().fault(index_));
         round->ballots[index_].server = eligibility.server();
         if (by_text) round->ballots[index_].knows_script = false;
         expect_reply(round);
+        if (native_release_.begin_trial(round->command))
+            send_own(native_release_.replacement_of(round->command));
+    }
+
+    [[nodiscard]] Sent write(const Command& command, bool by_text) {
+        if (by_text) return transport().send(index_, command.with_script_text());
+        if (!native_release_.replaces(command)) return transport().send(index_, command.bytes());
+        return transport().send(index_, native_release_.replacement_of(command).bytes());
     }
 
     /// Sends a request of the node's own, which nobody awaits.
@@ -304,9 +314,10 @@ class Node {
 
     /// If the login could not load the scripts, the first use of each sends its text. Waiting for NOSCRIPT
     /// and resending would let later requests overtake it.
-    [[nodiscard]] bool needs_text(const Script& script) noexcept {
+    [[nodiscard]] bool needs_text(const Command& command) noexcept {
+        if (command.script() == nullptr || native_release_.replaces(command)) return false;
         if (scripts_ == Scripts::by_text) return true;
-        const std::uint32_t bit = 1U << script.index;
+        const std::uint32_t bit = 1U << command.script()->index;
         return !loads_scripts_ && (std::exchange(sent_by_text_, sent_by_text_ | bit) & bit) == 0;
     }
 
@@ -374,7 +385,7 @@ class Node {
 
     // ---- replies -----------------------------------------------------------------------------------
 
-    void on_role(const Reply& role, HeldReply& held) {
+    void on_role(const Reply& role, HeldReply held) {
         const bool is_info = role.kind == Reply::Kind::text;
         if (is_info && is_master(role.text)) {
             eligibility.on_promotion(promotion_of(role.text), quarantine_of(options()), engine_.now());
@@ -399,6 +410,7 @@ class Node {
         if (is_evalsha_refused(reply)) scripts_ = Scripts::by_text;
         if (lacks_script && resend_with_text(round)) return;
 
+        if (round->traits().is_release) native_release_.on_answer(round->command, answer.vote);
         if (reporter && !is_contradicted) reporter->on_answer(*round, answer);
         apply_quarantine(*round, answer);
         apply_clock_jump(*round, answer);
@@ -420,7 +432,8 @@ class Node {
         if (round.key_lifetime.count() == 0) return;
         const bool may_have_run = answer.vote == Vote::granted || (answer.vote == Vote::refused && !is_error);
         std::optional<TimePoint> until;
-        if (may_have_run) until = engine_.now() + round.key_lifetime_after(answer, options());
+        if (may_have_run && !arrived_by_) arrived_by_ = engine_.now();
+        if (may_have_run) until = *arrived_by_ + round.key_lifetime_after(answer, options());
         round.keys->on_answered(index_, until);
     }
 
@@ -462,6 +475,9 @@ class Node {
     Engine& engine_;
     const std::size_t index_;
     std::optional<HeldReply> held_;
+    std::optional<TimePoint>
+        arrived_by_;  ///< the current reply had arrived by then; read once for all that came together
+    NativeRelease native_release_;
     Scripts scripts_ = Scripts::by_name;
     bool loads_scripts_ = true;       ///< see NodeInfo
     std::uint32_t sent_by_text_ = 0;  ///< one bit per script, for this connection

@@ -47,7 +47,7 @@ class Nodes {
         Ballot& ballot = round->ballots[i];
         const auto latency = std::max(std::chrono::nanoseconds{0}, awake_at_ - round->started);
         ballot.latency = std::chrono::duration_cast<std::chrono::microseconds>(latency);
-        ballot.values = round->decided ? Numbers{} : answer.values;  // nobody reads late values
+        if (!round->decided) ballot.values = answer.values;  // nobody reads late values
         record(i, round, answer.vote, answer.text);
     }
 
@@ -55,7 +55,7 @@ class Nodes {
     void on_no_answer(std::size_t i, const RoundPtr& round, const Fault& fault) {
         Ballot& ballot = round->ballots[i];
         ballot.latency = {};
-        ballot.values = {};
+        ballot.values.clear();
         record(i, round, fault.vote, fault.text);
     }
 
@@ -73,7 +73,7 @@ class Nodes {
     [[nodiscard]] std::uint64_t successful_rounds() const noexcept { return successful_rounds_; }
 
     /// Returns the ballots in the form that users see.
-    [[nodiscard]] std::vector<NodeReport> reports(const std::vector<Ballot>& ballots) const {
+    [[nodiscard]] std::vector<NodeReport> reports(const Ballots& ballots) const {
         std::vector<NodeReport> list(nodes_.size());
         for (std::size_t i = 0; i < list.size(); ++i) {
             const Ballot& ballot = ballots[i];
@@ -142,6 +142,7 @@ class Nodes {
 
     /// The transport is about to report what has arrived by `now`.
     void on_awake(TimePoint now) noexcept { awake_at_ = now; }
+    [[nodiscard]] TimePoint awake_at() const noexcept { return awake_at_; }
 
     /// Returns true if no node has an urgent release, or a request whose reply may call for another.
     [[nodiscard]] bool are_idle() const {
@@ -192,7 +193,7 @@ class Nodes {
         Ballot& ballot = round->ballots[i];
         const Vote before = std::exchange(ballot.vote, vote);
         const bool is_first = before == Vote::pending;  // a release may be sent, and answered, again
-        ballot.text = text;
+        if (ballot.text != text) ballot.text = text;    // both are usually empty
         if (round->decided && nodes_[i].reporter) nodes_[i].reporter->on_late_vote(*round, before);
         if (round->decided || !is_first) return;
         round->tally.count(vote);
@@ -239,7 +240,7 @@ class Nodes {
     Engine& engine_;
     std::vector<Node<Engine>> nodes_;
     std::uint64_t successful_rounds_ = 0;
-    TimePoint awake_at_{};  ///< only for latencies and reports; decisions read the clock themselves
+    TimePoint awake_at_{};  ///< only for latencies; deadlines and leases read the clock themselves
 };
 
 }}}  // namespace redlock::detail

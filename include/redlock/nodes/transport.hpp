@@ -11,6 +11,7 @@
 #include <string>
 #include <string_view>
 
+#include "redlock/core/command.hpp"
 #include "redlock/core/reply.hpp"
 #include "redlock/result.hpp"
 #include "redlock/tls/session.hpp"
@@ -38,8 +39,9 @@ struct NodeInfo {
     std::optional<std::string> history{};
     /// See promotion_of(). It is unset if the server does not report promotions.
     std::optional<std::string> promotion{};
-    bool is_promotion_recent = false;               ///< the promotion may have just happened
-    std::optional<CertificateDates> certificate{};  ///< see TlsSession::peer_certificate()
+    bool is_promotion_recent = false;                                ///< the promotion may have just happened
+    std::optional<CertificateDates> certificate{};                   ///< see TlsSession::peer_certificate()
+    ConditionalDelete conditional_delete = ConditionalDelete::none;  ///< what its version has
 };
 
 /// The result of send() or connect().

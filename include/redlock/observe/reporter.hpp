@@ -49,7 +49,7 @@ class Reporter {
     }
 
     /// Driver only.
-    void on_attempt(const ClaimPtr& claim, const std::vector<Ballot>& ballots, std::optional<errc> failure,
+    void on_attempt(const ClaimPtr& claim, const Ballots& ballots, std::optional<errc> failure,
                     std::chrono::nanoseconds took) const noexcept {
         post(&Observer::on_attempt, claim, [&](AttemptEvent& event) {
             event.failure = failure;

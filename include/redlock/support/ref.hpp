@@ -10,10 +10,12 @@
 #include <cstdint>
 #include <utility>
 
+#include "redlock/support/recycler.hpp"
+
 namespace redlock { inline namespace v0_3 { namespace detail {
 
 /// The base class of everything that a Ref owns.
-class Counted {
+class Counted : public Recycled {
    public:
     Counted& operator=(const Counted&) = delete;
 
@@ -21,7 +23,9 @@ class Counted {
 
     /// Dropping the last reference destroys the object.
     [[gnu::noinline]] void drop_reference() const noexcept {
-        if (references_.fetch_sub(1, std::memory_order_acq_rel) == 1) delete this;
+        // No other thread can add a reference if this is the only one, so that case needs no atomic write.
+        const bool is_only = references_.load(std::memory_order_acquire) == 1;
+        if (is_only || references_.fetch_sub(1, std::memory_order_acq_rel) == 1) delete this;
     }
 
     [[nodiscard]] std::uint32_t references() const noexcept {
@@ -51,6 +55,9 @@ class Ref {
     Ref(Ref&& other) noexcept : object_{std::exchange(other.object_, nullptr)} {}
     template <class U>
     Ref(const Ref<U>& other) noexcept : Ref{other.get()} {}  // NOLINT(google-explicit-constructor)
+    template <class U>
+    Ref(Ref<U>&& other) noexcept
+        : object_{std::exchange(other.object_, nullptr)} {}  // NOLINT(google-explicit-*)
     Ref& operator=(Ref other) noexcept {
         std::swap(object_, other.object_);
         return *this;
@@ -73,6 +80,9 @@ class Ref {
     friend bool operator==(const Ref&, const Ref&) = default;
 
    private:
+    template <class U>
+    friend class Ref;
+
     T* object_ = nullptr;
 };
 

@@ -3,9 +3,10 @@
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
 #include <string_view>
 
-#include "redlock/version.hpp"
+#include "redlock/text/printable.hpp"
 
 namespace redlock { inline namespace v0_3 { namespace detail {
 
@@ -23,6 +24,19 @@ namespace redlock { inline namespace v0_3 { namespace detail {
 [[nodiscard]] inline std::string_view mode_of(std::string_view info) noexcept {
     const std::string_view mode = info_field(info, "redis_mode");
     return mode.empty() ? info_field(info, "server_mode") : mode;
+}
+
+/// Returns true if `version`, such as "8.4.1", is at least major.minor.
+[[nodiscard]] inline bool is_at_least(std::string_view version, std::uint64_t major,
+                                      std::uint64_t minor) noexcept {
+    const std::size_t dot = version.find('.');
+    if (dot == std::string_view::npos) return false;
+    const std::string_view rest = version.substr(dot + 1);
+    std::uint64_t first = 0;
+    std::uint64_t second = 0;
+    if (!read_number(version.substr(0, dot), first) || !read_number(rest.substr(0, rest.find('.')), second))
+        return false;
+    return first > major || (first == major && second >= minor);
 }
 
 /// Reads INFO replication. A server that reports no role counts as a master.

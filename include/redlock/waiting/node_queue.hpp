@@ -41,7 +41,7 @@ class NodeQueue {
     /// it joined. Set its `next_attempt` first: this postpones it if the waiter joins, and brings it forward
     /// if the resources are free.
     Task<bool> enlist(WaiterType& waiter) {
-        if (waiter.claim->queues.empty()) co_return false;
+        if (!waiter.claim->has_queues()) co_return false;
         // Wait until a quorum can notify us. If that takes too long, the waiter joins on a later try.
         listen();
         const TimePoint limit = first_of(waiter.next_attempt, engine_.now() + engine_.options().node_timeout);
@@ -138,7 +138,7 @@ class NodeQueue {
 
     /// Records why nodes refused. A node's last answer stands until it answers again, because the wait may
     /// end in the middle of a round.
-    static void note_refusals(WaiterType& waiter, const std::vector<Ballot>& ballots) {
+    static void note_refusals(WaiterType& waiter, const Ballots& ballots) {
         waiter.refusals.resize(ballots.size());
         for (std::size_t i = 0; i < ballots.size(); ++i) {
             const Vote vote = ballots[i].vote;

@@ -27,7 +27,7 @@ struct QueueReport {
 
 /// Summarizes the ballots of an enlist. Every node counts as free after `longest` at the latest, even if it
 /// gave no time.
-[[nodiscard]] inline QueueReport queue_report_of(const std::vector<Ballot>& ballots, std::size_t quorum,
+[[nodiscard]] inline QueueReport queue_report_of(const Ballots& ballots, std::size_t quorum,
                                                  std::chrono::milliseconds longest) {
     QueueReport report;
     std::vector<std::int64_t> lefts;

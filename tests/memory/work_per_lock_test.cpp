@@ -1,0 +1,147 @@
+// SPDX-License-Identifier: Apache-2.0
+// Counts the allocations and system calls of one lock and unlock on real servers. If a change raises a
+// number, find out why before you raise it here. docs/measured.md quotes them.
+//
+// Each test asserts the most frequent count among many cycles. Single cycles differ, because a buffer grows,
+// the nodes are asked for the time, or a connection that was idle is checked.
+#include <gtest/gtest.h>
+
+#include <algorithm>
+#include <cstddef>
+#include <functional>
+#include <map>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "integration/fixture.hpp"
+#include "memory/failing_memory.hpp"
+#include "memory/system_calls.hpp"
+#include "redlock/async.hpp"
+#include "redlock/support/recycler.hpp"
+
+namespace redlock::test {
+namespace {
+
+using detail::Recycler;
+
+constexpr int cycles = 200;
+
+template <class T>
+[[nodiscard]] T most_frequent(const std::vector<T>& values) {
+    std::map<T, int> counts;
+    for (const T& value : values) ++counts[value];
+    const auto is_rarer = [](const auto& a, const auto& b) { return a.second < b.second; };
+    return std::max_element(counts.begin(), counts.end(), is_rarer)->first;
+}
+
+// A way to lock and unlock `cycles` times. It calls `between` before each cycle.
+using Between = std::function<void()>;
+using Way = std::function<void(Redlock&, const Between&)>;
+
+void blocking(Redlock& locks, const Between& between) {
+    for (int i = 0; i < cycles; ++i) {
+        between();
+        locks.try_lock("orders/42", 60s).value().unlock().value();
+    }
+}
+
+Task<> cycle_in_coroutine(Redlock& locks, std::string name, Between between, int& running) {
+    for (int i = 0; i < cycles; ++i) {
+        between();
+        auto lock = co_await locks.async_try_lock(name, 60s);
+        const auto unlocked = co_await lock.value().async_unlock();
+        unlocked.value();
+    }
+    --running;
+}
+
+// The coroutines advance together, and the first calls `between`.
+[[nodiscard]] Way coroutines(int count) {
+    return [count](Redlock& locks, const Between& between) {
+        int running = count;
+        spawn(cycle_in_coroutine(locks, "orders/0", between, running));
+        for (int i = 1; i < count; ++i)
+            spawn(cycle_in_coroutine(
+                locks, "orders/" + std::to_string(i), [] {}, running));
+        while (running > 0) locks.run_for(200ms);
+    };
+}
+
+[[nodiscard]] long allocations_of(const Way& way, const Cluster& cluster, bool is_fenced) {
+    Options options = patient();
+    options.fencing = is_fenced;
+    Redlock locks{cluster.uris(), options};
+    std::vector<long> counts;
+    counts.reserve(cycles);
+    long before = 0;
+    way(locks, [&] {
+        const long now = memory::allocations();
+        counts.push_back(now - std::exchange(before, now));
+    });
+    return most_frequent(counts);
+}
+
+[[nodiscard]] std::vector<SystemCalls> system_calls_of(const Way& way, const Cluster& cluster) {
+    return system_calls_between_marks([&] {
+        Redlock locks{cluster.uris(), patient()};
+        way(locks, mark);
+    });
+}
+
+// What remains are the caller's list of names, the lock's copy of it, and the token.
+TEST(WorkPerLock, A_coroutine_allocates_three_times) {
+    const Cluster cluster{5};
+    for (const bool is_fenced : {false, true}) {
+        EXPECT_EQ(allocations_of(coroutines(1), cluster, is_fenced), 3);
+        EXPECT_EQ(allocations_of(coroutines(16), cluster, is_fenced), 3 * 16);
+    }
+}
+
+TEST(WorkPerLock, A_blocking_caller_allocates_fourteen_times) {
+    const Cluster cluster{5};
+    for (const bool is_fenced : {false, true}) EXPECT_EQ(allocations_of(blocking, cluster, is_fenced), 14);
+}
+
+// With one node, the number of polls does not depend on the order of the replies.
+TEST(WorkPerLock, A_round_is_one_send_one_poll_and_one_recv_however_many_coroutines_share_it) {
+    const Cluster cluster{1};
+    const std::vector<SystemCalls> alone = system_calls_of(blocking, cluster);
+    if (alone.empty()) GTEST_SKIP() << "this system does not allow ptrace";
+    const auto with_tokens = [](int count) {
+        return SystemCalls{{"getrandom", count}, {"send", 2}, {"poll", 2}, {"recv", 2}};
+    };
+    EXPECT_EQ(most_frequent(alone), with_tokens(1));
+    EXPECT_EQ(most_frequent(system_calls_of(coroutines(1), cluster)), with_tokens(1));
+    EXPECT_EQ(most_frequent(system_calls_of(coroutines(16), cluster)), with_tokens(16));
+}
+
+TEST(WorkPerLock, Five_nodes_take_ten_sends_and_no_other_kind_of_call) {
+    std::vector<SystemCalls> all = system_calls_of(blocking, Cluster{5});
+    if (all.empty()) GTEST_SKIP() << "this system does not allow ptrace";
+    for (SystemCalls& calls : all) {
+        calls.erase("poll");
+        calls.erase("recv");
+    }
+    EXPECT_EQ(most_frequent(all), (SystemCalls{{"getrandom", 1}, {"send", 10}}));
+}
+
+TEST(WorkPerLock, A_recycler_keeps_a_limited_amount_and_frees_it_at_its_end) {
+    constexpr std::size_t size = 1000;
+    constexpr auto kept = static_cast<long>(Recycler::kept_bytes_max / size);
+    std::vector<void*> blocks(2 * kept);
+    const long before = memory::blocks_in_use();
+    {
+        Recycler outer;
+        {
+            Recycler inner;
+            for (void*& block : blocks) block = Recycler::allocate(size);
+            for (void* block : blocks) Recycler::free(block, size);
+        }
+        EXPECT_EQ(memory::blocks_in_use() - before, kept);
+    }
+    EXPECT_EQ(memory::blocks_in_use(), before);
+}
+
+}  // namespace
+}  // namespace redlock::test
