@@ -7,6 +7,10 @@ if(REDLOCK_BUILD_TESTS AND REDLOCK_PYTHON)
                                            "${CMAKE_CURRENT_SOURCE_DIR}/compile_cost/table_test.py")
   set_tests_properties(bench.report bench.compile_cost PROPERTIES LABELS bench TIMEOUT 60)
 endif()
+if(REDLOCK_BUILD_TESTS)
+  add_test(NAME bench.configure COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/configure_test.sh")
+  set_tests_properties(bench.configure PROPERTIES LABELS bench TIMEOUT 60 SKIP_RETURN_CODE 77)
+endif()
 
 # All benchmarks form one program. It uses the library header-only, because that is what they measure.
 file(GLOB sources CONFIGURE_DEPENDS "*.cpp")
@@ -23,6 +27,11 @@ endif()
 redlock_program(redlock_bench ${sources})
 # Only the release preset is measured. Other builds just have to compile, and quickly.
 target_compile_options(redlock_bench PRIVATE $<$<CONFIG:Debug>:-O0>)
+if(REDLOCK_BUILD_TESTS AND CMAKE_BUILD_TYPE STREQUAL "Debug")
+  add_test(NAME bench.unoptimised COMMAND redlock_bench --benchmark_list_tests)
+  set_tests_properties(bench.unoptimised PROPERTIES LABELS bench TIMEOUT 60 PASS_REGULAR_EXPRESSION
+                                                    "compiled without optimisation" FAIL_REGULAR_EXPRESSION "lock_unlock/")
+endif()
 # The benchmarks start their nodes with the tests' helpers.
 target_link_libraries(redlock_bench PRIVATE redlock_test_support benchmark::benchmark)
 if(TARGET redlock::asio)

@@ -39,12 +39,13 @@ if command -v npm >/dev/null && [[ $setup == yes ]]; then
     (cd -- "$out/packages" && npm install --no-audit --no-fund redlock redis-semaphore ioredis) >"$out/npm.log" 2>&1 ||
         printf 'cannot install the Node.js packages: %s\n' "$(tail -n 1 -- "$out/npm.log")" >&2
 fi
-{
-    cmake --preset release
-    targets=(redlock_compare redlock_compare_delay)
+build() {
+    bench/configure.sh || return
+    local targets=(redlock_compare redlock_compare_delay)
     if grep -q '^redis++_DIR:PATH=/' build/release/CMakeCache.txt; then targets+=(redlock_compare_redis_plus_plus); fi
     cmake --build --preset release --target "${targets[@]}"
-} >"$out/build.log" 2>&1 || {
+}
+build >"$out/build.log" 2>&1 || {
     cat -- "$out/build.log" >&2
     exit 1
 }

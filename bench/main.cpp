@@ -10,6 +10,7 @@
 
 #include "benchmarks.hpp"
 #include "environment.hpp"
+#include "optimised.hpp"
 
 namespace {
 
@@ -44,6 +45,7 @@ void describe_machine() {
 }  // namespace
 
 int main(int argc, char** argv) {
+    redlock::bench::exit_unless_optimised("redlock_bench");
     if (const auto status = redlock::bench::run_contender(argc, argv)) return *status;
     benchmark::Initialize(&argc, argv);
     if (benchmark::ReportUnrecognizedArguments(argc, argv)) return 1;

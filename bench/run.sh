@@ -32,7 +32,7 @@ done
 
 mkdir -p "$out"
 build() {
-    cmake --preset release && cmake --build --preset release --target redlock_bench
+    bench/configure.sh && cmake --build --preset release --target redlock_bench
 }
 if ! build >"$out/build.log" 2>&1; then
     cat "$out/build.log" >&2

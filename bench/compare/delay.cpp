@@ -6,9 +6,11 @@
 #include <string>
 #include <vector>
 
+#include "../optimised.hpp"
 #include "support/delay_proxy.hpp"
 
 int main(int argc, char** argv) {
+    redlock::bench::exit_unless_optimised("redlock_compare_delay");
     if (argc < 3) return 2;
     const std::vector<std::string> servers{argv + 2, argv + argc};
     const redlock::test::DelayProxy proxy{servers, std::chrono::microseconds{std::stol(argv[1])},

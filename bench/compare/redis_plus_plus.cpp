@@ -9,11 +9,13 @@
 #include <string>
 #include <vector>
 
+#include "../optimised.hpp"
 #include "worker.hpp"
 
 using namespace std::chrono_literals;
 
 int main(int argc, char** argv) {
+    redlock::bench::exit_unless_optimised("redlock_compare_redis_plus_plus");
     if (argc != 5) return 2;
     std::vector<std::shared_ptr<sw::redis::Redis>> nodes;
     for (const std::string& uri : redlock::bench::uris_in(argv[4])) {

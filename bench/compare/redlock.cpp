@@ -8,11 +8,13 @@
 
 #include <redlock/redlock.hpp>
 
+#include "../optimised.hpp"
 #include "worker.hpp"
 
 using namespace std::chrono_literals;
 
 int main(int argc, char** argv) {
+    redlock::bench::exit_unless_optimised("redlock_compare");
     if (argc != 5) return 2;
     redlock::Redlock locks{std::string_view{argv[4]}};
     std::optional<redlock::Lock> held;
