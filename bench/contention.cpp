@@ -153,8 +153,10 @@ class ContendersTransport : public hiredis::Transport {
         const auto names = [=](const detail::Script& script) {
             return request.find(detail::sha1_of(script)) != std::string_view::npos;
         };
-        constexpr std::string_view set = "*6\r\n$3\r\nSET\r\n";
-        if (request.starts_with(set) || names(detail::fenced_acquire_script)) ++acquires_;
+        const bool is_set = request.starts_with("*6\r\n$3\r\nSET\r\n");
+        // A probe uses the same script with fewer arguments, and sets nothing.
+        const bool is_tie_break = request.starts_with("*6\r\n") && names(detail::acquire_script);
+        if (is_set || is_tie_break || names(detail::fenced_acquire_script)) ++acquires_;
         if (names(detail::commit_script)) ++commits_;
         if (is_broadcasting_) return hiredis::Transport::send(node, as_broadcast(request));
         return hiredis::Transport::send(node, request);
@@ -177,7 +179,8 @@ class ContendersTransport : public hiredis::Transport {
     const Endpoints nodes = std::string_view{board.uris.data()};
     auto transport = std::make_unique<ContendersTransport>(nodes.list(), options, board.acquires);
     ContendersTransport& counting = *transport;
-    Redlock locks{std::move(transport), options};
+    // A plain Redlock would accept this transport too, but call the send() of its base class.
+    BasicRedlock<ContendersTransport, LeaseClock> locks{std::move(transport), options};
     std::optional<BroadcastListener> listener;
     if (manner == Manner::broadcast) listener.emplace(nodes, resource);
     static_cast<void>(locks.inspect(resource));  // connects
