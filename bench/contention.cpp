@@ -106,6 +106,7 @@ struct Board {
     std::atomic<bool> go;
     std::atomic<std::uint64_t> acquires;  // sent, to each node
     std::array<std::atomic<std::uint64_t>, contenders_max> counts;
+    std::array<std::atomic<std::int64_t>, contenders_max> waiting_since_ns;  // 0 unless it is in lock()
     std::array<Passage, passages_max> passages;  // each contender has an equal part
     std::uint32_t processes;
     std::uint32_t threads;  // contenders per process
@@ -191,11 +192,13 @@ class ContendersTransport : public hiredis::Transport {
         std::uniform_int_distribution spread{std::int64_t{0}, board.spread_us};
         for (std::uint64_t count = 0;; ++count) {
             Passage passage{now_ns(), 0, 0, false};
+            board.waiting_since_ns[index] = passage.wanted_ns;
             const auto commits = counting.commits();
             auto lock = listener ? listener->lock(locks, resource)
                                  : locks.lock(resource, {.ttl = 10s, .wait = forever});
             if (!lock) throw Error{lock.error()};
             passage.granted_ns = now_ns();
+            board.waiting_since_ns[index] = 0;
             passage.is_second_trip = counting.commits() != commits;
             std::this_thread::sleep_for(std::chrono::microseconds{board.hold_us + spread(random)});
             counting.set_broadcasting(listener.has_value());
@@ -228,6 +231,7 @@ struct Setting {
     std::chrono::milliseconds pass_limit = Options{}.pass_limit;
     bool is_resource_of_each = false;
     bool is_mixed = false;
+    bool are_counters_skewed = false;  // the nodes' fencing counters are driven apart again and again
     std::chrono::milliseconds warm_up{300};
     std::chrono::milliseconds window{0};
 };
@@ -253,15 +257,15 @@ std::chrono::milliseconds windows(int count) {
     return count * std::chrono::milliseconds{chosen != nullptr ? std::atol(chosen) : usual_ms};
 }
 
-// Requests at the nodes. Commands within scripts are not counted, except for `set`.
+// Requests at the nodes. Of the commands within scripts, `all` counts only `set`.
 struct Requests {
-    std::uint64_t sets = 0;
     std::uint64_t all = 0;
+    std::uint64_t notices = 0;  // published by scripts
 
     static Requests now() {
         auto& cluster = Environment::instance().cluster();
-        const auto sets = cluster.command_stat("set");
-        return {sets, sets + cluster.command_stat("evalsha") + cluster.command_stat("eval")};
+        return {cluster.command_stat("set") + cluster.command_stat("evalsha") + cluster.command_stat("eval"),
+                cluster.command_stat("publish")};
     }
 };
 
@@ -321,11 +325,48 @@ class Contest {
         const auto begin = now_ns();
         const std::uint64_t acquires = board_->acquires;
         const auto before = Requests::now();
-        std::this_thread::sleep_for(setting_.window);
+        pass_window();
         const auto end = now_ns();
         const Traffic traffic{board_->acquires - acquires, Requests::now().all - before.all};
-        for (auto& process : processes_) process->kill();
-        return evaluate(begin, end, traffic);
+        const double open_wait_us = longest_open_wait_us(end);
+        for (auto& process : processes_) {
+            if (!process->running()) throw std::runtime_error("a contender ended early");
+            process->kill();
+        }
+        if (setting_.manner == Manner::broadcast && Requests::now().notices == before.notices) {
+            throw std::runtime_error("no release was broadcast");
+        }
+        Outcome outcome = evaluate(begin, end, traffic);
+        outcome.wait_max_us = std::max(outcome.wait_max_us, open_wait_us);
+        return outcome;
+    }
+
+    void pass_window() const {
+        const auto end = SteadyClock::now() + setting_.window;
+        while (setting_.are_counters_skewed && SteadyClock::now() < end) {
+            skew_counters();
+            std::this_thread::sleep_for(10ms);
+        }
+        std::this_thread::sleep_until(end);
+    }
+
+    // Raises each node's fencing counter by a different amount, so that no two grant the same token.
+    void skew_counters() const {
+        constexpr std::size_t step = 1'000'000;  // a second of the clock, which the counters follow
+        for (std::size_t n = 0; n < node_count; ++n) {
+            auto& node = Environment::instance().cluster()[n];
+            node.query({"INCRBY", detail::fence_key(resource_), std::to_string((n + 1) * step)});
+        }
+    }
+
+    // The longest of the waits that have not ended. A starving contender has no other.
+    [[nodiscard]] double longest_open_wait_us(std::int64_t end) const {
+        double longest = 0;
+        for (std::size_t i = 0; i < board_->contenders(); ++i) {
+            const std::int64_t since = board_->waiting_since_ns[i];
+            if (since != 0 && !board_->is_peer(i)) longest = std::max(longest, microseconds(end - since));
+        }
+        return longest;
     }
 
     // Counted within the window.
@@ -343,7 +384,8 @@ class Contest {
     [[nodiscard]] std::vector<Turn> turns(std::int64_t begin, std::int64_t end) const {
         std::vector<Turn> all;
         for (std::size_t i = 0; i < board_->contenders(); ++i) {
-            const auto count = std::min<std::size_t>(board_->counts[i], board_->room());
+            const std::size_t count = board_->counts[i];
+            if (count > board_->room()) throw std::runtime_error("the window has too many locks to record");
             for (std::size_t n = 0; n < count; ++n) {
                 const Passage& passage = board_->passages[i * board_->room() + n];
                 if (passage.granted_ns >= begin && passage.granted_ns < end) all.push_back({passage, i});
@@ -365,14 +407,12 @@ class Contest {
         outcome.sets_per_lock = static_cast<double>(traffic.acquires) / count / node_count;
         std::vector<double> waits;
         std::vector<double> handovers;
-        std::vector<std::int64_t> last(board_->contenders(), begin);
         std::vector<double> shares(setting_.processes, 0);
         for (std::size_t i = 0; i < all.size(); ++i) {
             const auto& [passage, who] = all[i];
             outcome.peers_share += board_->is_peer(who) ? 1 / count : 0;
             if (!board_->is_peer(who)) waits.push_back(microseconds(passage.granted_ns - passage.wanted_ns));
             outcome.second_trips += passage.is_second_trip ? 1 / count : 0;
-            last[who] = passage.unlocked_ns;
             shares[who / setting_.threads] += static_cast<double>(setting_.processes) / count;
             if (i == 0 || all[i - 1].who == who) continue;
             if (passage.wanted_ns >= all[i - 1].passage.unlocked_ns) continue;  // it was not waiting yet
@@ -382,10 +422,6 @@ class Contest {
         std::sort(handovers.begin(), handovers.end());
         outcome.wait_p50_us = quantile(waits, 0.5);
         outcome.wait_max_us = waits.empty() ? 0 : waits.back();
-        for (std::size_t i = 0; i < last.size(); ++i) {  // waits that have not ended count too
-            if (board_->is_peer(i)) continue;
-            outcome.wait_max_us = std::max(outcome.wait_max_us, microseconds(end - last[i]));
-        }
         outcome.handover_p50_us = quantile(handovers, 0.5);
         outcome.handovers_per_s = static_cast<double>(handovers.size()) / seconds;
         outcome.fewest_share = *std::min_element(shares.begin(), shares.end());
@@ -412,6 +448,12 @@ void eight_processes(benchmark::State& state, bool fencing) {
     const auto alone = Contest::run(setting);
     state.counters["alone_per_s"] = alone.locks_per_s;
     state.counters["alone_second_trips"] = alone.second_trips;
+    if (fencing) {
+        // A control: these locks need second round trips, so a share of zero means that the count is broken.
+        const Setting skewed{
+            .processes = 1, .fencing = true, .are_counters_skewed = true, .window = windows(1)};
+        state.counters["skewed_second_trips"] = Contest::run(skewed).second_trips;
+    }
     setting.processes = 8;
     for (const auto manner : manners) {
         setting.manner = manner;
@@ -445,7 +487,9 @@ void handover(benchmark::State& state) {
     setting.processes = 2;
     for (const auto manner : manners) {
         setting.manner = manner;
-        state.counters[name_of(manner) + "_us"] = Contest::run(setting).handover_p50_us;
+        const auto outcome = Contest::run(setting);
+        // Without a hand-over there is no median.
+        if (outcome.handovers_per_s > 0) state.counters[name_of(manner) + "_us"] = outcome.handover_p50_us;
     }
 }
 
