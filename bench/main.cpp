@@ -4,8 +4,10 @@
 #include <hiredis/hiredis.h>
 
 #include <cstdio>
+#include <cstdlib>
 #include <exception>
 #include <fstream>
+#include <redlock/version.hpp>
 #include <string>
 
 #include "benchmarks.hpp"
@@ -24,9 +26,18 @@ std::string line_value(const char* path, const std::string& key) {
     return "unknown";
 }
 
+// The command that starts this run. run.sh names itself in REDLOCK_BENCH_COMMAND.
+std::string command_of(int argc, char** argv) {
+    if (const char* script = std::getenv("REDLOCK_BENCH_COMMAND")) return script;
+    std::string command = argv[0];
+    for (int i = 1; i < argc; ++i) command.append(" ").append(argv[i]);
+    return command;
+}
+
 void describe_machine() {
     using redlock::bench::Environment;
     auto& node = Environment::instance().cluster()[0];
+    benchmark::AddCustomContext("redlock", REDLOCK_VERSION);
 #ifdef __clang__
     benchmark::AddCustomContext("compiler", "clang++ " __clang_version__);
 #else
@@ -47,6 +58,7 @@ void describe_machine() {
 int main(int argc, char** argv) {
     redlock::bench::exit_unless_optimised("redlock_bench");
     if (const auto status = redlock::bench::run_contender(argc, argv)) return *status;
+    benchmark::AddCustomContext("command", command_of(argc, argv));
     benchmark::Initialize(&argc, argv);
     if (benchmark::ReportUnrecognizedArguments(argc, argv)) return 1;
     try {

@@ -3,7 +3,8 @@
 """Prints medians and ratios from the benchmark's JSON as tables, and draws them as a picture.
 
 Each of the library's figures is compared with one from the same run; absolute times depend on the machine.
-The exit status is 1 if a benchmark failed, a target was missed or, without --partial, a target has no data.
+The exit status is 1 if a benchmark failed, a value is impossible, a target was missed or a figure has no data.
+With --partial, whole benchmarks may be absent.
 """
 
 import argparse
@@ -12,6 +13,8 @@ import re
 import statistics
 import sys
 from xml.sax.saxutils import escape
+
+from impossible import impossible_values
 
 PATHS = {
     "unix": "loopback, unix sockets",
@@ -24,6 +27,8 @@ THREADS = (1, 2, 8, 64)
 THREAD_MODES = (("unix", "plain"), ("unix", "fenced"), ("tcp", "plain"))
 COROUTINES = (1, 100, 1000, 10000)
 MANNERS = ("notified", "broadcast", "polls_50_to_250", "polls_100", "polls_by_default")
+# Asio may not be installed, and processes that poll may never hand the lock over.
+OPTIONAL_COUNTERS = re.compile(r".*asio_per_s.*|polls_\w+_us/round_trip_us")
 
 
 class Results:
@@ -33,6 +38,7 @@ class Results:
         self.context = report["context"]
         self.runs = {}
         self.failures = {}
+        self.gaps = set()  # (name, counter) of the figures that median() was asked for and lacks
         for run in report["benchmarks"]:
             if run.get("run_type") != "iteration":
                 continue
@@ -45,6 +51,8 @@ class Results:
     def median(self, name, counter):
         """The median of one counter, or of a counter divided by another ("a/b") within each repetition."""
         values = [self.value(run, counter) for run in self.runs.get(name, [])]
+        if (not values or None in values) and not OPTIONAL_COUNTERS.fullmatch(counter):
+            self.gaps.add((name, counter))
         values = [value for value in values if value is not None]
         return statistics.median(values) if values else None
 
@@ -56,7 +64,8 @@ class Results:
         return run.get(above)
 
     def repetitions(self):
-        return max((len(runs) for runs in self.runs.values()), default=0)
+        counts = [len(runs) for runs in self.runs.values()] or [0]
+        return f"{min(counts)} to {max(counts)}" if min(counts) < max(counts) else str(counts[0])
 
 
 def ratio(value, base):
@@ -82,8 +91,10 @@ def table(title, head, rows):
 def print_header(results):
     context = results.context
     load = "/".join(f"{value:.1f}" for value in context.get("load_avg", []))
+    print(f"{context.get('date', 'unknown date')} | {context.get('command', 'unknown command')}")
     print(
-        f"{context['num_cpus']} × {context.get('cpu', 'unknown CPU')} | {context.get('compiler', '?').strip()} | "
+        f"{context['num_cpus']} × {context.get('cpu', 'unknown CPU')} | redlock {context.get('redlock', '?')} | "
+        f"{context.get('compiler', '?').strip()} | "
         f"hiredis {context.get('hiredis', '?')} | {context.get('server', '?')} | load {load} | "
         f"medians of {results.repetitions()} repetitions"
     )
@@ -97,7 +108,7 @@ def print_latency(results):
     rows = []
     for path, label in PATHS.items():
         for mode in MODES:
-            for nodes in NODE_COUNTS:
+            for nodes in (5,) if path == "tcp" else NODE_COUNTS:
                 raw, ours, times = (
                     latency(results, path, mode, nodes, c) for c in ("raw_p50_us", "redlock_p50_us", "ratio")
                 )
@@ -248,7 +259,11 @@ def print_contention(results):
     head = ["", "of one alone", "holders/s", "SETs/lock", "wait p50 µs", "longest"]
     title = "Eight processes, one resource, held 1 ms, N=5, unix sockets (SETs per node; fenced: acquire scripts)"
     table(title, head, rows)
-    who = (("one process", "alone"), ("eight processes, notified", "notified"))
+    who = (
+        ("one process", "alone"),
+        ("eight processes, notified", "notified"),
+        ("control: one process, counters driven apart", "skewed"),
+    )
     rows = [
         [label, show(results.median("contention/processes/fenced", f"{name}_second_trips"), ".2%")]
         for label, name in who
@@ -261,14 +276,15 @@ def print_contention(results):
     ]
     head = ["", "ours per s", "peers' share", "SETs/lock", "our wait p50 µs", "longest"]
     table("Eight processes, half of them poll and notify nobody, held 20 to 40 ms", head, rows)
-    cells = [show(results.median("contention/idle", f"{manner}_requests_per_s"), ".0f") for manner in MANNERS]
-    head = ["", *(manner.replace("_", " ") for manner in MANNERS)]
+    idle = [manner for manner in MANNERS if manner != "broadcast"]
+    cells = [show(results.median("contention/idle", f"{manner}_requests_per_s"), ".0f") for manner in idle]
+    head = ["", *(manner.replace("_", " ") for manner in idle)]
     table("A hundred processes waiting for what is held: requests per second at five nodes", head, [["", *cells]])
     handover = "contention/handover"
     cells = [show(results.median(handover, "round_trip_us"), ".0f")]
     cells += [show(results.median(handover, f"{manner}_us/round_trip_us"), ".2f") for manner in MANNERS]
     title = "Time to the next holder, two processes, 0.8 ms each way: end of unlock to grant, in round trips"
-    table(title, ["", "round trip µs", *head[1:]], [["median", *cells]])
+    table(title, ["", "round trip µs", *(manner.replace("_", " ") for manner in MANNERS)], [["median", *cells]])
 
 
 def print_passing(results):
@@ -313,6 +329,25 @@ def print_passing(results):
         for mode in MODES
     ]
     table("A lock that ends with its scope, N=5 (median, µs)", ["", "lock + unlock", "scope", "ratio"], rows)
+
+
+def print_summary(results):
+    of_bound, of_own = "redlock_per_s/pipelined_per_s", "redlock_per_s/own_connections_per_s"
+    processor = "redlock_processor_us/own_connections_processor_us"
+    leases = show(results.median("leases/renewing", "leases"), ",.0f")
+    figures = (
+        ("100 coroutines, plain: allocations per cycle", "async/unix/plain/C100", "redlock_allocations", ".1f"),
+        ("100 coroutines, fenced: allocations per cycle", "async/unix/fenced/C100", "redlock_allocations", ".1f"),
+        ("100 coroutines, plain: of the pipelined bound", "async/unix/plain/C100", of_bound, ".0%"),
+        ("10,000 coroutines, fenced: of the pipelined bound", "async/unix/fenced/C10000", of_bound, ".0%"),
+        ("64 threads, plain: of the pipelined bound", "threads/unix/plain/T64", of_bound, ".0%"),
+        ("2 threads, plain: × own connections", "threads/unix/plain/T2", of_own, ".2f"),
+        ("8 threads, plain: × own connections", "threads/unix/plain/T8", of_own, ".2f"),
+        ("1 thread, plain: processor time, × raw sockets", "threads/unix/plain/T1", processor, ".2f"),
+        (f"{leases} renewed leases: % of a core", "leases/renewing", "processor_percent", ".1f"),
+    )
+    rows = [[label, show(results.median(name, counter), form)] for label, name, counter, form in figures]
+    table("Summary, N=5, unix sockets", ["", "measured"], rows)
 
 
 def targets_of_waiting(results):
@@ -408,6 +443,20 @@ def print_targets(results):
     return missed, unmeasured
 
 
+def defects(results, is_partial):
+    """Lists what is wrong with the measurement itself. Call it after the tables, which find the gaps."""
+    found = [f"failed: {name}: {reason}" for name, reason in results.failures.items()]
+    if not results.runs and not results.failures:
+        found.append("no data: no benchmark ran")
+    for name, runs in results.runs.items():
+        found += impossible_values(name, runs)
+    found += [f"no data: {name}: {counter}" for name, counter in sorted(results.gaps) if name in results.runs]
+    if not is_partial:
+        absent = {name for name, _ in results.gaps} - results.runs.keys() - results.failures.keys()
+        found += [f"no data: {name}" for name in sorted(absent)]
+    return found
+
+
 # --- the picture ---------------------------------------------------------------------------------
 
 COLOURS = ("#9aa5b1", "#c0392b", "#2c3e50")
@@ -474,21 +523,21 @@ def main():
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("json", help="what --benchmark_out wrote")
     parser.add_argument("--svg", help="write the picture here")
-    parser.add_argument("--partial", action="store_true", help="a target without data is no failure")
+    parser.add_argument("--partial", action="store_true", help="a benchmark that did not run is no failure")
     arguments = parser.parse_args()
     with open(arguments.json, encoding="utf-8") as file:
         results = Results(json.load(file))
     print_header(results)
     for section in (
         print_latency, print_observer, print_tls, print_async, print_pending, print_hung, print_threads, print_leases, print_contention,
-        print_passing,
+        print_passing, print_summary,
     ):
         section(results)
     missed, unmeasured = print_targets(results)
     if arguments.svg:
         with open(arguments.svg, "w", encoding="utf-8") as file:
             file.write(picture(results))
-    failures = [f"failed: {name}: {reason}" for name, reason in results.failures.items()]
+    failures = defects(results, arguments.partial)
     failures += missed if arguments.partial else missed + unmeasured
     for failure in failures:
         print(failure, file=sys.stderr)

@@ -1,10 +1,11 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""Tests how bench/report.py handles missed targets and targets without data."""
+"""Tests how bench/report.py handles missed targets, missing data and impossible values."""
 
 import contextlib
 import io
 import json
+import math
 import os
 import sys
 import tempfile
@@ -12,6 +13,7 @@ import unittest
 from unittest import mock
 
 import report
+from impossible import impossible_values
 
 
 class Everything(report.Results):
@@ -51,16 +53,46 @@ class Targets(unittest.TestCase):
         self.assertIn("missed: next holder, round trips, 3.50, not ≤ 3.00", missed)
 
 
+class Impossible(unittest.TestCase):
+    def test_ranges(self):
+        contest = "contention/processes/fenced"
+        for name, counter, possible, impossible in (
+            (contest, "notified_sets", (0.99, 8), (0, 0.5)),
+            (contest, "skewed_second_trips", (0.1, 1), (0,)),
+            (contest, "notified_second_trips", (0, 0.01), (-0.1, 1.1)),
+            (contest, "notified_per_s", (600,), (0, 1100)),
+            (contest, "notified_handovers_per_s", (600,), (0,)),
+            (contest, "polls_100_handovers_per_s", (0, 4), (-1,)),
+            ("contention/handover", "notified_us", (1700,), (0, -5)),
+            ("contention/handover", "round_trip_us", (1700,), (100,)),
+            ("lock_unlock/delayed/plain/N5/hung0", "redlock_p50_us", (3500,), (1700,)),
+            ("lock_unlock/delayed/plain/N5/hung0", "ratio", (1.0,), (0, math.inf, math.nan)),
+            ("leases/batch/delayed", "batch_us", (25,), (0.5,)),
+            ("leases/batch/unix", "batch_us", (20,), (0.05,)),
+            ("leases/renewing", "bytes_per_lease", (2000,), (0,)),
+            ("async/unix/plain/C1", "redlock_allocations", (0, 12), (math.nan,)),
+            ("threads/unix/plain/T8", "hung_resident_growth_kib", (-4, 0, 4), (math.inf,)),
+        ):
+            for value in (*possible, *impossible):
+                with self.subTest(counter=counter, value=value):
+                    found = list(impossible_values(name, [{counter: value, "repetition_index": 0}]))
+                    self.assertEqual(len(found), 0 if value in possible else 1)
+
+    def test_the_median_hides_no_repetition(self):
+        found = impossible_values("x", [{"per_s": value} for value in (5, 0, 5, 0, 5)])
+        self.assertEqual(list(found), ["impossible: x: per_s is 0, but it must be finite and above zero"])
+
+
 class Program(unittest.TestCase):
     """Tests the program's exit status and messages on results in the benchmark's format."""
 
     def run_with(self, benchmarks, *arguments):
         path = os.path.join(self.directory, "results.json")
         with open(path, "w", encoding="utf-8") as file:
-            json.dump({"context": {"num_cpus": 1}, "benchmarks": benchmarks}, file)
+            json.dump({"context": self.context, "benchmarks": benchmarks}, file)
         with (
             mock.patch.object(sys, "argv", ["report.py", *arguments, path]),
-            contextlib.redirect_stdout(io.StringIO()),
+            contextlib.redirect_stdout(self.output),
             contextlib.redirect_stderr(io.StringIO()) as errors,
         ):
             return report.main(), errors.getvalue()
@@ -69,9 +101,11 @@ class Program(unittest.TestCase):
         directory = tempfile.TemporaryDirectory()
         self.addCleanup(directory.cleanup)
         self.directory = directory.name
+        self.context = {"num_cpus": 1}
+        self.output = io.StringIO()
 
     def handover(self, round_trips):
-        counters = {"notified_us": round_trips, "round_trip_us": 1.0}
+        counters = {"notified_us": round_trips * 2000, "broadcast_us": 2000, "round_trip_us": 2000}
         return [{"run_type": "iteration", "run_name": "contention/handover", **counters}]
 
     def test_a_target_without_data_is_a_failure(self):
@@ -91,6 +125,38 @@ class Program(unittest.TestCase):
         failed = {"run_type": "iteration", "run_name": "x", "error_occurred": True, "error_message": "why"}
         status, errors = self.run_with([failed], "--partial")
         self.assertEqual((status, errors), (1, "failed: x: why\n"))
+
+    def test_zero_does_not_pass_for_meeting_an_upper_limit(self):
+        status, errors = self.run_with(self.handover(0.0), "--partial")
+        self.assertEqual(status, 1)
+        self.assertIn("impossible: contention/handover: notified_us is 0", errors)
+
+    def test_a_missing_row_without_a_target_is_a_failure(self):
+        _, errors = self.run_with(self.handover(2.0))
+        self.assertIn("no data: leases/lost\n", errors)
+        self.assertNotIn("lock_unlock/tcp/plain/N3", errors)  # there is no such benchmark
+
+    def test_a_counter_that_one_repetition_lacks_is_a_failure(self):
+        runs = self.handover(2.0) + self.handover(2.0)
+        del runs[1]["broadcast_us"]
+        expected = "no data: contention/handover: broadcast_us/round_trip_us\n"
+        self.assertEqual(self.run_with(runs, "--partial"), (1, expected))
+
+    def test_an_empty_run_is_a_failure(self):
+        self.assertEqual(self.run_with([], "--partial"), (1, "no data: no benchmark ran\n"))
+
+    def test_the_heading_says_how_the_figures_were_measured(self):
+        facts = {key: f"<{key}>" for key in ("date", "command", "cpu", "redlock", "compiler", "hiredis", "server")}
+        self.context.update(facts)
+        self.run_with(self.handover(2.0), "--partial")
+        heading = self.output.getvalue().partition("\n\n")[0]
+        for fact in facts.values():
+            self.assertIn(fact, heading)
+
+    def test_the_summary_compares_our_processor_time_with_that_of_raw_sockets(self):
+        counters = {"redlock_processor_us": 30, "own_connections_processor_us": 20}
+        self.run_with([{"run_type": "iteration", "run_name": "threads/unix/plain/T1", **counters}], "--partial")
+        self.assertRegex(self.output.getvalue(), r"processor time, × raw sockets +1\.50")
 
 
 if __name__ == "__main__":

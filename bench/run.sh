@@ -7,7 +7,7 @@
 #   --out DIR                where the results go (default: build/bench)
 #   --filter REGEX           only these benchmarks
 #
-# The exit status is 1 if a benchmark failed or a target was missed; a message says which.
+# The exit status is 1 if a benchmark failed, a value is impossible or missing, or a target was missed.
 # The benchmark starts and stops its own servers; set $REDIS_SERVER to use another binary.
 set -eu
 
@@ -17,6 +17,7 @@ repetitions=9
 min_time=0.2
 filter=.
 partial=
+export REDLOCK_BENCH_COMMAND="bench/run.sh${*:+ $*}"
 
 while [ $# -gt 0 ]; do
     case $1 in
