@@ -5,6 +5,9 @@
 Every way runs the same scenarios. One process runs alone, with the servers near and 0.8 ms away. Then eight
 processes want one lock and hold it for a millisecond, with all servers up, one hung (SIGSTOP) and one killed.
 If the servers have a leader, the fault hits the leader, and the time to elect another counts.
+
+The exit status is 1 if this library could not be measured, two processes held a lock at once, or a way got no
+lock although all its servers were up.
 """
 
 import argparse
@@ -20,6 +23,7 @@ import socket
 import statistics
 import subprocess
 import sys
+import tempfile
 import time
 import urllib.request
 
@@ -185,6 +189,7 @@ def clients_of(build, packages):
         ("redis-plus-plus", RedisServers, 5, [str(build / "redlock_compare_redis_plus_plus")], None),
         ("redlock (Node.js)", RedisServers, 5, [*node, "redlock"], packages),
         ("redis-semaphore (Node.js)", RedisServers, 5, [*node, "redis-semaphore"], packages),
+        ("this library, one server", RedisServers, 1, [str(build / "redlock_compare")], None),
         ("redis-py, one node", RedisServers, 1, [*python, "redis-py"], None),
         ("etcd", EtcdServers, 3, [*python, "etcd"], None),
         ("ZooKeeper", ZooKeeperServers, 3, [*python, "zookeeper"], None),
@@ -220,12 +225,15 @@ def run_clients(command, folder, count, mode, seconds, uris, before=lambda: None
     """Returns each client's report of its locks, and the name that the first client gives itself."""
     resource = f"compare-{time.monotonic_ns()}"
     words = [*command, mode, str(seconds), resource, ",".join(uris)]
-    clients = [subprocess.Popen(words, cwd=folder, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL,
+    errors = tempfile.TemporaryFile()
+    clients = [subprocess.Popen(words, cwd=folder, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=errors,
                                 text=True) for _ in range(count)]
     try:
         names = [first_line(client).partition("ready ")[2] for client in clients]
         if not all(names):
-            raise RuntimeError(f"a client did not start: {' '.join(command)}")
+            errors.seek(0)
+            reason = errors.read(2000).decode(errors="replace")
+            raise RuntimeError(f"a client did not start: {' '.join(command)}\n{reason}".rstrip())
         before()
         for client in clients:
             client.stdin.write("go\n")
@@ -241,6 +249,7 @@ def run_clients(command, folder, count, mode, seconds, uris, before=lambda: None
         for client in clients:
             client.kill()
             client.wait()
+        errors.close()
 
 
 def median_ms(values):
@@ -257,7 +266,9 @@ def measured_together(locks, seconds):
     pairs = list(zip(locks, locks[1:]))
     handovers = [after[1] - before[2] for before, after in pairs if before[4] != after[4]]
     overlaps = sum(after[1] < before[2] for before, after in pairs)
-    return {"per_s": len(locks) / seconds, "handover_ms": median_ms(handovers), "overlaps": overlaps}
+    end = min((lock[0] for lock in locks), default=0) + seconds * 10**9
+    in_time = sum(lock[1] < end for lock in locks)  # each process also finishes the wait that it is in
+    return {"per_s": in_time / seconds, "handover_ms": median_ms(handovers), "overlaps": overlaps}
 
 
 def measure(way, directory, build, seconds):
@@ -298,6 +309,10 @@ def show(value, form):
     return "–" if value is None else format(value, form)
 
 
+def label(result):
+    return f"{result['client']}, {result['servers']} server{'s' if result['servers'] > 1 else ''}"
+
+
 def table(results):
     """Formats the results as Markdown, with the fastest of each column in bold."""
     columns = [
@@ -315,8 +330,17 @@ def table(results):
             known = [value(other) for other in results if value(other) is not None]
             cell = show(value(result), form)
             cells.append(f"**{cell}**" if known and value(result) == best(known) else cell)
-        lines.append(f"| {result['client']}, {result['servers']} server{'s' if result['servers'] > 1 else ''} | " + " | ".join(cells) + " |")
+        lines.append(f"| {label(result)} | " + " | ".join(cells) + " |")
     return "\n".join(lines)
+
+
+def defects(result):
+    """Yields what makes a way's figures worthless."""
+    if not (result["near_ms"] and result["far_ms"] and result["all_up"]["per_s"]):
+        yield f"{label(result)}: no lock was taken although all servers were up"
+    for scenario in ("all_up", "one_hung", "one_killed"):
+        if overlaps := result.get(scenario, {}).get("overlaps"):
+            yield f"{label(result)}, {scenario}: two processes held the lock at once, {overlaps} times"
 
 
 def draw(results, path, caption):
@@ -324,10 +348,15 @@ def draw(results, path, caption):
     def value(number):
         return str(number) if number else "NaN"
     rows = "\n".join(
-        f"\"{result['client']}\" {value(result.get('near_ms'))} {value(result.get('far_ms'))} {value(result['all_up']['per_s'])} "
+        f"\"{label(result)}\" {value(result.get('near_ms'))} {value(result.get('far_ms'))} {value(result['all_up']['per_s'])} "
         f"{value(result.get('one_hung', {}).get('per_s'))} {value(result.get('one_killed', {}).get('per_s'))}" for result in results)
+    # gnuplot fails if a series has no value.
+    faults = "".join(
+        f', "" using {column} title "{key.replace("_", " ")}" lc rgb "{colour}"'
+        for column, key, colour in ((5, "one_hung", "#2c3e50"), (6, "one_killed", "#9aa5b1"))
+        if any(result.get(key, {}).get("per_s") for result in results))
     script = f"""
-set terminal svg size 1000,760 font "sans-serif,12" background "white"
+set terminal svg size 1000,860 font "sans-serif,12" background "white"
 set output "{path}"
 $data << END
 {rows}
@@ -340,13 +369,13 @@ set boxwidth 0.9
 set logscale y
 set grid ytics lc rgb "#dddddd"
 set border 3 lc rgb "#666666"
-set xtics nomirror rotate by -12
+set xtics nomirror rotate by -20
 set key outside right top
 set ytics nomirror
 set title "lock and unlock, one process: median in ms, less is better"
 plot $data using 2:xtic(1) title "near" lc rgb "#c0392b", "" using 3 title "0.8 ms away" lc rgb "#2c3e50"
 set title "eight processes, one lock, held 1 ms: locks per second, more is better"
-plot $data using 4:xtic(1) title "all servers up" lc rgb "#c0392b", "" using 5 title "one hung" lc rgb "#2c3e50", "" using 6 title "one killed" lc rgb "#9aa5b1"
+plot $data using 4:xtic(1) title "all servers up" lc rgb "#c0392b"{faults}
 unset multiplot
 """
     subprocess.run(["gnuplot"], input=script, text=True, check=True)
@@ -360,7 +389,7 @@ def main():
     parser.add_argument("--seconds", type=int, default=5)
     parser.add_argument("--way", action="append", help="only those whose names begin so")
     options = parser.parse_args()
-    results = []
+    results, failures = [], []
     for way in clients_of(options.build, options.packages):
         if options.way and not any(way[0].startswith(wanted) for wanted in options.way):
             continue
@@ -373,6 +402,8 @@ def main():
             results.append(measure(way, directory, options.build, options.seconds))
         except (OSError, RuntimeError, subprocess.SubprocessError) as error:
             print(f"  left out: {error}", file=sys.stderr)
+            if way[0].startswith("this library"):
+                failures.append(f"{way[0]}: could not be measured")
         shutil.rmtree(directory, ignore_errors=True)
     if not results:
         sys.exit("nothing could be measured")
@@ -380,8 +411,11 @@ def main():
     context = {"date": date, "processors": os.cpu_count(), "system": platform.platform(), "results": results}
     (options.out / "compare.json").write_text(json.dumps(context, indent=1) + "\n", encoding="utf-8")
     print(table(results))
+    failures += [defect for result in results for defect in defects(result)]
     if shutil.which("gnuplot"):
         draw(results, options.out / "compare.svg", f"{date}, clients and servers on {os.cpu_count()} processors")
+    if failures:
+        sys.exit("\n".join(failures))
 
 
 if __name__ == "__main__":
