@@ -34,6 +34,8 @@ RANGES = (
     Range(r".* skewed_second_trips", ABOVE_ZERO, WHOLE, "counters that differ force second round trips"),
     Range(r".* \w*(second_trips|won|share)", 0, WHOLE, "a share is between 0 and 1"),
     Range(r".* polls_\w+_handovers_per_s", 0, math.inf, "a rate is not negative"),
+    # The poller's release notifies nobody, so the threads may sleep through a short window.
+    Range(r"passing/poller (gaps|no_gaps|no_passing)_per_s", 0, math.inf, "a rate is not negative"),
     Range(r"contention/processes/.* \w+_per_s", ABOVE_ZERO, 1000, "locks are taken, and each is held for 1 ms"),
     Range(r"contention/handover round_trip_us", ROUND_TRIP_US, math.inf, "a lock needs a round trip"),
     Range(r"(lock_unlock|tls)/delayed/.* \w+_us", 2 * ROUND_TRIP_US, math.inf, "a cycle needs two round trips"),

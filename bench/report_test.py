@@ -67,6 +67,8 @@ class Impossible(unittest.TestCase):
             ("contention/handover", "round_trip_us", (1700,), (100,)),
             ("lock_unlock/delayed/plain/N5/hung0", "redlock_p50_us", (3500,), (1700,)),
             ("lock_unlock/delayed/plain/N5/hung0", "ratio", (1.0,), (0, math.inf, math.nan)),
+            ("passing/poller", "no_gaps_per_s", (0, 9000), (-1,)),
+            ("passing/poller", "no_gaps_alone_per_s", (9000,), (0,)),
             ("leases/batch/delayed", "batch_us", (25,), (0.5,)),
             ("leases/batch/unix", "batch_us", (20,), (0.05,)),
             ("leases/renewing", "bytes_per_lease", (2000,), (0,)),
