@@ -28,12 +28,14 @@ class Token {
 
     /// Builds a token from random bytes.
     explicit Token(std::span<const unsigned char, byte_count> bytes, std::string_view owner = {}) {
-        text_.reserve(owner.size() + 1 + 2 * byte_count);
-        if (!owner.empty()) text_.append(owner).push_back(':');
-        for (const unsigned char byte : bytes) {
-            text_.push_back("0123456789abcdef"[byte >> 4U]);
-            text_.push_back("0123456789abcdef"[byte & 0xFU]);
+        std::array<char, 2 * byte_count> digits{};
+        for (std::size_t i = 0; i < byte_count; ++i) {
+            digits[2 * i] = "0123456789abcdef"[bytes[i] >> 4U];
+            digits[2 * i + 1] = "0123456789abcdef"[bytes[i] & 0xFU];
         }
+        text_.reserve(owner.size() + 1 + digits.size());
+        if (!owner.empty()) text_.append(owner).push_back(':');
+        text_.append(digits.data(), digits.size());
     }
 
     /// Parses the output of str(), or the token of another Redlock library. Throws std::invalid_argument

@@ -23,7 +23,7 @@
 namespace redlock::test {
 namespace {
 
-using detail::Recycler;
+using redlock::detail::Recycler;
 
 constexpr int cycles = 200;
 

@@ -32,7 +32,8 @@ TEST(Renewer, R14_a_lease_is_renewed_up_to_its_limit_and_no_further) {
     EXPECT_TRUE(world.handed("extend").empty());
 }
 
-// Returns how long after the first lease the second is renewed, if it was acquired `later` than the first.
+// Returns how long after the first lease the second is renewed, if it was acquired `later` than the first. It is
+// then due a third of that time later.
 Nanoseconds time_between_renewals(std::chrono::milliseconds ttl, Nanoseconds later) {
     World world{3};
     HandDriven client{world};
@@ -49,9 +50,9 @@ Nanoseconds time_between_renewals(std::chrono::milliseconds ttl, Nanoseconds lat
 }
 
 TEST(Renewer, R14_a_lease_that_is_almost_due_is_renewed_with_one_that_is_due) {
-    EXPECT_EQ(time_between_renewals(30s, 5ms), 0ns);
-    EXPECT_GT(time_between_renewals(30s, 20ms), 10ms) << "at most 10 ms early";
-    EXPECT_GT(time_between_renewals(600ms, 5ms), 2ms) << "at most a 512th of the validity early";
+    EXPECT_EQ(time_between_renewals(30s, 15ms), 0ns);
+    EXPECT_GT(time_between_renewals(30s, 45ms), 10ms) << "at most 10 ms early";
+    EXPECT_GT(time_between_renewals(600ms, 15ms), 2ms) << "at most a 512th of the validity early";
 }
 
 // A bug in other libraries: they treat the lock as lost if one node is down during renewal.

@@ -55,6 +55,13 @@ class RequestWriter {
     static constexpr std::array<char, 2> line_end{'\r', '\n'};
 
     void header(char kind, std::size_t value) {
+        constexpr std::size_t two_digits_max = 99;
+        if (value <= two_digits_max) {  // nearly always, and several times as fast
+            const char tens = static_cast<char>('0' + value / 10);
+            const char ones = static_cast<char>('0' + value % 10);
+            if (value < 10) return bytes_.append(std::array{kind, ones, '\r', '\n'});
+            return bytes_.append(std::array{kind, tens, ones, '\r', '\n'});
+        }
         bytes_.push_back(kind);
         bytes_.append(Part{value}.text());
         bytes_.append(line_end);

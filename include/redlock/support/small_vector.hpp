@@ -20,11 +20,15 @@ template <class T, std::uint32_t InPlace>
 class SmallVector {
    public:
     SmallVector() noexcept {}  // NOLINT(*-member-init, modernize-use-equals-default): in_place_ is raw memory
-    explicit SmallVector(std::size_t count, const T& value = {}) : SmallVector{} {
+    explicit SmallVector(std::size_t count) : SmallVector{} {
+        reserve(count);
+        for (; size_ < count; ++size_) ::new (end()) T{};
+    }
+    SmallVector(std::size_t count, const T& value) : SmallVector{} {
         reserve(count);
         for (; size_ < count; ++size_) ::new (end()) T(value);
     }
-    explicit SmallVector(std::span<const T> values) : SmallVector{} { append(values); }
+    
     SmallVector(std::initializer_list<T> values) : SmallVector{} { append({values.begin(), values.size()}); }
     SmallVector(const SmallVector& other) : SmallVector{} { append(other); }
     SmallVector(SmallVector&& other) noexcept : SmallVector{} { take(other); }
