@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 // Measures the cost of holding locks:
 // - many leases renewed at once: processor time, commands, memory, and the longest delay of a renewal;
-// - a batch of renewals, compared with as many separate extensions;
+// - many extensions at once, compared with one after another;
 // - the time from the end of a validity to lost(), with all nodes hung.
 #include <benchmark/benchmark.h>
+#include <malloc.h>
 #include <sys/resource.h>
 
 #include <algorithm>
@@ -11,12 +12,11 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdlib>
-#include <fstream>
 #include <functional>
 #include <future>
 #include <memory>
 #include <mutex>
-#include <redlock/redlock.hpp>
+#include <redlock/async.hpp>
 #include <stdexcept>
 #include <stop_token>
 #include <string>
@@ -44,21 +44,22 @@ std::size_t lease_count() {
 
 double seconds(std::chrono::nanoseconds time) { return std::chrono::duration<double>(time).count(); }
 
-double processor_seconds() {
+double processor_seconds(int who = RUSAGE_SELF) {
     rusage used{};
-    ::getrusage(RUSAGE_SELF, &used);
+    ::getrusage(who, &used);
     const auto of = [](const timeval& time) {
         return static_cast<double>(time.tv_sec) + static_cast<double>(time.tv_usec) / 1e6;
     };
     return of(used.ru_utime) + of(used.ru_stime);
 }
 
-double resident_bytes() {
-    std::ifstream status{"/proc/self/status"};
-    for (std::string line; std::getline(status, line);) {
-        if (line.starts_with("VmRSS:")) return std::atof(line.c_str() + 6) * 1024;
-    }
-    return 0;
+// Without this thread, which only watches.
+double others_processor_seconds() { return processor_seconds() - processor_seconds(RUSAGE_THREAD); }
+
+// The resident size would miss the memory that earlier benchmarks have freed.
+double heap_bytes() {
+    const auto heap = ::mallinfo2();
+    return static_cast<double>(heap.uordblks + heap.hblkhd);
 }
 
 std::uint64_t commands() {
@@ -156,12 +157,12 @@ void renewing(benchmark::State& state) {
     const std::chrono::milliseconds ttl = count < usual_leases ? 6s : 30s;
     auto locks = connect(Path::unix_socket);
     { const Held warm_up{locks, 100, {.ttl = ttl, .renew = true}}; }
-    const auto resident = resident_bytes();
+    const auto heap = heap_bytes();
     const Held held{locks, count, {.ttl = ttl, .renew = true, .renew_limit = forever}};
-    const auto grown = resident_bytes() - resident;
+
     Follower follower{held, ttl};
     const auto calls = commands();
-    const auto used = processor_seconds();
+    const auto used = others_processor_seconds();
     const auto began = SteadyClock::now();
     while (state.KeepRunning()) {
         while (SteadyClock::now() - began < ttl * 2 / 3) {  // two renewals of each lease
@@ -174,12 +175,12 @@ void renewing(benchmark::State& state) {
     auto& counters = state.counters;
     counters["leases"] = static_cast<double>(count);
     counters["ttl_s"] = seconds(ttl);
-    counters["processor_percent"] = 100 * (processor_seconds() - used) / elapsed;
+    counters["processor_percent"] = 100 * (others_processor_seconds() - used) / elapsed;
     counters["commands_per_s"] = static_cast<double>(commands() - calls) / elapsed;
     counters["renewals_per_s"] = static_cast<double>(follower.renewals()) / elapsed;
     counters["longest_delay_ms"] = follower.longest_delay_ms();
     counters["smallest_left_s"] = follower.smallest_left_s();
-    counters["bytes_per_lease"] = grown / static_cast<double>(count);
+    counters["bytes_per_lease"] = (heap_bytes() - heap) / static_cast<double>(count);
 }
 
 struct Cost {
@@ -197,41 +198,19 @@ Cost cost_of(std::size_t leases, Action action) {
     return {seconds(SteadyClock::now() - began) * each, (processor_seconds() - used) * each};
 }
 
-// Keeps the library's background thread busy in a callback, so that renewals become due and wait for it.
-class Gate {
-   public:
-    explicit Gate(Redlock& locks)
-        : lock_{locks.try_lock(Environment::fresh_resource(), 50ms).value()},
-          on_lost_{lock_.lost(), [this] {
-                       is_closed_.set_value();
-                       opened_.get_future().wait();
-                   }} {
-        is_closed_.get_future().wait();
-    }
-    void open() { opened_.set_value(); }
-
-   private:
-    std::promise<void> is_closed_;
-    std::promise<void> opened_;
-    Lock lock_;
-    std::stop_callback<std::function<void()>> on_lost_;
-};
+Task<> extend(Lock& lock, std::size_t& left, std::stop_source done) {
+    const auto extended = co_await lock.async_extend(30s);
+    extended.value();
+    if (--left == 0) done.request_stop();
+}
 
 Cost one_batch(Redlock& locks, std::size_t count) {
-    constexpr auto ttl = 3s;
-    Gate gate{locks};
-    const Held held{locks, count, {.ttl = ttl, .renew = true, .renew_limit = forever}};
-    const auto& all = held.locks();
-    const auto latest = std::max_element(all.begin(), all.end(), [](const Lock& a, const Lock& b) {
-                            return a.remaining() < b.remaining();
-                        })->expires_at();
-    while (latest - LeaseClock::now() > ttl / 2) std::this_thread::sleep_for(1ms);  // all are due
+    Held held{locks, count, {.ttl = 30s}};
     return cost_of(count, [&] {
-        gate.open();
-        for (const Lock& lock : all) {
-            while (!(latest < lock.expires_at()))
-                std::this_thread::sleep_for(500us);  // polling costs processor time too
-        }
+        const std::stop_source done;
+        std::size_t left = count;
+        for (std::size_t i = 0; i < count; ++i) spawn(extend(held[i], left, done));
+        locks.run(done.get_token());
     });
 }
 
@@ -268,11 +247,13 @@ void lost(benchmark::State& state) {
     double early = 0;
     while (state.KeepRunning()) {
         std::atomic<std::size_t> told{0};
+        std::mutex mutex;  // the callbacks may run on several threads
         const Held held{locks, count, {.ttl = 2s, .renew = true}};
         std::vector<std::unique_ptr<OnLost>> callbacks;
         for (const Lock& lock : held.locks()) {
             callbacks.push_back(std::make_unique<OnLost>(lock.lost(), [&] {
                 const auto after = LeaseClock::now() - lock.expires_at();
+                const std::lock_guard guard{mutex};
                 early += after.count() < 0 ? 1 : 0;
                 late.front().add(std::chrono::duration_cast<SteadyClock::duration>(after));
                 ++told;

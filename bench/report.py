@@ -239,7 +239,7 @@ def print_leases(results):
         ("processor_ratio", ".1f"),
     )
     rows = [[PATHS[p], *(of(f"batch/{p}", c, form) for c, form in columns)] for p in ("unix", "delayed")]
-    table("Renewing 1000 leases (per lease, µs; CPU: of our process, without the nodes')", head, rows)
+    table("Extending 1000 leases (per lease, µs; CPU: of our process, without the nodes')", head, rows)
 
     head = ["", "p50", "p99", "max", "early"]
     times = [of("lost", counter, ".0f") for counter in ("p50_us", "p99_us", "max_us", "early")]
@@ -413,7 +413,7 @@ def targets(results):
     for path, counter in (("delayed", "ratio"), ("unix", "processor_ratio")):
         what = "time" if counter == "ratio" else "processor time"
         measured = results.median(f"leases/batch/{path}", counter)
-        yield f"1000 renewals one by one, {PATHS[path]}: × {what} of a batch", measured, 5.0, False
+        yield f"1000 extensions one by one, {PATHS[path]}: × {what} of a batch", measured, 5.0, False
     yield "64 threads, 1 of 5 hung: × healthy", of_threads(results, 64, "hung_per_s/redlock_per_s"), 0.90, False
 
 

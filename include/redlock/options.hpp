@@ -138,7 +138,8 @@ struct Options {
     ///   Use the longest ttl plus 5 s; see docs/sentinel.md.
     std::optional<std::chrono::milliseconds> restart_quarantine{};
     /// Makes a release notify a waiter, so that waiters need not poll. If off, or if a node does not permit
-    /// pub/sub, waiters rely on `retry`. All clients of a resource should agree on this.
+    /// pub/sub, waiters rely on `retry`. All clients of a resource should agree on this. If off, Redis 8.4
+    /// and Valkey 9 release a single resource without a script, which costs them less.
     bool notify = true;
     /// How long waiters in this Redlock may pass a lock on among themselves, without contacting the nodes,
     /// before other processes get a turn. 0: release it every time. Up to 1 min.

@@ -10,7 +10,7 @@
 #include <optional>
 #include <utility>
 
-#include "redlock/support/recycler.hpp"
+#include "redlock/memory/recycler.hpp"
 
 namespace redlock { inline namespace v0_3 {
 

@@ -18,7 +18,7 @@
 #include "memory/failing_memory.hpp"
 #include "memory/system_calls.hpp"
 #include "redlock/async.hpp"
-#include "redlock/support/recycler.hpp"
+#include "redlock/memory/recycler.hpp"
 
 namespace redlock::test {
 namespace {

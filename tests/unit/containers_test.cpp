@@ -12,9 +12,9 @@
 #include <utility>
 #include <vector>
 
-#include "redlock/support/recycler.hpp"
-#include "redlock/support/ring.hpp"
-#include "redlock/support/small_vector.hpp"
+#include "redlock/memory/recycler.hpp"
+#include "redlock/memory/ring.hpp"
+#include "redlock/memory/small_vector.hpp"
 
 namespace redlock::detail {
 namespace {

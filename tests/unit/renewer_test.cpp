@@ -32,11 +32,14 @@ TEST(Renewer, R14_a_lease_is_renewed_up_to_its_limit_and_no_further) {
     EXPECT_TRUE(world.handed("extend").empty());
 }
 
-// Returns how long after the first lease the second is renewed, if it was acquired `later` than the first. It is
-// then due a third of that time later.
-Nanoseconds time_between_renewals(std::chrono::milliseconds ttl, Nanoseconds later) {
+// Returns how long after the first lease the second is renewed, if it was acquired `later` than the first. It
+// is then due a third of that time later.
+Nanoseconds time_between_renewals(std::chrono::milliseconds ttl, Nanoseconds later,
+                                  std::uint32_t backlog = 4096) {
     World world{3};
-    HandDriven client{world};
+    Options options = plain_options();
+    options.backlog = backlog;
+    HandDriven client{world, options};
     const auto first = client.lock("first", {.ttl = ttl});
     client.pass(later);
     const auto second = client.lock("second", {.ttl = ttl});
@@ -53,6 +56,7 @@ TEST(Renewer, R14_a_lease_that_is_almost_due_is_renewed_with_one_that_is_due) {
     EXPECT_EQ(time_between_renewals(30s, 15ms), 0ns);
     EXPECT_GT(time_between_renewals(30s, 45ms), 10ms) << "at most 10 ms early";
     EXPECT_GT(time_between_renewals(600ms, 15ms), 2ms) << "at most a 512th of the validity early";
+    EXPECT_GT(time_between_renewals(30s, 15ms, 16), 2ms) << "a batch fills at most a 16th of the backlog";
 }
 
 // A bug in other libraries: they treat the lock as lost if one node is down during renewal.

@@ -16,9 +16,9 @@
 #include "redlock/clock.hpp"
 #include "redlock/engine/call.hpp"
 #include "redlock/engine/engine.hpp"
+#include "redlock/memory/recycler.hpp"
 #include "redlock/options.hpp"
 #include "redlock/result.hpp"
-#include "redlock/support/recycler.hpp"
 #include "redlock/text/printable.hpp"
 
 namespace redlock { inline namespace v0_3 { namespace detail {

@@ -15,8 +15,8 @@
 #include <utility>
 #include <vector>
 
+#include "redlock/memory/recycler.hpp"
 #include "redlock/support/inline.hpp"
-#include "redlock/support/recycler.hpp"
 #include "redlock/support/ref.hpp"
 #include "redlock/task.hpp"
 

@@ -16,7 +16,7 @@
 
 #include "redlock/core/claim.hpp"
 #include "redlock/core/scripts.hpp"
-#include "redlock/support/small_vector.hpp"
+#include "redlock/memory/small_vector.hpp"
 #include "redlock/text/printable.hpp"
 #include "redlock/token.hpp"
 

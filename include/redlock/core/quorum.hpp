@@ -6,9 +6,9 @@
 #include <cstddef>
 #include <cstdint>
 
+#include "redlock/memory/small_vector.hpp"
 #include "redlock/options.hpp"
 #include "redlock/result.hpp"
-#include "redlock/support/small_vector.hpp"
 
 namespace redlock { inline namespace v0_3 { namespace detail {
 

@@ -121,8 +121,10 @@ class Renewer {
     }
 
     /// Returns the next lease if its renewal is due within 10 ms, and within a 512th of the validity that it
-    /// has left.
+    /// has left. Leases that are renewed together stay together, so a batch must not grow beyond a small part
+    /// of the backlog.
     [[nodiscard]] LeasePtr almost_due(TimePoint now) const {
+        if (renewals_ >= engine_.options().backlog / 16) return nullptr;
         LeasePtr next = leases_.earliest();
         const auto early_max =
             std::min<std::chrono::nanoseconds>(std::chrono::milliseconds{10}, next->remaining(now) / 512);

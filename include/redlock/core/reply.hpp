@@ -17,8 +17,8 @@
 #include "redlock/core/command.hpp"
 
 #include "redlock/core/quorum.hpp"
+#include "redlock/memory/small_vector.hpp"
 #include "redlock/result.hpp"
-#include "redlock/support/small_vector.hpp"
 #include "redlock/text/scrub.hpp"
 
 namespace redlock { inline namespace v0_3 { namespace detail {

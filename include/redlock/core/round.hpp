@@ -36,7 +36,7 @@ enum class Verdict : std::uint8_t {
 template <class TimePoint>
 struct Suspended : Timer<TimePoint> {
     enum class Kind : std::uint8_t {
-        time,         ///< waits for the deadline, or for Engine::resume()
+        time,         ///< waits for the deadline, or for Scheduler::resume()
         turn,         ///< waits for the driver's next turn
         round,        ///< waits for the votes; the object is a Round
         connections,  ///< waits until a quorum is connected, or no more connections are expected
@@ -106,12 +106,11 @@ template <class TimePoint>
 struct Round final : Suspended<TimePoint> {
     Round(Command&& what, std::size_t node_count, TimePoint start, TimePoint until)
         : Suspended<TimePoint>{until, Suspended<TimePoint>::Kind::round},
-          command{std::move(what)},
           started{start},
           tally{node_count},
-          summary{make_ref<RoundSummary>(node_count)} {}
+          summary{make_ref<RoundSummary>(node_count)},
+          command{std::move(what)} {}
 
-    Command command;
     TimePoint started;
     Tally tally;
     const Ref<RoundSummary> summary;
@@ -128,6 +127,8 @@ struct Round final : Suspended<TimePoint> {
     /// The votes that granted the lease which this round extends. A yes does not count if the node's clock
     /// has jumped by more than the drift since then (R35).
     Ref<const RoundSummary> granted_by;
+
+    Command command;  ///< last, so that its bytes do not separate the fields that each reply reads
 
     /// Records a vote on behalf of a node that is not asked, or has not answered.
     void set_vote(std::size_t node, Vote vote) {

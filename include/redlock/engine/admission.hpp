@@ -11,9 +11,9 @@
 
 #include "redlock/core/round.hpp"
 #include "redlock/engine/call.hpp"
+#include "redlock/memory/ring.hpp"
 #include "redlock/options.hpp"
 #include "redlock/support/ref.hpp"
-#include "redlock/support/ring.hpp"
 
 namespace redlock { inline namespace v0_3 { namespace detail {
 

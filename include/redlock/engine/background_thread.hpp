@@ -18,7 +18,7 @@
 #include "redlock/core/renewer.hpp"
 #include "redlock/engine/callback_threads.hpp"
 #include "redlock/engine/engine.hpp"
-#include "redlock/support/recycler.hpp"
+#include "redlock/memory/recycler.hpp"
 #include "redlock/support/ref.hpp"
 #include "redlock/support/threads.hpp"
 

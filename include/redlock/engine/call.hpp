@@ -13,10 +13,10 @@
 #include <vector>
 
 #include "redlock/core/round.hpp"
+#include "redlock/memory/ring.hpp"
 #include "redlock/options.hpp"
 #include "redlock/support/list.hpp"
 #include "redlock/support/ref.hpp"
-#include "redlock/support/ring.hpp"
 
 namespace redlock { inline namespace v0_3 { namespace detail {
 

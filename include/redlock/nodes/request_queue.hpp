@@ -7,8 +7,8 @@
 #include <utility>
 
 #include "redlock/core/round.hpp"
+#include "redlock/memory/ring.hpp"
 #include "redlock/support/ref.hpp"
-#include "redlock/support/ring.hpp"
 
 namespace redlock { inline namespace v0_3 { namespace detail {
 

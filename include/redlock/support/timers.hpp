@@ -38,21 +38,21 @@ class Timers {
 
     /// Returns the time at which the first entry is due. Requires !empty().
     [[nodiscard]] TimePoint next_due() const {
-        TimePoint next = heaps_[0].front()->deadline;
-        for (const Heap& heap : heaps_) next = first_of(next, heap.front()->deadline);
+        TimePoint next = heaps_[0].front().deadline;
+        for (const Heap& heap : heaps_) next = first_of(next, heap.front().deadline);
         return next;
     }
 
     /// Returns the earliest entry by the first reading. Requires !empty().
-    [[nodiscard]] Ref<Entry> earliest() const { return heaps_[0].front(); }
+    [[nodiscard]] Ref<Entry> earliest() const { return heaps_[0].front().entry; }
 
     /// Returns entry `i` modulo the size, in no particular order. Requires !empty().
-    [[nodiscard]] Ref<Entry> at(std::size_t i) const { return heaps_[0][i % heaps_[0].size()]; }
+    [[nodiscard]] Ref<Entry> at(std::size_t i) const { return heaps_[0][i % heaps_[0].size()].entry; }
 
     /// Returns an entry whose deadline has passed, or null.
     [[nodiscard]] Ref<Entry> due(const TimePoint& now) const {
         for (const Heap& heap : heaps_) {
-            if (!heap.empty() && has_passed(heap.front()->deadline, now)) return heap.front();
+            if (!heap.empty() && has_passed(heap.front().deadline, now)) return heap.front().entry;
         }
         return nullptr;
     }
@@ -71,57 +71,54 @@ class Timers {
         for (std::size_t h = heaps_.size(); h-- > 0;) remove(h, entry);
     }
 
-    /// Call it after changing the entry's deadline. Does nothing if the entry is not scheduled.
+    /// A changed deadline has no effect until this is called. Does nothing if the entry is not scheduled.
     void update(Entry& entry) {
         if (!has(entry)) return;
         for (std::size_t h = 0; h < heaps_.size(); ++h) {
-            sift_up(h, entry.heap_positions[h] - 1);
-            sift_down(h, entry.heap_positions[h] - 1);
+            const std::size_t at = entry.heap_positions[h] - 1;
+            place(h, at, {entry.deadline, std::move(heaps_[h][at].entry)});
         }
     }
 
    private:
-    using Heap = std::vector<Ref<Entry>>;
+    /// Has a copy of the deadline, so that a comparison need not load the entry.
+    struct Item {
+        TimePoint deadline{};
+        Ref<Entry> entry;
+    };
+    using Heap = std::vector<Item>;
 
     void push(std::size_t h, Ref<Entry> entry) {
-        heaps_[h].push_back(std::move(entry));
-        sift_up(h, heaps_[h].size() - 1);
+        heaps_[h].emplace_back();
+        place(h, heaps_[h].size() - 1, {entry->deadline, std::move(entry)});
     }
 
     void remove(std::size_t h, Entry& entry) {
         Heap& heap = heaps_[h];
         const std::size_t at = std::exchange(entry.heap_positions[h], 0) - 1;
-        Ref<Entry> last = std::move(heap.back());
+        const Ref<Entry> removed = std::move(heap[at].entry);
+        Item last = std::move(heap.back());
         heap.pop_back();
-        if (at == heap.size()) return;
-        const Ref<Entry> removed = std::exchange(heap[at], std::move(last));
-        sift_up(h, at);
-        sift_down(h, heap[at]->heap_positions[h] - 1);
+        if (at < heap.size()) place(h, at, std::move(last));
     }
 
-    void sift_up(std::size_t h, std::size_t at) {
+    /// Moves the gap at `at` up or down until the item fits into it.
+    void place(std::size_t h, std::size_t at, Item item) {
         Heap& heap = heaps_[h];
-        while (at > 0 && is_before(heap[at]->deadline, heap[(at - 1) / 2]->deadline, h)) {
-            heap[at].swap(heap[(at - 1) / 2]);
-            heap[at]->heap_positions[h] = at + 1;
-            at = (at - 1) / 2;
+        const auto fill_gap = [&](Item& with) {
+            with.entry->heap_positions[h] = at + 1;
+            heap[at].deadline = with.deadline;
+            heap[at].entry.swap(with.entry);
+        };
+        for (; at > 0 && is_before(item.deadline, heap[(at - 1) / 2].deadline, h); at = (at - 1) / 2)
+            fill_gap(heap[(at - 1) / 2]);
+        for (std::size_t child = 2 * at + 1; child < heap.size(); at = child, child = 2 * at + 1) {
+            if (child + 1 < heap.size() && is_before(heap[child + 1].deadline, heap[child].deadline, h))
+                ++child;
+            if (!is_before(heap[child].deadline, item.deadline, h)) break;
+            fill_gap(heap[child]);
         }
-        heap[at]->heap_positions[h] = at + 1;
-    }
-
-    void sift_down(std::size_t h, std::size_t at) {
-        Heap& heap = heaps_[h];
-        for (;;) {
-            std::size_t least = at;
-            for (std::size_t child = 2 * at + 1; child <= 2 * at + 2 && child < heap.size(); ++child) {
-                if (is_before(heap[child]->deadline, heap[least]->deadline, h)) least = child;
-            }
-            if (least == at) break;
-            heap[at].swap(heap[least]);
-            heap[at]->heap_positions[h] = at + 1;
-            at = least;
-        }
-        heap[at]->heap_positions[h] = at + 1;
+        fill_gap(item);
     }
 
     std::array<Heap, reading_count<TimePoint>> heaps_;

@@ -10,8 +10,6 @@
 #include <new>
 #include <utility>
 
-#include "redlock/version.hpp"
-
 #if defined(__SANITIZE_ADDRESS__)
 #define REDLOCK_SANITIZES_ADDRESSES true
 #elif defined(__has_feature)

@@ -11,8 +11,6 @@
 #include <span>
 #include <utility>
 
-#include "redlock/version.hpp"
-
 namespace redlock { inline namespace v0_3 { namespace detail {
 
 /// Allocates only if it holds more than `InPlace` elements. Moving a T must not throw.
@@ -28,7 +26,7 @@ class SmallVector {
         reserve(count);
         for (; size_ < count; ++size_) ::new (end()) T(value);
     }
-    
+
     SmallVector(std::initializer_list<T> values) : SmallVector{} { append({values.begin(), values.size()}); }
     SmallVector(const SmallVector& other) : SmallVector{} { append(other); }
     SmallVector(SmallVector&& other) noexcept : SmallVector{} { take(other); }

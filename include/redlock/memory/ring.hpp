@@ -6,8 +6,6 @@
 #include <utility>
 #include <vector>
 
-#include "redlock/version.hpp"
-
 namespace redlock { inline namespace v0_3 { namespace detail {
 
 /// A ring buffer that doubles when it is full. std::deque would keep allocating and freeing blocks.
