@@ -2,11 +2,14 @@
 // Decides whether a node gets a conditional delete in place of the release script (R41).
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
 #include <string>
+#include <utility>
 
 #include "redlock/core/command.hpp"
 #include "redlock/nodes/transport.hpp"
+#include "redlock/text/printable.hpp"
 
 namespace redlock { inline namespace v0_3 { namespace detail {
 
@@ -36,8 +39,15 @@ class NativeRelease {
         return true;
     }
 
+    /// The trial compares with a value that no key has. If the script gets NOSCRIPT, it is resent and runs
+    /// after the trial. It must still find the key then, or the lock would count as lost.
     [[nodiscard]] Command replacement_of(const Command& release) const {
-        return conditional_delete_command(release, how_);
+        if (state_ != State::on_trial) return conditional_delete_command(release, how_);
+        const auto arguments = release.arguments();  // EVALSHA sha 1 resource token
+        RequestWriter writer{arguments.size()};
+        for (std::size_t i = 0; i < 4; ++i) writer.arg(arguments[i]);
+        writer.arg(joined({arguments[4], " (trial)"}));
+        return conditional_delete_command({release.kind(), std::move(writer), release.script()}, how_);
     }
 
     /// Takes the answer to a release or to the trial. A refused release is repeated, then with the script.
