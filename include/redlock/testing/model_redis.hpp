@@ -78,6 +78,9 @@ class ModelRedis {
         if (name == "GET" && words.size() == 2) return get(words[1]);
         if (name == "EXISTS" && words.size() == 2) return ModelReply::number(store_.exists(words[1]) ? 1 : 0);
         if (name == "DEL" && words.size() == 2) return ModelReply::number(store_.del(words[1]));
+        if (name == "DELEX" && words.size() == 2) return ModelReply::number(store_.del(words[1]));
+        if (name == "DELEX" && words.size() == 4 && words[2] == "IFEQ") return delete_if_equal(words);
+        if (name == "DELIFEQ" && words.size() == 3) return delete_if_equal(words);
         if (name == "PTTL" && words.size() == 2) return ModelReply::number(store_.pttl(words[1]));
         if (name == "PEXPIRE" && words.size() == 3) return ModelReply::number(pexpire(words[1], words[2]));
         if (name == "PERSIST" && words.size() == 2) return ModelReply::number(persist(words[1]));
@@ -95,7 +98,7 @@ class ModelRedis {
         return {ModelReply::Kind::array, 0, {}, {store_.now_us() / second, store_.now_us() % second}, true};
     }
     [[nodiscard]] static bool is_write(std::string_view name) noexcept {
-        constexpr std::array writes{"SET", "DEL", "PEXPIRE", "PERSIST", "ZADD", "HSET"};
+        constexpr std::array writes{"SET", "DEL", "DELEX", "DELIFEQ", "PEXPIRE", "PERSIST", "ZADD", "HSET"};
         return std::any_of(writes.begin(), writes.end(), [=](const char* other) { return name == other; });
     }
     ModelReply get(std::string_view key) {
@@ -103,6 +106,16 @@ class ModelRedis {
         if (entry == nullptr) return {};
         if (!ModelStore::is_string(*entry)) return ModelReply::wrong_type();
         return ModelReply::words(entry->value);
+    }
+
+    /// Runs DELEX key IFEQ value (Redis 8.4) or DELIFEQ key value (Valkey 9).
+    ModelReply delete_if_equal(Words words) {
+        const Entry* entry = store_.find(words[1]);
+        if (entry != nullptr && !ModelStore::is_string(*entry)) {
+            if (words[0] == "DELIFEQ") return ModelReply::wrong_type();
+            return ModelReply::error("ERR Key should be of string type if conditions are specified");
+        }
+        return ModelReply::number(store_.has(words[1], words.back()) ? store_.del(words[1]) : 0);
     }
 
     std::int64_t pexpire(std::string_view key, std::string_view ttl_ms) {
