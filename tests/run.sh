@@ -40,7 +40,7 @@ declare -A about=(
     [tsan]='long: ThreadSanitizer with g++'
     [posix]='long: all tests with g++ and the POSIX calls instead of those of Linux'
     [long]='long: tests that take minutes each, all mutants, and other slow checks'
-    [main]='g++: all tests except the model'
+    [main]='g++: all tests except the model; with micromamba, native releases on Redis 8.8 and Valkey 9.1'
     [tests]='g++: unit tests, simulations and integration tests'
     [chaos]='fault injection on real nodes and clients; REDLOCK_CHAOS_SEED repeats an earlier run'
 )
@@ -118,7 +118,7 @@ has_our_clang_tidy() {
 
 leg_tidy() {
     has_our_clang_tidy || return 0
-    cmake --preset dev-clang >/dev/null
+    configure dev-clang
     # Each benchmark includes the whole library and takes half a minute to check.
     local folders=(examples tools)
     if [[ $long == yes ]]; then folders+=(bench); fi
@@ -248,7 +248,34 @@ leg_long() {
 
 leg_main() {
     build ci all
+    local status=0
+    test_new_servers || status=1
     run_tests ci -E '^model$'
+    return "$status"
+}
+
+# Debian's servers have neither DELEX nor DELIFEQ, so this runs the tests of those on servers from conda-forge.
+test_new_servers() {
+    if ! command -v micromamba >/dev/null; then
+        echo 'skipped: the tests on Redis 8.8 and Valkey 9.1 need micromamba'
+        return 0
+    fi
+    local package prefix server status=0
+    for package in redis-server=8.8.0 valkey-server=9.1.0; do
+        prefix=${XDG_CACHE_HOME:-${HOME:-/root}/.cache}/redlock/${package/=/-}
+        server=$prefix/bin/${package%=*}
+        if [[ ! -x $server && $setup == no ]]; then
+            echo "skipped: $package is not installed, and --no-setup installs nothing"
+            continue
+        fi
+        echo "native releases on $package"
+        { [[ -x $server ]] || micromamba create -q -y -p "$prefix" --override-channels -c conda-forge "$package"; } &&
+            REDIS_SERVER=$server REDLOCK_EXPECT_NATIVE_RELEASE=1 timeout 300 build/ci/tests/redlock_integration_tests \
+                --gtest_filter='NativeRelease*' --gtest_brief=1 && continue
+        echo "native releases on $package" >>build/leg-reasons
+        status=1
+    done
+    return "$status"
 }
 
 leg_posix() {
@@ -278,12 +305,18 @@ build() {
 }
 
 # configure <preset> [cmake argument...]
+# If the compiler in PATH has changed, CMake deletes its cache and configures without the preset's variables, such as
+# the sanitizers. A second run restores them.
 configure() {
-    local log=build/configure-$1.log
-    cmake --preset "$@" >"$log" 2>&1 || {
-        cat -- "$log"
-        return 1
-    }
+    local log=build/configure-$1.log status
+    for _ in first second; do
+        status=0
+        cmake --preset "$@" >"$log" 2>&1 || status=1
+        grep -q 'require your cache to be deleted' -- "$log" || break
+        status=1
+    done
+    [[ $status -eq 0 ]] || cat -- "$log"
+    return "$status"
 }
 
 # build_targets <preset> <target>...
