@@ -39,23 +39,23 @@ class NativeReleases : public ::testing::Test {
    protected:
     void SetUp() override {
         for (const char* name : {"delex", "delifeq"}) {
-            if (!node.query({"COMMAND", "INFO", name}).elements.at(0).is_nil()) command = name;
+            if (!node_.query({"COMMAND", "INFO", name}).elements.at(0).is_nil()) command_ = name;
         }
         if (std::getenv("REDLOCK_EXPECT_NATIVE_RELEASE") != nullptr) {
-            ASSERT_NE(command, "") << "this server has neither DELEX nor DELIFEQ";
+            ASSERT_NE(command_, "") << "this server has neither DELEX nor DELIFEQ";
         }
     }
 
     // Returns `count` if the server has the command, otherwise 0.
-    [[nodiscard]] std::uint64_t if_new(std::uint64_t count) const { return command.empty() ? 0 : count; }
+    [[nodiscard]] std::uint64_t if_new(std::uint64_t count) const { return command_.empty() ? 0 : count; }
 
     [[nodiscard]] std::uint64_t native_calls() {
-        return node.command_stat("delex") + node.command_stat("delifeq");
+        return node_.command_stat("delex") + node_.command_stat("delifeq");
     }
 
     // An old server counts a command that it does not know as an ERR.
     [[nodiscard]] bool has_seen_unknown_command() {
-        return !node.info("errorstats", "errorstat_ERR").empty();
+        return !node_.info("errorstats", "errorstat_ERR").empty();
     }
 
     // Creates the minimal user of docs/permissions.md with more rights, and connects as that user.
@@ -66,14 +66,14 @@ class NativeReleases : public ::testing::Test {
         std::istringstream rule{text.substr(begin, text.find("```", begin) - begin)};
         rights.insert(rights.begin(), std::istream_iterator<std::string>{rule}, {});
         if (!knows_channel_rights()) std::erase(rights, "resetchannels");
-        EXPECT_EQ(node.query(rights).text, "OK");
-        return Redlock{{"unix://locks:secret@" + node.socket_path()}, without_notices()};
+        EXPECT_EQ(node_.query(rights).text, "OK");
+        return Redlock{{"unix://locks:secret@" + node_.socket_path()}, without_notices()};
     }
 
     // Counts the refusals of the command in ACL LOG, which merges equal ones into one entry with a count.
     [[nodiscard]] std::uint64_t refusals() {
         long long count = 0;
-        for (const Reply& entry : node.query({"ACL", "LOG"}).elements) {
+        for (const Reply& entry : node_.query({"ACL", "LOG"}).elements) {
             const auto value_of = [&](const char* name) -> const Reply& {
                 const auto is_it = [&](const Reply& field) { return field.text == name; };
                 return *std::next(std::find_if(entry.elements.begin(), entry.elements.end(), is_it));
@@ -84,72 +84,72 @@ class NativeReleases : public ::testing::Test {
         return static_cast<std::uint64_t>(count);
     }
 
-    Cluster cluster{1};
-    RedisServer& node = cluster[0];
-    std::string command;  // empty on an old server
+    Cluster cluster_{1};
+    RedisServer& node_ = cluster_[0];
+    std::string command_;  // empty on an old server
 };
 
 TEST_F(NativeReleases, R41_replace_the_script_after_one_trial) {
     for (const bool fencing : {true, false}) {
-        node.query({"CONFIG", "RESETSTAT"});
+        node_.query({"CONFIG", "RESETSTAT"});
         Options options = without_notices();
         options.fencing = fencing;
-        Redlock locks = connect_to(cluster, options);
+        Redlock locks = connect_to(cluster_, options);
         lock_and_release(locks, 10);
         EXPECT_EQ(native_calls(), if_new(10)) << "one trial and nine releases";
-        EXPECT_EQ(node.command_stat("del"), 10 - if_new(9)) << "only the script calls DEL";
+        EXPECT_EQ(node_.command_stat("del"), 10 - if_new(9)) << "only the script calls DEL";
         EXPECT_FALSE(has_seen_unknown_command());
-        EXPECT_EQ(node.get("orders/1"), std::nullopt);
+        EXPECT_EQ(node_.get("orders/1"), std::nullopt);
     }
 }
 
 TEST_F(NativeReleases, R41_leave_the_key_of_another_owner) {
-    Redlock locks = connect_to(cluster, without_notices());
+    Redlock locks = connect_to(cluster_, without_notices());
     for (int i = 0; i < 3; ++i) {  // the first release is the script and the trial
         auto lock = locks.try_lock("orders/1", 1h).value();
-        node.query({"SET", "orders/1", "theirs"});
+        node_.query({"SET", "orders/1", "theirs"});
         const auto released = lock.unlock();
         ASSERT_FALSE(released);
         EXPECT_EQ(released.error().code(), errc::lost);
         lock_and_release(locks, 1, "orders/2");
-        EXPECT_EQ(node.get("orders/1"), "theirs");
-        node.query({"DEL", "orders/1"});
+        EXPECT_EQ(node_.get("orders/1"), "theirs");
+        node_.query({"DEL", "orders/1"});
     }
     EXPECT_EQ(native_calls(), if_new(6));
 }
 
 TEST_F(NativeReleases, R41_treat_a_key_of_another_type_as_the_script_does) {
-    Redlock locks = connect_to(cluster, without_notices());
+    Redlock locks = connect_to(cluster_, without_notices());
     for (int i = 0; i < 3; ++i) {  // the first release is the script and the trial
         auto lock = locks.try_lock("orders/1", 1h).value();
-        node.query({"DEL", "orders/1"});
-        node.query({"HSET", "orders/1", "field", "theirs"});
+        node_.query({"DEL", "orders/1"});
+        node_.query({"HSET", "orders/1", "field", "theirs"});
         const auto released = lock.unlock();
         ASSERT_FALSE(released);
         EXPECT_EQ(released.error().code(), errc::lost);
         EXPECT_EQ(votes_of(released.error().nodes()), std::vector{Vote::denied});
         lock_and_release(locks, 1, "orders/2");
-        EXPECT_EQ(node.query({"HGET", "orders/1", "field"}).text, "theirs");
-        node.query({"DEL", "orders/1"});
+        EXPECT_EQ(node_.query({"HGET", "orders/1", "field"}).text, "theirs");
+        node_.query({"DEL", "orders/1"});
     }
     EXPECT_EQ(native_calls(), if_new(6));
 }
 
 // The script is resent after the trial has run. It must still find the key, or unlock() reports errc::lost.
 TEST_F(NativeReleases, R41_the_trial_leaves_the_key_to_a_script_that_the_node_forgot) {
-    Redlock locks = connect_to(cluster, without_notices());
+    Redlock locks = connect_to(cluster_, without_notices());
     auto lock = locks.try_lock("orders/1", 1h).value();
-    node.query({"SCRIPT", "FLUSH"});
+    node_.query({"SCRIPT", "FLUSH"});
     const auto released = lock.unlock();
     EXPECT_TRUE(released) << released.error().message();
-    EXPECT_EQ(node.get("orders/1"), std::nullopt);
+    EXPECT_EQ(node_.get("orders/1"), std::nullopt);
     EXPECT_EQ(native_calls(), if_new(1));
 }
 
 TEST_F(NativeReleases, R41_get_the_same_replies_from_the_model) {
     using Words = std::vector<std::string>;
     Words conditional{"DELEX", "key", "IFEQ", "ours"};
-    if (command == "delifeq") conditional = {"DELIFEQ", "key", "ours"};
+    if (command_ == "delifeq") conditional = {"DELIFEQ", "key", "ours"};
     const std::vector<std::pair<Words, bool>> cases{{{"DEL", "key"}, false},
                                                     {{"SET", "key", "ours"}, false},
                                                     {{"SET", "key", "theirs"}, true},
@@ -162,13 +162,13 @@ TEST_F(NativeReleases, R41_get_the_same_replies_from_the_model) {
         ask_model(prepare);
         const auto modelled = ask_model(conditional);
         EXPECT_EQ(ask_model({"EXISTS", "key"}).integer == 1, survives);
-        if (command.empty()) continue;
-        node.query({"DEL", "key"});
-        node.query(prepare);
-        const Reply real = node.query(conditional);
+        if (command_.empty()) continue;
+        node_.query({"DEL", "key"});
+        node_.query(prepare);
+        const Reply real = node_.query(conditional);
         EXPECT_EQ(modelled.text, real.text);
         EXPECT_EQ(modelled.integer, real.integer);
-        EXPECT_EQ(node.query({"EXISTS", "key"}).number() == 1, survives);
+        EXPECT_EQ(node_.query({"EXISTS", "key"}).number() == 1, survives);
     }
 }
 
@@ -176,75 +176,75 @@ TEST_F(NativeReleases, R41_are_not_tried_by_the_minimal_user_who_cannot_read_the
     Redlock locks = connect_with({});
     lock_and_release(locks, 5);
     EXPECT_EQ(refusals(), 0U);
-    EXPECT_EQ(node.command_stat("del"), 5U);
+    EXPECT_EQ(node_.command_stat("del"), 5U);
 }
 
 TEST_F(NativeReleases, R41_are_tried_once_by_a_user_without_the_right) {
     Redlock locks = connect_with({"+info"});
     for (int i = 0; i < 3; ++i) {
         lock_and_release(locks, 5);
-        EXPECT_EQ(node.get("orders/1"), std::nullopt);
-        EXPECT_EQ(node.query({"CLIENT", "KILL", "USER", "locks"}).number(), 1);
+        EXPECT_EQ(node_.get("orders/1"), std::nullopt);
+        EXPECT_EQ(node_.query({"CLIENT", "KILL", "USER", "locks"}).number(), 1);
     }
     EXPECT_EQ(refusals(), if_new(1));
     EXPECT_EQ(native_calls(), 0U);
 }
 
 TEST_F(NativeReleases, R41_fall_back_to_the_script_if_the_right_is_withdrawn) {
-    const std::string right = command.empty() ? "echo" : command;  // an old server rejects the unknown name
+    const std::string right = command_.empty() ? "echo" : command_;  // an old server rejects the unknown name
     Redlock locks = connect_with({"+info", "+" + right});
     lock_and_release(locks, 3);
     EXPECT_EQ(native_calls(), if_new(3));
 
     auto lock = locks.try_lock("orders/1", 1h).value();
-    ASSERT_EQ(node.query({"ACL", "SETUSER", "locks", "-" + right}).text, "OK");
-    EXPECT_EQ(lock.unlock().has_value(), command.empty());
-    EXPECT_TRUE(is_clean(cluster)) << "the refused release was not repeated";
+    ASSERT_EQ(node_.query({"ACL", "SETUSER", "locks", "-" + right}).text, "OK");
+    EXPECT_EQ(lock.unlock().has_value(), command_.empty());
+    EXPECT_TRUE(is_clean(cluster_)) << "the refused release was not repeated";
     lock_and_release(locks, 3);
     EXPECT_EQ(refusals(), if_new(1));
 }
 
 TEST_F(NativeReleases, R41_get_a_new_trial_after_a_restart) {
-    Redlock locks = connect_to(cluster, without_notices());
+    Redlock locks = connect_to(cluster_, without_notices());
     lock_and_release(locks, 3);
-    node.restart();
+    node_.restart();
     lock_and_release(locks, 5);
     EXPECT_EQ(native_calls(), if_new(5));
-    EXPECT_EQ(node.command_stat("del"), 5 - if_new(4));
+    EXPECT_EQ(node_.command_stat("del"), 5 - if_new(4));
 }
 
 TEST_F(NativeReleases, R41_get_a_new_trial_after_a_restart_even_if_the_last_one_failed) {
-    if (!command.empty()) node.query({"ACL", "SETUSER", "default", "-" + command});
-    Redlock locks = connect_to(cluster, without_notices());
+    if (!command_.empty()) node_.query({"ACL", "SETUSER", "default", "-" + command_});
+    Redlock locks = connect_to(cluster_, without_notices());
     lock_and_release(locks, 3);
     EXPECT_EQ(refusals(), if_new(1));
-    node.restart();  // forgets the ACL
+    node_.restart();  // forgets the ACL
     lock_and_release(locks, 5);
     EXPECT_EQ(native_calls(), if_new(5));
 }
 
 TEST_F(NativeReleases, R41_are_not_used_if_a_release_notifies) {
-    Redlock locks = connect_to(cluster);
+    Redlock locks = connect_to(cluster_);
     lock_and_release(locks, 5);
     EXPECT_EQ(native_calls(), 0U);
-    EXPECT_EQ(node.command_stat("del"), 5U);
+    EXPECT_EQ(node_.command_stat("del"), 5U);
 }
 
 TEST_F(NativeReleases, R41_are_not_used_for_several_resources) {
-    Redlock locks = connect_to(cluster, without_notices());
+    Redlock locks = connect_to(cluster_, without_notices());
     lock_and_release(locks, 2);
     lock_and_release(locks, 3, {"orders/1", "orders/2"});
     EXPECT_EQ(native_calls(), if_new(2));
-    EXPECT_EQ(cluster.keys_left(), std::vector<std::string>{});
+    EXPECT_EQ(cluster_.keys_left(), std::vector<std::string>{});
 }
 
 TEST_F(NativeReleases, R41_are_not_used_without_ask_nodes) {
     Options options = without_notices();
     options.ask_nodes = false;
-    Redlock locks = connect_to(cluster, options);
+    Redlock locks = connect_to(cluster_, options);
     lock_and_release(locks, 5);
     EXPECT_EQ(native_calls(), 0U);
-    EXPECT_EQ(node.command_stat("del"), 5U);
+    EXPECT_EQ(node_.command_stat("del"), 5U);
 }
 
 // ---- proxies that report a new version -----------------------------------------------------------------
