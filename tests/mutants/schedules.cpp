@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Runs schedules against a mutant until one violates a property. It prints no timeline.
+#include <cinttypes>
 #include <cstdint>
 #include <cstdio>
 #include <cstdlib>
@@ -14,8 +15,14 @@ int main(int argc, char** argv) {
     if (argc != 3) return 2;
     const Depth depth = std::string_view{argv[1]} == "streams" ? Depth::streams : Depth::messages;
     const std::uint64_t count = std::strtoull(argv[2], nullptr, 10);
-    const Totals totals = run_many({1, count}, Broken::none, depth);
-    if (!totals.violation) return 0;
-    std::printf("%zu %c\n", totals.schedules, static_cast<char>(totals.violation->property));
-    return 1;
+    for (std::uint64_t seed = 1; seed <= count; ++seed) {
+        Totals totals = run_many({seed, 1}, Broken::none, depth);
+        // Every tenth schedule is followed by one whose nodes have a conditional delete.
+        if (!totals.violation && seed % 10 == 0)
+            totals = run_many({Plan::first_native_seed + seed / 10, 1}, Broken::none, depth);
+        if (!totals.violation) continue;
+        std::printf("%" PRIu64 " %c\n", seed, static_cast<char>(totals.violation->property));
+        return 1;
+    }
+    return 0;
 }

@@ -59,7 +59,7 @@ class Network {
           links_{plan, now},
           inboxes_(Plan::clients_max) {
         for (std::uint32_t n = 0; n < plan.node_count; ++n)
-            nodes_.emplace_back(n, Pace{plan.node_ppm[n]}, now);
+            nodes_.emplace_back(n, Pace{plan.node_ppm[n]}, now, plan.native_deletes[n]);
         if (plan.has(Fault::Kind::crash_undo)) {
             for (SimNode& node : nodes_) node.redis().store().keep_journal();
         }

@@ -18,9 +18,24 @@
 
 namespace redlock::sim {
 
+[[nodiscard]] inline bool is_native_delete(std::string_view name) noexcept {
+    return name == "DELEX" || name == "DELIFEQ";
+}
+
+/// Builds the error for an unknown command, which echoes the command as Redis does.
+[[nodiscard]] inline std::string unknown(ModelRedis::Words words) {
+    std::string text = "ERR unknown command '" + std::string{words[0]} + "', with args beginning with: ";
+    for (const std::string_view word : words.subspan(1)) {
+        text.append("'").append(word.substr(0, 128)).append("' ");
+    }
+    std::replace(text.begin(), text.end(), '\n', ' ');  // an error is one line
+    return text;
+}
+
 class SimNode {
    public:
-    SimNode(std::uint32_t index, Pace pace, const Instant& now) : now_{&now}, index_{index} {
+    SimNode(std::uint32_t index, Pace pace, const Instant& now, NativeDelete native = {})
+        : native_{native}, now_{&now}, index_{index} {
         time_.pace = pace;
         started_us_ = time_.wall_us(*now_) - std::int64_t{400} * 86'400'000'000;
     }
@@ -30,6 +45,10 @@ class SimNode {
     [[nodiscard]] bool is_up() const noexcept { return down_ == 0; }
     [[nodiscard]] Instant hung_until() const noexcept { return hung_until_; }
     [[nodiscard]] Instant replica_until() const noexcept { return replica_until_; }
+
+    /// Counts the conditional deletes that removed a key, and those that the node did not permit.
+    [[nodiscard]] std::size_t native_deletes() const noexcept { return native_deletes_; }
+    [[nodiscard]] std::size_t native_refusals() const noexcept { return native_refusals_; }
 
     /// Returns a time by which all current locks will have expired.
     [[nodiscard]] Instant last_expiry() {
@@ -46,6 +65,7 @@ class SimNode {
         detail::NodeInfo info;
         if (hides_run_id) return info;  // INFO is forbidden, so the role is unknown too
         info.is_master = !is_replica();
+        info.conditional_delete = native_.command;
         info.run_id = "node" + std::to_string(index_) + "run" + std::to_string(run_);
         // Like a real server, report the difference of two times that are each truncated to seconds.
         info.uptime = std::chrono::seconds{in_seconds(wall_us()) - in_seconds(started_us_)};
@@ -56,12 +76,15 @@ class SimNode {
     ModelReply execute(ModelRedis::Words words, std::string_view write_refusal = {}) {
         constexpr std::string_view read_only = "READONLY You can't write against a read only replica.";
         redis_.permit({*now_ >= no_channels_until_, *now_ >= no_queues_until_});
+        if (is_native_delete(words[0]) && !permits_native(words[0])) return refuse_native(words);
         if (*now_ < refuses_until_) {
             const Refusal& refusal = refusals[refusal_count_++ % refusals.size()];
             if (!refusal.is_of_writes) return ModelReply::error(std::string{refusal.text});
             write_refusal = refusal.text;
         }
-        return redis_.execute(words, wall_us(), is_replica() ? read_only : write_refusal);
+        ModelReply reply = redis_.execute(words, wall_us(), is_replica() ? read_only : write_refusal);
+        if (is_native_delete(words[0]) && reply.integer == 1) ++native_deletes_;
+        return reply;
     }
     /// Returns false if subscribing is not permitted.
     bool subscribe(std::uint32_t subscriber, std::string_view channel) {
@@ -95,6 +118,20 @@ class SimNode {
    private:
     [[nodiscard]] bool is_replica() const noexcept { return *now_ < replica_until_; }
 
+    [[nodiscard]] bool has_native(std::string_view name) const noexcept {
+        using detail::ConditionalDelete;
+        return native_.command == (name == "DELEX" ? ConditionalDelete::delex : ConditionalDelete::delifeq);
+    }
+    [[nodiscard]] bool permits_native(std::string_view name) const noexcept {
+        return has_native(name) && *now_ < native_.refused_from;
+    }
+    [[nodiscard]] ModelReply refuse_native(ModelRedis::Words words) {
+        ++native_refusals_;
+        if (native_.is_unknown || !has_native(words[0])) return ModelReply::error(unknown(words));
+        const std::string name = words[0] == "DELEX" ? "delex" : "delifeq";
+        return ModelReply::error("NOPERM User worker has no permissions to run the '" + name + "' command");
+    }
+
     /// Temporary errors, used in turn. Some affect only writes, so a script runs up to its first write.
     struct Refusal {
         std::string_view text;
@@ -112,6 +149,7 @@ class SimNode {
 
     ModelRedis redis_;
     NodeTime time_;
+    NativeDelete native_;
     const Instant* now_;
     std::uint32_t index_;
     std::uint32_t run_ = 0;
@@ -123,6 +161,8 @@ class SimNode {
     Instant no_queues_until_{0};
     Instant replica_until_{0};
     std::size_t refusal_count_ = 0;
+    std::size_t native_deletes_ = 0;
+    std::size_t native_refusals_ = 0;
 };
 
 /// Returns the first node that lacks this key and value, or -1. Ignores nodes that never vote.

@@ -45,6 +45,8 @@ struct Outcome {
     std::size_t acquired = 0;
     std::size_t overlaps = 0;        ///< overlapping leases, if an assumption is broken
     std::size_t fence_failures = 0;  ///< fencing violations, if an assumption is broken
+    std::size_t native_deletes = 0;  ///< keys that DELEX or DELIFEQ removed
+    std::size_t native_refusals = 0;
     std::array<std::size_t, Fault::kind_count> faults{};
     Instant lasted{0};
     std::string timeline;

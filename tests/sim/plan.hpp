@@ -14,6 +14,7 @@
 #include <string_view>
 #include <vector>
 
+#include "redlock/core/command.hpp"
 #include "redlock/core/quorum.hpp"
 #include "redlock/options.hpp"
 #include "sim/clock.hpp"
@@ -166,7 +167,16 @@ struct Wiring {
     bool rests_when_idle = false;     ///< a client stops reading once all its calls have finished
 };
 
+/// A node's conditional delete (R41).
+struct NativeDelete {
+    detail::ConditionalDelete command = detail::ConditionalDelete::none;  ///< what its version promises
+    Instant refused_from = Instant::max();
+    bool is_unknown = false;  ///< a proxy refuses it, not an ACL
+};
+
 struct Plan {
+    /// Only the seeds from this one to just below twice as much have nodes with a conditional delete.
+    static constexpr std::uint64_t first_native_seed = 100'000'000'000'000'000;
     static constexpr std::uint32_t nodes_max = 7;
     static constexpr std::uint32_t clients_max = 7;
     static constexpr std::uint32_t working_clients_max = 4;  ///< only a race has more
@@ -202,6 +212,7 @@ struct Plan {
     bool ends_with_race = false;     ///< a race follows, in a separate world
     std::optional<Instant> race_at;  ///< if set, all clients race by making one attempt at this time
     std::array<Instant, std::size_t{clients_max} * nodes_max> distances{};  ///< per link; added to `delay`
+    std::array<NativeDelete, nodes_max> native_deletes{};
     Depth depth = Depth::messages;
     Wiring wiring;
     std::vector<Fault> faults;
@@ -265,6 +276,7 @@ class Planner {
         draw_faults();
         draw_slews();
         draw_tight_quarantine();
+        if (plan_.seed / Plan::first_native_seed == 1) draw_native_deletes();
         return std::move(plan_);
     }
 
@@ -364,6 +376,21 @@ class Planner {
             fault.at = random_.spread(Instant{milliseconds{1}}, Instant{plan_.ttl_max} / 8);
             fault.lasts = random_.spread(Instant{milliseconds{1}}, Instant{plan_.ttl_max} / 8);
             plan_.faults.push_back(fault);
+        }
+    }
+
+    /// Mixes old and new servers. Some refuse the command, from the start or from some time on.
+    void draw_native_deletes() {
+        using detail::ConditionalDelete;
+        Random random{plan_.seed, 5000};
+        if (random.chance(75)) plan_.options.notify = false;
+        for (NativeDelete& node : plan_.native_deletes) {
+            if (random.one_in(6)) continue;
+            node.command = random.chance(50) ? ConditionalDelete::delex : ConditionalDelete::delifeq;
+            if (!random.one_in(3)) continue;
+            node.refused_from =
+                random.chance(30) ? Instant{0} : random.between(Instant{0}, Instant{3 * plan_.ttl});
+            node.is_unknown = random.chance(50);
         }
     }
 

@@ -35,6 +35,8 @@ Totals run_many(Seeds seeds, Broken broken, Depth depth) {
         ++totals.schedules;
         totals.events += outcome.events;
         totals.acquired += outcome.acquired;
+        totals.native_deletes += outcome.native_deletes;
+        totals.native_refusals += outcome.native_refusals;
         for (std::size_t i = 0; i < Fault::kind_count; ++i) totals.faults[i] += outcome.faults[i];
         if (outcome.overlaps > 0) totals.overlapping.push_back(seed);
         if (outcome.fence_failures > 0) totals.tokens_disordered.push_back(seed);

@@ -62,11 +62,29 @@ TEST_P(DeepSchedules, none_of_500_violates_a_property) {
 
 INSTANTIATE_TEST_SUITE_P(Part, DeepSchedules, testing::Range(std::uint64_t{0}, std::uint64_t{8}));
 
+// Nodes have DELEX or DELIFEQ, and some refuse it (R41).
+class NativeSchedules : public testing::TestWithParam<Depth> {};
+
+TEST_P(NativeSchedules, none_violates_a_property) {
+    const std::uint64_t count = GetParam() == Depth::streams ? 500 : 2000;
+    const Totals totals = run_many({Plan::first_native_seed, count}, Broken::none, GetParam());
+    EXPECT_FALSE(totals.violation) << story_of(totals, Broken::none, GetParam());
+    EXPECT_TRUE(totals.overlapping.empty());
+    EXPECT_GT(totals.native_deletes, totals.schedules);
+    EXPECT_GT(totals.native_refusals, totals.schedules);
+}
+
+INSTANTIATE_TEST_SUITE_P(OfBoth, NativeSchedules, testing::Values(Depth::messages, Depth::streams),
+                         [](const auto& which) {
+                             return which.param == Depth::streams ? "streams" : "messages";
+                         });
+
 // Runs one part of the 2 million schedules and reports progress. The seeds differ in every run. To repeat a
 // run, set REDLOCK_SIM_SEED to its first seed.
-void run_long(std::uint64_t part, std::uint64_t count, Depth depth) {
+void run_long(std::uint64_t part, std::uint64_t count, Depth depth, std::uint64_t base = 0) {
     const std::uint64_t slice = count / 10;
-    const std::uint64_t first = redlock::test::seed_from("REDLOCK_SIM_SEED") + part * count;
+    const std::uint64_t given = redlock::test::seed_from("REDLOCK_SIM_SEED");
+    const std::uint64_t first = (given < base ? base + given : given) + part * count;
     const std::string which = std::to_string(count) + (depth == Depth::streams ? " deep" : "") +
                               " schedules from seed " + std::to_string(first);
     SCOPED_TRACE(which);
@@ -86,6 +104,11 @@ INSTANTIATE_TEST_SUITE_P(Part, SchedulesLong, testing::Range(std::uint64_t{0}, s
 class DeepSchedulesLong : public testing::TestWithParam<std::uint64_t> {};
 TEST_P(DeepSchedulesLong, none_of_50000_violates_a_property) { run_long(GetParam(), 50'000, Depth::streams); }
 INSTANTIATE_TEST_SUITE_P(Part, DeepSchedulesLong, testing::Range(std::uint64_t{0}, std::uint64_t{4}));
+
+TEST(NativeSchedulesLong, none_of_100000_and_20000_deep_violates_a_property) {
+    run_long(0, 100'000, Depth::messages, Plan::first_native_seed);
+    run_long(0, 20'000, Depth::streams, Plan::first_native_seed);
+}
 
 // ---- assumptions broken on purpose ------------------------------------------------------------------------
 

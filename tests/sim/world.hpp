@@ -47,6 +47,10 @@ class World {
         outcome_.acquired = history_.acquired_count();
         outcome_.overlaps = history_.overlap_count();
         outcome_.fence_failures = history_.fence_failure_count();
+        for (const SimNode& node : network_.nodes()) {
+            outcome_.native_deletes += node.native_deletes();
+            outcome_.native_refusals += node.native_refusals();
+        }
         outcome_.lasted = now_;
         outcome_.timeline = timeline_.text();
         for (Client& client : clients_) client.end();

@@ -128,16 +128,6 @@ class Server {
 
     [[nodiscard]] bool wants_password() const noexcept { return !wiring_.password.empty(); }
 
-    /// Builds the error for an unknown command, which echoes the command as Redis does.
-    [[nodiscard]] static std::string unknown(Words words) {
-        std::string text = "ERR unknown command '" + std::string{words[0]} + "', with args beginning with: ";
-        for (const std::string_view word : words.subspan(1)) {
-            text.append("'").append(word.substr(0, 128)).append("' ");
-        }
-        std::replace(text.begin(), text.end(), '\n', ' ');  // an error is one line
-        return text;
-    }
-
     // ---- refusing ----------------------------------------------------------------------------------
 
     /// Returns the reason to refuse this request, if there is one.
@@ -178,7 +168,7 @@ class Server {
     /// Once a script has written, Redis lets it finish even if memory is full.
     [[nodiscard]] static bool needs_memory(Words words) noexcept {
         const std::string_view what = name_of(words);
-        return what != "release" && what != "extend" && what != "delist";
+        return what != "release" && what != "extend" && what != "delist" && !is_native_delete(what);
     }
 
     [[nodiscard]] std::optional<std::string> denial(Words words) const {
@@ -258,9 +248,15 @@ class Server {
             return resp_of_bulk(has_synced_ ? "total_net_repl_input_bytes:171\r\n"
                                             : "total_net_repl_input_bytes:0\r\n");
         const std::string run_id = is_old ? "old" + info.run_id : info.run_id;
-        return resp_of_bulk("# Server\r\nredis_version:7.2.4\r\nredis_mode:standalone\r\nrun_id:" + run_id +
-                            "\r\nuptime_in_seconds:" + std::to_string(info.uptime.count()) +
-                            "\r\nuptime_in_days:0\r\n");
+        return resp_of_bulk("# Server\r\n" + version_of(info.conditional_delete) +
+                            "\r\nredis_mode:standalone\r\nrun_id:" + run_id + "\r\nuptime_in_seconds:" +
+                            std::to_string(info.uptime.count()) + "\r\nuptime_in_days:0\r\n");
+    }
+
+    [[nodiscard]] static std::string version_of(detail::ConditionalDelete command) {
+        if (command == detail::ConditionalDelete::none) return "redis_version:7.2.4";
+        if (command == detail::ConditionalDelete::delex) return "redis_version:8.4.0";
+        return "redis_version:7.2.4\r\nvalkey_version:9.0.0";
     }
 
     /// A promotion stays visible until the replication backlog is freed. At other times the id changes every
