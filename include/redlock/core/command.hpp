@@ -311,13 +311,14 @@ enum class ConditionalDelete : std::uint8_t {
 }
 
 /// Builds the equivalent of a simple release. Its reply is the same, except for a key of the wrong type.
-[[nodiscard]] inline Command conditional_delete_command(const Command& release, ConditionalDelete how) {
+[[nodiscard]] inline Command conditional_delete_command(const Command& release, ConditionalDelete how,
+                                                        std::string_view token_suffix = {}) {
     const auto arguments = release.arguments();  // EVALSHA sha 1 resource token
     const bool is_delex = how == ConditionalDelete::delex;
     RequestWriter writer{is_delex ? 4U : 3U};
     writer.arg(is_delex ? "DELEX" : "DELIFEQ").arg(arguments[3]);
     if (is_delex) writer.arg("IFEQ");
-    writer.arg(arguments[4]);
+    token_suffix.empty() ? writer.arg(arguments[4]) : writer.arg(joined({arguments[4], token_suffix}));
     return {Command::Kind::release, std::move(writer)};
 }
 

@@ -18,7 +18,6 @@
 #include "redlock/core/renewer.hpp"
 #include "redlock/engine/callback_threads.hpp"
 #include "redlock/engine/engine.hpp"
-#include "redlock/memory/recycler.hpp"
 #include "redlock/support/ref.hpp"
 #include "redlock/support/threads.hpp"
 
@@ -156,7 +155,6 @@ class BackgroundThread final {
     }
 
     void run() {
-        Recycler recycler;
         std::uint64_t unfinished_before = 0;
         for (;;) {
             std::optional<TimePoint> due = renewer_.run_due();

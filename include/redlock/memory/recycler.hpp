@@ -39,12 +39,9 @@ class Recycler {
     }
     Recycler(const Recycler&) = delete;
     Recycler& operator=(const Recycler&) = delete;
-    [[gnu::noinline]] ~Recycler() {
-        if (current() != this) return;
-        current() = nullptr;
-        for (Block* block : kept_) {
-            while (block != nullptr) ::operator delete(std::exchange(block, block->next));
-        }
+    ~Recycler() {
+        if (current() == this) current() = nullptr;
+        free_kept();
     }
 
     // These two are not inlined, because a coroutine may change threads between two calls, and a compiler may
@@ -83,6 +80,12 @@ class Recycler {
     [[nodiscard]] static Recycler*& current() noexcept {
         thread_local Recycler* recycler = nullptr;
         return recycler;
+    }
+
+    [[gnu::noinline]] void free_kept() noexcept {
+        for (Block* block : kept_) {
+            while (block != nullptr) ::operator delete(std::exchange(block, block->next));
+        }
     }
 
     std::array<Block*, block_bytes_max / 16 + 1> kept_{};

@@ -118,7 +118,7 @@ class SmallVector {
     std::uint32_t size_ = 0;
     std::uint32_t capacity_ = InPlace;
     union {
-        T in_place_[InPlace];
+        T in_place_[InPlace];  // NOLINT(readability-identifier-naming): the union is private
     };
 };
 

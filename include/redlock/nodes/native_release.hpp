@@ -2,14 +2,11 @@
 // Decides whether a node gets a conditional delete in place of the release script (R41).
 #pragma once
 
-#include <cstddef>
 #include <cstdint>
 #include <string>
-#include <utility>
 
 #include "redlock/core/command.hpp"
 #include "redlock/nodes/transport.hpp"
-#include "redlock/text/printable.hpp"
 
 namespace redlock { inline namespace v0_3 { namespace detail {
 
@@ -31,7 +28,7 @@ class NativeRelease {
         return state_ == State::works && is_simple_release(command);
     }
 
-    /// Returns true if replacement_of() this command is to follow it, as the trial.
+    /// Returns true if replacement_of() this command must follow it, as the trial.
     [[nodiscard]] bool begin_trial(const Command& command) noexcept {
         if (how_ == ConditionalDelete::none || state_ != State::untried || !is_simple_release(command))
             return false;
@@ -42,12 +39,7 @@ class NativeRelease {
     /// The trial compares with a value that no key has. If the script gets NOSCRIPT, it is resent and runs
     /// after the trial. It must still find the key then, or the lock would count as lost.
     [[nodiscard]] Command replacement_of(const Command& release) const {
-        if (state_ != State::on_trial) return conditional_delete_command(release, how_);
-        const auto arguments = release.arguments();  // EVALSHA sha 1 resource token
-        RequestWriter writer{arguments.size()};
-        for (std::size_t i = 0; i < 4; ++i) writer.arg(arguments[i]);
-        writer.arg(joined({arguments[4], " (trial)"}));
-        return conditional_delete_command({release.kind(), std::move(writer), release.script()}, how_);
+        return conditional_delete_command(release, how_, state_ == State::on_trial ? " (trial)" : "");
     }
 
     /// Takes the answer to a release or to the trial. A refused release is repeated, then with the script.

@@ -56,8 +56,8 @@ class Ref {
     template <class U>
     Ref(const Ref<U>& other) noexcept : Ref{other.get()} {}  // NOLINT(google-explicit-constructor)
     template <class U>
-    Ref(Ref<U>&& other) noexcept
-        : object_{std::exchange(other.object_, nullptr)} {}  // NOLINT(google-explicit-*)
+    // NOLINTNEXTLINE(google-explicit-constructor)
+    Ref(Ref<U>&& other) noexcept : object_{std::exchange(other.object_, nullptr)} {}
     Ref& operator=(Ref other) noexcept {
         std::swap(object_, other.object_);
         return *this;
