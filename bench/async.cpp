@@ -155,9 +155,9 @@ Outcome measure(Tally& tally, const std::function<void(std::chrono::nanoseconds)
     return {cycles / elapsed, allocated / cycles};
 }
 
-Outcome coroutines(const Setting& setting) {
+Outcome coroutines(const Setting& setting, const Options& options) {
     const Nodes nodes{setting.path};
-    Redlock locks{nodes.uris(), setting.options()};
+    Redlock locks{nodes.uris(), options};
     Tally tally;
     for (std::size_t i = 0; i < setting.coroutines; ++i) {
         spawn(repeat(locks, Environment::fresh_resource(), tally));
@@ -200,7 +200,7 @@ void compare(benchmark::State& state, const Setting& setting) {
         counters["raw_per_s"] = raw;
         counters["pipelined_per_s"] =
             setting.path == Path::delayed ? std::min(pipelined, by_distance) : pipelined;
-        const Outcome ours = coroutines(setting);
+        const Outcome ours = coroutines(setting, setting.options());
         counters["redlock_per_s"] = ours.per_s;
         counters["redlock_allocations"] = ours.allocations;
 #ifdef REDLOCK_BENCH_ASIO
@@ -216,6 +216,19 @@ void add(const Setting& setting) {
     add_benchmark(name, [setting](benchmark::State& state) { compare(state, setting); })
         ->Iterations(1)
         ->Unit(benchmark::kMillisecond);
+}
+
+// Without notices, Redis 8.4 and Valkey 9 release without a script. A client that does not ask for the
+// version keeps the script. On older servers the two are the same.
+void measure_native_release(benchmark::State& state) {
+    const Setting setting{Path::unix_socket, Mode::plain, 100};
+    while (state.KeepRunning()) {
+        Options options = setting.options();
+        options.notify = false;
+        state.counters["native_per_s"] = coroutines(setting, options).per_s;
+        options.ask_nodes = false;
+        state.counters["script_per_s"] = coroutines(setting, options).per_s;
+    }
 }
 
 // Measures calls that wait, either for a lock that another client holds or for their turn at the nodes.
@@ -241,6 +254,7 @@ void measure_pending(benchmark::State& state) {
 
 void register_async() {
     add_benchmark("async/pending", measure_pending)->Iterations(1);
+    add_benchmark("async/native_release", measure_native_release)->Iterations(1);
     for (const auto mode : {Mode::plain, Mode::fenced}) {
         for (const auto path : {Path::unix_socket, Path::delayed}) {
             for (const std::size_t count : {1U, 100U, 1'000U, 10'000U}) add({path, mode, count});

@@ -162,6 +162,13 @@ def print_async(results):
     table("Lock + unlock cycles per second, N=5, coroutines on one thread, distinct resources", head, rows)
 
 
+def print_native_release(results):
+    columns = (("script_per_s", ".0f"), ("native_per_s", ".0f"), ("native_per_s/script_per_s", ".2f"))
+    cells = [show(results.median("async/native_release", counter), form) for counter, form in columns]
+    head = ["", "script/s", "DELEX or DELIFEQ, if any/s", "ratio"]
+    table("Releases without notices, N=5, unix sockets, plain", head, [["100 coroutines", *cells]])
+
+
 def print_pending(results):
     rows = []
     for counter, what in (("bytes_waiting", "for a lock that is held"), ("bytes_in_turn", "for its turn at the nodes")):
@@ -530,7 +537,7 @@ def main():
     print_header(results)
     for section in (
         print_latency, print_observer, print_tls, print_async, print_pending, print_hung, print_threads, print_leases, print_contention,
-        print_passing, print_summary,
+        print_passing, print_native_release, print_summary,
     ):
         section(results)
     missed, unmeasured = print_targets(results)

@@ -64,8 +64,8 @@ Task<> cycle_in_coroutine(Redlock& locks, std::string name, Between between, int
         for (int i = 1; i < count; ++i)
             spawn(cycle_in_coroutine(
                 locks, "orders/" + std::to_string(i), [] {}, running));
-        while (running > 0)
-            locks.run_for(200ms);  // NOLINT(bugprone-infinite-loop): the coroutines count down
+        // NOLINTNEXTLINE(bugprone-infinite-loop): the coroutines count down
+        while (running > 0) locks.run_for(200ms);
     };
 }
 

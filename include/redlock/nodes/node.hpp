@@ -475,8 +475,8 @@ class Node {
     Engine& engine_;
     const std::size_t index_;
     std::optional<HeldReply> held_;
-    std::optional<TimePoint>
-        arrived_by_;  ///< the current reply had arrived by then; read once for all that came together
+    /// The current reply had arrived by then. The clock is read once for all replies that came together.
+    std::optional<TimePoint> arrived_by_;
     NativeRelease native_release_;
     Scripts scripts_ = Scripts::by_name;
     bool loads_scripts_ = true;       ///< see NodeInfo
