@@ -114,11 +114,13 @@ class DriverElection {
     }
 
     /// Lets the threads whose calls have just finished submit their next ones, so that one write carries them
-    /// all. The driver calls it, and unlocks meanwhile.
-    void wait_for_returning(std::unique_lock<std::mutex>& lock) noexcept {
-        if (returning_ == 0) return;
+    /// all. A new driver calls it, and unlocks meanwhile. Returns false if another thread has taken over.
+    [[nodiscard]] bool wait_for_returning(Call& call, std::unique_lock<std::mutex>& lock) noexcept {
+        if (returning_ == 0) return true;
+        next_driver_ = &call;  // a yield may last long, so a parked thread must be able to take over
         returning_spinner_.spin_until([this] { return returning_ == 0; }, lock);
         returning_ = 0;
+        return next_driver_ == &call && withdraw_next();
     }
 
     /// A thread has come to wait for its call.

@@ -89,7 +89,7 @@ class Engine final : public Scheduler<Transport, Clock> {
             if (run_next_callback(call, lock)) continue;
             if (election_.has_driver() && !park(call, until, lock)) continue;
             election_.become_driver();
-            if constexpr (has_real_time) election_.wait_for_returning(lock);
+            if (has_real_time && !election_.wait_for_returning(call, lock)) continue;
             while (is_waiting() && !election_.has_callback_for(call) && turn(lock, &call, until)) {
                 if (call.returns_when_idle && (is_idle() || election_.has_parked())) call.is_finished = true;
             }

@@ -94,9 +94,16 @@ class Recycler {
 
 /// The base of every class, and of every coroutine promise, whose memory a Recycler may reuse.
 struct Recycled {
-    // NOLINTNEXTLINE(misc-new-delete-overloads, cert-dcl54-cpp): only the sized delete finds the list
     [[nodiscard]] static void* operator new(std::size_t size) { return Recycler::allocate(size); }
     static void operator delete(void* memory, std::size_t size) noexcept { Recycler::free(memory, size); }
+
+    // For over-aligned frames, if the compiler asks for them (clang++ -fcoro-aligned-allocation).
+    [[nodiscard]] static void* operator new(std::size_t size, std::align_val_t to) {
+        return ::operator new(size, to);
+    }
+    static void operator delete(void* memory, std::size_t /*size*/, std::align_val_t to) noexcept {
+        ::operator delete(memory, to);
+    }
 };
 
 }}}  // namespace redlock::detail

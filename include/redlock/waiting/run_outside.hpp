@@ -28,7 +28,7 @@ class RunOutside final : private Callback {
         return call_ == nullptr;
     }
 
-    /// Not inlined: see Engine::Awaitable.
+    /// Not inlined: see Scheduler::Awaitable.
     [[gnu::noinline]] void await_suspend(std::coroutine_handle<> continuation) {
         suspended_->continuation = continuation;
         suspended_->call = call_;
