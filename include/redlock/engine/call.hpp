@@ -64,8 +64,8 @@ struct Call {
     std::function<void(Callback&)> run_callback{};  ///< if set, it is called in place of Callback::run()
 
     // The state of a blocking call's thread.
-    bool has_bypassed_engine = false;    ///< its task was passed a lease before it first suspended
-    std::atomic<bool> is_parked{false};  ///< whoever clears it notifies `spot`; its thread may spin on it
+    bool has_bypassed_engine = false;  ///< its task was passed a lease before it first suspended
+    bool is_parked = false;            ///< whoever clears it notifies `spot`
     std::condition_variable* spot = nullptr;
     Call* previous = nullptr;
     Call* next = nullptr;

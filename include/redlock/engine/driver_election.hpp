@@ -83,7 +83,6 @@ class DriverElection {
     /// Finishes a call. Only the driver may finish a parked one, and unpark_finished() wakes its thread.
     void finish(Call& call) {
         call.is_finished = true;
-        if (call.is_blocking()) ++returning_;
         if (!call.is_parked) return;
         take_from_parked(call);
         to_unpark_.push_back(call.spot);
@@ -100,32 +99,6 @@ class DriverElection {
     void unpark_finished() {
         for (std::condition_variable* spot : to_unpark_) spot->notify_one();
         to_unpark_.clear();
-    }
-
-    // ---- threads that lock in a loop on near nodes -------------------------------------------------
-    //
-    // Sleeping and waking then cost as much as the nodes' answers. And if each thread's request is written
-    // alone, the threads share nothing. Both waits are short, and stop if they do not succeed; see
-    // ThriftySpinner.
-
-    /// Call it between add() and park(). Unlocks meanwhile.
-    void spin_while_parked(const Call& call, std::unique_lock<std::mutex>& lock) noexcept {
-        parking_spinner_.spin_until([&call] { return !call.is_parked; }, lock);
-    }
-
-    /// Lets the threads whose calls have just finished submit their next ones, so that one write carries them
-    /// all. A new driver calls it, and unlocks meanwhile. Returns false if another thread has taken over.
-    [[nodiscard]] bool wait_for_returning(Call& call, std::unique_lock<std::mutex>& lock) noexcept {
-        if (returning_ == 0) return true;
-        next_driver_ = &call;  // a yield may last long, so a parked thread must be able to take over
-        returning_spinner_.spin_until([this] { return returning_ == 0; }, lock);
-        returning_ = 0;
-        return next_driver_ == &call && withdraw_next();
-    }
-
-    /// A thread has come to wait for its call.
-    void on_arrival() noexcept {
-        if (returning_ > 0) --returning_;
     }
 
     // ---- callbacks of asynchronous calls -----------------------------------------------------------
@@ -186,9 +159,6 @@ class DriverElection {
     List<Call> parked_;
     ParkingLot parking_lot_;
     std::vector<std::condition_variable*> to_unpark_;  ///< driver only
-    std::atomic<std::size_t> returning_{0};  ///< finished blocking calls whose threads have not come back
-    ThriftySpinner parking_spinner_;
-    ThriftySpinner returning_spinner_;
     List<Callback> for_any_;
     List<Callback> for_runners_;
 };

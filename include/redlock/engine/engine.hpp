@@ -84,12 +84,10 @@ class Engine final : public Scheduler<Transport, Clock> {
         const auto has_callback = [&] { return election_.has_callback_for(call) && is_waiting(); };
         bool has_stepped_down = call.is_runner;
         if (call.is_runner) ++election_.runners;
-        election_.on_arrival();
         while (is_waiting()) {
             if (run_next_callback(call, lock)) continue;
             if (election_.has_driver() && !park(call, until, lock)) continue;
             election_.become_driver();
-            if (has_real_time && !election_.wait_for_returning(call, lock)) continue;
             while (is_waiting() && !election_.has_callback_for(call) && turn(lock, &call, until)) {
                 if (call.returns_when_idle && (is_idle() || election_.has_parked())) call.is_finished = true;
             }
@@ -340,7 +338,6 @@ class Engine final : public Scheduler<Transport, Clock> {
     /// Returns true if this thread is to drive: it was elected, or the driver is stuck.
     [[nodiscard]] bool park(Call& call, const std::optional<TimePoint>& until, Lock& lock) {
         election_.add(call);
-        if constexpr (has_real_time) election_.spin_while_parked(call, lock);
         bool takes_over = false;
         std::chrono::nanoseconds check_after = check_interval();
         int checks = 40;

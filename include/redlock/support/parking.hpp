@@ -2,12 +2,10 @@
 // How a thread waits for another: it spins briefly, or parks on a condition variable.
 #pragma once
 
-#include <algorithm>
 #include <atomic>
 #include <chrono>
 #include <condition_variable>
 #include <list>
-#include <mutex>
 #include <thread>
 #include <vector>
 
@@ -66,26 +64,6 @@ class Spinner {
     static constexpr Clock::duration pause = std::chrono::milliseconds{50};
 
     std::atomic<Clock::duration> busy_until_{Clock::duration{0}};
-};
-
-/// A Spinner for an event that is only sometimes near. It spins as long as that often succeeds, and otherwise
-/// only once in a while, to notice a change. The owner's mutex guards it.
-class ThriftySpinner {
-   public:
-    /// Unlocks while it spins.
-    template <class Predicate>
-    void spin_until(Predicate is_done, std::unique_lock<std::mutex>& lock) noexcept {
-        if (credit_ == 0 && ++skipped_ % 32 != 0) return;
-        lock.unlock();
-        const bool has_paid = spinner_.spin_until(is_done);
-        lock.lock();
-        credit_ = std::clamp(credit_ + (has_paid ? 2 : -1), 0, 32);
-    }
-
-   private:
-    Spinner spinner_;
-    int credit_ = 0;
-    unsigned skipped_ = 0;
 };
 
 }}}  // namespace redlock::detail
