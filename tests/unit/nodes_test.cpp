@@ -428,6 +428,8 @@ TEST(Rights, a_node_that_runs_no_scripts_grants_nothing) {
     EXPECT_NE(report.detail.find("scripts"), std::string::npos) << report.detail;
     EXPECT_TRUE(world.handed_to(0).empty());
     world[0]->info.scripts = detail::Scripts::by_name;
+    // The background thread may still be ending an earlier login, which starts the backoff again.
+    ASSERT_TRUE(locks.try_lock("settles", 10s));
     world.clock.advance(world.backoff);
     ASSERT_TRUE(locks.try_lock("connects", 10s));
     EXPECT_EQ(report_of(locks, world, 0).vote, Vote::granted) << "the node must vote once it allows scripts";
