@@ -88,7 +88,12 @@ const std::vector<Command>& commands() {
 
 void must_be_sound(const Command& command, const redisReply& reply, const redlock::detail::Ballot& answer) {
     const bool is_error = reply.type == REDIS_REPLY_ERROR;
-    must(!is_error || answer.vote == Vote::refused, "an error is a refusal", hiredis::text_of(reply));
+    const std::string_view text = hiredis::text_of(reply);
+    const bool is_foreign_key =
+        command.kind() == Kind::release &&  // R41
+        (text.starts_with("WRONGTYPE") || text.starts_with("ERR Key should be of string type"));
+    must(!is_error || answer.vote == (is_foreign_key ? Vote::denied : Vote::refused),
+         "an error is a refusal, unless a release finds a key of another type", text);
     must(answer.vote != Vote::granted || is_documented_yes(command.kind(), reply),
          "only a documented reply grants", command.bytes());
     must(answer.vote == Vote::granted || answer.vote == Vote::denied || answer.vote == Vote::absent ||
