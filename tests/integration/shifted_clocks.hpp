@@ -39,10 +39,10 @@ inline void shift_clock(RedisServer& server, std::chrono::microseconds error) {
     if (::pwrite(file.get(), &offset, sizeof offset, 0) != sizeof offset) throw_errno("clock-offset");
     // Valkey 9.1 reads the wall clock only now and then, and uses the monotonic clock in between.
     const auto has_moved = [&] {
-        using namespace std::chrono;
-        constexpr milliseconds tolerance{2};
+        using std::chrono::system_clock;
+        constexpr std::chrono::milliseconds tolerance{2};
         const auto before = system_clock::now() - tolerance;
-        const auto unshifted = system_clock::time_point{microseconds{wall_us(server)} - error};
+        const auto unshifted = system_clock::time_point{std::chrono::microseconds{wall_us(server)} - error};
         return before <= unshifted && unshifted <= system_clock::now() + tolerance;
     };
     static_cast<void>(eventually(patience, has_moved));  // callers skip a server that ignores the shim
