@@ -16,7 +16,7 @@ using redlock::Vote;
 using Client = detail::RedlockImpl<redlock::hiredis::Transport, redlock::LeaseClock>;
 using Engine = Client::EngineType;
 using Rounds = std::vector<Engine::RoundPtr>;
-using Ballots = std::vector<detail::Ballot>;
+using detail::Ballots;
 
 Engine::RoundPtr round_of(Engine& engine, detail::Command command) {
     const auto now = engine.now();
