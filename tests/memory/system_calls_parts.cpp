@@ -16,13 +16,15 @@ namespace {
 
 constexpr int cannot_trace = 77;
 
-// Returns nothing for the calls that only some systems need: a clock without a vDSO, and the portable way to
-// notice a fork.
+// Returns nothing for the calls that only some systems need: a clock without a vDSO, and the portable ways to
+// notice a fork and to avoid SIGPIPE.
 [[nodiscard]] std::string name_of(std::uint64_t call) {
     switch (call) {
         case SYS_clock_gettime: return {};
 #ifdef REDLOCK_POSIX
-        case SYS_getpid: return {};
+        case SYS_getpid:
+        case SYS_rt_sigpending:
+        case SYS_rt_sigprocmask: return {};
 #endif
 #ifdef SYS_poll
         case SYS_poll:
