@@ -44,6 +44,11 @@ if(TARGET redlock::tls)
   target_compile_definitions(redlock_bench PRIVATE REDLOCK_BENCH_TLS)
 endif()
 
+# For shards.sh.
+add_executable(redlock_bench_shards EXCLUDE_FROM_ALL shards/main.cpp)
+redlock_use(redlock_bench_shards)
+target_link_libraries(redlock_bench_shards PRIVATE redlock_test_support)
+
 # For compare.sh.
 add_executable(redlock_compare EXCLUDE_FROM_ALL compare/redlock.cpp)
 redlock_use(redlock_compare)

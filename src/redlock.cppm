@@ -13,6 +13,7 @@ module;
 #include <redlock/mutex.hpp>
 #include <redlock/observer.hpp>
 #include <redlock/redlock.hpp>
+#include <redlock/shards.hpp>
 
 export module redlock;
 
@@ -29,6 +30,8 @@ using redlock::Lock;
 using redlock::Mutex;
 using redlock::Redlock;
 using redlock::Resources;
+using redlock::Shard;
+using redlock::Shards;
 using redlock::Token;
 
 // options
@@ -93,6 +96,7 @@ using redlock::NodeEvent;
 using redlock::NotAcquiredEvent;
 using redlock::NotifiedEvent;
 using redlock::Observer;
+using redlock::OtherListEvent;
 using redlock::QuarantinedEvent;
 using redlock::ReleasedEvent;
 using redlock::RenewalLateEvent;

@@ -31,7 +31,7 @@ struct Finding {
         no_answer,            ///< the node did not answer in time
         login_refused,        ///< wrong password or database, no credentials, or not a Redis server
         not_a_master,         ///< the node is a replica or a sentinel
-        cluster_mode,         ///< the node belongs to a Redis Cluster
+        cluster_mode,         ///< a redis:// URI names a member of a cluster
         same_server,          ///< two nodes lead to the same server
         evicts,               ///< the node may evict locks when its memory is full
         memory_nearly_full,   ///< the node will soon refuse locks
@@ -48,9 +48,14 @@ struct Finding {
         slow,                 ///< the node is too slow for node_timeout
         node_count,           ///< there is only one node, or an even number
         tls_failed,           ///< TLS failed, or only one side uses it
-        failover,             ///< nodes are found through sentinels; restart_quarantine must be long enough
+        failover,             ///< nodes are sentinel or cluster URIs; restart_quarantine must be long enough
         certificate_expires,  ///< the node's certificate, or ours, expires within 14 days
         tls_files_unusable,   ///< the TLS files have changed and cannot be loaded
+        other_list,           ///< a client with another list of nodes takes locks
+        slot_moving,          ///< the cluster is moving the tag's slot, or has just moved it
+        cluster_down,         ///< the cluster serves no requests
+        seed_unusable,        ///< a host in a cluster URI does not answer, or is in another cluster
+        lists_unknown,        ///< the key that shows other lists cannot be used
     };
 
     Severity severity = Severity::note;  ///< how bad it is
@@ -76,10 +81,14 @@ struct CheckReport {
         std::optional<std::chrono::microseconds> clock_offset;
         /// The last jump of the node's wall clock that this Redlock saw.
         std::optional<std::chrono::microseconds> clock_jump;
+        std::string master{};                     ///< host:port, for a sentinel or cluster URI
+        std::optional<std::int64_t> epoch{};      ///< that master's configuration epoch
+        std::optional<std::uint16_t> slot{};      ///< the tag's slot, for a cluster URI
+        std::chrono::milliseconds quarantine{0};  ///< quarantine time left; 0 if none or indefinite
     };
 
     std::vector<Node> nodes;        ///< in configuration order
-    std::vector<Finding> findings;  ///< general findings first, then node by node
+    std::vector<Finding> findings;  ///< other lists first, then general findings, then node by node
 
     /// Returns the highest severity, or nothing if there are no findings.
     [[nodiscard]] std::optional<Severity> worst() const noexcept {
@@ -129,6 +138,11 @@ struct CheckReport {
         case Code::failover: return "failover";
         case Code::certificate_expires: return "certificate_expires";
         case Code::tls_files_unusable: return "tls_files_unusable";
+        case Code::other_list: return "other_list";
+        case Code::slot_moving: return "slot_moving";
+        case Code::cluster_down: return "cluster_down";
+        case Code::seed_unusable: return "seed_unusable";
+        case Code::lists_unknown: return "lists_unknown";
     }
     return "unspecified";
 }

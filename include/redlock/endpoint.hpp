@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Node addresses: redis://, rediss://, unix://, redis+sentinel:// and rediss+sentinel:// URIs.
+// Node addresses: the URIs of servers, of masters behind sentinels, and of tags in clusters.
 #pragma once
 
 #include <concepts>
@@ -42,6 +42,11 @@ class UriParser;
 ///   redis+sentinel://[[user]:password@]host[:port][,host[:port]…]/master-name[/db]
 ///       [?sentinel_user=…&sentinel_password=…]
 ///   rediss+sentinel://…                             the same with TLS to the sentinels and to the master
+///   redis+cluster://[[user]:password@]host[:port][,host[:port]…]/tag
+///   rediss+cluster://…                              the same with TLS to all servers
+///
+/// The cluster forms ask the listed servers which master has the slot of the hash tag, and follow that slot.
+/// All names must then have the tag, as in `{tag}orders/42`; see docs/clusters.md.
 ///
 /// The sentinel forms ask the listed sentinels (port 26379 by default) for the named master and follow it
 /// through failovers. `user:password@` is the master's login; the query holds the sentinels' login. Schemes
@@ -51,14 +56,14 @@ class UriParser;
 /// User, password and path may contain %XX escapes. You must escape:
 /// - spaces, control characters and `://` everywhere;
 /// - '#' and '?' in a user or password, except in unix://;
-/// - also ',', '/' and '&' in the secrets of a sentinel URI.
+/// - also ',' and '/' in the secrets of a sentinel or cluster URI, and '&' in those of a sentinel URI.
 ///
 /// A bad URI throws std::invalid_argument. The message says what is wrong, but shows only the scheme, the
 /// first host or the socket path, because the rest may be secret.
 class Endpoint {
    public:
-    /// How the node is reached. `sentinel` means that sentinels supply its address.
-    enum class Scheme : std::uint8_t { tcp, tls, unix_socket, sentinel };
+    /// How the node is reached. With `sentinel` and `cluster`, its seeds() supply its address.
+    enum class Scheme : std::uint8_t { tcp, tls, unix_socket, sentinel, cluster };
 
     /// Where a sentinel listens.
     struct Sentinel {
@@ -66,6 +71,8 @@ class Endpoint {
         std::uint16_t port = 26379;
         bool operator==(const Sentinel&) const = default;
     };
+    /// A server that knows where the master is: a sentinel, or a member of the cluster.
+    using Seed = Sentinel;
 
     /// Parses a URI; see above.
     template <detail::StringLike String>
@@ -76,9 +83,9 @@ class Endpoint {
 
     /// Returns the URI's scheme.
     [[nodiscard]] Scheme scheme() const noexcept { return scheme_; }
-    /// Returns true for rediss:// and rediss+sentinel://.
+    /// Returns true for rediss://, rediss+sentinel:// and rediss+cluster://.
     [[nodiscard]] bool uses_tls() const noexcept { return uses_tls_; }
-    /// Return the parts of the URI. host() is empty for unix:// and sentinel URIs.
+    /// Return the parts of the URI. host() is empty for unix://, sentinel and cluster URIs.
     [[nodiscard]] const std::string& host() const noexcept { return host_; }
     [[nodiscard]] std::uint16_t port() const noexcept { return port_; }
     [[nodiscard]] const std::string& path() const noexcept { return path_; }  ///< of the unix socket
@@ -92,15 +99,26 @@ class Endpoint {
     [[nodiscard]] const std::string& sentinel_user() const noexcept { return sentinel_user_; }
     [[nodiscard]] const std::string& sentinel_password() const noexcept { return sentinel_password_; }
 
+    /// Returns the hosts of a sentinel or cluster URI. Empty for other schemes.
+    [[nodiscard]] const std::vector<Seed>& seeds() const noexcept {
+        return scheme_ == Scheme::cluster ? members_ : sentinels_;
+    }
+    /// Returns the hash tag of a cluster URI, without braces. Empty for other schemes.
+    [[nodiscard]] const std::string& tag() const noexcept { return tag_; }
+    /// Returns this cluster URI with another tag. Throws std::invalid_argument if this is not a cluster URI,
+    /// or if the tag is empty, has braces, or has more than 256 bytes.
+    [[nodiscard]] Endpoint with_tag(std::string_view tag) const;
+
     /// Returns the URI as printable text without users and passwords, for logs and reports.
     [[nodiscard]] std::string display() const;
 
     /// Returns true if both URIs spell the same server, ignoring database and TLS: a server has only one
-    /// vote. Two sentinel URIs match if they have the same master name and share a sentinel.
+    /// vote. Two sentinel URIs match if they have the same master name and share a sentinel. Two cluster URIs
+    /// match if they share a host, whatever their tags.
     [[nodiscard]] bool same_server(const Endpoint& other) const noexcept {
         return without_dot(host_) == without_dot(other.host_) && port_ == other.port_ &&
                path_ == other.path_ && master_name_ == other.master_name_ &&
-               (scheme_ != Scheme::sentinel || has_sentinel_of(other));
+               (seeds().empty() || has_seed_of(other));
     }
 
    private:
@@ -108,9 +126,9 @@ class Endpoint {
 
     void parse(std::string_view uri);
 
-    [[nodiscard]] bool has_sentinel_of(const Endpoint& other) const noexcept {
-        for (const Sentinel& one : sentinels_) {
-            for (const Sentinel& another : other.sentinels_) {
+    [[nodiscard]] bool has_seed_of(const Endpoint& other) const noexcept {
+        for (const Seed& one : seeds()) {
+            for (const Seed& another : other.seeds()) {
                 if (one.port == another.port && without_dot(one.host) == without_dot(another.host))
                     return true;
             }
@@ -136,11 +154,14 @@ class Endpoint {
     std::string master_name_;
     std::string sentinel_user_;
     std::string sentinel_password_;
+    std::vector<Seed> members_;  ///< the hosts of a cluster URI
+    std::string tag_;
 };
 
 /// The nodes of a Redlock. Converts from a comma-separated string of URIs, a brace list of URIs or any range
-/// of URIs. In the string, write a comma inside a URI as %2C, except between sentinel hosts. Throws
-/// std::invalid_argument if the list is empty, a node appears twice, or a URI is bad (saying which).
+/// of URIs. In the string, write a comma inside a URI as %2C, except between seeds. Throws
+/// std::invalid_argument if the list is empty, a node appears twice, a URI is bad (saying which), or two
+/// clusters have different tags.
 class Endpoints {
    public:
     /// An element of a brace list. It is parsed later, so that an error can give its position.

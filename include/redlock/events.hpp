@@ -122,6 +122,13 @@ struct ClockJumpedEvent : NodeEvent {
     std::chrono::microseconds by{0};  ///< negative if the clock was set back
 };
 
+/// A node shows that a client with another list of nodes takes locks; see docs/operations.md.
+struct OtherListEvent : NodeEvent {
+    std::string client{};             ///< its Options::client_name, and its owner after an '@'
+    std::size_t node_count = 0;       ///< the length of its list
+    bool allows_two_holders = false;  ///< enough servers run for a quorum of each list
+};
+
 /// The observer fell behind, and `count` events were dropped.
 struct MissedEvent : Event {
     std::size_t count = 0;
@@ -195,6 +202,9 @@ class Observer {
     /// also receives every ResourceEvent of this call and of its lock, right after this observer. It is
     /// destroyed later on any thread, so its destructor must neither block nor call the Redlock.
     [[nodiscard]] virtual std::shared_ptr<Observer> observer_for_call() { return nullptr; }
+
+    /// Repeated once a minute while both clients take locks, and at once if the other list becomes dangerous.
+    virtual void on_other_list(const OtherListEvent& /*event*/) {}
 };
 
 }}  // namespace redlock

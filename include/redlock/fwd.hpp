@@ -17,6 +17,7 @@ class Failure;
 class LeaseClock;
 class Observer;
 class Resources;
+class Shards;
 class Tls;
 class Token;
 struct CheckReport;

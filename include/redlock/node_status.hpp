@@ -5,6 +5,7 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -31,6 +32,9 @@ struct NodeStatus {
     std::size_t unanswered = 0;               ///< requests in flight, over all calls
     std::size_t pending_releases = 0;         ///< unconfirmed releases that will be sent again
     std::string last_fault;                   ///< why the previous connection ended, if there was one
+    std::string master{};                     ///< host:port, for a connected sentinel or cluster URI
+    std::optional<std::int64_t> epoch{};      ///< that master's configuration epoch
+    std::optional<std::uint16_t> slot{};      ///< the tag's slot, for a connected cluster URI
 };
 
 [[nodiscard]] constexpr std::string_view to_string(NodeStatus::State state) noexcept {

@@ -17,7 +17,7 @@ enum class Level : std::uint8_t {
     debug,    ///< every attempt, acquisition and release
     info,     ///< a node came back, or a lease reached its renew_limit
     warning,  ///< a problem that cost no lock: a node, a clock or a late renewal
-    error,    ///< a lock was lost, or too few nodes were available to acquire one
+    error,    ///< a lock was lost, too few nodes were available, or two lists allow two holders
 };
 
 [[nodiscard]] constexpr std::string_view to_string(Level level) noexcept {

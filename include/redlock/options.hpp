@@ -134,8 +134,9 @@ struct Options {
     /// - A node that does not permit INFO never votes while this is on.
     /// - Servers report their uptime in whole seconds, so one second is deducted.
     /// - If this machine's clocks disagree, as after a suspend, the slower one counts.
-    /// - A redis+sentinel:// node requires an explicit value, even 0, which also applies to each new master.
-    ///   Use the longest ttl plus 5 s; see docs/sentinel.md.
+    /// - A redis+sentinel:// or redis+cluster:// node requires an explicit value, even 0, which also applies
+    /// to
+    ///   each new master. Use the longest ttl plus 5 s; see docs/sentinel.md and docs/clusters.md.
     std::optional<std::chrono::milliseconds> restart_quarantine{};
     /// Makes a release notify a waiter, so that waiters need not poll. If off, or if a node does not permit
     /// pub/sub, waiters rely on `retry`. All clients of a resource should agree on this. If off, Redis 8.4
@@ -176,13 +177,13 @@ struct Options {
     /// - A lost connection is not killed on the server. If it delivers a request after the release, an
     ///   unowned key may remain until its ttl expires.
     bool ask_nodes = true;
-    /// TLS settings, from openssl_tls() in <redlock/tls.hpp>. Required for rediss:// and rediss+sentinel://
-    /// nodes, and ignored for all others.
+    /// TLS settings, from openssl_tls() in <redlock/tls.hpp>. Required for nodes whose scheme starts with
+    /// rediss, and ignored for all others.
     std::shared_ptr<const Tls> tls{};
     /// Supplies the user and password for each login, for rotating passwords and expiring tokens. If set, the
     /// URIs must not contain passwords, except for the sentinels': the function covers only the master of a
-    /// redis+sentinel:// node. Identify the node by Endpoint::display(), because host() is empty for unix://
-    /// and redis+sentinel://.
+    /// redis+sentinel:// node. Identify the node by Endpoint::display(), because host() is empty for unix://,
+    /// redis+sentinel:// and redis+cluster://.
     /// - It is called for every connect, including the connection for notices, on a separate thread. It may
     ///   block. Calls for different nodes run concurrently; calls for one node never overlap.
     /// - If it takes longer than connect_timeout, that connect fails. Its late result is used by a connect
@@ -200,6 +201,13 @@ struct Options {
     /// busy. Clients that poll, with try_lock() or another library, succeed in about that fraction of their
     /// attempts, and this Redlock loses as much throughput. 0 to 0.5; 0: no gaps.
     double poll_share = 0.125;
+
+    /// Starts the names of the two keys that describe a node rather than a lock: `redlock-lists`, which shows
+    /// clients with another list of nodes, and `redlock-since`, which shows `restart_quarantine` a server
+    /// that started empty. Applications that share a database but not their list need different prefixes. Up
+    /// to 64 printable characters, without spaces or braces. Empty: do without these keys, except in a
+    /// cluster.
+    std::string meta_prefix = "redlock-";
 
     /// Returns the default options. They are shared because a temporary makes g++ 12 warn at -O3.
     [[nodiscard]] static const Options& defaults();

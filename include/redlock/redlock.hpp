@@ -37,7 +37,7 @@ template <class Transport, class Clock>
 
 /// Names what to lock: one resource, or up to 1,024 that are acquired together, all or none. A name has 1 to
 /// 65,536 bytes, and all names of a lock total at most 1 MiB. Converts from a string, a brace list of strings
-/// or any range of strings.
+/// or any range of strings. If the nodes are clusters, each name needs their hash tag.
 class Resources {
     /// An element of a brace list. A std::string would mistake {"a", "b"} for a pair of iterators.
     struct Name {
@@ -194,10 +194,10 @@ class BasicRedlock {
     /// Problems are listed in the report, so test CheckReport::is_fit(); the call itself fails only with
     /// errc::invalid_argument.
     ///
-    /// Takes no lock and changes nothing. It probes permissions with no-op requests on random key and channel
-    /// names, so each missing permission shows up in the server's ACL LOG. Pipelines about thirty requests
-    /// per node. Takes two round trips if all nodes answer, and blocks at most connect_timeout +
-    /// node_timeout. May run concurrently with any other call.
+    /// Takes no lock, and changes nothing but the mark that each login keeps. It probes permissions with
+    /// no-op requests on random key and channel names, so each missing permission shows up in the server's
+    /// ACL LOG. Pipelines about thirty requests per node. Takes two round trips if all nodes answer, and
+    /// blocks at most connect_timeout + node_timeout. May run concurrently with any other call.
     [[nodiscard]] Result<CheckReport> check(std::string_view resource = {});
 
     // ---- asynchronous: these need <redlock/async.hpp>, which describes them ------------------------

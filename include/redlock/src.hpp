@@ -13,9 +13,11 @@
 #include "redlock/mutex.hpp"
 #include "redlock/observer.hpp"
 #include "redlock/redlock.hpp"
+#include "redlock/shards.hpp"
 
 // With REDLOCK_COMPILED, headers do not include their definitions. custom.hpp includes all the others.
 #include "redlock/impl/observer.hpp"
+#include "redlock/impl/shards.hpp"
 
 template class redlock::BasicRedlock<redlock::hiredis::Transport, redlock::LeaseClock>;
 template class redlock::BasicLock<redlock::hiredis::Transport, redlock::LeaseClock>;

@@ -636,10 +636,10 @@ TEST(AsyncMany, locks_that_are_dropped_together_leave_no_key) {
     cluster[2].pause();
     held.clear();
     // On a busy machine a node may have missed some locks, and then has no counters for them.
-    const auto is_counter = [](const std::string& key) { return key.ends_with(":redlock-fence"); };
+    const auto is_lock = [](const std::string& key) { return key.starts_with("name"); };
     EXPECT_TRUE(eventually(patience, [&] {
         const std::vector<std::string> keys = cluster[0].keys();
-        return std::all_of(keys.begin(), keys.end(), is_counter);
+        return std::none_of(keys.begin(), keys.end(), is_lock);
     }));
     cluster[2].resume();
     EXPECT_TRUE(is_clean(cluster)) << "the keys must be released even if no thread drives";

@@ -85,12 +85,17 @@ void must_be_stable(const Endpoint& node) {
     const bool has_sentinels = node.scheme() == Endpoint::Scheme::sentinel;
     must(node.sentinels().empty() != has_sentinels,
          "a node lists sentinels if and only if it is a sentinel node", shown);
-    const std::string& address = has_sentinels ? node.master_name() : is_socket ? node.path() : node.host();
+    must(node.tag().empty() != (node.scheme() == Endpoint::Scheme::cluster), "only a cluster node has a tag",
+         shown);
+    const std::string& address = !node.tag().empty() ? node.tag()
+                                 : has_sentinels     ? node.master_name()
+                                 : is_socket         ? node.path()
+                                                     : node.host();
     must(!address.empty(), "a node has an address", shown);
     // display() shows the path without escapes, so only a plain path can be parsed again.
-    if (!is_plain(address) || (has_sentinels && address.find('/') != std::string::npos)) return;
-    for (const Endpoint::Sentinel& sentinel : node.sentinels()) {
-        if (!is_plain(sentinel.host)) return;
+    if (!is_plain(address) || (!node.seeds().empty() && address.find('/') != std::string::npos)) return;
+    for (const Endpoint::Seed& seed : node.seeds()) {
+        if (!is_plain(seed.host)) return;
     }
     const Outcome again = read(shown);
     must(again.nodes && again.nodes->list().size() == 1, "the output of display() can be parsed", shown);
@@ -100,26 +105,27 @@ void must_be_stable(const Endpoint& node) {
          "parsing the output of display() gives the same node", shown);
 }
 
-/// Returns true if a comma after `item` separates sentinels and so belongs to the same URI.
-[[nodiscard]] bool is_among_sentinels(std::string_view item) {
+/// Returns true if a comma after `item` separates seeds and so belongs to the same URI.
+[[nodiscard]] bool is_among_seeds(std::string_view item) {
     item.remove_prefix(std::min(item.find_first_not_of(' '), item.size()));
     std::string lower{item.substr(0, 20)};
     detail::to_lower(lower);
     for (const std::string_view scheme :
-         {"redis+sentinel://", "rediss+sentinel://", "valkey+sentinel://", "valkeys+sentinel://"}) {
+         {"redis+sentinel://", "rediss+sentinel://", "valkey+sentinel://", "valkeys+sentinel://",
+          "redis+cluster://", "rediss+cluster://", "valkey+cluster://", "valkeys+cluster://"}) {
         if (lower.starts_with(scheme)) return item.find('/', scheme.size()) == std::string_view::npos;
     }
     return false;
 }
 
 /// Splits a list by the documented rules: commas separate URIs, and spaces around them are ignored. A comma
-/// between sentinels does not separate URIs, unless another URI begins before the master's name.
+/// between seeds does not separate URIs, unless another URI begins before the master's name or the tag.
 [[nodiscard]] std::vector<std::string> split(std::string_view text) {
     std::vector<std::string> items{1};
     for (std::size_t i = 0; i < text.size(); ++i) {
         std::string& item = items.back();
         if (text[i] == '/' && text.substr(i - std::min<std::size_t>(i, 1), 3) == "://" &&
-            is_among_sentinels(item)) {
+            is_among_seeds(item)) {
             const std::size_t comma = item.rfind(',');
             if (comma != std::string::npos) {
                 std::string rest = item.substr(comma + 1);
@@ -127,7 +133,7 @@ void must_be_stable(const Endpoint& node) {
                 items.push_back(std::move(rest));
             }
         }
-        if (text[i] == ',' && !is_among_sentinels(items.back())) {
+        if (text[i] == ',' && !is_among_seeds(items.back())) {
             items.emplace_back();
         } else {
             items.back().push_back(text[i]);

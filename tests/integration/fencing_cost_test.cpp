@@ -31,7 +31,8 @@ double sum(Cluster& nodes, const std::string& command, const std::string& field)
 }
 
 /// Acquires many resources and releases none. Returns the number of second round trips.
-std::uint64_t acquire_many(Cluster& nodes, const Options& options) {
+std::uint64_t acquire_many(Cluster& nodes, Options options) {
+    options.meta_prefix.clear();  // the announcement is not a cost per lock
     Watched client{nodes.uris(), options};
     // Keep the locks until the end: after detach(), a node that is not connected yet would get no request.
     std::vector<WatchedRedlock::lock_type> held;

@@ -493,6 +493,7 @@ TEST(FencingFresh, the_first_lock_on_fresh_nodes_leaves_nothing) {
 
 TEST_F(FencingOrder, with_fencing_off_no_counter_is_sent_or_stored) {
     Options options = fencing_options();
+    options.meta_prefix.clear();
     options.fencing = false;
     Watched client{nodes.uris(), options};
     {

@@ -16,15 +16,6 @@ namespace {
 
 using Texts = std::vector<std::string>;
 
-// Returns the words of the first "ACL SETUSER locks ..." command under a heading of docs/permissions.md.
-Texts rule_under(const std::string& heading) {
-    std::ifstream file{project_folder() / "docs" / "permissions.md"};
-    const std::string text{std::istreambuf_iterator<char>{file}, {}};
-    const auto begin = std::min(text.find("ACL SETUSER ", text.find("## " + heading)), text.size());
-    std::istringstream rule{text.substr(begin, text.find("```", begin) - begin)};
-    return {std::istream_iterator<std::string>{rule}, {}};
-}
-
 // The documented user, on a private node.
 class LimitedUser {
    public:
@@ -107,7 +98,7 @@ class Rights : public ::testing::Test {
         ASSERT_GT(rule.size(), 20U) << "docs/permissions.md has no such rule";
     }
 
-    const Texts rule = rule_under("The recommended user");
+    const Texts rule = documented_rule("permissions.md", "The recommended user");
 };
 
 TEST_F(Rights, of_the_readme_are_enough) {
@@ -168,7 +159,7 @@ class FewestRights : public ::testing::Test {
         return is_clean(user.cluster);
     }
 
-    const Texts rule = rule_under("The minimal user");
+    const Texts rule = documented_rule("permissions.md", "The minimal user");
 };
 
 TEST_F(FewestRights, of_the_document_are_enough_to_lock) {

@@ -37,6 +37,7 @@ class NotingTransport : public hiredis::Transport {
 
 std::vector<double> delays_of_attempts(const std::string& uri) {
     Options options = patient();
+    options.meta_prefix.clear();  // so that only attempts are sent
     options.notify = false;
     options.fencing = false;
     options.retry = {.base = 60ms, .cap = 60ms, .multiplier = 1, .max_attempts = attempts_noted};

@@ -13,6 +13,7 @@ namespace {
 
 Options polling() {
     Options options = patient();
+    options.meta_prefix.clear();  // an announcement would count as a SET
     options.notify = false;
     options.fencing = false;  // so that an attempt is a SET
     options.retry = {.base = 1ms, .cap = 2ms};

@@ -351,6 +351,33 @@ TEST_F(ModelAgainstRedis, gives_the_same_replies) {
     EXPECT_GT(source.foreign_count(), 200U);
 }
 
+TEST_F(ModelAgainstRedis, agrees_on_marks_and_lists) {
+    model_.set_history(server_.info("replication", "master_replid"));
+    Random random{1, 0};
+    const auto draw = [&]() -> std::vector<std::string> {
+        const std::string list = std::to_string(random.below(24));
+        switch (random.below(16)) {
+            case 0:
+                return {"EVAL", std::string{detail::mark_text}, "1", "blue",
+                        random.chance(50) ? "slot" : "server"};
+            case 1: return {"SET", "blue", random.chance(50) ? "since 99999999999 in any" : "since 5 in any"};
+            case 2: return {"EVAL", std::string{detail::lists_text}, "1", "red", list};
+            default:
+                return {"EVAL", std::string{detail::lists_text},  "1",        "red",
+                        list,   random.chance(50) ? "3" : "3000", "3 1/2, me"};
+        }
+    };
+    for (int i = 0; i < 1500; ++i) {
+        std::vector<std::string> words = draw();
+        if (i % 500 >= 490 && i % 2 == 0) words = {"SET", random.chance(50) ? "red" : "blue", "foreign"};
+        const std::string wanted = words_of(ask(words));
+        is_blurred_ = is_blurred_ || i % 500 == 499;
+        if (reset_if_ambiguous()) continue;
+        ASSERT_TRUE(agrees(std::string{detail::question_command(words).bytes()}, wanted))
+            << i << ": Redis: " << wanted << "\nmodel: " << got_;
+    }
+}
+
 TEST_F(ModelAgainstRedis, agrees_if_the_user_may_not_publish) {
     server_.query({"ACL", "SETUSER", "quiet", "on", ">any", "~*", "+@all", "resetchannels"});
     test::RedisClient quiet{address_, {"quiet", "any"}};

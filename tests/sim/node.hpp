@@ -8,6 +8,7 @@
 #include <cstdint>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "redlock/nodes/transport.hpp"
@@ -32,12 +33,17 @@ namespace redlock::sim {
     return text;
 }
 
+/// Returns true for the keys that describe a node.
+[[nodiscard]] inline bool is_meta_key(std::string_view key) noexcept {
+    return key.ends_with("redlock-since") || key.ends_with("redlock-lists");
+}
+
 class SimNode {
    public:
     SimNode(std::uint32_t index, Pace pace, const Instant& now, NativeDelete native = {})
         : native_{native}, now_{&now}, index_{index} {
         time_.pace = pace;
-        started_us_ = time_.wall_us(*now_) - std::int64_t{400} * 86'400'000'000;
+        started_us_ = time_.wall_us(*now_) - old_us;
     }
 
     [[nodiscard]] ModelRedis& redis() noexcept { return redis_; }
@@ -54,7 +60,7 @@ class SimNode {
     [[nodiscard]] Instant last_expiry() {
         Instant last = *now_;
         for (const auto& [key, entry] : redis_.entries_at(wall_us())) {
-            if (ModelStore::is_counter(entry) || ModelStore::is_queue(entry)) continue;
+            if (ModelStore::is_counter(entry) || ModelStore::is_queue(entry) || is_meta_key(key)) continue;
             const std::int64_t left_us = (entry.expires_ms + 1) * 1000 - wall_us();
             last = std::max(last, *now_ + std::chrono::microseconds{left_us + left_us / 8});
         }
@@ -108,14 +114,18 @@ class SimNode {
     void come_back() noexcept {
         if (--down_ == 0) be_replaced();
     }
+    /// The next process will have been running for a long time.
+    void expect_old_process() noexcept { is_next_old_ = true; }
     /// Starts a new process that serves the same data.
     void be_replaced() noexcept {
         ++run_;
-        started_us_ = wall_us();
+        started_us_ = wall_us() - (std::exchange(is_next_old_, false) ? old_us : 0);
         redis_.forget_scripts();
     }
 
    private:
+    static constexpr std::int64_t old_us = std::int64_t{400} * 86'400'000'000;
+
     [[nodiscard]] bool is_replica() const noexcept { return *now_ < replica_until_; }
 
     [[nodiscard]] bool has_native(std::string_view name) const noexcept {
@@ -154,6 +164,7 @@ class SimNode {
     std::uint32_t index_;
     std::uint32_t run_ = 0;
     int down_ = 0;
+    bool is_next_old_ = false;
     std::int64_t started_us_ = 0;
     Instant hung_until_{0};
     Instant refuses_until_{0};
@@ -180,6 +191,8 @@ class SimNode {
 /// Returns a request's name for the timeline, such as "extend".
 [[nodiscard]] inline std::string_view name_of(ModelRedis::Words words) noexcept {
     if (!words[0].starts_with("EVAL") || words.size() < 2) return words[0];
+    if (words[1] == detail::mark_text) return "mark";
+    if (words[1] == detail::lists_text) return "announce";
     const auto is = [&](const detail::Script& script) {
         return words[1] == script.text || words[1] == detail::sha1_of(script);
     };

@@ -38,6 +38,21 @@ struct Violation {
     std::string what;
 };
 
+/// Counts the requests that clusters did not serve from their slot's data.
+struct Redirections {
+    std::size_t moved = 0;
+    std::size_t asked = 0;
+    std::size_t try_again = 0;
+    std::size_t zombie_replies = 0;  ///< by a master that does not know yet that it was replaced
+
+    void add(const Redirections& other) noexcept {
+        moved += other.moved;
+        asked += other.asked;
+        try_again += other.try_again;
+        zombie_replies += other.zombie_replies;
+    }
+};
+
 /// The result of a schedule.
 struct Outcome {
     std::optional<Violation> violation;
@@ -47,6 +62,7 @@ struct Outcome {
     std::size_t fence_failures = 0;  ///< fencing violations, if an assumption is broken
     std::size_t native_deletes = 0;  ///< keys that DELEX or DELIFEQ removed
     std::size_t native_refusals = 0;
+    Redirections redirections;
     std::array<std::size_t, Fault::kind_count> faults{};
     Instant lasted{0};
     std::string timeline;

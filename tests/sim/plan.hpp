@@ -33,7 +33,7 @@ struct Fault {
         reset,           ///< both ends of a connection close; data in flight is lost
         half_reset,      ///< the client's end closes; what it sent still arrives, late
         crash_keep,      ///< a node is down for a while and keeps its data
-        crash_lose,      ///< a node restarts empty
+        crash_lose,      ///< a node restarts empty; if `amount` is 1, an old empty server replaces it
         crash_undo,      ///< a node restarts without its last writes
         hang,            ///< a node is paused for a while
         refuse,          ///< a node answers with temporary errors for a while
@@ -51,16 +51,17 @@ struct Fault {
         forbid,          ///< a node forbids the channels or the queues for a while
         demote,          ///< a node is a replica for a while
         // The remaining kinds occur only at Depth::streams.
-        dead,      ///< a connection acknowledges everything but delivers nothing
-        hang_up,   ///< a node closes connections for a while: before, during or after the login
-        crowded,   ///< a node is at its client limit for a while
-        password,  ///< a node has a different password for a while
-        failover,  ///< another server answers at a node's addresses, perhaps without the last writes
-        unknown,   ///< a node's name cannot be looked up for a while
-        moved,     ///< a node's addresses lead to another node's server for a while
-        resync,    ///< a node is a replica for a while, and a full sync replaces its data
+        dead,       ///< a connection acknowledges everything but delivers nothing
+        hang_up,    ///< a node closes connections for a while: before, during or after the login
+        crowded,    ///< a node is at its client limit for a while
+        password,   ///< a node has a different password for a while
+        failover,   ///< another server answers at a node's addresses, perhaps without the last writes
+        unknown,    ///< a node's name cannot be looked up for a while
+        moved,      ///< a node's addresses lead to another node's server for a while
+        resync,     ///< a node is a replica for a while, and a full sync replaces its data
+        migration,  ///< a cluster moves the slot to another master
     };
-    static constexpr std::size_t kind_count = 30;
+    static constexpr std::size_t kind_count = 31;
     /// These kinds occur only at Depth::messages, because TCP neither repeats nor drops data.
     [[nodiscard]] static constexpr bool is_of_messages(Kind kind) noexcept {
         return kind == Kind::duplicate || kind == Kind::notice_lost || kind == Kind::notice_late;
@@ -106,7 +107,8 @@ struct Fault {
                                                                     "failover",
                                                                     "name unknown",
                                                                     "another node's server",
-                                                                    "full sync"};
+                                                                    "full sync",
+                                                                    "slot moves"};
     return names[static_cast<std::size_t>(kind)];
 }
 
@@ -124,7 +126,7 @@ enum class Depth : std::uint8_t { messages, streams };
 
 /// How nodes are reached, what their servers permit, and how bytes travel. Used only at Depth::streams.
 struct Wiring {
-    enum class Way : std::uint8_t { unix_socket, numeric, name };
+    enum class Way : std::uint8_t { unix_socket, numeric, name, cluster };
     /// A node's name may also resolve to addresses that are not the node's own. This says what answers there.
     enum class Decoy : std::uint8_t { refuses, is_silent, is_replica, wants_other_password, runs_no_scripts };
     /// What the Redis user may not run, or what the server does not implement.
@@ -164,6 +166,8 @@ struct Wiring {
     std::uint32_t db = 0;
     std::size_t socket_room = 65536;  ///< bytes that a socket buffers until the peer reads
     std::size_t piece_max = 65536;    ///< the most bytes that arrive together
+    bool has_old_marks = false;       ///< earlier clients have marked the nodes (R43)
+    bool has_zombies = false;         ///< a replaced master of a cluster goes on for a while
     bool rests_when_idle = false;     ///< a client stops reading once all its calls have finished
 };
 
@@ -177,6 +181,8 @@ struct NativeDelete {
 struct Plan {
     /// Only the seeds from this one to just below twice as much have nodes with a conditional delete.
     static constexpr std::uint64_t first_native_seed = 100'000'000'000'000'000;
+    /// Only the next range of seeds has clusters, and old servers that replace a node.
+    static constexpr std::uint64_t first_cluster_seed = 2 * first_native_seed;
     static constexpr std::uint32_t nodes_max = 7;
     static constexpr std::uint32_t clients_max = 7;
     static constexpr std::uint32_t working_clients_max = 4;  ///< only a race has more
@@ -232,7 +238,11 @@ struct Plan {
     }
     [[nodiscard]] bool may_forget() const {
         return has(Fault::Kind::crash_lose) || has(Fault::Kind::crash_undo) || has(Fault::Kind::failover) ||
-               has(Fault::Kind::resync);
+               has(Fault::Kind::resync) || has(Fault::Kind::migration);
+    }
+    [[nodiscard]] bool has_clusters() const {
+        return std::any_of(wiring.nodes.begin(), wiring.nodes.end(),
+                           [](const Wiring::Node& node) { return node.way == Wiring::Way::cluster; });
     }
 
     /// Returns true if the algorithm's assumptions hold, which guarantees mutual exclusion.

@@ -55,7 +55,8 @@ TEST_P(DeepSchedules, none_of_500_violates_a_property) {
     EXPECT_GT(totals.acquired, totals.schedules) << "the schedules acquired too few locks to prove anything";
     for (std::size_t i = 0; i < Fault::kind_count; ++i) {
         const auto kind = static_cast<Fault::Kind>(i);
-        const bool is_allowed = kind != Fault::Kind::clock_forward && !Fault::is_of_messages(kind);
+        const bool is_allowed = kind != Fault::Kind::clock_forward && kind != Fault::Kind::migration &&
+                                !Fault::is_of_messages(kind);
         EXPECT_EQ(totals.faults[i] > 0, is_allowed) << to_string(kind);
     }
 }
@@ -78,6 +79,21 @@ INSTANTIATE_TEST_SUITE_P(OfBoth, NativeSchedules, testing::Values(Depth::message
                          [](const auto& which) {
                              return which.param == Depth::streams ? "streams" : "messages";
                          });
+
+// Nodes are clusters whose slots move and whose masters fail over (R42), or old servers replace them (R43).
+class ClusterSchedules : public testing::TestWithParam<std::uint64_t> {};
+
+TEST_P(ClusterSchedules, none_of_250_violates_a_property) {
+    const Totals totals =
+        run_many({Plan::first_cluster_seed + GetParam() * 250, 250}, Broken::none, Depth::streams);
+    EXPECT_FALSE(totals.violation) << story_of(totals, Broken::none, Depth::streams);
+    EXPECT_TRUE(totals.overlapping.empty());
+    EXPECT_GT(totals.acquired, totals.schedules);
+    const Redirections& seen = totals.redirections;
+    EXPECT_GT(std::min({seen.moved, seen.asked, seen.try_again, seen.zombie_replies}), 10U);
+}
+
+INSTANTIATE_TEST_SUITE_P(Part, ClusterSchedules, testing::Range(std::uint64_t{0}, std::uint64_t{2}));
 
 // Runs one part of the 2 million schedules and reports progress. The seeds differ in every run. To repeat a
 // run, set REDLOCK_SIM_SEED to its first seed.
@@ -108,6 +124,10 @@ INSTANTIATE_TEST_SUITE_P(Part, DeepSchedulesLong, testing::Range(std::uint64_t{0
 TEST(NativeSchedulesLong, none_of_100000_and_20000_deep_violates_a_property) {
     run_long(0, 100'000, Depth::messages, Plan::first_native_seed);
     run_long(0, 20'000, Depth::streams, Plan::first_native_seed);
+}
+
+TEST(ClusterSchedulesLong, none_of_20000_violates_a_property) {
+    run_long(0, 20'000, Depth::streams, Plan::first_cluster_seed);
 }
 
 // ---- assumptions broken on purpose ------------------------------------------------------------------------

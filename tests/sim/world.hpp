@@ -51,6 +51,7 @@ class World {
             outcome_.native_deletes += node.native_deletes();
             outcome_.native_refusals += node.native_refusals();
         }
+        if constexpr (requires { network_.redirections(); }) outcome_.redirections = network_.redirections();
         outcome_.lasted = now_;
         outcome_.timeline = timeline_.text();
         for (Client& client : clients_) client.end();
@@ -64,6 +65,8 @@ class World {
         for (std::uint32_t i = 0; i < plan_.faults.size(); ++i) {
             queue_.add(plan_.faults[i].at, Event::Kind::fault, i);
         }
+        // A cluster that changes its master may lose counters without a crash of its SimNode.
+        if (plan_.has_clusters() && plan_.may_forget()) history_.set_counters_lost();
         for (Client& client : clients_) client.start_working();
         live_with_faults();
         // An old connection to another node's server yields to that node's own connection after 10 s.
@@ -133,6 +136,7 @@ class World {
         for (std::size_t n = 0; n < network_.nodes().size(); ++n) {
             SimNode& node = network_.nodes()[n];
             for (const auto& [key, entry] : node.redis().entries_at(node.wall_us())) {
+                if (is_meta_key(key)) continue;
                 if (entry.expires_ms == ModelStore::forever_ms) {
                     history_.report(Property::no_orphans, "a key has no ttl: " + entry.key);
                 }
@@ -167,7 +171,7 @@ class World {
         // allows.
         if (plan_.hides_run_ids || plan_.has(Fault::Kind::duplicate) || plan_.has(Fault::Kind::crash_undo) ||
             plan_.has(Fault::Kind::resync) || plan_.has(Fault::Kind::failover) ||
-            plan_.broken == Broken::drift) {
+            plan_.has(Fault::Kind::migration) || plan_.broken == Broken::drift) {
             return true;
         }
         // If a request ran after the client had closed the connection, the next connection removes its key.
@@ -188,7 +192,8 @@ class World {
     [[nodiscard]] milliseconds longest_quarantine() const {
         const bool is_promoted = plan_.depth == Depth::streams &&
                                  (plan_.has(Fault::Kind::demote) || plan_.has(Fault::Kind::resync));
-        const int times = plan_.has(Fault::Kind::failover) || is_promoted ? 2 : 1;
+        const int times =
+            plan_.has(Fault::Kind::failover) || plan_.has(Fault::Kind::migration) || is_promoted ? 2 : 1;
         return times * plan_.options.restart_quarantine.value_or(std::chrono::milliseconds{0}) * 10 / 9;
     }
 
@@ -320,6 +325,7 @@ class World {
             case Kind::crash_undo:
                 network_.crash(fault.node);
                 if (fault.kind == Kind::crash_lose) node.redis().store().forget_all();
+                if (fault.kind == Kind::crash_lose && fault.amount == 1) node.expect_old_process();
                 if (fault.kind == Kind::crash_undo) {
                     node.redis().store().undo_last_writes(static_cast<std::size_t>(fault.amount));
                 }

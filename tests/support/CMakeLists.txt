@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # Servers, proxies and clients that the tests and benchmarks share. This code does not depend on redlock.
 add_library(redlock_test_support OBJECT child_process.cpp cluster.cpp delay_proxy.cpp fake_node.cpp
-                                        redis_client.cpp redis_server.cpp sentinel_setup.cpp)
+                                        redis_client.cpp redis_cluster.cpp redis_server.cpp sentinel_setup.cpp)
 if(TARGET redlock::tls)
   target_sources(redlock_test_support PRIVATE certificates.cpp)
   target_link_libraries(redlock_test_support PUBLIC OpenSSL::SSL OpenSSL::Crypto)

@@ -48,7 +48,8 @@ std::vector<std::string> Cluster::keys_left() {
     for (std::size_t i = 0; i < nodes_.size(); ++i) {
         if (!nodes_[i]->reachable()) continue;
         for (const auto& key : nodes_[i]->keys()) {
-            if (!is_fence(key)) left.push_back("node " + std::to_string(i) + ": " + key);
+            if (!is_fence(key) && key != "redlock-lists" && key != "redlock-since")
+                left.push_back("node " + std::to_string(i) + ": " + key);
         }
     }
     return left;

@@ -34,7 +34,7 @@ class Cluster {
     // Counts the nodes on which `key` exists.
     [[nodiscard]] std::size_t count_holding(const std::string& key);
     // Returns "node 2: orders/42" for each key on each node. Skips fencing counters ("{name}:redlock-fence"),
-    // which are meant to outlive locks.
+    // and the keys that describe a node, which are meant to outlive locks.
     [[nodiscard]] std::vector<std::string> keys_left();
     // Sum of RedisServer::command_stat().
     [[nodiscard]] std::uint64_t command_stat(const std::string& command);

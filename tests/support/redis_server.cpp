@@ -7,6 +7,7 @@
 #include <iterator>
 #include <mutex>
 #include <optional>
+#include <random>
 #include <stdexcept>
 #include <string>
 #include <string_view>
@@ -139,6 +140,7 @@ void RedisServer::write_configuration() const {
          << directory_.path().string() << "\nsave \"\"\n"
          << "appendonly " << (options_.append_only ? "yes\nappendfsync always\n" : "no\n");
     if (!options_.password.empty()) file << "requirepass \"" << options_.password << "\"\n";
+    if (options_.is_cluster_member) file << "cluster-enabled yes\n";
     if (options_.tls) file << options_.tls->lines(tls_port_);
     for (const auto& user : options_.users) file << "user " << user << '\n';
     if (!client_options(options_, {}).user.empty()) {
@@ -158,8 +160,15 @@ bool RedisServer::answers_ping() {
 }
 
 void RedisServer::choose_ports() {
-    if (options_.tcp) port_ = free_port();
-    if (options_.tls) tls_port_ = free_port();
+    // A cluster's bus listens 10000 above. Both ports lie below those of outgoing connections, so that a
+    // server that is down finds them free again.
+    const auto choose = [this] {
+        if (!options_.is_cluster_member) return free_port();
+        std::random_device random;
+        return static_cast<std::uint16_t>(std::uniform_int_distribution<>{12'000, 21'999}(random));
+    };
+    if (options_.tcp) port_ = choose();
+    if (options_.tls) tls_port_ = choose();
 }
 
 bool RedisServer::port_was_taken() const {

@@ -42,6 +42,7 @@ struct ServerOptions {
     std::vector<std::string> arguments{};  // extra arguments: {"--maxmemory", "1mb"}
     std::optional<ServerTls> tls{};        // also listen with TLS, on another free port
     std::chrono::milliseconds start_timeout{20'000};
+    bool is_cluster_member = false;  // cluster-enabled; see RedisCluster
 };
 
 enum class Data { keep, discard };

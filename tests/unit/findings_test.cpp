@@ -201,10 +201,9 @@ TEST_F(Findings, Why_a_login_failed_decides_the_remedy) {
         HasSubstr("missing_rights: ACL SETUSER <user> +eval"));
     EXPECT_THAT(of_fault(Vote::refused, std::string{detail::no_scripts} + "ERR unknown command 'EVAL'"),
                 HasSubstr("login_refused: do not rename"));
-    EXPECT_THAT(
-        of_fault(Vote::refused, "no sentinel names the master 'a': s:26379: NOAUTH", Cause::sentinels),
-        HasSubstr("sentinel_password"));
-    EXPECT_THAT(of_fault(Vote::unreachable, "no sentinel answers", Cause::sentinels),
+    EXPECT_THAT(of_fault(Vote::refused, "no sentinel names the master 'a': s:26379: NOAUTH", Cause::seeds),
+                HasSubstr("sentinel_password"));
+    EXPECT_THAT(of_fault(Vote::unreachable, "no sentinel answers", Cause::seeds),
                 HasSubstr("unreachable: start the sentinels"));
     EXPECT_THAT(of_fault(Vote::unreachable, "credentials: none", Cause::credentials),
                 HasSubstr("login_refused: check Options::credentials"));
@@ -273,13 +272,16 @@ TEST(CheckTexts, are_printable_and_escaped) {
     report.nodes.push_back({"redis://b", false, {}, {}, {}, {}, {}});
     report.findings.push_back(
         {Severity::error, Code::writes_refused, 1, "redis://b", "a\xff\"b\n", "because", "this"});
-    EXPECT_EQ(to_json(report),
-              R"({"fit":false,"worst":"error","nodes":[{"endpoint":"redis://a","has_answered":true,)"
-              R"("product":"Redis","version":"7\"\\\\x01\\x0a","latency_us":1234,"clock_offset_us":-5,)"
-              R"("clock_jump_us":null},{"endpoint":"redis://b","has_answered":false,"product":"",)"
-              R"("version":"","latency_us":null,"clock_offset_us":null,"clock_jump_us":null}],)"
-              R"("findings":[{"severity":"error","code":"writes_refused","node":1,)"
-              R"("endpoint":"redis://b","what":"a\\xff\"b\\x0a","why":"because","remedy":"this"}]})");
+    EXPECT_EQ(
+        to_json(report),
+        R"({"fit":false,"worst":"error","nodes":[{"endpoint":"redis://a","has_answered":true,)"
+        R"("product":"Redis","version":"7\"\\\\x01\\x0a","latency_us":1234,"clock_offset_us":-5,)"
+        R"("clock_jump_us":null,)"
+        R"("master":null,"epoch":null,"slot":null,"quarantine_us":0},{"endpoint":"redis://b","has_answered":false,"product":"",)"
+        R"("version":"","latency_us":null,"clock_offset_us":null,"clock_jump_us":null,)"
+        R"("master":null,"epoch":null,"slot":null,"quarantine_us":0}],)"
+        R"("findings":[{"severity":"error","code":"writes_refused","node":1,)"
+        R"("endpoint":"redis://b","what":"a\\xff\"b\\x0a","why":"because","remedy":"this"}]})");
     std::ostringstream out;
     out << report;
     EXPECT_EQ(out.str(),
@@ -312,7 +314,7 @@ TEST_F(Findings, A_server_that_closes_silently_may_require_tls) {
     nodes[0].vote = Vote::unreachable;
     nodes[0].fault =
         "Connection reset by peer, and said nothing: " + std::string{detail::tls_fault::silent_end};
-    for (const detail::Cause cause : {detail::Cause::other, detail::Cause::sentinels}) {
+    for (const detail::Cause cause : {detail::Cause::other, detail::Cause::seeds}) {
         nodes[0].cause = cause;
         EXPECT_EQ(only().code, Code::unreachable);
         EXPECT_THAT(only().remedy, HasSubstr("rediss://"));

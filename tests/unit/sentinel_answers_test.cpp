@@ -7,7 +7,7 @@
 #include <optional>
 #include <string>
 
-#include "redlock/hiredis/sentinel/answers.hpp"
+#include "redlock/hiredis/discovery/answers.hpp"
 
 namespace redlock::test {
 namespace {
@@ -22,7 +22,7 @@ class SentinelAnswersOfThree : public ::testing::Test {
         answer.server = {host, 6379};
         answer.epoch = epoch;
         answer.since = since;
-        answer.sentinel = sentinel;
+        answer.seed = sentinel;
         answers.add(answer);
     }
     // Returns the chosen master, or "" if there is none.
@@ -32,7 +32,7 @@ class SentinelAnswersOfThree : public ::testing::Test {
         return master ? master->server.host : "";
     }
 
-    hiredis::SentinelAnswers answers{3};
+    hiredis::SeedAnswers answers{3};
 };
 
 TEST_F(SentinelAnswersOfThree, R25_two_are_enough_and_the_newer_is_believed) {

@@ -27,12 +27,12 @@ _redlock() {
         return
         ;;
     --nodes | --user | --node-timeout | --quarantine | --server-name | --ttl | -w | --wait | -E | --kill-after | --interval | --count | \
-        --connect-timeout | --fence-suffix | --queue-suffix | --hold | --also | --timeout | --conflict-exit-code | -c | --command)
+        --connect-timeout | --fence-suffix | --queue-suffix | --meta-prefix | --hold | --also | --timeout | --conflict-exit-code | -c | --command)
         return
         ;;
     esac
     options='--nodes --nodes-file --user --password-file --node-timeout --quarantine --ca --cert --key --server-name --verbose --help'
-    options+=' --connect-timeout --fence-suffix --queue-suffix'
+    options+=' --connect-timeout --fence-suffix --queue-suffix --meta-prefix'
     case $subcommand in
     run)
         # The lock's name is followed by a command and its arguments.

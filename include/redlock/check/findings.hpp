@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "redlock/check.hpp"
+#include "redlock/check/missing_rights.hpp"
 #include "redlock/check/questions.hpp"
 #include "redlock/check/remedies.hpp"
 #include "redlock/nodes/clock_watch.hpp"
@@ -20,86 +21,13 @@
 #include "redlock/nodes/transport.hpp"
 #include "redlock/options.hpp"
 #include "redlock/result.hpp"
+#include "redlock/text/cluster_nodes.hpp"
 #include "redlock/text/info.hpp"
 #include "redlock/text/printable.hpp"
 #include "redlock/text/times.hpp"
 #include "redlock/text/tls_faults.hpp"
 
 namespace redlock { inline namespace v0_3 { namespace detail {
-
-/// Collects the rights that a user lacks on one node into one finding.
-class MissingRights {
-   public:
-    /// `loss` describes the consequence.
-    void lacks(std::string_view right, Denial denial, Severity severity, std::string_view loss) {
-        if (denial == Denial::none || denial == Denial::key) return;
-        worst_ = std::max(worst_, severity);
-        add(losses_, std::string{loss});
-        if (denial == Denial::unknown_command) return add(unknown_, std::string{right});
-        const bool is_channel = denial == Denial::channel;
-        add(missing_, is_channel ? "the channels redlock:*" : std::string{right});
-        add(grants_, is_channel ? "&redlock:*" : joined({"+", right}));
-    }
-    void lacks_key(const std::string& key) {
-        worst_ = Severity::error;
-        lacks_keys_ = true;
-        add(losses_, "it cannot lock this resource");
-        add(missing_, joined({"the key ", in_quotes(key)}));
-        add(grants_, joined({"~", pattern_of(key)}));
-    }
-
-    [[nodiscard]] bool empty() const noexcept { return losses_.empty(); }
-    [[nodiscard]] Severity worst() const noexcept { return worst_; }
-    [[nodiscard]] std::string what() const {
-        return both(missing_.empty() ? "" : joined({"the user has no rights to ", list_of(missing_, ", ")}),
-                    unknown_.empty() ? "" : joined({"it does not know ", list_of(unknown_, ", ")}));
-    }
-    [[nodiscard]] std::string why() const { return joined({"as a result, ", list_of(losses_, "; ")}); }
-    [[nodiscard]] std::string remedy() const {
-        const std::string_view patterns = "; to cover many names, use patterns such as ~orders/* ~{orders/*";
-        return both(grants_.empty()
-                        ? ""
-                        : joined({"ACL SETUSER <user> ", list_of(grants_, " "), lacks_keys_ ? patterns : ""}),
-                    unknown_.empty() ? "" : "do not rename or disable these commands");
-    }
-
-   private:
-    static void add(std::vector<std::string>& list, std::string word) {
-        if (std::find(list.begin(), list.end(), word) == list.end()) list.push_back(std::move(word));
-    }
-
-    [[nodiscard]] static std::string list_of(const std::vector<std::string>& words,
-                                             std::string_view separator) {
-        std::string list;
-        for (const std::string& word : words) list.append(list.empty() ? "" : separator).append(word);
-        return list;
-    }
-
-    [[nodiscard]] static std::string both(const std::string& one, const std::string& other) {
-        return joined({one, one.empty() || other.empty() ? "" : "; ", other});
-    }
-
-    /// Returns an ACL pattern that matches `key` and is safe to type. A space would start a new ACL rule.
-    [[nodiscard]] static std::string pattern_of(std::string_view key) {
-        std::string pattern;
-        for (const char c : key) {
-            if (c <= ' ' || c > '~' || c == '\'' || c == '"') {
-                pattern.push_back('?');
-                continue;
-            }
-            if (std::string_view{"*?[]\\"}.find(c) != std::string_view::npos) pattern.push_back('\\');
-            pattern.push_back(c);
-        }
-        return pattern;
-    }
-
-    Severity worst_ = Severity::note;
-    bool lacks_keys_ = false;
-    std::vector<std::string> missing_{};
-    std::vector<std::string> unknown_{};  ///< commands that the server does not know
-    std::vector<std::string> grants_{};
-    std::vector<std::string> losses_{};
-};
 
 /// Returns true if a clock offset is large enough to report.
 [[nodiscard]] inline bool is_clock_wrong(std::chrono::microseconds offset,
@@ -132,6 +60,7 @@ class NodeExamination {
         examine_persistence();
         examine_replication();
         examine_rights();
+        examine_lists_key();
         examine_latency();
         examine_clock(true_offset);
     }
@@ -153,7 +82,7 @@ class NodeExamination {
         if (fault.starts_with(not_a_master.text) || fault.starts_with("READONLY")) return found_replica();
         if (fault.starts_with(a_sentinel.text)) return found_sentinel();
         if (facts_.same_server_as && fault == same_server.text) return found_same_server();
-        if (is_cluster_error(fault)) return found_cluster();
+        if (is_cluster_error(fault)) return found_cluster_error(fault);
         if (fault.starts_with(no_release) || fault.starts_with(no_scripts)) return found_no_scripts();
         if (facts_.cause == Cause::tls) return found_unusable(Code::tls_failed, tls_remedy(fault));
         if (facts_.cause == Cause::credentials) {
@@ -161,14 +90,15 @@ class NodeExamination {
                                   "check Options::credentials: it is called with the node for each login, "
                                   "and must return within connect_timeout");
         }
-        if (facts_.vote == Vote::refused)
-            return found_unusable(Code::login_refused, login_remedy(fault, facts_.cause == Cause::sentinels));
+        if (facts_.vote == Vote::refused) return found_unusable(Code::login_refused, refusal_remedy());
         if (fault.find(tls_fault::silent_end) != std::string_view::npos)
             return found_unusable(Code::unreachable, silent_end_remedy);
-        if (facts_.cause == Cause::sentinels) {
+        if (facts_.cause == Cause::seeds) {
             return found_unusable(
                 facts_.vote == Vote::timeout ? Code::no_answer : Code::unreachable,
-                "start the sentinels, or correct their hosts and ports in the URI, or the firewall");
+                facts_.is_cluster()
+                    ? "start the cluster, or correct its hosts and ports in the URI, or the firewall"
+                    : "start the sentinels, or correct their hosts and ports in the URI, or the firewall");
         }
         if (fault.starts_with(backlog_full)) {
             return found_unusable(Code::no_answer, "raise Options::backlog, or make fewer concurrent calls");
@@ -183,6 +113,11 @@ class NodeExamination {
                                   "check whether the server hangs or runs slow commands (SLOWLOG GET), or "
                                   "the network drops packets; then raise connect_timeout and node_timeout");
         }
+        if (facts_.is_cluster()) {
+            return found_unusable(Code::unreachable,
+                                  "wait for the failover, or start the master; clients must be able to reach "
+                                  "the address that it announces (cluster-announce-ip)");
+        }
         if (facts_.endpoint.starts_with("unix:")) {
             return found_unusable(
                 Code::unreachable,
@@ -191,6 +126,12 @@ class NodeExamination {
         found_unusable(
             Code::unreachable,
             "start the server, or correct the URI, the server's bind and protected-mode, or the firewall");
+    }
+
+    [[nodiscard]] std::string_view refusal_remedy() const {
+        const bool is_from_seeds = facts_.cause == Cause::seeds;
+        return facts_.is_cluster() ? cluster_remedy(facts_.fault, is_from_seeds)
+                                   : login_remedy(facts_.fault, is_from_seeds);
     }
 
     void found_unusable(Code code, std::string_view remedy) {
@@ -225,15 +166,43 @@ class NodeExamination {
         found(Severity::error, Code::cluster_mode, "it is a node of a Redis Cluster",
               "a cluster keeps each key on only some of its servers, and fails over to replicas that may not "
               "have it",
-              "cluster-enabled no, on a standalone server");
+              "use redis+cluster://HOSTS/TAG, with another cluster for each node (docs/clusters.md); or "
+              "cluster-enabled no");
+    }
+    void found_cluster_error(std::string_view error) {
+        if (!facts_.is_cluster()) return found_cluster();
+        if (!error.starts_with("CLUSTERDOWN")) return found_slot_moving(std::string{error});
+        found(Severity::error, Code::cluster_down, std::string{error}, no_vote,
+              "see redis-cli --cluster check; with cluster-require-full-coverage no, a failed shard stops "
+              "only its own slots");
+    }
+    void found_slot_moving(std::string what) {
+        found(Severity::error, Code::slot_moving, std::move(what),
+              "it grants no locks until the move has ended, and the quarantine after it",
+              "move slots in only one cluster at a time; redis-cli --cluster fix ends a move that is stuck");
     }
 
     // ---- what INFO says ----------------------------------------------------------------------------
 
-    [[nodiscard]] bool is_cluster() const { return mode_of(facts_.server) == "cluster"; }
+    [[nodiscard]] bool is_in_cluster() const { return mode_of(facts_.server) == "cluster"; }
+
+    /// Returns true if the slot is moving, which explains why the node refuses writes.
+    [[nodiscard]] bool examine_slot() {
+        const Placement& placement = facts_.placement;
+        if (!placement.seed_faults.empty()) {
+            found(Severity::warning, Code::seed_unusable, placement.seed_faults,
+                  "without a usable seed, no client can connect to this cluster",
+                  "list only running members of this cluster in the URI");
+        }
+        const auto master = placement.slot ? master_of(*placement.slot, facts_.cluster_nodes) : std::nullopt;
+        if (!master || !master->is_migrating(*placement.slot)) return false;
+        found_slot_moving(joined({"slot ", *placement.slot, " is moving away from ", placement.master}));
+        return true;
+    }
 
     void examine_server() {
-        if (is_cluster()) found_cluster();
+        const bool is_misnamed = is_in_cluster() && !facts_.is_cluster();
+        if (is_misnamed) found_cluster();
         if (mode_of(facts_.server) == "sentinel") found_sentinel();
         const std::string version{info_field(facts_.server, "redis_version")};
         const std::uint64_t number = version_number(version);
@@ -246,7 +215,7 @@ class NodeExamination {
             found(Severity::note, Code::too_old, joined({"it is Redis ", version}),
                   "it has no channel ACLs, and no longer gets security fixes", "upgrade the server");
         }
-        if (!is_cluster()) examine_writes();
+        if (!is_misnamed && !examine_slot()) examine_writes();
     }
 
     /// Returns a reason to refuse writes that is visible in INFO, or nothing.
@@ -275,7 +244,7 @@ class NodeExamination {
         }
         if (refusal.empty()) return;
         if (refusal.starts_with("READONLY")) return found_replica();  // reached if INFO is denied
-        if (is_cluster_error(refusal)) return found_cluster();
+        if (is_cluster_error(refusal)) return found_cluster_error(refusal);
         found(Severity::error, Code::writes_refused, std::string{refusal}, why,
               "fix the cause that it reports; see also the server's log");
     }
@@ -348,9 +317,9 @@ class NodeExamination {
 
     void examine_replication() {
         // Without sentinels a new client may miss that the name leads to a promoted replica.
-        const bool is_followed = facts_.endpoint.find("+sentinel://") != std::string::npos;
+
         std::uint64_t replicas = 0;
-        if (!(is_followed && has_quarantine()) && !is_cluster() &&
+        if (!(facts_.has_seeds() && has_quarantine()) && !is_in_cluster() &&
             read_number(info_field(facts_.replication, "connected_slaves"), replicas) && replicas > 0) {
             found(Severity::warning, Code::replicated,
                   joined({"it has ", replicas, replicas == 1 ? " replica" : " replicas"}),
@@ -389,8 +358,21 @@ class NodeExamination {
                          ? "restarts go unnoticed, so it may not grant locks"
                          : "two URIs that lead to one server have two votes, and a replica is noticed late");
         for (const std::string& key : facts_.no_keys) rights.lacks_key(key);
+
         if (rights.empty()) return;
         found(rights.worst(), Code::missing_rights, rights.what(), rights.why(), rights.remedy());
+    }
+
+    /// Locks work without this key, and users from before it existed lack the right to it.
+    void examine_lists_key() {
+        if (facts_.lists_refusal.empty()) return;
+        const bool is_denied = denial_of(facts_.lists_refusal) == Denial::key;
+        found(Severity::note, Code::lists_unknown,
+              joined({is_denied ? "the user has no rights to the key " : "other data is in the key ",
+                      in_quotes(facts_.lists_key)}),
+              "clients with another list of nodes go unnoticed",
+              is_denied ? joined({"ACL SETUSER <user> ~", facts_.lists_key})
+                        : "another Options::meta_prefix, in all clients");
     }
 
     // ---- time --------------------------------------------------------------------------------------

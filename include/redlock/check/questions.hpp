@@ -16,6 +16,7 @@
 #include "redlock/core/claim.hpp"
 #include "redlock/core/scripts.hpp"
 #include "redlock/nodes/eligibility.hpp"
+#include "redlock/nodes/node_lists.hpp"
 #include "redlock/nodes/transport.hpp"
 #include "redlock/options.hpp"
 #include "redlock/result.hpp"
@@ -157,6 +158,20 @@ struct NodeFacts {
     bool jump_is_of_another_server = false;
     std::optional<Quarantine> quarantine{};  ///< set if the node may not vote on acquisitions
     std::optional<CertificateDates> certificate{};
+    Placement placement{};
+    std::string cluster_nodes{};  ///< the reply to CLUSTER NODES, if the node is a cluster
+    std::vector<OtherList> other_lists{};
+    std::string lists_key{};
+    std::string lists_refusal{};  ///< set if the user may not use that key, or it has foreign data
+
+    /// These test the URI, so they also work if the node did not answer.
+    [[nodiscard]] bool is_cluster() const { return has_scheme("+cluster"); }
+    [[nodiscard]] bool has_seeds() const { return is_cluster() || has_scheme("+sentinel"); }
+
+   private:
+    [[nodiscard]] bool has_scheme(std::string_view end) const {
+        return std::string_view{endpoint}.substr(0, endpoint.find(':')).ends_with(end);
+    }
 };
 
 }}}  // namespace redlock::detail

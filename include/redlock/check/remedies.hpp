@@ -27,7 +27,7 @@ template <std::size_t Count>
 }
 
 inline constexpr std::string_view silent_end_remedy =
-    "if it requires TLS: rediss:// in the URI (with sentinels rediss+sentinel://), and Options::tls; "
+    "if it requires TLS: rediss:// in the URI (or rediss+sentinel://, rediss+cluster://), and Options::tls; "
     "otherwise check that it is running, and read its log";
 
 /// For a master whose address comes from a sentinel, not from the URI.
@@ -40,6 +40,19 @@ inline constexpr std::string_view silent_end_remedy =
         Remedy{tls_fault::other_name,
                "a certificate for the address that the sentinels name; or have them name a host "
                "(resolve-hostnames, announce-hostnames), or set TlsOptions::server_name"},
+    };
+    return remedy_for(fault, remedies, otherwise);
+}
+
+/// For a master whose address comes from its cluster.
+[[nodiscard]] inline std::string_view tls_remedy_of_member(std::string_view fault,
+                                                           std::string_view otherwise) noexcept {
+    constexpr std::array remedies{
+        Remedy{tls_fault::plain_server,
+               "the cluster names a port without TLS: tls-cluster yes on all its servers"},
+        Remedy{tls_fault::other_name,
+               "a certificate for the address that the cluster names; or cluster-announce-hostname, or "
+               "TlsOptions::server_name"},
     };
     return remedy_for(fault, remedies, otherwise);
 }
@@ -66,16 +79,18 @@ inline constexpr std::string_view silent_end_remedy =
                "the server may have too many clients, which it cannot report over TLS: see maxclients and "
                "rejected_connections in INFO; otherwise check its log, and that the URI has its tls-port"},
         Remedy{tls_fault::plain_server,
-               "redis:// in the URI (with sentinels redis+sentinel://) if the server has no TLS; otherwise "
+               "redis:// in the URI (or redis+sentinel://, redis+cluster://) if the server has no TLS; "
+               "otherwise "
                "its tls-port"},
         Remedy{tls_fault::plain_client,
-               "rediss:// in the URI (with sentinels rediss+sentinel://), and Options::tls"},
+               "rediss:// in the URI (or rediss+sentinel://, rediss+cluster://), and Options::tls"},
     };
     const std::string_view remedy =
         remedy_for(fault, remedies,
                    "check the server's log, and that the URI has its tls-port; a server without TLS needs "
                    "redis://; its certificate must be signed by a CA in TlsOptions::ca_file, and match the "
                    "URI's host or TlsOptions::server_name");
+    if (fault.find(named_by_seed) != std::string_view::npos) return tls_remedy_of_member(fault, remedy);
     const bool is_master = fault.find(named_by_sentinel) != std::string_view::npos;
     return is_master ? tls_remedy_of_master(fault, remedy) : remedy;
 }
@@ -124,6 +139,27 @@ inline constexpr std::string_view silent_end_remedy =
     };
     return remedy_for(fault, server_remedies,
                       "correct the host and the port in the URI: is it a Redis server? See also its log");
+}
+
+/// Like login_remedy(), for a cluster. Its seeds and its master share one login.
+[[nodiscard]] inline std::string_view cluster_remedy(std::string_view fault, bool is_from_seeds) noexcept {
+    constexpr std::array seed_remedies{
+        Remedy{"cluster support disabled", "redis:// in the URI: the server is not in a cluster"},
+        Remedy{"not in the same cluster", "list only members of one cluster in the URI"},
+        Remedy{"no master of that slot",
+               "assign all slots (redis-cli --cluster check), or correct the hosts in the URI"},
+        Remedy{"NOPERM", "ACL SETUSER <user> +cluster|nodes, on all servers of the cluster"},
+    };
+    constexpr std::string_view mark_rights =
+        "ACL SETUSER <user> ~{<tag>}* +eval +info +time +get +set, on all servers of the cluster";
+    constexpr std::array master_remedies{
+        Remedy{"NOPERM", mark_rights},
+        Remedy{"The user executing the script", mark_rights},
+        Remedy{"FOREIGN", "rename that key, or set another Options::meta_prefix in all clients"},
+    };
+    const std::string_view otherwise = login_remedy(fault, false);
+    return is_from_seeds ? remedy_for(fault, seed_remedies, otherwise)
+                         : remedy_for(fault, master_remedies, otherwise);
 }
 
 }}}  // namespace redlock::detail

@@ -62,13 +62,39 @@ inline void examine_node_count(std::size_t count, std::vector<Finding>& findings
           "use an odd number");
 }
 
-/// Always reports sentinel nodes, because we cannot know the longest ttl that the quarantine must cover.
+/// Reports each other list once, by the node that shows it in the worst light.
+inline void examine_lists(const std::vector<NodeFacts>& all, std::vector<Finding>& findings) {
+    std::vector<OtherList> lists;
+    for (const NodeFacts& facts : all)
+        lists.insert(lists.end(), facts.other_lists.begin(), facts.other_lists.end());
+    for (const bool is_dangerous : {true, false}) {
+        while (true) {
+            const auto found = std::find_if(lists.begin(), lists.end(), [=](const OtherList& list) {
+                return list.allows_two_holders == is_dangerous;
+            });
+            if (found == lists.end()) break;
+            findings.push_back(
+                {is_dangerous ? Severity::error : Severity::warning,
+                 Finding::Code::other_list,
+                 std::nullopt,
+                 {},
+                 found->text(),
+                 std::string{found->consequence()},
+                 "one list for all clients; until then, run only the servers that are in both "
+                 "(docs/operations.md); an unrelated application needs its own Options::meta_prefix"});
+            std::erase_if(lists,
+                          [digest = found->digest](const OtherList& list) { return list.digest == digest; });
+        }
+    }
+}
+
+/// Always reports nodes with seeds, because we cannot know the longest ttl that the quarantine must cover.
 inline void examine_failovers(const std::vector<NodeFacts>& all, const Options& options,
                               std::vector<Finding>& findings) {
-    const bool has_sentinels = std::any_of(all.begin(), all.end(), [](const NodeFacts& facts) {
-        return facts.endpoint.find("+sentinel://") != std::string::npos;
-    });
-    if (!has_sentinels) return;
+    const auto first =
+        std::find_if(all.begin(), all.end(), [](const NodeFacts& facts) { return facts.has_seeds(); });
+    if (first == all.end()) return;
+    const bool is_cluster = first->is_cluster();
     const std::chrono::milliseconds quarantine = quarantine_of(options);
     constexpr std::chrono::seconds least{5};  // clients may take this long to leave the old master
     findings.push_back(
@@ -76,11 +102,13 @@ inline void examine_failovers(const std::vector<NodeFacts>& all, const Options& 
          Finding::Code::failover,
          std::nullopt,
          {},
-         joined({"nodes are found through sentinels, and restart_quarantine is ", quarantine.count(), " ms"}),
+         joined({is_cluster ? "nodes are clusters" : "nodes are found through sentinels",
+                 ", and restart_quarantine is ", quarantine.count(), " ms"}),
          "after a failover the new master may lack the newest locks, and grants them to other clients if "
          "they outlast the quarantine",
-         "Options::restart_quarantine: at least the longest ttl in use, extensions included, plus 5 s "
-         "(docs/sentinel.md)"});
+         joined({"Options::restart_quarantine: at least the longest ttl in use, extensions included, plus 5 "
+                 "s (docs/",
+                 is_cluster ? "clusters" : "sentinel", ".md)"})});
 }
 
 /// Reports this machine's clock if most nodes agree on a different time.
@@ -148,6 +176,7 @@ inline void examine_own_tls(const std::vector<NodeFacts>& all, const Options& op
     CheckReport report;
     const std::chrono::sys_seconds now{std::chrono::seconds{wall_us / 1'000'000}};
     const std::chrono::microseconds true_offset = median_offset(all);
+    examine_lists(all, report.findings);
     examine_node_count(all.size(), report.findings);
     examine_failovers(all, options, report.findings);
     examine_own_clock(all, true_offset, report.findings);
@@ -161,6 +190,11 @@ inline void examine_own_tls(const std::vector<NodeFacts>& all, const Options& op
                                facts.latency,  facts.clock_offset, facts.jump};
         if (!redis.empty() || !valkey.empty()) node.product = valkey.empty() ? "Redis" : "Valkey";
         node.version = valkey.empty() ? redis : valkey;
+        node.master = facts.placement.master;
+        node.epoch = facts.placement.epoch;
+        node.slot = facts.placement.slot;
+        if (facts.quarantine)
+            node.quarantine = std::chrono::ceil<std::chrono::milliseconds>(facts.quarantine->left);
         report.nodes.push_back(std::move(node));
         NodeExamination{all, i, probes, options, report.findings}.run(true_offset, is_quorum_lost(all));
         examine_certificate(facts.certificate, now, i, facts.endpoint, report.findings);

@@ -39,6 +39,9 @@ template <class Engine>
         return status;
     }
     status.role = NodeStatus::Role::master;
+    status.master = node.placement.master;
+    status.epoch = node.placement.epoch;
+    status.slot = node.placement.slot;
     if (ballot.vote == Vote::timeout) {
         status.state = State::silent;
         status.detail = "it does not answer";

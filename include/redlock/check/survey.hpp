@@ -7,6 +7,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -15,6 +16,7 @@
 #include "redlock/check/report.hpp"
 #include "redlock/core/claim.hpp"
 #include "redlock/core/command.hpp"
+#include "redlock/core/meta_scripts.hpp"
 #include "redlock/core/round_factory.hpp"
 #include "redlock/engine/engine.hpp"
 #include "redlock/options.hpp"
@@ -35,7 +37,8 @@ class Survey {
     /// If `resource` is not empty, the rights to its keys are probed too.
     Survey(EngineType& engine, const Token& random, const std::string& resource)
         : engine_{engine},
-          probes_{right_probes(unused_key(random, resource), "redlock:" + random.str(), options())} {
+          probes_{right_probes(unused_key(random, resource, engine.tag()), "redlock:" + random.str(),
+                               options())} {
         if (resource.empty()) return;
         keys_.push_back(resource);
         if (options().fencing) keys_.push_back(fence_key(resource, options().fence_suffix));
@@ -74,6 +77,7 @@ class Survey {
                 engine_.submit(answers_.back());
             }
         }
+        ask_each_its_own();
         last_ = round_of(time_command());
         co_await engine_.verdict_of(last_, nullptr);
         note_absent(last_);
@@ -87,8 +91,10 @@ class Survey {
     [[nodiscard]] const Options& options() const noexcept { return engine_.options(); }
 
     /// Returns a key that does not exist, and that the ACL pattern for `resource` probably covers.
-    [[nodiscard]] static std::string unused_key(const Token& random, const std::string& resource) {
-        return (resource.empty() ? "redlock-check" : resource) + ":" + random.str();
+    [[nodiscard]] static std::string unused_key(const Token& random, const std::string& resource,
+                                                std::string_view tag) {
+        if (!resource.empty()) return resource + ":" + random.str();
+        return joined({tag.empty() ? "" : "{", tag, tag.empty() ? "" : "}", "redlock-check:", random.str()});
     }
 
     /// Marks the nodes that did not answer `round`, so that they are not asked again.
@@ -130,6 +136,26 @@ class Survey {
         RoundPtr round = round_of(std::move(command));
         engine_.submit(round);
         return round;
+    }
+
+    /// Asks the questions that differ from node to node.
+    void ask_each_its_own() {
+        const auto ask_only = [this](std::size_t node, const Words& words) {
+            RoundPtr round = round_of(question_command(words));
+            for (std::size_t i = 0; i < engine_.size(); ++i) {
+                if (i != node && !absent_since_[i]) round->set_vote(i, Vote::unreachable);
+            }
+            engine_.submit(round);
+            return round;
+        };
+        const auto& lists = engine_.nodes().lists();
+        lists_.resize(engine_.size());
+        cluster_nodes_.resize(engine_.size());
+        for (std::size_t i = 0; i < engine_.size(); ++i) {
+            if (!lists.key(i).empty())
+                lists_[i] = ask_only(i, {"EVAL", std::string{lists_text}, "1", lists.key(i), lists.digest()});
+            if (engine_.nodes()[i].placement.slot) cluster_nodes_[i] = ask_only(i, {"CLUSTER", "NODES"});
+        }
     }
 
     /// Returns the questions about the server, then the right probes, then two probes per key.
@@ -228,7 +254,20 @@ class Survey {
         add_jump(i, facts);
         facts.quarantine = engine_.nodes()[i].quarantine();
         facts.certificate = engine_.nodes()[i].certificate;
+        facts.placement = engine_.nodes()[i].placement;
+        if (cluster_nodes_[i]) facts.cluster_nodes = reply_text(cluster_nodes_[i], i);
+        if (lists_[i]) add_other_lists(i, facts);
         return facts;
+    }
+
+    void add_other_lists(std::size_t i, NodeFacts& facts) const {
+        const auto& lists = engine_.nodes().lists();
+        const Ballot& ballot = lists_[i]->ballots[i];
+        if (ballot.vote == Vote::granted) facts.other_lists = lists.others_in(ballot.text);
+        facts.lists_key = lists.key(i);
+        const bool is_foreign = has_code(ballot.text, "FOREIGN") || has_code(ballot.text, "WRONGTYPE");
+        if (ballot.vote == Vote::refused && (is_foreign || denial(lists_[i], i) == Denial::key))
+            facts.lists_refusal = ballot.text;
     }
 
     /// The write probe has a deliberate syntax error. The server checks the key's permissions first and the
@@ -261,7 +300,9 @@ class Survey {
     TimePoint until_{};
     std::int64_t wall_us_ = 0;  ///< the wall clock at asked_at_
     RoundPtr time_;
-    std::vector<RoundPtr> answers_;  ///< one per entry of all_questions()
+    std::vector<RoundPtr> answers_;        ///< one per entry of all_questions()
+    std::vector<RoundPtr> lists_;          ///< per node; null if it was not asked
+    std::vector<RoundPtr> cluster_nodes_;  ///< likewise
     RoundPtr last_;
 };
 

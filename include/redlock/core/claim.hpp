@@ -12,6 +12,7 @@
 
 #include "redlock/fwd.hpp"
 #include "redlock/support/ref.hpp"
+#include "redlock/text/hash.hpp"
 #include "redlock/text/printable.hpp"
 
 namespace redlock { inline namespace v0_3 { namespace detail {
@@ -23,9 +24,7 @@ namespace redlock { inline namespace v0_3 { namespace detail {
 /// so no tag can cover the whole name, and a server in cluster mode answers CROSSSLOT.
 [[nodiscard]] inline std::array<std::string_view, 4> companion_key(std::string_view resource,
                                                                    std::string_view suffix) {
-    const std::size_t open = resource.find('{');
-    const std::size_t close = open == std::string_view::npos ? open : resource.find('}', open);
-    const bool is_tagged = close != std::string_view::npos && close > open + 1;
+    const bool is_tagged = !hash_tag_of(resource).empty();
     return {is_tagged ? "" : "{", resource,
             is_tagged ? "::" : "}:", suffix};  // "x" and "{x}" are two resources
 }

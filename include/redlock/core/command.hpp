@@ -15,6 +15,7 @@
 #include <vector>
 
 #include "redlock/core/claim.hpp"
+#include "redlock/core/meta_scripts.hpp"
 #include "redlock/core/scripts.hpp"
 #include "redlock/memory/small_vector.hpp"
 #include "redlock/text/printable.hpp"
@@ -86,7 +87,8 @@ class Command {
         load,
         time,
         question,
-        probe
+        probe,
+        announce
     };
 
     /// If `script` is set, the request is an EVALSHA of it.
@@ -127,7 +129,8 @@ class Command {
     [[nodiscard]] std::vector<std::string_view> secrets() const {
         const auto all = arguments();
         std::vector<std::string_view> list{all.begin(), all.end()};
-        if (kind_ == Kind::load || kind_ == Kind::question || list.size() < 3) return {};
+        if (kind_ == Kind::load || kind_ == Kind::question || kind_ == Kind::announce || list.size() < 3)
+            return {};
         if (script_ == nullptr && kind_ == Kind::release)
             return {list[1], list.back()};                  // DELEX key IFEQ token
         if (script_ == nullptr) return {list[1], list[2]};  // SET key token
@@ -170,7 +173,7 @@ struct CommandTraits {
 };
 
 /// Has one row per kind, in the order of Command::Kind.
-inline constexpr std::array<CommandTraits, 13> command_traits{{
+inline constexpr std::array<CommandTraits, 14> command_traits{{
     {.kind = Command::Kind::acquire, .makes_keys = true, .obeys_quarantine = true, .checks_role = true},
     {.kind = Command::Kind::adopt, .obeys_quarantine = true, .checks_role = true},
     {.kind = Command::Kind::commit},
@@ -184,6 +187,7 @@ inline constexpr std::array<CommandTraits, 13> command_traits{{
     {.kind = Command::Kind::time, .checks_role = true},
     {.kind = Command::Kind::question, .may_be_refused = true},
     {.kind = Command::Kind::probe, .obeys_quarantine = true},
+    {.kind = Command::Kind::announce, .may_be_refused = true},
 }};
 
 static_assert([] {
@@ -352,6 +356,14 @@ enum class ConditionalDelete : std::uint8_t {
     RequestWriter writer{1};
     writer.arg("TIME");
     return {Command::Kind::time, std::move(writer)};
+}
+
+/// Announces our list of nodes for `time`, and returns the other lists in use.
+[[nodiscard]] inline Command announce_command(std::string_view key, std::string_view list,
+                                              std::chrono::milliseconds time, std::string_view description) {
+    RequestWriter writer{7};
+    writer.arg("EVAL").arg(lists_text).arg("1").arg(key).arg(list).arg(time).arg(description);
+    return {Command::Kind::announce, std::move(writer)};
 }
 
 /// Shows whether the node is a replica, or was one.

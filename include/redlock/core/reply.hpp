@@ -197,7 +197,7 @@ using Ballots = PerNode<Ballot>;
     }
     if (kind == Command::Kind::peek) return read_peek_reply(reply);
     if (kind == Command::Kind::time) return read_time_reply(reply);
-    if (kind == Command::Kind::question) return read_question_reply(reply);
+    if (kind == Command::Kind::question || kind == Command::Kind::announce) return read_question_reply(reply);
     const std::size_t values = kind == Command::Kind::extend ? 1 : kind == Command::Kind::enlist ? 3 : 0;
     if (values != 0 && reply.kind == Reply::Kind::array) {
         Ballot answer = read_acquire_reply(reply);

@@ -52,6 +52,11 @@ class Scheduler : protected TransportEvents {
     [[nodiscard]] const Options& options() const noexcept { return options_; }
     [[nodiscard]] std::size_t size() const noexcept { return transport_->size(); }
     [[nodiscard]] Transport& transport() const noexcept { return *transport_; }
+    /// Returns the hash tag that all names must have, or an empty string.
+    [[nodiscard]] std::string_view tag() const noexcept {
+        if constexpr (requires { transport_->tag(); }) return transport_->tag();
+        return {};
+    }
     [[nodiscard]] Upcalls<TimePoint>& upcalls() const noexcept { return upcalls_; }
     /// Returns null without an observer.
     [[nodiscard]] Reporter<Scheduler>* reporter() const noexcept { return reporter_.get(); }
@@ -157,6 +162,7 @@ class Scheduler : protected TransportEvents {
     }
 
     void on_connection_changed() {
+        nodes_.lists().on_connection_changed();
         if (awaiting_connections_.empty() || nodes_.lacks_connections()) return;
         for (const SuspendedPtr& suspended : std::exchange(awaiting_connections_, {})) resume(*suspended);
     }

@@ -15,36 +15,36 @@
 #include <vector>
 
 #include "redlock/endpoint.hpp"
+#include "redlock/hiredis/discovery/discovery.hpp"
 #include "redlock/hiredis/login.hpp"
 #include "redlock/hiredis/route.hpp"
-#include "redlock/hiredis/sentinel/sentinels.hpp"
 #include "redlock/hiredis/stream.hpp"
 #include "redlock/hiredis/system.hpp"
 #include "redlock/hiredis/tls_stream.hpp"
 #include "redlock/nodes/transport.hpp"
 #include "redlock/options.hpp"
+#include "redlock/text/hash.hpp"
 #include "redlock/text/printable.hpp"
 #include "redlock/text/tls_faults.hpp"
 
 namespace redlock { inline namespace v0_3 { namespace hiredis {
 
-/// Asks the sentinels for the master first, if the node has any. Ends as `ready` or `failed` within
+/// Asks the seeds for the master first, if the node has any. Ends as `ready` or `failed` within
 /// connect_timeout. If an address fails, the next one is tried at once; a silent address gets its share of
 /// the time.
 template <class System>
 class ConnectAttempt {
    public:
     using ByteStream = typename System::ByteStream;
-    enum class Stage : std::uint8_t { asking, looking_up, connecting, logging_in, ready, failed };
+    enum class Stage : std::uint8_t { preparing, asking, looking_up, connecting, logging_in, ready, failed };
 
     explicit ConnectAttempt(Route<System>& route)
         : route_{route},
           until_{now() + route.options.connect_timeout},
           credentials_call_{route.ask_for_credentials()} {
-        if (route_.sentinels) {
-            stage_ = Stage::asking;
-            route_.sentinels->ask(until_);
-            take_master();
+        if (route_.discovery) {
+            stage_ = Stage::preparing;
+            ask_seeds();
         } else {
             look_up();
         }
@@ -52,7 +52,7 @@ class ConnectAttempt {
     ConnectAttempt(const ConnectAttempt&) = delete;
     ConnectAttempt& operator=(const ConnectAttempt&) = delete;
     ~ConnectAttempt() {
-        if (route_.sentinels) route_.sentinels->cancel();
+        if (route_.discovery) route_.discovery->cancel();
     }
 
     [[nodiscard]] Stage stage() const noexcept { return stage_; }
@@ -64,22 +64,30 @@ class ConnectAttempt {
     [[nodiscard]] detail::NodeInfo info() const {
         detail::NodeInfo info = login_->info();
         info.certificate = stream_->peer_certificate();
-        if (!route_.sentinels) {
+        if (!route_.discovery) {
             info.history.reset();
             return info;
         }
+        const Master& master = *route_.discovery->master();
+        info.placement.master = name_of(master.server);
+        if (master.epoch >= 0) info.placement.epoch = master.epoch;
+        if (route_.discovery->is_cluster()) {  // the mark has set its history and uptime
+            info.placement.slot = detail::slot_of(route_.endpoint.tag());
+            info.placement.seed_faults = route_.discovery->faults();
+            if (!info.history) info.history = "";
+            return info;
+        }
         // Prefer the epoch: a server also changes its replication ID an hour after its last replica left.
-        const Master& master = *route_.sentinels->master();
         info.history =
             master.epoch >= 0 ? detail::joined({"epoch ", master.epoch}) : info.history.value_or("");
         const auto since = std::chrono::floor<std::chrono::seconds>(master.since);
         info.uptime = std::min(info.uptime, since);
         return info;
     }
-    /// Returns true if the sentinels name a master that replaces `master`.
+    /// Returns true if the seeds name a master that replaces `master`.
     [[nodiscard]] bool has_other_master(const Master& master) const {
-        return route_.sentinels && stage_ > Stage::asking && route_.sentinels->master() &&
-               master.is_replaced_by(*route_.sentinels->master());
+        return route_.discovery && stage_ > Stage::asking && route_.discovery->master() &&
+               master.is_replaced_by(*route_.discovery->master());
     }
     /// Precondition: the attempt is ready.
     [[nodiscard]] std::unique_ptr<Stream<ByteStream>> take_stream() noexcept { return std::move(stream_); }
@@ -89,16 +97,16 @@ class ConnectAttempt {
     }
 
     [[nodiscard]] pollfd interest() const noexcept {
-        if (stage_ == Stage::asking) return route_.sentinels->interest();
+        if (stage_ == Stage::asking) return route_.discovery->interest();
         return stream_ ? stream_->interest(stage_ == Stage::connecting) : pollfd{-1, 0, 0};
     }
     [[nodiscard]] SteadyTime deadline() const noexcept {
-        if (stage_ == Stage::asking) return std::min(until_, route_.sentinels->deadline());
+        if (stage_ == Stage::asking) return std::min(until_, route_.discovery->deadline());
         if (stream_ && stream_->is_broken()) return {};
-        return stage_ == Stage::looking_up ? until_ : std::min(until_, address_until_);
+        return stage_ < Stage::connecting ? until_ : std::min(until_, address_until_);
     }
     void flush() {
-        if (stage_ == Stage::asking) route_.sentinels->flush();
+        if (stage_ == Stage::asking) route_.discovery->flush();
         if (stage_ == Stage::logging_in) stream_->flush();
     }
     void abandon() const noexcept {
@@ -107,8 +115,9 @@ class ConnectAttempt {
 
     /// Makes progress without blocking. `ready` holds the events that poll() returned for the socket.
     void advance(short ready, SteadyTime when) {
+        if (stage_ == Stage::preparing) ask_seeds();
         if (stage_ == Stage::asking) {
-            route_.sentinels->advance(std::exchange(ready, short{0}), when);
+            route_.discovery->advance(std::exchange(ready, short{0}), when);
             take_master();
         }
         if (stage_ == Stage::looking_up) take_answers();
@@ -135,7 +144,8 @@ class ConnectAttempt {
 
     [[nodiscard]] detail::Cause cause_of_timeout() const {
         using detail::Cause;
-        if (stage_ == Stage::asking) return Cause::sentinels;
+        if (stage_ == Stage::preparing) return Cause::credentials;
+        if (stage_ == Stage::asking) return Cause::seeds;
         if (stage_ == Stage::looking_up)
             return route_.addresses.is_looking_up() ? Cause::other : Cause::credentials;
         return stage_ == Stage::logging_in && stream_->is_in_handshake() ? Cause::tls : Cause::other;
@@ -148,25 +158,33 @@ class ConnectAttempt {
         return detail::joined({"no ", what, " within ", limit.count(), " ms"});
     }
 
-    // ---- sentinels ---------------------------------------------------------------------------------
+    // ---- seeds -------------------------------------------------------------------------------------
 
-    /// Connects to the master that the sentinels name, unless this attempt has already tried it.
+    /// The seeds of a cluster need the same login as its master, so they wait for Options::credentials.
+    void ask_seeds() {
+        if (route_.discovery->is_cluster() && !take_credentials()) return;
+        stage_ = Stage::asking;
+        route_.discovery->ask(until_);
+        take_master();
+    }
+
+    /// Connects to the master that the seeds name, unless this attempt has already tried it.
     void take_master() {
         for (;;) {
-            Sentinels<System>& sentinels = *route_.sentinels;
-            if (sentinels.is_asking()) return;
-            if (!sentinels.master()) {
-                if (!std::exchange(has_fault_, true)) fault_.set(sentinels.fault());
+            Discovery<System>& discovery = *route_.discovery;
+            if (discovery.is_asking()) return;
+            if (!discovery.master()) {
+                if (!std::exchange(has_fault_, true)) fault_.set(discovery.fault());
                 return fail();
             }
-            note_master(*sentinels.master());
-            const HostPort& server = sentinels.master()->server;
+            note_master(*discovery.master());
+            const HostPort& server = discovery.master()->server;
             if (std::find(tried_.begin(), tried_.end(), server) == tried_.end()) {
                 tried_.push_back(server);
                 route_.addresses.move_to(server);
                 return look_up();
             }
-            if (!sentinels.ask_next()) return fail();
+            if (!discovery.ask_next()) return fail();
         }
     }
 
@@ -177,9 +195,9 @@ class ConnectAttempt {
         last = master;
     }
 
-    /// Call when the master proves unusable: other sentinels may name a different one.
-    void ask_next_sentinel() {
-        if (!route_.sentinels || !route_.sentinels->ask_next()) return fail();
+    /// Call when the master proves unusable: other seeds may name a different one.
+    void ask_next_seed() {
+        if (!route_.discovery || !route_.discovery->ask_next()) return fail();
         stage_ = Stage::asking;
         take_master();
     }
@@ -200,14 +218,17 @@ class ConnectAttempt {
             if (route_.addresses.left() == 0)
                 note({Vote::unreachable, detail::joined({"host name: ", error})});
         }
-        if (route_.addresses.left() > 0 && credentials_call_) {
-            if (!route_.take_credentials(credentials_call_, error)) return;
-            if (!error.empty()) {
-                note({Vote::unreachable, error, detail::Cause::credentials});
-                return fail();
-            }
-        }
-        try_next();
+        if (route_.addresses.left() == 0 || take_credentials()) try_next();
+    }
+
+    /// Returns false while Options::credentials runs, or if it has failed, which ends the attempt.
+    [[nodiscard]] bool take_credentials() {
+        std::string error;
+        if (credentials_call_ && !route_.take_credentials(credentials_call_, error)) return false;
+        if (error.empty()) return true;
+        note({Vote::unreachable, error, detail::Cause::credentials});
+        fail();
+        return false;
     }
 
     void try_next() {
@@ -219,7 +240,7 @@ class ConnectAttempt {
             address_until_ = opened_ + std::max(SteadyTime::duration::zero(), until_ - opened_) / share;
             if (open()) return;
         }
-        ask_next_sentinel();
+        ask_next_seed();
     }
 
     /// Starts connecting to the current address. Returns false if that fails at once.
@@ -353,10 +374,11 @@ class ConnectAttempt {
         if (has_fault_ && weight(fault.vote) <= weight(fault_.vote)) return;
         fault_.set(fault);
         has_fault_ = true;
-        if (stage_ == Stage::asking || !route_.sentinels || !route_.sentinels->master()) return;
-        const Master& master = *route_.sentinels->master();
-        fault_.text = detail::joined({fault_.text, " (", master.server.host, ":", master.server.port,
-                                      detail::named_by_sentinel, master.sentinel, ")"});
+        if (stage_ <= Stage::asking || !route_.discovery || !route_.discovery->master()) return;
+        const Master& master = *route_.discovery->master();
+        const std::string_view named_by =
+            route_.discovery->is_cluster() ? detail::named_by_seed : detail::named_by_sentinel;
+        fault_.text = detail::joined({fault_.text, " (", name_of(master.server), named_by, master.seed, ")"});
     }
 
     void fail() {

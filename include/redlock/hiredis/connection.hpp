@@ -18,8 +18,8 @@
 #include "redlock/endpoint.hpp"
 #include "redlock/hiredis/backoff.hpp"
 #include "redlock/hiredis/connect_attempt.hpp"
+#include "redlock/hiredis/discovery/master_watch.hpp"
 #include "redlock/hiredis/route.hpp"
-#include "redlock/hiredis/sentinel/master_watch.hpp"
 #include "redlock/hiredis/stream.hpp"
 #include "redlock/hiredis/system.hpp"
 #include "redlock/hiredis/wire.hpp"
@@ -47,7 +47,7 @@ class Connection {
           is_wanted_{is_subscription()},
           silence_limit_{
               std::max<std::chrono::milliseconds>(std::chrono::seconds{2}, 10 * options.node_timeout)} {
-        if (route_.sentinels) watch_.emplace(*route_.sentinels, options.connect_timeout);
+        if (route_.discovery) watch_.emplace(*route_.discovery, options.connect_timeout);
     }
 
     [[nodiscard]] const std::string& name() const noexcept { return name_; }
@@ -101,11 +101,11 @@ class Connection {
         flush();
         watched_stream_ = stream_serial_;
         watched_attempt_ = attempt_serial_;
-        is_sentinel_watched_ = is_watching();
+        is_seed_watched_ = is_watching();
         watched.push_back(stream_ ? stream_->interest() : pollfd{-1, 0, 0});
-        watched.push_back(attempt_               ? attempt_->interest()
-                          : is_sentinel_watched_ ? route_.sentinels->interest()
-                                                 : pollfd{-1, 0, 0});
+        watched.push_back(attempt_           ? attempt_->interest()
+                          : is_seed_watched_ ? route_.discovery->interest()
+                                             : pollfd{-1, 0, 0});
     }
     static constexpr std::size_t sockets = 2;  ///< how many prepare() adds
 
@@ -130,14 +130,14 @@ class Connection {
         const auto ready_if = [&](bool is_watched) { return is_watched ? ready[1].revents : short{0}; };
         if (attempt_) return advance_attempt(ready_if(watched_attempt_ == attempt_serial_), when, events);
         check_silence(when);
-        if (is_watching()) advance_watch(ready_if(is_sentinel_watched_), when, events);
+        if (is_watching()) advance_watch(ready_if(is_seed_watched_), when, events);
     }
 
     /// Closes a forked child's sockets. Touches nothing that another thread could be changing at the fork.
     void abandon() const noexcept {
         if (stream_) stream_->abandon();
         if (attempt_) attempt_->abandon();
-        if (route_.sentinels) route_.sentinels->abandon();
+        if (route_.discovery) route_.discovery->abandon();
     }
 
    private:
@@ -206,7 +206,7 @@ class Connection {
     void advance_attempt(short ready, SteadyTime when, detail::TransportEvents& events) {
         attempt_->advance(ready, when);
         const bool is_replaced = stream_ && watch_ && attempt_->has_other_master(watch_->followed());
-        if (is_replaced && !retire_stream(master_replaced, events)) return;
+        if (is_replaced && !retire_stream(watch_->replaced(), events)) return;
         if (attempt_->stage() == Stage::ready) return come_up(events);
         if (attempt_->stage() != Stage::failed) return;
         end_attempt();
@@ -233,12 +233,12 @@ class Connection {
         if (stream_serial_ == serial && take_replies(events)) stream_->flush();
     }
 
-    // ---- sentinels ---------------------------------------------------------------------------------
+    // ---- seeds -------------------------------------------------------------------------------------
 
     [[nodiscard]] bool is_watching() const noexcept { return watch_ && stream_ && !attempt_; }
 
     /// If no thread has run the I/O for a while, the master may have changed. Holds requests back until a
-    /// sentinel answers or all have failed to. Callers must wait, or no thread would read the answer.
+    /// seed answers or all have failed to. Callers must wait, or no thread would read the answer.
     detail::Sent confirm_master() {
         if (is_subscription() || !watch_->is_stale(now())) return detail::Sent::accepted;
         is_held_ = is_watching();
@@ -246,13 +246,14 @@ class Connection {
             watch_->ask(now());
             return detail::Sent::connecting;
         }
-        fault_.set(master_unconfirmed);
+        fault_.set(watch_->unconfirmed());
         return detail::Sent::down;
     }
 
     void advance_watch(short ready, SteadyTime when, detail::TransportEvents& events) {
         const MasterState state = watch_->advance(ready, when);
         if (state == MasterState::unknown) return;
+        route_.refresh_credentials();
         const bool was_held = std::exchange(is_held_, false);
         if (state == MasterState::same) {
             if (info_.promotion) info_.promotion->clear();  // the engine may know a later one
@@ -260,7 +261,7 @@ class Connection {
             if (stream_) stream_->flush();
             return;
         }
-        if (!was_held || has_requests()) return static_cast<void>(retire_stream(master_replaced, events));
+        if (!was_held || has_requests()) return static_cast<void>(retire_stream(watch_->replaced(), events));
         close_stream();
         begin_attempt();
         if (!attempt_) report_down(events);
@@ -432,8 +433,8 @@ class Connection {
     std::vector<detail::Reply> elements_;
     detail::NodeInfo info_;  ///< what the stream's login found
 
-    std::optional<MasterWatch<System>> watch_;  ///< set if the node is found through sentinels
-    bool is_sentinel_watched_ = false;          ///< prepare() added a sentinel's socket
+    std::optional<MasterWatch<System>> watch_;  ///< set if the node has seeds
+    bool is_seed_watched_ = false;              ///< prepare() added a seed's socket
     bool is_held_ = false;                      ///< requests wait for confirm_master()
 };
 

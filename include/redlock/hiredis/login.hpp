@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The handshake on a new connection: AUTH, INFO, SELECT, and probes for scripts.
+// The handshake on a new connection: AUTH, INFO, SELECT, the mark, and probes for scripts.
 #pragma once
 
 #include <algorithm>
@@ -15,6 +15,7 @@
 #include <vector>
 
 #include "redlock/core/command.hpp"
+#include "redlock/core/meta_scripts.hpp"
 #include "redlock/endpoint.hpp"
 #include "redlock/hiredis/credentials.hpp"
 #include "redlock/hiredis/refusals.hpp"
@@ -22,6 +23,7 @@
 #include "redlock/nodes/eligibility.hpp"
 #include "redlock/nodes/transport.hpp"
 #include "redlock/options.hpp"
+#include "redlock/text/fields.hpp"
 #include "redlock/text/info.hpp"
 
 namespace redlock { inline namespace v0_3 { namespace hiredis {
@@ -154,11 +156,13 @@ class Login {
         by_name,
         by_text,
         kill,
-        subscribe
+        subscribe,
+        mark,
+        slot_mark
     };
 
     [[nodiscard]] static bool is_about_scripts(Step step) noexcept {
-        return step == Step::load || step == Step::by_name || step == Step::by_text;
+        return step == Step::mark || step == Step::load || step == Step::by_name || step == Step::by_text;
     }
 
     /// Returns the key under which a refusal of `step` is remembered, if it is.
@@ -173,6 +177,7 @@ class Login {
             case Step::load: return Question::load;
             case Step::by_name: return Question::by_name;
             case Step::subscribe: return Question::subscribe;
+            case Step::mark: return Question::mark;
             default: return std::nullopt;
         }
     }
@@ -198,6 +203,7 @@ class Login {
     void send_rest(OutBuffer& out) {
         has_sent_rest_ = true;
         if (!channel_.empty()) return send(out, Step::subscribe, {"SUBSCRIBE", channel_});
+        if (detail::needs_run_id(options_)) keep_mark(out);
         if (refusals_.forbid(Question::by_name, now_)) info_.scripts = detail::Scripts::by_text;
         info_.loads_scripts = may_ask(Question::scripts) && may_ask(Question::load);
         if (!may_ask(Question::scripts)) return;
@@ -206,6 +212,30 @@ class Login {
         if (info_.scripts == detail::Scripts::by_name)
             send(out, Step::by_name, {"EVALSHA", detail::sha1_of(detail::release_script), "0", "-"});
         send(out, Step::by_text, {"EVAL", "return 1", "0", "-"});
+    }
+
+    /// A cluster needs its mark, and a plain node can do without (R43). Sentinels know how old their master
+    /// is.
+    void keep_mark(OutBuffer& out) {
+        const std::string key = detail::meta_key(endpoint_.tag(), options_.meta_prefix, "since");
+        if (!endpoint_.tag().empty())
+            return send(out, Step::slot_mark, {"EVAL", detail::mark_text, "1", key, "slot"});
+        const bool is_wanted = endpoint_.seeds().empty() && !options_.meta_prefix.empty();
+        if (is_wanted && may_ask(Question::scripts) && may_ask(Question::mark))
+            send(out, Step::mark, {"EVAL", detail::mark_text, "1", key, "server"});
+    }
+
+    /// Reads "now since history". A cluster whose reply is unreadable has no known history, and so no vote.
+    void note_mark(Step step, std::string_view text) {
+        std::uint64_t now = 0;
+        std::uint64_t since = 0;
+        const bool is_read = detail::read_number(detail::take_field(text, ' '), now) &&
+                             detail::read_number(text.substr(0, text.find(' ')), since) && since <= now &&
+                             now <= INT64_MAX;
+        if (is_read) info_.marked_for = std::chrono::seconds{static_cast<std::int64_t>(now - since)};
+        if (step != Step::slot_mark) return;
+        info_.history = is_read ? text : "";
+        info_.uptime = std::min(info_.uptime, info_.marked_for.value_or(std::chrono::seconds{0}));
     }
 
     /// The login has loaded one script. This queues the others ahead of the first request, without waiting.
@@ -235,8 +265,9 @@ class Login {
 
     /// Returns true if the connection is usable even though the node answered `step` with this error.
     [[nodiscard]] static bool may_be_refused(Step step, std::string_view text) noexcept {
-        if (step == Step::auth || step == Step::select || step == Step::subscribe) return false;
-        if (is_lasting_refusal(text)) return true;
+        if (step == Step::auth || step == Step::select || step == Step::subscribe || step == Step::slot_mark)
+            return false;
+        if (step == Step::mark || is_lasting_refusal(text)) return true;
         // These errors mean that scripts are allowed, but this one is unknown or cannot run right now.
         return is_about_scripts(step) &&
                begins_with_any(text, {"NOSCRIPT", "OOM", "MISCONF", "READONLY", "NOREPLICAS"});
@@ -248,10 +279,14 @@ class Login {
             note_refusal(step, text);
         } else if (step == Step::load) {
             has_loaded_ = true;
+        } else if (step == Step::mark || step == Step::slot_mark) {
+            note_mark(step, text);
         } else if (step == Step::info_server) {
             is_sentinel_ = detail::mode_of(text) == "sentinel";
             info_.run_id = detail::info_field(text, "run_id");
             refusals_.on_server(info_.run_id);
+            if (!info_.run_id.empty() && !options_.meta_prefix.empty())
+                info_.lists_key = detail::meta_key(endpoint_.tag(), options_.meta_prefix, "lists");
             info_.conditional_delete = conditional_delete_of(text);
             const std::string_view uptime = detail::info_field(text, "uptime_in_seconds");
             std::uint64_t seconds = 0;  // also for a negative uptime: the clock was set back
@@ -260,6 +295,7 @@ class Login {
         } else if (step == Step::info_replication) {
             info_.is_master = detail::is_master(text);
             info_.history = detail::info_field(text, "master_replid");
+            info_.was_promoted = !detail::promotion_of(text).empty();
             note_promotion(text);
         } else if (step == Step::info_stats) {
             // A restart from a snapshot looks like a promotion, but such a process never read from a master.
@@ -327,7 +363,7 @@ class Login {
     const FormerConnections& former_;
     Refusals& refusals_;
     SteadyTime now_;
-    std::array<Step, 12> steps_{};  ///< in the order sent; each step occurs at most once
+    std::array<Step, 13> steps_{};  ///< in the order sent; each step occurs at most once
     std::size_t sent_ = 0;
     std::size_t answered_ = 0;
     detail::NodeInfo info_;

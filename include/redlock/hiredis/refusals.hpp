@@ -49,8 +49,8 @@ namespace redlock { inline namespace v0_3 { namespace hiredis {
 /// Shared by all connections of a node.
 class Refusals {
    public:
-    enum class Question : std::uint8_t { info, id, set_name, kill, load, by_name, scripts, subscribe };
-    static constexpr std::size_t question_count = 8;
+    enum class Question : std::uint8_t { info, id, set_name, kill, load, by_name, scripts, subscribe, mark };
+    static constexpr std::size_t question_count = 9;
 
     /// A refused command is tried again after this time, or as soon as the server process changes.
     static constexpr std::chrono::minutes retry_after{10};

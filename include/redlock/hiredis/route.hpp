@@ -10,10 +10,10 @@
 
 #include "redlock/endpoint.hpp"
 #include "redlock/hiredis/credentials.hpp"
+#include "redlock/hiredis/discovery/discovery.hpp"
 #include "redlock/hiredis/login.hpp"
 #include "redlock/hiredis/refusals.hpp"
 #include "redlock/hiredis/resolver.hpp"
-#include "redlock/hiredis/sentinel/sentinels.hpp"
 #include "redlock/hiredis/system.hpp"
 #include "redlock/options.hpp"
 #include "redlock/text/printable.hpp"
@@ -24,7 +24,7 @@ namespace redlock { inline namespace v0_3 { namespace hiredis {
 template <class System>
 struct NodeMemory {
     Refusals refusals{};
-    std::optional<Master> master{};  ///< the master that the sentinels last named
+    std::optional<Master> master{};  ///< the master that the seeds last named
     /// This call is in progress, or finished too late for its connect.
     typename System::CredentialsPtr credentials_call{};
 };
@@ -44,8 +44,8 @@ struct Route {
           memory{std::move(shared)},
           addresses{machine, host_port_of(endpoint), wake_up},
           credentials{{endpoint.user(), endpoint.password()}} {
-        if (endpoint.scheme() != Endpoint::Scheme::sentinel) return;
-        sentinels = std::make_unique<Sentinels<System>>(machine, endpoint, options, wake_up);
+        if (endpoint.seeds().empty()) return;
+        discovery = std::make_unique<Discovery<System>>(machine, endpoint, credentials, options, wake_up);
     }
     Route(const Route&) = delete;
     Route& operator=(const Route&) = delete;
@@ -57,14 +57,14 @@ struct Route {
     const std::string channel;  ///< empty unless the connection is a subscription
     const std::shared_ptr<NodeMemory<System>> memory;
     Addresses<System> addresses;
-    std::unique_ptr<Sentinels<System>> sentinels{};  ///< null unless the node is found through sentinels
     KnownCredentials credentials;
+    std::unique_ptr<Discovery<System>> discovery{};  ///< null unless the node has seeds
     FormerConnections former{};
 
     /// Call when an established connection turns out to be unusable.
     void on_useless() {
         addresses.on_useless();
-        if (sentinels) sentinels->cancel();
+        if (discovery) discovery->cancel();
     }
 
     /// Starts a call of Options::credentials, or joins the node's current one: a node has one call at a time,
@@ -91,6 +91,13 @@ struct Route {
         return true;
     }
 
+    /// Fetches new credentials for the seeds if they refuse the current ones while the master is connected.
+    void refresh_credentials() {
+        if (discovery->take_is_login_refused() && !refresh_) refresh_ = ask_for_credentials();
+        std::string error;  // the next refusal tries again
+        if (refresh_) static_cast<void>(take_credentials(refresh_, error));
+    }
+
    private:
     [[nodiscard]] static HostPort host_port_of(const Endpoint& node) {
         if (node.scheme() == Endpoint::Scheme::unix_socket) return {node.path()};
@@ -104,6 +111,8 @@ struct Route {
         const auto answer = call->outcome();
         return !answer || (answer->error.empty() && system.now() - answer->at <= max_age);
     }
+
+    typename System::CredentialsPtr refresh_{};
 };
 
 }}}  // namespace redlock::hiredis

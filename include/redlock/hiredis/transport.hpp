@@ -37,6 +37,7 @@ class BasicTransport {
         detail::check_hiredis_version();
         for (Endpoint& node : nodes) {
             check(node);
+            if (!node.tag().empty()) tag_ = node.tag();
             connections_.push_back(std::make_unique<Connection<System>>(system_, connections_.size(),
                                                                         std::move(node), options_, wake_up_));
         }
@@ -48,6 +49,8 @@ class BasicTransport {
     [[nodiscard]] std::string_view endpoint(std::size_t node) const noexcept {
         return connections_[node]->name();
     }
+    /// Returns the hash tag of the nodes that are clusters, or an empty string. Thread-safe.
+    [[nodiscard]] std::string_view tag() const noexcept { return tag_; }
     [[nodiscard]] detail::Fault fault(std::size_t node) const noexcept { return connections_[node]->fault(); }
 
     detail::Sent send(std::size_t node, std::string_view request) {
@@ -196,6 +199,7 @@ class BasicTransport {
 
     [[no_unique_address]] System system_;
     Options options_;
+    std::string tag_;
     std::shared_ptr<WakeUp> wake_up_ = std::make_shared<WakeUp>();
     std::vector<std::unique_ptr<Connection<System>>> connections_;
     std::string channel_;

@@ -19,6 +19,7 @@
 #include "redlock/result.hpp"
 #include "redlock/support/ignore_exceptions.hpp"
 #include "redlock/support/ref.hpp"
+#include "redlock/text/hash.hpp"
 #include "redlock/text/printable.hpp"
 #include "redlock/token.hpp"
 
@@ -59,6 +60,19 @@ namespace redlock { inline namespace v0_3 { namespace detail {
     std::sort(sorted.begin(), sorted.end());
     for (std::size_t i = 1; i < sorted.size(); ++i) {
         if (sorted[i] == sorted[i - 1]) return invalid(joined({in_quotes(sorted[i]), " is listed twice"}));
+    }
+    return std::nullopt;
+}
+
+/// With clusters as nodes, every name needs their hash tag, or its key would belong to another master (R42).
+[[nodiscard]] inline std::optional<Failure> check_names(const std::vector<std::string>& names,
+                                                        std::string_view tag) {
+    if (auto bad = check_names(names)) return bad;
+    if (tag.empty()) return std::nullopt;
+    for (const std::string& name : names) {
+        if (hash_tag_of(name) == tag) continue;
+        return invalid(joined({in_quotes(name), " lacks the hash tag of the clusters: write ",
+                               in_quotes(joined({"{", tag, "}", name}))}));
     }
     return std::nullopt;
 }

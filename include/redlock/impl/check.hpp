@@ -3,6 +3,7 @@
 #pragma once
 
 #include <chrono>
+#include <concepts>
 #include <cstddef>
 #include <optional>
 #include <string>
@@ -27,16 +28,36 @@ namespace redlock { inline namespace v0_3 { namespace detail {
 [[nodiscard]] inline std::string json_of(const std::optional<std::chrono::microseconds>& time) {
     return time ? joined({time->count()}) : "null";
 }
-[[nodiscard]] inline std::string json_of(const std::optional<std::size_t>& index) {
-    return index ? joined({*index}) : "null";
+template <std::integral Number>
+[[nodiscard]] std::string json_of(const std::optional<Number>& number) {
+    return number ? joined({*number}) : "null";
 }
 
 [[nodiscard]] inline std::string json_of(const CheckReport::Node& node) {
     const std::string latency = node.has_answered ? joined({node.latency.count()}) : "null";
-    return joined({R"({"endpoint":)", json_of(node.endpoint), R"(,"has_answered":)",
-                   json_of(node.has_answered), R"(,"product":)", json_of(node.product), R"(,"version":)",
-                   json_of(node.version), R"(,"latency_us":)", latency, R"(,"clock_offset_us":)",
-                   json_of(node.clock_offset), R"(,"clock_jump_us":)", json_of(node.clock_jump), "}"});
+    return joined({R"({"endpoint":)",
+                   json_of(node.endpoint),
+                   R"(,"has_answered":)",
+                   json_of(node.has_answered),
+                   R"(,"product":)",
+                   json_of(node.product),
+                   R"(,"version":)",
+                   json_of(node.version),
+                   R"(,"latency_us":)",
+                   latency,
+                   R"(,"clock_offset_us":)",
+                   json_of(node.clock_offset),
+                   R"(,"clock_jump_us":)",
+                   json_of(node.clock_jump),
+                   R"(,"master":)",
+                   node.master.empty() ? "null" : json_of(node.master),
+                   R"(,"epoch":)",
+                   json_of(node.epoch),
+                   R"(,"slot":)",
+                   json_of(node.slot),
+                   R"(,"quarantine_us":)",
+                   node.quarantine.count() * 1000,
+                   "}"});
 }
 
 [[nodiscard]] inline std::string json_of(const Finding& finding) {
@@ -59,6 +80,9 @@ template <class List>
                                node.version, node.version.empty() ? "" : ", ", in_ms(node.latency)});
     if (node.clock_offset)
         line.append(", clock ").append(signed_time(*node.clock_offset)).append(" from ours");
+    if (node.slot) line.append(joined({", slot ", *node.slot}));
+    if (!node.master.empty()) line.append(", master ").append(node.master);
+    if (node.epoch) line.append(joined({", epoch ", *node.epoch}));
     return line;
 }
 

@@ -28,6 +28,14 @@ namespace detail {
     return scheme.starts_with("valkey") ? joined({"redis", std::string_view{scheme}.substr(6)}) : scheme;
 }
 
+/// Returns why a cluster URI cannot have this tag, or an empty string.
+[[nodiscard]] inline std::string_view problem_with_tag(std::string_view tag) noexcept {
+    constexpr std::size_t longest = 256;
+    if (tag.empty()) return "the tag is missing; put it after the hosts, as in h1,h2,h3/locks";
+    if (tag.size() > longest) return "a tag is limited to 256 bytes";
+    return tag.find_first_of("{}") == std::string_view::npos ? "" : "a tag cannot contain braces";
+}
+
 /// Reads a URI into an Endpoint, or throws.
 class UriParser {
    public:
@@ -52,6 +60,10 @@ class UriParser {
             endpoint_.uses_tls_ = scheme.starts_with("rediss");
             check_characters(uri, rest);
             parse_sentinel(uri, rest);
+        } else if (scheme == "redis+cluster" || scheme == "rediss+cluster") {
+            endpoint_.uses_tls_ = scheme.starts_with("rediss");
+            check_characters(uri, rest);
+            parse_cluster(uri, rest);
         } else {
             fail_scheme(uri, scheme);
         }
@@ -69,15 +81,15 @@ class UriParser {
             std::string_view theirs;
             std::string_view ours;
         };
-        for (const Name& name :
-             {Name{"tls", "rediss"}, Name{"redis+tls", "rediss"}, Name{"tcp", "redis"},
-              Name{"sentinel", "redis+sentinel"}, Name{"redis-sentinel", "redis+sentinel"}}) {
+        for (const Name& name : {Name{"tls", "rediss"}, Name{"redis+tls", "rediss"}, Name{"tcp", "redis"},
+                                 Name{"sentinel", "redis+sentinel"}, Name{"redis-sentinel", "redis+sentinel"},
+                                 Name{"cluster", "redis+cluster"}, Name{"redis-cluster", "redis+cluster"}}) {
             if (scheme == name.theirs) fail(uri, joined({"it must begin with ", name.ours, "://"}));
         }
         const std::string example =
             end == std::string_view::npos ? ShownUri{uri}.with_scheme() : "redis://host:6379";
-        fail(uri, joined({"it must begin with redis://, rediss://, unix://, redis+sentinel:// or "
-                          "rediss+sentinel://, as in ",
+        fail(uri, joined({"it must begin with redis://, rediss://, unix://, redis[s]+sentinel:// or "
+                          "redis[s]+cluster://, as in ",
                           example, " (write a comma within a URI as %2C)"}));
     }
 
@@ -139,7 +151,29 @@ class UriParser {
         }
     }
 
-    // ---- sentinels ---------------------------------------------------------------------------------
+    // ---- sentinels and clusters --------------------------------------------------------------------
+
+    void parse_cluster(std::string_view uri, std::string_view rest) {
+        endpoint_.scheme_ = Endpoint::Scheme::cluster;
+        if (rest.find_first_of("?#") != std::string_view::npos) {
+            fail(uri, "a cluster URI takes no '?' or '#': in a password write them as %3F and %23");
+        }
+        const std::size_t slash = std::min(rest.find('/'), rest.size());
+        std::string_view tag = rest.substr(std::min(slash + 1, rest.size()));
+        if (tag.find_first_of("@,") != std::string_view::npos) {
+            fail(uri,
+                 "the tag must follow the '/'; write '/', ',' and '@' as %XX in a tag, user or password");
+        }
+        if (tag.ends_with("/0")) tag.remove_suffix(1);  // the only database of a cluster
+        if (tag.ends_with('/')) tag.remove_suffix(1);
+        if (tag.find('/') != std::string_view::npos) {
+            fail(uri, "a cluster has no databases; write a '/' in the tag as %2F");
+        }
+        if (tag.starts_with('{') && tag.ends_with('}')) tag = tag.substr(1, tag.size() - 2);
+        endpoint_.tag_ = decode(uri, tag);
+        if (const auto problem = problem_with_tag(endpoint_.tag_); !problem.empty()) fail(uri, problem);
+        parse_seeds(uri, rest.substr(0, slash), endpoint_.members_, {{}, endpoint_.port_});
+    }
 
     void parse_sentinel(std::string_view uri, std::string_view rest) {
         endpoint_.scheme_ = Endpoint::Scheme::sentinel;
@@ -156,7 +190,7 @@ class UriParser {
         const std::size_t question = rest.find('?');
         parse_master(uri, rest.substr(slash + 1, question - std::min(question, slash + 1)));
         if (question != std::string_view::npos) parse_query(uri, rest.substr(question + 1));
-        parse_sentinels(uri, rest.substr(0, slash));
+        parse_seeds(uri, rest.substr(0, slash), endpoint_.sentinels_, {});
     }
 
     /// Parses name[/db].
@@ -173,7 +207,9 @@ class UriParser {
         endpoint_.db_ = number(uri, rest.substr(slash + 1), "db", 0, 1'000'000);
     }
 
-    void parse_sentinels(std::string_view uri, std::string_view rest) {
+    /// `unnamed` has the default port.
+    void parse_seeds(std::string_view uri, std::string_view rest, std::vector<Endpoint::Seed>& seeds,
+                     const Endpoint::Seed& unnamed) {
         const std::size_t at = rest.rfind('@');
         const bool has_login = at != std::string_view::npos;
         if (has_login && rest.find(',') < at) {
@@ -183,12 +219,12 @@ class UriParser {
         for (bool is_last = false; !is_last;) {
             const std::size_t comma = rest.find(',');
             is_last = comma == std::string_view::npos;
-            Endpoint::Sentinel sentinel;
-            parse_host(uri, rest.substr(0, comma), sentinel.host, sentinel.port);
-            for (const Endpoint::Sentinel& earlier : endpoint_.sentinels_) {
-                if (earlier == sentinel) fail(uri, "a sentinel is listed twice");
+            Endpoint::Seed seed = unnamed;
+            parse_host(uri, rest.substr(0, comma), seed.host, seed.port);
+            if (std::find(seeds.begin(), seeds.end(), seed) != seeds.end()) {
+                fail(uri, endpoint_.tag_.empty() ? "a sentinel is listed twice" : "a host is listed twice");
             }
-            endpoint_.sentinels_.push_back(std::move(sentinel));
+            seeds.push_back(std::move(seed));
             if (!is_last) rest.remove_prefix(comma + 1);
         }
     }
@@ -307,7 +343,7 @@ class UriParser {
     }
 
     static constexpr std::string_view bad_host =
-        "a host name may contain letters, digits, '.', '-' and '_'; separate URIs, and the sentinels of a "
+        "a host name may contain letters, digits, '.', '-' and '_'; separate URIs, and the hosts of a "
         "URI, with commas";
     static constexpr std::string_view unescaped_secret =
         "write '#' as %23 and '?' as %3F in a user or password";
@@ -324,18 +360,29 @@ REDLOCK_INLINE std::string Endpoint::display() const {
     };
     const bool is_socket = scheme_ == Scheme::unix_socket;
     std::string shown = is_socket ? "unix://" : uses_tls_ ? "rediss://" : "redis://";
-    if (scheme_ == Scheme::sentinel) {
-        shown.insert(shown.find(':'), "+sentinel");
-        for (const Sentinel& sentinel : sentinels_) {
-            if (&sentinel != &sentinels_.front()) shown.append(",");
-            shown.append(place(sentinel.host, sentinel.port));
+    if (!seeds().empty()) {
+        const bool is_cluster = scheme_ == Scheme::cluster;
+        shown.insert(shown.find(':'), is_cluster ? "+cluster" : "+sentinel");
+        for (const Seed& seed : seeds()) {
+            if (&seed != &seeds().front()) shown.append(",");
+            shown.append(place(seed.host, seed.port));
         }
-        shown.append("/").append(master_name_);
+        shown.append("/").append(is_cluster ? tag_ : master_name_);
     } else {
         shown.append(is_socket ? path_ : place(host_, port_));
     }
     if (db_ != 0) shown.append(detail::joined({is_socket ? "?db=" : "/", db_}));
     return detail::printable(shown);
+}
+
+REDLOCK_INLINE Endpoint Endpoint::with_tag(std::string_view tag) const {
+    const std::string_view problem =
+        scheme_ == Scheme::cluster ? detail::problem_with_tag(tag) : "only a redis+cluster:// URI has a tag";
+    if (!problem.empty())
+        throw std::invalid_argument{detail::joined({"redlock: ", display(), ": ", problem})};
+    Endpoint other = *this;
+    other.tag_ = tag;
+    return other;
 }
 
 REDLOCK_INLINE void Endpoint::parse(std::string_view uri) { detail::UriParser{*this}.parse(uri); }
@@ -355,19 +402,35 @@ REDLOCK_INLINE Endpoints Endpoints::all_of(std::initializer_list<Endpoints> list
 
 namespace detail {
 
-/// Returns the comma that ends the first URI of a list. Commas between …+sentinel:// and the next '/' belong
-/// to the URI, unless that '/' is part of the next URI's "://" because the master name is missing.
+/// Returns the comma that ends the first URI of a list. Commas between the seeds of a URI belong to it. The
+/// seeds end at the next '/', unless that is part of the next URI's "://" because the name is missing.
 [[nodiscard]] inline std::size_t end_of_first(std::string_view uris) {
     constexpr auto none = std::string_view::npos;
     const std::size_t first = std::min(uris.find_first_not_of(' '), uris.size());
     const std::size_t colon = uris.find("://", first);
     const std::string scheme = scheme_of(uris.substr(first, uris.find(',') - first));
-    if (scheme != "redis+sentinel" && scheme != "rediss+sentinel") return uris.find(',');
+    const bool has_seeds = scheme == "redis+sentinel" || scheme == "rediss+sentinel" ||
+                           scheme == "redis+cluster" || scheme == "rediss+cluster";
+    if (!has_seeds) return uris.find(',');
     const std::size_t slash = uris.find('/', colon + 3);
     if (slash == none) return none;
     if (uris.substr(slash - 1, 3) != "://") return uris.find(',', slash);
     const std::size_t comma = uris.rfind(',', slash);
     return comma != none && comma > colon ? comma : uris.find(',', slash);
+}
+
+/// Throws if one list cannot have both nodes.
+inline void check_pair(const Endpoint& earlier, const Endpoint& node) {
+    const bool are_clusters = !earlier.tag().empty() && !node.tag().empty();
+    const bool is_same = earlier.same_server(node);
+    if (!is_same && (!are_clusters || earlier.tag() == node.tag())) return;
+    if (!are_clusters) {
+        throw std::invalid_argument{joined({"redlock: the node ", node.display(), " is listed twice"})};
+    }
+    throw std::invalid_argument{
+        joined({"redlock: the nodes ", earlier.display(), " and ", node.display(),
+                is_same ? " share a host, so they are one cluster; each node needs a cluster of its own"
+                        : " have different tags, but a name can have only one"})};
 }
 
 }  // namespace detail
@@ -404,9 +467,7 @@ REDLOCK_INLINE void Endpoints::check() const {
     if (list_.empty()) throw std::invalid_argument{"redlock: the list of nodes is empty"};
     for (auto node = list_.begin(); node != list_.end(); ++node) {
         for (auto earlier = list_.begin(); earlier != node; ++earlier) {
-            if (!earlier->same_server(*node)) continue;
-            throw std::invalid_argument{
-                detail::joined({"redlock: the node ", node->display(), " is listed twice"})};
+            detail::check_pair(*earlier, *node);
         }
     }
 }

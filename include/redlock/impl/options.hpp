@@ -91,6 +91,7 @@ REDLOCK_INLINE void Options::validate() const {
     }
     detail::check_suffix("Options::fence_suffix", fence_suffix);
     detail::check_suffix("Options::queue_suffix", queue_suffix);
+    if (!meta_prefix.empty()) detail::check_suffix("Options::meta_prefix", meta_prefix);
     if (fence_suffix == queue_suffix) {
         detail::bad_option("Options::queue_suffix", detail::in_quotes(queue_suffix),
                            "different from Options::fence_suffix");

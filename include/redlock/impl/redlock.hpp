@@ -36,7 +36,7 @@ inline const std::vector<Endpoint>& validated(const std::vector<Endpoint>& nodes
             throw std::invalid_argument{joined({"redlock: Options::credentials is set, but the URI of ",
                                                 node.display(), " has a password: use only one of them"})};
         }
-        if (node.scheme() == Endpoint::Scheme::sentinel && !options.restart_quarantine) {
+        if (!node.seeds().empty() && !options.restart_quarantine) {
             throw std::invalid_argument{joined(
                 {"redlock: Options::restart_quarantine must be set with ", node.display(),
                  ": after a failover the new master may have forgotten locks, so it must not vote for the "
@@ -63,7 +63,7 @@ template <class Transport, class Clock>
                                                 const std::vector<std::string>& names,
                                                 const LockOptions& how) {
     if (auto bad = check_impl(impl)) return bad;
-    if (auto bad = check_names(names)) return bad;
+    if (auto bad = check_names(names, impl->engine().tag())) return bad;
     if (auto bad = check_lock_options(how)) return bad;
     return check_ttl(how.ttl, impl->options());
 }
@@ -188,7 +188,7 @@ template <class Transport, class Clock>
 Result<Inspection> BasicRedlock<Transport, Clock>::inspect(std::string_view resource) {
     const auto impl = impl_;
     if (auto bad = detail::check_impl(impl)) return *std::move(bad);
-    if (auto bad = detail::check_names({std::string{resource}})) return *std::move(bad);
+    if (auto bad = detail::check_names({std::string{resource}}, impl->engine().tag())) return *std::move(bad);
     return impl->engine().run(
         detail::gather_inspection(impl->engine(), impl->rounds(), std::string{resource}));
 }
@@ -244,7 +244,8 @@ Result<CheckReport> BasicRedlock<Transport, Clock>::check(std::string_view resou
     const auto impl = impl_;
     if (auto bad = detail::check_impl(impl)) return *std::move(bad);
     if (!resource.empty()) {
-        if (auto bad = detail::check_names({std::string{resource}})) return *std::move(bad);
+        if (auto bad = detail::check_names({std::string{resource}}, impl->engine().tag()))
+            return *std::move(bad);
     }
     detail::Survey<Transport, Clock> survey{impl->engine(), impl->rounds().fresh_token(),
                                             std::string{resource}};

@@ -12,15 +12,11 @@
 #include "redlock/nodes/transport.hpp"
 #include "redlock/options.hpp"
 #include "redlock/result.hpp"
+#include "redlock/text/hash.hpp"
 #include "redlock/text/printable.hpp"
+#include "redlock/text/times.hpp"
 
 namespace redlock { inline namespace v0_3 { namespace detail {
-
-/// Computes FNV-1a, which gives the same hash in every process.
-[[nodiscard]] inline std::uint64_t hash_of(std::string_view text, std::uint64_t seed = 0xcbf29ce484222325) {
-    for (const char character : text) seed = (seed ^ static_cast<unsigned char>(character)) * 0x100000001b3;
-    return seed;
-}
 
 /// Returns a number that identifies a server process, or 0 if it gave no run_id.
 [[nodiscard]] inline std::uint64_t server_of(std::string_view run_id) noexcept {
@@ -47,12 +43,11 @@ inline constexpr Fault role_unconfirmed{Vote::refused, "it did not confirm its r
 struct Quarantine {
     std::string_view reason;
     std::chrono::nanoseconds left{0};  ///< the time until it votes again; 0 if waiting does not help
+    bool is_for_mark = false;          ///< the next logins may end it, see Nodes::settle_marks()
 
     [[nodiscard]] std::string text() const {
         if (left.count() <= 0) return std::string{reason};
-        constexpr std::chrono::nanoseconds tenth = std::chrono::milliseconds{100};
-        const auto tenths = left / tenth + (left % tenth == std::chrono::nanoseconds{0} ? 0 : 1);
-        return joined({reason, ", for ", tenths / 10, ".", tenths % 10, " s more"});
+        return joined({reason, ", for ", in_seconds(left), " more"});
     }
 };
 
@@ -67,19 +62,24 @@ class Eligibility {
     void on_up(const NodeInfo& info, std::chrono::milliseconds quarantine, TimePoint now) {
         has_quarantine_ = quarantine.count() > 0;
         is_replaceable_ = info.history.has_value();
+        is_slot_ = info.placement.slot.has_value();
         const std::string history = info.history.value_or("");
         is_unknown_ = info.run_id.empty() || (is_replaceable_ && history.empty());
         reports_promotions_ = has_quarantine_ && info.promotion.has_value();
+        note_mark(info, quarantine, now);
         if (info.promotion && info.run_id == run_id_) on_promotion(*info.promotion, quarantine, now);
         if (is_unknown_ || (info.run_id == run_id_ && history == history_)) return;
-        // Uptime is wall-clock time: it counts only for the first server seen at this node.
+        // Uptime is wall-clock time: it counts only for the first server seen at this node. In a cluster it
+        // is the age of the mark, and always counts, or each idle client would pay for every past failover.
         const bool is_first = run_id_.empty();
-        quarantined_until_ = now + (is_first ? rest_of(quarantine, info.uptime) : quarantine);
+        quarantined_until_ = now + (is_first || is_slot_ ? rest_of(quarantine, info.uptime) : quarantine);
+        const bool may_be_recent = !is_first || (info.was_promoted && !is_replaceable_);
+        present_since_ = now + -(may_be_recent ? std::chrono::seconds{0} : certain(info.uptime));
         run_id_ = info.run_id;
         server_ = server_of(run_id_);
         history_ = history;
         promotion_ = info.promotion.value_or("");
-        // With sentinels, the uptime already accounts for the time of the promotion.
+        // With seeds, the uptime already accounts for the time of the promotion.
         is_promoted_ = info.is_promotion_recent && !is_replaceable_;
         if (is_promoted_) quarantined_until_ = now + quarantine;
         ++quarantines_;
@@ -93,6 +93,20 @@ class Eligibility {
         quarantined_until_ = now + quarantine;
         ++quarantines_;
     }
+
+    /// Returns true if this node has logged in, and gives no sign that marks were in use before `other` got
+    /// its mark, or only long after (R43).
+    [[nodiscard]] bool was_marked_with(const Eligibility& other) const {
+        constexpr std::chrono::seconds together{5};
+        if (run_id_.empty()) return false;
+        if (!marked_at_ || !other.marked_at_) return true;
+        return *marked_at_ - *other.marked_at_ <= together && *other.marked_at_ - *marked_at_ <= together;
+    }
+    /// The mark is young only because no client kept marks before, so the uptime alone counts.
+    void excuse_mark() noexcept { unmarked_until_.reset(); }
+
+    /// Returns the latest time at which the current server can have taken the node's place.
+    [[nodiscard]] TimePoint present_since() const noexcept { return present_since_; }
 
     [[nodiscard]] bool reports_promotions() const noexcept { return reports_promotions_; }
     /// Changes whenever a quarantine may have started.
@@ -117,23 +131,45 @@ class Eligibility {
         if (is_unknown_) {
             return Quarantine{"it does not say when it started; is INFO permitted?"};
         }
-        const std::chrono::nanoseconds left = quarantined_until_ - clock.now();
-        if (left.count() <= 0) return std::nullopt;
-        if (is_promoted_) return Quarantine{"it was a replica, and may have forgotten locks", left};
-        return Quarantine{is_replaceable_ ? "it became the master or restarted, and may have forgotten locks"
-                                          : "it restarted, and may have forgotten locks",
-                          left};
+        const TimePoint now = clock.now();
+        const std::chrono::nanoseconds left = quarantined_until_ - now;
+        const std::chrono::nanoseconds for_mark = unmarked_until_.value_or(quarantined_until_) - now;
+        if (left.count() > 0) return Quarantine{reason(), std::max(left, for_mark), for_mark > left};
+        if (for_mark.count() <= 0) return std::nullopt;
+        return Quarantine{"it was empty, and may have replaced a server that had locks", for_mark, true};
     }
 
    private:
-    /// Returns what is left of the quarantine. The uptime is a difference of two truncated seconds, so it may
-    /// be up to a second too long. It is negative if the node's clock was set back.
+    [[nodiscard]] std::string_view reason() const noexcept {
+        if (is_promoted_) return "it was a replica, and may have forgotten locks";
+        if (is_slot_) return "the tag is new or has a new master, which may lack locks";
+        return is_replaceable_ ? "it became the master or restarted, and may have forgotten locks"
+                               : "it restarted, and may have forgotten locks";
+    }
+
+    /// A cluster's mark is already part of its history and uptime.
+    void note_mark(const NodeInfo& info, std::chrono::milliseconds quarantine, TimePoint now) {
+        marked_at_.reset();
+        unmarked_until_.reset();
+        if (!info.marked_for || is_slot_) return;
+        marked_at_ = now + -certain(*info.marked_for);
+        const std::chrono::nanoseconds rest = rest_of(quarantine, *info.marked_for);
+        // If the mark is as old as the process, the rules for restarts cover it.
+        if (rest.count() == 0 || *info.marked_for >= info.uptime) return;
+        unmarked_until_ = now + rest;
+        ++quarantines_;
+    }
+
+    /// An uptime is a difference of two truncated seconds, so it may be up to a second too long. It is
+    /// negative if the node's clock was set back.
+    [[nodiscard]] static std::chrono::seconds certain(std::chrono::seconds uptime) noexcept {
+        using namespace std::chrono_literals;
+        return std::clamp<std::chrono::seconds>(uptime, 1s, 87'600h) - 1s;
+    }
+    /// Returns what is left of the quarantine.
     [[nodiscard]] static std::chrono::nanoseconds rest_of(std::chrono::milliseconds quarantine,
                                                           std::chrono::seconds uptime) {
-        using namespace std::chrono_literals;
-        const auto longest = std::chrono::ceil<std::chrono::seconds>(quarantine);
-        const std::chrono::seconds certain = std::clamp(uptime, 1s, longest + 1s) - 1s;
-        return std::max<std::chrono::nanoseconds>(0ns, quarantine - certain);
+        return std::max<std::chrono::nanoseconds>(std::chrono::seconds{0}, quarantine - certain(uptime));
     }
 
     std::string run_id_;
@@ -142,8 +178,12 @@ class Eligibility {
     std::string promotion_;
     std::uint64_t quarantines_ = 0;
     TimePoint quarantined_until_{};
+    TimePoint present_since_{};
+    std::optional<TimePoint> marked_at_;
+    std::optional<TimePoint> unmarked_until_;  ///< when the mark is as old as the quarantine
     bool has_quarantine_ = false;
     bool is_replaceable_ = false;
+    bool is_slot_ = false;  ///< the node is a tag in a cluster
     bool reports_promotions_ = false;
     bool is_promoted_ = false;  ///< a promotion caused the last quarantine
     bool is_unknown_ = true;    ///< the server does not identify itself

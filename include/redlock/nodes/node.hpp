@@ -21,8 +21,8 @@
 #include "redlock/core/round.hpp"
 #include "redlock/nodes/clock_watch.hpp"
 #include "redlock/nodes/eligibility.hpp"
-#include "redlock/nodes/native_release.hpp"
 #include "redlock/nodes/pending_releases.hpp"
+#include "redlock/nodes/request_forms.hpp"
 #include "redlock/nodes/request_queue.hpp"
 #include "redlock/nodes/transport.hpp"
 #include "redlock/observe/node_reporter.hpp"
@@ -58,6 +58,7 @@ class Node {
     // These only serve reports.
     std::optional<std::size_t> same_server_as;  ///< the node that this one last duplicated
     std::optional<CertificateDates> certificate;
+    Placement placement;
     std::string last_fault;                          ///< why the last connection ended
     std::unique_ptr<NodeReporter<Engine>> reporter;  ///< null without an observer
 
@@ -70,7 +71,7 @@ class Node {
     /// the end of an idle connection, so this is where it shows.
     Sent ensure_connected() {
         const bool is_in_use = is_up && !in_flight.empty();
-        // A connection in use has not ended. With sentinels, though, its server may need to be confirmed.
+        // A connection in use has not ended. With seeds, though, its server may need to be confirmed.
         if (is_in_use && !eligibility.is_replaceable()) return Sent::accepted;
         const Sent state = transport().connect(index_);
         if (state != Sent::accepted && !is_in_use) is_up = false;
@@ -88,6 +89,15 @@ class Node {
         }
         if (!has_room_for(*round)) return fail(round, {Vote::timeout, backlog_full});
         must_wait ? unsent.push(round) : send(round);
+    }
+
+    /// Sends a request of the node's own, which nobody awaits.
+    void send_own(Command command) {
+        const TimePoint now = engine_.now();
+        const RoundPtr round = engine_.make_round(std::move(command), now, now);
+        if (transport().send(index_, round->command.bytes()) != Sent::accepted) return;
+        if (round->command.kind() == Command::Kind::time) clock_watch.on_asked(now);
+        expect_reply(round);
     }
 
     /// Returns true if an answer was already overdue at `time`, or no connection can be expected.
@@ -196,15 +206,14 @@ class Node {
         pending_releases.expire(index_, link, engine_.now());
         link = {link.number + 1, engine_.now()};
         certificate = info.certificate;
-        scripts_ = info.scripts;
-        loads_scripts_ = info.loads_scripts;
-        sent_by_text_ = 0;
-        native_release_.on_up(info);
+        placement = info.placement;
+        forms_.on_up(info);
         pending_releases.on_connection_changed();
         pending_releases.on_link(index_, link, engine_.now());
         clock_watch.on_connection_changed();
         if (eligibility.is_replaced_by(info)) clock_watch.on_other_server();
         eligibility.on_up(info, quarantine_of(options()), engine_.now());
+        engine_.nodes().on_login(index_, info);
     }
 
     /// Ends a connection on which the node cannot vote, or contradicts what it said at login (R29).
@@ -217,7 +226,7 @@ class Node {
         if (in_flight.empty()) disconnect(same_server);
     }
 
-    /// With sentinels, a request waits until they confirm the master. A release does not, because it is
+    /// With seeds, a request waits until they confirm the master. A release does not, because it is
     /// harmless on a former master.
     [[nodiscard]] Sent confirm_master(const CommandTraits& traits) {
         if (traits.is_release || !eligibility.is_replaceable()) return Sent::accepted;
@@ -267,31 +276,18 @@ class Node {
         Sent sent = confirm_master(traits);
         if (sent == Sent::accepted) {
             if (options().ask_nodes && clock_watch.is_due(round->started)) ask_time();
-            by_text = needs_text(round->command);
-            sent = write(round->command, by_text);
+            by_text = forms_.needs_text(round->command);
+            sent = forms_.write(round->command, by_text,
+                                [this](std::string_view bytes) { return transport().send(index_, bytes); });
         }
         if (sent == Sent::connecting) return unsent.push(round);
         if (sent != Sent::accepted) return fail(round, transport().fault(index_));
         round->ballots[index_].server = eligibility.server();
         if (by_text) round->ballots[index_].knows_script = false;
         expect_reply(round);
-        if (native_release_.begin_trial(round->command))
-            send_own(native_release_.replacement_of(round->command));
-    }
-
-    [[nodiscard]] Sent write(const Command& command, bool by_text) {
-        if (by_text) return transport().send(index_, command.with_script_text());
-        if (!native_release_.replaces(command)) return transport().send(index_, command.bytes());
-        return transport().send(index_, native_release_.replacement_of(command).bytes());
-    }
-
-    /// Sends a request of the node's own, which nobody awaits.
-    void send_own(Command command) {
-        const TimePoint now = engine_.now();
-        const RoundPtr round = engine_.make_round(std::move(command), now, now);
-        if (transport().send(index_, round->command.bytes()) != Sent::accepted) return;
-        if (round->command.kind() == Command::Kind::time) clock_watch.on_asked(now);
-        expect_reply(round);
+        NativeRelease& native = forms_.native_release;
+        if (native.begin_trial(round->command)) send_own(native.replacement_of(round->command));
+        engine_.nodes().lists().on_sent(index_, *round);
     }
 
     /// TIME goes ahead of a request, in the same write. It costs no round trip, and is answered before the
@@ -310,17 +306,6 @@ class Node {
         if (checks_role(*round)) transport().send(index_, role_request);
     }
 
-    // ---- scripts -----------------------------------------------------------------------------------
-
-    /// If the login could not load the scripts, the first use of each sends its text. Waiting for NOSCRIPT
-    /// and resending would let later requests overtake it.
-    [[nodiscard]] bool needs_text(const Command& command) noexcept {
-        if (command.script() == nullptr || native_release_.replaces(command)) return false;
-        if (scripts_ == Scripts::by_text) return true;
-        const std::uint32_t bit = 1U << command.script()->index;
-        return !loads_scripts_ && (std::exchange(sent_by_text_, sent_by_text_ | bit) & bit) == 0;
-    }
-
     /// The node did not run a script by its SHA, so this sends the text. Returns false if the script must not
     /// run after later requests: it creates keys that were released since, or extends in a round that is
     /// over.
@@ -331,21 +316,13 @@ class Node {
         const bool is_too_late =
             traits.makes_keys ? round->is_unwanted() : !traits.may_run_late && round->decided;
         if (is_too_late) {
-            if (scripts_ == Scripts::by_name) prepare_next_use(*script);
+            if (forms_.needs_load()) send_own(load_command(*script));
             return false;
         }
         if (confirm_master(traits) != Sent::accepted) return false;
         if (transport().send(index_, round->command.with_script_text()) != Sent::accepted) return false;
         expect_reply(round);
         return true;
-    }
-
-    void prepare_next_use(const Script& script) {
-        if (loads_scripts_) {
-            send_own(load_command(script));
-        } else {
-            sent_by_text_ = 0;
-        }
     }
 
     // ---- pending releases --------------------------------------------------------------------------
@@ -405,12 +382,11 @@ class Node {
 
         // Read the reply now: what follows may end the connection, which frees the reply.
         const bool is_contradicted = is_contradiction(reply) && !round->traits().may_be_refused;
-        const bool lacks_script = is_unknown_script(reply) || is_evalsha_refused(reply);
-        // The login did not test EVALSHA, or the permission was withdrawn since.
-        if (is_evalsha_refused(reply)) scripts_ = Scripts::by_text;
-        if (lacks_script && resend_with_text(round)) return;
+        if (forms_.asks_for_text(reply) && resend_with_text(round)) return;
 
-        if (round->traits().is_release) native_release_.on_answer(round->command, answer.vote);
+        if (round->traits().is_release) forms_.native_release.on_answer(round->command, answer.vote);
+        if (round->command.kind() == Command::Kind::announce)
+            engine_.nodes().lists().on_answer(index_, answer);
         if (reporter && !is_contradicted) reporter->on_answer(*round, answer);
         apply_quarantine(*round, answer);
         apply_clock_jump(*round, answer);
@@ -477,10 +453,7 @@ class Node {
     std::optional<HeldReply> held_;
     /// The current reply had arrived by then. The clock is read once for all replies that came together.
     std::optional<TimePoint> arrived_by_;
-    NativeRelease native_release_;
-    Scripts scripts_ = Scripts::by_name;
-    bool loads_scripts_ = true;       ///< see NodeInfo
-    std::uint32_t sent_by_text_ = 0;  ///< one bit per script, for this connection
+    RequestForms forms_;
 };
 
 }}}  // namespace redlock::detail

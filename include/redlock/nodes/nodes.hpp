@@ -15,9 +15,11 @@
 #include "redlock/clock.hpp"
 #include "redlock/core/quorum.hpp"
 #include "redlock/core/round.hpp"
+#include "redlock/nodes/list_watch.hpp"
 #include "redlock/nodes/node.hpp"
 #include "redlock/nodes/transport.hpp"
 #include "redlock/result.hpp"
+#include "redlock/text/hash.hpp"
 
 namespace redlock { inline namespace v0_3 { namespace detail {
 
@@ -28,12 +30,13 @@ class Nodes {
     using TimePoint = typename Engine::TimePoint;
     using RoundPtr = Ref<Round<TimePoint>>;
 
-    explicit Nodes(Engine& engine) : engine_{engine} {
+    explicit Nodes(Engine& engine) : engine_{engine}, lists_{engine} {
         nodes_.reserve(engine.size());
         for (std::size_t i = 0; i < engine.size(); ++i) nodes_.emplace_back(engine, i);
     }
 
     [[nodiscard]] Node<Engine>& operator[](std::size_t i) noexcept { return nodes_[i]; }
+    [[nodiscard]] ListWatch<Engine>& lists() noexcept { return lists_; }
 
     // ---- rounds ------------------------------------------------------------------------------------
 
@@ -96,6 +99,17 @@ class Nodes {
         }
         const std::size_t quorum = quorum_of(nodes_.size());
         return connected < quorum && connected + promised >= quorum;
+    }
+
+    /// Node `i` has a new connection.
+    void on_login(std::size_t i, const NodeInfo& info) {
+        lists_.on_login(i, info);
+        if (needs_run_id(engine_.options())) settle_marks(i);
+    }
+
+    /// Returns true if a quorum of nodes has logged in at some time, see settle_marks().
+    [[nodiscard]] bool knows_quorum() const {
+        return has_quorum([](const Node<Engine>& node) { return !node.eligibility.run_id().empty(); });
     }
 
     /// Returns the node that all contenders for `resource` ask first. A hash of resource and server picks it
@@ -182,6 +196,24 @@ class Nodes {
     }
 
    private:
+    template <class Predicate>
+    [[nodiscard]] bool has_quorum(const Predicate& holds) const {
+        const auto count = std::count_if(nodes_.begin(), nodes_.end(), holds);
+        return static_cast<std::size_t>(count) >= quorum_of(nodes_.size());
+    }
+
+    /// The first client that keeps marks finds none, although the nodes have forgotten nothing. So a young
+    /// mark is excused if a quorum of the nodes got theirs at the same time (R43).
+    void settle_marks(std::size_t newest) {
+        for (auto& node : nodes_) {
+            const auto is_alike = [&](const auto& other) {
+                return other.eligibility.was_marked_with(node.eligibility);
+            };
+            if (has_quorum(is_alike)) node.eligibility.excuse_mark();
+            if (node.reporter && node.is_up && &node != &nodes_[newest]) node.reporter->check_quarantine();
+        }
+    }
+
     void offer_to_all(const RoundPtr& round) {
         for (std::size_t i = 0; i < nodes_.size(); ++i) {
             if (round->ballots[i].vote == Vote::pending) nodes_[i].offer(round);
@@ -239,6 +271,7 @@ class Nodes {
 
     Engine& engine_;
     std::vector<Node<Engine>> nodes_;
+    ListWatch<Engine> lists_;
     std::uint64_t successful_rounds_ = 0;
     TimePoint awake_at_{};  ///< only for latencies; deadlines and leases read the clock themselves
 };

@@ -25,6 +25,14 @@ enum class Scripts : std::uint8_t {
     never,    ///< neither, so a lock that it grants could not be extended or released
 };
 
+/// Where the seeds have found a node's master. It serves only reports.
+struct Placement {
+    std::string master{};                 ///< host:port; empty if the URI names the server itself
+    std::optional<std::int64_t> epoch{};  ///< of the master's configuration
+    std::optional<std::uint16_t> slot{};  ///< set only in a cluster
+    std::string seed_faults{};            ///< what was wrong with the seeds that were asked
+};
+
 /// What a node reports about itself at login. It holds until a reply contradicts it (R29).
 struct NodeInfo {
     std::string run_id;              ///< identifies the server process; empty if we may not ask
@@ -34,14 +42,19 @@ struct NodeInfo {
     std::string scripts_refusal{};  ///< the node's error, if `scripts` is never
     bool loads_scripts = true;      ///< SCRIPT LOAD worked for all scripts
     /// Identifies the history of the node's data, and changes with each failover: the sentinels'
-    /// config-epoch, or else Redis' master_replid. It is set only if a failover can replace the node's
-    /// server, and is an empty string if we may not ask.
+    /// config-epoch, a cluster's mark, or else Redis' master_replid. It is set only if a failover can replace
+    /// the node's server, and is an empty string if we may not ask.
     std::optional<std::string> history{};
     /// See promotion_of(). It is unset if the server does not report promotions.
     std::optional<std::string> promotion{};
     bool is_promotion_recent = false;                                ///< the promotion may have just happened
     std::optional<CertificateDates> certificate{};                   ///< see TlsSession::peer_certificate()
     ConditionalDelete conditional_delete = ConditionalDelete::none;  ///< what its version has
+    bool was_promoted = false;                                       ///< it shows a promotion, however old
+    /// The age of its mark (R43), truncated like the uptime. It is unset if the node keeps no mark.
+    std::optional<std::chrono::seconds> marked_for{};
+    std::string lists_key{};  ///< where clients announce their lists (R44); empty if they do not
+    Placement placement{};
 };
 
 /// The result of send() or connect().
@@ -56,7 +69,7 @@ enum class Cause : std::uint8_t {
     other,
     tls,          ///< the TLS settings, or their absence
     credentials,  ///< Options::credentials
-    sentinels,    ///< the sentinels that should name the master
+    seeds,        ///< the sentinels or cluster members that should name the master
 };
 
 /// Why there is no connection to a node, as a vote and as text.
@@ -70,8 +83,9 @@ struct Fault {
 inline constexpr Fault not_a_master{Vote::refused, "it is a replica, not a master"};
 /// Neither has a sentinel.
 inline constexpr Fault a_sentinel{Vote::refused, "it is a sentinel: use redis+sentinel://HOST:PORT/NAME"};
-/// Joins a master's address and the sentinel that named it, after a reason.
+/// These join a master's address and the seed that named it, after a reason.
 inline constexpr std::string_view named_by_sentinel = ", the master according to sentinel ";
+inline constexpr std::string_view named_by_seed = ", the master according to seed ";
 inline constexpr std::string_view backlog_full = "it has too many unanswered requests";
 /// These start the reason if a node runs no scripts. The node's own error follows.
 inline constexpr std::string_view no_release = "it cannot run the script that releases locks: ";

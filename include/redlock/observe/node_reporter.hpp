@@ -16,6 +16,7 @@
 #include "redlock/core/round.hpp"
 #include "redlock/events.hpp"
 #include "redlock/observe/event_queue.hpp"
+#include "redlock/text/printable.hpp"
 
 namespace redlock { inline namespace v0_3 { namespace detail {
 
@@ -50,8 +51,9 @@ class NodeReporter {
     /// Reports each quarantine once while the node stays up.
     void check_quarantine() {
         if (quarantine_ == node().eligibility.quarantines()) return;
-        quarantine_ = node().eligibility.quarantines();
         const auto quarantine = node().quarantine();
+        if (quarantine && quarantine->is_for_mark && !engine_.nodes().knows_quorum()) return;
+        quarantine_ = node().eligibility.quarantines();
         if (!quarantine) return;
         queue_.update_node(index_, [&](StatusEvent::Node& status) {
             status.quarantined_until = quarantine->left.count() > 0
@@ -124,6 +126,17 @@ class NodeReporter {
         queue_.post(&Observer::on_clock_jumped, [&] {
             auto event = make_event<ClockJumpedEvent>(describe());
             event.by = by;
+            return event;
+        });
+    }
+
+    template <class OtherList>
+    void on_other_list(const OtherList& other) {
+        queue_.post(&Observer::on_other_list, [&] {
+            auto event = make_event<OtherListEvent>(joined({other.text(), ": ", other.consequence()}));
+            event.client = other.client;
+            event.node_count = other.size;
+            event.allows_two_holders = other.allows_two_holders;
             return event;
         });
     }

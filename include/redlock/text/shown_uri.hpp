@@ -62,10 +62,28 @@ class ShownUri {
         rest_.remove_prefix(end + 3);
         std::string lower{scheme};
         to_lower(lower);
-        for (const std::string_view known :
-             {"redis", "rediss", "unix", "redis+sentinel", "rediss+sentinel", "valkey", "valkeys", "http",
-              "https", "tcp", "tls", "sentinel", "redis-sentinel", "redis+tls", "valkey+sentinel",
-              "valkeys+sentinel"}) {
+        for (const std::string_view known : {"redis",
+                                             "rediss",
+                                             "unix",
+                                             "redis+sentinel",
+                                             "rediss+sentinel",
+                                             "valkey",
+                                             "valkeys",
+                                             "http",
+                                             "https",
+                                             "tcp",
+                                             "tls",
+                                             "sentinel",
+                                             "redis-sentinel",
+                                             "redis+tls",
+                                             "valkey+sentinel",
+                                             "valkeys+sentinel",
+                                             "redis+cluster",
+                                             "rediss+cluster",
+                                             "valkey+cluster",
+                                             "valkeys+cluster",
+                                             "cluster",
+                                             "redis-cluster"}) {
             if (lower == known) return joined({scheme, "://"});
         }
         return "***://";

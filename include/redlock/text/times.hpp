@@ -25,4 +25,10 @@ namespace redlock { inline namespace v0_3 { namespace detail {
     return joined({hundredths / 100, ".", hundredths / 10 % 10, hundredths % 10, " ms"});
 }
 
+/// Formats a duration, rounded up: "12.5 s".
+[[nodiscard]] inline std::string in_seconds(std::chrono::nanoseconds time) {
+    const auto tenths = std::chrono::ceil<std::chrono::duration<std::int64_t, std::deci>>(time).count();
+    return joined({tenths / 10, ".", tenths % 10, " s"});
+}
+
 }}}  // namespace redlock::detail

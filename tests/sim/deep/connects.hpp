@@ -28,8 +28,10 @@ class Connects {
         while (!recent.empty() && now - recent.front() > std::chrono::seconds{1}) recent.pop_front();
         recent.push_back(now);
         // There are two connections, one for requests and one for the subscription. Each tries every address,
-        // and may try one address a second time without the script checks.
-        const std::size_t addresses = plan_.wiring.nodes[node].decoys.size() + 2;
+        // and may try one address a second time without the script checks. In a cluster it asks three seeds,
+        // and tries each master that they name.
+        const Wiring::Node& wired = plan_.wiring.nodes[node];
+        const std::size_t addresses = wired.way == Wiring::Way::cluster ? 7 : wired.decoys.size() + 2;
         if (recent.size() <= 2 * addresses * most_) return std::nullopt;
         return "client " + std::to_string(client) + " connects to node " + std::to_string(node) +
                " for the " + std::to_string(recent.size()) + "th time in one second";

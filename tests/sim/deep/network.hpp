@@ -55,6 +55,9 @@ class Network {
             if (plan.wiring.nodes[n].expires_early) nodes_.back().redis().store().expire_early();
             servers_.emplace_back(nodes_.back(), plan.wiring, plan.wiring.nodes[n].denied, plan.hides_run_ids,
                                   now, Random{plan.seed, 2000 + n});
+            if (is_cluster(n))
+                servers_.back().cluster.emplace(n, nodes_.back(), now, Random{plan.seed, 6000 + n});
+            if (plan.wiring.has_old_marks) put_old_mark(n);
         }
         if (plan.has(Fault::Kind::crash_undo) || plan.has(Fault::Kind::failover)) {
             for (SimNode& node : nodes_) node.redis().store().keep_journal();
@@ -65,6 +68,14 @@ class Network {
     [[nodiscard]] const Instant& now() const noexcept { return now_; }
     [[nodiscard]] Timeline& timeline() noexcept { return timeline_; }
     [[nodiscard]] std::vector<SimNode>& nodes() noexcept { return nodes_; }
+
+    [[nodiscard]] Redirections redirections() const {
+        Redirections all;
+        for (const Server& server : servers_) {
+            if (server.cluster) all.add(server.cluster->redirections());
+        }
+        return all;
+    }
 
     // ---- for clients -------------------------------------------------------------------------------
 
@@ -99,6 +110,8 @@ class Network {
         Connection& connection = connections_.emplace_back();
         connection.client = client;
         std::tie(connection.node, connection.place) = place_of(address);
+        if (is_cluster(connection.node))
+            connection.member = static_cast<std::uint32_t>(std::exchange(connection.place, 0));
         connection.server =
             now_ < moved_until_[connection.node] ? (connection.node + 1) % plan_.node_count : connection.node;
         if (auto excess = connects_.add(client, connection.node, now_))
@@ -197,6 +210,9 @@ class Network {
             case Kind::crowded: server.be_crowded(until); break;
             case Kind::password: change_password(fault, until); break;
             case Kind::failover: fail_over(fault); break;
+            case Kind::migration:
+                server.cluster->move_slot(until, static_cast<Cluster::MoveEnd>(amount));
+                break;
             case Kind::resync: resync(fault, until); break;
             case Kind::moved: moved_until_[fault.node] = until; break;
             case Kind::unknown: unknown_until_[fault.node] = until; break;
@@ -206,7 +222,12 @@ class Network {
     }
 
     /// Ends all faults.
-    void calm_down() noexcept { links_.calm_down(); }
+    void calm_down() {
+        links_.calm_down();
+        for (Server& server : servers_) {
+            if (server.cluster) server.cluster->advance();
+        }
+    }
 
     void crash(std::uint32_t node) {
         nodes_[node].go_down();
@@ -258,6 +279,7 @@ class Network {
         std::uint32_t node = 0;    ///< the node that the address belongs to
         std::uint32_t server = 0;  ///< usually that node's server, but may be another node's
         std::size_t place = 0;     ///< index among the node's addresses
+        std::uint32_t member = 0;  ///< in a cluster; `place` is then 0
         Stage stage = Stage::connecting;
         int error = 0;
         bool was_connected = false;
@@ -270,6 +292,19 @@ class Network {
         Pipe to_client{};
         std::string inbound{};  ///< has reached the client but has not been read yet
     };
+
+    [[nodiscard]] bool is_cluster(std::uint32_t node) const noexcept {
+        return plan_.wiring.nodes[node].way == Wiring::Way::cluster;
+    }
+
+    void put_old_mark(std::uint32_t node) {
+        const std::optional<Cluster>& cluster = servers_[node].cluster;
+        const std::int64_t since = nodes_[node].wall_us() / 1'000'000 - 86'400;
+        nodes_[node].redis().store().put(
+            detail::meta_key(cluster ? Cluster::tag : "", "redlock-", "since"),
+            detail::joined({"since ", since, " in ", cluster ? cluster->history() : "any"}),
+            ModelStore::forever_ms);
+    }
 
     [[nodiscard]] std::size_t room_of(const Connection& connection) const noexcept {
         if (connection.is_dead) return plan_.wiring.socket_room;
@@ -413,6 +448,7 @@ class Network {
         Server& server = servers_[connection.server];
         connection.session = server.accept(id);
         connection.session->decoy = decoy;
+        connection.session->member = connection.member;
         if (decoy) return;
         if (server.is_crowded()) {
             connection.is_turned_away = true;
@@ -475,6 +511,7 @@ class Network {
         return std::any_of(connections_.begin(), connections_.end(), [&](const Connection& other) {
             return other.session && other.session->has_served && other.client == connection.client &&
                    other.node == connection.node && other.server == connection.server &&
+                   other.member == connection.member &&
                    other.session->generation == connection.session->generation &&
                    other.session->id > connection.session->id;
         });
@@ -489,14 +526,15 @@ class Network {
         timeline_.note(now_, "    node ", connection.server, ": ", is_late ? "late: " : "",
                        connection.place == 0 ? "" : "another server: ", what(), " -> ", printable(answer));
     }
-    /// Returns true for the login commands and for TIME, which is sent along with other requests.
+    /// Returns true for the login commands and for those that are sent along with other requests.
     [[nodiscard]] bool is_routine() const {
-        constexpr std::array routine{"AUTH", "INFO", "SELECT", "SCRIPT", "SUBSCRIBE", "TIME"};
+        constexpr std::array routine{"AUTH", "INFO", "SELECT", "SCRIPT", "SUBSCRIBE", "TIME", "CLUSTER"};
         const bool is_of_login =
             std::any_of(routine.begin(), routine.end(), [&](const char* name) { return words_[0] == name; });
         const bool ends_another = words_[0] == "CLIENT" && words_.size() > 2 && words_[1] == "KILL";
         const bool is_question = words_.size() > 2 && words_[0].starts_with("EVAL") && words_[2] == "0";
-        return is_of_login || is_question || (words_[0] == "CLIENT" && !ends_another);
+        const bool is_meta = name_of(words_) == "mark" || name_of(words_) == "announce";
+        return is_of_login || is_question || is_meta || (words_[0] == "CLIENT" && !ends_another);
     }
     [[nodiscard]] std::string what() const {
         if (words_[0] == "CLIENT") return "CLIENT " + std::string{words_[1]};
@@ -622,6 +660,11 @@ class Network {
 
     /// Another server takes the node's place. The old server becomes a replica and keeps its connections.
     void fail_over(const Fault& fault) {
+        if (std::optional<Cluster>& cluster = servers_[fault.node].cluster) {
+            const Instant zombie = std::min<Instant>(fault.lasts, Cluster::longest_zombie);
+            return cluster->fail_over(static_cast<std::size_t>(fault.amount),
+                                      plan_.wiring.has_zombies ? now_ + zombie : now_);
+        }
         SimNode& node = nodes_[fault.node];
         if (fault.amount > 0) node.redis().store().undo_last_writes(static_cast<std::size_t>(fault.amount));
         servers_[fault.node].replace_process();
@@ -645,7 +688,7 @@ class Network {
         if (fault.amount == 0) return;
         const std::int64_t ahead_ms = (node.wall_us() - master.wall_us()) / 1000;
         for (const auto& [key, entry] : master.redis().entries_at(master.wall_us())) {
-            if (ModelStore::is_string(entry))
+            if (ModelStore::is_string(entry) && !is_meta_key(key))
                 node.redis().store().put(entry.key, entry.value, entry.expires_ms + ahead_ms);
         }
     }

@@ -32,6 +32,8 @@ class Planner {
         if (plan_.options.restart_quarantine > std::chrono::milliseconds{0} && random_.chance(30))
             draw_negative_uptime();
         if (plan_.options.restart_quarantine >= plan_.ttl_max && random_.chance(40)) draw_resyncs();
+        if (plan_.seed / Plan::first_native_seed == 2)
+            random_.chance(80) ? draw_clusters() : draw_replacement();
         return std::move(plan_);
     }
 
@@ -143,6 +145,72 @@ class Planner {
             fault.kind = Kind::resync;
             fault.amount = random_.between(0, 1);
         }
+    }
+
+    /// Gives the plan a quarantine, long leases, eager rivals, and clients that start late and so have seen
+    /// nothing themselves. That exposes a quarantine that is missing or ends early.
+    void expose_quarantines() {
+        Options& options = plan_.options;
+        plan_.hides_run_ids = false;
+        options.restart_quarantine = plan_.ttl_max;
+        for (Wiring::Node& node : plan_.wiring.nodes) {
+            if (node.denied == Denied::client || node.denied == Denied::client_unknown)
+                node.denied = Denied::nothing;
+        }
+        if (random_.chance(50)) return;
+        plan_.holds_to_the_end = true;
+        options.retry.base = std::max(milliseconds{1}, plan_.ttl_max / 64);
+        options.retry.cap = std::max(2 * options.retry.base, options.node_timeout);
+        for (std::uint32_t c = 1; c < plan_.client_count; ++c)
+            plan_.starts_at[c] = random_.between(Instant{0}, Instant{plan_.ttl_max});
+    }
+
+    /// Most nodes become clusters, whose slots move and whose masters fail over.
+    void draw_clusters() {
+        expose_quarantines();
+        Wiring& wiring = plan_.wiring;
+        wiring.db = 0;
+        wiring.piece_max = std::max<std::size_t>(wiring.piece_max, 256);  // the seeds talk all the time
+        wiring.has_old_marks = random_.chance(85);
+        wiring.has_zombies = random_.chance(40);
+        if (wiring.has_zombies) *plan_.options.restart_quarantine += std::chrono::seconds{5};
+        std::erase_if(plan_.faults, [](const Fault& fault) {
+            return fault.kind == Kind::demote || fault.kind == Kind::resync || fault.kind == Kind::moved;
+        });
+        const bool is_mixed = random_.chance(20);
+        for (std::uint32_t n = 0; n < plan_.node_count; ++n) {
+            Wiring::Node& node = wiring.nodes[n];
+            if (node.denied == Denied::select) node.denied = Denied::nothing;
+            if (is_mixed && n % 2 == 1) continue;
+            node.way = Wiring::Way::cluster;
+            node.decoys.clear();
+            for (std::int64_t i = random_.between(0, 2); i > 0; --i) {
+                Fault fault = draw_fault(random_.chance(50) ? Kind::migration : Kind::failover);
+                fault.node = n;
+                if (fault.kind == Kind::migration) fault.amount = random_.between(0, 2);
+                plan_.faults.push_back(fault);
+            }
+        }
+    }
+
+    /// Empty servers with a long uptime replace a minority of the nodes. Only the mark shows that (R43).
+    void draw_replacement() {
+        expose_quarantines();
+        plan_.wiring.has_old_marks = true;
+        std::erase_if(plan_.faults, [](const Fault& fault) {
+            return fault.kind == Kind::crash_lose || fault.kind == Kind::resync ||
+                   fault.kind == Kind::clock_back;
+        });
+        for (std::uint32_t n = 0; n < (plan_.node_count - 1) / 2; ++n) {
+            Fault fault{.kind = Kind::crash_lose, .lasts = milliseconds{1}, .node = n, .amount = 1};
+            fault.at = random_.spread(Instant{milliseconds{1}}, Instant{plan_.ttl_max} / 2);
+            plan_.faults.push_back(fault);
+        }
+        // The first holder's quorum includes the replaced nodes, because it misses as many others.
+        Fault partition{.kind = Kind::partition, .lasts = plan_.ttl_max};
+        for (std::uint32_t n = plan_.node_count / 2 + 1; n < plan_.node_count; ++n)
+            partition.links |= std::uint64_t{1} << n;
+        plan_.faults.push_back(partition);
     }
 
     void add(Kind kind, std::int64_t count) {

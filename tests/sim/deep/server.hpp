@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "sim/clock.hpp"
+#include "sim/deep/cluster.hpp"
 #include "sim/node.hpp"
 #include "sim/plan.hpp"
 #include "sim/random.hpp"
@@ -38,6 +39,7 @@ struct Session {
     std::uint32_t login = 0;               ///< the password epoch of the login; 0 if not logged in
     bool has_served = false;               ///< served a request after the login
     bool has_refused = false;              ///< refused a login command
+    std::uint32_t member = 0;              ///< in a cluster, the server that it is connected to
     std::size_t answered = 0;
     std::string channel{};  ///< the subscribed channel
     std::string input{};    ///< the start of an incomplete request
@@ -67,6 +69,8 @@ class Server {
           hides_info_{hides_info},
           now_{now},
           random_{random} {}
+
+    std::optional<Cluster> cluster;  ///< set if this stands for all members of a cluster
 
     // ---- connections -------------------------------------------------------------------------------
 
@@ -103,6 +107,7 @@ class Server {
         next_id_ = first_id;
         started_ = now_;
         has_synced_ = false;
+        if (cluster) cluster->on_restart();
     }
     void on_full_sync() noexcept { has_synced_ = true; }
     void refuse(Refusal why, Instant until) noexcept {
@@ -162,7 +167,7 @@ class Server {
         return now_ < refuses_until_ && refusal_ == why;
     }
     [[nodiscard]] static bool is_served_while_loading(std::string_view name) noexcept {
-        constexpr std::array served{"AUTH", "INFO", "CLIENT", "SELECT", "SUBSCRIBE"};
+        constexpr std::array served{"AUTH", "INFO", "CLIENT", "SELECT", "SUBSCRIBE", "CLUSTER"};
         return std::any_of(served.begin(), served.end(), [=](const char* other) { return name == other; });
     }
     /// Once a script has written, Redis lets it finish even if memory is full.
@@ -206,7 +211,10 @@ class Server {
         if (name == "SUBSCRIBE") return {subscribe(session, words)};
         if (name == "EVAL" && words.size() > 2 && words[2] == "0") return {resp_of_number(1)};
         if (name == "EVALSHA" && words.size() > 2 && words[2] == "0") return {run_without_keys(words)};
-        session.has_served = session.has_served || name != "SCRIPT";
+        if (cluster && name == "CLUSTER") return {resp_of_bulk(cluster->nodes_seen_by(session.member))};
+        if (auto reply = cluster ? cluster->route(session.member, words) : std::nullopt)
+            return {resp_of(*reply)};
+        session.has_served = session.has_served || (name != "SCRIPT" && name_of(words) != "mark");
         return {resp_of(node_.execute(words, write_refusal(session, words)))};
     }
 
@@ -247,7 +255,8 @@ class Server {
         if (which == "stats")
             return resp_of_bulk(has_synced_ ? "total_net_repl_input_bytes:171\r\n"
                                             : "total_net_repl_input_bytes:0\r\n");
-        const std::string run_id = is_old ? "old" + info.run_id : info.run_id;
+        const std::string run_id = detail::joined(
+            {is_old ? "old" : "", info.run_id, cluster ? "member" + std::to_string(session.member) : ""});
         return resp_of_bulk("# Server\r\n" + version_of(info.conditional_delete) +
                             "\r\nredis_mode:standalone\r\nrun_id:" + run_id + "\r\nuptime_in_seconds:" +
                             std::to_string(info.uptime.count()) + "\r\nuptime_in_days:0\r\n");

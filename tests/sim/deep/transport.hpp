@@ -39,7 +39,8 @@ class Watch final : public detail::TransportEvents {
         const auto index = static_cast<std::uint32_t>(node);
         // Skip the check if the client was paused (it learns many things at once) or if the reason may come
         // from another address.
-        const bool is_sure = machine_.is_prompt && plan.wiring.nodes[node].decoys.empty();
+        const bool is_sure = machine_.is_prompt && plan.wiring.nodes[node].decoys.empty() &&
+                             plan.wiring.nodes[node].way != Wiring::Way::cluster;
         if (is_sure && machine_.network.is_turned_away(machine_.client, index) &&
             fault.text.find("max number of clients") == std::string_view::npos) {
             machine_.network.report(Property::reason_reported, "the wrong reason was reported for node " +
@@ -147,10 +148,14 @@ class Transport : private HasMachine, public hiredis::BasicTransport<System> {
         std::vector<Endpoint> endpoints;
         for (std::uint32_t n = 0; n < plan.node_count; ++n) {
             const bool is_unix = wiring.nodes[n].way == Wiring::Way::unix_socket;
-            std::string uri = is_unix ? "unix://" : "redis://";
+            const bool is_cluster = wiring.nodes[n].way == Wiring::Way::cluster;
+            std::string uri = is_unix ? "unix://" : is_cluster ? "redis+cluster://" : "redis://";
             if (!wiring.password.empty()) uri += wiring.user + ":" + wiring.password + "@";
             if (is_unix) {
                 uri += Network::path_of(n) + (wiring.db != 0 ? "?db=" + std::to_string(wiring.db) : "");
+            } else if (is_cluster) {
+                uri += detail::joined({Cluster::address_of(n, 0), ",", Cluster::address_of(n, 1), ",",
+                                       Cluster::address_of(n, 2), "/", Cluster::tag});
             } else {
                 const bool is_name = wiring.nodes[n].way == Wiring::Way::name;
                 uri += is_name ? Network::host_of(n) : Network::address_of(n, 0);

@@ -193,8 +193,8 @@ int report(const Replies& replies, std::size_t quorum, const std::string& name, 
 }  // namespace
 
 int break_lock(const Settings& settings, const std::string& name, bool is_confirmed, bool is_forced) {
-    validate_name(name);
     Nodes nodes{settings};
+    nodes.validate_name(name);
     const Replies kinds = classify(nodes, name, settings);
     // Data on a minority stays, but does not protect a lock on the other nodes.
     if (count_of(kinds, "data") >= (any_is(kinds, "lock") ? nodes.quorum() : 1))

@@ -26,8 +26,12 @@ using redlock::detail::joined;
 enum Status : unsigned char { ok, warning, critical, unknown };
 constexpr std::array<std::string_view, 4> status_names{"OK", "WARNING", "CRITICAL", "UNKNOWN"};
 
-/// A node with this error still votes, and may grant a lock twice. Every other error costs only its vote.
-bool endangers_exclusion(const Finding& finding) { return finding.code == Finding::Code::evicts; }
+/// With these errors the nodes still vote, and may grant a lock twice. Every other error costs only a vote.
+bool endangers_exclusion(const Finding& finding) {
+    const bool is_other_list =
+        finding.code == Finding::Code::other_list && finding.severity == Severity::error;
+    return is_other_list || finding.code == Finding::Code::evicts;
+}
 
 bool costs_vote(const Finding& finding) {
     if (finding.code == Finding::Code::quarantined) return true;
@@ -46,7 +50,8 @@ std::size_t voters_in(const redlock::CheckReport& report) {
 std::string other_findings(const redlock::CheckReport& report) {
     std::set<std::string_view> codes;
     for (const Finding& finding : report.findings) {
-        if (finding.severity != Severity::note && !costs_vote(finding)) codes.insert(to_string(finding.code));
+        const bool is_shown = costs_vote(finding) || finding.code == Finding::Code::other_list;
+        if (finding.severity != Severity::note && !is_shown) codes.insert(to_string(finding.code));
     }
     std::string text;
     for (const std::string_view code : codes) text.append(text.empty() ? "; found " : ", ").append(code);
@@ -85,8 +90,11 @@ int check(const Settings& settings, const std::string& name, bool is_json) {
     const std::size_t quorum = redlock::detail::quorum_of(report.nodes.size());
     Status status = report.is_fit() && voters == report.nodes.size() ? ok : warning;
     if (voters < quorum || std::ranges::any_of(report.findings, endangers_exclusion)) status = critical;
+    const bool has_other_list =
+        std::ranges::count(report.findings, Finding::Code::other_list, &Finding::code) > 0;
     const std::string summary =
-        joined({voters, " of ", report.nodes.size(), " nodes can vote",
+        joined({has_other_list ? "another list of nodes is in use; " : "", voters, " of ",
+                report.nodes.size(), " nodes can vote",
                 voters < quorum ? joined({", but a lock needs ", quorum}) : "", other_findings(report)});
     if (is_json) {
         std::cout << json::merged(to_json(report), verdict_json(status, summary, voters, quorum)) << '\n';

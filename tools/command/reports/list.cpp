@@ -27,7 +27,8 @@ using redlock::Inspection;
 using redlock::NodeReport;
 using redlock::Vote;
 
-/// One step of a scan. ARGV: cursor, pattern, fence suffix, 'all' or ''. The reply is "cursor denied ", and
+/// One step of a scan. ARGV: cursor, pattern, fence suffix, 'all' or '', and the cluster's tag or ''.
+/// A cluster's master also has keys of other tags. The reply is "cursor denied ", and
 /// "size name" for each lock. If the names are very long, the step shrinks until the reply is small enough.
 /// counter_of() is the library's fence_key().
 constexpr std::string_view scan_step = R"(
@@ -43,7 +44,9 @@ for _, count in ipairs({200, 20, 1}) do
 end
 local names, denied = {}, 0
 for _, key in ipairs(page[2]) do
-  if is_key_denied(redis.pcall('EXISTS', key)) then
+  if ARGV[5] ~= '' and string.match(key, '^[^{]*{([^}]*)}') ~= ARGV[5] then
+    -- not one of our names
+  elseif is_key_denied(redis.pcall('EXISTS', key)) then
     denied = denied + 1
   elseif #key > 0 and #key <= 65536 then
     local counter = counter_of(key)
@@ -91,8 +94,14 @@ std::uint64_t add_step(Scan& scan, std::size_t node, const NodeReport& reply) {
 
 Scan scan_nodes(Nodes& nodes, const std::string& pattern, const std::string& suffix, bool wants_all) {
     const auto step_from = [&](std::uint64_t cursor) -> Nodes::Request {
-        return {"EVAL", script_of(scan_step),  "0", std::to_string(cursor), pattern,
-                suffix, wants_all ? "all" : ""};
+        return {"EVAL",
+                script_of(scan_step),
+                "0",
+                std::to_string(cursor),
+                pattern,
+                suffix,
+                wants_all ? "all" : "",
+                std::string{nodes.tag()}};
     };
     Scan scan;
     for (const auto& node : nodes.refresh()) scan.nodes.push_back({node.endpoint, Vote::granted, {}, {}});

@@ -16,7 +16,8 @@ namespace command {
 ///   free     there is no key
 ///   lock     a token of this library. It could be a stored SHA-1, so it needs a ttl, a counter or a pid too.
 ///   foreign  a short string that could be the token of another Redlock client
-///   data     anything else, including fencing counters of both data formats
+///   data     anything else, including fencing counters of both data formats and the keys that describe a
+///   node
 inline constexpr std::string_view lock_functions = R"(
 local function says(reply, pattern)
   return type(reply) == 'table' and reply.err and string.find(reply.err, pattern)
@@ -46,6 +47,7 @@ local function kind_of(key, counter, suffix)
   local value = call('GET', key)
   if value == false then return 'free' end
   if not value or #value > 128 then return 'data' end
+  if string.find(value, '^since %d+ in %w+$') or string.find(value, '^redlock lists\n') then return 'data' end
   if string.find(value, '^%d+$') and (string.find(key, '[}:]:fence$') or string.find(key, ':redlock%-fence$')) then
     return 'data'
   end

@@ -148,8 +148,10 @@ std::vector<redlock::NodeReport> Nodes::ask(const std::vector<Request>& requests
     return engine.nodes().reports(answers);
 }
 
-void validate_name(const std::string& name) {
-    if (const auto bad = detail::check_names({name})) throw std::invalid_argument{bad->message()};
+std::string_view Nodes::tag() const noexcept { return client_->engine().tag(); }
+
+void Nodes::validate_name(const std::string& name) const {
+    if (const auto bad = detail::check_names({name}, tag())) throw std::invalid_argument{bad->message()};
 }
 
 void say_failure(const redlock::NodeReport& node, const std::string& consequence) {

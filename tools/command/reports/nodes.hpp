@@ -5,6 +5,7 @@
 #include <cstddef>
 #include <memory>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include <redlock/redlock.hpp>
@@ -26,6 +27,11 @@ class Nodes {
     [[nodiscard]] std::size_t size() const noexcept { return left_out_.size(); }
     [[nodiscard]] std::size_t quorum() const noexcept;
 
+    /// Returns the hash tag that all names need, or an empty string.
+    [[nodiscard]] std::string_view tag() const noexcept;
+    /// Throws std::invalid_argument if no lock on these nodes can have this name.
+    void validate_name(const std::string& name) const;
+
     /// Connects, and finds out which nodes answer. Call it first.
     std::vector<redlock::NodeStatus> refresh();
 
@@ -41,9 +47,6 @@ class Nodes {
     std::vector<Request> role_requests_;  ///< empty for a node that has denied it
     std::vector<std::string> left_out_;   ///< the reason for each node; empty if the node answers
 };
-
-/// Throws std::invalid_argument if no lock can have this name.
-void validate_name(const std::string& name);
 
 /// Writes a line about a node's failure to standard error.
 void say_failure(const redlock::NodeReport& node, const std::string& consequence);

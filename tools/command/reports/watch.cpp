@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // redlock watch: a live table on a terminal, or a line for each change.
 #include <algorithm>
+#include <chrono>
 #include <cstddef>
 #include <iostream>
 #include <map>
@@ -43,17 +44,43 @@ View look(Nodes& nodes, const std::vector<std::string>& names) {
     return view;
 }
 
+/// Says where the seeds have found the master: "10.0.0.4:6379, slot 6970, epoch 7".
+std::string placement_of(const NodeStatus& node) {
+    return joined({node.master, node.slot ? joined({", slot ", *node.slot}) : "",
+                   node.epoch ? joined({", epoch ", *node.epoch}) : ""});
+}
+
+bool is_cluster(const NodeStatus& node) { return node.endpoint.find("+cluster://") != std::string::npos; }
+
+std::string latency_of(const NodeStatus& node) {
+    return node.latency.count() == 0 ? "" : redlock::detail::in_ms(node.latency);
+}
+
+/// The URIs of clusters are long, so the quarantine's time stands next to the state, where it cannot be cut
+/// off.
+Lines cluster_lines(const std::vector<NodeStatus>& nodes, std::size_t width) {
+    Table table{{"NODE", "STATE", "MASTER", "SLOT", "EPOCH", "LATENCY", ""}};
+    for (const auto& node : nodes) {
+        const auto left = std::chrono::ceil<std::chrono::seconds>(node.quarantine).count();
+        table.add({node.endpoint.substr(node.endpoint.find("://") + 3),
+                   joined({to_string(node.state), left > 0 ? joined({" ", left, "s"}) : ""}), node.master,
+                   node.slot ? joined({*node.slot}) : "", node.epoch ? joined({*node.epoch}) : "",
+                   latency_of(node), node.detail});
+    }
+    return table.lines(width);
+}
+
 Lines node_lines(const std::vector<NodeStatus>& nodes, std::size_t width, std::size_t height) {
     if (nodes.size() >= height) {
         const auto up = std::ranges::count(nodes, NodeStatus::State::up, &NodeStatus::state);
         return {joined({nodes.size(), " nodes not shown (", up, " up)"})};
     }
+    if (std::ranges::any_of(nodes, is_cluster)) return cluster_lines(nodes, width);
     Table table{{"NODE", "STATE", "ROLE", "LATENCY", "UNANSWERED", ""}};
     for (const auto& node : nodes) {
         table.add({node.endpoint, std::string{to_string(node.state)},
                    node.role == NodeStatus::Role::unknown ? "" : std::string{to_string(node.role)},
-                   node.latency.count() == 0 ? "" : redlock::detail::in_ms(node.latency),
-                   std::to_string(node.unanswered), node.detail});
+                   latency_of(node), std::to_string(node.unanswered), node.detail});
     }
     return table.lines(width);
 }
@@ -146,7 +173,8 @@ std::map<std::string, std::string> states_of(const View& view) {
     std::map<std::string, std::string> states;
     for (const auto& node : view.nodes) {
         const bool has_reason = !node.detail.empty() && node.state != NodeStatus::State::quarantined;
-        states[node.endpoint] = joined({to_string(node.state), has_reason ? ": " + node.detail : ""});
+        states[node.endpoint] = joined({to_string(node.state), node.master.empty() ? "" : " at ",
+                                        placement_of(node), has_reason ? ": " + node.detail : ""});
     }
     for (const auto& [name, seen] : view.locks) {
         states[name] =
@@ -166,10 +194,10 @@ void print_changes(const View& view, std::map<std::string, std::string>& known) 
 }  // namespace
 
 int watch(const Settings& settings, const WatchSettings& how) {
-    for (const std::string& name : how.names) validate_name(name);
     const auto interval = milliseconds_of(how.interval_s, "--interval");
     const std::string title = "   every " + seconds(interval) + "   Ctrl-C ends it";
     Nodes nodes{settings};
+    for (const std::string& name : how.names) nodes.validate_name(name);
     std::optional<Screen> screen;
     if (Screen::is_available()) screen.emplace();
     std::map<std::string, std::string> known;

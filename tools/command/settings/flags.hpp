@@ -67,7 +67,7 @@ inline void add_settings(CLI::App& app, Settings& all) {
         ->transform(time_in_seconds)
         ->type_name("TIME");
     app.add_option("--quarantine", all.quarantine_s,
-                   "how long a restarted node does not vote; needed for redis+sentinel://")
+                   "how long a restarted node does not vote; needed for sentinels and clusters")
         ->transform(time_in_seconds)
         ->type_name("TIME");
     app.add_option("--ca", all.ca, "the CAs that sign the nodes' certificates, for rediss://")
@@ -81,6 +81,8 @@ inline void add_settings(CLI::App& app, Settings& all) {
     app.add_option("--fence-suffix", all.fence_suffix, "ends the key of a fencing counter (redlock-fence)")
         ->type_name("WORD");
     app.add_option("--queue-suffix", all.queue_suffix, "ends the key of a queue of waiters (redlock-queue)")
+        ->type_name("WORD");
+    app.add_option("--meta-prefix", all.meta_prefix, "starts the two keys that describe a node (redlock-)")
         ->type_name("WORD");
     for (CLI::Option* option : app.get_options()) {
         if (option->get_expected_min() > 0)

@@ -32,6 +32,7 @@ constexpr auto phrases = std::to_array<std::pair<std::string_view, std::string_v
     {"Options::restart_quarantine", "--quarantine"},
     {"Options::fence_suffix", "--fence-suffix"},
     {"Options::queue_suffix", "--queue-suffix"},
+    {"Options::meta_prefix", "--meta-prefix"},
     {"Options::tls", "--ca if its CA is private"},
     {"TlsOptions::cert_file and key_file", "--cert and --key"},
     {"TlsOptions::cert_file", "--cert"},

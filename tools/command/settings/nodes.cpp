@@ -84,7 +84,8 @@ bool take_key(std::string_view& text) {
 std::string_view first_uri(std::string_view text, bool is_in_brackets) {
     std::string_view uri = text.substr(0, text.find_first_of(", \t\n"));
     const std::size_t slashes = uri.find("://");
-    if (slashes != npos && lower_case(uri.substr(0, slashes)).ends_with("+sentinel")) {
+    const std::string scheme = lower_case(uri.substr(0, slashes == npos ? 0 : slashes));
+    if (scheme.ends_with("+sentinel") || scheme.ends_with("+cluster")) {
         std::size_t name = text.find_first_of("/#", slashes + 3);
         while (name != npos && text[name] == '#') name = text.find_first_of("/#", text.find('\n', name));
         if (name != npos && text[name - 1] != ':') uri = text.substr(0, text.find_first_of(", \t\n", name));
@@ -95,7 +96,11 @@ std::string_view first_uri(std::string_view text, bool is_in_brackets) {
         uri = uri.substr(0, uri.rfind(';', next));
     }
     uri = trimmed(uri);
-    while (uri.ends_with(';') || (is_in_brackets && uri.ends_with('}'))) uri.remove_suffix(1);
+    const auto closes_list = [&] {  // a tag may have braces of its own
+        return is_in_brackets && uri.ends_with('}') &&
+               (!scheme.ends_with("+cluster") || std::ranges::count(uri, '}') > std::ranges::count(uri, '{'));
+    };
+    while (uri.ends_with(';') || closes_list()) uri.remove_suffix(1);
     const std::string_view host = uri.substr(uri.rfind('@') + 1);
     if (is_in_brackets && host.ends_with(']') &&
         std::ranges::count(host, ']') > std::ranges::count(host, '[')) {
@@ -104,7 +109,7 @@ std::string_view first_uri(std::string_view text, bool is_in_brackets) {
     return uri;
 }
 
-/// The sentinels of one URI may be on several lines, with comment lines between them.
+/// The seeds of one URI may be on several lines, with comment lines between them.
 std::string on_one_line(std::string_view uri) {
     std::string joined;
     while (!uri.empty()) {

@@ -75,6 +75,7 @@ redlock::Options options_of(const Settings& settings, const redlock::Endpoints& 
     redlock::Options options;
     options.fence_suffix = settings.fence_suffix;
     options.queue_suffix = settings.queue_suffix;
+    options.meta_prefix = settings.meta_prefix;
     options.node_timeout = milliseconds_of(settings.node_timeout_s, "--node-timeout");
     options.connect_timeout = milliseconds_of(settings.connect_timeout_s, "--connect-timeout");
     if (settings.quarantine_s >= 0)

@@ -35,6 +35,7 @@ struct Settings {
     int verbosity = 0;
     std::string fence_suffix = redlock::Options::defaults().fence_suffix;
     std::string queue_suffix = redlock::Options::defaults().queue_suffix;
+    std::string meta_prefix = redlock::Options::defaults().meta_prefix;
     double connect_timeout_s = 1;
 
     /// Returns true if a person reads standard error. Hints depend on that, because cron mails all output.

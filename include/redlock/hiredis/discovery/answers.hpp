@@ -1,28 +1,32 @@
 // SPDX-License-Identifier: Apache-2.0
-// Decides which sentinel's answer to trust.
+// Decides which seed's answer to trust.
 #pragma once
 
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <optional>
+#include <tuple>
 #include <utility>
 #include <vector>
 
-#include "redlock/hiredis/sentinel/question.hpp"
+#include "redlock/hiredis/discovery/question.hpp"
 
 namespace redlock { inline namespace v0_3 { namespace hiredis {
 
-/// Collects the answers of a node's sentinels, one query after another.
+/// Collects the answers of a node's seeds, one query after another.
 ///
-/// A query waits for a majority and trusts the newest answer, because a single sentinel may be cut off from
+/// A query waits for a majority and trusts the newest answer, because a single seed may be cut off from
 /// the others and still name an old master. If fewer answer, they are trusted too, unless their epoch is
-/// older than one trusted before. An older epoch is accepted only if no sentinel reports the newer one, and
-/// either a majority agrees on it or all sentinels have answered. In that case they have lost their state, or
+/// older than one trusted before. An older epoch is accepted only if no seed reports the newer one, and
+/// either a majority agrees on it or all seeds have answered. In that case they have lost their state, or
 /// the one that was ahead was wrong.
-class SentinelAnswers {
+///
+/// The epochs of two clusters cannot be compared. A seed of another cluster than the one trusted before is
+/// ignored, unless a majority of the seeds is in that cluster.
+class SeedAnswers {
    public:
-    explicit SentinelAnswers(std::size_t sentinel_count) : sentinel_count_{sentinel_count} {}
+    explicit SeedAnswers(std::size_t seed_count) : seed_count_{seed_count} {}
 
     /// Starts a new query. Forgets the answers, but not the newest trusted epoch.
     void begin() noexcept {
@@ -30,10 +34,10 @@ class SentinelAnswers {
         is_newest_reported_ = false;
     }
 
-    /// A sentinel with two addresses may answer twice: the later answer counts.
+    /// A seed with two addresses may answer twice: the later answer counts.
     void add(Master answer) {
-        std::erase_if(answers_, [&](const Master& other) { return other.sentinel == answer.sentinel; });
-        if (answer.epoch >= 0 && !is_behind(answer)) is_newest_reported_ = true;
+        std::erase_if(answers_, [&](const Master& other) { return other.seed == answer.seed; });
+        if (answer.epoch >= 0 && !is_behind(answer) && is_familiar(answer)) is_newest_reported_ = true;
         answers_.push_back(std::move(answer));
     }
 
@@ -45,13 +49,19 @@ class SentinelAnswers {
     [[nodiscard]] const std::vector<Master>& all() const noexcept { return answers_; }
     /// Returns true if the answer's epoch is older than one trusted before.
     [[nodiscard]] bool is_behind(const Master& answer) const noexcept {
-        return answer.epoch >= 0 && answer.epoch < newest_epoch_;
+        return answer.epoch >= 0 && answer.epoch < newest_epoch_ && is_familiar(answer);
+    }
+    /// Returns true if the answer comes from another cluster than it should, or if there is no telling.
+    [[nodiscard]] bool is_foreign(const Master& answer) const {
+        if (is_majority(in_cluster_of(answer))) return false;
+        return members_.empty() ? in_cluster_of(answer) < answers_.size() : !is_familiar(answer);
     }
 
-    /// Returns true if there is no need to ask the remaining sentinels.
+    /// Returns true if there is no need to ask the remaining seeds.
     [[nodiscard]] bool is_settled() const {
         if (!is_majority(answers_.size())) return false;
         const Master& best_one = best();
+        if (!is_majority(in_cluster_of(best_one))) return false;
         return have_epochs() ? !is_behind(best_one) : is_majority(agreeing_with(best_one));
     }
 
@@ -62,14 +72,30 @@ class SentinelAnswers {
         for (const Master& other : answers_) {
             if (!agree(master, other)) continue;
             master.epoch = std::max(master.epoch, other.epoch);
-            master.since = std::max(master.since, other.since);  // a restarted sentinel knows less
+            master.since = std::max(master.since, other.since);  // a restarted seed knows less
             if (master.run_id.empty()) master.run_id = other.run_id;
         }
         if (master.epoch >= 0) newest_epoch_ = master.epoch;
+        members_ = master.members;
         return master;
     }
 
    private:
+    /// Returns true if both belong to one cluster. Sentinels list no members, so they always do.
+    [[nodiscard]] static bool overlap(const Members& one, const Members& other) noexcept {
+        return one.empty() || other.empty() || std::any_of(one.begin(), one.end(), [&](std::uint64_t member) {
+                   return std::binary_search(other.begin(), other.end(), member);
+               });
+    }
+    [[nodiscard]] bool is_familiar(const Master& answer) const noexcept {
+        return overlap(answer.members, members_);
+    }
+    [[nodiscard]] std::size_t in_cluster_of(const Master& one) const {
+        return static_cast<std::size_t>(
+            std::count_if(answers_.begin(), answers_.end(),
+                          [&](const Master& other) { return overlap(one.members, other.members); }));
+    }
+
     [[nodiscard]] static bool agree(const Master& one, const Master& other) {
         const bool may_be_same = one.epoch == other.epoch || one.epoch < 0 || other.epoch < 0;
         return one.server == other.server && may_be_same;
@@ -78,9 +104,9 @@ class SentinelAnswers {
         return static_cast<std::size_t>(std::count_if(
             answers_.begin(), answers_.end(), [&](const Master& other) { return agree(one, other); }));
     }
-    [[nodiscard]] bool is_majority(std::size_t count) const noexcept { return count > sentinel_count_ / 2; }
+    [[nodiscard]] bool is_majority(std::size_t count) const noexcept { return count > seed_count_ / 2; }
 
-    /// If any answer lacks its epoch, there is no telling which sentinels are cut off.
+    /// If any answer lacks its epoch, there is no telling which seeds are cut off.
     [[nodiscard]] bool have_epochs() const {
         return std::all_of(answers_.begin(), answers_.end(),
                            [](const Master& answer) { return answer.epoch >= 0; });
@@ -89,7 +115,8 @@ class SentinelAnswers {
     /// Returns the newest answer; among equals, the one that most agree on. Precondition: there is an answer.
     [[nodiscard]] const Master& best() const {
         const auto rank = [this, by_epoch = have_epochs()](const Master& one) {
-            return std::pair{by_epoch ? one.epoch : -1, agreeing_with(one)};
+            return std::tuple{!is_foreign(one), in_cluster_of(one), by_epoch ? one.epoch : -1,
+                              agreeing_with(one)};
         };
         return *std::max_element(
             answers_.begin(), answers_.end(),
@@ -97,15 +124,16 @@ class SentinelAnswers {
     }
 
     [[nodiscard]] bool is_believed(const Master& master) const {
+        if (is_foreign(master)) return false;
         if (!is_behind(master)) return true;
-        return !is_newest_reported_ &&
-               (is_majority(agreeing_with(master)) || answers_.size() >= sentinel_count_);
+        return !is_newest_reported_ && (is_majority(agreeing_with(master)) || answers_.size() >= seed_count_);
     }
 
-    std::size_t sentinel_count_;
+    std::size_t seed_count_;
     std::vector<Master> answers_;
     bool is_newest_reported_ = false;  ///< some answer was not behind, even if it was dropped
     std::int64_t newest_epoch_ = -1;   ///< the last trusted epoch
+    Members members_;                  ///< of the last trusted answer
 };
 
 }}}  // namespace redlock::hiredis

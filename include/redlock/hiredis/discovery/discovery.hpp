@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// Asks a node's sentinels for the address of its master. Never blocks.
+// Asks a node's seeds, which are sentinels or members of a cluster, for the address of its master. Never
+// blocks.
 #pragma once
 
 #include <poll.h>
@@ -16,48 +17,52 @@
 #include <vector>
 
 #include "redlock/endpoint.hpp"
+#include "redlock/hiredis/credentials.hpp"
+#include "redlock/hiredis/discovery/answers.hpp"
+#include "redlock/hiredis/discovery/question.hpp"
 #include "redlock/hiredis/resolver.hpp"
-#include "redlock/hiredis/sentinel/answers.hpp"
-#include "redlock/hiredis/sentinel/question.hpp"
 #include "redlock/hiredis/stream.hpp"
 #include "redlock/hiredis/system.hpp"
 #include "redlock/hiredis/tls_stream.hpp"
 #include "redlock/options.hpp"
+#include "redlock/text/hash.hpp"
 #include "redlock/text/printable.hpp"
 
 namespace redlock { inline namespace v0_3 { namespace hiredis {
 
-/// Asks one sentinel after another until SentinelAnswers can decide.
+/// Asks one seed after another until SeedAnswers can decide.
 ///
-/// The order rotates with each query, so that every sentinel is heard. A sentinel that failed is tried last
+/// The order rotates with each query, so that every seed is heard. A seed that failed is tried last
 /// for the next minute.
 ///
-/// Each sentinel gets a share of the time, and one share is left for connecting to the master. All addresses
-/// of a sentinel's name are tried. Connections to sentinels that answered are kept for the next query. A new
-/// connection whose answer is late is also kept, once: the sentinel may just be far away.
+/// Each seed gets a share of the time, and one share is left for connecting to the master. All addresses
+/// of a seed's name are tried. Connections to seeds that answered are kept for the next query. A new
+/// connection whose answer is late is also kept, once: the seed may just be far away.
 template <class System>
-class Sentinels {
+class Discovery {
    public:
     using WakeUp = typename System::WakeUp;
 
-    Sentinels(System& system, const Endpoint& node, const Options& options,
+    Discovery(System& system, const Endpoint& node, const KnownCredentials& login, const Options& options,
               const std::shared_ptr<WakeUp>& wake_up)
         : system_{system},
           node_{node},
           options_{options},
-          sentinels_(node.sentinels().size()),
-          order_(node.sentinels().size()),
-          question_{node},
-          answers_{node.sentinels().size()} {
-        const std::size_t count = sentinels_.size();
+          seeds_(node.seeds().size()),
+          order_(node.seeds().size()),
+          question_{node, login},
+          answers_{node.seeds().size()} {
+        const std::size_t count = seeds_.size();
         for (std::size_t i = 0; i < count; ++i) {
-            const Endpoint::Sentinel& sentinel = node.sentinels()[i];
-            sentinels_[i] = std::make_unique<Peer>(system, HostPort{sentinel.host, sentinel.port}, wake_up);
-            order_[(i + 1) % count] = i;  // the first ask() rotates sentinel 0 to the front
+            const Endpoint::Seed& seed = node.seeds()[i];
+            seeds_[i] = std::make_unique<Peer>(system, HostPort{seed.host, seed.port}, wake_up);
+            order_[(i + 1) % count] = i;  // the first ask() rotates seed 0 to the front
         }
     }
-    Sentinels(const Sentinels&) = delete;
-    Sentinels& operator=(const Sentinels&) = delete;
+    Discovery(const Discovery&) = delete;
+    Discovery& operator=(const Discovery&) = delete;
+
+    [[nodiscard]] bool is_cluster() const noexcept { return question_.is_cluster(); }
 
     void ask(SteadyTime until) {
         cancel();
@@ -65,13 +70,13 @@ class Sentinels {
         left_ = order_.size();
         reorder();
         turn_to_next();
-        fault_.set({Vote::unreachable, {}, detail::Cause::sentinels});
+        fault_.set({Vote::unreachable, {}, detail::Cause::seeds});
         answers_.begin();
         begin_share();
         begin();
     }
 
-    /// Call if the master proved unusable. Asks the remaining sentinels, or falls back on answers that name
+    /// Call if the master proved unusable. Asks the remaining seeds, or falls back on answers that name
     /// another master. Returns false if there is nothing left to try.
     [[nodiscard]] bool ask_next() {
         answers_.forget(master_->server);
@@ -98,7 +103,17 @@ class Sentinels {
     /// Returns the result of the query. If it is empty, fault() says why.
     [[nodiscard]] const std::optional<Master>& master() const noexcept { return master_; }
     [[nodiscard]] detail::Fault fault() const noexcept { return fault_.view(); }
-    /// Returns when the first sentinel that answered was asked.
+    /// Returns what was wrong with the seeds in a query that found the master.
+    [[nodiscard]] std::string faults() const {
+        std::string text = fault_.text;
+        for (const Master& answer : answers_.all()) {
+            if (answers_.is_foreign(answer))
+                text += detail::joined({text.empty() ? "" : "; ", answer.seed, ": ", foreign});
+        }
+        return text;
+    }
+    [[nodiscard]] bool take_is_login_refused() noexcept { return question_.take_is_login_refused(); }
+    /// Returns when the first seed that answered was asked.
     [[nodiscard]] SteadyTime asked_at() const noexcept { return asked_at_; }
 
     // ---- for poll ----------------------------------------------------------------------------------
@@ -116,8 +131,8 @@ class Sentinels {
         if (state_ == State::asking) stream()->flush();
     }
     void abandon() const noexcept {
-        for (const auto& sentinel : sentinels_) {
-            if (sentinel->stream) sentinel->stream->abandon();
+        for (const auto& seed : seeds_) {
+            if (seed->stream) seed->stream->abandon();
         }
     }
 
@@ -138,6 +153,8 @@ class Sentinels {
     }
 
    private:
+    static constexpr std::string_view foreign = "it is not in the same cluster as the other seeds";
+
     enum class State : std::uint8_t { idle, looking_up, connecting, asking };
     using StreamPtr = std::unique_ptr<Stream<typename System::ByteStream>>;
     struct Peer {
@@ -151,14 +168,14 @@ class Sentinels {
     };
 
     [[nodiscard]] SteadyTime now() const { return system_.now(); }
-    [[nodiscard]] Peer& current() const noexcept { return *sentinels_[current_]; }
+    [[nodiscard]] Peer& current() const noexcept { return *seeds_[current_]; }
     [[nodiscard]] StreamPtr& stream() const noexcept { return current().stream; }
 
-    /// Rotates the order by one, then stably moves the sentinels that failed recently to the end.
+    /// Rotates the order by one, then stably moves the seeds that failed recently to the end.
     void reorder() {
         for (std::size_t i = 1; i < order_.size(); ++i) std::swap(order_[i - 1], order_[i]);
         const auto is_healthy = [this, when = now()](std::size_t at) {
-            return sentinels_[order_[at]]->avoided_until <= when;
+            return seeds_[order_[at]]->avoided_until <= when;
         };
         for (std::size_t i = 1; i < order_.size(); ++i) {
             for (std::size_t j = i; j > 0 && is_healthy(j) && !is_healthy(j - 1); --j)
@@ -170,15 +187,12 @@ class Sentinels {
         if (left_ > 0) current_ = order_[order_.size() - left_];
         ++serial_;
     }
-    [[nodiscard]] std::string name_of_current() const {
-        const Endpoint::Sentinel& sentinel = node_.sentinels()[current_];
-        return detail::joined({sentinel.host, ":", sentinel.port});
-    }
+    [[nodiscard]] std::string name_of_current() const { return name_of(current().addresses.server()); }
 
-    /// Gives the next sentinel its share of the time, and reserves one share for the master.
+    /// Gives the next seed its share of the time, and reserves one share for the master.
     void begin_share() {
         begin_part(until_, left_ + 1);
-        sentinel_until_ = share_until_;
+        seed_until_ = share_until_;
     }
 
     /// Starts a share that lasts 1/`parts` of the time left before `until`.
@@ -206,7 +220,7 @@ class Sentinels {
     void begin() {
         if (!stream()) return look_up();
         is_reused_ = true;
-        begin_part(sentinel_until_, current().addresses.left() + 1);
+        begin_part(seed_until_, current().addresses.left() + 1);
         send(false);
     }
 
@@ -235,7 +249,7 @@ class Sentinels {
                 note({Vote::refused, fault, detail::Cause::tls});
                 return leave();
             }
-            begin_part(sentinel_until_, current().addresses.left());
+            begin_part(seed_until_, current().addresses.left());
             if (open(current().addresses.next(), std::move(session))) return;
         }
         leave_address({Vote::unreachable, std::exchange(connect_error_, {})});
@@ -278,7 +292,7 @@ class Sentinels {
         if (stream()->is_broken()) on_end("it closed the connection");
     }
 
-    /// If the sentinel has closed an idle connection, asks again on a new one.
+    /// If the seed has closed an idle connection, asks again on a new one.
     void on_end(std::string_view text) {
         if (is_reused_ && !question_.has_answers()) return look_up();
         if (auto session = stream()->without_resumption()) {
@@ -289,9 +303,9 @@ class Sentinels {
         leave_address(stream()->fault_at_end(text));
     }
 
-    /// Returns false once the sentinel has answered or failed.
+    /// Returns false once the seed has answered or failed.
     [[nodiscard]] bool take_replies() {
-        using Outcome = SentinelQuestion::Outcome;
+        using Outcome = SeedQuestion::Outcome;
         const redisReply* reply = nullptr;
         for (;;) {
             const ReplyReader::Next found = stream()->next(reply);
@@ -310,12 +324,13 @@ class Sentinels {
 
     void on_answer() {
         Master answer = question_.master();
-        answer.sentinel = name_of_current();
+        answer.seed = name_of_current();
+        if (answer.server.host.empty()) answer.server.host = current().addresses.server().host;
         const bool is_behind = answers_.is_behind(answer);
         current().addresses.on_success();
         current().avoided_until = {};
         answers_.add(std::move(answer));
-        if (is_behind && current().addresses.left() > 0) return connect_next();  // may be another sentinel
+        if (is_behind && current().addresses.left() > 0) return connect_next();  // may be another seed
         leave();
     }
 
@@ -333,11 +348,11 @@ class Sentinels {
         add_fault(name_of_current(), fault);
     }
 
-    /// Adds one sentinel's fault to fault_. A refusal outranks a timeout, which outranks `unreachable`.
-    [[gnu::noinline]] void add_fault(std::string_view sentinel, const detail::Fault& fault) {
+    /// Adds one seed's fault to fault_. A refusal outranks a timeout, which outranks `unreachable`.
+    [[gnu::noinline]] void add_fault(std::string_view seed, const detail::Fault& fault) {
         const bool is_first = fault_.text.empty();
-        fault_.text += detail::joined({is_first ? "" : "; ", sentinel, ": ", fault.text});
-        are_unknown_ = (is_first || are_unknown_) && fault.text == SentinelQuestion::unknown;
+        fault_.text += detail::joined({is_first ? "" : "; ", seed, ": ", fault.text});
+        are_unknown_ = (is_first || are_unknown_) && fault.text == SeedQuestion::unknown;
         if (fault_.vote != Vote::refused && fault.vote != Vote::unreachable) fault_.vote = fault.vote;
         if (fault.cause == detail::Cause::tls) fault_.cause = detail::Cause::tls;
     }
@@ -358,39 +373,45 @@ class Sentinels {
 
     void give_up() {
         for (const Master& answer : answers_.all()) {
-            add_fault(answer.sentinel, {Vote::refused, "it is behind another sentinel"});
+            const std::string_view behind =
+                is_cluster() ? "it is behind another seed" : "it is behind another sentinel";
+            add_fault(answer.seed, {Vote::refused, answers_.is_foreign(answer) ? foreign : behind});
         }
-        const bool has_answer = fault_.vote == Vote::refused;
-        const std::string name = detail::in_quotes(node_.master_name());
-        fault_.text = detail::joined({!has_answer    ? "no sentinel answers: "
-                                      : are_unknown_ ? "no sentinel knows a master named "
-                                                     : "no sentinel names the master ",
-                                      has_answer ? name : "", has_answer ? ": " : "", fault_.text});
+        fault_.text = detail::joined({summary(), ": ", fault_.text});
+    }
+
+    [[nodiscard]] std::string summary() const {
+        if (fault_.vote != Vote::refused) return is_cluster() ? "no seed answers" : "no sentinel answers";
+        if (is_cluster())
+            return detail::joined({"no seed names the master of slot ", detail::slot_of(node_.tag())});
+        return detail::joined(
+            {are_unknown_ ? "no sentinel knows a master named " : "no sentinel names the master ",
+             detail::in_quotes(node_.master_name())});
     }
 
     System& system_;
     const Endpoint& node_;
     const Options& options_;
-    std::vector<std::unique_ptr<Peer>> sentinels_;
-    std::vector<std::size_t> order_;  ///< indices into sentinels_, in the order of asking
-    std::size_t current_ = 0;         ///< an index into sentinels_
-    std::size_t left_ = 0;            ///< sentinels left in this query, including the current one
+    std::vector<std::unique_ptr<Peer>> seeds_;
+    std::vector<std::size_t> order_;  ///< indices into seeds_, in the order of asking
+    std::size_t current_ = 0;         ///< an index into seeds_
+    std::size_t left_ = 0;            ///< seeds left in this query, including the current one
     SteadyTime until_{};
-    SteadyTime sentinel_until_{};  ///< the end of the current sentinel's share
-    SteadyTime share_began_{};     ///< the share of the current address
+    SteadyTime seed_until_{};   ///< the end of the current seed's share
+    SteadyTime share_began_{};  ///< the share of the current address
     SteadyTime share_until_{};
     SteadyTime asked_at_{};
 
     State state_ = State::idle;
-    SentinelQuestion question_;
+    SeedQuestion question_;
     bool is_reused_ = false;     ///< the stream is left from an earlier query
     std::uint64_t serial_ = 0;   ///< changes with the current stream
     std::uint64_t watched_ = 0;  ///< the serial number that interest() saw
     std::string connect_error_;
 
     std::optional<Master> master_;
-    SentinelAnswers answers_;
-    StoredFault fault_;         ///< collects the fault of every sentinel that failed
+    SeedAnswers answers_;
+    StoredFault fault_;         ///< collects the fault of every seed that failed
     bool are_unknown_ = false;  ///< every failure so far was "no such master"
 };
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Checks that the sentinels still regard the connected server as the master.
+// Checks that the seeds still regard the connected server as the master.
 #pragma once
 
 #include <poll.h>
@@ -9,71 +9,78 @@
 #include <cstdint>
 #include <optional>
 
-#include "redlock/hiredis/sentinel/sentinels.hpp"
+#include "redlock/hiredis/discovery/discovery.hpp"
 #include "redlock/hiredis/system.hpp"
 #include "redlock/nodes/transport.hpp"
 
 namespace redlock { inline namespace v0_3 { namespace hiredis {
 
-inline constexpr detail::Fault master_replaced{Vote::unreachable,
-                                               "the sentinels name another master, or there was a failover"};
-inline constexpr detail::Fault master_unconfirmed{
-    Vote::unreachable, "waiting for a sentinel to confirm that it is still the master"};
-
 enum class MasterState : std::uint8_t {
     unknown,  ///< no query has just ended
-    same,     ///< the sentinels name the same master, or none of them answered
+    same,     ///< the seeds name the same master, or none of them answered
     replaced,
 };
 
-/// Queries the sentinels periodically while the master is connected. A master that is cut off from them keeps
+/// Queries the seeds periodically while the master is connected. A master that is cut off from them keeps
 /// answering, so nothing else reveals that it has been replaced.
 template <class System>
 class MasterWatch {
    public:
-    MasterWatch(Sentinels<System>& sentinels, std::chrono::milliseconds connect_timeout)
-        : sentinels_{sentinels},
+    MasterWatch(Discovery<System>& discovery, std::chrono::milliseconds connect_timeout)
+        : discovery_{discovery},
           time_limit_{std::min<std::chrono::milliseconds>(connect_timeout, interval)} {}
 
-    /// Call after connecting to the master that the sentinels have just named.
+    /// Call after connecting to the master that the seeds have just named.
     void begin(SteadyTime when) {
-        followed_ = *sentinels_.master();
+        followed_ = *discovery_.master();
         confirm(when);
     }
 
     [[nodiscard]] const Master& followed() const noexcept { return followed_; }
 
-    /// Returns true if the last answer is too old for the master to vote without a new query. If no sentinel
+    /// These return why the connection ends, or cannot be used yet.
+    [[nodiscard]] detail::Fault replaced() const noexcept {
+        return {Vote::unreachable, discovery_.is_cluster()
+                                       ? "the slot has another master, or another epoch"
+                                       : "the sentinels name another master, or there was a failover"};
+    }
+    [[nodiscard]] detail::Fault unconfirmed() const noexcept {
+        return {Vote::unreachable, discovery_.is_cluster()
+                                       ? "waiting for a seed to confirm that it still has the slot"
+                                       : "waiting for a sentinel to confirm that it is still the master"};
+    }
+
+    /// Returns true if the last answer is too old for the master to vote without a new query. If no seed
     /// answers, the master is held back only for the length of that query.
     [[nodiscard]] bool is_stale(SteadyTime when) const noexcept { return when > fresh_until_; }
 
     /// Starts a query. Restarts one that timed out while no thread was polling: it says nothing about the
-    /// sentinels.
+    /// seeds.
     void ask(SteadyTime when) {
-        if (!sentinels_.is_asking() || when > asks_until_) {
+        if (!discovery_.is_asking() || when > asks_until_) {
             asks_until_ = when + time_limit_;
-            sentinels_.ask(asks_until_);
+            discovery_.ask(asks_until_);
         }
         is_asked_ = true;
     }
 
-    /// Call when a connect starts, which queries the sentinels itself.
+    /// Call when a connect starts, which queries the seeds itself.
     void suspend() noexcept { is_asked_ = false; }
 
     // ---- for poll ----------------------------------------------------------------------------------
 
     void prepare(SteadyTime when) {
         if (!is_asked_ && when >= ask_at_) ask(when);
-        sentinels_.flush();
+        discovery_.flush();
     }
     [[nodiscard]] SteadyTime deadline() const noexcept {
-        return sentinels_.is_asking() ? sentinels_.deadline() : ask_at_;
+        return discovery_.is_asking() ? discovery_.deadline() : ask_at_;
     }
 
     [[nodiscard]] MasterState advance(short ready, SteadyTime when) {
-        sentinels_.advance(ready, when);
-        if (!is_asked_ || sentinels_.is_asking()) return MasterState::unknown;
-        const auto& master = sentinels_.master();
+        discovery_.advance(ready, when);
+        if (!is_asked_ || discovery_.is_asking()) return MasterState::unknown;
+        const auto& master = discovery_.master();
         if (master && followed_.is_replaced_by(*master)) return MasterState::replaced;
         if (master) {
             confirm(when);
@@ -92,11 +99,11 @@ class MasterWatch {
     void confirm(SteadyTime when) {
         is_asked_ = false;
         ask_at_ = when + interval;
-        fresh_until_ = sentinels_.asked_at() + freshness;
+        fresh_until_ = discovery_.asked_at() + freshness;
     }
 
-    Sentinels<System>& sentinels_;
-    std::chrono::milliseconds time_limit_;  ///< per query, for all sentinels together
+    Discovery<System>& discovery_;
+    std::chrono::milliseconds time_limit_;  ///< per query, for all seeds together
     Master followed_;
     SteadyTime ask_at_{};
     SteadyTime asks_until_{};   ///< the deadline of the latest query

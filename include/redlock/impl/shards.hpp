@@ -1,0 +1,234 @@
+// SPDX-License-Identifier: Apache-2.0
+// Defines the members of Shards. Included at the end of shards.hpp.
+#pragma once
+
+#include <algorithm>
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <mutex>
+#include <optional>
+#include <stdexcept>
+#include <stop_token>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "redlock/impl/arguments.hpp"
+#include "redlock/platform/platform.hpp"
+#include "redlock/support/inline.hpp"
+#include "redlock/support/scope_exit.hpp"
+#include "redlock/text/hash.hpp"
+#include "redlock/text/printable.hpp"
+
+namespace redlock { inline namespace v0_3 {
+
+namespace detail {
+
+/// MurmurHash3's finalizer. FNV alone spreads short names badly.
+[[nodiscard]] constexpr std::uint64_t mixed(std::uint64_t hash) noexcept {
+    hash = (hash ^ (hash >> 33U)) * 0xff51afd7ed558ccd;
+    hash = (hash ^ (hash >> 33U)) * 0xc4ceb9fe1a85ec53;
+    return hash ^ (hash >> 33U);
+}
+
+[[nodiscard]] inline std::string_view shard_key_of(std::string_view resource) noexcept {
+    const std::string_view tag = hash_tag_of(resource);
+    return tag.empty() ? resource : tag;
+}
+
+[[nodiscard]] inline std::string tag_prefix_of(const Endpoints& nodes) {
+    for (const Endpoint& node : nodes.list()) {
+        if (!node.tag().empty()) return joined({"{", node.tag(), "}"});
+    }
+    return {};
+}
+
+inline void check_shard_count(std::size_t count) {
+    constexpr std::size_t most = 4096;
+    if (count >= 1 && count <= most) return;
+    throw std::invalid_argument{joined({"redlock: there must be 1 to ", most, " shards, not ", count})};
+}
+
+}  // namespace detail
+
+REDLOCK_INLINE Shards::Shards(const std::vector<Shard>& shards, const Options& options) {
+    detail::check_shard_count(shards.size());
+    shards_.reserve(shards.size());
+    for (const Shard& shard : shards) {
+        const auto refuse = [&](std::string_view why) {
+            throw std::invalid_argument{detail::printable(
+                detail::joined({"redlock: the shard ", detail::in_quotes(shard.name), why}))};
+        };
+        const std::uint64_t seed = detail::mixed(detail::hash_of(shard.name));
+        std::string prefix = detail::tag_prefix_of(shard.nodes);
+        if (shard.name.empty()) refuse(" needs a name");
+        for (const Entry& earlier : shards_) {
+            if (earlier.seed == seed) refuse(" is listed twice");
+            if (earlier.prefix.empty() != prefix.empty())
+                refuse(" does not fit: all shards or none must have clusters");
+        }
+        shards_.push_back({shard.name, seed, std::move(prefix), redlock_type{shard.nodes, options}});
+    }
+}
+
+REDLOCK_INLINE Shards Shards::over_tags(const Endpoints& clusters, std::size_t count,
+                                        const Options& options) {
+    detail::check_shard_count(count);
+    std::vector<Shard> shards;
+    for (std::size_t i = 0; i < count; ++i) {
+        const std::string tag = detail::joined({clusters.list().front().tag(), "-", i});
+        std::vector<Endpoint> nodes;
+        for (const Endpoint& cluster : clusters.list()) nodes.push_back(cluster.with_tag(tag));
+        shards.push_back({tag, nodes});
+    }
+    return Shards{shards, options};
+}
+
+/// Rendezvous hashing: a new shard takes an even share from each of the others, and moves nothing else.
+REDLOCK_INLINE std::size_t Shards::index_of(std::string_view resource) const {
+    const std::uint64_t hash = detail::hash_of(detail::shard_key_of(resource));
+    std::size_t best = 0;
+    std::uint64_t highest = 0;
+    for (std::size_t i = 0; i < shards_.size(); ++i) {
+        const std::uint64_t rank = detail::mixed(hash ^ shards_[i].seed);
+        if (rank < highest) continue;
+        best = i;
+        highest = rank;
+    }
+    return best;
+}
+
+REDLOCK_INLINE auto Shards::place(const Resources& resources) -> Result<Place> {
+    if (shards_.empty()) return detail::invalid("this Shards was moved from");
+    const std::vector<std::string>& names = resources.names();
+    if (auto bad = detail::check_names(names)) return *std::move(bad);
+    for (const std::string& name : names) {
+        if (detail::shard_key_of(name) == detail::shard_key_of(names.front())) continue;
+        return detail::invalid(detail::joined(
+            {detail::in_quotes(names.front()), " and ", detail::in_quotes(name),
+             " need a common hash tag to be locked together, as in {order 7}/items and {order 7}/bill"}));
+    }
+    const std::size_t index = index_of(names.front());
+    Entry& shard = shards_[index];
+    std::vector<std::string> keys;
+    keys.reserve(names.size());
+    for (const std::string& name : names) keys.push_back(shard.prefix + name);
+    return Place{index, shard.locks, keys};
+}
+
+/// The names in a Handoff already have their prefix.
+REDLOCK_INLINE auto Shards::place_of(const Handoff& handoff) -> Result<Place> {
+    const bool has_prefix = !shards_.empty() && !shards_.front().prefix.empty();
+    std::vector<std::string> names;
+    for (const std::string& key : handoff.resources) {
+        names.push_back(key.substr(has_prefix ? key.find('}') + 1 : 0));
+    }
+    Result<Place> found = place(names);
+    if (!found || found->resources.names() == handoff.resources) return found;
+    return detail::invalid(
+        detail::joined({detail::in_quotes(handoff.resources), " was not locked through this set of shards"}));
+}
+
+REDLOCK_INLINE Result<Lock> Shards::try_lock(const Resources& resources, std::chrono::milliseconds ttl) {
+    Result<Place> found = place(resources);
+    if (!found) return std::move(found).error();
+    return found->locks.try_lock(found->resources, ttl);
+}
+
+REDLOCK_INLINE Result<Lock> Shards::lock(const Resources& resources, const LockOptions& how) {
+    Result<Place> found = place(resources);
+    if (!found) return std::move(found).error();
+    return found->locks.lock(found->resources, how);
+}
+
+REDLOCK_INLINE Result<Lock> Shards::adopt(const Handoff& handoff, const LockOptions& how) {
+    Result<Place> found = place_of(handoff);
+    if (!found) return std::move(found).error();
+    return found->locks.adopt(handoff, how);
+}
+
+REDLOCK_INLINE Result<Inspection> Shards::inspect(std::string_view resource) {
+    Result<Place> found = place(resource);
+    if (!found) return std::move(found).error();
+    return found->locks.inspect(found->resources.names().front());
+}
+
+REDLOCK_INLINE Result<CheckReport> Shards::check() {
+    if (shards_.empty()) return detail::invalid("this Shards was moved from");
+    CheckReport all;
+    for (Entry& shard : shards_) {
+        Result<CheckReport> report = shard.locks.check();
+        if (!report) return report;
+        for (Finding& finding : report->findings) {
+            if (finding.node) *finding.node += all.nodes.size();
+            if (finding.code == Finding::Code::other_list)
+                finding.what.insert(0, detail::joined({"shard ", detail::in_quotes(shard.name), ": "}));
+            const auto is_same = [&](const Finding& other) {
+                return !other.node && other.what == finding.what;
+            };
+            if (finding.node || std::none_of(all.findings.begin(), all.findings.end(), is_same))
+                all.findings.push_back(std::move(finding));
+        }
+        all.nodes.insert(all.nodes.end(), report->nodes.begin(), report->nodes.end());
+    }
+    return all;
+}
+
+REDLOCK_INLINE Async<Result<Lock>> Shards::async_try_lock(const Resources& resources,
+                                                          std::chrono::milliseconds ttl,
+                                                          AsyncOptions options) {
+    return async_lock(resources, {.ttl = ttl}, std::move(options));
+}
+
+REDLOCK_INLINE Async<Result<Lock>> Shards::async_lock(const Resources& resources, const LockOptions& how,
+                                                      AsyncOptions options) {
+    Result<Place> found = place(resources);
+    if (!found) return detail::failed_call<Result<Lock>>(std::move(found).error());
+    return found->locks.async_lock(found->resources, how, std::move(options));
+}
+
+REDLOCK_INLINE Async<Result<Lock>> Shards::async_adopt(const Handoff& handoff, const LockOptions& how,
+                                                       AsyncOptions options) {
+    Result<Place> found = place_of(handoff);
+    if (!found) return detail::failed_call<Result<Lock>>(std::move(found).error());
+    return found->locks.async_adopt(handoff, how, std::move(options));
+}
+
+REDLOCK_INLINE void Shards::run(const std::stop_token& stop) { run_until(stop, std::nullopt); }
+
+REDLOCK_INLINE void Shards::run_for(detail::AnyDuration time) {
+    run_until({}, std::chrono::steady_clock::now() + time.value);
+}
+
+/// Acts as an event loop for all shards. The last thread to leave hands their remaining work back to them.
+REDLOCK_INLINE void Shards::run_until(const std::stop_token& stop,
+                                      std::optional<std::chrono::steady_clock::time_point> until) {
+    if (shards_.empty() || shards_.front().locks.native_handle() < 0) return;  // moved from, or forked
+    {
+        const std::lock_guard guard{runners_->mutex};
+        ++runners_->count;
+    }
+    const detail::ScopeExit leave{[this] {
+        const std::lock_guard guard{runners_->mutex};
+        if (--runners_->count > 0) return;
+        for (Entry& shard : shards_) shard.locks.end_polling();
+    }};
+    const detail::platform::WakeUp stopped;
+    const std::stop_callback on_stop{stop, [&] { stopped.wake(); }};
+    std::vector<pollfd> handles;
+    for (Entry& shard : shards_) handles.push_back({shard.locks.native_handle(), POLLIN, POLLIN});
+    handles.push_back({stopped.fd(), POLLIN, 0});
+    while (!stop.stop_requested()) {
+        for (std::size_t i = 0; i < shards_.size(); ++i) {
+            if (std::exchange(handles[i].revents, short{0}) != 0) shards_[i].locks.poll();
+        }
+        std::optional<std::chrono::nanoseconds> left;
+        if (until) left = *until - std::chrono::steady_clock::now();
+        if (left && left->count() <= 0) return;
+        detail::platform::wait(handles, left);
+    }
+}
+
+}}  // namespace redlock

@@ -1,0 +1,167 @@
+// SPDX-License-Identifier: Apache-2.0
+// Announces our list of nodes on each node, and notices clients with another list (R44).
+#pragma once
+
+#include <algorithm>
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "redlock/clock.hpp"
+#include "redlock/core/command.hpp"
+#include "redlock/core/reply.hpp"
+#include "redlock/core/round.hpp"
+#include "redlock/nodes/node_lists.hpp"
+#include "redlock/nodes/transport.hpp"
+#include "redlock/text/fields.hpp"
+#include "redlock/text/hash.hpp"
+
+namespace redlock { inline namespace v0_3 { namespace detail {
+
+/// An announcement outlasts every lease that we asked the node for. It follows the request that would outlast
+/// the previous one, in the same write, so a client that takes no locks announces nothing. Driver only.
+template <class Engine>
+class ListWatch {
+   public:
+    using TimePoint = typename Engine::TimePoint;
+
+    explicit ListWatch(Engine& engine) : engine_{engine}, posts_(engine.size()) {}
+
+    /// Returns the key of node `i`, or an empty string if it has none.
+    [[nodiscard]] const std::string& key(std::size_t i) const noexcept { return posts_[i].key; }
+
+    /// Returns a hash of our URIs, in decimal.
+    [[nodiscard]] std::string digest() const {
+        std::uint64_t hash = 0;
+        for (std::size_t i = 0; i < posts_.size(); ++i) hash += hash_of(engine_.transport().endpoint(i));
+        return joined({shortened(hash)});
+    }
+
+    /// Returns the lists in a reply to lists_text that differ from ours.
+    [[nodiscard]] std::vector<OtherList> others_in(std::string_view reply) const {
+        std::vector<OtherList> others;
+        const std::vector<ListedNode> ours = connected();
+        while (!reply.empty()) {
+            auto other = other_list_in(take_field(reply, '\n'), posts_.size(), ours);
+            if (other) others.push_back(*std::move(other));
+        }
+        return others;
+    }
+
+    void on_login(std::size_t i, const NodeInfo& info) {
+        Post& post = posts_[i];
+        post.key = info.lists_key;
+        const std::uint64_t server = engine_.nodes()[i].eligibility.server();
+        if (std::exchange(post.server, server) == server) return;
+        post.refused_at.reset();
+        post.description.clear();
+    }
+
+    /// Call after sending a round to node `i`.
+    void on_sent(std::size_t i, const Round<TimePoint>& round) {
+        Post& post = posts_[i];
+        if (post.key.empty() || round.key_lifetime.count() == 0) return;
+        const TimePoint ends = round.started + round.key_lifetime;
+        if (post.until && !(*post.until < ends)) return;
+        post.until = ends + interval;
+        announce(i, describe());
+    }
+
+    /// Corrects the announcements that are in force, because the holder of a lock may send nothing more.
+    void on_connection_changed() {
+        std::string description;
+        for (std::size_t i = 0; i < posts_.size(); ++i) {
+            const Post& post = posts_[i];
+            if (!post.until || !engine_.nodes()[i].is_up || has_passed(*post.until, engine_.now())) continue;
+            if (description.empty()) description = describe();
+            if (description != post.description) announce(i, description);
+        }
+    }
+
+    void on_answer(std::size_t i, const Ballot& answer) {
+        if (answer.vote != Vote::granted) {
+            for (const std::string_view code : {"NOPERM", "ERR", "FOREIGN", "WRONGTYPE"}) {
+                if (answer.text.starts_with(code)) posts_[i].refused_at = engine_.now();
+            }
+        } else if (const auto& reporter = engine_.nodes()[i].reporter; reporter && !answer.text.empty()) {
+            for (const OtherList& other : others_in(answer.text)) {
+                if (is_news(other)) reporter->on_other_list(other);
+            }
+        }
+    }
+
+   private:
+    static constexpr std::chrono::seconds interval{5};      ///< between announcements, for one ttl
+    static constexpr std::chrono::minutes retry_after{10};  ///< a refusal
+
+    /// Our announcement on one node.
+    struct Post {
+        std::string key{};
+        std::uint64_t server = 0;
+        std::string description{};
+        std::optional<TimePoint> until{};
+        std::optional<TimePoint> refused_at{};
+    };
+    struct Reported {
+        std::uint64_t digest;
+        bool allows_two_holders;
+        TimePoint at;
+    };
+
+    [[nodiscard]] static std::uint64_t shortened(std::uint64_t hash) noexcept {
+        return (hash ^ (hash >> 32U)) & 0xFFFF'FFFFU;
+    }
+
+    [[nodiscard]] std::vector<ListedNode> connected() const {
+        std::vector<ListedNode> nodes;
+        const TimePoint now = engine_.now();
+        for (std::size_t i = 0; i < posts_.size(); ++i) {
+            const auto& node = engine_.nodes()[i];
+            if (!node.is_up || node.is_duplicate || posts_[i].server == 0 || node.was_hung_at(now)) continue;
+            nodes.push_back({shortened(hash_of(engine_.transport().endpoint(i))), shortened(posts_[i].server),
+                             now - node.eligibility.present_since()});
+        }
+        return nodes;
+    }
+
+    [[nodiscard]] std::string describe() const {
+        constexpr std::size_t longest = 80;
+        const Options& options = engine_.options();
+        const std::string client = joined({cut_to(options.client_name, longest),
+                                           options.owner.empty() ? "" : "@", cut_to(options.owner, longest)});
+        return describe_list(posts_.size(), connected(), client);
+    }
+
+    void announce(std::size_t i, const std::string& description) {
+        Post& post = posts_[i];
+        const TimePoint now = engine_.now();
+        if (post.key.empty() || (post.refused_at && now - *post.refused_at < retry_after)) return;
+        post.description = description;
+        const auto time = std::chrono::ceil<std::chrono::milliseconds>(*post.until - now);
+        if (time.count() > 0)
+            engine_.nodes()[i].send_own(announce_command(post.key, digest(), time, description));
+    }
+
+    /// Each list is reported once a minute, and again if it becomes dangerous.
+    [[nodiscard]] bool is_news(const OtherList& other) {
+        const TimePoint now = engine_.now();
+        std::erase_if(reported_,
+                      [&](const Reported& old) { return now - old.at >= std::chrono::minutes{1}; });
+        const bool is_known = std::any_of(reported_.begin(), reported_.end(), [&](const Reported& old) {
+            return old.digest == other.digest && (old.allows_two_holders || !other.allows_two_holders);
+        });
+        if (!is_known) reported_.push_back({other.digest, other.allows_two_holders, now});
+        return !is_known;
+    }
+
+    Engine& engine_;
+    std::vector<Post> posts_;
+    std::vector<Reported> reported_;
+};
+
+}}}  // namespace redlock::detail

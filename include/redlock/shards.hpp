@@ -1,0 +1,123 @@
+// SPDX-License-Identifier: Apache-2.0
+// Shards: spreads names over several Redlocks, for more locks than one set of nodes can serve.
+#pragma once
+
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <mutex>
+#include <optional>
+#include <stop_token>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "redlock/async.hpp"
+#include "redlock/redlock.hpp"
+
+namespace redlock { inline namespace v0_3 {
+
+/// One set of nodes. Resources find it by its name, so keep the name if you replace its nodes.
+struct Shard {
+    std::string name;
+    Endpoints nodes;
+};
+
+/// Sends each call to the one Redlock that its resources belong to. Thread-safe, except for moving and
+/// destroying.
+///
+///     auto shards = redlock::Shards::over_tags(clusters, 16, {.restart_quarantine = 20s});
+///     auto lock = shards.lock("orders/42", {.ttl = 10s, .wait = 2s});
+///
+/// **All clients must have the same set of shard names**, in any order; docs/scaling.md says how to change
+/// it. The mapping is the same in every release.
+///
+/// A resource's hash tag decides on its shard or, if it has none, its whole name. So `{order 7}/items` and
+/// `{order 7}/bill` can be locked together. Several names without a common tag fail with
+/// errc::invalid_argument, even if they happen to share a shard.
+///
+/// If the shards are clusters, the shard's own tag is put before each name: `orders/42` is locked as
+/// `{locks-3}orders/42`. Locks, events and the nodes show that name.
+///
+/// The calls work like those of Redlock. A moved-from Shards fails them with errc::invalid_argument.
+class Shards {
+   public:
+    using redlock_type = BasicRedlock<hiredis::Transport, LeaseClock>;
+
+    /// Where resources belong. Use it for everything that takes a Redlock, such as a Mutex or Asio.
+    struct Place {
+        std::size_t index;    ///< of the shard
+        redlock_type& locks;  ///< valid as long as the Shards
+        Resources resources;  ///< the names to give to `locks`
+    };
+
+    /// Creates a Redlock for each shard; each connects on first use. Throws what Redlock's constructor
+    /// throws, and std::invalid_argument unless there are 1 to 4,096 shards with distinct names, of which all
+    /// or none have clusters.
+    explicit Shards(const std::vector<Shard>& shards, const Options& options = Options::defaults());
+
+    /// Creates `count` shards on the same clusters. If the URIs have the tag `locks`, the shards have the
+    /// names and tags `locks-0`, `locks-1` and so on. Throws std::invalid_argument if a node is not a
+    /// cluster.
+    [[nodiscard]] static Shards over_tags(const Endpoints& clusters, std::size_t count,
+                                          const Options& options = Options::defaults());
+
+    /// Access to each shard, in the constructor's order. They throw std::out_of_range if there is none.
+    [[nodiscard]] std::size_t size() const noexcept { return shards_.size(); }
+    [[nodiscard]] redlock_type& operator[](std::size_t index) { return shards_.at(index).locks; }
+    [[nodiscard]] const std::string& name(std::size_t index) const { return shards_.at(index).name; }
+
+    /// Returns where resources belong. Sends nothing, and fails only with errc::invalid_argument.
+    [[nodiscard]] Result<Place> place(const Resources& resources);
+
+    [[nodiscard]] Result<Lock> try_lock(const Resources& resources, std::chrono::milliseconds ttl);
+    [[nodiscard]] Result<Lock> lock(const Resources& resources, const LockOptions& how = {});
+    /// Takes over a lock of any Shards with the same set.
+    [[nodiscard]] Result<Lock> adopt(const Handoff& handoff, const LockOptions& how);
+    [[nodiscard]] Result<Inspection> inspect(std::string_view resource);
+
+    /// Checks one shard after another, and joins their reports. This also connects them all, which starts the
+    /// quarantine of new tags.
+    [[nodiscard]] Result<CheckReport> check();
+
+    [[nodiscard]] Async<Result<Lock>> async_try_lock(const Resources& resources,
+                                                     std::chrono::milliseconds ttl,
+                                                     AsyncOptions options = {});
+    [[nodiscard]] Async<Result<Lock>> async_lock(const Resources& resources, const LockOptions& how = {},
+                                                 AsyncOptions options = {});
+    [[nodiscard]] Async<Result<Lock>> async_adopt(const Handoff& handoff, const LockOptions& how,
+                                                  AsyncOptions options = {});
+
+    /// Like Redlock::run() and run_for(), for all shards on one thread. Several threads may call them at
+    /// once, but they must return before the Shards is moved or destroyed. They throw std::system_error if
+    /// the process is out of file descriptors: each shard needs three more.
+    void run(const std::stop_token& stop);
+    void run_for(detail::AnyDuration time);
+
+   private:
+    struct Entry {
+        std::string name;
+        std::uint64_t seed;
+        std::string prefix;  ///< "{tag}", or empty without clusters
+        redlock_type locks;
+    };
+    /// Counts the threads in run().
+    struct Runners {
+        std::mutex mutex;
+        std::size_t count = 0;
+    };
+
+    [[nodiscard]] std::size_t index_of(std::string_view resource) const;
+    [[nodiscard]] Result<Place> place_of(const Handoff& handoff);
+    void run_until(const std::stop_token& stop, std::optional<std::chrono::steady_clock::time_point> until);
+
+    std::vector<Entry> shards_;
+    std::unique_ptr<Runners> runners_ = std::make_unique<Runners>();
+};
+
+}}  // namespace redlock
+
+#ifndef REDLOCK_COMPILED
+#include "redlock/impl/shards.hpp"
+#endif

@@ -1,0 +1,244 @@
+// SPDX-License-Identifier: Apache-2.0
+// A real cluster as a node: slots that move, masters that fail over, seeds that are gone, and rights.
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include <atomic>
+#include <chrono>
+#include <future>
+#include <memory>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "integration/documented_rule.hpp"
+#include "integration/growth_parts.hpp"
+#include "support/redis_cluster.hpp"
+
+namespace redlock::test {
+namespace {
+
+using testing::HasSubstr;
+using Code = Finding::Code;
+
+// The smallest cluster whose slots can move.
+RedisCluster::Settings two_masters(ServerOptions server = {}) {
+    return {.masters = 2, .has_replicas = false, .server = std::move(server)};
+}
+
+bool is_served_by(Redlock& locks, RedisCluster& cluster, const RedisServer& server) {
+    return eventually(patience, [&] { return locks.nodes().front().master == cluster.place(server); });
+}
+
+// Expects that a new client gets no lock before `holder` has run out, although the master has forgotten it.
+void expect_no_second_holder(RedisCluster& cluster, const Lock& holder, const Options& options) {
+    ASSERT_EQ(cluster.master_of("t").get("{t}a"), std::nullopt);
+    Redlock newcomer{cluster.uri("t"), options};
+    const auto second = newcomer.lock("{t}a", {.ttl = 1s, .wait = 60s});
+    ASSERT_TRUE(second) << second.error().message();
+    EXPECT_FALSE(holder.owns_lock());
+}
+
+TEST(RealCluster, R42_locks_on_the_master_of_the_tag_and_reports_where_that_is) {
+    RedisCluster cluster{two_masters()};
+    for (const std::string tag : {"b", "t"}) {  // one on each master
+        Redlock locks{cluster.uri(tag), quarantined_for(0s)};
+        const auto lock = locks.try_lock({"{" + tag + "}a", "orders/{" + tag + "}"}, 60s);
+        ASSERT_TRUE(lock) << lock.error().message();
+        EXPECT_EQ(cluster.master_of(tag).get("{" + tag + "}a"), lock->token().str());
+
+        const CheckReport report = locks.check().value();
+        EXPECT_EQ(report.nodes[0].master, cluster.place(cluster.master_of(tag)));
+        EXPECT_EQ(report.nodes[0].slot, cluster.slot_of(tag));
+        EXPECT_EQ(report.nodes[0].epoch, tag == "b" ? 1 : 2);
+        EXPECT_LT(report.worst(), Severity::error) << report;
+        EXPECT_THAT(to_json(report), HasSubstr("\"slot\":" + std::to_string(cluster.slot_of(tag))));
+        EXPECT_EQ(locks.nodes()[0].slot, cluster.slot_of(tag));
+    }
+}
+
+TEST(RealCluster, R42_a_held_lock_moves_with_its_slot) {
+    RedisCluster cluster{two_masters()};
+    Redlock locks{cluster.uri("t"), quarantined_for(0s)};
+    Redlock rival{cluster.uri("t"), quarantined_for(0s)};
+    auto lock = locks.try_lock("{t}a", 60s);
+    ASSERT_TRUE(lock);
+    const RedisCluster::Move move = cluster.begin_move(cluster.slot_of("t"), cluster.other_master("t"));
+    EXPECT_EQ(finding_of(rival, Code::slot_moving).value().severity, Severity::error);
+
+    cluster.move_keys(move, {"{t}a"});
+    const auto during = rival.try_lock("{t}a", 60s);
+    ASSERT_FALSE(during);
+    EXPECT_THAT(during.error().message(), testing::AnyOf(HasSubstr("TRYAGAIN"), HasSubstr("ASK")));
+    EXPECT_FALSE(got(rival.try_lock("{t}b", 60s))) << "a redirection was followed";
+    EXPECT_EQ(lock->extend(60s).error().code(), errc::unknown);
+
+    cluster.end_move(move);
+    EXPECT_TRUE(eventually(patience, [&] { return lock->extend(60s).has_value(); }));
+    EXPECT_TRUE(
+        eventually(patience, [&] { return rival.try_lock("{t}a", 60s).error().code() == errc::contended; }));
+    EXPECT_TRUE(lock->unlock());
+    EXPECT_EQ(move.target.get("{t}a"), std::nullopt);
+}
+
+TEST(RealCluster, R42_a_waiter_is_notified_by_the_new_master) {
+    RedisCluster cluster{two_masters()};
+    Options options = quarantined_for(0s);
+    options.retry = {.base = 200ms, .cap = 200ms};
+    const auto recorder = std::make_shared<Recorder>();
+    options.observer = recorder;
+    Redlock holder{cluster.uri("t"), quarantined_for(0s)};
+    Redlock waiter{cluster.uri("t"), options};
+    auto lock = holder.try_lock("{t}a", 60s);
+    auto waiting = std::async(std::launch::async, [&] { return got(waiter.lock("{t}a", {.wait = 50s})); });
+    const auto is_heard_by = [](RedisServer& master) {
+        return eventually(patience, [&] {
+            return master.query({"PUBSUB", "CHANNELS"}).elements.size() == 1 &&
+                   master.query({"ZCARD", "{t}a::redlock-queue"}).integer == 1;
+        });
+    };
+    EXPECT_TRUE(is_heard_by(cluster.master_of("t")));
+    cluster.move_slot("t");
+    EXPECT_TRUE(is_heard_by(cluster.master_of("t")));
+    EXPECT_TRUE(is_served_by(holder, cluster, cluster.master_of("t")));
+    EXPECT_TRUE(lock->unlock());
+    EXPECT_TRUE(waiting.get());
+    EXPECT_TRUE(recorder->hears("notified")) << recorder->text();
+}
+
+TEST(RealCluster, R43_a_new_client_sits_out_only_the_rest_of_the_quarantine) {
+    RedisCluster cluster{two_masters()};
+    const Options options = quarantined_for(2s);
+    ASSERT_TRUE(has_run_for(cluster.master_of("t"), 4s));
+    Redlock first{cluster.uri("t"), options};
+    EXPECT_THAT(first.try_lock("{t}a", 1s).error().message(), HasSubstr("the tag is new"));
+    EXPECT_GT(first.check()->nodes[0].quarantine, 0ms);
+    EXPECT_TRUE(eventually(patience, [&] {
+        return got(Redlock{cluster.uri("t"), options}.try_lock("{t}a", 1s));
+    }));
+
+    cluster.move_slot("t");
+    EXPECT_TRUE(is_served_by(first, cluster, cluster.master_of("t")));
+    EXPECT_EQ(first.nodes()[0].state, NodeStatus::State::quarantined);
+    EXPECT_TRUE(all_vote(first));
+}
+
+TEST(RealCluster, R43_a_crashed_masters_successor_grants_no_forgotten_lock) {
+    RedisCluster cluster;
+    const Options options = quarantined_for(8s);
+    Redlock locks{cluster.uri("t"), options};
+    const auto lock = locks.lock("{t}a", {.ttl = 8s, .wait = 60s});
+    ASSERT_TRUE(lock) << lock.error().message();
+    cluster.crash_master("t", /*forgets=*/true);
+    expect_no_second_holder(cluster, *lock, options);
+}
+
+// The mark is still on the source, so its replica has it, but does not know that a key has left.
+TEST(RealCluster, R43_a_failover_in_the_middle_of_a_move_grants_no_lock_twice) {
+    RedisCluster cluster;
+    const Options options = quarantined_for(4s);
+    Redlock locks{cluster.uri("t"), options};
+    const auto lock = locks.lock("{t}a", {.ttl = 4s, .wait = 60s});
+    ASSERT_TRUE(lock) << lock.error().message();
+    const RedisCluster::Move move = cluster.begin_move(cluster.slot_of("t"), cluster.other_master("t"));
+    cluster.move_keys(move, {"{t}a"});
+    RedisServer& replica = cluster.replica_of(move.source);
+    ASSERT_EQ(replica.query({"CLUSTER", "FAILOVER"}).text, "OK");
+    ASSERT_TRUE(eventually(patience, [&] { return &cluster.master_of("t") == &replica; }));
+    replica.query(
+        {"CLUSTER", "SETSLOT", std::to_string(move.slot), "STABLE"});  // Valkey 8 continues the move
+    expect_no_second_holder(cluster, *lock, options);
+}
+
+TEST(RealCluster, R42_a_lock_outlasts_a_planned_failover_and_the_loss_of_a_seed) {
+    RedisCluster cluster;
+    Redlock locks{cluster.uri("b"), quarantined_for(0s)};
+    auto lock = locks.try_lock("{b}a", 60s);
+    ASSERT_TRUE(lock);
+    ASSERT_EQ(&cluster.master_of("b"), &cluster[0]);
+    cluster.fail_over("b");
+    cluster[0].kill();
+    EXPECT_TRUE(eventually(patience, [&] { return lock->extend(60s).has_value(); }));
+
+    Redlock newcomer{cluster.uri("b"), quarantined_for(0s)};
+    EXPECT_EQ(newcomer.try_lock("{b}a", 60s).error().code(), errc::contended);
+    EXPECT_THAT(finding_of(newcomer, Code::seed_unusable).value().what, HasSubstr(cluster.place(cluster[0])));
+
+    cluster[1].kill();
+    cluster[2].kill();
+    Redlock lost{cluster.uri("b"), quarantined_for(0s)};
+    EXPECT_THAT(finding_of(lost, Code::unreachable).value().what, HasSubstr("no seed answers"));
+}
+
+TEST(RealCluster, check_names_the_mistake_in_a_uri) {
+    auto clusters = start_clusters(2, two_masters());
+    const auto finding = [](const Endpoints& nodes, Code code) {
+        Redlock locks{nodes, quarantined_for(0s)};
+        return finding_of(locks, code).value_or(Finding{});
+    };
+    const auto seed = [&](std::size_t cluster, std::size_t server) {
+        return clusters[cluster].place(clusters[cluster][server]);
+    };
+    const RedisServer plain{{.tcp = true}};
+    EXPECT_THAT(
+        finding("redis+cluster://127.0.0.1:" + std::to_string(plain.port()) + "/t", Code::login_refused)
+            .remedy,
+        HasSubstr("not in a cluster"));
+    EXPECT_THAT(finding("redis://" + seed(0, 0), Code::cluster_mode).remedy, HasSubstr("redis+cluster://"));
+    EXPECT_THAT(finding("redis+cluster://" + seed(0, 0) + "," + seed(1, 0) + "/t", Code::login_refused).what,
+                HasSubstr("not in the same cluster"));
+    EXPECT_THAT(finding("redis+cluster://" + seed(1, 0) + "," + seed(0, 0) + "," + seed(0, 1) + "/t",
+                        Code::seed_unusable)
+                    .what,
+                HasSubstr(seed(1, 0) + ": it is not in the same cluster"));
+    EXPECT_EQ(finding({"redis+cluster://" + seed(0, 0) + "/t", "redis+cluster://" + seed(0, 1) + "/t"},
+                      Code::same_server)
+                  .severity,
+              Severity::error);
+
+    clusters[1][0].kill();
+    EXPECT_TRUE(eventually(patience, [&] {
+        clusters[1][1].query({"CLUSTER", "DELSLOTS", "16383"});
+        return finding("redis+cluster://" + seed(1, 1) + "/t", Code::cluster_down).severity ==
+               Severity::error;
+    }));
+}
+
+TEST(RealCluster, needs_the_documented_rights_on_seeds_and_master) {
+    if (RedisServer{}.major_version() < 7) GTEST_SKIP() << "the rule is written for Redis 7";
+    RedisCluster cluster{two_masters({.password = "of-default"})};
+    const auto change_user = [&](const std::vector<std::string>& words) {
+        for (std::size_t i = 0; i < cluster.size(); ++i) ASSERT_EQ(cluster[i].query(words).text, "OK");
+    };
+    change_user(documented_rule("clusters.md", "Rights"));
+    const auto password = std::make_shared<std::atomic<const char*>>("secret");
+    Options options = quarantined_for(1s);
+    options.credentials = [password](const Endpoint&) { return Credentials{"locks", password->load()}; };
+    Redlock locks{cluster.uri("locks"), options};
+    ASSERT_TRUE(got(locks.lock("{locks}a", {.ttl = 1s, .wait = 30s})));
+    EXPECT_FALSE(finding_of(locks, Code::missing_rights));
+
+    // The seeds get a new password while the master stays connected.
+    change_user({"ACL", "SETUSER", "locks", "resetpass", ">changed"});
+    *password = "changed";
+    RedisServer& seed = cluster.other_master("locks");
+    seed.query({"CLIENT", "KILL", "USER", "locks"});
+    EXPECT_TRUE(eventually(patience, [&] {
+        locks.run_for(50ms);
+        return seed.query({"CLIENT", "LIST"}).text.find("user=locks") != std::string::npos;
+    }));
+
+    const auto refusal = [&](const std::string& login) {
+        Redlock other{cluster.uri("locks", login), quarantined_for(1s)};
+        return finding_of(other, Code::login_refused).value_or(Finding{});
+    };
+    EXPECT_THAT(refusal("locks:mistyped").what,
+                testing::AllOf(HasSubstr("WRONGPASS"), testing::Not(HasSubstr("mistyped"))));
+    change_user({"ACL", "SETUSER", "locks", "resetkeys", "~{locks}orders/*"});
+    EXPECT_THAT(refusal("locks:changed").remedy, HasSubstr("~{<tag>}*"));
+    change_user({"ACL", "SETUSER", "locks", "-cluster|nodes"});
+    EXPECT_THAT(refusal("locks:changed").remedy, HasSubstr("+cluster|nodes"));
+}
+
+}  // namespace
+}  // namespace redlock::test

@@ -1,0 +1,139 @@
+// SPDX-License-Identifier: Apache-2.0
+// Shards on plain servers. Those on clusters are in cluster_chaos_test.cpp.
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include <algorithm>
+#include <atomic>
+#include <chrono>
+#include <mutex>
+#include <optional>
+#include <stop_token>
+#include <string>
+#include <thread>
+#include <utility>
+#include <vector>
+
+#include "integration/growth_parts.hpp"
+#include "redlock/mutex.hpp"
+#include "redlock/shards.hpp"
+
+namespace redlock::test {
+namespace {
+
+class ShardedLocks : public testing::Test {
+   protected:
+    [[nodiscard]] Shards connect(std::size_t count) {
+        std::vector<Shard> shards;
+        for (std::size_t i = 0; i < count; ++i)
+            shards.push_back({"shard-" + std::to_string(i), servers[i].uri()});
+        return Shards{shards, patient()};
+    }
+
+    Cluster servers{3};
+};
+
+TEST_F(ShardedLocks, each_name_is_locked_on_its_own_shard_only) {
+    Shards shards = connect(3);
+    Shards rival = connect(3);
+    for (int i = 0; i < 20; ++i) {
+        const std::string name = "orders/" + std::to_string(i);
+        auto lock = shards.try_lock(name, 60s);
+        ASSERT_TRUE(lock) << lock.error().message();
+        EXPECT_EQ(servers.count_holding(name), 1U);
+        EXPECT_TRUE(servers[shards.place(name)->index].get(name));
+        EXPECT_EQ(rival.lock(name).error().code(), errc::contended);
+        EXPECT_EQ(rival.inspect(name)->state, Inspection::State::held);
+        const auto adopted = rival.adopt(lock->detach().value(), {.ttl = 60s});
+        EXPECT_TRUE(adopted);
+    }
+    EXPECT_TRUE(got(shards.try_lock({"{order 7}/items", "{order 7}/bill"}, 60s)));
+    const auto place = shards.place("job");
+    Mutex mutex{place->locks, place->resources};
+    const std::lock_guard guard{mutex};
+    EXPECT_FALSE(got(rival.try_lock("job", 60s)));
+}
+
+TEST_F(ShardedLocks, check_joins_the_reports) {
+    Shards shards = connect(3);
+    servers[2].kill();
+    const CheckReport report = shards.check().value();
+    ASSERT_EQ(report.nodes.size(), 3U);
+    EXPECT_EQ(report.findings.back().code, Finding::Code::unreachable);
+    EXPECT_EQ(report.findings.back().node, 2U);
+    EXPECT_EQ(std::count_if(report.findings.begin(), report.findings.end(),
+                            [](const Finding& finding) { return !finding.node; }),
+              1)
+        << report;
+}
+
+Task<> take_turn(Shards& shards, std::string name, std::atomic<int>& done) {
+    auto lock = co_await shards.async_lock(name, {.wait = 30s});
+    if (!lock) co_return;
+    const Result<void> released = co_await lock->async_unlock();
+    if (released) ++done;
+}
+
+TEST_F(ShardedLocks, threads_in_run_serve_the_coroutines_of_all_shards) {
+    Shards shards = connect(3);
+    std::atomic<int> done{0};
+    const auto start_many = [&] {
+        for (int i = 0; i < 100; ++i) spawn(take_turn(shards, "name-" + std::to_string(i % 10), done));
+    };
+    start_many();
+    {
+        const std::jthread runner{[&](const std::stop_token& stop) { shards.run(stop); }};
+        shards.run_for(1ms);  // the other runner goes on after this one has left
+        EXPECT_TRUE(eventually(patience, [&] { return done == 100; }));
+        start_many();
+        EXPECT_TRUE(eventually(patience, [&] { return done == 200; }));
+    }
+    auto lock = sync_wait(shards.async_try_lock("a", 60s));
+    ASSERT_TRUE(lock);
+    EXPECT_TRUE(got(sync_wait(shards.async_adopt(lock->detach().value(), {.ttl = 60s}))));
+    EXPECT_EQ(sync_wait(shards.async_lock({"a", "b"})).error().code(), errc::invalid_argument);
+    EXPECT_TRUE(is_clean(servers));
+}
+
+// The middle release of "Changing the set" in docs/scaling.md.
+class BothSets {
+   public:
+    struct Locks {
+        Result<Lock> in_old;
+        std::optional<Result<Lock>> in_new;
+        [[nodiscard]] bool are_held() const { return in_old && (!in_new || *in_new); }
+    };
+
+    BothSets(Shards old_set, Shards new_set) : old_{std::move(old_set)}, new_{std::move(new_set)} {}
+
+    [[nodiscard]] Locks try_lock(const std::string& name) {
+        Locks locks{old_.try_lock(name, 60s), std::nullopt};
+        const bool moves = old_.name(old_.place(name)->index) != new_.name(new_.place(name)->index);
+        if (locks.in_old && moves) locks.in_new.emplace(new_.try_lock(name, 60s));
+        return locks;
+    }
+
+   private:
+    Shards old_;
+    Shards new_;
+};
+
+TEST_F(ShardedLocks, a_client_that_locks_in_both_sets_excludes_the_clients_of_each) {
+    Shards old_set = connect(2);
+    Shards new_set = connect(3);
+    BothSets both{connect(2), connect(3)};
+    int held_twice = 0;
+    for (int i = 0; i < 30; ++i) {
+        const std::string name = "orders/" + std::to_string(i);
+        const BothSets::Locks locks = both.try_lock(name);
+        ASSERT_TRUE(locks.are_held());
+        EXPECT_FALSE(got(old_set.try_lock(name, 60s)) || got(new_set.try_lock(name, 60s)));
+
+        const auto in_old = old_set.try_lock(name + "/other", 60s);
+        held_twice += in_old && got(new_set.try_lock(name + "/other", 60s)) ? 1 : 0;
+    }
+    EXPECT_GT(held_twice, 0) << "this is why the set must not change in one step";
+}
+
+}  // namespace
+}  // namespace redlock::test
