@@ -33,7 +33,7 @@ body:
     id: nodes
     attributes:
       label: Nodes
-      description: Their number, the server and its version, and whether you use TLS, Sentinel or a proxy.
+      description: Their number, the server and its version, and whether you use TLS, Sentinel, Cluster or a proxy.
     validations:
       required: true
   - type: textarea

@@ -3,13 +3,11 @@
 // something once any one of the rights is removed.
 #include <algorithm>
 #include <filesystem>
-#include <fstream>
 #include <iterator>
-#include <sstream>
 
+#include "integration/documented_rule.hpp"
 #include "integration/waiting_parts.hpp"
 #include "redlock/inspect.hpp"
-#include "support/places.hpp"
 
 namespace redlock::test {
 namespace {

@@ -44,7 +44,7 @@ TEST_F(ShardedLocks, each_name_is_locked_on_its_own_shard_only) {
         EXPECT_TRUE(servers[shards.place(name)->index].get(name));
         EXPECT_EQ(rival.lock(name).error().code(), errc::contended);
         EXPECT_EQ(rival.inspect(name)->state, Inspection::State::held);
-        const auto adopted = rival.adopt(lock->detach().value(), {.ttl = 60s});
+        const auto adopted = rival.adopt(lock->detach(), {.ttl = 60s});
         EXPECT_TRUE(adopted);
     }
     EXPECT_TRUE(got(shards.try_lock({"{order 7}/items", "{order 7}/bill"}, 60s)));
@@ -90,7 +90,7 @@ TEST_F(ShardedLocks, threads_in_run_serve_the_coroutines_of_all_shards) {
     }
     auto lock = sync_wait(shards.async_try_lock("a", 60s));
     ASSERT_TRUE(lock);
-    EXPECT_TRUE(got(sync_wait(shards.async_adopt(lock->detach().value(), {.ttl = 60s}))));
+    EXPECT_TRUE(got(sync_wait(shards.async_adopt(lock->detach(), {.ttl = 60s}))));
     EXPECT_EQ(sync_wait(shards.async_lock({"a", "b"})).error().code(), errc::invalid_argument);
     EXPECT_TRUE(is_clean(servers));
 }

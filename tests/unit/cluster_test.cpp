@@ -40,7 +40,7 @@ TEST(ClusterEndpoint, has_seeds_a_tag_and_one_login) {
     EXPECT_EQ(node.with_tag("x").tag(), "x");
     for (const char* tag : {"t", "{t}", "t/", "t/0", "%74"})
         EXPECT_EQ(Endpoint{std::string{"redis+cluster://a/"} + tag}.tag(), "t") << tag;
-    EXPECT_EQ(Endpoints{"redis+cluster://a,b/t, redis://c,redis+cluster://d,e/t"}.list().size(), 3U);
+    EXPECT_EQ(Endpoints("redis+cluster://a,b/t, redis://c,redis+cluster://d,e/t").list().size(), 3U);
 }
 
 TEST(ClusterEndpoint, R42_a_mistake_is_refused_with_its_cause_and_without_the_password) {
