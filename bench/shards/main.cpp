@@ -13,6 +13,7 @@
 #include <filesystem>
 #include <memory>
 #include <stdexcept>
+#include <stop_token>
 #include <string>
 #include <thread>
 #include <vector>
@@ -53,18 +54,18 @@ void wait_until_all_vote(Shards& shards) {
 struct Cycles {
     long done = 0;
     long failed = 0;
-    int running = 0;
+    int running = coroutines;
+    std::stop_source ended{};
 };
 
 Task<> cycle(Shards& shards, int worker, Steady::time_point until, Cycles& cycles) {
-    ++cycles.running;
     for (int i = 0; Steady::now() < until; ++i) {
         auto lock = co_await shards.async_try_lock("orders/" + std::to_string(worker * 100 + i % 100), ttl);
         bool is_done = lock.has_value();
         if (is_done) is_done = (co_await lock->async_unlock()).has_value();
         ++(is_done ? cycles.done : cycles.failed);
     }
-    --cycles.running;
+    if (--cycles.running == 0) cycles.ended.request_stop();
 }
 
 // Returns this process's processor time per lock and unlock, in microseconds.
@@ -73,7 +74,7 @@ double time_per_lock(Shards& shards) {
     const std::clock_t before = std::clock();
     for (int worker = 0; worker < coroutines; ++worker)
         spawn(cycle(shards, worker, Steady::now() + 2s, cycles));
-    while (cycles.running > 0) shards.run_for(100ms);
+    shards.run(cycles.ended.get_token());
     if (cycles.failed * 100 >= cycles.done) throw std::runtime_error("too many attempts failed");
     return 1e6 * static_cast<double>(std::clock() - before) / CLOCKS_PER_SEC /
            static_cast<double>(cycles.done);
@@ -175,15 +176,18 @@ void measure_growth(Clusters& clusters) {
 
 }  // namespace
 
-int main() try {
+int main(int argc, char** argv) try {
+    const std::string only = argc > 1 ? argv[1] : "";
+    if (!only.empty() && only != "tags" && only != "growth")
+        throw std::invalid_argument("the parts are tags and growth");
     rlimit files{};
     ::getrlimit(RLIMIT_NOFILE, &files);
     files.rlim_cur = files.rlim_max;
     ::setrlimit(RLIMIT_NOFILE, &files);
     std::setvbuf(stdout, nullptr, _IOLBF, 0);
     Clusters clusters = test::start_clusters(3, {.node_timeout = 15s});
-    measure_tags(clusters);
-    measure_growth(clusters);
+    if (only != "growth") measure_tags(clusters);
+    if (only != "tags") measure_growth(clusters);
     return 0;
 } catch (const std::exception& error) {
     std::fprintf(stderr, "FAILED: %s\n", error.what());
