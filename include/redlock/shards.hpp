@@ -24,6 +24,18 @@ struct Shard {
     Endpoints nodes;
 };
 
+namespace detail {
+
+/// Returns the shard that Shards::over_tags() has at this index.
+[[nodiscard]] inline Shard shard_on_tag(const Endpoints& clusters, std::size_t index) {
+    const std::string tag = clusters.list().front().tag() + "-" + std::to_string(index);
+    std::vector<Endpoint> nodes;
+    for (const Endpoint& cluster : clusters.list()) nodes.push_back(cluster.with_tag(tag));
+    return {tag, nodes};
+}
+
+}  // namespace detail
+
 /// Sends each call to the one Redlock that its resources belong to. Thread-safe, except for moving and
 /// destroying.
 ///
@@ -38,7 +50,8 @@ struct Shard {
 /// errc::invalid_argument, even if they happen to share a shard.
 ///
 /// If the shards are clusters, the shard's own tag is put before each name: `orders/42` is locked as
-/// `{locks-3}orders/42`. Locks, events and the nodes show that name.
+/// `{locks-3}orders/42`. Locks, events and the nodes show that name. A name that already has
+/// a shard's tag, or the tag given to over_tags(), fails with errc::invalid_argument.
 ///
 /// The calls work like those of Redlock. A moved-from Shards fails them with errc::invalid_argument.
 class Shards {
@@ -111,8 +124,10 @@ class Shards {
     [[nodiscard]] std::size_t index_of(std::string_view resource) const;
     [[nodiscard]] Result<Place> place_of(const Handoff& handoff);
     void run_until(const std::stop_token& stop, std::optional<std::chrono::steady_clock::time_point> until);
+    [[nodiscard]] bool is_own_tag(std::string_view tag) const;
 
     std::vector<Entry> shards_;
+    std::string base_tag_;  ///< from over_tags()
     std::unique_ptr<Runners> runners_ = std::make_unique<Runners>();
 };
 

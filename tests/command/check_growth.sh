@@ -45,10 +45,14 @@ cluster() {
     local port
     start_cluster
     local flags=(--nodes "[redis+cluster://127.0.0.1:$port/{t}]" --quarantine 2)
-    expect 125 '--quarantine must be set' --nodes "redis+cluster://127.0.0.1:$port/t" check
+    expect 3 '--quarantine must be set' --nodes "redis+cluster://127.0.0.1:$port/t" check
     expect 0 "quarantined at 127.0.0.1:$port, slot 15891, epoch 0" "${flags[@]}" watch --count 1
     expect 0 '' "${flags[@]}" run --ttl 1 '{t}job' true
     expect_json 1 "j['nodes'][0]['slot'] == 15891 and j['voters'] == 1" "${flags[@]}" check --json
+    expect 2 '^CRITICAL: 0 of 3 shards are OK; t-0: 0 of 1 nodes' "${flags[@]}" check --shards 3
+    [[ $(ask 5 get '{t-2}:redlock-since') == since* ]] || fail 'the last shard was not checked'
+    expect 3 'only a redis\+cluster:// URI has a tag' check --shards 3
+    expect 0 'only names with the tag of the URIs' "${flags[@]}" list '{t-1}*'
     for subcommand in 'run job true' 'inspect job' 'watch job' 'break job'; do
         # shellcheck disable=SC2086  # the words are the arguments
         expect 125 "write '\{t\}job'" "${flags[@]}" $subcommand

@@ -92,6 +92,7 @@ TEST_F(Lists, R44_is_only_a_warning_while_the_added_servers_are_off) {
     Redlock old_list = connect({0, 1, 2}, "old");
     ASSERT_TRUE(all_vote(old_list) && got(old_list.try_lock("a", 60s)));
     EXPECT_EQ(other_list_of(connect({0, 1, 2, 3, 4}, "check")).value().severity, Severity::warning);
+    EXPECT_THAT(to_string(connect({0, 1, 2, 3, 4}, "check").check().value()), HasSubstr("leave it off"));
     servers.heal();
     ASSERT_TRUE(has_run_for(servers[4], 2s));
     EXPECT_EQ(other_list_of(connect({0, 1, 2, 3, 4}, "check")).value().severity, Severity::error);

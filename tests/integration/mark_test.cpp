@@ -61,6 +61,15 @@ TEST_F(Mark, R43_an_old_empty_server_that_takes_a_nodes_address_sits_out_the_qua
     EXPECT_TRUE(all_vote(newcomer));
 }
 
+TEST_F(Mark, R43_a_node_that_restarted_does_not_excuse_one_that_was_emptied) {
+    servers[2].query({"SET", "redlock-since", "since 1700000000 in any"});
+    servers[1].restart(Data::discard);
+    ASSERT_TRUE(has_run_for(servers[0], 5s));
+    Redlock locks = connect(quarantined_for(4s));
+    EXPECT_FALSE(got(locks.try_lock("a", 1s)));
+    EXPECT_EQ(locks.nodes()[0].state, NodeStatus::State::quarantined);
+}
+
 TEST_F(Mark, R43_foreign_data_stays_and_a_mark_from_the_future_starts_again) {
     servers[0].query({"SET", "redlock-since", "not ours"});
     servers[1].query({"HSET", "redlock-since", "not", "ours"});

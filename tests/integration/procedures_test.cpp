@@ -128,6 +128,7 @@ TEST_F(Procedure, add_nodes) {
     server(4).kill();
     roll_out({0, 1, 2, 3, 4});
     EXPECT_TRUE(recorder->hears("other list: harmless"));
+    wait_for_longest_ttl();
     Redlock checker = connect({0, 1, 2, 3, 4});
     EXPECT_TRUE(eventually(patience, [&] {
         checker.run_for(100ms);

@@ -93,6 +93,11 @@ TEST_P(ClusterSchedules, none_of_250_violates_a_property) {
     EXPECT_GT(std::min({seen.moved, seen.asked, seen.try_again, seen.zombie_replies}), 10U);
 }
 
+TEST(ClusterSchedule, R44_a_node_that_flaps_does_not_fill_the_backlog_of_one_that_hangs) {
+    const Totals totals = run_many({Plan::first_cluster_seed + 3379, 1}, Broken::none, Depth::streams);
+    EXPECT_FALSE(totals.violation) << story_of(totals, Broken::none, Depth::streams);
+}
+
 INSTANTIATE_TEST_SUITE_P(Part, ClusterSchedules, testing::Range(std::uint64_t{0}, std::uint64_t{2}));
 
 // Runs one part of the 2 million schedules and reports progress. The seeds differ in every run. To repeat a

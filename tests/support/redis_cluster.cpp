@@ -185,8 +185,8 @@ RedisCluster::Move RedisCluster::begin_move(int slot, RedisServer& target) {
 }
 
 void RedisCluster::move_keys(const Move& move, const std::vector<std::string>& keys) {
-    std::vector<std::string> command{"MIGRATE", "127.0.0.1", std::to_string(port_of(move.target)),
-                                     "",        "0",         "5000"};
+    std::vector<std::string> command{"MIGRATE", "127.0.0.1", std::to_string(port_of(move.target)), "", "0",
+                                     "5000",    "REPLACE"};
     if (!settings_.server.password.empty())
         command.insert(command.end(), {"AUTH", settings_.server.password});
     command.emplace_back("KEYS");
@@ -214,10 +214,7 @@ void RedisCluster::end_move(const Move& move) {
 
 void RedisCluster::abort_move(const Move& move) {
     const std::string slot = std::to_string(move.slot);
-    for (const Reply& key : run(move.target, {"CLUSTER", "GETKEYSINSLOT", slot, "1000"}).elements) {
-        move.target.query({"ASKING"});
-        move.target.query({"DEL", key.text});
-    }
+
     for (RedisServer* end : {&move.target, &master_of(move.slot)})
         end->query({"CLUSTER", "SETSLOT", slot, "STABLE"});
 }

@@ -56,7 +56,7 @@ class RedisCluster {
     void move_keys(const Move& move, const std::vector<std::string>& keys);
     // Moves the remaining keys, and then the slot.
     void end_move(const Move& move);
-    // Gives a move up, and drops the keys that have moved.
+    // Gives a move up. The keys that have moved stay on the target, out of reach.
     void abort_move(const Move& move);
     // Moves the tag's slot to other_master().
     void move_slot(const std::string& tag) { end_move(begin_move(slot_of(tag), other_master(tag))); }

@@ -143,7 +143,10 @@ Section uris() {
              uri("redis+sentinel://s1/orders/x"),
              uri("redis+sentinel://s1/orders?password=hunter2"),
              uri("redis+sentinel://s1/orders?sentinel_user=ann"),
-             uri("rediss+sentinel://s1,s2")}};
+             uri("rediss+sentinel://s1,s2"),
+             uri("redis+cluster://h1,h2"),
+             uri("redis+cluster://h1/locks/1"),
+             uri("redis+cluster://h1/a{locks}")}};
 }
 
 Section lists() {
@@ -153,7 +156,9 @@ Section lists() {
          nodes("redis://a redis://b"), nodes("redis://a,redis://a:6379"), nodes("redis://a/1,redis://a/2"),
          nodes("redis://a,redis://A."), nodes("redis://:hun,ter2@a,redis://b"),
          nodes("redis://a:6380,rediss://a:6380"), nodes("redis+sentinel://s1,redis://b"),
-         nodes("redis+sentinel://s1,s2/orders,redis+sentinel://s2,s3/orders")}};
+         nodes("redis+sentinel://s1,s2/orders,redis+sentinel://s2,s3/orders"),
+         nodes("redis+cluster://h1,h2/locks,redis+cluster://h2,h3/locks"),
+         nodes("redis+cluster://h1/locks,redis+cluster://h2/other")}};
 }
 
 Section all_options() {

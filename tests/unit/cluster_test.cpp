@@ -70,6 +70,7 @@ TEST(ClusterEndpoint, R42_a_name_without_the_tag_is_refused_before_anything_is_s
         EXPECT_EQ(locks.check(name).error().code(), errc::invalid_argument);
     }
     EXPECT_THAT(locks.lock("orders/42").error().message(), HasSubstr("write '{t}orders/42'"));
+    EXPECT_THAT(locks.lock("{t-7}a").error().message(), HasSubstr("has the hash tag 't-7', but the URIs"));
 }
 
 TEST(ClusterNodes, R42_the_master_with_the_highest_epoch_has_the_slot) {

@@ -57,6 +57,8 @@ TEST(ShardPlaces, depend_on_the_names_alone) {
 TEST(ShardPlaces, are_refused_for_bad_names_and_sets) {
     Shards shards = tags(1);
     EXPECT_THAT(shards.place({"a", "b"}).error().message(), testing::HasSubstr("need a common hash tag"));
+    for (const char* name : {"{locks}a", "{locks-0}a"})
+        EXPECT_THAT(shards.place(name).error().message(), testing::HasSubstr("a second tag"));
     EXPECT_EQ(shards.try_lock("", 1s).error().code(), errc::invalid_argument);
     for (const char* key : {"a", "{locks-5}a"}) {
         const Handoff foreign{{key}, Token::parse("token"), {}};

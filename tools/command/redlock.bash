@@ -27,7 +27,7 @@ _redlock() {
         return
         ;;
     --nodes | --user | --node-timeout | --quarantine | --server-name | --ttl | -w | --wait | -E | --kill-after | --interval | --count | \
-        --connect-timeout | --fence-suffix | --queue-suffix | --meta-prefix | --hold | --also | --timeout | --conflict-exit-code | -c | --command)
+        --connect-timeout | --fence-suffix | --queue-suffix | --meta-prefix | --shards | --hold | --also | --timeout | --conflict-exit-code | -c | --command)
         return
         ;;
     esac
@@ -56,7 +56,8 @@ _redlock() {
         done
         options+=' --ttl --wait --nonblock --conflict-exit-code --kill-after --hold --also --command --exclusive --close --metrics-file'
         ;;
-    check | inspect) options+=' --json' ;;
+    check) options+=' --json --shards' ;;
+    inspect) options+=' --json' ;;
     watch) options+=' --interval --count' ;;
     list) options+=' --all --json' ;;
     break) options+=' --yes --force' ;;

@@ -160,7 +160,8 @@ class NodeExamination {
         found(Severity::error, Code::same_server,
               joined({"it is the same server as ", all_[*facts_.same_server_as].endpoint}),
               "one server has one vote, and if it is down, two nodes are down",
-              "point each URI at a different server");
+              facts_.is_cluster() ? "give each URI the hosts of a different cluster"
+                                  : "point each URI at a different server");
     }
     void found_cluster() {
         found(Severity::error, Code::cluster_mode, "it is a node of a Redis Cluster",

@@ -88,6 +88,16 @@ inline void examine_lists(const std::vector<NodeFacts>& all, std::vector<Finding
     }
 }
 
+/// While two lists are in use, a server may be off on purpose.
+inline void warn_against_starting(std::vector<Finding>& findings) {
+    if (findings.empty() || findings.front().code != Finding::Code::other_list) return;
+    for (Finding& finding : findings) {
+        if (finding.code == Finding::Code::unreachable)
+            finding.remedy.insert(
+                0, "if it is not in both lists, leave it off while other_list shows; otherwise ");
+    }
+}
+
 /// Always reports nodes with seeds, because we cannot know the longest ttl that the quarantine must cover.
 inline void examine_failovers(const std::vector<NodeFacts>& all, const Options& options,
                               std::vector<Finding>& findings) {
@@ -199,6 +209,7 @@ inline void examine_own_tls(const std::vector<NodeFacts>& all, const Options& op
         NodeExamination{all, i, probes, options, report.findings}.run(true_offset, is_quorum_lost(all));
         examine_certificate(facts.certificate, now, i, facts.endpoint, report.findings);
     }
+    warn_against_starting(report.findings);
     return report;
 }
 

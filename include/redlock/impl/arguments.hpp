@@ -71,6 +71,10 @@ namespace redlock { inline namespace v0_3 { namespace detail {
     if (tag.empty()) return std::nullopt;
     for (const std::string& name : names) {
         if (hash_tag_of(name) == tag) continue;
+        if (!hash_tag_of(name).empty()) {
+            return invalid(joined({in_quotes(name), " has the hash tag ", in_quotes(hash_tag_of(name)),
+                                   ", but the URIs of the clusters end in ", in_quotes(tag)}));
+        }
         return invalid(joined({in_quotes(name), " lacks the hash tag of the clusters: write ",
                                in_quotes(joined({"{", tag, "}", name}))}));
     }

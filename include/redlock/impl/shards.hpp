@@ -77,13 +77,16 @@ REDLOCK_INLINE Shards Shards::over_tags(const Endpoints& clusters, std::size_t c
                                         const Options& options) {
     detail::check_shard_count(count);
     std::vector<Shard> shards;
-    for (std::size_t i = 0; i < count; ++i) {
-        const std::string tag = detail::joined({clusters.list().front().tag(), "-", i});
-        std::vector<Endpoint> nodes;
-        for (const Endpoint& cluster : clusters.list()) nodes.push_back(cluster.with_tag(tag));
-        shards.push_back({tag, nodes});
-    }
-    return Shards{shards, options};
+    shards.reserve(count);
+    for (std::size_t i = 0; i < count; ++i) shards.push_back(detail::shard_on_tag(clusters, i));
+    Shards all{shards, options};
+    all.base_tag_ = clusters.list().front().tag();
+    return all;
+}
+
+REDLOCK_INLINE bool Shards::is_own_tag(std::string_view tag) const {
+    const auto has_it = [tag](const Entry& shard) { return detail::hash_tag_of(shard.prefix) == tag; };
+    return !tag.empty() && (tag == base_tag_ || std::any_of(shards_.begin(), shards_.end(), has_it));
 }
 
 /// Rendezvous hashing: a new shard takes an even share from each of the others, and moves nothing else.
@@ -109,6 +112,11 @@ REDLOCK_INLINE auto Shards::place(const Resources& resources) -> Result<Place> {
         return detail::invalid(detail::joined(
             {detail::in_quotes(names.front()), " and ", detail::in_quotes(name),
              " need a common hash tag to be locked together, as in {order 7}/items and {order 7}/bill"}));
+    }
+    if (const std::string_view tag = detail::hash_tag_of(names.front()); is_own_tag(tag)) {
+        return detail::invalid(detail::joined({detail::in_quotes(names.front()),
+                                               " would get a second tag, and be another lock: leave out {",
+                                               detail::printable(tag), "}"}));
     }
     const std::size_t index = index_of(names.front());
     Entry& shard = shards_[index];

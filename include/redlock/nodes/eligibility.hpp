@@ -95,11 +95,13 @@ class Eligibility {
     }
 
     /// Returns true if this node has logged in, and gives no sign that marks were in use before `other` got
-    /// its mark, or only long after (R43).
-    [[nodiscard]] bool was_marked_with(const Eligibility& other) const {
+    /// its mark, or only long after (R43). A restart explains this node's young mark, but not that of an old
+    /// server.
+    [[nodiscard]] bool was_marked_with(const Eligibility& other, TimePoint now) const {
         constexpr std::chrono::seconds together{5};
         if (run_id_.empty()) return false;
         if (!marked_at_ || !other.marked_at_) return true;
+        if (now < quarantined_until_ && !(now < other.quarantined_until_)) return false;
         return *marked_at_ - *other.marked_at_ <= together && *other.marked_at_ - *marked_at_ <= together;
     }
     /// The mark is young only because no client kept marks before, so the uptime alone counts.

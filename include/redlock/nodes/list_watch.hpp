@@ -56,6 +56,7 @@ class ListWatch {
     void on_login(std::size_t i, const NodeInfo& info) {
         Post& post = posts_[i];
         post.key = info.lists_key;
+        if (std::exchange(post.unanswered, 0) > 0) post.description.clear();  // it may be lost
         const std::uint64_t server = engine_.nodes()[i].eligibility.server();
         if (std::exchange(post.server, server) == server) return;
         post.refused_at.reset();
@@ -84,6 +85,7 @@ class ListWatch {
     }
 
     void on_answer(std::size_t i, const Ballot& answer) {
+        --posts_[i].unanswered;
         if (answer.vote != Vote::granted) {
             for (const std::string_view code : {"NOPERM", "ERR", "FOREIGN", "WRONGTYPE"}) {
                 if (answer.text.starts_with(code)) posts_[i].refused_at = engine_.now();
@@ -93,11 +95,14 @@ class ListWatch {
                 if (is_news(other)) reporter->on_other_list(other);
             }
         }
+        if (std::exchange(posts_[i].is_postponed, false)) announce(i, describe());
     }
 
    private:
     static constexpr std::chrono::seconds interval{5};      ///< between announcements, for one ttl
     static constexpr std::chrono::minutes retry_after{10};  ///< a refusal
+    static constexpr int most_unanswered =
+        4;  ///< a node that flaps must not fill the backlog of one that hangs
 
     /// Our announcement on one node.
     struct Post {
@@ -106,6 +111,8 @@ class ListWatch {
         std::string description{};
         std::optional<TimePoint> until{};
         std::optional<TimePoint> refused_at{};
+        int unanswered = 0;
+        bool is_postponed = false;  ///< until the next answer
     };
     struct Reported {
         std::uint64_t digest;
@@ -141,10 +148,12 @@ class ListWatch {
         Post& post = posts_[i];
         const TimePoint now = engine_.now();
         if (post.key.empty() || (post.refused_at && now - *post.refused_at < retry_after)) return;
-        post.description = description;
+        post.is_postponed = post.unanswered >= most_unanswered;
         const auto time = std::chrono::ceil<std::chrono::milliseconds>(*post.until - now);
-        if (time.count() > 0)
-            engine_.nodes()[i].send_own(announce_command(post.key, digest(), time, description));
+        if (post.is_postponed || time.count() <= 0) return;
+        if (!engine_.nodes()[i].send_own(announce_command(post.key, digest(), time, description))) return;
+        post.description = description;
+        ++post.unanswered;
     }
 
     /// Each list is reported once a minute, and again if it becomes dangerous.

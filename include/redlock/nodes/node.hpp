@@ -91,13 +91,14 @@ class Node {
         must_wait ? unsent.push(round) : send(round);
     }
 
-    /// Sends a request of the node's own, which nobody awaits.
-    void send_own(Command command) {
+    /// Sends a request of the node's own, which nobody awaits. Returns false if there is no connection.
+    bool send_own(Command command) {
         const TimePoint now = engine_.now();
         const RoundPtr round = engine_.make_round(std::move(command), now, now);
-        if (transport().send(index_, round->command.bytes()) != Sent::accepted) return;
+        if (transport().send(index_, round->command.bytes()) != Sent::accepted) return false;
         if (round->command.kind() == Command::Kind::time) clock_watch.on_asked(now);
         expect_reply(round);
+        return true;
     }
 
     /// Returns true if an answer was already overdue at `time`, or no connection can be expected.

@@ -27,7 +27,7 @@ struct ListedNode {
     std::chrono::nanoseconds present_for{0};  ///< the server has been this node for at least so long
 };
 
-/// A list that certainly differs from ours.
+/// A list that differs from ours, however its URIs are spelled.
 struct OtherList {
     std::uint64_t digest = 0;
     std::size_t size = 0;

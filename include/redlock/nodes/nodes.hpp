@@ -205,9 +205,10 @@ class Nodes {
     /// The first client that keeps marks finds none, although the nodes have forgotten nothing. So a young
     /// mark is excused if a quorum of the nodes got theirs at the same time (R43).
     void settle_marks(std::size_t newest) {
+        const TimePoint now = engine_.now();
         for (auto& node : nodes_) {
             const auto is_alike = [&](const auto& other) {
-                return other.eligibility.was_marked_with(node.eligibility);
+                return other.eligibility.was_marked_with(node.eligibility, now);
             };
             if (has_quorum(is_alike)) node.eligibility.excuse_mark();
             if (node.reporter && node.is_up && &node != &nodes_[newest]) node.reporter->check_quarantine();

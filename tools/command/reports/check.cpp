@@ -4,12 +4,15 @@
 #include <array>
 #include <cstddef>
 #include <iostream>
+#include <optional>
 #include <set>
 #include <string>
 #include <string_view>
+#include <utility>
 
 #include <redlock/core/quorum.hpp>
 #include <redlock/redlock.hpp>
+#include <redlock/shards.hpp>
 #include <redlock/text/printable.hpp>
 
 #include "reports/json.hpp"
@@ -78,30 +81,67 @@ std::string verdict_json(Status status, const std::string& summary, std::size_t 
                          {"quorum", is_known ? std::to_string(quorum) : "null"}});
 }
 
-}  // namespace
+struct Verdict {
+    redlock::CheckReport report;
+    std::size_t voters = 0;
+    std::size_t quorum = 0;
+    Status status = ok;
+    std::string summary{};
+};
 
-int check(const Settings& settings, const std::string& name, bool is_json) {
-    auto locks = connect(settings);
-    auto report = locks.check(name).value();
+Verdict verdict_on(redlock::Redlock& locks, const std::string& name) {
+    Verdict verdict{locks.check(name).value()};
+    auto& [report, voters, quorum, status, summary] = verdict;
     for (Finding& finding : report.findings) {
         for (std::string* text : {&finding.what, &finding.why, &finding.remedy}) *text = in_our_words(*text);
     }
-    const std::size_t voters = voters_in(report);
-    const std::size_t quorum = redlock::detail::quorum_of(report.nodes.size());
-    Status status = report.is_fit() && voters == report.nodes.size() ? ok : warning;
+    voters = voters_in(report);
+    quorum = redlock::detail::quorum_of(report.nodes.size());
+    status = report.is_fit() && voters == report.nodes.size() ? ok : warning;
     if (voters < quorum || std::ranges::any_of(report.findings, endangers_exclusion)) status = critical;
     const bool has_other_list =
         std::ranges::count(report.findings, Finding::Code::other_list, &Finding::code) > 0;
-    const std::string summary =
+    summary =
         joined({has_other_list ? "another list of nodes is in use; " : "", voters, " of ",
                 report.nodes.size(), " nodes can vote",
                 voters < quorum ? joined({", but a lock needs ", quorum}) : "", other_findings(report)});
+    return verdict;
+}
+
+int print(const Verdict& verdict, bool is_json) {
+    const auto& [report, voters, quorum, status, summary] = verdict;
     if (is_json) {
         std::cout << json::merged(to_json(report), verdict_json(status, summary, voters, quorum)) << '\n';
     } else {
         std::cout << first_line(status, summary) << report;
     }
     return status;
+}
+
+}  // namespace
+
+int check(const Settings& settings, const std::string& name, bool is_json) {
+    auto locks = connect(settings);
+    return print(verdict_on(locks, name), is_json);
+}
+
+int check_shards(const Settings& settings, std::size_t count, bool is_json) {
+    const redlock::Endpoints clusters = nodes_of(settings);
+    const redlock::Options options = options_of(settings, clusters);
+    std::optional<Verdict> worst;
+    std::size_t good = 0;
+    for (std::size_t i = 0; i < count; ++i) {  // one at a time, because each takes a dozen descriptors
+        const redlock::Shard shard = redlock::detail::shard_on_tag(clusters, i);
+        redlock::Redlock locks{shard.nodes, options};
+        Verdict verdict = verdict_on(locks, {});
+        verdict.summary.insert(0, shard.name + ": ");
+        if (verdict.status == ok) ++good;
+        if (!worst || std::pair{verdict.status, worst->voters} > std::pair{worst->status, verdict.voters})
+            worst = std::move(verdict);
+    }
+    Verdict& shown = worst.value();
+    shown.summary.insert(0, joined({good, " of ", count, " shards are OK; "}));
+    return print(shown, is_json);
 }
 
 int check_unknown(const std::string& reason, bool is_json) {

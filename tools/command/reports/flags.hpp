@@ -17,6 +17,7 @@ namespace command {
 struct ReportSettings {
     std::string name{};
     std::string pattern = "*";
+    std::size_t shards = 0;
     bool is_json = false;
     bool wants_all = false;
     bool is_confirmed = false;
@@ -44,9 +45,16 @@ inline void add_reports(CLI::App& app, const Settings& settings, ReportSettings&
         });
     };
 
-    CLI::App* sub = add("check", "check that the nodes are fit for locks, and say what to set",
-                        [&] { return check(settings, how.name, how.is_json); });
-    sub->add_option("NAME", how.name, "also check the rights to this lock's keys");
+    CLI::App* sub = add("check", "check that the nodes are fit for locks, and say what to set", [&] {
+        return how.shards == 0 ? check(settings, how.name, how.is_json)
+                               : check_shards(settings, how.shards, how.is_json);
+    });
+    CLI::Option* name = sub->add_option("NAME", how.name, "also check the rights to this lock's keys");
+    sub->add_option("--shards", how.shards,
+                    "check the clusters' tags TAG-0 to TAG-(N-1), and report the worst")
+        ->type_name("N")
+        ->check(CLI::Range(1, 4096).description(""))
+        ->excludes(name);
     sub->add_flag("--json", how.is_json, "print one JSON object");
 
     sub = add("list", "show what is locked, by whom, and for how long",

@@ -11,6 +11,7 @@
 #include <vector>
 
 #include <redlock/core/claim.hpp>
+#include <redlock/text/hash.hpp>
 #include <redlock/text/printable.hpp>
 
 #include "reports/holder.hpp"
@@ -173,6 +174,11 @@ std::string json_of(const Scan& scan, const std::vector<std::string>& locks, boo
 int list(const Settings& settings, const std::string& pattern, bool wants_all, bool is_json) {
     if (pattern.empty()) throw std::invalid_argument{"the pattern is empty; leave it out to list all locks"};
     Nodes nodes{settings};
+    const std::string_view tag = redlock::detail::hash_tag_of(pattern);
+    if (!nodes.tag().empty() && !tag.empty() && tag != nodes.tag()) {
+        say(redlock::detail::printable(redlock::detail::joined(
+            {"only names with the tag of the URIs are listed: {", nodes.tag(), "}"})));
+    }
     Scan scan = scan_nodes(nodes, pattern, settings.fence_suffix, wants_all);
     const std::vector<std::string> names{scan.names.begin(), scan.names.end()};
     const std::vector<Inspection> locks = nodes.inspect(names);

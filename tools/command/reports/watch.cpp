@@ -56,16 +56,16 @@ std::string latency_of(const NodeStatus& node) {
     return node.latency.count() == 0 ? "" : redlock::detail::in_ms(node.latency);
 }
 
-/// The URIs of clusters are long, so the quarantine's time stands next to the state, where it cannot be cut
-/// off.
+/// The URIs of clusters are long, so a node goes by its first seed, and a quarantine by its time alone.
 Lines cluster_lines(const std::vector<NodeStatus>& nodes, std::size_t width) {
     Table table{{"NODE", "STATE", "MASTER", "SLOT", "EPOCH", "LATENCY", ""}};
     for (const auto& node : nodes) {
         const auto left = std::chrono::ceil<std::chrono::seconds>(node.quarantine).count();
-        table.add({node.endpoint.substr(node.endpoint.find("://") + 3),
+        const std::string hosts = node.endpoint.substr(node.endpoint.find("://") + 3);
+        table.add({is_cluster(node) ? hosts.substr(0, hosts.find_first_of(",/")) : hosts,
                    joined({to_string(node.state), left > 0 ? joined({" ", left, "s"}) : ""}), node.master,
                    node.slot ? joined({*node.slot}) : "", node.epoch ? joined({*node.epoch}) : "",
-                   latency_of(node), node.detail});
+                   latency_of(node), left > 0 ? "" : node.detail});
     }
     return table.lines(width);
 }
