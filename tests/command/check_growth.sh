@@ -39,6 +39,7 @@ start_cluster() {
     on 5 cluster addslots {0..16383}
     await 'the cluster does not come up' is_cluster_up
 }
+can_vote() { [[ $("$redlock" "$@" check) == *'1 of 1 nodes can vote'* ]]; }
 is_cluster_up() { ask 5 cluster info | grep -q cluster_state:ok; }
 
 cluster() {
@@ -48,6 +49,7 @@ cluster() {
     expect 3 '--quarantine must be set' --nodes "redis+cluster://127.0.0.1:$port/t" check
     expect 0 "quarantined at 127.0.0.1:$port, slot 15891, epoch 0" "${flags[@]}" watch --count 1
     expect 0 '' "${flags[@]}" run --ttl 1 '{t}job' true
+    await 'the quarantine does not end' can_vote "${flags[@]}"
     expect_json 1 "j['nodes'][0]['slot'] == 15891 and j['voters'] == 1" "${flags[@]}" check --json
     expect 2 '^CRITICAL: 0 of 3 shards are OK; t-0: 0 of 1 nodes' "${flags[@]}" check --shards 3
     [[ $(ask 5 get '{t-2}:redlock-since') == since* ]] || fail 'the last shard was not checked'

@@ -214,8 +214,7 @@ class Login {
         send(out, Step::by_text, {"EVAL", "return 1", "0", "-"});
     }
 
-    /// A cluster needs its mark, and a plain node can do without (R43). Sentinels know how old their master
-    /// is.
+    /// A cluster needs its mark; a plain node can do without (R43). Sentinels know their master's age.
     void keep_mark(OutBuffer& out) {
         const std::string key = detail::meta_key(endpoint_.tag(), options_.meta_prefix, "since");
         if (!endpoint_.tag().empty())

@@ -16,8 +16,7 @@ namespace command {
 ///   free     there is no key
 ///   lock     a token of this library. It could be a stored SHA-1, so it needs a ttl, a counter or a pid too.
 ///   foreign  a short string that could be the token of another Redlock client
-///   data     anything else, including fencing counters of both data formats and the keys that describe a
-///   node
+///   data     anything else, including fencing counters of both data formats, marks and lists
 inline constexpr std::string_view lock_functions = R"(
 local function says(reply, pattern)
   return type(reply) == 'table' and reply.err and string.find(reply.err, pattern)

@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Asks a node's seeds, which are sentinels or members of a cluster, for the address of its master. Never
-// blocks.
+// Asks a node's seeds (sentinels, or members of a cluster) for the address of its master. Never blocks.
 #pragma once
 
 #include <poll.h>
