@@ -84,16 +84,19 @@ class Shards {
     /// Returns where resources belong. Sends nothing, and fails only with errc::invalid_argument.
     [[nodiscard]] Result<Place> place(const Resources& resources);
 
+    /// Acquire the lock on its shard; see Redlock::try_lock() and lock().
     [[nodiscard]] Result<Lock> try_lock(const Resources& resources, std::chrono::milliseconds ttl);
     [[nodiscard]] Result<Lock> lock(const Resources& resources, const LockOptions& how = {});
     /// Takes over a lock of any Shards with the same set.
     [[nodiscard]] Result<Lock> adopt(const Handoff& handoff, const LockOptions& how);
+    /// Returns the state of a resource on its shard.
     [[nodiscard]] Result<Inspection> inspect(std::string_view resource);
 
     /// Checks one shard after another, and joins their reports. This also connects them all, which starts the
     /// quarantine of new tags.
     [[nodiscard]] Result<CheckReport> check();
 
+    /// Coroutine versions of try_lock(), lock() and adopt(). They need a thread in run(), or an io_thread.
     [[nodiscard]] Async<Result<Lock>> async_try_lock(const Resources& resources,
                                                      std::chrono::milliseconds ttl,
                                                      AsyncOptions options = {});
