@@ -60,6 +60,8 @@ class ClusterChaos : public testing::Test {
         ASSERT_TRUE(held) << held.error().message();
         const Workload::Client steady = load.start(connect());
         Workload::Client recent = load.start(connect());
+        const Workload::Client busy = hot.start(connect());
+        Workload::Client recent_busy;
         std::size_t faults = 0;
         for (; const std::optional<Fault> fault = next_fault(); ++faults) {
             ASSERT_TRUE(all_vote(holder));
@@ -67,6 +69,7 @@ class ClusterChaos : public testing::Test {
             RedisCluster& cluster = clusters[faults % clusters.size()];
             inflict(*fault, cluster);
             recent = load.start(connect());  // it has not seen the fault
+            recent_busy = hot.start(connect());
             cluster.heal();
             ASSERT_TRUE(eventually(patience, [&] {
                 return holder.nodes()[faults % clusters.size()].master ==
@@ -77,13 +80,14 @@ class ClusterChaos : public testing::Test {
         }
         EXPECT_TRUE(load.goes_on());
         expect_sound(load);
-        const Workload::Verdict verdict = load.verdict();
-        std::printf("%zu faults, %zu locks, %zu lost before their first renewal\n", faults, verdict.granted,
-                    verdict.lost);
+        expect_sound(hot);
+        std::printf("%zu faults, %zu locks, %zu lost before their first renewal\n", faults,
+                    load.verdict().granted + hot.verdict().granted, load.verdict().lost + hot.verdict().lost);
     }
 
     std::vector<RedisCluster> clusters = start_clusters(3);
     Workload load{{.names = {"{t}a", "{t}b", "{t}c", "{t}d"}, .ttl = ttl, .longest_hold = 2 * ttl}};
+    Workload hot{{.names = {"{t}e", "{t}f"}, .ttl = ttl, .longest_hold = 20ms, .threads = 2}};
 };
 
 TEST_F(ClusterChaos, R42_locks_stay_exclusive_and_held_through_a_crash_in_a_move) {

@@ -215,8 +215,11 @@ void RedisCluster::end_move(const Move& move) {
 void RedisCluster::abort_move(const Move& move) {
     const std::string slot = std::to_string(move.slot);
 
-    for (RedisServer* end : {&move.target, &master_of(move.slot)})
-        end->query({"CLUSTER", "SETSLOT", slot, "STABLE"});
+    for (RedisServer* end : {&move.target, &master_of(move.slot)}) {
+        wait_for("the move is given up", [&] {
+            return !end->query({"CLUSTER", "SETSLOT", slot, "STABLE"}).is_error();
+        });
+    }
 }
 
 void RedisCluster::fail_over(const std::string& tag) {
@@ -271,8 +274,12 @@ bool RedisCluster::is_healthy() {
         for (const auto& fields : members_seen_by(*server)) {
             if (fields.at(2).find("fail") != std::string::npos) return false;
             std::string member = fields.at(0) + " " + fields.at(3);
-            for (std::size_t i = 8; i < fields.size(); ++i) member += " " + fields[i];
-            view.insert(fields.size() > 8 ? member + " " + fields[6] : member);
+            for (std::size_t i = 8; i < fields.size(); ++i) {
+                if (!fields[i].starts_with('['))
+                    member += " " + fields[i];  // only the two ends know of a move
+            }
+            const bool has_slots = fields.size() > 8 && !fields[8].starts_with('[');
+            view.insert(has_slots ? member + " " + fields[6] : member);
         }
         views.insert(std::move(view));
     }
