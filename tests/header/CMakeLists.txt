@@ -7,7 +7,7 @@ set(root "${PROJECT_SOURCE_DIR}/include")
 file(GLOB_RECURSE headers CONFIGURE_DEPENDS RELATIVE "${root}" "${root}/redlock/*.hpp")
 
 # These hold the definitions for a public header, which includes them after its declarations.
-list(FILTER headers EXCLUDE REGEX "^redlock/impl/(async|check|endpoint|handoff|lock|mutex|observer|options|redlock|result|shards)[.]hpp$")
+list(FILTER headers EXCLUDE REGEX "^redlock/impl/(async|check|endpoint|handoff|lock|mutex|observer|options|redlock|result|shards|uri_parser)[.]hpp$")
 
 # Skip the headers whose optional dependency is missing.
 if(NOT TARGET redlock::tls)

@@ -5,6 +5,7 @@
 
 #include <atomic>
 #include <chrono>
+#include <functional>
 #include <future>
 #include <memory>
 #include <string>
@@ -30,13 +31,18 @@ bool is_served_by(Redlock& locks, RedisCluster& cluster, const RedisServer& serv
     return eventually(patience, [&] { return locks.nodes().front().master == cluster.place(server); });
 }
 
-// Expects that a new client gets no lock before `holder` has run out, although the master has forgotten it.
-void expect_no_second_holder(RedisCluster& cluster, const Lock& holder, const Options& options) {
+// Takes a lock, and lets `lose_it` give the slot a master that lacks it. A new client must not get it too.
+void expect_no_second_holder(std::chrono::seconds ttl, const std::function<void(RedisCluster&)>& lose_it) {
+    RedisCluster cluster;
+    Redlock locks{cluster.uri("t"), quarantined_for(ttl)};
+    const auto lock = locks.lock("{t}a", {.ttl = ttl, .wait = 60s});
+    ASSERT_TRUE(lock) << lock.error().message();
+    lose_it(cluster);
     ASSERT_EQ(cluster.master_of("t").get("{t}a"), std::nullopt);
-    Redlock newcomer{cluster.uri("t"), options};
+    Redlock newcomer{cluster.uri("t"), quarantined_for(ttl)};
     const auto second = newcomer.lock("{t}a", {.ttl = 1s, .wait = 60s});
     ASSERT_TRUE(second) << second.error().message();
-    EXPECT_FALSE(holder.owns_lock());
+    EXPECT_FALSE(lock->owns_lock());
 }
 
 TEST(RealCluster, R42_locks_on_the_master_of_the_tag_and_reports_where_that_is) {
@@ -127,30 +133,20 @@ TEST(RealCluster, R43_a_new_client_sits_out_only_the_rest_of_the_quarantine) {
 }
 
 TEST(RealCluster, R43_a_crashed_masters_successor_grants_no_forgotten_lock) {
-    RedisCluster cluster;
-    const Options options = quarantined_for(8s);
-    Redlock locks{cluster.uri("t"), options};
-    const auto lock = locks.lock("{t}a", {.ttl = 8s, .wait = 60s});
-    ASSERT_TRUE(lock) << lock.error().message();
-    cluster.crash_master("t", /*forgets=*/true);
-    expect_no_second_holder(cluster, *lock, options);
+    expect_no_second_holder(8s, [](RedisCluster& cluster) { cluster.crash_master("t", /*forgets=*/true); });
 }
 
 // The mark is still on the source, so its replica has it, but does not know that a key has left.
 TEST(RealCluster, R43_a_failover_in_the_middle_of_a_move_grants_no_lock_twice) {
-    RedisCluster cluster;
-    const Options options = quarantined_for(4s);
-    Redlock locks{cluster.uri("t"), options};
-    const auto lock = locks.lock("{t}a", {.ttl = 4s, .wait = 60s});
-    ASSERT_TRUE(lock) << lock.error().message();
-    const RedisCluster::Move move = cluster.begin_move(cluster.slot_of("t"), cluster.other_master("t"));
-    cluster.move_keys(move, {"{t}a"});
-    RedisServer& replica = cluster.replica_of(move.source);
-    ASSERT_EQ(replica.query({"CLUSTER", "FAILOVER"}).text, "OK");
-    ASSERT_TRUE(eventually(patience, [&] { return &cluster.master_of("t") == &replica; }));
-    replica.query(
-        {"CLUSTER", "SETSLOT", std::to_string(move.slot), "STABLE"});  // Valkey 8 continues the move
-    expect_no_second_holder(cluster, *lock, options);
+    expect_no_second_holder(4s, [](RedisCluster& cluster) {
+        const RedisCluster::Move move = cluster.begin_move(cluster.slot_of("t"), cluster.other_master("t"));
+        cluster.move_keys(move, {"{t}a"});
+        RedisServer& replica = cluster.replica_of(move.source);
+        ASSERT_EQ(replica.query({"CLUSTER", "FAILOVER"}).text, "OK");
+        ASSERT_TRUE(eventually(patience, [&] { return &cluster.master_of("t") == &replica; }));
+        replica.query(
+            {"CLUSTER", "SETSLOT", std::to_string(move.slot), "STABLE"});  // Valkey 8 continues the move
+    });
 }
 
 TEST(RealCluster, R42_a_lock_outlasts_a_planned_failover_and_the_loss_of_a_seed) {

@@ -162,7 +162,7 @@ class Login {
     };
 
     [[nodiscard]] static bool is_about_scripts(Step step) noexcept {
-        return step == Step::mark || step == Step::load || step == Step::by_name || step == Step::by_text;
+        return step == Step::load || step == Step::by_name || step == Step::by_text;
     }
 
     /// Returns the key under which a refusal of `step` is remembered, if it is.
@@ -220,7 +220,7 @@ class Login {
         if (!endpoint_.tag().empty())
             return send(out, Step::slot_mark, {"EVAL", detail::mark_text, "1", key, "slot"});
         const bool is_wanted = endpoint_.seeds().empty() && !options_.meta_prefix.empty();
-        if (is_wanted && may_ask(Question::scripts) && may_ask(Question::mark))
+        if (is_wanted && may_ask(Question::mark))
             send(out, Step::mark, {"EVAL", detail::mark_text, "1", key, "server"});
     }
 
@@ -266,7 +266,8 @@ class Login {
     [[nodiscard]] static bool may_be_refused(Step step, std::string_view text) noexcept {
         if (step == Step::auth || step == Step::select || step == Step::subscribe || step == Step::slot_mark)
             return false;
-        if (step == Step::mark || is_lasting_refusal(text)) return true;
+        if (step == Step::mark) return !begins_with_any(text, {"BUSY", "LOADING"});
+        if (is_lasting_refusal(text)) return true;
         // These errors mean that scripts are allowed, but this one is unknown or cannot run right now.
         return is_about_scripts(step) &&
                begins_with_any(text, {"NOSCRIPT", "OOM", "MISCONF", "READONLY", "NOREPLICAS"});

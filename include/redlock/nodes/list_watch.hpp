@@ -101,8 +101,8 @@ class ListWatch {
    private:
     static constexpr std::chrono::seconds interval{5};      ///< between announcements, for one ttl
     static constexpr std::chrono::minutes retry_after{10};  ///< a refusal
-    static constexpr int most_unanswered =
-        4;  ///< a node that flaps must not fill the backlog of one that hangs
+    /// A node that flaps must not fill the backlog of one that hangs.
+    static constexpr int most_unanswered = 4;
 
     /// Our announcement on one node.
     struct Post {
