@@ -60,9 +60,9 @@ class Shards {
 
     /// Where resources belong. Use it for everything that takes a Redlock, such as a Mutex or Asio.
     struct Place {
-        std::size_t index;    ///< of the shard
-        redlock_type& locks;  ///< valid as long as the Shards
-        Resources resources;  ///< the names to give to `locks`
+        std::size_t index = 0;  ///< of the shard
+        redlock_type& locks;    ///< valid as long as the Shards
+        Resources resources;    ///< the names to give to `locks`
     };
 
     /// Creates a Redlock for each shard; each connects on first use. Throws what Redlock's constructor

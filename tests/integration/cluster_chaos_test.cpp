@@ -21,7 +21,7 @@ namespace redlock::test {
 namespace {
 
 class ClusterChaos : public testing::Test {
-   protected:
+   public:
     enum class Fault : std::uint8_t { move, crash, planned_failover, hang, crash_in_move };
     static constexpr unsigned fault_count = 5;
     static constexpr auto ttl = 3s;

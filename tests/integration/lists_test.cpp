@@ -18,7 +18,7 @@ namespace {
 using testing::HasSubstr;
 
 class Lists : public testing::Test {
-   protected:
+   public:
     // A server that has just started may have replaced one of another list, so it proves nothing.
     void SetUp() override { ASSERT_TRUE(has_run_for(servers[5], 2s)); }
 

@@ -16,7 +16,7 @@ namespace {
 using testing::HasSubstr;
 
 class Mark : public testing::Test {
-   protected:
+   public:
     void SetUp() override { ASSERT_TRUE(has_run_for(servers[3], 4s)); }
     [[nodiscard]] Redlock connect(Options options = quarantined_for(2s)) {
         options.observer = recorder;

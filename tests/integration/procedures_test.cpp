@@ -18,7 +18,7 @@ namespace {
 using List = std::vector<std::size_t>;
 
 class Procedure : public testing::Test {
-   protected:
+   public:
     static constexpr auto ttl = 2s;
 
     void start(std::size_t count, const List& list, const ServerOptions& options = {.tcp = true}) {

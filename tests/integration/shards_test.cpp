@@ -22,7 +22,7 @@ namespace redlock::test {
 namespace {
 
 class ShardedLocks : public testing::Test {
-   protected:
+   public:
     [[nodiscard]] Shards connect(std::size_t count) {
         std::vector<Shard> shards;
         for (std::size_t i = 0; i < count; ++i)

@@ -132,7 +132,7 @@ class CountingTls : public Tls {
 
 [[nodiscard]] inline std::vector<std::string> tls_uris(Cluster& cluster) {
     std::vector<std::string> uris;
-    for (std::size_t i = 0; i < cluster.size(); ++i) uris.push_back(cluster[i].tls_uri());
+    for (const RedisServer& server : cluster) uris.push_back(server.tls_uri());
     return uris;
 }
 

@@ -102,7 +102,7 @@ TEST(ClusterNodes, R42_the_master_with_the_highest_epoch_has_the_slot) {
 }
 
 class ClusterSeeds : public testing::Test {
-   protected:
+   public:
     // The seed is in the cluster with that number, and names a master of the same name.
     void says(const std::string& seed, std::uint64_t cluster, std::int64_t epoch) {
         answers.add({{std::to_string(cluster), 6379}, epoch, {}, {}, seed, {cluster}});
