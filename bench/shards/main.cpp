@@ -26,7 +26,11 @@
 namespace {
 
 using namespace std::chrono_literals;
-using namespace redlock;
+namespace test = redlock::test;
+using redlock::NodeStatus;
+using redlock::Options;
+using redlock::Shards;
+using redlock::Task;
 using test::RedisCluster;
 using Clusters = std::vector<RedisCluster>;
 using Steady = std::chrono::steady_clock;
@@ -73,7 +77,7 @@ double time_per_lock(Shards& shards) {
     Cycles cycles;
     const std::clock_t before = std::clock();
     for (int worker = 0; worker < coroutines; ++worker)
-        spawn(cycle(shards, worker, Steady::now() + 2s, cycles));
+        redlock::spawn(cycle(shards, worker, Steady::now() + 2s, cycles));
     shards.run(cycles.ended.get_token());
     if (cycles.failed * 100 >= cycles.done) throw std::runtime_error("too many attempts failed");
     return 1e6 * static_cast<double>(std::clock() - before) / CLOCKS_PER_SEC /
