@@ -44,6 +44,9 @@ class LimitedUser {
         plain.fencing = false;
         hold(plain);
         hold(soon_again());
+        Options marking = soon_again();
+        marking.restart_quarantine = 1s;
+        static_cast<void>(connect(marking).nodes());
         if (refused().empty()) wait_and_be_notified();
         if (refused().empty()) reconnect();
     }
