@@ -91,7 +91,7 @@ struct OtherList {
     const auto in_ms = [](std::uint64_t ms) {
         return std::chrono::milliseconds{static_cast<std::int64_t>(ms)};
     };
-    OtherList other{digest, static_cast<std::size_t>(size), printable(cut_to(take_field(line, ' '), 200)),
+    OtherList other{digest, static_cast<std::uint32_t>(size), printable(cut_to(take_field(line, ' '), 200)),
                     in_ms(left_ms)};
     const std::size_t servers = count_servers(ours, theirs, in_ms(age_ms));
     if (other.size == our_size && servers <= our_size) return std::nullopt;
