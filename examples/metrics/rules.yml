@@ -11,6 +11,13 @@ groups:
           summary: "{{ $labels.instance }} lost a lock while using it ({{ $labels.reason }})"
           description: Two holders may have worked at the same time. Check the nodes and the ttl.
 
+      - alert: RedlockOtherList
+        expr: increase(redlock_other_lists_total{two_holders="possible"}[5m]) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} shares its nodes with a client that has another list"
+          description: Both may hold the same lock. `redlock check` on that machine names the client.
+
       - alert: RedlockRenewalLate
         expr: increase(redlock_renewals_late_total[5m]) > 0
         labels: {severity: warning}

@@ -66,6 +66,7 @@ struct PrometheusOptions {
 ///   | redlock_node_quarantined          | gauge     | node                                     |
 ///   | redlock_node_clock_offset_seconds | gauge     | node                                     |
 ///   | redlock_node_clock_jumps_total    | counter   | node                                     |
+///   | redlock_other_lists_total         | counter   | two_holders: possible, not_yet           |
 ///   | redlock_events_missed_total       | counter   | –                                        |
 ///
 /// With PrometheusOptions::resource_label, the first eight metrics also have the label `resource`.
@@ -77,6 +78,7 @@ class PrometheusObserver final : public Observer {
                                 PrometheusOptions options = {})
         : registry_{checked(registry)}, options_{std::move(options)} {
         prepare(options_.resource_label ? Labels{{"resource", ""}} : Labels{});
+        for (const bool is_dangerous : {true, false}) other_lists(is_dangerous);
         gauges("redlock_build_info", "Always 1; the label is the version of the library", {"version"})
             .Add({{"version", REDLOCK_VERSION}})
             .Set(1);
@@ -142,6 +144,9 @@ class PrometheusObserver final : public Observer {
     }
     void on_clock_jumped(const ClockJumpedEvent& event) override {
         clock_jumps_.Add({{"node", event.endpoint}}).Increment();
+    }
+    void on_other_list(const OtherListEvent& event) override {
+        other_lists(event.allows_two_holders).Increment();
     }
     void on_missed(const MissedEvent& event) override {
         missed_.Increment(static_cast<double>(event.count));
@@ -305,6 +310,10 @@ class PrometheusObserver final : public Observer {
         update_node(endpoint);
     }
 
+    ::prometheus::Counter& other_lists(bool allows_two_holders) {
+        return other_lists_.Add({{"two_holders", allows_two_holders ? "possible" : "not_yet"}});
+    }
+
     void count_vote(const NodeReport& node) {
         votes_.Add({{"node", node.endpoint}, {"vote", std::string{to_string(node.vote)}}}).Increment();
     }
@@ -414,6 +423,8 @@ class PrometheusObserver final : public Observer {
         gauges("redlock_node_clock_offset_seconds", "A node's wall clock minus the local one", {"node"});
     Counters& clock_jumps_ =
         counters("redlock_node_clock_jumps_total", "Jumps of a node's wall clock", {"node"});
+    Counters& other_lists_ = counters("redlock_other_lists_total",
+                                      "Reports of a client with another list of nodes", {"two_holders"});
     ::prometheus::Counter& missed_ =
         counters("redlock_events_missed_total", "Events dropped because the observer fell behind", {})
             .Add({});

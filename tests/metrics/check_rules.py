@@ -37,6 +37,8 @@ def last(what, instance, values, file="f"):
 CASES = [
     ({'losses_total{reason="expired"}': STEP}, {4: "", 7: "LockLost", 15: ""}),
     ({'losses_total{reason="renew_limit"}': STEP}, {7: ""}),
+    ({'other_lists_total{two_holders="possible"}': STEP}, {4: "", 7: "OtherList", 15: ""}),
+    ({'other_lists_total{two_holders="not_yet"}': STEP}, {7: ""}),
     ({"renewals_late_total": STEP}, {4: "", 7: "RenewalLate", 15: ""}),
     ({'calls_total{outcome="unreachable"}': STEP}, {4: "", 7: "CallsFailing", 15: ""}),
     ({'calls_total{outcome="contended"}': STEP}, {7: ""}),

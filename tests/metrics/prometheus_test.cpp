@@ -131,6 +131,15 @@ TEST_F(Metrics, every_counter_begins_at_zero) {
     EXPECT_TRUE(has(R"(redlock_node_up{node="redis://a"} 0)"));
 }
 
+TEST_F(Metrics, count_other_lists_by_their_danger) {
+    PrometheusObserver observer{registry};
+    auto other = of<OtherListEvent>(&one);
+    other.allows_two_holders = true;
+    observer.on_other_list(other);
+    EXPECT_TRUE(has(R"(redlock_other_lists_total{two_holders="possible"} 1)")) << text();
+    EXPECT_TRUE(has(R"(redlock_other_lists_total{two_holders="not_yet"} 0)")) << text();
+}
+
 TEST_F(Metrics, a_node_is_down_during_its_quarantine) {
     PrometheusObserver observer{registry};
     auto node = of<QuarantinedEvent>(&one);
