@@ -20,6 +20,7 @@
 #include "redlock/nodes/transport.hpp"
 #include "redlock/options.hpp"
 #include "redlock/result.hpp"
+#include "redlock/text/uri.hpp"
 #include "redlock/token.hpp"
 
 namespace redlock { inline namespace v0_3 { namespace detail {
@@ -165,13 +166,8 @@ struct NodeFacts {
     std::string lists_refusal{};  ///< set if the user may not use that key, or it has foreign data
 
     /// These test the URI, so they also work if the node did not answer.
-    [[nodiscard]] bool is_cluster() const { return has_scheme("+cluster"); }
-    [[nodiscard]] bool has_seeds() const { return is_cluster() || has_scheme("+sentinel"); }
-
-   private:
-    [[nodiscard]] bool has_scheme(std::string_view end) const {
-        return std::string_view{endpoint}.substr(0, endpoint.find(':')).ends_with(end);
-    }
+    [[nodiscard]] bool is_cluster() const { return is_cluster_uri(endpoint); }
+    [[nodiscard]] bool has_seeds() const { return detail::has_seeds(endpoint); }
 };
 
 }}}  // namespace redlock::detail

@@ -80,8 +80,7 @@ inline constexpr std::string_view silent_end_remedy =
                "rejected_connections in INFO; otherwise check its log, and that the URI has its tls-port"},
         Remedy{tls_fault::plain_server,
                "redis:// in the URI (or redis+sentinel://, redis+cluster://) if the server has no TLS; "
-               "otherwise "
-               "its tls-port"},
+               "otherwise its tls-port"},
         Remedy{tls_fault::plain_client,
                "rediss:// in the URI (or rediss+sentinel://, rediss+cluster://), and Options::tls"},
     };

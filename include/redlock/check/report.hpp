@@ -62,28 +62,26 @@ inline void examine_node_count(std::size_t count, std::vector<Finding>& findings
           "use an odd number");
 }
 
-/// Reports each other list once, by the node that shows it in the worst light.
+/// Reports each other list once, dangerous ones first. A list is dangerous if any node shows it so.
 inline void examine_lists(const std::vector<NodeFacts>& all, std::vector<Finding>& findings) {
-    std::vector<OtherList> lists;
-    for (const NodeFacts& facts : all)
-        lists.insert(lists.end(), facts.other_lists.begin(), facts.other_lists.end());
-    for (const bool is_dangerous : {true, false}) {
-        while (true) {
-            const auto found = std::find_if(lists.begin(), lists.end(), [=](const OtherList& list) {
-                return list.allows_two_holders == is_dangerous;
-            });
-            if (found == lists.end()) break;
-            findings.push_back(
-                {is_dangerous ? Severity::error : Severity::warning,
-                 Finding::Code::other_list,
-                 std::nullopt,
-                 {},
-                 found->text(),
-                 std::string{found->consequence()},
-                 "one list for all clients; until then, run only the servers that are in both "
-                 "(docs/operations.md); an unrelated application needs its own Options::meta_prefix"});
-            std::erase_if(lists,
-                          [digest = found->digest](const OtherList& list) { return list.digest == digest; });
+    constexpr std::string_view remedy =
+        "one list for all clients; until then, run only the servers that are in both (docs/operations.md); "
+        "an unrelated application needs its own Options::meta_prefix";
+    std::vector<std::uint64_t> reported;
+    for (const Severity severity : {Severity::error, Severity::warning}) {
+        for (const NodeFacts& facts : all) {
+            for (const OtherList& list : facts.other_lists) {
+                if (list.allows_two_holders != (severity == Severity::error)) continue;
+                if (std::find(reported.begin(), reported.end(), list.digest) != reported.end()) continue;
+                reported.push_back(list.digest);
+                findings.push_back({severity,
+                                    Finding::Code::other_list,
+                                    std::nullopt,
+                                    {},
+                                    list.text(),
+                                    std::string{list.consequence()},
+                                    std::string{remedy}});
+            }
         }
     }
 }
@@ -116,9 +114,8 @@ inline void examine_failovers(const std::vector<NodeFacts>& all, const Options& 
                  ", and restart_quarantine is ", quarantine.count(), " ms"}),
          "after a failover the new master may lack the newest locks, and grants them to other clients if "
          "they outlast the quarantine",
-         joined({"Options::restart_quarantine: at least the longest ttl in use, extensions included, plus 5 "
-                 "s (docs/",
-                 is_cluster ? "clusters" : "sentinel", ".md)"})});
+         joined({"Options::restart_quarantine: at least the longest ttl in use, extensions included, ",
+                 "plus 5 s (docs/", is_cluster ? "clusters" : "sentinel", ".md)"})});
 }
 
 /// Reports this machine's clock if most nodes agree on a different time.

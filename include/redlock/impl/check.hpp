@@ -35,29 +35,13 @@ template <std::integral Number>
 
 [[nodiscard]] inline std::string json_of(const CheckReport::Node& node) {
     const std::string latency = node.has_answered ? joined({node.latency.count()}) : "null";
-    return joined({R"({"endpoint":)",
-                   json_of(node.endpoint),
-                   R"(,"has_answered":)",
-                   json_of(node.has_answered),
-                   R"(,"product":)",
-                   json_of(node.product),
-                   R"(,"version":)",
-                   json_of(node.version),
-                   R"(,"latency_us":)",
-                   latency,
-                   R"(,"clock_offset_us":)",
-                   json_of(node.clock_offset),
-                   R"(,"clock_jump_us":)",
-                   json_of(node.clock_jump),
-                   R"(,"master":)",
-                   node.master.empty() ? "null" : json_of(node.master),
-                   R"(,"epoch":)",
-                   json_of(node.epoch),
-                   R"(,"slot":)",
-                   json_of(node.slot),
-                   R"(,"quarantine_us":)",
-                   node.quarantine.count() * 1000,
-                   "}"});
+    const std::string master = node.master.empty() ? "null" : json_of(node.master);
+    return joined({R"({"endpoint":)", json_of(node.endpoint), R"(,"has_answered":)",
+                   json_of(node.has_answered), R"(,"product":)", json_of(node.product), R"(,"version":)",
+                   json_of(node.version), R"(,"latency_us":)", latency, R"(,"clock_offset_us":)",
+                   json_of(node.clock_offset), R"(,"clock_jump_us":)", json_of(node.clock_jump)}) +
+           joined({R"(,"master":)", master, R"(,"epoch":)", json_of(node.epoch), R"(,"slot":)",
+                   json_of(node.slot), R"(,"quarantine_us":)", node.quarantine.count() * 1000, "}"});
 }
 
 [[nodiscard]] inline std::string json_of(const Finding& finding) {

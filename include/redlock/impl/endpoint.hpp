@@ -14,14 +14,11 @@
 #include "redlock/impl/uri_parser.hpp"
 #include "redlock/support/inline.hpp"
 #include "redlock/text/printable.hpp"
+#include "redlock/text/uri.hpp"
 
 namespace redlock { inline namespace v0_3 {
 
 REDLOCK_INLINE std::string Endpoint::display() const {
-    const auto place = [](const std::string& host, std::uint16_t port) {
-        const bool is_ipv6 = host.find(':') != std::string::npos;
-        return detail::joined({is_ipv6 ? "[" : "", host, is_ipv6 ? "]:" : ":", port});
-    };
     const bool is_socket = scheme_ == Scheme::unix_socket;
     std::string shown = is_socket ? "unix://" : uses_tls_ ? "rediss://" : "redis://";
     if (!seeds().empty()) {
@@ -29,11 +26,11 @@ REDLOCK_INLINE std::string Endpoint::display() const {
         shown.insert(shown.find(':'), is_cluster ? "+cluster" : "+sentinel");
         for (const Seed& seed : seeds()) {
             if (&seed != &seeds().front()) shown.append(",");
-            shown.append(place(seed.host, seed.port));
+            shown.append(detail::host_and_port(seed.host, seed.port));
         }
         shown.append("/").append(is_cluster ? tag_ : master_name_);
     } else {
-        shown.append(is_socket ? path_ : place(host_, port_));
+        shown.append(is_socket ? path_ : detail::host_and_port(host_, port_));
     }
     if (db_ != 0) shown.append(detail::joined({is_socket ? "?db=" : "/", db_}));
     return detail::printable(shown);
@@ -72,10 +69,7 @@ namespace detail {
     constexpr auto none = std::string_view::npos;
     const std::size_t first = std::min(uris.find_first_not_of(' '), uris.size());
     const std::size_t colon = uris.find("://", first);
-    const std::string scheme = scheme_of(uris.substr(first, uris.find(',') - first));
-    const bool has_seeds = scheme == "redis+sentinel" || scheme == "rediss+sentinel" ||
-                           scheme == "redis+cluster" || scheme == "rediss+cluster";
-    if (!has_seeds) return uris.find(',');
+    if (!has_seeds(uris.substr(first, uris.find(',') - first))) return uris.find(',');
     const std::size_t slash = uris.find('/', colon + 3);
     if (slash == none) return none;
     if (uris.substr(slash - 1, 3) != "://") return uris.find(',', slash);
@@ -86,15 +80,17 @@ namespace detail {
 /// Throws if one list cannot have both nodes.
 inline void check_pair(const Endpoint& earlier, const Endpoint& node) {
     const bool are_clusters = !earlier.tag().empty() && !node.tag().empty();
-    const bool is_same = earlier.same_server(node);
-    if (!is_same && (!are_clusters || earlier.tag() == node.tag())) return;
-    if (!are_clusters) {
+    const auto refuse = [&](std::string_view why) {
+        throw std::invalid_argument{
+            joined({"redlock: the nodes ", earlier.display(), " and ", node.display(), why})};
+    };
+    if (earlier.same_server(node)) {
+        if (are_clusters)
+            refuse(" share a host, so they are one cluster; each node needs a cluster of its own");
         throw std::invalid_argument{joined({"redlock: the node ", node.display(), " is listed twice"})};
     }
-    throw std::invalid_argument{
-        joined({"redlock: the nodes ", earlier.display(), " and ", node.display(),
-                is_same ? " share a host, so they are one cluster; each node needs a cluster of its own"
-                        : " have different tags, but a name can have only one"})};
+    if (are_clusters && earlier.tag() != node.tag())
+        refuse(" have different tags, but a name can have only one");
 }
 
 }  // namespace detail

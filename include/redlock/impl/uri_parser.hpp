@@ -14,16 +14,9 @@
 
 #include "redlock/text/printable.hpp"
 #include "redlock/text/shown_uri.hpp"
+#include "redlock/text/uri.hpp"
 
 namespace redlock { inline namespace v0_3 { namespace detail {
-
-/// Returns what precedes "://", in lower case and with "redis" for "valkey"; empty if there is no "://".
-[[nodiscard]] inline std::string scheme_of(std::string_view uri) {
-    const std::size_t end = uri.find("://");
-    std::string scheme{uri.substr(0, end == std::string_view::npos ? 0 : end)};
-    to_lower(scheme);
-    return scheme.starts_with("valkey") ? joined({"redis", std::string_view{scheme}.substr(6)}) : scheme;
-}
 
 /// Returns why a cluster URI cannot have this tag, or an empty string.
 [[nodiscard]] inline std::string_view problem_with_tag(std::string_view tag) noexcept {
@@ -53,11 +46,11 @@ class UriParser {
             endpoint_.uses_tls_ = true;
             check_characters(uri, rest);
             parse_tcp(uri, rest);
-        } else if (scheme == "redis+sentinel" || scheme == "rediss+sentinel") {
+        } else if (is_sentinel_uri(uri)) {
             endpoint_.uses_tls_ = scheme.starts_with("rediss");
             check_characters(uri, rest);
             parse_sentinel(uri, rest);
-        } else if (scheme == "redis+cluster" || scheme == "rediss+cluster") {
+        } else if (is_cluster_uri(uri)) {
             endpoint_.uses_tls_ = scheme.starts_with("rediss");
             check_characters(uri, rest);
             parse_cluster(uri, rest);

@@ -7,6 +7,7 @@
 #include <string_view>
 
 #include "redlock/text/printable.hpp"
+#include "redlock/text/uri.hpp"
 #include "redlock/version.hpp"
 
 namespace redlock { inline namespace v0_3 { namespace detail {
@@ -14,12 +15,6 @@ namespace redlock { inline namespace v0_3 { namespace detail {
 [[nodiscard]] inline bool is_host_character(char c) noexcept {
     return (c >= '0' && c <= '9') || (c >= 'A' && c <= 'Z') || (c >= 'a' && c <= 'z') || c == '.' ||
            c == '-' || c == '_';
-}
-
-inline void to_lower(std::string& text) noexcept {
-    for (char& c : text) {
-        if (c >= 'A' && c <= 'Z') c = static_cast<char>(c - 'A' + 'a');
-    }
 }
 
 /// Redacts an invalid URI (R31). The text may be anything, even half a password, so this shows only a known
@@ -60,31 +55,12 @@ class ShownUri {
         if (end == std::string_view::npos) return {};
         const std::string_view scheme = rest_.substr(0, end);
         rest_.remove_prefix(end + 3);
-        std::string lower{scheme};
-        to_lower(lower);
-        for (const std::string_view known : {"redis",
-                                             "rediss",
-                                             "unix",
-                                             "redis+sentinel",
-                                             "rediss+sentinel",
-                                             "valkey",
-                                             "valkeys",
-                                             "http",
-                                             "https",
-                                             "tcp",
-                                             "tls",
-                                             "sentinel",
-                                             "redis-sentinel",
-                                             "redis+tls",
-                                             "valkey+sentinel",
-                                             "valkeys+sentinel",
-                                             "redis+cluster",
-                                             "rediss+cluster",
-                                             "valkey+cluster",
-                                             "valkeys+cluster",
-                                             "cluster",
-                                             "redis-cluster"}) {
-            if (lower == known) return joined({scheme, "://"});
+        const std::string ours = scheme_of(joined({scheme, "://"}));
+        for (const std::string_view known :
+             {"redis", "rediss", "unix", "redis+sentinel", "rediss+sentinel", "redis+cluster",
+              "rediss+cluster", "http", "https", "tcp", "tls", "sentinel", "redis-sentinel", "redis+tls",
+              "cluster", "redis-cluster"}) {
+            if (ours == known) return joined({scheme, "://"});
         }
         return "***://";
     }

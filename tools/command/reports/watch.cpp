@@ -14,6 +14,7 @@
 
 #include <redlock/text/printable.hpp>
 #include <redlock/text/times.hpp>
+#include <redlock/text/uri.hpp>
 
 #include "reports/holder.hpp"
 #include "reports/nodes.hpp"
@@ -50,7 +51,7 @@ std::string placement_of(const NodeStatus& node) {
                    node.epoch ? joined({", epoch ", *node.epoch}) : ""});
 }
 
-bool is_cluster(const NodeStatus& node) { return node.endpoint.find("+cluster://") != std::string::npos; }
+bool is_cluster(const NodeStatus& node) { return redlock::detail::is_cluster_uri(node.endpoint); }
 
 std::string latency_of(const NodeStatus& node) {
     return node.latency.count() == 0 ? "" : redlock::detail::in_ms(node.latency);

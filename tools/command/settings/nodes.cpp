@@ -11,6 +11,7 @@
 #include <vector>
 
 #include <redlock/text/shown_uri.hpp>
+#include <redlock/text/uri.hpp>
 
 #include "settings/input.hpp"
 #include "settings/settings.hpp"
@@ -84,8 +85,8 @@ bool take_key(std::string_view& text) {
 std::string_view first_uri(std::string_view text, bool is_in_brackets) {
     std::string_view uri = text.substr(0, text.find_first_of(", \t\n"));
     const std::size_t slashes = uri.find("://");
-    const std::string scheme = lower_case(uri.substr(0, slashes == npos ? 0 : slashes));
-    if (scheme.ends_with("+sentinel") || scheme.ends_with("+cluster")) {
+    const bool is_cluster = redlock::detail::is_cluster_uri(uri);
+    if (redlock::detail::has_seeds(uri)) {
         std::size_t name = text.find_first_of("/#", slashes + 3);
         while (name != npos && text[name] == '#') name = text.find_first_of("/#", text.find('\n', name));
         if (name != npos && text[name - 1] != ':') uri = text.substr(0, text.find_first_of(", \t\n", name));
@@ -98,7 +99,7 @@ std::string_view first_uri(std::string_view text, bool is_in_brackets) {
     uri = trimmed(uri);
     const auto closes_list = [&] {  // a tag may have braces of its own
         return is_in_brackets && uri.ends_with('}') &&
-               (!scheme.ends_with("+cluster") || std::ranges::count(uri, '}') > std::ranges::count(uri, '{'));
+               (!is_cluster || std::ranges::count(uri, '}') > std::ranges::count(uri, '{'));
     };
     while (uri.ends_with(';') || closes_list()) uri.remove_suffix(1);
     const std::string_view host = uri.substr(uri.rfind('@') + 1);

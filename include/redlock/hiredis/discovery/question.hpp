@@ -18,14 +18,14 @@
 #include "redlock/text/cluster_nodes.hpp"
 #include "redlock/text/hash.hpp"
 #include "redlock/text/printable.hpp"
+#include "redlock/text/uri.hpp"
 
 namespace redlock { inline namespace v0_3 { namespace hiredis {
 
 using Members = std::vector<std::uint64_t>;  ///< see members_of()
 
 [[nodiscard]] inline std::string name_of(const HostPort& server) {
-    const bool is_ipv6 = server.host.find(':') != std::string::npos;
-    return detail::joined({is_ipv6 ? "[" : "", server.host, is_ipv6 ? "]:" : ":", server.port});
+    return detail::host_and_port(server.host, server.port);
 }
 
 /// One seed's description of the master.
