@@ -146,6 +146,13 @@ TEST_F(Lists, R44_a_user_without_the_right_locks_as_before_and_is_refused_once) 
     const CheckReport report = locks.check("a").value();
     EXPECT_TRUE(report.is_fit()) << report;
     EXPECT_THAT(to_string(report), HasSubstr("~redlock-lists"));
+
+    Options starred = patient();
+    starred.meta_prefix = "*";
+    Redlock other{{servers[0].tcp_uri("old:secret")}, starred};
+    EXPECT_EQ(finding_of(other, Finding::Code::lists_unknown).value().remedy,
+              R"(ACL SETUSER <user> ~\*lists)")
+        << "the remedy must grant this key alone";
 }
 
 }  // namespace

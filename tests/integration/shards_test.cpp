@@ -67,6 +67,15 @@ TEST_F(ShardedLocks, check_joins_the_reports) {
         << report;
 }
 
+TEST_F(ShardedLocks, check_reports_another_list_first_whichever_shard_has_it) {
+    Redlock stranger{{servers[1].uri(), servers[2].uri()}, patient()};
+    ASSERT_TRUE(all_vote(stranger) && got(stranger.try_lock("a", 60s)));
+    ASSERT_TRUE(eventually(patience, [&] { return servers[1].get("redlock-lists").has_value(); }));
+    const CheckReport report = connect(2).check().value();
+    EXPECT_EQ(report.findings.at(0).code, Finding::Code::other_list) << report;
+    EXPECT_THAT(report.findings.at(0).what, testing::StartsWith("shard 'shard-1': "));
+}
+
 Task<> take_turn(Shards& shards, std::string name, std::atomic<int>& done) {
     auto lock = co_await shards.async_lock(name, {.wait = 30s});
     if (!lock) co_return;

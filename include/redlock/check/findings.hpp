@@ -318,7 +318,6 @@ class NodeExamination {
 
     void examine_replication() {
         // Without sentinels a new client may miss that the name leads to a promoted replica.
-
         std::uint64_t replicas = 0;
         if (!(facts_.has_seeds() && has_quarantine()) && !is_in_cluster() &&
             read_number(info_field(facts_.replication, "connected_slaves"), replicas) && replicas > 0) {
@@ -359,7 +358,6 @@ class NodeExamination {
                          ? "restarts go unnoticed, so it may not grant locks"
                          : "two URIs that lead to one server have two votes, and a replica is noticed late");
         for (const std::string& key : facts_.no_keys) rights.lacks_key(key);
-
         if (rights.empty()) return;
         found(rights.worst(), Code::missing_rights, rights.what(), rights.why(), rights.remedy());
     }
@@ -372,7 +370,7 @@ class NodeExamination {
               joined({is_denied ? "the user has no rights to the key " : "other data is in the key ",
                       in_quotes(facts_.lists_key)}),
               "clients with another list of nodes go unnoticed",
-              is_denied ? joined({"ACL SETUSER <user> ~", facts_.lists_key})
+              is_denied ? joined({"ACL SETUSER <user> ~", acl_pattern_of(facts_.lists_key)})
                         : "another Options::meta_prefix, in all clients");
     }
 

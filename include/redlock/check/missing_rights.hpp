@@ -14,6 +14,20 @@
 
 namespace redlock { inline namespace v0_3 { namespace detail {
 
+/// Returns an ACL pattern that matches `key` and is safe to type. A space would start a new ACL rule.
+[[nodiscard]] inline std::string acl_pattern_of(std::string_view key) {
+    std::string pattern;
+    for (const char c : key) {
+        if (c <= ' ' || c > '~' || c == '\'' || c == '"') {
+            pattern.push_back('?');
+            continue;
+        }
+        if (std::string_view{"*?[]\\"}.find(c) != std::string_view::npos) pattern.push_back('\\');
+        pattern.push_back(c);
+    }
+    return pattern;
+}
+
 /// Collects the rights that a user lacks on one node into one finding.
 class MissingRights {
    public:
@@ -32,7 +46,7 @@ class MissingRights {
         lacks_keys_ = true;
         add(losses_, "it cannot lock this resource");
         add(missing_, joined({"the key ", in_quotes(key)}));
-        add(grants_, joined({"~", pattern_of(key)}));
+        add(grants_, joined({"~", acl_pattern_of(key)}));
     }
 
     [[nodiscard]] bool empty() const noexcept { return losses_.empty(); }
@@ -64,20 +78,6 @@ class MissingRights {
 
     [[nodiscard]] static std::string both(const std::string& one, const std::string& other) {
         return joined({one, one.empty() || other.empty() ? "" : "; ", other});
-    }
-
-    /// Returns an ACL pattern that matches `key` and is safe to type. A space would start a new ACL rule.
-    [[nodiscard]] static std::string pattern_of(std::string_view key) {
-        std::string pattern;
-        for (const char c : key) {
-            if (c <= ' ' || c > '~' || c == '\'' || c == '"') {
-                pattern.push_back('?');
-                continue;
-            }
-            if (std::string_view{"*?[]\\"}.find(c) != std::string_view::npos) pattern.push_back('\\');
-            pattern.push_back(c);
-        }
-        return pattern;
     }
 
     Severity worst_ = Severity::note;

@@ -45,6 +45,15 @@ namespace detail {
     return {};
 }
 
+/// Gives the order that CheckReport::findings promises.
+[[nodiscard]] inline bool is_reported_before(const Finding& one, const Finding& other) noexcept {
+    const auto rank = [](const Finding& finding) {
+        if (finding.code == Finding::Code::other_list) return finding.severity == Severity::error ? 0 : 1;
+        return finding.node ? 3 : 2;
+    };
+    return rank(one) < rank(other);
+}
+
 inline void check_shard_count(std::size_t count) {
     constexpr std::size_t most = 4096;
     if (count >= 1 && count <= most) return;
@@ -176,8 +185,10 @@ REDLOCK_INLINE Result<CheckReport> Shards::check() {
             const auto is_same = [&](const Finding& other) {
                 return !other.node && other.what == finding.what;
             };
-            if (finding.node || std::none_of(all.findings.begin(), all.findings.end(), is_same))
-                all.findings.push_back(std::move(finding));
+            if (!finding.node && std::any_of(all.findings.begin(), all.findings.end(), is_same)) continue;
+            const auto after = std::upper_bound(all.findings.begin(), all.findings.end(), finding,
+                                                detail::is_reported_before);
+            all.findings.insert(after, std::move(finding));
         }
         all.nodes.insert(all.nodes.end(), report->nodes.begin(), report->nodes.end());
     }
