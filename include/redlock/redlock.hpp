@@ -242,6 +242,7 @@ class BasicRedlock {
 
    private:
     friend class BasicMutex<Transport, Clock>;
+    friend class Shards;
     friend bool detail::is_driven_by<Transport, Clock>(const lock_type&, const BasicRedlock&) noexcept;
 
     std::shared_ptr<detail::RedlockImpl<Transport, Clock>> impl_;

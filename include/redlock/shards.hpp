@@ -50,8 +50,9 @@ namespace detail {
 /// errc::invalid_argument, even if they happen to share a shard.
 ///
 /// If the shards are clusters, the shard's own tag is put before each name: `orders/42` is locked as
-/// `{locks-3}orders/42`. Locks, events and the nodes show that name. A name that already has
-/// a shard's tag, or the tag given to over_tags(), fails with errc::invalid_argument.
+/// `{locks-3}orders/42`. Locks, events and the nodes show that name, and the limits of Resources apply to
+/// it. A name that already has a shard's tag, or the tag given to over_tags(), fails with
+/// errc::invalid_argument.
 ///
 /// The calls work like those of Redlock. A moved-from Shards fails them with errc::invalid_argument.
 class Shards {
@@ -69,6 +70,14 @@ class Shards {
     /// throws, and std::invalid_argument unless there are 1 to 4,096 shards with distinct names, of which all
     /// or none have clusters.
     explicit Shards(const std::vector<Shard>& shards, const Options& options = Options::defaults());
+
+    Shards(Shards&&) noexcept = default;
+    Shards& operator=(Shards&& other) noexcept;
+    Shards(const Shards&) = delete;
+    Shards& operator=(const Shards&) = delete;
+    /// Works like the destructor of Redlock. A coroutine that it resumes may call any shard, and is cancelled
+    /// again.
+    ~Shards();
 
     /// Creates `count` shards on the same clusters. If the URIs have the tag `locks`, the shards have the
     /// names and tags `locks-0`, `locks-1` and so on. Throws std::invalid_argument if a node is not a

@@ -23,11 +23,11 @@ namespace {
 
 class ShardedLocks : public testing::Test {
    public:
-    [[nodiscard]] Shards connect(std::size_t count) {
+    [[nodiscard]] Shards connect(std::size_t count, const Options& options = patient()) {
         std::vector<Shard> shards;
         for (std::size_t i = 0; i < count; ++i)
             shards.push_back({"shard-" + std::to_string(i), servers[i].uri()});
-        return Shards{shards, patient()};
+        return Shards{shards, options};
     }
 
     Cluster servers{3};
@@ -102,6 +102,74 @@ TEST_F(ShardedLocks, threads_in_run_serve_the_coroutines_of_all_shards) {
     EXPECT_TRUE(got(sync_wait(shards.async_adopt(lock->detach(), {.ttl = 60s}))));
     EXPECT_EQ(sync_wait(shards.async_lock({"a", "b"})).error().code(), errc::invalid_argument);
     EXPECT_TRUE(is_clean(servers));
+}
+
+// Waits for the last name, and then goes on to the others, as a worker does after a failure.
+Task<> count_cancelled(Shards& shards, std::vector<std::string> names, std::atomic<std::size_t>& cancelled) {
+    const LockOptions how{.wait = forever};
+    for (; !names.empty(); names.pop_back()) {
+        const Result<Lock> lock = co_await shards.async_lock(names.back(), how);
+        if (!lock && lock.error().code() == errc::cancelled) ++cancelled;
+    }
+}
+
+TEST_F(ShardedLocks, a_coroutine_that_the_destructor_resumes_may_call_any_shard) {
+    std::vector<std::string> names(3);
+    Shards holder = connect(3);
+    for (int i = 0; i < 20; ++i) names[holder.place(std::to_string(i))->index] = std::to_string(i);
+    const auto held = holder.try_lock(names.back(), 60s);
+    ASSERT_TRUE(held);
+    for (const bool has_io_thread : {false, true}) {
+        Options options = patient();
+        options.io_thread = has_io_thread;
+        std::atomic<std::size_t> cancelled{0};
+        {
+            Shards shards = connect(3, options);
+            spawn(count_cancelled(shards, names, cancelled));
+        }
+        EXPECT_EQ(cancelled, names.size()) << "io_thread: " << has_io_thread;
+    }
+}
+
+Task<> visit_all(Shards& shards, int first, int count, std::atomic<int>& visits) {
+    const LockOptions how{.ttl = 1s, .wait = forever};
+    for (int i = first; i < first + count; ++i) {
+        auto lock = co_await shards.async_lock(std::to_string(i % 9), how);
+        if (lock) static_cast<void>(co_await lock->async_unlock());
+        ++visits;
+    }
+}
+
+TEST_F(ShardedLocks, the_destructor_waits_for_coroutines_that_move_between_the_threads_of_the_shards) {
+    constexpr int coroutines = 8;
+    constexpr int each = 40;
+    Options options = patient();
+    options.io_thread = true;
+    for (int round = 0; round < 30; ++round) {
+        std::atomic<int> visits{0};
+        {
+            Shards shards = connect(3, options);
+            for (int i = 0; i < coroutines; ++i) spawn(visit_all(shards, i, each, visits));
+            ASSERT_TRUE(eventually(patience, [&] { return visits > round; }));
+        }
+        ASSERT_EQ(visits, coroutines * each) << "round " << round;
+    }
+}
+
+Task<> lock_again(Shards& shards, std::optional<Result<Shards::Place>>& place) {
+    const LockOptions how{.wait = forever};
+    const Result<Lock> lock = co_await shards.async_lock("a", how);
+    if (!lock) place.emplace(shards.place("a"));
+}
+
+TEST_F(ShardedLocks, a_coroutine_that_an_assignment_resumes_sees_the_new_shards) {
+    Shards holder = connect(3);
+    const auto held = holder.try_lock("a", 60s);
+    Shards shards = connect(3);
+    std::optional<Result<Shards::Place>> place;
+    spawn(lock_again(shards, place));
+    shards = connect(1);
+    EXPECT_EQ(&place.value().value().locks, &shards[0]);
 }
 
 // The middle release of "Changing the set" in docs/scaling.md.

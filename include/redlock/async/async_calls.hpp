@@ -80,7 +80,9 @@ class AsyncCalls {
 
     /// Counts a call that is about to start. Returns false if it is bounded and too many are in progress.
     [[nodiscard]] bool admit(bool is_bounded) noexcept {
-        if (count_.fetch_add(1) < engine_.options().async_calls || !is_bounded) return true;
+        const std::size_t others = count_.fetch_add(1);
+        if (closing_.stop_requested()) ++late_calls_;
+        if (others < engine_.options().async_calls || !is_bounded) return true;
         on_ended();
         return false;
     }
@@ -103,6 +105,8 @@ class AsyncCalls {
     /// Returns a token that stops when the Redlock is destroyed, which cancels all calls.
     [[nodiscard]] std::stop_token closing() const noexcept { return closing_.get_token(); }
     void close() noexcept { closing_.request_stop(); }
+    /// Returns how many calls have started after close().
+    [[nodiscard]] std::size_t late_calls() const noexcept { return late_calls_; }
 
     /// Drives on behalf of a thread that waits for a task. Returns false once the Redlock is destroyed and
     /// all calls have ended.
@@ -203,6 +207,7 @@ class AsyncCalls {
     Engine<Transport, Clock>& engine_;
     std::stop_source closing_;
     std::atomic<std::size_t> count_{0};
+    std::atomic<std::size_t> late_calls_{0};
     std::atomic<std::size_t> resumed_{0};
     std::atomic<std::size_t> unsettled_{0};  ///< resumed_, plus the work that executors have queued
 };

@@ -16,6 +16,7 @@
 #include <vector>
 
 #include "redlock/impl/arguments.hpp"
+#include "redlock/impl/redlock_impl.hpp"
 #include "redlock/platform/platform.hpp"
 #include "redlock/support/inline.hpp"
 #include "redlock/support/scope_exit.hpp"
@@ -79,6 +80,35 @@ REDLOCK_INLINE Shards::Shards(const std::vector<Shard>& shards, const Options& o
                 refuse(" does not fit: all shards or none must have clusters");
         }
         shards_.push_back({shard.name, seed, std::move(prefix), redlock_type{shard.nodes, options}});
+    }
+}
+
+REDLOCK_INLINE Shards& Shards::operator=(Shards&& other) noexcept {
+    Shards taken{std::move(other)};
+    shards_.swap(taken.shards_);
+    base_tag_.swap(taken.base_tag_);
+    runners_.swap(taken.runners_);
+    return *this;
+}
+
+/// Ends the calls of all shards before it destroys any. A resumed coroutine may go on to a shard that has
+/// already been waited for, so this repeats until no call has started meanwhile.
+REDLOCK_INLINE Shards::~Shards() {
+    const auto for_each_shard = [this](const auto& act) {
+        for (Entry& shard : shards_) {
+            if (shard.locks.impl_ && !shard.locks.impl_->is_forked()) act(*shard.locks.impl_);
+        }
+    };
+    const auto late_calls = [&] {
+        std::size_t count = 0;
+        for_each_shard([&](auto& impl) { count += impl.calls().late_calls(); });
+        return count;
+    };
+    for_each_shard([](auto& impl) { impl.calls().close(); });
+    for (bool is_quiet = false; !is_quiet;) {
+        const std::size_t before = late_calls();
+        for_each_shard([](auto& impl) { impl.close(); });
+        is_quiet = late_calls() == before;
     }
 }
 
