@@ -52,6 +52,7 @@ cluster() {
     await 'the quarantine does not end' can_vote "${flags[@]}"
     expect_json 1 "j['nodes'][0]['slot'] == 15891 and j['voters'] == 1" "${flags[@]}" check --json
     expect 2 '^CRITICAL: 0 of 3 shards are OK; t-0: 0 of 1 nodes' "${flags[@]}" check --shards 3
+    expect 2 ' of 10 shards are OK' "${flags[@]}" check --shards 010
     [[ $(ask 5 get '{t-2}:redlock-since') == since* ]] || fail 'the last shard was not checked'
     expect 3 'only a redis\+cluster:// URI has a tag' check --shards 3
     expect 0 'only names with the tag of the URIs' "${flags[@]}" list '{t-1}*'

@@ -53,6 +53,7 @@ inline void add_reports(CLI::App& app, const Settings& settings, ReportSettings&
     sub->add_option("--shards", how.shards,
                     "check the clusters' tags TAG-0 to TAG-(N-1), and report the worst")
         ->type_name("N")
+        ->transform(decimal)
         ->check(CLI::Range(1, 4096).description(""))
         ->excludes(name);
     sub->add_flag("--json", how.is_json, "print one JSON object");
@@ -74,7 +75,9 @@ inline void add_reports(CLI::App& app, const Settings& settings, ReportSettings&
     sub->add_option("--interval", how.watch.interval_s, "the time between updates (1s)")
         ->transform(time_in_seconds)
         ->type_name("TIME");
-    sub->add_option("--count", how.watch.count, "exit after this many updates")->type_name("NUMBER");
+    sub->add_option("--count", how.watch.count, "exit after this many updates")
+        ->transform(decimal)
+        ->type_name("NUMBER");
 
     sub = add("break", "take a lock from its holder",
               [&] { return break_lock(settings, how.name, how.is_confirmed, how.is_forced); });

@@ -69,6 +69,7 @@ inline void add_run(CLI::App& app, Settings& settings, RunSettings& how, std::fu
     add_time("-w,--wait,--timeout", how.wait, "wait no longer than this (no limit)");
     run->add_option("-E,--conflict-exit-code", how.conflict_status,
                     "the exit status if another client holds the lock (1)")
+        ->transform(decimal)
         ->check(CLI::Range(0, 255))
         ->type_name("NUMBER");
     run->add_flag("-x,-e,--exclusive")->description("the default, as in flock");

@@ -30,6 +30,14 @@ inline const CLI::Validator time_in_seconds{
     },
     ""};
 
+/// Drops leading zeros, with which the parser would read a number as octal.
+inline const CLI::Validator decimal{
+    [](std::string& text) -> std::string {
+        while (text.size() > 1 && text[0] == '0' && text[1] >= '0' && text[1] <= '9') text.erase(0, 1);
+        return {};
+    },
+    ""};
+
 /// The parser reads "[a,b]" as a list of two words. So such a word gets a mark, which is removed afterwards.
 inline constexpr char mark = '\x01';
 
