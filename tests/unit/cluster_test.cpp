@@ -49,6 +49,8 @@ TEST(ClusterEndpoint, R42_a_mistake_is_refused_with_its_cause_and_without_the_pa
           {"redis+cluster://a,b,redis+cluster://c/t", "the tag is missing"},
           {"redis+cluster://a/t/1", "no databases"},
           {"redis+cluster://a/x{t}", "braces"},
+          {"redis+cluster://a/t\"", "left over"},
+          {"redis+cluster://a/t;b:7000", "left over"},
           {"redis+cluster://a/t?password=hunter2", "takes no '?'"},
           {"redis+cluster://:hunter2/x@a/t", "%XX"},
           {"redis+cluster://a,a/t", "a host is listed twice"},

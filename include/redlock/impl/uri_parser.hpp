@@ -154,6 +154,11 @@ class UriParser {
             fail(uri,
                  "the tag must follow the '/'; write '/', ',' and '@' as %XX in a tag, user or password");
         }
+        if (tag.find_first_of("\"';[]") != std::string_view::npos) {
+            fail(uri,
+                 "a quote, ';', '[' or ']' is left over after the tag; if it is part of the tag, write it as "
+                 "%XX");
+        }
         if (tag.ends_with("/0")) tag.remove_suffix(1);  // the only database of a cluster
         if (tag.ends_with('/')) tag.remove_suffix(1);
         if (tag.find('/') != std::string_view::npos) {
