@@ -169,6 +169,21 @@ TEST(RealCluster, R42_a_lock_outlasts_a_planned_failover_and_the_loss_of_a_seed)
     EXPECT_THAT(finding_of(lost, Code::unreachable).value().what, HasSubstr("no seed answers"));
 }
 
+TEST(RealCluster, a_connected_client_reports_a_seed_that_fails_later_until_it_answers_again) {
+    RedisCluster cluster{two_masters()};
+    Redlock locks{cluster.uri("t"), quarantined_for(0s)};
+    const auto is_reported = [&] {
+        locks.run_for(100ms);
+        return finding_of(locks, Code::seed_unusable).has_value();
+    };
+    EXPECT_FALSE(is_reported());
+    RedisServer& seed = cluster.other_master("t");
+    seed.pause();
+    EXPECT_TRUE(eventually(patience, is_reported));
+    seed.resume();
+    EXPECT_TRUE(eventually(patience, [&] { return !is_reported(); }));
+}
+
 TEST(RealCluster, check_names_the_mistake_in_a_uri) {
     auto clusters = start_clusters(2, two_masters());
     const auto finding = [](const Endpoints& nodes, Code code) {

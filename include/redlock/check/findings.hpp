@@ -190,8 +190,8 @@ class NodeExamination {
     /// Returns true if the slot is moving, which explains why the node refuses writes.
     [[nodiscard]] bool examine_slot() {
         const Placement& placement = facts_.placement;
-        if (!placement.seed_faults.empty()) {
-            found(Severity::warning, Code::seed_unusable, placement.seed_faults,
+        if (!facts_.seed_faults.empty()) {
+            found(Severity::warning, Code::seed_unusable, facts_.seed_faults,
                   "without a usable seed, no client can connect to this cluster",
                   "list only running members of this cluster in the URI");
         }

@@ -161,6 +161,7 @@ struct NodeFacts {
     std::optional<CertificateDates> certificate{};
     Placement placement{};
     std::string cluster_nodes{};  ///< the reply to CLUSTER NODES, if the node is a cluster
+    std::string seed_faults{};    ///< what is wrong with that cluster's seeds
     std::vector<OtherList> other_lists{};
     std::string lists_key{};
     std::string lists_refusal{};  ///< set if the user may not use that key, or it has foreign data

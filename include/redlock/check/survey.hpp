@@ -255,9 +255,15 @@ class Survey {
         facts.quarantine = engine_.nodes()[i].quarantine();
         facts.certificate = engine_.nodes()[i].certificate;
         facts.placement = engine_.nodes()[i].placement;
-        if (cluster_nodes_[i]) facts.cluster_nodes = reply_text(cluster_nodes_[i], i);
+        if (cluster_nodes_[i]) add_cluster(i, facts);
         if (lists_[i]) add_other_lists(i, facts);
         return facts;
+    }
+
+    void add_cluster(std::size_t i, NodeFacts& facts) const {
+        facts.cluster_nodes = reply_text(cluster_nodes_[i], i);
+        const auto& transport = engine_.transport();
+        if constexpr (requires { transport.seed_faults(i); }) facts.seed_faults = transport.seed_faults(i);
     }
 
     void add_other_lists(std::size_t i, NodeFacts& facts) const {

@@ -73,7 +73,6 @@ class ConnectAttempt {
         if (master.epoch >= 0) info.placement.epoch = master.epoch;
         if (route_.discovery->is_cluster()) {  // the mark has set its history and uptime
             info.placement.slot = detail::slot_of(route_.endpoint.tag());
-            info.placement.seed_faults = route_.discovery->faults();
             if (!info.history) info.history = "";
             return info;
         }

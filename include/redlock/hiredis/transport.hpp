@@ -52,6 +52,11 @@ class BasicTransport {
     /// Returns the hash tag of the nodes that are clusters, or an empty string. Thread-safe.
     [[nodiscard]] std::string_view tag() const noexcept { return tag_; }
     [[nodiscard]] detail::Fault fault(std::size_t node) const noexcept { return connections_[node]->fault(); }
+    /// Returns what is wrong with a node's seeds, or an empty string.
+    [[nodiscard]] std::string seed_faults(std::size_t node) const {
+        const auto& discovery = connections_[node]->route().discovery;
+        return discovery ? discovery->seed_faults() : "";
+    }
 
     detail::Sent send(std::size_t node, std::string_view request) {
         return connections_[node]->send(request);

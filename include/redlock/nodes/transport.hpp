@@ -30,7 +30,6 @@ struct Placement {
     std::string master{};                 ///< host:port; empty if the URI names the server itself
     std::optional<std::int64_t> epoch{};  ///< of the master's configuration
     std::optional<std::uint16_t> slot{};  ///< set only in a cluster
-    std::string seed_faults{};            ///< what was wrong with the seeds that were asked
 };
 
 /// What a node reports about itself at login. It holds until a reply contradicts it (R29).

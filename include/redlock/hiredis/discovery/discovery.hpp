@@ -102,12 +102,12 @@ class Discovery {
     /// Returns the result of the query. If it is empty, fault() says why.
     [[nodiscard]] const std::optional<Master>& master() const noexcept { return master_; }
     [[nodiscard]] detail::Fault fault() const noexcept { return fault_.view(); }
-    /// Returns what was wrong with the seeds in a query that found the master.
-    [[nodiscard]] std::string faults() const {
-        std::string text = fault_.text;
-        for (const Master& answer : answers_.all()) {
-            if (answers_.is_foreign(answer))
-                text += detail::joined({text.empty() ? "" : "; ", answer.seed, ": ", foreign});
+    /// Returns what was wrong with each seed when it was last asked.
+    [[nodiscard]] std::string seed_faults() const {
+        std::string text;
+        for (const auto& seed : seeds_) {
+            if (!seed->fault.empty())
+                text += detail::joined({text.empty() ? "" : "; ", seed->name(), ": ", seed->fault});
         }
         return text;
     }
@@ -160,10 +160,13 @@ class Discovery {
         Peer(System& system, HostPort server, const std::shared_ptr<WakeUp>& wake_up)
             : addresses{system, std::move(server), wake_up} {}
 
+        [[nodiscard]] std::string name() const { return name_of(addresses.server()); }
+
         Addresses<System> addresses;
         StreamPtr stream{};
         std::size_t late_replies = 0;  ///< replies still due to an abandoned query
         SteadyTime avoided_until{};    ///< set after a failure
+        std::string fault{};           ///< until its next answer
     };
 
     [[nodiscard]] SteadyTime now() const { return system_.now(); }
@@ -186,7 +189,6 @@ class Discovery {
         if (left_ > 0) current_ = order_[order_.size() - left_];
         ++serial_;
     }
-    [[nodiscard]] std::string name_of_current() const { return name_of(current().addresses.server()); }
 
     /// Gives the next seed its share of the time, and reserves one share for the master.
     void begin_share() {
@@ -323,11 +325,12 @@ class Discovery {
 
     void on_answer() {
         Master answer = question_.master();
-        answer.seed = name_of_current();
+        answer.seed = current().name();
         if (answer.server.host.empty()) answer.server.host = current().addresses.server().host;
         const bool is_behind = answers_.is_behind(answer);
         current().addresses.on_success();
         current().avoided_until = {};
+        current().fault.clear();
         answers_.add(std::move(answer));
         if (is_behind && current().addresses.left() > 0) return connect_next();  // may be another seed
         leave();
@@ -344,7 +347,8 @@ class Discovery {
 
     void note(const detail::Fault& fault) {
         current().avoided_until = now() + std::chrono::minutes{1};
-        add_fault(name_of_current(), fault);
+        current().fault = fault.text;
+        add_fault(current().name(), fault);
     }
 
     /// Adds one seed's fault to fault_. A refusal outranks a timeout, which outranks `unreachable`.
@@ -368,6 +372,11 @@ class Discovery {
     void decide() {
         master_ = answers_.decide();
         if (!master_) give_up();
+        for (const Master& answer : answers_.all()) {
+            for (const auto& seed : seeds_) {
+                if (answers_.is_foreign(answer) && seed->name() == answer.seed) seed->fault = foreign;
+            }
+        }
     }
 
     void give_up() {
