@@ -98,6 +98,12 @@ TEST(ClusterSchedule, R44_a_node_that_flaps_does_not_fill_the_backlog_of_one_tha
     EXPECT_FALSE(totals.violation) << story_of(totals, Broken::none, Depth::streams);
 }
 
+// The connection stays open, and the seeds are not asked in time. Only the trace of the promotion shows it.
+TEST(ClusterSchedule, R25_a_master_that_loses_the_slot_in_a_failover_and_regains_it_is_quarantined) {
+    const Totals totals = run_many({Plan::first_cluster_seed + 1'002'867, 1}, Broken::none, Depth::streams);
+    EXPECT_FALSE(totals.violation) << story_of(totals, Broken::none, Depth::streams);
+}
+
 INSTANTIATE_TEST_SUITE_P(Part, ClusterSchedules, testing::Range(std::uint64_t{0}, std::uint64_t{2}));
 
 // Runs one part of the 2 million schedules and reports progress. The seeds differ in every run. To repeat a

@@ -12,6 +12,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "redlock/text/hash.hpp"
@@ -46,6 +47,10 @@ class Cluster {
         return detail::joined({"10.1.", node, ".", member + 1});
     }
     [[nodiscard]] std::string history() const { return detail::joined({histories_}); }
+    /// Returns the replication ID that a member drew at its last promotion, or an empty string.
+    [[nodiscard]] const std::string& promotion_of(std::uint32_t member) const {
+        return members_[member].promotion;
+    }
     [[nodiscard]] const Redirections& redirections() const noexcept { return redirections_; }
 
     /// Returns the reply to CLUSTER NODES. A member that lags behind still names a former master.
@@ -101,12 +106,13 @@ class Cluster {
         zombie_.reset();
         if (zombie_until > now_) zombie_ = Zombie{owners_.back().member, node_.redis(), zombie_until};
         if (lost_writes > 0) store().undo_last_writes(lost_writes);
-        hand_over(another_member());
+        hand_over(another_member(), /*is_failover=*/true);
     }
 
     /// Every process gets a new replication ID.
     void on_restart() {
         zombie_.reset();
+        for (Member& member : members_) member.promotion.clear();
         if (move_) return end_move(MoveEnd::source_fails_over);
         ++histories_;
         node_.redis().set_history(history());
@@ -119,6 +125,11 @@ class Cluster {
     }
 
    private:
+    struct Member {
+        bool is_demoted = false;
+        bool gave_slot_away = false;
+        std::string promotion{};
+    };
     struct Owner {
         std::uint32_t member;
         std::int64_t epoch;
@@ -155,9 +166,12 @@ class Cluster {
                              [&](const Owner& owner) { return owner.known_at[member] <= now_; });
     }
 
+    /// A slot never returns to a member that gave it away in a move: docs/clusters.md names that as a limit.
     [[nodiscard]] std::uint32_t another_member() {
-        return static_cast<std::uint32_t>((owners_.back().member + 1 + random_.below(member_count - 1)) %
-                                          member_count);
+        const std::uint32_t owner = owners_.back().member;
+        auto next = static_cast<std::uint32_t>((owner + 1 + random_.below(member_count - 1)) % member_count);
+        while (next == owner || members_[next].gave_slot_away) next = (next + 1) % member_count;
+        return next;
     }
 
     [[nodiscard]] bool has_moved(std::string_view key) const {
@@ -174,11 +188,14 @@ class Cluster {
         for (const std::string& key : lost) store().erase(key);
         const std::uint32_t next = end == MoveEnd::complete ? move_->target : another_member();
         move_.reset();
-        hand_over(next);
+        hand_over(next, end != MoveEnd::complete);
     }
 
-    /// The other members hear of it by gossip, up to two seconds later.
-    void hand_over(std::uint32_t member) {
+    /// The other members hear of it by gossip, up to two seconds later. A member that was demoted can get the
+    /// slot only through a promotion.
+    void hand_over(std::uint32_t member, bool is_failover) {
+        Member& last = members_[owners_.back().member];
+        (is_failover ? last.is_demoted : last.gave_slot_away) = true;
         Owner next{member, owners_.back().epoch + 1};
         for (Instant& known_at : next.known_at)
             known_at = now_ + random_.spread(Instant{1000}, Instant{std::chrono::seconds{2}});
@@ -186,6 +203,8 @@ class Cluster {
         if (zombie_) next.known_at[zombie_->member] = zombie_->until;
         owners_.push_back(next);
         ++histories_;
+        if (std::exchange(members_[member].is_demoted, false) || is_failover)
+            members_[member].promotion = history();
         node_.redis().set_history(history());
     }
 
@@ -194,6 +213,7 @@ class Cluster {
     const Instant& now_;
     Random random_;
     std::vector<Owner> owners_;  ///< all that the slot has had
+    std::array<Member, member_count> members_{};
     std::optional<Move> move_;
     std::optional<Zombie> zombie_;
     std::uint64_t histories_ = 0;

@@ -250,7 +250,7 @@ class Server {
         if (which == "replication") {
             return resp_of_bulk(std::string{"# Replication\r\nrole:"} +
                                 (info.is_master && !is_old ? "master" : "slave") +
-                                "\r\nconnected_slaves:0\r\n" + replication_ids());
+                                "\r\nconnected_slaves:0\r\n" + replication_ids(session));
         }
         if (which == "stats")
             return resp_of_bulk(has_synced_ ? "total_net_repl_input_bytes:171\r\n"
@@ -270,7 +270,11 @@ class Server {
 
     /// A promotion stays visible until the replication backlog is freed. At other times the id changes every
     /// second and means nothing, as if replicas came and went.
-    [[nodiscard]] std::string replication_ids() const {
+    [[nodiscard]] std::string replication_ids(const Session& session) const {
+        if (cluster && !cluster->promotion_of(session.member).empty()) {
+            return "master_replid:" + cluster->promotion_of(session.member) +
+                   "\r\nsecond_repl_offset:1\r\nrepl_backlog_active:1\r\n";
+        }
         const Instant promoted = node_.replica_until();
         const bool is_recent = promoted > started_ && now_ < promoted + std::chrono::hours{1};
         const std::int64_t id = is_recent ? promoted.count() : now_ / std::chrono::seconds{1};
