@@ -33,20 +33,14 @@ void Judge::add(const HoldRecord& record) {
 }
 
 void Judge::compare(const HoldRecord& first, const HoldRecord& second) {
-    if (second.from < first.until) {
-        ++two_holders_;
-        note("two holders at once", first, second);
-    }
+    constexpr std::size_t enough = 10;  // of each kind, so that one kind does not hide the other
+    if (second.from < first.until && ++two_holders_ <= enough) note("two holders at once", first, second);
     // Equal tokens mean that the lock was handed over.
-    if (second.token < first.token) {
-        ++tokens_out_of_order_;
+    if (second.token < first.token && ++tokens_out_of_order_ <= enough)
         note("fencing tokens out of order", first, second);
-    }
 }
 
 void Judge::note(const char* what, const HoldRecord& first, const HoldRecord& second) {
-    constexpr std::size_t enough = 20;
-    if (violations_.size() >= enough) return;
     violations_.push_back(std::string{what} + ", resource " + std::to_string(first.resource) + ": " +
                           describe(first, first.from) + "; and " + describe(second, first.from));
 }

@@ -199,8 +199,8 @@ std::size_t Supervisor::violation_count() const {
 }
 
 bool Supervisor::is_to_stop() const {
-    // The effect of a missing fence shows only at the end of a part, so do not stop at an earlier violation.
-    return violation_count() > 0 && !settings_.defects.fence;
+    // These defects have several effects, in any order, so do not stop at the first violation.
+    return violation_count() > 0 && !settings_.defects.fence && !settings_.defects.quorum;
 }
 
 // --- the report --------------------------------------------------------------------------------------------
