@@ -41,7 +41,8 @@ class Bytes {
 
 /// Returns true if the properties are still guaranteed with this kind of fault.
 [[nodiscard]] bool is_allowed(const Plan& plan, Fault::Kind kind) {
-    if (Fault::is_of_messages(kind) || kind == Fault::Kind::clock_forward) return false;
+    if (Fault::is_of_messages(kind) || kind == Fault::Kind::clock_forward || kind == Fault::Kind::migration)
+        return false;
     const bool forgets = kind == Fault::Kind::crash_lose || kind == Fault::Kind::crash_undo ||
                          kind == Fault::Kind::failover || kind == Fault::Kind::resync;
     if (forgets && (plan.options.restart_quarantine < plan.ttl_max || plan.hides_run_ids)) return false;
@@ -67,7 +68,10 @@ class Bytes {
 
 [[nodiscard]] Plan plan_of(std::string_view input) {
     Bytes bytes{input};
-    Plan plan = sim::plan_of(bytes.number(8), sim::Broken::none, sim::Depth::streams);
+    std::uint64_t seed = bytes.number(8);
+    // Clusters and replaced servers keep the properties only under the faults that their planner draws.
+    if (seed / Plan::first_native_seed == 2) seed -= Plan::first_cluster_seed;
+    Plan plan = sim::plan_of(seed, sim::Broken::none, sim::Depth::streams);
     plan.faults.clear();
     plan.ends_with_race = false;
     plan.operation_count = 1;  // keeps runs short, so that more inputs are tried
