@@ -35,6 +35,8 @@ class ListWatch {
     /// Returns the key of node `i`, or an empty string if it has none.
     [[nodiscard]] const std::string& key(std::size_t i) const noexcept { return posts_[i].key; }
 
+    [[nodiscard]] bool awaits_answer(std::size_t i) const noexcept { return posts_[i].unanswered > 0; }
+
     /// Returns a hash of our URIs, in decimal.
     [[nodiscard]] std::string digest() const {
         std::uint64_t hash = 0;

@@ -158,10 +158,13 @@ class Nodes {
     void on_awake(TimePoint now) noexcept { awake_at_ = now; }
     [[nodiscard]] TimePoint awake_at() const noexcept { return awake_at_; }
 
-    /// Returns true if no node has an urgent release, or a request whose reply may call for another.
+    /// Returns true if no node has an urgent release, or a request whose reply may call for another. An
+    /// unread reply to an announcement would also hide the end of an idle connection from the next call.
     [[nodiscard]] bool are_idle() const {
-        for (const auto& node : nodes_) {
+        for (std::size_t i = 0; i < nodes_.size(); ++i) {
+            const auto& node = nodes_[i];
             if (node.pending_releases.are_urgent() || node.resendable_in_flight != 0) return false;
+            if (!node.in_flight.empty() && lists_.awaits_answer(i)) return false;
         }
         return true;
     }
