@@ -86,6 +86,21 @@ TEST_F(Lists, R44_a_node_that_connects_after_the_acquire_is_announced_too) {
     }));
 }
 
+// An unread reply would also hide a restart of the node from the next call.
+TEST_F(Lists, R44_a_late_reply_to_an_announcement_is_read_without_another_call) {
+    Redlock stranger = connect({2}, "stranger");
+    ASSERT_TRUE(all_vote(stranger) && got(stranger.try_lock("b", 60s)));
+    Options options = patient();
+    options.fencing = false;  // the reply to a script would be awaited anyway
+    Redlock locks = connect({0, 1, 2}, "ours", options);
+    ASSERT_TRUE(all_vote(locks));
+    servers[2].pause();
+    const auto lock = locks.try_lock("a", 600s);
+    servers[2].resume();
+    ASSERT_TRUE(lock);
+    EXPECT_TRUE(recorder->hears("other list: dangerous stranger")) << recorder->text();
+}
+
 TEST_F(Lists, R44_is_only_a_warning_while_the_added_servers_are_off) {
     servers[3].kill();
     servers[4].kill();
