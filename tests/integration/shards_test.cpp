@@ -156,6 +156,27 @@ TEST_F(ShardedLocks, the_destructor_waits_for_coroutines_that_move_between_the_t
     }
 }
 
+// One wait for a shard gives up after a node_timeout.
+TEST_F(ShardedLocks, R18_no_shard_is_destroyed_for_as_long_as_a_coroutine_starts_calls) {
+    const Options options{.node_timeout = 200ms};
+    const LockOptions how{.ttl = 60s, .wait = forever};
+    std::optional<Shards> shards{connect(2, options)};
+    ASSERT_TRUE(got((*shards)[0].lock("a", how)));
+    auto held = (*shards)[1].lock("a", how).value();
+    const auto first_is_connected = [&] { return servers[0].info("clients", "connected_clients") != "1"; };
+    bool was_connected = false;
+    const auto extend_once_cancelled = [&]() -> Task<> {
+        static_cast<void>(co_await (*shards)[1].async_lock("a", how));
+        const auto until = std::chrono::steady_clock::now() + 4 * options.node_timeout;
+        while (std::chrono::steady_clock::now() < until) static_cast<void>(co_await held.async_extend(60s));
+        was_connected = first_is_connected();
+    };
+    spawn(extend_once_cancelled());
+    shards.reset();
+    EXPECT_TRUE(was_connected);
+    EXPECT_TRUE(eventually(patience, [&] { return !first_is_connected(); }));
+}
+
 Task<> lock_again(Shards& shards, std::optional<Result<Shards::Place>>& place) {
     const LockOptions how{.wait = forever};
     const Result<Lock> lock = co_await shards.async_lock("a", how);

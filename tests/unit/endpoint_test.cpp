@@ -257,6 +257,8 @@ TEST(Endpoint, an_error_shows_the_host_if_it_cannot_be_a_secret) {
         {"redis://[2001:db8::1]:x", "'redis://[2001:db8::1]'"},
         {"REDIS://h/x", "'REDIS://h'"},
         {"tls://h", "'tls://h'"},
+        {"valkeys+cluster://h", "'valkeys+cluster://h'"},
+        {"valkey-hunter2://h", "'***://***'"},
         {"redis-sentinel://s1/orders", "'redis-sentinel://s1'"},
         {"unix:///run/a.sock?x", "'unix:///run/a.sock'"},
         {"unix://alice:pw@/run/a.sock?x", "'unix://***'"},
