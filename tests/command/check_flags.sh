@@ -39,6 +39,7 @@ done
 expect 0 '^86[34][0-9]{5}$' --nodes "${REDLOCK_NODES%%,*}" --quarantine -1 run --ttl 1d -w 1m30s --kill-after 90sec x \
     redis-cli -s "$directory/node1.sock" pttl x
 expect 0 '' watch --interval 1sec --count 1
+expect 0 '' watch --interval 1ms --count 09 # not octal
 expect 125 '--quarantine: a time is from 0' --quarantine 9999d inspect x
 
 expect 0 '' --fence-suffix fence --queue-suffix queue run old true

@@ -30,6 +30,7 @@ expect 1 '' run -w 300ms orders/1 true
 [[ ! -s out ]] || fail "cron would mail this: $(cat out)"
 expect 0 '' run -n -E 0 orders/1 false
 [[ ! -s out ]] || fail "cron would mail this: $(cat out)"
+expect 10 '' run -n -E 010 orders/1 true
 expect 42 "another client holds 'orders/1': held by .*:$wrapper," -v run --nonblock --conflict-exit-code 42 orders/1 true
 
 # A signal ends the wait as it would end any program.
