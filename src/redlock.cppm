@@ -23,15 +23,20 @@ export namespace redlock {
 using redlock::BasicLock;
 using redlock::BasicMutex;
 using redlock::BasicRedlock;
+using redlock::BasicSharedMutex;
 using redlock::Clock;
 using redlock::Handoff;
 using redlock::LeaseClock;
 using redlock::Lock;
 using redlock::Mutex;
+using redlock::one_of;
 using redlock::Redlock;
+using redlock::ResourceAccess;
 using redlock::Resources;
 using redlock::Shard;
 using redlock::Shards;
+using redlock::shared;
+using redlock::SharedMutex;
 using redlock::Token;
 
 // options
@@ -101,6 +106,7 @@ using redlock::QuarantinedEvent;
 using redlock::ReleasedEvent;
 using redlock::RenewalLateEvent;
 using redlock::ResourceEvent;
+using redlock::SharedEvent;
 using redlock::StatusEvent;
 using redlock::WaitingEvent;
 

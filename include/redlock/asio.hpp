@@ -363,11 +363,16 @@ class BasicRedlock {
         return start<Token>(locks_->async_adopt(resources, lock_token, how), token);
     }
 
-    /// Extend or release a Lock. Fail with errc::invalid_argument if it came from another Redlock.
+    /// Extend, share or release a Lock. Fail with errc::invalid_argument if it came from another Redlock.
     template <class Token = DefaultToken>
     requires has_token<Token>
     auto async_extend(Lock& lock, std::chrono::milliseconds ttl, Token&& token = DefaultToken{}) {
         return start<Token>(ours(lock, lock.async_extend(ttl)), token);
+    }
+    template <class Token = DefaultToken>
+    requires has_token<Token>
+    auto async_share(Lock& lock, Token&& token = DefaultToken{}) {
+        return start<Token>(ours(lock, lock.async_share()), token);
     }
     template <class Token = DefaultToken>
     requires has_token<Token>

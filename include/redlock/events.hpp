@@ -9,6 +9,7 @@
 #include <optional>
 #include <span>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "redlock/result.hpp"
@@ -26,6 +27,7 @@ struct Event {
 /// An event about a lock, or about a call that tries to acquire one.
 struct ResourceEvent : Event {
     std::span<const std::string> resources{};  ///< valid until the observer returns
+    bool is_shared = false;                    ///< the call or the lock only reads
 };
 
 /// An attempt to acquire a lock finished: one round, or rarely two for the fencing token. After a split vote,
@@ -54,12 +56,23 @@ struct AcquiredEvent : ResourceEvent {
         granted,    ///< by the nodes
         passed_on,  ///< by another call in this process, without contacting the nodes
         adopted,    ///< from the client that handed it over
+        joined,     ///< beside another reader in this process, without contacting the nodes
     };
     Way way = Way::granted;
     std::chrono::microseconds took{0};  ///< duration of the whole call, including waiting
     std::chrono::microseconds remaining{0};
     std::uint64_t fencing_token = 0;  ///< of the first resource; 0 if fencing is off
 };
+
+[[nodiscard]] constexpr std::string_view to_string(AcquiredEvent::Way way) noexcept {
+    switch (way) {
+        case AcquiredEvent::Way::granted: return "granted";
+        case AcquiredEvent::Way::passed_on: return "passed_on";
+        case AcquiredEvent::Way::adopted: return "adopted";
+        case AcquiredEvent::Way::joined: return "joined";
+    }
+    return "unspecified";
+}
 
 /// A call failed to acquire the lock.
 struct NotAcquiredEvent : ResourceEvent {
@@ -73,6 +86,12 @@ struct ExtendedEvent : ResourceEvent {
     bool is_renewal = false;
     std::chrono::microseconds took{0};
     std::chrono::microseconds remaining{0};
+};
+
+/// Lock::share() has made a writer a reader. If it fails, the lock is lost instead.
+struct SharedEvent : ResourceEvent {
+    std::chrono::microseconds took{0};
+    std::uint64_t fencing_token = 0;  ///< the first resource's new one; 0 if fencing is off
 };
 
 /// Renewals have failed for so long that less than a third of the validity is left. Not repeated until a
@@ -205,6 +224,9 @@ class Observer {
 
     /// Repeated once a minute while both clients take locks, and at once if the other list becomes dangerous.
     virtual void on_other_list(const OtherListEvent& /*event*/) {}
+
+    /// A writer has become a reader.
+    virtual void on_shared(const SharedEvent& /*event*/) {}
 };
 
 }}  // namespace redlock

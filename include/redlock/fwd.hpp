@@ -27,6 +27,7 @@ struct Handoff;
 struct Inspection;
 struct LockOptions;
 struct Options;
+struct ResourceAccess;
 
 template <class T>
 class Async;
@@ -39,6 +40,8 @@ template <class Transport, class Clock>
 class BasicLock;
 template <class Transport, class Clock>
 class BasicMutex;
+template <class Transport, class Clock>
+class BasicSharedMutex;
 
 #ifndef REDLOCK_0_1_NAMES
 /// The standard instantiations: hiredis for the transport, and a clock that keeps counting during suspend.
@@ -51,6 +54,9 @@ class Redlock;
 template <class Transport = hiredis::Transport, class Clock = LeaseClock>
 class Mutex;
 #endif
+
+/// The standard instantiation of BasicSharedMutex.
+using SharedMutex = BasicSharedMutex<hiredis::Transport, LeaseClock>;
 
 /// The lock that a Redlock returns.
 using Lock = BasicLock<hiredis::Transport, LeaseClock>;

@@ -24,6 +24,8 @@ struct Handoff {
     std::vector<std::uint64_t> fencing_tokens;
     /// The validity that was left at detach(). Only the nodes know what is left now.
     std::chrono::milliseconds remaining{0};
+    /// One per resource: true if the lock only reads it. Empty if it reads none.
+    std::vector<bool> shared{};
 
     /// Returns true if it carries a lock, that is, if the detached Lock was still held.
     [[nodiscard]] explicit operator bool() const noexcept { return !resources.empty(); }
@@ -33,7 +35,8 @@ struct Handoff {
     [[nodiscard]] operator const Token&() const noexcept { return token; }
 
     /// Serializes to text, which is printable if the resource names are. The text of any non-empty result of
-    /// Lock::detach() survives a round trip through parse() unchanged.
+    /// Lock::detach() survives a round trip through parse() unchanged. Version 0.2 refuses the text of a lock
+    /// that reads.
     [[nodiscard]] std::string str() const;
 
     /// Parses the output of str(). Throws std::invalid_argument for any other text, or an empty Handoff's.

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <chrono>
+#include <cstddef>
 #include <cstdint>
 #include <string>
 #include <string_view>
@@ -17,7 +18,7 @@ namespace redlock { inline namespace v0_3 {
 struct Inspection {
     enum class State : std::uint8_t {
         available,  ///< a quorum has no key and can vote, so an attempt would have succeeded
-        held,       ///< a quorum has the same token
+        held,       ///< a quorum has the same token, or readers
         undecided,  ///< too few nodes answered or can vote, or the votes are split
     };
 
@@ -31,6 +32,8 @@ struct Inspection {
         std::string owner;                 ///< the holder's Options::owner, if it set one
         std::chrono::milliseconds ttl{0};  ///< the key's remaining ttl; negative if it never expires
         std::uint64_t fence = 0;           ///< the fencing counter; 0 if missing or foreign
+        std::size_t readers =
+            0;  ///< the readers' leases, up to 1,000; if there are any, `holder` is "readers"
     };
 
     State state = State::undecided;  ///< what a quorum agrees on
@@ -40,6 +43,9 @@ struct Inspection {
     /// have no ttl, in which case someone has to delete them.
     std::chrono::milliseconds remaining{0};
     std::vector<Node> nodes;  ///< in configuration order
+    /// How many leases read the resource on a quorum, up to 1,000; 0 if a writer holds it. Readers of one
+    /// Redlock may share a lease. If there are any, `holder` is "readers".
+    std::size_t readers = 0;
 };
 
 [[nodiscard]] constexpr std::string_view to_string(Inspection::State state) noexcept {

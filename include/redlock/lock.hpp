@@ -3,8 +3,10 @@
 #pragma once
 
 #include <chrono>
+#include <cstddef>
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <span>
 #include <stop_token>
 #include <string>
@@ -40,6 +42,7 @@ inline constexpr bool is_held_by_scope<BasicLock<Transport, Clock>> = true;
 ///   | remaining() | > 0             | 0                    | 0                      |
 ///   | lost()      | not triggered   | triggered            | unchanged; an empty token if moved-from |
 ///   | extend()    | extends         | errc::lost           | errc::lost             |
+///   | share()     | becomes a reader | errc::lost          | errc::lost             |
 ///   | unlock()    | releases        | releases, errc::lost | errc::lost             |
 ///   | detach()    | the Handoff     | empty                | empty                  |
 ///   | destructor  | releases        | releases             | nothing                |
@@ -73,6 +76,14 @@ class BasicLock {
     /// Returns the first resource, or all of them. Empty if moved-from.
     [[nodiscard]] std::string_view resource() const noexcept;
     [[nodiscard]] std::span<const std::string> resources() const noexcept;
+
+    /// Returns true if the lock only reads `resource`, or all its resources: it was acquired with shared(),
+    /// or share() was called.
+    [[nodiscard]] bool is_shared() const noexcept;
+    [[nodiscard]] bool is_shared(std::string_view resource) const noexcept;
+
+    /// Returns the number of the permit, from 0, if the lock was acquired with one_of().
+    [[nodiscard]] std::optional<std::size_t> permit() const noexcept;
 
     /// Returns the value that proves ownership. Keep it out of logs: anyone who knows it can unlock.
     [[nodiscard]] const Token& token() const noexcept;
@@ -113,19 +124,31 @@ class BasicLock {
     /// - Throws std::bad_alloc if memory runs out; the extension may or may not have happened.
     [[nodiscard]] Result<void> extend(std::chrono::milliseconds ttl);
 
+    /// Stops writing and goes on reading, with no writer in between. Other readers may get in as soon as this
+    /// is called. The validity, renewal and lost() continue, but each resource gets a new fencing token.
+    /// Takes one round trip, rarely two, and blocks as extend() does; twice as long if it has to wait for an
+    /// extension. Does nothing if the lock already only reads.
+    /// - errc::lost: the lock was lost before, or no quorum confirmed the change. Then it is lost now.
+    /// - errc::unknown: an extension was in progress the whole time. The lock still writes.
+    /// - errc::invalid_argument: the lock is a permit.
+    [[nodiscard]] Result<void> share();
+
     /// Releases the lock on all nodes and returns once a quorum has answered. Blocks at most node_timeout,
     /// plus connect_timeout if it has to connect. If a lock() of the same Redlock is waiting for the same
-    /// resources, the lock may be passed on instead, which succeeds at once and sends nothing. Afterwards
+    /// resources, the lock may be passed on instead, which succeeds at once and sends nothing. So does
+    /// a reader that leaves while others of this Redlock share its lease. Afterwards
     /// this Lock owns nothing, whatever the result.
     /// - errc::lost: the lock had already been lost.
     /// - errc::unknown: no quorum confirmed the release, or memory ran out before it was sent. Any remaining
     ///   keys expire with their ttl.
     Result<void> unlock() noexcept;
 
-    /// Coroutine versions of extend() and unlock(); include <redlock/async.hpp>. The Lock may be destroyed
-    /// while they run. A cancelled unlock is still sent. Once the Redlock is destroyed they fail with
-    /// errc::cancelled, whereas extend() and unlock() keep working.
+    /// Coroutine versions of extend(), share() and unlock(); include <redlock/async.hpp>. The Lock may be
+    /// destroyed while they run. A cancelled unlock is still sent, and a share that was sent runs to its end.
+    /// Once the Redlock is destroyed they fail with errc::cancelled, whereas extend() and unlock() keep
+    /// working.
     [[nodiscard]] Async<Result<void>> async_extend(std::chrono::milliseconds ttl, AsyncOptions options = {});
+    [[nodiscard]] Async<Result<void>> async_share(AsyncOptions options = {});
     [[nodiscard]] Async<Result<void>> async_unlock(AsyncOptions options = {});
 
     /// Gives up ownership without unlocking, so that another client can adopt the lock. The keys stay until
@@ -135,6 +158,10 @@ class BasicLock {
     ///
     /// An extension that shortened the lease may still reach a node late. After such an extension the result
     /// has no fencing tokens, so the adopter takes new ones. If fencing is off, the result is empty instead
+    /// and this Lock keeps holding.
+    ///
+    /// If other readers of this Redlock share the lease, the adopter needs a token of its own. That takes one
+    /// round trip and blocks as extend() does. If it fails, or a share() is in progress, the result is empty
     /// and this Lock keeps holding.
     Handoff detach();
 

@@ -1,12 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
-// Mutex: a distributed lock for std::unique_lock, std::scoped_lock and friends.
+// Mutex and SharedMutex: distributed locks for std::unique_lock, std::shared_lock and friends.
 #pragma once
 
 #include <chrono>
 #include <cstdint>
+#include <map>
 #include <memory>
 #include <mutex>
 #include <optional>
+#include <thread>
 
 #include "redlock/clock.hpp"
 #include "redlock/fwd.hpp"
@@ -77,19 +79,13 @@ class BasicMutex {
     /// try_lock() if that is longer.
     template <class Rep, class Period>
     [[nodiscard]] bool try_lock_for(const std::chrono::duration<Rep, Period>& timeout) {
-        const Nanoseconds left = detail::clamped(timeout);
-        if (left == Nanoseconds::zero()) return try_lock();
-        return try_lock_until(std::chrono::steady_clock::now() + left);
+        return attempt_until(resources_, deadline_after(timeout));
     }
 
     /// Like try_lock_for(), with a deadline on any clock. Reads that clock again before it gives up.
     template <class AnyClock, class Duration>
     [[nodiscard]] bool try_lock_until(const std::chrono::time_point<AnyClock, Duration>& when) {
-        for (;;) {
-            const Outcome outcome = attempt_for(detail::left_until(when));
-            if (outcome == Outcome::timed_out && detail::left_until(when) > Nanoseconds::zero()) continue;
-            return outcome == Outcome::acquired;
-        }
+        return attempt_until(resources_, when);
     }
 
     /// Returns why the most recent try function, on any thread, returned false. Empty if it succeeded or
@@ -103,19 +99,83 @@ class BasicMutex {
     [[nodiscard]] lock_type& held() noexcept { return *lock_; }
 
    private:
+    friend class BasicSharedMutex<Transport, Clock>;
+
     using Nanoseconds = std::chrono::nanoseconds;
     using SteadyTime = std::chrono::steady_clock::time_point;
     enum class Outcome : std::uint8_t { acquired, timed_out, gave_up };
 
-    [[nodiscard]] Result<void> enter(LockOptions& how, const std::optional<SteadyTime>& end);
-    [[nodiscard]] Outcome attempt_for(Nanoseconds left);
+    template <class Rep, class Period>
+    [[nodiscard]] static SteadyTime deadline_after(const std::chrono::duration<Rep, Period>& timeout) {
+        const Nanoseconds left = detail::clamped(timeout);
+        return left == Nanoseconds::zero() ? SteadyTime{} : std::chrono::steady_clock::now() + left;
+    }
+
+    // `what` is resources_, or their shared form for a reader.
+    template <class AnyClock, class Duration>
+    [[nodiscard]] bool attempt_until(const Resources& what,
+                                     const std::chrono::time_point<AnyClock, Duration>& when) {
+        for (;;) {
+            const Outcome outcome = attempt_for(what, detail::left_until(when));
+            if (outcome == Outcome::timed_out && detail::left_until(when) > Nanoseconds::zero()) continue;
+            return outcome == Outcome::acquired;
+        }
+    }
+    void lock_or_throw(const Resources& what);
+    [[nodiscard]] Result<void> enter(const Resources& what, LockOptions& how,
+                                     const std::optional<SteadyTime>& end);
+    [[nodiscard]] Outcome attempt_for(const Resources& what, Nanoseconds left);
     void check() const;
 
     BasicRedlock<Transport, Clock>& locks_;
     const Resources resources_;
     const LockOptions how_;
     const std::unique_ptr<detail::Occupancy, detail::OccupancyDeleter> occupancy_;
-    std::optional<lock_type> lock_;  ///< belongs to the thread that has locked the mutex
+    std::optional<lock_type> lock_;                 ///< belongs to the thread that has locked the mutex
+    std::map<std::thread::id, lock_type> readers_;  ///< of a SharedMutex; the occupancy's mutex guards it
+};
+
+/// A distributed read-write lock that meets the SharedTimedMutex requirements, for std::shared_lock and
+/// std::unique_lock. A writer excludes everyone, as with Mutex, whose notes apply. Readers in any number of
+/// threads and processes hold it together. A thread must not lock it a second time, not even to read: it
+/// would wait for a writer that waits for it.
+template <class Transport, class Clock>
+class BasicSharedMutex : private BasicMutex<Transport, Clock> {
+    using Base = BasicMutex<Transport, Clock>;
+
+   public:
+    using lock_type = BasicLock<Transport, Clock>;
+
+    /// Creates an unlocked mutex, like Mutex. Also throws std::invalid_argument for one_of() or shared().
+    BasicSharedMutex(BasicRedlock<Transport, Clock>& locks, const Resources& resources, LockOptions how = {});
+
+    /// The functions of a writer, and last_failure(), are those of Mutex.
+    using Base::last_failure;
+    using Base::lock;
+    using Base::try_lock;
+    using Base::try_lock_for;
+    using Base::try_lock_until;
+    using Base::unlock;
+
+    /// The same for a reader. lock_shared() and the try functions throw redlock::Error with
+    /// errc::invalid_argument if this thread already reads.
+    void lock_shared() { Base::lock_or_throw(to_read_); }
+    [[nodiscard]] bool try_lock_shared() { return try_lock_shared_for(std::chrono::seconds{0}); }
+    template <class Rep, class Period>
+    [[nodiscard]] bool try_lock_shared_for(const std::chrono::duration<Rep, Period>& timeout) {
+        return Base::attempt_until(to_read_, Base::deadline_after(timeout));
+    }
+    template <class AnyClock, class Duration>
+    [[nodiscard]] bool try_lock_shared_until(const std::chrono::time_point<AnyClock, Duration>& when) {
+        return Base::attempt_until(to_read_, when);
+    }
+    void unlock_shared() noexcept;
+
+    /// Returns this thread's lock, as a reader or as the writer. Valid only while it holds the mutex.
+    [[nodiscard]] lock_type& held() noexcept;
+
+   private:
+    const Resources to_read_;
 };
 
 #ifdef REDLOCK_0_1_NAMES
@@ -132,6 +192,7 @@ Mutex(BasicRedlock<Transport, Clock>&, Resources, LockOptions = {}) -> Mutex<Tra
 
 #ifdef REDLOCK_COMPILED
 extern template class redlock::BasicMutex<redlock::hiredis::Transport, redlock::LeaseClock>;
+extern template class redlock::BasicSharedMutex<redlock::hiredis::Transport, redlock::LeaseClock>;
 #else
 #include "redlock/impl/mutex.hpp"
 #endif

@@ -59,12 +59,9 @@ class CallTracer final : public Observer {
         const Span span = start_acquire(event, event.took);
         acquire_ = span->GetContext();
         held_from_ = event.at;
-        if (event.way == Way::passed_on) lease_began_ = event.at;
+        if (event.way == Way::passed_on || event.way == Way::joined) lease_began_ = event.at;
         if (event.way == Way::adopted) lease_began_ = event.at - event.took;
-        end(*span, event.at,
-            event.way == Way::granted     ? "granted"
-            : event.way == Way::passed_on ? "passed_on"
-                                          : "adopted");
+        end(*span, event.at, to_string(event.way));
     }
 
     void on_not_acquired(const NotAcquiredEvent& event) override {
@@ -147,6 +144,7 @@ class CallTracer final : public Observer {
             ::opentelemetry::common::SystemTimestamp{called_at_wall_ + (when - called_at_)};
         Span span = provider_->GetTracer("redlock", REDLOCK_VERSION)->StartSpan(name, how);
         if (fencing_token_ != 0) span->SetAttribute("redlock.fencing_token", fencing_token_);
+        if (event.is_shared) span->SetAttribute("redlock.shared", true);
         if (options_->records_resources && span->IsRecording()) set_resources(*span, event.resources);
         return span;
     }

@@ -142,7 +142,8 @@ struct Options {
     /// and Valkey 9 release a single resource without a script, which costs them less.
     bool notify = true;
     /// How long waiters in this Redlock may pass a lock on among themselves, without contacting the nodes,
-    /// before other processes get a turn. 0: release it every time. Up to 1 min.
+    /// before other processes get a turn, and how long new readers may join its readers. 0: ask the nodes
+    /// every time. Up to 1 min.
     std::chrono::milliseconds pass_limit{50};
     /// The delays between the attempts of one call.
     RetryPolicy retry{};
@@ -233,6 +234,10 @@ struct LockOptions {
     /// attempt. That attempt is never cut short. 0: give up after it. Up to 10 years; `forever`: use all of
     /// `wait`.
     std::chrono::milliseconds wait_unreachable = forever;
+    /// The minimum time of holding, counted from acquisition. If you unlock earlier, the keys stay for the
+    /// rest of it, so that a short job does not run again on a machine whose clock is behind. 0 to `ttl`. An
+    /// extend() with a shorter ttl, or detach(), overrides it.
+    std::chrono::milliseconds at_least{0};
 };
 
 /// Runs `work` soon on a thread of its choice, like an event loop's `post`. Must be thread-safe.

@@ -48,8 +48,10 @@ struct PrometheusOptions {
 ///
 ///   | metric                            | kind      | labels                                   |
 ///   |-----------------------------------|-----------|------------------------------------------|
-///   | redlock_calls_total               | counter   | outcome: granted, passed_on, adopted, or |
-///   |                                   |           | the errc                                 |
+///   | redlock_calls_total               | counter   | outcome: granted, passed_on, adopted,    |
+///   |                                   |           | joined, or the errc                      |
+///   | redlock_reader_calls_total        | counter   | the same, for the calls that only read   |
+///   | redlock_shares_total              | counter   | –                                        |
 ///   | redlock_attempt_seconds           | histogram | –                                        |
 ///   | redlock_wait_seconds              | histogram | – (successful calls only)                |
 ///   | redlock_hold_seconds              | histogram | –                                        |
@@ -69,7 +71,7 @@ struct PrometheusOptions {
 ///   | redlock_other_lists_total         | counter   | two_holders: possible, not_yet           |
 ///   | redlock_events_missed_total       | counter   | –                                        |
 ///
-/// With PrometheusOptions::resource_label, the first eight metrics also have the label `resource`.
+/// With PrometheusOptions::resource_label, the first ten metrics also have the label `resource`.
 /// Give one observer to all Redlocks of the process: two on one registry would overwrite each other's gauges.
 class PrometheusObserver final : public Observer {
    public:
@@ -100,17 +102,12 @@ class PrometheusObserver final : public Observer {
     }
     void on_waiting(const WaitingEvent& event) override { note_gauges(event); }
     void on_acquired(const AcquiredEvent& event) override {
-        using Way = AcquiredEvent::Way;
-        const char* outcome = event.way == Way::granted     ? "granted"
-                              : event.way == Way::passed_on ? "passed_on"
-                                                            : "adopted";
-        const Labels labels = labels_of(event);
-        calls_.Add(with(labels, "outcome", outcome)).Increment();
-        observe(wait_seconds_, labels, event.took);
+        count_call(event, to_string(event.way));
+        observe(wait_seconds_, labels_of(event), event.took);
         note_gauges(event);
     }
     void on_not_acquired(const NotAcquiredEvent& event) override {
-        calls_.Add(with(labels_of(event), "outcome", to_string(event.failure.code()))).Increment();
+        count_call(event, to_string(event.failure.code()));
         note_gauges(event);
     }
     void on_extended(const ExtendedEvent& event) override {
@@ -118,6 +115,7 @@ class PrometheusObserver final : public Observer {
         extensions_.Add(with(labels_of(event), "outcome", outcome)).Increment();
         note_gauges(event);
     }
+    void on_shared(const SharedEvent& event) override { shares_.Add(labels_of(event)).Increment(); }
     void on_renewal_late(const RenewalLateEvent& event) override {
         late_renewals_.Add(labels_of(event)).Increment();
     }
@@ -277,13 +275,17 @@ class PrometheusObserver final : public Observer {
 
     /// Creates the series at 0: rate() and increase() miss the first event of a series that begins at 1.
     void prepare(const Labels& labels) {
-        for (const char* outcome : {"granted", "passed_on", "adopted", "contended"}) {
+        for (const char* outcome : {"granted", "passed_on", "adopted", "joined", "contended"}) {
             calls_.Add(with(labels, "outcome", outcome));
         }
+        for (const char* outcome : {"granted", "adopted", "joined", "contended"}) {
+            reader_calls_.Add(with(labels, "outcome", outcome));
+        }
+        shares_.Add(labels);
         extensions_.Add(with(labels, "outcome", "extended"));
         for (const errc code : {errc::unreachable, errc::too_slow, errc::cancelled, errc::lost, errc::unknown,
                                 errc::invalid_argument}) {
-            for (Counters* family : {&calls_, &extensions_})
+            for (Counters* family : {&calls_, &reader_calls_, &extensions_})
                 family->Add(with(labels, "outcome", to_string(code)));
         }
         for (Histograms* family :
@@ -314,6 +316,11 @@ class PrometheusObserver final : public Observer {
         return other_lists_.Add({{"two_holders", allows_two_holders ? "possible" : "not_yet"}});
     }
 
+    void count_call(const ResourceEvent& event, std::string_view outcome) {
+        const Labels labels = with(labels_of(event), "outcome", outcome);
+        calls_.Add(labels).Increment();
+        if (event.is_shared) reader_calls_.Add(labels).Increment();
+    }
     void count_vote(const NodeReport& node) {
         votes_.Add({{"node", node.endpoint}, {"vote", std::string{to_string(node.vote)}}}).Increment();
     }
@@ -394,6 +401,9 @@ class PrometheusObserver final : public Observer {
 
     Counters& calls_ =
         counters("redlock_calls_total", "Calls to acquire a lock, by outcome", {"resource", "outcome"});
+    Counters& reader_calls_ = counters("redlock_reader_calls_total", "The calls that only read, by outcome",
+                                       {"resource", "outcome"});
+    Counters& shares_ = counters("redlock_shares_total", "Writers that became readers", {"resource"});
     Histograms& attempt_seconds_ =
         histograms("redlock_attempt_seconds", "Time for the nodes to decide an attempt");
     Histograms& wait_seconds_ =

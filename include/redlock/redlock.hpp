@@ -35,40 +35,6 @@ template <class Transport, class Clock>
 }
 }  // namespace detail
 
-/// Names what to lock: one resource, or up to 1,024 that are acquired together, all or none. A name has 1 to
-/// 65,536 bytes, and all names of a lock total at most 1 MiB. Converts from a string, a brace list of strings
-/// or any range of strings. If the nodes are clusters, each name needs their hash tag.
-class Resources {
-    /// An element of a brace list. A std::string would mistake {"a", "b"} for a pair of iterators.
-    struct Name {
-        template <detail::StringLike String>
-        Name(const String& name) : text{name} {}  // NOLINT(google-explicit-constructor)
-        std::string_view text;
-    };
-
-   public:
-    /// One resource.
-    template <detail::StringLike String>
-    Resources(const String& name) : names_{std::string{std::string_view{name}}} {}  // NOLINT
-
-    /// Several resources, such as {"a", "b"}.
-    Resources(std::initializer_list<Name> names) {
-        for (const Name& name : names) names_.emplace_back(name.text);
-    }
-
-    /// Several resources, from any range of strings.
-    template <detail::RangeOf<std::string_view> Range>
-    Resources(const Range& names) {  // NOLINT(google-explicit-constructor)
-        for (const auto& name : names) names_.emplace_back(std::string_view{name});
-    }
-
-    /// Returns the names, in order.
-    [[nodiscard]] const std::vector<std::string>& names() const noexcept { return names_; }
-
-   private:
-    std::vector<std::string> names_;
-};
-
 /// Provides mutual exclusion between processes over N independent Redis or Valkey masters.
 ///
 /// Thread-safe, except for moving and destroying: one Redlock serves all threads of a process. It connects on
@@ -148,7 +114,8 @@ class BasicRedlock {
     /// while a quorum confirms them, for up to 20 more node_timeouts.
     ~BasicRedlock();
 
-    /// Tries once to acquire the lock. Takes one round trip, however many nodes there are. If simultaneous
+    /// Tries once to acquire the lock. Takes one round trip, however many nodes there are; none for a reader
+    /// that joins another of this Redlock; three for a permit if its first choice is held. If simultaneous
     /// clients split the vote, the call continues within node_timeout and one of them wins.
     [[nodiscard]] Result<lock_type> try_lock(const Resources& resources, std::chrono::milliseconds ttl);
 
@@ -166,12 +133,13 @@ class BasicRedlock {
     /// - errc::unknown: too few nodes answered.
     [[nodiscard]] Result<lock_type> adopt(const Handoff& handoff, std::chrono::milliseconds ttl);
 
-    /// Like the overload above, and also renews the lease if LockOptions::renew is set. Uses only ttl, renew
-    /// and renew_limit of `how`. Throws std::system_error if the renewal thread cannot be started.
+    /// Like the overload above, and also renews the lease if LockOptions::renew is set. Uses only ttl, renew,
+    /// renew_limit and at_least of `how`. Throws std::system_error if the renewal thread cannot be started.
     [[nodiscard]] Result<lock_type> adopt(const Handoff& handoff, const LockOptions& how);
 
     /// Takes over a lock by its token alone, for example from another Redlock library. If fencing is on, the
-    /// lock gets a new fencing token. Takes at most three round trips and blocks at most two node_timeouts.
+    /// lock gets a new fencing token. Name a permit by its resource. Takes at most three round trips and
+    /// blocks at most two node_timeouts.
     [[nodiscard]] Result<lock_type> adopt(const Resources& resources, const Token& token,
                                           std::chrono::milliseconds ttl);
     [[nodiscard]] Result<lock_type> adopt(const Resources& resources, const Token& token,
@@ -272,4 +240,5 @@ extern template class redlock::BasicRedlock<redlock::hiredis::Transport, redlock
 #else
 #include "redlock/impl/instances.hpp"
 #include "redlock/impl/redlock.hpp"
+#include "redlock/resources.hpp"
 #endif

@@ -22,3 +22,4 @@
 template class redlock::BasicRedlock<redlock::hiredis::Transport, redlock::LeaseClock>;
 template class redlock::BasicLock<redlock::hiredis::Transport, redlock::LeaseClock>;
 template class redlock::BasicMutex<redlock::hiredis::Transport, redlock::LeaseClock>;
+template class redlock::BasicSharedMutex<redlock::hiredis::Transport, redlock::LeaseClock>;

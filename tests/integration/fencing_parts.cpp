@@ -11,7 +11,7 @@
 #include <utility>
 #include <vector>
 
-#include "redlock/core/scripts.hpp"
+#include "redlock/core/every_script.hpp"
 #include "redlock/custom.hpp"
 #include "redlock/hiredis/transport.hpp"
 

@@ -20,6 +20,9 @@ int main(int argc, char** argv) {
         // Every tenth schedule is followed by one whose nodes have a conditional delete.
         if (!totals.violation && seed % 10 == 0)
             totals = run_many({Plan::first_native_seed + seed / 10, 1}, Broken::none, depth);
+        // Every third is followed by one with readers.
+        if (!totals.violation && seed % 3 == 0)
+            totals = run_many({Plan::first_reader_seed + seed / 3, 1}, Broken::none, depth);
         // Every fifth deep one is followed by one with clusters.
         if (!totals.violation && depth == Depth::streams && seed % 5 == 0)
             totals = run_many({Plan::first_cluster_seed + seed / 5, 1}, Broken::none, depth);

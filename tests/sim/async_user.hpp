@@ -81,7 +81,7 @@ class AsyncUser {
 
     [[nodiscard]] Locking acquire(detail::Ref<const detail::Claim> claim, const LockOptions& how,
                                   std::optional<TimePoint> give_up_at) {
-        const auto task = [&](detail::Call* call) { return locker_.acquire(claim, how, call); };
+        const auto task = [&](detail::Call* call) { return locker_.join_or_acquire(claim, how, call); };
         return {*this, make<LeasePtr>(task, how), give_up_at};
     }
     [[nodiscard]] Locking adopt(detail::Ref<const detail::Claim> claim, Token token, detail::Numbers fences,

@@ -17,6 +17,7 @@
 
 #include "redlock/impl/locker.hpp"
 #include "sim/async_user.hpp"
+#include "sim/claims.hpp"
 #include "sim/handovers.hpp"
 #include "sim/history.hpp"
 #include "sim/relay.hpp"
@@ -63,6 +64,15 @@ class SimClient final {
     [[nodiscard]] bool is_holding() const noexcept { return kept_ != nullptr; }
     void start_waiting_for_turns(Relay& relay) {
         for (std::uint32_t w = 0; w < plan_.worker_count[index_]; ++w) start(wait_for_turn(relay));
+    }
+
+    /// Reads in turns that overlap, until `is_over` is set.
+    void start_reading(std::chrono::nanoseconds hold, const bool& is_over) {
+        for (int i = 0; i < 3; ++i) start(keep_reading(hold * i / 3, hold, is_over));
+    }
+    /// Writes once among such readers, and then sets `is_over`.
+    void start_writing(milliseconds after, milliseconds bound, bool& is_over) {
+        start(write_once(after, bound, is_over));
     }
 
     /// Acquires a lock of its own until the key is on every node.
@@ -257,7 +267,7 @@ class SimClient final {
         constexpr std::uint32_t times = 5;
         std::vector<SimLeasePtr> held;
         for (std::uint32_t i = 0; i < times * plan_.options.backlog && !is_over_; ++i) {
-            auto claim = claim_of(std::vector<std::string>(1, "of the hoard " + std::to_string(i)));
+            auto claim = claims_.of(std::vector<std::string>(1, "of the hoard " + std::to_string(i)));
             SimLeasePtr lease = co_await acquire(std::move(claim), {.ttl = Plan::hoard_ttl}, {});
             if (lease) held.push_back(std::move(lease));
         }
@@ -273,7 +283,7 @@ class SimClient final {
         if (plan_.race_at->count() > 0) co_await engine_.connections_until(start, nullptr);
         co_await engine_.sleep_until(start, nullptr);
         const LockOptions how{.ttl = plan_.ttl};
-        kept_ = co_await acquire(red(), how, {});
+        kept_ = co_await acquire(claims_.for_race(), how, {});
         if (kept_) abandoned_.push_back(kept_->token.str());
         co_return true;
     }
@@ -281,7 +291,7 @@ class SimClient final {
     Task<bool> prove_progress(milliseconds bound) {
         Random random{plan_.seed, 300 + index_};
         const LockOptions how{.ttl = plan_.ttl, .wait = bound};
-        const SimLeasePtr lease = co_await acquire(draw_claim(random), how, {});
+        const SimLeasePtr lease = co_await acquire(claims_.draw(random), how, {});
         if (!lease || is_over_) co_return false;
         has_progressed_ = true;
         co_return co_await release(lease);
@@ -293,7 +303,7 @@ class SimClient final {
         const LockOptions how{.ttl = plan_.ttl_max + 4 * plan_.options.node_timeout};
         unserved_by_ = 0;
         while (!is_over_ && unserved_by_ >= 0 && (engine_.now() - end).count() < 0) {
-            auto claim = claim_of(std::vector<std::string>(1, name));
+            auto claim = claims_.of(std::vector<std::string>(1, name));
             const SimLeasePtr lease = co_await acquire(std::move(claim), how, {});
             co_await engine_.sleep_until(engine_.now() + plan_.options.node_timeout, nullptr);
             if (!lease || is_over_) continue;
@@ -304,6 +314,31 @@ class SimClient final {
         co_return true;
     }
 
+    // ---- a writer among readers --------------------------------------------------------------------
+
+    Task<bool> keep_reading(std::chrono::nanoseconds after, std::chrono::nanoseconds hold,
+                            const bool& is_over) {
+        co_await engine_.sleep_until(engine_.now() + after, nullptr);
+        while (!is_over_ && !is_over) {
+            const SimLeasePtr lease = co_await acquire(claims_.red_to_read(), to_keep(), {});
+            if (!lease || is_over_) co_return false;
+            co_await engine_.sleep_until(engine_.now() + hold, nullptr);
+            if (!is_over_) co_await release(lease);
+        }
+        co_return true;
+    }
+
+    Task<bool> write_once(milliseconds after, milliseconds bound, bool& is_over) {
+        co_await engine_.sleep_until(engine_.now() + after, nullptr);
+        const LockOptions how{.ttl = to_keep().ttl, .wait = bound};
+        const SimLeasePtr lease = co_await acquire(claims_.red(), how, {});
+        if (is_over_) co_return false;
+        is_over = true;
+        if (lease) co_return co_await release(lease);
+        history_.report(Property::writer_served, "readers starved a writer");
+        co_return false;
+    }
+
     // ---- the relay ---------------------------------------------------------------------------------
 
     [[nodiscard]] static LockOptions to_keep() {
@@ -311,12 +346,12 @@ class SimClient final {
     }
 
     Task<bool> hold() {
-        kept_ = co_await acquire(red(), to_keep(), {});
+        kept_ = co_await acquire(claims_.red(), to_keep(), {});
         co_return true;
     }
 
     Task<bool> wait_for_turn(Relay& relay) {
-        const SimLeasePtr lease = co_await acquire(red(), to_keep(), {});
+        const SimLeasePtr lease = co_await acquire(claims_.red(), to_keep(), {});
         if (!lease || is_over_) co_return false;
         relay.take(index_ == 0);
         co_return co_await pass_on(lease, relay);
@@ -338,7 +373,9 @@ class SimClient final {
                 engine_.now() +
                 (is_patient ? longest : random.spread(std::chrono::nanoseconds{1000}, longest));
         }
-        const SimLeasePtr lease = co_await acquire(draw_claim(random), how, endings);
+        const Claims::Ptr claim = claims_.draw(random);
+        claim->at_least = how.at_least;
+        const SimLeasePtr lease = co_await acquire(claim, how, endings);
         if (!lease || is_over_) co_return false;
         co_return co_await hold_on(lease, how, random);
     }
@@ -352,6 +389,10 @@ class SimClient final {
 
     /// From the moment it is held to its end.
     Task<bool> hold_on(SimLeasePtr lease, LockOptions how, Random& random) {
+        if (how.at_least.count() > 0) {
+            lease->keep_until = lease->acquired_at + how.at_least;
+            abandoned_.push_back(lease->token.str());
+        }
         if (how.renew) {
             lease->renewal = {how.ttl, lease->acquired_at + how.renew_limit};
             keep(lease);
@@ -366,6 +407,7 @@ class SimClient final {
             const auto hold = random.spread(std::chrono::nanoseconds{10'000}, longest_pause(how.ttl));
             co_await engine_.sleep_until(engine_.now() + hold, nullptr);
             if (!is_over_ && random.chance(plan_.is_hot ? 10 : 60)) co_await extend(lease, draw_ttl(random));
+            if (!is_over_ && plan_.has_readers() && random.chance(20)) co_await share(lease);
         }
         const std::uint64_t ending = plan_.is_hot && random.chance(90) ? 0 : random.below(10);
         if ((ending >= 7 || plan_.holds_to_the_end) && !is_over_) {
@@ -390,14 +432,14 @@ class SimClient final {
         calls_.push_back({&call, cancel_at, {}});
         const TimePoint began = engine_.now();
         const auto delayed_before = delayed();
-        note("wants ", claim->resources.front(), claim->resources.size() > 1 ? " and more" : "", " for ",
-             how.ttl);
+        note("wants ", claim->only_reads() ? "to read " : "", claim->resources.front(),
+             claim->resources.size() > 1 ? " and more" : "", " for ", how.ttl);
         std::optional<Result<SimLeasePtr>> awaited;
         if (plan_.awaits) {
             how.stop = calls_.back().stop.get_token();
             awaited = co_await async_.acquire(std::move(claim), how, endings.give_up_at);
         } else {
-            awaited = co_await locker_.acquire(std::move(claim), how, &call);
+            awaited = co_await locker_.join_or_acquire(std::move(claim), how, &call);
         }
         engine_.finish(call);
         std::erase_if(calls_, [&](const ActiveCall& active) { return active.call == &call; });
@@ -430,17 +472,18 @@ class SimClient final {
     /// Stops holding it and sends the nodes nothing. From then on its keys may be left behind.
     Task<bool> hand_over(SimLeasePtr lease, Random& random) {
         std::optional<Blocked> blocked{std::in_place, blocked_};
-        const bool is_handed_on = co_await locker_.hand_over(lease);
+        lease->keep_until.reset();
+        const std::optional<Token> token = co_await locker_.hand_over(lease);
         blocked.reset();
         if (is_over_) co_return false;
         if (lease->state() == detail::LeaseState::held) co_return co_await release(lease);
         locker_.renewer().forget(*lease);
-        if (!is_handed_on) co_return false;
-        note("detaches ", lease->token.str().substr(0, 6));
-        abandoned_.push_back(lease->token.str());
+        if (!token) co_return false;
+        note("detaches ", token->str().substr(0, 6));
+        abandoned_.push_back(token->str());
         const bool is_alone = lease->was_shortened() || random.chance(75);
-        auto fences = is_alone ? detail::Numbers{} : lease->fences;
-        handovers_.post({lease->claim->resources, lease->token, std::move(fences)});
+        auto fences = is_alone ? detail::Numbers{} : lease->current_fences();
+        handovers_.post({lease->claim->resources, *token, std::move(fences), lease->current_claim().modes});
         co_return true;
     }
 
@@ -450,7 +493,7 @@ class SimClient final {
         const Instant began_true = network_.now();
         const auto delayed_before = delayed();
         const bool is_same_fence = !handed.fences.empty();
-        auto claim = claim_of(handed.resources);
+        auto claim = claims_.of(handed.resources, handed.modes);
         std::optional<Result<SimLeasePtr>> awaited;
         if (plan_.awaits) {
             const LockOptions how{.ttl = ttl};
@@ -499,10 +542,27 @@ class SimClient final {
         co_return result.has_value();
     }
 
+    Task<bool> share(SimLeasePtr lease) {
+        if (lease->current_claim().only_reads() || lease->claim->pool) co_return false;
+        const Blocked blocked{blocked_};
+        const TimePoint began = engine_.now();
+        const Instant began_true = network_.now();
+        const auto delayed_before = delayed();
+        const Result<void> result = co_await locker_.share(lease, nullptr);
+        if (is_over_) co_return false;
+        note("shared ", lease->token.str().substr(0, 6), ": ",
+             result ? "yes" : to_string(result.error().code()));
+        check_bound("share", began,
+                    connected_timeout() + plan_.options.node_timeout + delayed() - delayed_before);
+        if (result) history_.shared(*lease, began_true);
+        co_return result.has_value();
+    }
+
     Task<bool> release(SimLeasePtr lease) {
         const Blocked blocked{blocked_};
         const TimePoint began = engine_.now();
         const auto delayed_before = delayed();
+        if (!plan_.awaits && locker_.leave_reading(*lease)) co_return true;
         locker_.renewer().forget(*lease);
         std::optional<Result<void>> awaited;
         if (plan_.awaits) {
@@ -591,24 +651,9 @@ class SimClient final {
         if (which == 4 || (plan_.is_hot && random.chance(80))) how.wait = forever;
         how.renew = random.one_in(3) && !plan_.holds_to_the_end;
         how.renew_limit = random.between(how.ttl, 4 * how.ttl);
+        if (plan_.has_readers() && random.one_in(plan_.is_hot ? 40 : 8))
+            how.at_least = random.between(milliseconds{1}, how.ttl);
         return how;
-    }
-
-    [[nodiscard]] detail::Ref<const detail::Claim> draw_claim(Random& random) const {
-        const std::uint64_t which = random.below(12);
-        if (which == 0) return claim_of({"blue"});
-        return which == 1 ? claim_of({"red", "blue"}) : red();
-    }
-
-    [[nodiscard]] detail::Ref<const detail::Claim> red() const { return claim_of({"red"}); }
-
-    [[nodiscard]] detail::Ref<const detail::Claim> claim_of(std::vector<std::string> names) const {
-        auto claim = detail::make_ref<detail::Claim>();
-        claim->resources = std::move(names);
-        const bool calls = plan_.options.notify && !plan_.calls_nobody[index_];
-        if (plan_.options.fencing) claim->fence_suffix = "redlock-fence";
-        if (calls) claim->queue_suffix = "redlock-queue";
-        return claim;
     }
 
     Network& network_;
@@ -616,6 +661,7 @@ class SimClient final {
     HandOvers& handovers_;
     const Plan& plan_;
     std::uint32_t index_;
+    Claims claims_{plan_, index_};
     ClientTime time_;
 
     using Locker = detail::Locker<Transport, SimClock>;

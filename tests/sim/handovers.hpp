@@ -19,6 +19,7 @@ struct HandedOver {
     std::vector<std::string> resources;
     Token token;
     detail::Numbers fences;  ///< if empty, the adopter gets new fencing tokens
+    std::string modes;
 };
 
 /// The channel between clients. It loses nothing, but delivers some handovers twice.

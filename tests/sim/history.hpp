@@ -33,7 +33,18 @@ class History {
         check_exclusion(tenure);
         tenures_.push_back(std::move(tenure));
         ++acquired_count_;
-        if (!lease->fences.empty()) check_fences(*lease, time.when(lease->acquired_at));
+        const bool has_joined = lease->reading && lease->was_passed_on();
+        readers_.joined += has_joined ? 1 : 0;
+        if (lease->claim->pool) check_permits(*lease->claim->pool);
+        check_fences(*lease, time.when(has_joined ? lease->granted_at : lease->acquired_at));
+    }
+
+    /// Records a share() that started at `began`. It counts as the writer's last extension, and as the
+    /// acquisition of what it wrote.
+    void shared(const SimLease& lease, Instant began) {
+        ++readers_.shares;
+        check_extension(*lease.claim, lease, lease.fences, began);
+        check_fences(lease, began, /*is_share=*/true);
     }
 
     /// Records an adoption. If it keeps the previous holder's fencing tokens, it is checked like an
@@ -57,23 +68,14 @@ class History {
             tenure.known_until = until;
             if (is_longer) check_exclusion(tenure);
         }
-        std::erase_if(tenures_, [](const Tenure& t) { return t.lease->state() != detail::LeaseState::held; });
+        std::erase_if(tenures_, [](const Tenure& t) {
+            return t.lease->state() != detail::LeaseState::held && !t.is_kept();
+        });
     }
 
     /// Records that an extension that started at `began` was confirmed.
     void extended(const SimLease& lease, Instant began) {
-        for (const Completion& other : completions_) {
-            if (other.at > began) continue;
-            for (std::size_t i = 0; i < lease.fences.size(); ++i) {
-                if (other.resource != lease.claim->resources[i] || other.fence <= lease.fences[i]) continue;
-                // If clients share a lock's token, only the fencing counter prevents this.
-                const bool rests_on_counter = is_shared(lease);
-                fencing_violated("an extension of token " + std::to_string(lease.fences[i]) +
-                                     " was confirmed after token " + std::to_string(other.fence) +
-                                     " was issued",
-                                 rests_on_counter);
-            }
-        }
+        check_extension(lease.current_claim(), lease, lease.current_fences(), began);
     }
 
     void report(Property property, std::string what) {
@@ -92,6 +94,7 @@ class History {
 
     [[nodiscard]] const std::optional<Violation>& violation() const noexcept { return violation_; }
     [[nodiscard]] std::size_t acquired_count() const noexcept { return acquired_count_; }
+    [[nodiscard]] const ReaderCounts& readers() const noexcept { return readers_; }
     [[nodiscard]] std::size_t overlap_count() const noexcept { return overlap_count_; }
     [[nodiscard]] std::size_t fence_failure_count() const noexcept { return fence_failure_count_; }
 
@@ -106,12 +109,54 @@ class History {
             return lease->state() == detail::LeaseState::held &&
                    lease->remaining(SimClock{*time}.now()).count() > 0;
         }
+
+        /// Returns true if the lease was released, but its minimum time of holding still keeps others out.
+        [[nodiscard]] bool is_kept() const {
+            if (!lease->keep_until || lease->state() != detail::LeaseState::released || lease->was_revoked())
+                return false;
+            return !detail::has_passed(detail::first_of(*lease->keep_until, lease->valid_until()),
+                                       SimClock{*time}.now());
+        }
     };
+
+    [[nodiscard]] static bool reads(const detail::Claim& claim, std::string_view resource) {
+        const auto at =
+            std::find(claim.resources.begin(), claim.resources.end(), resource) - claim.resources.begin();
+        return claim.has_readers() && claim.modes[static_cast<std::size_t>(at)] == '1';
+    }
     struct Completion {
         Instant at;
         std::string resource;
         std::int64_t fence;
+        bool is_read;
     };
+
+    void check_extension(const detail::Claim& claim, const SimLease& lease, const detail::Numbers& fences,
+                         Instant began) {
+        for (const Completion& other : completions_) {
+            if (other.at > began) continue;
+            for (std::size_t i = 0; i < fences.size(); ++i) {
+                if (other.resource != claim.resources[i] || other.fence <= fences[i]) continue;
+                if (other.is_read && reads(claim, other.resource)) continue;
+                // If clients share a lock's token, only the fencing counter prevents this.
+                const bool rests_on_counter = is_adopted_twice(lease);
+                fencing_violated("an extension of token " + std::to_string(fences[i]) +
+                                     " was confirmed after token " + std::to_string(other.fence) +
+                                     " was issued",
+                                 rests_on_counter);
+            }
+        }
+    }
+
+    void check_permits(const detail::Claim& pool) {
+        ++readers_.permits;
+        const auto held = std::count_if(tenures_.begin(), tenures_.end(), [](const Tenure& tenure) {
+            return tenure.lease->claim->pool && tenure.is_valid();
+        });
+        if (static_cast<std::size_t>(held) <= pool.permits || !plan_.is_sound() || is_shortened_late_) return;
+        report(Property::few_permits,
+               std::to_string(held) + " of " + std::to_string(pool.permits) + " permits are held");
+    }
 
     void check_exclusion(const Tenure& tenure) {
         if (!tenure.is_valid()) {
@@ -121,11 +166,16 @@ class History {
             return;
         }
         for (const Tenure& other : tenures_) {
-            if (other.lease == tenure.lease || !other.is_valid()) continue;
-            if (is_shared(*tenure.lease) || is_shared(*other.lease)) continue;
+            if (other.lease == tenure.lease || !(other.is_valid() || other.is_kept())) continue;
+            if (is_adopted_twice(*tenure.lease) || is_adopted_twice(*other.lease)) continue;
             for (const std::string& resource : tenure.lease->claim->resources) {
                 const auto& theirs = other.lease->claim->resources;
                 if (std::find(theirs.begin(), theirs.end(), resource) == theirs.end()) continue;
+                if (reads(tenure.lease->current_claim(), resource) &&
+                    reads(other.lease->current_claim(), resource)) {
+                    readers_.side_by_side += tenure.client != other.client ? 1 : 0;
+                    continue;
+                }
                 overlap_count_ += 1;
                 std::string what = "client " + std::to_string(tenure.client) + " (token " +
                                    tenure.lease->token.str().substr(0, 6) + ") and client " +
@@ -142,22 +192,24 @@ class History {
 
     /// Two clients that adopt the same token both hold the lock until one unlocks. Only fencing separates
     /// them.
-    [[nodiscard]] bool is_shared(const SimLease& lease) const {
+    [[nodiscard]] bool is_adopted_twice(const SimLease& lease) const {
         return std::count(adopted_.begin(), adopted_.end(), lease.token.str()) > 1;
     }
 
-    void check_fences(const SimLease& lease, Instant began) {
+    void check_fences(const SimLease& lease, Instant began, bool is_share = false) {
         for (std::size_t i = 0; i < lease.fences.size(); ++i) {
             const std::string& resource = lease.claim->resources[i];
+            if (is_share && reads(*lease.claim, resource)) continue;
+            const bool is_read = reads(lease.current_claim(), resource);
             const auto fence = static_cast<std::int64_t>(lease.fencing_token(i));
             for (const Completion& other : completions_) {
-                if (other.resource != resource) continue;
+                if (other.resource != resource || (is_read && other.is_read)) continue;
                 const bool is_before = other.at < began;
                 if (other.fence != fence && (!is_before || other.fence < fence)) continue;
                 fencing_violated("token " + std::to_string(fence) + " of " + resource +
                                  " was issued after token " + std::to_string(other.fence));
             }
-            completions_.push_back({now_, resource, fence});
+            completions_.push_back({now_, resource, fence, is_read});
         }
     }
 
@@ -177,6 +229,7 @@ class History {
     std::vector<Completion> completions_;
     std::vector<std::string> adopted_;  ///< the token of each adoption
     std::optional<Violation> violation_;
+    ReaderCounts readers_;
     std::size_t acquired_count_ = 0;
     std::size_t overlap_count_ = 0;
     std::size_t fence_failure_count_ = 0;

@@ -16,6 +16,7 @@
 #include "redlock/core/command.hpp"
 #include "sim/model.hpp"
 #include "sim/random.hpp"
+#include "sim/request_source.hpp"
 #include "support/redis_client.hpp"
 #include "support/redis_server.hpp"
 
@@ -63,153 +64,6 @@ std::string words_of(const test::Reply& reply) {
 std::int64_t time_of(const test::Reply& reply) {
     return std::stoll(reply.elements.at(0).text) * 1'000'000 + std::stoll(reply.elements.at(1).text);
 }
-
-/// Generates random requests like the library's, with few keys and few tokens so that they collide.
-class RequestSource {
-   public:
-    explicit RequestSource(std::uint64_t seed) : random_{seed, 0} {}
-
-    [[nodiscard]] std::string next() {
-        using Kind = detail::Command::Kind;
-        const std::uint64_t which = random_.below(15);
-        if (which == 14) return peek();
-        if (which == 13) return of_others();
-        if (which >= 9) return of_waiting(which);
-        const bool is_fenced = which == 3 || which == 6 || random_.chance(70);
-        const detail::Claim claim = draw_claim(is_fenced);
-        const Token token = Token::parse(random_.chance(50) ? "ours" : "theirs:" + std::string(40, 'a'));
-        const milliseconds ttl = draw_ttl();
-        std::vector<std::int64_t> fences;
-        for (std::size_t i = 0; i < claim.counter_count(); ++i) fences.push_back(random_.between(1, 12));
-        switch (which) {
-            case 0:
-            case 1: {
-                const detail::FenceRequest fence{fence_ttl, fences, random_.between(1, 3),
-                                                 random_.between(0, 12)};
-                return bytes(detail::acquire_command(claim, token, ttl, fence));
-            }
-            case 2: return bytes(detail::release_command(with_queues(claim), token));
-            case 3: return bytes(detail::commit_command(claim, token, fence_ttl, fences, random_.chance(50)));
-            case 4: return bytes(detail::hold_command(Kind::extend, claim, token, ttl, fence_ttl, fences));
-            case 5: return bytes(detail::hold_command(Kind::put_back, claim, token, ttl, fence_ttl, fences));
-            case 6: return bytes(detail::adopt_command(claim, token, fence_ttl, fences));
-            default: return random_.one_in(4) ? bytes(detail::probe_command(claim)) : plain(ttl);
-        }
-    }
-
-    /// The number of requests generated on behalf of other applications.
-    [[nodiscard]] std::size_t foreign_count() const noexcept { return foreign_count_; }
-
-    /// Stops generating plain commands on the queues, which a user without that permission could not run.
-    void leave_queues_alone() noexcept { plain_keys_ = 4; }
-
-    /// The channels that waiters may name. The last one never has a subscriber.
-    static constexpr std::array<const char*, 3> channels{"redlock:1111111111222222222233333333334444444444",
-                                                         "redlock:aaaaaaaaaabbbbbbbbbbccccccccccdddddddddd",
-                                                         "redlock:0000000000000000000000000000000000000000"};
-
-   private:
-    static constexpr milliseconds fence_ttl = 1h;
-
-    /// Uses few waiters, so that they return, leave and get notified, and few timestamps, so that some are
-    /// equal.
-    [[nodiscard]] std::string of_waiting(std::uint64_t which) {
-        const detail::Claim claim = with_queues(draw_claim(false));
-        const std::string waiter = std::string{channels[random_.below(channels.size())]} + " " +
-                                   std::to_string(random_.between(1, 3));
-        const std::int64_t since = 1'750'000'000'000'000 + random_.between(0, 3);
-        return which == 12 ? bytes(detail::delist_command(claim, waiter))
-                           : bytes(detail::enlist_command(claim, waiter, since, draw_ttl()));
-    }
-
-    [[nodiscard]] std::string peek() {
-        const std::string resource = random_.chance(50) ? "red" : "blue";
-        return bytes(detail::peek_command({{resource}, "redlock-fence"}));
-    }
-
-    [[nodiscard]] static detail::Claim with_queues(detail::Claim claim) {
-        claim.queue_suffix = "redlock-queue";
-        return claim;
-    }
-
-    /// Encodes a command, sometimes with the script's text instead of its SHA.
-    [[nodiscard]] std::string bytes(const detail::Command& command) {
-        const bool has_text = command.script() != nullptr && random_.chance(30);
-        return has_text ? command.with_script_text() : std::string{command.bytes()};
-    }
-
-    [[nodiscard]] std::string plain(milliseconds ttl) {
-        const std::array<const char*, 6> names{"GET", "PTTL", "EXISTS", "DEL", "PEXPIRE", "ZCARD"};
-        const std::string name = names[random_.below(names.size())];
-        detail::RequestWriter writer{name == "PEXPIRE" ? 3U : 2U};
-        writer.arg(name).arg(keys[random_.below(plain_keys_)]);
-        if (name == "PEXPIRE") writer.arg(random_.one_in(5) ? milliseconds{0} : ttl);
-        return std::string{writer.bytes()};
-    }
-
-    /// Generates a command that another application might run on our keys. Deletes are as frequent as writes,
-    /// so that the application does not end up owning every key.
-    [[nodiscard]] std::string of_others() {
-        ++foreign_count_;
-        const std::string_view key = keys[random_.below(plain_keys_)];
-        const std::array<const char*, 12> values{"5",
-                                                 "nan",
-                                                 "1e20",
-                                                 "9007199254740990",
-                                                 "9007199254740991",
-                                                 "-5",
-                                                 "0x10",
-                                                 "007",
-                                                 "9007199254740992",
-                                                 " 12",
-                                                 "12.5",
-                                                 "99999999999999999999999"};
-        const std::array<const char*, 6> members{"job-1",
-                                                 "redlock:1111111111222222222233333333334444444444 1",
-                                                 "redlock:1111111111222222222233333333334444444444 x",
-                                                 "redlock:1111111111222222222233333333334444444444 1 2",
-                                                 "redlock:111111111122222222223333333333444444444 1",
-                                                 "redlock:11111111112222222222333333333344444444444 1"};
-        const auto request = [&](std::initializer_list<std::string_view> words) {
-            detail::RequestWriter writer{words.size()};
-            for (const std::string_view word : words) writer.arg(word);
-            return std::string{writer.bytes()};
-        };
-        const std::string score = std::to_string(1'750'000'000'000'000 + random_.between(-1, 4));
-        switch (random_.below(8)) {
-            case 0: return request({"SET", key, values[random_.below(values.size())]});
-            case 1: return request({"SET", key, values[random_.below(values.size())], "PX", "50000"});
-            case 2: return request({"ZADD", key, score, members[random_.below(members.size())]});
-            case 3: return request({"PERSIST", key});
-            case 4: return request({"PEXPIRE", key, "50000"});
-            case 5: return request({"HSET", key, "field", "x"});
-            default: return request({"DEL", key});
-        }
-    }
-
-    /// Some keys expire while the test runs.
-    [[nodiscard]] milliseconds draw_ttl() { return random_.spread(1ms, milliseconds{100'000}); }
-
-    [[nodiscard]] detail::Claim draw_claim(bool is_fenced) {
-        detail::Claim claim;
-        const std::uint64_t which = random_.below(3);
-        if (which != 0) claim.resources.emplace_back("red");
-        if (which != 1) claim.resources.emplace_back("blue");
-        if (is_fenced) claim.fence_suffix = "redlock-fence";
-        return claim;
-    }
-
-    static constexpr std::array<const char*, 6> keys{"red",
-                                                     "blue",
-                                                     "{red}:redlock-fence",
-                                                     "{blue}:redlock-fence",
-                                                     "{red}:redlock-queue",
-                                                     "{blue}:redlock-queue"};
-
-    Random random_;
-    std::size_t plain_keys_ = keys.size();
-    std::size_t foreign_count_ = 0;
-};
 
 class ModelAgainstRedis : public testing::Test {
    protected:
@@ -296,7 +150,8 @@ class ModelAgainstRedis : public testing::Test {
         const bool is_expiring = std::exchange(is_expiring_, false);
         if (!std::exchange(is_blurred_, false) && !is_expiring) return false;
         server_.query({"DEL", "red", "blue", "{red}:redlock-fence", "{blue}:redlock-fence",
-                       "{red}:redlock-queue", "{blue}:redlock-queue"});
+                       "{red}:redlock-queue", "{blue}:redlock-queue", "{red}:redlock-readers",
+                       "{blue}:redlock-readers", "red/0", "red/1"});
         server_.query({"SCRIPT", "FLUSH"});
         model_.store().forget_all();
         model_.forget_scripts();
@@ -349,6 +204,13 @@ TEST_F(ModelAgainstRedis, gives_the_same_replies) {
     for (int i = 0; i < 50 && notice_count_ <= 20; ++i) compare(source, client_, 1000);
     EXPECT_GT(notice_count_, 20U);
     EXPECT_GT(source.foreign_count(), 200U);
+}
+
+TEST_F(ModelAgainstRedis, agrees_on_readers_and_permits) {
+    RequestSource source{11, /*has_readers=*/true};
+    compare(source, client_, 15'000);
+    for (int i = 0; i < 50 && notice_count_ <= 100; ++i) compare(source, client_, 1000);
+    EXPECT_GT(notice_count_, 100U);
 }
 
 TEST_F(ModelAgainstRedis, agrees_on_marks_and_lists) {

@@ -199,12 +199,17 @@ class SimNode {
     const bool has_only_keys = words.size() > 2 && std::ssize(words) == 3 + ModelStore::number(words[2]);
     if (is(detail::acquire_script) && has_only_keys) return "probe";
     if (is(detail::acquire_script) || is(detail::fenced_acquire_script)) return "acquire";
-    if (is(detail::commit_script)) return "commit";
-    if (is(detail::adopt_script)) return "adopt";
+    if (is(detail::read_script)) return "read";
+    if (is(detail::share_script)) return "share";
+    if (is(detail::leave_script)) return "leave";
+    if (is(detail::vacancies_script)) return "vacancies";
+    if (is(detail::reader_extend_script)) return words.back() == "restore" ? "put back" : "extend";
+    if (is(detail::commit_script) || is(detail::reader_commit_script)) return "commit";
+    if (is(detail::adopt_script) || is(detail::reader_adopt_script)) return "adopt";
     if (is(detail::extend_script)) return "extend";
     if (is(detail::put_back_script)) return "put back";
     if (is(detail::enlist_script)) return "enlist";
-    if (is(detail::delist_script)) return "delist";
+    if (is(detail::delist_script) || is(detail::permit_delist_script)) return "delist";
     return is(detail::release_script) ? "release" : "unknown script";
 }
 

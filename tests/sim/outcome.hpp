@@ -14,7 +14,7 @@ namespace redlock::sim {
 
 /// The checked properties. The letters are those of docs/internals/correctness.md.
 enum class Property : char {
-    exclusion = 'a',   ///< no two leases of one resource are valid at once
+    exclusion = 'a',   ///< no writer's lease is valid beside another lease of its resource
     no_orphans = 'b',  ///< no key outlives its ttl, and none is left after a release or a failure
     bounded = 'c',     ///< every call returns within its bound
     /// Once the faults stop, someone gets the lock; without faults, a release notifies a waiter.
@@ -29,6 +29,8 @@ enum class Property : char {
     reason_reported = 'm',  ///< if a node says why it closes a connection, that reason is reported
     nothing_owed = 'l',     ///< no work is left for keys that can no longer exist
     one_wins = 'n',         ///< of simultaneous attempts for a free resource, exactly one succeeds
+    writer_served = 'o',    ///< without faults, busy readers do not starve a writer
+    few_permits = 'p',      ///< no more permits are held than exist
     running = 'r',          ///< the simulation terminates
 };
 
@@ -53,6 +55,21 @@ struct Redirections {
     }
 };
 
+/// Counts what only schedules with readers do.
+struct ReaderCounts {
+    std::size_t side_by_side = 0;  ///< readers beside another client's
+    std::size_t joined = 0;
+    std::size_t shares = 0;
+    std::size_t permits = 0;
+
+    void add(const ReaderCounts& other) noexcept {
+        side_by_side += other.side_by_side;
+        joined += other.joined;
+        shares += other.shares;
+        permits += other.permits;
+    }
+};
+
 /// The result of a schedule.
 struct Outcome {
     std::optional<Violation> violation;
@@ -62,6 +79,7 @@ struct Outcome {
     std::size_t fence_failures = 0;  ///< fencing violations, if an assumption is broken
     std::size_t native_deletes = 0;  ///< keys that DELEX or DELIFEQ removed
     std::size_t native_refusals = 0;
+    ReaderCounts readers;
     Redirections redirections;
     std::array<std::size_t, Fault::kind_count> faults{};
     Instant lasted{0};

@@ -183,6 +183,8 @@ struct Plan {
     static constexpr std::uint64_t first_native_seed = 100'000'000'000'000'000;
     /// Only the next range of seeds has clusters, and old servers that replace a node.
     static constexpr std::uint64_t first_cluster_seed = 2 * first_native_seed;
+    /// Only the range after that has readers, permits and minimum times of holding.
+    static constexpr std::uint64_t first_reader_seed = 3 * first_native_seed;
     static constexpr std::uint32_t nodes_max = 7;
     static constexpr std::uint32_t clients_max = 7;
     static constexpr std::uint32_t working_clients_max = 4;  ///< only a race has more
@@ -217,6 +219,8 @@ struct Plan {
     bool hides_run_ids = false;      ///< INFO is forbidden, so connections cannot kill their predecessors
     bool ends_with_race = false;     ///< a race follows, in a separate world
     std::optional<Instant> race_at;  ///< if set, all clients race by making one attempt at this time
+    std::uint32_t race_permits = 0;  ///< the race is for this many permits, not for a lock
+    std::uint32_t race_readers = 0;  ///< this many of its clients only read
     std::array<Instant, std::size_t{clients_max} * nodes_max> distances{};  ///< per link; added to `delay`
     std::array<NativeDelete, nodes_max> native_deletes{};
     Depth depth = Depth::messages;
@@ -227,6 +231,8 @@ struct Plan {
     [[nodiscard]] bool has(Fault::Kind kind) const {
         return std::any_of(faults.begin(), faults.end(), [=](const Fault& f) { return f.kind == kind; });
     }
+    [[nodiscard]] bool has_readers() const noexcept { return seed / first_native_seed == 3; }
+
     [[nodiscard]] bool has_secrets() const noexcept { return !wiring.password.empty(); }
     /// Returns true if there are no faults, every node votes, and every release notifies.
     [[nodiscard]] bool is_calm() const {

@@ -47,6 +47,12 @@ inline Instant draw_distances(Plan& plan, Random& random) {
     plan.options.fencing = random.chance(70);
     plan.ttl = plan.ttl_max = std::chrono::minutes{1};
     plan.loads_scripts = true;
+    if (plan.has_readers()) {
+        (random.chance(50) ? plan.race_permits : plan.race_readers) =
+            static_cast<std::uint32_t>(random.between(1, std::int64_t{plan.client_count}));
+        // Each contender may lose a tie-break for every permit but the last.
+        plan.options.node_timeout *= std::max<std::uint32_t>(plan.race_permits, 1);
+    }
     plan.awaits = random.one_in(4);
     if (random.chance(50)) {
         for (auto& skew : plan.wall_skew_us) skew = random.between(-1'000'000, 1'000'000);

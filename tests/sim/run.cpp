@@ -38,6 +38,7 @@ Totals run_many(Seeds seeds, Broken broken, Depth depth) {
         totals.native_deletes += outcome.native_deletes;
         totals.native_refusals += outcome.native_refusals;
         totals.redirections.add(outcome.redirections);
+        totals.readers.add(outcome.readers);
         for (std::size_t i = 0; i < Fault::kind_count; ++i) totals.faults[i] += outcome.faults[i];
         if (outcome.overlaps > 0) totals.overlapping.push_back(seed);
         if (outcome.fence_failures > 0) totals.tokens_disordered.push_back(seed);

@@ -35,6 +35,7 @@ struct Totals {
     std::size_t native_deletes = 0;
     std::size_t native_refusals = 0;
     Redirections redirections;
+    ReaderCounts readers;
     std::array<std::size_t, Fault::kind_count> faults{};
     std::vector<std::uint64_t> overlapping;  ///< seeds that violated exclusion under a broken assumption
     /// Seeds that violated fencing with lost counters and wrong clocks.

@@ -106,6 +106,23 @@ TEST(ClusterSchedule, R25_a_master_that_loses_the_slot_in_a_failover_and_regains
 
 INSTANTIATE_TEST_SUITE_P(Part, ClusterSchedules, testing::Range(std::uint64_t{0}, std::uint64_t{2}));
 
+// Clients also read, share, take permits and hold for a minimum time (R45 to R51).
+class ReaderSchedules : public testing::TestWithParam<Depth> {};
+
+TEST_P(ReaderSchedules, none_violates_a_property) {
+    const std::uint64_t count = GetParam() == Depth::streams ? 600 : 3000;
+    const Totals totals = run_many({Plan::first_reader_seed, count}, Broken::none, GetParam());
+    EXPECT_FALSE(totals.violation) << story_of(totals, Broken::none, GetParam());
+    EXPECT_TRUE(totals.overlapping.empty());
+    const ReaderCounts& seen = totals.readers;
+    EXPECT_GT(std::min({seen.side_by_side, seen.joined, seen.shares, seen.permits}), count / 10);
+}
+
+INSTANTIATE_TEST_SUITE_P(OfBoth, ReaderSchedules, testing::Values(Depth::messages, Depth::streams),
+                         [](const auto& which) {
+                             return which.param == Depth::streams ? "streams" : "messages";
+                         });
+
 // Runs one part of the 2 million schedules and reports progress. The seeds differ in every run. To repeat a
 // run, set REDLOCK_SIM_SEED to its first seed.
 void run_long(std::uint64_t part, std::uint64_t count, Depth depth, std::uint64_t base = 0) {
@@ -136,6 +153,13 @@ TEST(NativeSchedulesLong, none_of_100000_and_20000_deep_violates_a_property) {
     run_long(0, 100'000, Depth::messages, Plan::first_native_seed);
     run_long(0, 20'000, Depth::streams, Plan::first_native_seed);
 }
+
+class ReaderSchedulesLong : public testing::TestWithParam<std::uint64_t> {};
+TEST_P(ReaderSchedulesLong, none_of_250000_and_10000_deep_violates_a_property) {
+    run_long(GetParam(), 250'000, Depth::messages, Plan::first_reader_seed);
+    run_long(GetParam(), 10'000, Depth::streams, Plan::first_reader_seed);
+}
+INSTANTIATE_TEST_SUITE_P(Part, ReaderSchedulesLong, testing::Range(std::uint64_t{0}, std::uint64_t{8}));
 
 TEST(ClusterSchedulesLong, none_of_20000_violates_a_property) {
     run_long(0, 20'000, Depth::streams, Plan::first_cluster_seed);

@@ -45,6 +45,7 @@ class World {
         plan_.race_at ? race() : work();
         outcome_.violation = history_.violation();
         outcome_.acquired = history_.acquired_count();
+        outcome_.readers = history_.readers();
         outcome_.overlaps = history_.overlap_count();
         outcome_.fence_failures = history_.fence_failure_count();
         for (const SimNode& node : network_.nodes()) {
@@ -77,6 +78,8 @@ class World {
         has_everybody_connected_ = true;
         if (!history_.violation()) check_orphans();
         if (!history_.violation() && plan_.is_calm()) check_calls();
+        if (!history_.violation() && plan_.is_calm() && plan_.has_readers() && plan_.has_true_clocks())
+            check_writer();
         if (!history_.violation()) check_nothing_owed();
     }
 
@@ -85,7 +88,10 @@ class World {
         live_with_faults();
         const auto winners = std::count_if(clients_.begin(), clients_.end(),
                                            [](const Client& client) { return client.is_holding(); });
-        if (winners != 1)
+        const auto readers_end = clients_.begin() + plan_.race_readers;
+        const bool has_reader_won = std::any_of(clients_.begin(), readers_end,
+                                                [](const Client& client) { return client.is_holding(); });
+        if (winners != (has_reader_won ? plan_.race_readers : std::max<std::uint32_t>(plan_.race_permits, 1)))
             history_.report(Property::one_wins, std::to_string(winners) + " clients won the race");
         if (!history_.violation()) settle();
         if (!history_.violation()) check_orphans();
@@ -141,15 +147,24 @@ class World {
                     history_.report(Property::no_orphans, "a key has no ttl: " + entry.key);
                 }
                 if (ModelStore::is_counter(entry) || is_excused(n)) continue;
-                if (ModelStore::is_queue(entry)) {
+                if (key.ends_with("readers")) {
+                    for (const ModelStore::Member& reader : entry.members) {
+                        if (reader.score * 1000 > node.wall_us()) check_token(n, key, reader.name);
+                    }
+                } else if (ModelStore::is_queue(entry)) {
                     check_queue(n, entry);
-                } else if (!is_excused(entry.value)) {
-                    history_.report(Property::no_orphans, "node " + std::to_string(n) + " still has " +
-                                                              entry.key + " with token " +
-                                                              entry.value.substr(0, 6));
+                } else if (const auto reading = ModelStore::reading_in(&entry);
+                           !reading || !reading->sole.empty()) {
+                    check_token(n, key, reading ? reading->sole : entry.value);
                 }
             }
         }
+    }
+
+    void check_token(std::size_t n, const std::string& key, const std::string& token) {
+        if (is_excused(token)) return;
+        history_.report(Property::no_orphans, "node " + std::to_string(n) + " still has " + key +
+                                                  " with token " + token.substr(0, 6));
     }
 
     /// All waiters are gone by now. After faults a queue may remain, but it must expire soon.
@@ -279,6 +294,24 @@ class World {
         if (!history_.violation()) check_orphans();
     }
 
+    /// All clients read without a gap, and one also wants to write. It gets the lock once those who were
+    /// reading, or may still join them, have left.
+    void check_writer() {
+        const Options& options = plan_.options;
+        const auto hold = std::max<std::chrono::nanoseconds>(
+            {16 * plan_.delay, options.pass_limit / 4, options.retry.cap / 4});
+        const auto to_enlist =
+            2 * options.retry.cap + 2 * options.node_timeout;  // its subscriptions may be down
+        const auto bound =
+            std::chrono::ceil<milliseconds>(to_enlist + options.pass_limit + 3 * hold + 80 * plan_.delay);
+        const auto after = std::chrono::ceil<milliseconds>(2 * hold);
+        for (Client& client : clients_) client.start_reading(hold, has_written_);
+        clients_.front().start_writing(after, bound, has_written_);
+        for (std::uint32_t c = 0; c < clients_.size(); ++c) step(c);
+        settle(after + bound + 2 * hold + 4 * options.retry.cap);
+        if (!history_.violation()) check_orphans();
+    }
+
     // ---- events ------------------------------------------------------------------------------------
 
     void happen() {
@@ -360,6 +393,7 @@ class World {
         return plan_.depth == Depth::streams ? 50'000'000 : 1'000'000;
     }
 
+    bool has_written_ = false;              ///< see check_writer()
     bool has_everybody_connected_ = false;  ///< to all nodes, after the faults ended
 
     const Plan plan_;

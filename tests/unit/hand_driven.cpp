@@ -67,8 +67,14 @@ HandDriven::StartedPtr<Result<void>> HandDriven::start_unlock(const LeasePtr& le
     return start(locker_.release(lease, call));
 }
 
+namespace {
+
+Task<bool> has_token(Task<std::optional<Token>> hand_over) { co_return(co_await hand_over).has_value(); }
+
+}  // namespace
+
 HandDriven::StartedPtr<bool> HandDriven::start_detach(const LeasePtr& lease) {
-    return start(locker_.hand_over(lease));
+    return start(has_token(locker_.hand_over(lease)));
 }
 
 void HandDriven::keep(const LeasePtr& lease) { locker_.renewer().watch(lease); }

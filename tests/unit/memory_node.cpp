@@ -14,7 +14,7 @@
 #include <utility>
 #include <vector>
 
-#include "redlock/core/scripts.hpp"
+#include "redlock/core/every_script.hpp"
 
 namespace redlock::test {
 

@@ -349,6 +349,8 @@ class NodeExamination {
         for (std::size_t i = 0; i < facts_.rights.size(); ++i) {
             const RightProbe& probe = probes_[i];
             rights.lacks(probe.right, facts_.rights[i], probe.severity, probe.loss);
+            if (probe.right.starts_with('z'))
+                rights.lacks(probe.right, facts_.rights[i], Severity::note, no_second_reader);
         }
         rights.lacks("time", facts_.time, options_.fencing ? Severity::error : Severity::warning,
                      options_.fencing ? "it cannot grant locks, because fencing tokens need TIME"
@@ -357,7 +359,11 @@ class NodeExamination {
                      has_quarantine()
                          ? "restarts go unnoticed, so it may not grant locks"
                          : "two URIs that lead to one server have two votes, and a replica is noticed late");
-        for (const std::string& key : facts_.no_keys) rights.lacks_key(key);
+        for (const std::string& key : facts_.no_keys)
+            rights.lacks_key(key, Severity::error, "it cannot lock this resource");
+        if (!facts_.no_readers_key.empty())
+            rights.lacks_key(facts_.no_readers_key, Severity::note,
+                             "it cannot grant shared locks on this resource");
         if (rights.empty()) return;
         found(rights.worst(), Code::missing_rights, rights.what(), rights.why(), rights.remedy());
     }

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <algorithm>
+#include <charconv>
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
@@ -27,10 +28,15 @@ namespace redlock { inline namespace v0_3 { namespace detail {
 /// If the node has no key, its vote is the one that an attempt would get, as far as we can tell.
 [[nodiscard]] inline Inspection::Node inspected_node(NodeReport report, const Ballot& ballot,
                                                      const Options& options) {
-    Inspection::Node node{std::move(report), {}, {}, {}, 0};
+    Inspection::Node node{std::move(report), {}, {}, {}, 0, 0};
     if (ballot.values.size() != 2) return node;
     if (ballot.vote == Vote::granted) node.holder = std::exchange(node.report.detail, {});
-    if (const std::size_t end = node.holder.find(' '); end != std::string::npos) {
+    if (constexpr std::string_view readers = "readers "; node.holder.starts_with(readers)) {
+        std::uint32_t count = 0;
+        std::from_chars(node.holder.data() + readers.size(), node.holder.data() + node.holder.size(), count);
+        node.readers = count;
+        node.holder.resize(readers.size() - 1);
+    } else if (const std::size_t end = node.holder.find(' '); end != std::string::npos) {
         node.owner = printable(std::string_view{node.holder}.substr(end + 1));
         if (node.owner == owner_in_token(options.owner)) node.owner = options.owner;
         node.holder.resize(end);
@@ -68,6 +74,10 @@ inline void conclude(Inspection& inspection) {
         const bool is_free = inspection.holder.empty();
         inspection.state = is_free ? Inspection::State::available : Inspection::State::held;
         inspection.remaining = ttls[quorum - 1];
+        std::vector<std::size_t> readers;
+        for (const Inspection::Node& node : inspection.nodes) readers.push_back(node.readers);
+        std::sort(readers.begin(), readers.end(), std::greater<>{});
+        inspection.readers = readers[quorum - 1];
         return;
     }
 }

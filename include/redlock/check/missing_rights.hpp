@@ -41,10 +41,10 @@ class MissingRights {
         add(missing_, is_channel ? "the channels redlock:*" : std::string{right});
         add(grants_, is_channel ? "&redlock:*" : joined({"+", right}));
     }
-    void lacks_key(const std::string& key) {
-        worst_ = Severity::error;
+    void lacks_key(const std::string& key, Severity severity, std::string_view loss) {
+        worst_ = std::max(worst_, severity);
         lacks_keys_ = true;
-        add(losses_, "it cannot lock this resource");
+        add(losses_, std::string{loss});
         add(missing_, joined({"the key ", in_quotes(key)}));
         add(grants_, joined({"~", acl_pattern_of(key)}));
     }

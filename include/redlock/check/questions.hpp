@@ -14,7 +14,7 @@
 
 #include "redlock/check.hpp"
 #include "redlock/core/claim.hpp"
-#include "redlock/core/scripts.hpp"
+#include "redlock/core/every_script.hpp"
 #include "redlock/nodes/eligibility.hpp"
 #include "redlock/nodes/node_lists.hpp"
 #include "redlock/nodes/transport.hpp"
@@ -52,6 +52,9 @@ inline constexpr std::string_view late_request =
     "a request delayed on a lost connection may arrive after its release and leave a key until the ttl "
     "expires";
 
+/// The consequence of lacking a command for sorted sets.
+inline constexpr std::string_view no_second_reader = "readers cannot share a resource";
+
 /// `unused` is a key that does not exist, and `channel` has no subscribers.
 [[nodiscard]] inline std::vector<RightProbe> right_probes(const std::string& unused,
                                                           const std::string& channel,
@@ -88,11 +91,14 @@ inline constexpr std::string_view late_request =
                           {"CLIENT", "SETNAME", options.client_name},
                           "CLIENT LIST does not show the client's name"});
     }
+    // Sorted sets hold the waiters, and the readers from the second one on.
+    const Severity of_sets = options.notify ? Severity::warning : Severity::note;
+    const std::string_view no_sets = options.notify ? polling : no_second_reader;
+    probes.push_back({"zadd", of_sets, {"ZADD", unused, "XX", "0", "-"}, no_sets});
+    probes.push_back({"zrank", of_sets, {"ZRANK", unused, "-"}, no_sets});
+    probes.push_back({"zrange", of_sets, {"ZRANGE", unused, "0", "0"}, no_sets});
+    probes.push_back({"zrem", of_sets, {"ZREM", unused, "-"}, no_sets});
     if (options.notify) {
-        probes.push_back({"zadd", Severity::warning, {"ZADD", unused, "XX", "0", "-"}, polling});
-        probes.push_back({"zrank", Severity::warning, {"ZRANK", unused, "-"}, polling});
-        probes.push_back({"zrange", Severity::warning, {"ZRANGE", unused, "0", "0"}, polling});
-        probes.push_back({"zrem", Severity::warning, {"ZREM", unused, "-"}, polling});
         probes.push_back({"publish", Severity::warning, {"PUBLISH", channel, ""}, polling});
         // This connection must not subscribe, so a script asks instead; old servers cannot tell and pass.
         // Redis 8 cannot check the command without a channel, so there PUBLISH shows whether the channel is
@@ -150,6 +156,7 @@ struct NodeFacts {
     Denial time = Denial::none;
     std::vector<Denial> rights{};        ///< one per RightProbe
     std::vector<std::string> no_keys{};  ///< the resource's keys that the user may not access
+    std::string no_readers_key{};        ///< its set of readers, if the user may not access that
     std::string write_refusal{};         ///< why the node refuses writes; empty if it accepts them
     bool is_write_unknown = false;       ///< true if the user may not write to the probed key
     std::chrono::microseconds latency{0};

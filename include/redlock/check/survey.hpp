@@ -43,6 +43,7 @@ class Survey {
         keys_.push_back(resource);
         if (options().fencing) keys_.push_back(fence_key(resource, options().fence_suffix));
         if (options().notify) keys_.push_back(queue_key(resource, options().queue_suffix));
+        keys_.push_back(fence_key(resource, readers_suffix));
     }
 
     /// Sends TIME to make the connections, then sends the questions to the nodes that answered, in batches
@@ -242,7 +243,8 @@ class Survey {
         for (std::size_t k = 0; k < keys_.size(); ++k) {
             const bool is_denied = denial(answer_on_key(k, 0), i) == Denial::key ||
                                    denial(answer_on_key(k, 1), i) == Denial::key;
-            if (is_denied) facts.no_keys.push_back(keys_[k]);
+            if (is_denied && k + 1 < keys_.size()) facts.no_keys.push_back(keys_[k]);
+            if (is_denied && k + 1 == keys_.size()) facts.no_readers_key = keys_[k];
         }
         add_write_refusal(i, facts);
         const Ballot& time = time_->ballots[i];

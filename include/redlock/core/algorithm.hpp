@@ -45,15 +45,17 @@ class Algorithm {
 
     // ---- acquire -----------------------------------------------------------------------------------
 
-    /// Makes a single attempt, starting now.
-    Task<Result<LeasePtr>> try_acquire(ClaimPtr claim, std::chrono::milliseconds ttl, Call* call) {
+    /// Makes a single attempt, starting now. `source` has its acquire(): this object, or Permits.
+    template <class Source>
+    Task<Result<LeasePtr>> try_acquire(Source& source, ClaimPtr claim, std::chrono::milliseconds ttl,
+                                       Call* call) {
         auto slot = engine_.slot(call, std::nullopt);
         const Verdict admitted = co_await slot;
         if (admitted != Verdict::success) co_return not_admitted(*claim, admitted);
         const TimePoint now = engine_.now();
         Timing timing{now + engine_.options().node_timeout, now + engine_.options().connect_timeout};
         const Attempt attempt{.ttl = ttl, .is_last = true};
-        co_return co_await acquire(std::move(claim), attempt, timing, call);
+        co_return co_await source.acquire(std::move(claim), attempt, timing, call);
     }
 
     /// Makes one attempt [8]–[14]. If it fails, `failed_round` receives its last round.
@@ -94,11 +96,14 @@ class Algorithm {
             rounds_.note_fences(fences);
             round->forget_values();
             round->summary->took = timing.took;
-            const std::int64_t passes_left =
+            std::int64_t passes_left =
                 claim->is_fenced() ? attempt.tokens_to_reserve - 1 : Lease<TimePoint>::passes_unlimited;
+            if (!claim->is_passable()) passes_left = 0;
             auto lease = make_ref<Lease<TimePoint>>(
                 std::move(claim), std::move(token), std::move(fences), round, started,
                 started + (attempt.ttl - drift_of(attempt.ttl, options)), passes_left);
+            if (lease->claim->is_joinable())
+                lease->reading = make_ref<Reading<TimePoint>>(lease->valid_until());
             if (reporter()) reporter()->count_as_held(*lease);
             co_return lease;
         }
@@ -127,22 +132,9 @@ class Algorithm {
         const TimePoint asked = engine_.now();
         Extension<TimePoint> extension{ttl, asked, rounds_.end_of(asked)};
         ExtensionStart start = lease->begin_extension(extension, asked, options);
-        if (start == ExtensionStart::busy) {
-            // Only the driver may use the queue. The running extension may have finished by then.
-            co_await engine_.next_turn(nullptr);
-            start = lease->begin_extension(extension, engine_.now(), options);
-        }
-        if (start == ExtensionStart::busy) {
-            co_await engine_.suspend(enqueue(*lease, extension), nullptr);
-            start = lease->begin_extension(extension, engine_.now(), options);
-        }
-        if (start != ExtensionStart::begun) {
-            Result<void> unsent =
-                unsent_extension(start, *lease->claim, lease->state(), lease->was_revoked());
-            check_lost(*lease);
-            co_return unsent;
-        }
-        ExtensionGuard guard{engine_, *lease};
+        if (start == ExtensionStart::busy) start = co_await wait_for_turn(*lease, extension);
+        if (start != ExtensionStart::begun) co_return unsent(start, *lease);
+        ExtensionGuard<Engine> guard{engine_, *lease};
         if (extension.may_shorten) engine_.upcalls().on_lease_cut_short(*lease);
 
         const TimePoint connect_by = asked + options.connect_timeout;
@@ -166,6 +158,23 @@ class Algorithm {
         co_return result;
     }
 
+    /// Waits until the extensions before this one have ended, and tries to begin it.
+    Task<ExtensionStart> wait_for_turn(Lease<TimePoint>& lease, Extension<TimePoint>& extension) {
+        // Only the driver may use the queue. The running extension may have finished by then.
+        co_await engine_.next_turn(nullptr);
+        const ExtensionStart start = lease.begin_extension(extension, engine_.now(), engine_.options());
+        if (start != ExtensionStart::busy) co_return start;
+        co_await engine_.suspend(enqueue(lease, extension), nullptr);
+        co_return lease.begin_extension(extension, engine_.now(), engine_.options());
+    }
+
+    /// Returns the result of an extension that did not begin.
+    [[nodiscard]] Result<void> unsent(ExtensionStart start, Lease<TimePoint>& lease) const {
+        Result<void> result = unsent_extension(start, *lease.claim, lease.state(), lease.was_revoked());
+        check_lost(lease);
+        return result;
+    }
+
     // ---- release -----------------------------------------------------------------------------------
 
     /// Deletes our keys on all nodes [7] [14] [19], and waits for a quorum to confirm it.
@@ -173,15 +182,21 @@ class Algorithm {
         const TimePoint began = engine_.now();
         const LeaseState before = lease->begin_release(began);
         if (reporter() && before == LeaseState::lost) reporter()->on_lost(*lease, began);
+        if (before != LeaseState::released && lease->has_left_token()) {
+            if (before == LeaseState::lost) co_return lost_before(*lease->claim, lease->was_revoked());
+            if (reporter()) reporter()->on_unlocked(*lease, began, {});
+            co_return Result<void>{};
+        }
         auto slot = engine_.holder_slot(call, std::nullopt);
         if (co_await slot == Verdict::timed_out) {  // the engine is shutting down, and sends nothing more
-            Result<void> unsent = Failure{errc::unknown};
-            if (reporter() && before == LeaseState::held) reporter()->on_unlocked(*lease, began, unsent);
-            co_return unsent;
+            Result<void> unsent_release = Failure{errc::unknown};
+            if (reporter() && before == LeaseState::held)
+                reporter()->on_unlocked(*lease, began, unsent_release);
+            co_return unsent_release;
         }
         if (before == LeaseState::released) co_return unlocked_before(*lease->claim);
 
-        const RoundPtr round = release_round(*lease);
+        const RoundPtr round = rounds_.release(*lease);
         round->if_unconnected = if_unconnected;
         round->waits_for_denial = true;
         // A named variable, because g++ 12 destroys some temporaries of a co_await twice.
@@ -241,7 +256,7 @@ class Algorithm {
         if (before == LeaseState::lost) {
             if (reporter()) reporter()->on_lost(*lease, began);
             co_await engine_.next_turn(nullptr);
-            engine_.submit(release_round(*lease));
+            engine_.submit(rounds_.release(*lease));
             co_return false;
         }
         if (reporter()) reporter()->on_handed_over(*lease, began);
@@ -283,7 +298,7 @@ class Algorithm {
             }
             if (has_passed(timing.latest, engine_.now())) break;
             if (step == Step::probe || step == Step::back_off) {
-                round = rounds_.probe(*claim, timing.latest);
+                round = rounds_.probe(*claim, attempt, timing.latest);
                 co_await engine_.verdict_of(round, call);
             } else {
                 attempt.arbiter = step == Step::ask_arbiter ? arbiter : std::nullopt;
@@ -316,22 +331,6 @@ class Algorithm {
     }
 
     // ---- helpers of extend() -----------------------------------------------------------------------
-
-    /// Lets the next extension run when this one ends. A resumed extension may have timed out or may not need
-    /// to run, so the guard resumes one after another until one begins.
-    struct ExtensionGuard {
-        Engine& engine;
-        Lease<TimePoint>& lease;
-        bool was_sent = false;  ///< stays false if memory runs out first
-
-        ~ExtensionGuard() {
-            if (!was_sent) {
-                lease.abandon_extension();
-                return;
-            }
-            while (const auto next = lease.next_extension()) engine.resume(*next);
-        }
-    };
 
     /// Queues the extension after the one in progress. That one ends within the validity, and so does this
     /// wait.
@@ -382,15 +381,11 @@ class Algorithm {
 
     // ---- helpers of release() ----------------------------------------------------------------------
 
-    [[nodiscard]] RoundPtr release_round(const Lease<TimePoint>& lease) const {
-        return rounds_.release(*lease.claim, lease.token, lease.keys);
-    }
-
     /// Sends a cancelled release anyway. It takes a slot, so that thousands do not flood the nodes.
     Task<> resend_release(LeasePtr lease) {
         auto slot = engine_.holder_slot(engine_.detached_call(), std::nullopt);
         co_await slot;
-        const RoundPtr round = release_round(*lease);
+        const RoundPtr round = rounds_.release(*lease);
         co_await engine_.verdict_of(round, nullptr);
     }
 

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <array>
+#include <chrono>
 #include <cstddef>
 #include <memory>
 #include <string>
@@ -42,6 +43,14 @@ namespace redlock { inline namespace v0_3 { namespace detail {
     return fence_key(resource, suffix);
 }
 
+/// Ends the key of a resource's set of readers.
+inline constexpr std::string_view readers_suffix = "redlock-readers";
+
+/// Returns the resource that stands for one of the permits of `name`.
+[[nodiscard]] inline std::string permit_name(std::string_view name, std::size_t number) {
+    return joined({name, "/", number});
+}
+
 /// The resources that one call locks, and the suffixes of their fencing counters and queues. The suffixes
 /// are views of the Options.
 struct Claim final : Counted {
@@ -54,7 +63,24 @@ struct Claim final : Counted {
     std::string_view fence_suffix{};       ///< empty without fencing
     std::string_view queue_suffix{};       ///< empty if Options::notify is off
     std::shared_ptr<Observer> observer{};  ///< from Observer::observer_for_call(); may be null
+    /// One digit per resource: 1 if it is read, 0 if it is written. Empty if none is read.
+    std::string modes{};
+    std::chrono::milliseconds at_least{0};  ///< see LockOptions
+    /// If this is not 0, the claim is a *pool*: it asks for one of this many permits of its resource.
+    std::size_t permits = 0;
+    Ref<const Claim> pool{};  ///< set if the resource is a permit
+    std::size_t permit = 0;   ///< its number
 
+    [[nodiscard]] bool has_readers() const noexcept { return !modes.empty(); }
+    [[nodiscard]] bool only_reads() const noexcept {
+        return has_readers() && modes.find('0') == std::string::npos;
+    }
+    /// Returns true if several calls of this process may hold one lease together (R48).
+    [[nodiscard]] bool is_joinable() const noexcept { return only_reads() && at_least.count() == 0; }
+    /// Returns true if the next call of this process may take the lease over (R38).
+    [[nodiscard]] bool is_passable() const noexcept { return !has_readers() && !pool; }
+    /// Returns the claim that its waiters queue for.
+    [[nodiscard]] const Claim& awaited() const noexcept { return pool ? *pool : *this; }
     [[nodiscard]] bool is_fenced() const noexcept { return !fence_suffix.empty(); }
     [[nodiscard]] bool has_queues() const noexcept { return !queue_suffix.empty(); }
     [[nodiscard]] std::size_t counter_count() const noexcept { return is_fenced() ? resources.size() : 0; }

@@ -15,8 +15,8 @@
 #include <vector>
 
 #include "redlock/core/claim.hpp"
+#include "redlock/core/every_script.hpp"
 #include "redlock/core/meta_scripts.hpp"
-#include "redlock/core/scripts.hpp"
 #include "redlock/memory/small_vector.hpp"
 #include "redlock/text/printable.hpp"
 #include "redlock/token.hpp"
@@ -88,7 +88,9 @@ class Command {
         time,
         question,
         probe,
-        announce
+        announce,
+        share,
+        vacancies
     };
 
     /// If `script` is set, the request is an EVALSHA of it.
@@ -141,7 +143,7 @@ class Command {
         const std::size_t first_known = std::min<std::uint64_t>(key_count + 1, list.size());
         const auto is_known = [](std::string_view argument) {
             const bool is_number = argument.find_first_not_of("-0123456789") == std::string_view::npos;
-            return is_number || argument == "exactly" || argument == "above";
+            return is_number || argument == "exactly" || argument == "above" || argument == "restore";
         };
         list.erase(
             std::remove_if(list.begin() + static_cast<std::ptrdiff_t>(first_known), list.end(), is_known),
@@ -173,7 +175,7 @@ struct CommandTraits {
 };
 
 /// Has one row per kind, in the order of Command::Kind.
-inline constexpr std::array<CommandTraits, 14> command_traits{{
+inline constexpr std::array<CommandTraits, 16> command_traits{{
     {.kind = Command::Kind::acquire, .makes_keys = true, .obeys_quarantine = true, .checks_role = true},
     {.kind = Command::Kind::adopt, .obeys_quarantine = true, .checks_role = true},
     {.kind = Command::Kind::commit},
@@ -188,6 +190,8 @@ inline constexpr std::array<CommandTraits, 14> command_traits{{
     {.kind = Command::Kind::question, .may_be_refused = true},
     {.kind = Command::Kind::probe, .obeys_quarantine = true},
     {.kind = Command::Kind::announce, .may_be_refused = true},
+    {.kind = Command::Kind::share, .obeys_quarantine = true, .checks_role = true},
+    {.kind = Command::Kind::vacancies, .obeys_quarantine = true},
 }};
 
 static_assert([] {
@@ -294,11 +298,11 @@ struct FenceRequest {
     return {kind, std::move(writer), &script};
 }
 
-[[nodiscard]] inline Command release_command(const Claim& claim, const Token& token) {
-    RequestWriter writer =
-        begin_script(release_script, claim, {}, 1 + (claim.has_queues() ? claim.resources.size() : 0));
+[[nodiscard]] inline Command release_command(const Claim& claim, const Token& token, bool notifies = true) {
+    const std::size_t queues = notifies && claim.has_queues() ? claim.resources.size() : 0;
+    RequestWriter writer = begin_script(release_script, claim, {}, 1 + queues);
     writer.arg(token.str());
-    writer.companion_keys(claim, claim.queue_suffix);
+    if (notifies) writer.companion_keys(claim.awaited(), claim.queue_suffix);
     return {Command::Kind::release, std::move(writer), &release_script};
 }
 
@@ -328,8 +332,10 @@ enum class ConditionalDelete : std::uint8_t {
 
 [[nodiscard]] inline Command enlist_command(const Claim& claim, std::string_view waiter, std::int64_t since,
                                             std::chrono::milliseconds life) {
-    RequestWriter writer = begin_script(enlist_script, claim, claim.queue_suffix, 3);
+    RequestWriter writer =
+        begin_script(enlist_script, claim, claim.queue_suffix, claim.has_readers() ? 4 : 3);
     writer.arg(waiter).arg(since).arg(life);
+    if (claim.has_readers()) writer.arg(claim.modes);
     return {Command::Kind::enlist, std::move(writer), &enlist_script};
 }
 
@@ -340,7 +346,8 @@ enum class ConditionalDelete : std::uint8_t {
 }
 
 [[nodiscard]] inline Command peek_command(const Claim& claim) {
-    RequestWriter writer = begin_script(peek_script, claim, claim.fence_suffix, 0);
+    RequestWriter writer = begin_script(peek_script, claim, claim.fence_suffix, 1);
+    writer.companion_keys(claim, readers_suffix);
     return {Command::Kind::peek, std::move(writer), &peek_script};
 }
 

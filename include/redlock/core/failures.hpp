@@ -22,7 +22,11 @@
 namespace redlock { inline namespace v0_3 { namespace detail {
 
 /// Names the first resources of a claim, and says how many more there are.
-[[nodiscard]] inline std::string describe(const Claim& claim) { return in_quotes(claim.resources); }
+[[nodiscard]] inline std::string describe(const Claim& claim) {
+    const std::string names = in_quotes(claim.resources);
+    if (claim.permits == 0) return names;
+    return joined({names, " (", claim.permits, claim.permits == 1 ? " permit)" : " permits)"});
+}
 
 /// Returns true if no holder has a quorum of the votes. If all votes so far favour one holder, the pending
 /// votes count for that holder.
@@ -46,6 +50,8 @@ namespace redlock { inline namespace v0_3 { namespace detail {
     for (std::size_t i = 0; i < nodes.size(); ++i) {
         const Ballot& ballot = ballots[i];
         if (ballot.vote != Vote::denied || ballot.values.size() < 2) continue;
+        if (ballot.holder() == held_by_readers) nodes[i].detail = "readers hold it";
+        if (ballot.holder() == writer_is_waiting) nodes[i].detail = "a writer waits for it";
         if (ballot.values[1] < 0) {  // PTTL is negative for a key without a ttl
             is_endless = true;
             nodes[i].detail = "the key has no ttl: it stays until someone deletes it";

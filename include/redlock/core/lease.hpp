@@ -20,6 +20,8 @@
 #include "redlock/core/reply.hpp"
 #include "redlock/core/round.hpp"
 
+#include "redlock/core/extension.hpp"
+#include "redlock/core/reading.hpp"
 #include "redlock/options.hpp"
 #include "redlock/support/ref.hpp"
 #include "redlock/support/timers.hpp"
@@ -29,38 +31,6 @@ namespace redlock { inline namespace v0_3 { namespace detail {
 
 /// The holder may act only in state `held`, and only before valid_until().
 enum class LeaseState : std::uint8_t { held, lost, released };
-
-/// The result of Lease::begin_extension().
-enum class ExtensionStart : std::uint8_t {
-    begun,     ///< it is in progress until end_extension()
-    busy,      ///< another extension is in progress
-    needless,  ///< the lease already lasts long enough
-    over,      ///< the lease is not held any more
-};
-
-/// Says which extension of a lease may run next.
-enum class ExtensionState : std::uint8_t {
-    free,     ///< no extension is in progress or queued
-    taken,    ///< an extension is in progress
-    offered,  ///< an extension has ended, and the driver resumes the first in the queue at once
-};
-
-/// One call to extend.
-template <class TimePoint>
-struct Extension {
-    std::optional<std::chrono::milliseconds>
-        requested_ttl;  ///< empty for a renewal, which picks its ttl later
-    TimePoint requested_at{};
-    TimePoint deadline{};
-    Ref<Suspended<TimePoint>> in_queue{};  ///< null unless it had to wait for its turn
-
-    // begin_extension() sets the rest.
-    std::chrono::milliseconds ttl{};
-    TimePoint started{};
-    TimePoint new_valid_until{};  ///< applies if a quorum confirms the extension
-    TimePoint valid_until{};      ///< applies while the extension is in progress
-    bool may_shorten = false;
-};
 
 /// The holder's threads, the driver and the renewer share a lease. It is thread-safe, except for the queue of
 /// extensions.
@@ -108,18 +78,30 @@ class Lease : public Timer<TimePoint> {
           held_mark{before.held_mark},  // until it gets its own, so that the count does not dip
           valid_until_{before.valid_until_},
           last_extension_{before.last_extension_} {}
+    /// Joins the reading of `first`, until `until`.
+    Lease(const Lease& first, Ref<const Claim> own_claim, TimePoint now, TimePoint until)
+        : claim{std::move(own_claim)},
+          token{first.token},
+          fences{first.fences},
+          summary{first.summary},
+          keys{first.keys},
+          granted_at{first.granted_at},
+          acquired_at{now},
+          reading{first.reading},
+          valid_until_{until} {}
+
     Lease(const Lease&) = delete;
     Lease& operator=(const Lease&) = delete;
     ~Lease() override = default;
 
-    const Ref<const Claim> claim;
+    const Ref<const Claim> claim;  ///< what the call asked for; see current_claim()
     const Token token;
     /// The last fencing token that the acquire reserved for each resource, which is the value in its counter.
     /// It is empty without fencing.
     const Numbers fences;
     /// How many reserved fencing tokens are left for later holders. This holder's is `fences[i] -
     /// passes_left`.
-    const std::int64_t passes_left;
+    const std::int64_t passes_left = 0;
     const SummaryPtr summary;  ///< from the acquire; late votes are still added
     const Ref<KeyRecords<TimePoint>> keys;
     const TimePoint granted_at;   ///< when the granting round started, before its first byte was sent
@@ -129,6 +111,9 @@ class Lease : public Timer<TimePoint> {
 
     /// The observer counts the lease as held until this is destroyed. Set it before the lease is shared.
     Ref<const Counted> held_mark;
+    Ref<Reading<TimePoint>> reading;  ///< set if other calls may join; set it before the lease is shared
+    std::optional<TimePoint>
+        keep_until;  ///< the end of LockOptions::at_least; set once the caller has the lease
 
     std::optional<Renewal> renewal;               ///< set before the renewer has the lease
     std::atomic<bool> has_failed_renewal{false};  ///< the last renewal failed
@@ -140,7 +125,19 @@ class Lease : public Timer<TimePoint> {
 
     /// Returns this holder's fencing token for a resource.
     [[nodiscard]] std::uint64_t fencing_token(std::size_t resource) const noexcept {
-        return fences.empty() ? 0 : static_cast<std::uint64_t>(fences[resource] - passes_left);
+        if (fences.empty()) return 0;
+        return static_cast<std::uint64_t>(is_share_confirmed_ ? shared_->fences[resource]
+                                                              : fences[resource] - passes_left);
+    }
+
+    /// Returns the values in the counters. They change when a share() is confirmed.
+    [[nodiscard]] const Numbers& current_fences() const noexcept {
+        return is_share_confirmed_ ? shared_->fences : fences;
+    }
+
+    /// Returns the claim with the modes that the nodes may have. They change when a share() begins.
+    [[nodiscard]] const Claim& current_claim() const noexcept {
+        return is_sharing_ ? *shared_->claim : *claim;
     }
 
     [[nodiscard]] LeaseState state() const {
@@ -177,6 +174,7 @@ class Lease : public Timer<TimePoint> {
         const bool is_next =
             extension_state_ == (extension.in_queue ? ExtensionState::offered : ExtensionState::free);
         if (!is_next || has_passed(extension.deadline, now)) return ExtensionStart::busy;
+        if (extension.as_reader) return begin_share(extension);
         const auto ttl = extension.requested_ttl ? extension.requested_ttl : useful_renewal_ttl(now, options);
         if (!ttl) return ExtensionStart::needless;
         const std::chrono::nanoseconds validity = *ttl - drift_of(*ttl, options);
@@ -206,10 +204,25 @@ class Lease : public Timer<TimePoint> {
         return true;
     }
 
+    /// Like end_extension(), for a share(). If it has failed, the lease is revoked.
+    bool end_share(bool succeeded, Numbers new_fences, TimePoint now) {
+        const std::lock_guard lock{mutex_};
+        extension_state_ = ExtensionState::offered;
+        if (state_ != LeaseState::held || has_passed(valid_until_, now)) return false;
+        if (!succeeded) {
+            revoke_held();
+            return false;
+        }
+        shared_->fences = std::move(new_fences);
+        is_share_confirmed_ = true;
+        return true;
+    }
+
     /// Ends an extension that ran out of memory before it was sent. Queued extensions then wait until their
-    /// deadlines.
+    /// deadlines. If it was a share(), the lease is lost.
     void abandon_extension() noexcept {
         const std::lock_guard lock{mutex_};
+        if (state_ == LeaseState::held && is_sharing_ && !is_share_confirmed_) revoke_held();
         extension_state_ = ExtensionState::free;
     }
 
@@ -251,6 +264,7 @@ class Lease : public Timer<TimePoint> {
         const std::lock_guard lock{mutex_};
         const bool has_stable_ttl = extension_state_ == ExtensionState::free && !was_shortened_;
         if (state_ != LeaseState::held || !has_stable_ttl || passes_left == 0) return nullptr;
+        if (is_sharing_ || (keep_until && (*keep_until - now).count() > 0)) return nullptr;
         const std::chrono::nanoseconds left = time_until(valid_until_, now);
         const std::chrono::nanoseconds full = validity_of(asked_for, {}, options);
         if (left > full || left < 3 * (full / 4)) return nullptr;
@@ -259,12 +273,48 @@ class Lease : public Timer<TimePoint> {
         return next;
     }
 
+    /// Returns a lease with the same token for another reader in this process, or null. It gets the validity
+    /// that is left, which must be three quarters of what it asked for. This lease may have ended.
+    [[nodiscard]] Ref<Lease> join(const Ref<const Claim>& own_claim, std::chrono::milliseconds asked_for,
+                                  TimePoint now, const Options& options) const {
+        const std::chrono::nanoseconds full = validity_of(asked_for, {}, options);
+        const bool is_recent = now - granted_at < options.pass_limit;
+        if (!is_recent || reading->is_revoked || time_until(reading->valid_until, now) < 3 * (full / 4))
+            return nullptr;
+        auto joined = make_ref<Lease>(*this, own_claim, now, first_of(reading->valid_until, now + full));
+        return reading->join() ? joined : nullptr;
+    }
+
+    /// Ends the lease if it is valid and other readers use its token, and returns true then.
+    [[nodiscard]] bool leave_to_others(TimePoint now) {
+        const std::lock_guard lock{mutex_};
+        if (state_ != LeaseState::held || has_passed(valid_until_, now) || !reading->leave_unless_alone())
+            return false;
+        leave_held(LeaseState::released);
+        return true;
+    }
+
+    /// Returns false if other readers use the token. Otherwise none can join any more.
+    [[nodiscard]] bool take_token() {
+        const std::lock_guard lock{mutex_};
+        if (reading && !has_token_ && state_ != LeaseState::released) has_token_ = reading->leave_if_alone();
+        return !reading || has_token_;
+    }
+
+    /// Returns true if the lease has ended, but other readers still use its token.
+    [[nodiscard]] bool has_left_token() const {
+        if (!reading) return false;
+        const std::lock_guard lock{mutex_};
+        return !has_token_;
+    }
+
     /// Like begin_release(), but for a hand-over. Returns nothing if the lease must not be handed over: a
     /// shortening extension may still be in flight, and would shorten the next holder's lease. Only a larger
     /// fencing token in the counter prevents that.
     std::optional<LeaseState> begin_hand_over(TimePoint now) {
         const std::lock_guard lock{mutex_};
         if (state_ == LeaseState::held && was_shortened_ && fences.empty()) return std::nullopt;
+        if (state_ == LeaseState::held && is_sharing_ && !is_share_confirmed_) return std::nullopt;
         return end_holding(now);
     }
 
@@ -294,9 +344,7 @@ class Lease : public Timer<TimePoint> {
     /// Marks the lease as lost, because a quorum no longer has it. The renewer triggers lost().
     void revoke() {
         const std::lock_guard lock{mutex_};
-        if (state_ != LeaseState::held) return;
-        leave_held(LeaseState::lost);
-        was_revoked_ = true;
+        if (state_ == LeaseState::held) revoke_held();
     }
     [[nodiscard]] bool was_revoked() const {
         const std::lock_guard lock{mutex_};
@@ -334,10 +382,26 @@ class Lease : public Timer<TimePoint> {
     }
 
    private:
-    // The next four functions need the mutex, unless the lease is not shared.
+    // These functions need the mutex, unless the lease is not shared.
     void leave_held(LeaseState next) noexcept {
         held_mark.reset();
         state_ = next;
+    }
+
+    void revoke_held() noexcept {
+        leave_held(LeaseState::lost);
+        was_revoked_ = true;
+        if (reading) reading->is_revoked = true;
+    }
+
+    /// From here on a node may have the token as a reader's.
+    [[nodiscard]] ExtensionStart begin_share(Extension<TimePoint>& share) {
+        if (is_sharing_) return ExtensionStart::needless;
+        extension_state_ = ExtensionState::taken;
+        share.valid_until = valid_until_;
+        shared_ = share.as_reader;
+        is_sharing_ = true;
+        return ExtensionStart::begun;
     }
 
     [[nodiscard]] std::optional<std::chrono::milliseconds> useful_renewal_ttl(TimePoint when,
@@ -363,6 +427,7 @@ class Lease : public Timer<TimePoint> {
     LeaseState end_holding(TimePoint now) {
         const bool is_over = has_passed(valid_until_, now);
         const LeaseState before = state_;
+        if (reading && !has_token_ && before != LeaseState::released) has_token_ = reading->leave();
         leave_held(LeaseState::released);
         return before == LeaseState::held && is_over ? LeaseState::lost : before;
     }
@@ -374,6 +439,11 @@ class Lease : public Timer<TimePoint> {
     bool was_shortened_ = false;
     bool was_revoked_ = false;
     bool is_loss_reported_ = false;
+    bool has_token_ = false;  ///< it is the last holder of its reading
+    // Each flag publishes a part of `shared_`, so that a forked child can read it without the mutex.
+    std::atomic<bool> is_sharing_{false};          ///< its claim
+    std::atomic<bool> is_share_confirmed_{false};  ///< its fences
+    Ref<AsReader> shared_;
     ExtensionState extension_state_ = ExtensionState::free;
     std::optional<TimePoint> confirmed_from_;  ///< when the last confirmed extension began
     SummaryPtr last_extension_;

@@ -44,13 +44,14 @@ struct Ballot {
     Vote vote = Vote::pending;
     std::string text{};
     /// The numbers in the reply:
-    ///   - acquire or adopt, granted: the fencing value of each resource;
+    ///   - acquire, adopt or share, granted: the fencing value of each resource;
     ///   - acquire, adopt or probe, denied: the resource's index from 1, its PTTL in ms, and (except for
     ///     adopt) a digest of the holder's token;
     ///   - extend, if the keys already last long enough: their PTTL in ms;
     ///   - release: one number if it notified a waiter;
     ///   - enlist: the holder's PTTL in ms, the waiter's rank, a digest of the holder's token;
-    ///   - peek, per resource: PTTL in ms and counter, or -1 for a foreign counter; `text` has the digests;
+    ///   - vacancies: the waiter's rank, then the time in ms until each permit is free;
+    ///   - peek: PTTL in ms and counter, or -1 for a foreign counter; `text` names the holder;
     ///   - TIME: microseconds since 1970.
     Numbers values{};
 
@@ -192,7 +193,8 @@ using Ballots = PerNode<Ballot>;
 /// text.
 [[nodiscard]] inline Ballot read_reply(Command::Kind kind, const Reply& reply) {
     if (reply.kind == Reply::Kind::error) return {Vote::refused, std::string{reply.text}, {}};
-    if (kind == Command::Kind::acquire || kind == Command::Kind::adopt || kind == Command::Kind::probe) {
+    if (kind == Command::Kind::acquire || kind == Command::Kind::adopt || kind == Command::Kind::probe ||
+        kind == Command::Kind::share || kind == Command::Kind::vacancies) {
         return read_acquire_reply(reply);
     }
     if (kind == Command::Kind::peek) return read_peek_reply(reply);

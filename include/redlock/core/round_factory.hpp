@@ -21,6 +21,7 @@
 #include "redlock/text/printable.hpp"
 #include "redlock/text/sha1.hpp"
 
+#include "redlock/core/reader_commands.hpp"
 #include "redlock/options.hpp"
 #include "redlock/result.hpp"
 #include "redlock/support/ref.hpp"
@@ -52,6 +53,8 @@ struct Attempt {
     bool is_last = false;  ///< no attempt follows, so this one resolves a split vote itself
     bool is_tie_break =
         false;  ///< it follows a split vote, and uses a script so that a denial names the holder
+    std::int64_t since_us = never_waited;  ///< only writers that have waited longer keep a reader out
+    std::optional<std::size_t> permit{};   ///< the permit to ask for first
 };
 
 /// An attempt's deadlines, and how long it took.
@@ -109,8 +112,10 @@ class RoundFactory {
                                  proposal == wall_us ? renewed_since(wall_us) : FenceRequest::never};
         const auto limit =
             std::min<std::chrono::nanoseconds>(options.node_timeout, validity_of(ttl, {}, options));
-        RoundPtr round = engine_.make_round(acquire_command(claim, token, ttl, fence, attempt.is_tie_break),
-                                            started, first_of(started + limit, timing.latest));
+        RoundPtr round = engine_.make_round(
+            claim.has_readers() ? read_command(claim, token.str(), ttl, fence, attempt.since_us)
+                                : acquire_command(claim, token, ttl, fence, attempt.is_tie_break),
+            started, first_of(started + limit, timing.latest));
         round->arbiter = attempt.arbiter;
         round->waits_for_holder = attempt.is_last;
         set_key_lifetime(*round, ttl);
@@ -119,8 +124,12 @@ class RoundFactory {
         return round;
     }
 
-    [[nodiscard]] RoundPtr probe(const Claim& claim, TimePoint deadline) const {
-        RoundPtr round = engine_.make_round(probe_command(claim), engine_.now(), deadline);
+    [[nodiscard]] RoundPtr probe(const Claim& claim, const Attempt& attempt, TimePoint deadline) const {
+        const Fences proposals(claim.counter_count(), 0);
+        RoundPtr round = engine_.make_round(
+            claim.has_readers() ? read_command(claim, "0", {}, {{}, proposals}, attempt.since_us)
+                                : probe_command(claim),
+            engine_.now(), deadline);
         round->waits_for_holder = true;
         return round;
     }
@@ -129,7 +138,8 @@ class RoundFactory {
     /// the attempt, and shares its deadline.
     [[nodiscard]] RoundPtr commit(const Claim& claim, const Token& token, const Round<TimePoint>& granted,
                                   const Fences& fences, bool above = false) const {
-        Command command = commit_command(claim, token, counter_ttl(), fences, above);
+        const auto build = claim.has_readers() ? reader_commit_command : commit_command;
+        Command command = build(claim, token, counter_ttl(), fences, above);
         RoundPtr commit = engine_.make_round(std::move(command), granted.started, granted.deadline);
         for (std::size_t i = 0; i < granted.ballots.size(); ++i) {
             Ballot known = known_commit_vote(granted.ballots[i], fences);
@@ -162,10 +172,45 @@ class RoundFactory {
         return round;
     }
 
+    /// Removes what a failed attempt was granted. Waiters for permits are in the queue of every node, so a
+    /// notice would make them wake each other over a permit that a bare quorum holds.
     [[nodiscard]] RoundPtr release(const Claim& claim, const Token& token, KeyRecordsPtr keys) const {
+        return release_round(
+            claim.has_readers() ? leave_command(claim, token) : release_command(claim, token, !claim.pool),
+            std::move(keys));
+    }
+
+    /// If the lease must still last, the nodes keep it for that long (R49).
+    [[nodiscard]] RoundPtr release(const LeaseType& lease) const {
+        const Claim& claim = lease.current_claim();
+        std::chrono::milliseconds rest{0};
+        if (lease.keep_until) rest = ttl_until(*lease.keep_until);
+        const bool is_plain = !claim.has_readers() && rest.count() == 0;
+        return release_round(
+            is_plain ? release_command(claim, lease.token) : leave_command(claim, lease.token, rest),
+            lease.keys);
+    }
+
+    /// Turns a writer into a reader.
+    [[nodiscard]] RoundPtr share(const LeaseType& lease, TimePoint deadline) const {
+        const std::int64_t proposal = highest_fence_.proposal(engine_.clock().wall_us(), 1);
+        RoundPtr round = engine_.make_round(
+            share_command(*lease.claim, lease.token, counter_ttl(), proposal, lease.fences), engine_.now(),
+            deadline);
+        round->granted_by = lease.summary;
+        return round;
+    }
+
+    /// Lets `token` read beside a reader, with its fencing tokens and until its validity ends.
+    [[nodiscard]] RoundPtr copy(const LeaseType& lease, const Token& token) const {
         const TimePoint started = engine_.now();
-        RoundPtr round = engine_.make_round(release_command(claim, token), started, end_of(started));
-        round->keys = std::move(keys);
+        const auto ttl = std::max(ttl_until(lease.valid_until()), std::chrono::milliseconds{1});
+        RoundPtr round = engine_.make_round(reader_hold_command(Command::Kind::put_back, *lease.claim, token,
+                                                                ttl, counter_ttl(), lease.fences, false),
+                                            started, end_of(started));
+        round->if_unconnected = IfUnconnected::extend_deadline;
+        set_key_lifetime(*round, ttl);
+        round->keys = new_records();
         return round;
     }
 
@@ -173,16 +218,17 @@ class RoundFactory {
     [[nodiscard]] RoundPtr adopt(const Claim& claim, const Token& token) const {
         const TimePoint started = engine_.now();
         const Fences proposals(claim.counter_count(), highest_fence_.proposal(engine_.clock().wall_us(), 1));
-        return engine_.make_round(adopt_command(claim, token, counter_ttl(), proposals), started,
-                                  end_of(started));
+        const auto build = claim.has_readers() ? reader_adopt_command : adopt_command;
+        return engine_.make_round(build(claim, token, counter_ttl(), proposals), started, end_of(started));
     }
 
     /// Builds the first extension of an adopted token.
     [[nodiscard]] RoundPtr extend_adopted(const Claim& claim, const Token& token,
                                           std::chrono::milliseconds ttl, const Fences& fences) const {
         const TimePoint started = engine_.now();
+        const auto build = claim.has_readers() ? reader_hold_command : hold_command;
         RoundPtr round =
-            engine_.make_round(hold_command(Command::Kind::extend, claim, token, ttl, counter_ttl(), fences),
+            engine_.make_round(build(Command::Kind::extend, claim, token, ttl, counter_ttl(), fences, false),
                                started, end_of(started));
         round->waits_for_denial = true;
         set_key_lifetime(*round, ttl);
@@ -213,13 +259,29 @@ class RoundFactory {
 
     [[nodiscard]] RoundPtr hold_round(Command::Kind kind, const LeaseType& lease,
                                       std::chrono::milliseconds ttl, bool exactly) const {
+        const Claim& claim = lease.current_claim();
+        const auto build = claim.has_readers() ? reader_hold_command : hold_command;
         Command command =
-            hold_command(kind, *lease.claim, lease.token, ttl, counter_ttl(), lease.fences, exactly);
+            build(kind, claim, lease.token, ttl, counter_ttl(), lease.current_fences(), exactly);
         RoundPtr round = engine_.make_round(std::move(command), engine_.now(), TimePoint{});
         round->keys = lease.keys;
         round->granted_by = lease.summary;
         set_key_lifetime(*round, ttl);
         return round;
+    }
+
+    [[nodiscard]] RoundPtr release_round(Command&& command, KeyRecordsPtr keys) const {
+        const TimePoint started = engine_.now();
+        RoundPtr round = engine_.make_round(std::move(command), started, end_of(started));
+        round->keys = std::move(keys);
+        return round;
+    }
+
+    /// Returns the ttl that keeps a key until `end` even on a fast clock, or 0 if `end` has passed.
+    [[nodiscard]] std::chrono::milliseconds ttl_until(TimePoint end) const {
+        const auto left = std::chrono::ceil<std::chrono::milliseconds>(end - engine_.now());
+        if (left.count() <= 0) return {};
+        return left + std::chrono::ceil<std::chrono::milliseconds>(drift_of(left, engine_.options()));
     }
 
     void set_key_lifetime(Round<TimePoint>& round, std::chrono::milliseconds ttl) const {

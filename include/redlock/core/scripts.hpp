@@ -1,137 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
-// The Lua scripts. Each runs atomically on its node.
+// The Lua scripts of exclusive locks. Each runs atomically on its node.
 #pragma once
 
-#include <algorithm>
-#include <array>
-#include <cstddef>
-#include <span>
 #include <string_view>
 
-#include "redlock/text/sha1.hpp"
+#include "redlock/core/lua.hpp"
 
 namespace redlock { inline namespace v0_3 { namespace detail {
-
-/// A Lua script, and its index in `every_script`.
-struct Script {
-    std::size_t index;
-    std::string_view text;
-};
-
-/// Concatenates texts at compile time.
-template <const std::string_view&... Parts>
-struct Joined {
-    static constexpr auto characters = [] {
-        std::array<char, (Parts.size() + ...)> joined{};
-        auto end = joined.begin();
-        ((end = std::copy(Parts.begin(), Parts.end(), end)), ...);
-        return joined;
-    }();
-    static constexpr std::string_view text{characters.data(), characters.size()};
-};
-
-/// Shared Lua functions. A script consists of the ones that it needs, followed by its own text. They inspect
-/// a key before anything is changed, because it may belong to someone else (R30).
-namespace lua {
-
-/// Runs a command, and returns nil if the key has the wrong type. Any other error ends the script, as with
-/// redis.call.
-inline constexpr std::string_view ask = R"(
-local function ask(...)
-  local reply = redis.pcall(...)
-  if type(reply) ~= 'table' or not reply.err then return reply end
-  if string.find(reply.err, 'WRONGTYPE', 1, true) then return nil end
-  return redis.call(...)
-end)";
-
-/// The reply to an acquire whose resource `i` is held: {0, i, its PTTL, a digest of the holder's token}.
-/// All digests cover at most 1024 bytes, because hashing a large foreign value would block the node.
-inline constexpr std::string_view denial = R"(
-local function denial(i)
-  local token = redis.pcall('GET', KEYS[i])
-  local digest = redis.sha1hex(type(token) == 'string' and string.sub(token, 1, 1024) or '')
-  return {0, i, redis.call('PTTL', KEYS[i]), tonumber(string.sub(digest, 1, 12), 16)}
-end)";
-
-/// counter_at() returns a counter and its PTTL: 0 and -2 if it is missing, or nothing if it is not in our
-/// format. set_counter() does not add a ttl to a counter that has none.
-inline constexpr std::string_view counters = R"(
-local largest = 9007199254740991
-local function counter_at(key)
-  local text = ask('GET', key)
-  if text == false then return 0, -2 end
-  local number = text and string.find(text, '^%d+$') and tonumber(text)
-  if number and number <= largest then return number, redis.call('PTTL', key) end
-end
-local function set_counter(key, left, text, ttl)
-  if left == -1 then redis.call('SET', key, text) else redis.call('SET', key, text, 'PX', ttl) end
-end
-local function foreign(i)
-  return redis.error_reply('FOREIGN the fencing counter of resource ' .. i ..
-    ' is no number, or has no room below 2^53')
-end)";
-
-/// Returns the next values of k counters, and their PTTLs. Each value is the counter plus `numbers`, or the
-/// proposal if that is larger. The proposals follow ARGV[at]. Returns nil and the resource's index if a
-/// counter is foreign or would overflow.
-///
-/// A proposal is capped at one day ahead of the node's clock, so that one wrong clock cannot use up the range
-/// of numbers. A proposal within a day of the counter skips that check.
-inline constexpr std::string_view next_values = R"(
-local function next_values(k, at, numbers)
-  local values, lefts, ceiling = {}, {}, nil
-  for i = 1, k do
-    local counter, left = counter_at(KEYS[k + i])
-    if not counter or counter + numbers > largest then return nil, i end
-    local proposal = math.min(tonumber(ARGV[at + i]), largest)
-    if left == -2 or proposal > counter + 86400000000 then
-      if not ceiling then
-        local time = redis.call('TIME')
-        ceiling = time[1] * 1000000 + time[2] + 86400000000
-      end
-      proposal = math.min(proposal, ceiling)
-    end
-    values[i] = math.max(counter + numbers, proposal)
-    lefts[i] = left
-  end
-  return values, lefts
-end)";
-
-/// Returns a waiter's channel and number, if the member is in our format.
-inline constexpr std::string_view waiters = R"(
-local function waiter_in(member)
-  local channel, number = string.match(member, '^(redlock:[0-9a-f]+) (%d+)$')
-  if channel and #channel == 48 then return channel, number end
-end)";
-
-/// Returns the PTTL of a queue: -2 if it is missing, or nothing if it is not ours.
-inline constexpr std::string_view queues = R"(
-local function left_of(queue)
-  local left = redis.call('PTTL', queue)
-  if left == -2 then return left end
-  local first = left >= 0 and ask('ZRANGE', queue, 0, 0)
-  if first and waiter_in(first[1]) then return left end
-end)";
-
-/// Notifies the first waiter in one of our queues: removes "channel number" from the queue, and publishes
-/// "number resource" on that channel. It skips waiters whose channel has no subscriber. A client that lacks
-/// the permissions notifies nobody.
-inline constexpr std::string_view notify_next = R"(
-local function notify_next(queue, resource)
-  local left = redis.pcall('PTTL', queue)
-  if type(left) ~= 'number' or left < 0 then return end
-  for _ = 1, 100 do
-    local first = redis.pcall('ZRANGE', queue, 0, 0)
-    if first.err or not first[1] then return end
-    local channel, number = waiter_in(first[1])
-    if not channel or redis.pcall('ZREM', queue, first[1]) ~= 1 then return end
-    local heard = redis.pcall('PUBLISH', channel, number .. ' ' .. resource)
-    if type(heard) ~= 'number' then return end
-    if heard > 0 then return 1 end
-  end
-end)";
-
-}  // namespace lua
 
 // Unless noted, KEYS are the resources, followed (with fencing) by their counters in the same order, and
 // ARGV[1] is the token. Each script runs atomically on its node, for all its resources or for none.
@@ -291,98 +166,27 @@ return called and 2 or 1)";
 inline constexpr Script release_script{6,
                                        Joined<lua::ask, lua::waiters, lua::notify_next, release_text>::text};
 
-/// KEYS: resources, then their queues. ARGV: "channel number", when the waiter began to wait, and the queue's
-/// ttl. Returns 0 if all resources are free, so the waiter should try at once. Otherwise it queues the waiter
-/// and returns {1, PTTL, rank, holder}: the resource is held for at most PTTL (2^53 - 1 if it has no ttl),
-/// `rank` waiters are ahead, and `holder` is a digest of the holder's token.
-inline constexpr std::string_view enlist_text = R"(
-local k = #KEYS / 2
-local lefts = {}
-for i = 1, k do
-  if redis.call('EXISTS', KEYS[i]) == 1 then
-    lefts[i] = left_of(KEYS[k + i])
-    if not lefts[i] then
-      return redis.error_reply('FOREIGN the queue of resource ' .. i .. ' is not one of ours')
-    end
-  end
-end
-if not next(lefts) then return 0 end
-local longest, last, holders = 0, 0, ''
-for i = 1, k do
-  if lefts[i] then
-    redis.call('ZADD', KEYS[k + i], ARGV[2], ARGV[1])
-    if lefts[i] < tonumber(ARGV[3]) then redis.call('PEXPIRE', KEYS[k + i], ARGV[3]) end
-    local left = redis.call('PTTL', KEYS[i])
-    longest = math.max(longest, left < 0 and 9007199254740991 or left)
-    local rank = redis.pcall('ZRANK', KEYS[k + i], ARGV[1])
-    if type(rank) == 'number' then last = math.max(last, rank) end
-    local holder = redis.pcall('GET', KEYS[i])
-    if type(holder) == 'string' then holders = holders .. string.sub(holder, 1, 1024) end
-  end
-end
-return {1, longest, last, tonumber(string.sub(redis.sha1hex(holders), 1, 12), 16)})";
-inline constexpr Script enlist_script{7, Joined<lua::ask, lua::waiters, lua::queues, enlist_text>::text};
-
-/// KEYS: resources, then their queues. ARGV: "channel number" of the waiter that leaves. If the waiter is no
-/// longer in the queue, it was notified. If the resource is also still free, the notice went unused, so the
-/// next waiter is notified.
-inline constexpr std::string_view delist_text = R"(
-local k = #KEYS / 2
-for i = 1, k do
-  local is_ours = (left_of(KEYS[k + i]) or -2) >= 0
-  if is_ours and redis.call('ZREM', KEYS[k + i], ARGV[1]) == 0 and redis.call('EXISTS', KEYS[i]) == 0 then
-    notify_next(KEYS[k + i], KEYS[i])
-  end
-end
-return 1)";
-inline constexpr Script delist_script{
-    8, Joined<lua::ask, lua::waiters, lua::queues, lua::notify_next, delist_text>::text};
-
-/// KEYS always include the counters. Changes nothing, and returns three values per resource:
-///   - a digest of the holder's token ('' if free), then a space and the owner if the token names one;
+/// KEYS: a resource and its counter. ARGV: its set of readers. Changes nothing, and returns:
+///   - a digest of the holder's token ('' if free), then a space and the owner if the token names one; or
+///     'readers', a space and their number, up to 1,000;
 ///   - the PTTL;
 ///   - the counter, or -1 if it is not in our format.
 inline constexpr std::string_view peek_text = R"(
-local k = #KEYS / 2
-local reply = {}
-for i = 1, k do
-  local token = redis.call('GET', KEYS[i])
-  token = token and string.sub(token, 1, 1024)
-  local name, random = string.match(token or '', '^(%S+):(%x+)$')
-  name = random and #random == 40 and ' ' .. name or ''
-  reply[#reply + 1] = token and string.sub(redis.sha1hex(token), 1, 8) .. name or ''
-  reply[#reply + 1] = redis.call('PTTL', KEYS[i])
-  reply[#reply + 1] = counter_at(KEYS[k + i]) or -1
+local token = redis.call('GET', KEYS[1])
+token = token and string.sub(token, 1, 1024)
+local name, random = string.match(token or '', '^(%S+):(%x+)$')
+name = random and #random == 40 and ' ' .. name or ''
+local holder = token and string.sub(redis.sha1hex(token), 1, 8) .. name or ''
+local floor, sole = reading_in(token)
+if floor then
+  local count, list = 0, sole and {} or redis.pcall('ZRANGE', ARGV[1], -1000, -1, 'WITHSCORES')
+  for i = 2, #list, 2 do
+    if list[i] * 1000 > now_us() then count = count + 1 end
+  end
+  holder = 'readers ' .. math.max(count, 1)
 end
-return reply)";
-inline constexpr Script peek_script{9, Joined<lua::ask, lua::counters, peek_text>::text};
-
-inline constexpr std::array<const Script*, 10> every_script{
-    &acquire_script,  &fenced_acquire_script, &adopt_script,  &commit_script, &extend_script,
-    &put_back_script, &release_script,        &enlist_script, &delist_script, &peek_script};
-
-static_assert(
-    [] {
-        for (std::size_t i = 0; i < every_script.size(); ++i) {
-            if (every_script[i]->index != i) return false;
-        }
-        return every_script.back() == &peek_script;
-    }(),
-    "number the scripts by their position, and keep peek_script last");
-
-/// A connection loads these before its first request. They exclude peek, which only inspection needs.
-inline constexpr std::span<const Script* const> loaded_scripts =
-    std::span{every_script}.first<every_script.size() - 1>();
-
-/// Returns the script's SHA for EVALSHA, as 40 hex digits. The first call computes them all; doing so at
-/// compile time would cost every user of the header a second. Thread-safe.
-[[nodiscard]] inline std::string_view sha1_of(const Script& script) {
-    static const auto names = [] {
-        std::array<std::array<char, 40>, every_script.size()> all{};
-        for (const Script* one : every_script) all[one->index] = sha1_hex(one->text);
-        return all;
-    }();
-    return {names[script.index].data(), names[script.index].size()};
-}
+return {holder, redis.call('PTTL', KEYS[1]), counter_at(KEYS[2]) or -1})";
+inline constexpr Script peek_script{
+    9, Joined<lua::ask, lua::counters, lua::clock, lua::reading_in, peek_text>::text};
 
 }}}  // namespace redlock::detail

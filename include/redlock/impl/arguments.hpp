@@ -16,6 +16,7 @@
 #include "redlock/core/quorum.hpp"
 #include "redlock/events.hpp"
 #include "redlock/options.hpp"
+#include "redlock/resources.hpp"
 #include "redlock/result.hpp"
 #include "redlock/support/ignore_exceptions.hpp"
 #include "redlock/support/ref.hpp"
@@ -34,12 +35,14 @@ namespace redlock { inline namespace v0_3 { namespace detail {
     return invalid(joined({what, value, unit, ", but the limit is ", limit}));
 }
 
+inline constexpr std::size_t most_name_bytes = std::size_t{1} << 20U;
+
 /// Checks the number of names, then each name. A script with too many keys would block its node for all
 /// clients.
 [[nodiscard]] inline std::optional<Failure> check_names(const std::vector<std::string>& names) {
     constexpr std::size_t longest_name = std::size_t{64} << 10U;
     constexpr std::size_t most_names = 1024;
-    constexpr std::size_t most_bytes = std::size_t{1} << 20U;
+
     if (names.empty()) return invalid("the list of resources is empty");
     if (names.size() > most_names) {
         return too_large("the list of resources has ", names.size(), " names", most_names);
@@ -52,8 +55,8 @@ namespace redlock { inline namespace v0_3 { namespace detail {
         }
         bytes += name.size();
     }
-    if (bytes > most_bytes) {
-        return too_large("the names of the resources have ", bytes, " bytes in total", most_bytes);
+    if (bytes > most_name_bytes) {
+        return too_large("the names of the resources have ", bytes, " bytes in total", most_name_bytes);
     }
     if (names.size() == 1) return std::nullopt;
     std::vector<std::string_view> sorted{names.begin(), names.end()};
@@ -79,6 +82,21 @@ namespace redlock { inline namespace v0_3 { namespace detail {
                                in_quotes(joined({"{", tag, "}", name}))}));
     }
     return std::nullopt;
+}
+
+/// Checks the names and, for permits, their number.
+[[nodiscard]] inline std::optional<Failure> check_resources(const Resources& resources,
+                                                            std::string_view tag) {
+    constexpr std::size_t most_permits = 1024;
+    if (auto bad = check_names(resources.names(), tag)) return bad;
+    const std::size_t permits = resources.permits().value_or(1);
+    if (permits == 0 || permits > most_permits) {
+        return invalid(joined({"the number of permits is ", static_cast<std::int64_t>(permits),
+                               ", but must be from 1 to ", most_permits}));
+    }
+    const std::size_t bytes = permits * resources.names().front().size();
+    if (bytes <= most_name_bytes) return std::nullopt;
+    return too_large("the names of the permits have ", bytes, " bytes in total", most_name_bytes);
 }
 
 /// Returns why the ttl is invalid, if it is.
@@ -108,6 +126,10 @@ namespace redlock { inline namespace v0_3 { namespace detail {
     using namespace std::chrono_literals;
     if (auto bad = check_wait("wait", how.wait)) return bad;
     if (auto bad = check_wait("wait_unreachable", how.wait_unreachable)) return bad;
+    if (how.at_least < 0ms || how.at_least > std::max(how.ttl, 0ms)) {
+        return invalid(joined({"at_least is ", how.at_least.count(), " ms, but must be from 0 to the ttl of ",
+                               how.ttl.count(), " ms"}));
+    }
     if (how.renew_limit >= (how.renew ? how.ttl : 0ms)) return std::nullopt;
     return invalid(joined({"renew_limit is ", how.renew_limit.count(),
                            " ms, but must be at least the ttl of ", how.ttl.count(), " ms"}));
@@ -125,10 +147,17 @@ namespace redlock { inline namespace v0_3 { namespace detail {
 }
 
 /// Runs on the caller's thread.
-[[nodiscard]] inline Ref<const Claim> claim_of(const std::vector<std::string>& names,
+[[nodiscard]] inline Ref<const Claim> claim_of(const Resources& resources, const LockOptions& how,
                                                const Options& options) {
     auto claim = make_ref<Claim>();
-    claim->resources = names;
+    claim->resources = resources.names();
+    for (std::size_t i = 0; i < claim->resources.size(); ++i) {
+        if (!resources.is_shared(i)) continue;
+        claim->modes.resize(claim->resources.size(), '0');
+        claim->modes[i] = '1';
+    }
+    claim->permits = resources.permits().value_or(0);
+    claim->at_least = how.at_least;
     if (options.fencing) claim->fence_suffix = options.fence_suffix;
     if (options.notify) claim->queue_suffix = options.queue_suffix;
     if (options.observer) ignore_exceptions([&] { claim->observer = options.observer->observer_for_call(); });

@@ -27,12 +27,12 @@ template <class Value, class Impl, class... Arguments>
 
 template <class Transport, class Clock>
 [[nodiscard]] Async<Result<BasicLock<Transport, Clock>>> async_adopt_from(
-    const ImplPtr<Transport, Clock>& impl, const std::vector<std::string>& names, const Token& token,
+    const ImplPtr<Transport, Clock>& impl, const Resources& resources, const Token& token,
     const LockOptions& how, const std::vector<std::uint64_t>& fencing_tokens, AsyncOptions options) {
     using T = Result<BasicLock<Transport, Clock>>;
-    auto fences = fences_to_adopt(impl, names, token, how, fencing_tokens);
+    auto fences = fences_to_adopt(impl, resources, token, how, fencing_tokens);
     if (!fences) return failed_call<T>(std::move(fences).error());
-    const auto claim = claim_of(names, impl->options());
+    const auto claim = claim_of(resources, how, impl->options());
     const auto adopt = [&](Call* call) {
         return impl->adopt(claim, token, *std::move(fences), how.ttl, call);
     };
@@ -54,10 +54,12 @@ template <class Transport, class Clock>
 auto BasicRedlock<Transport, Clock>::async_lock(const Resources& resources, const LockOptions& how,
                                                 AsyncOptions options) -> Async<Result<lock_type>> {
     using T = Result<lock_type>;
-    if (auto bad = detail::check_call(impl_, resources.names(), how))
-        return detail::failed_call<T>(*std::move(bad));
-    const auto claim = detail::claim_of(resources.names(), impl_->options());
-    const auto acquire = [&](detail::Call* call) { return impl_->acquire(claim, how, call); };
+    if (auto bad = detail::check_call(impl_, resources, how)) return detail::failed_call<T>(*std::move(bad));
+    const auto claim = detail::claim_of(resources, how, impl_->options());
+    const auto acquire = [&](detail::Call* call) {
+        return claim->is_joinable() ? impl_->join_or_acquire(claim, how, call)
+                                    : impl_->acquire(claim, how, call);
+    };
     return detail::async_call<detail::Ref<detail::Lease<typename Clock::time_point>>>(
         impl_, acquire, std::move(options), how);
 }
@@ -65,15 +67,15 @@ auto BasicRedlock<Transport, Clock>::async_lock(const Resources& resources, cons
 template <class Transport, class Clock>
 auto BasicRedlock<Transport, Clock>::async_adopt(const Handoff& handoff, const LockOptions& how,
                                                  AsyncOptions options) -> Async<Result<lock_type>> {
-    return detail::async_adopt_from(impl_, handoff.resources, handoff.token, how, handoff.fencing_tokens,
-                                    std::move(options));
+    return detail::async_adopt_from(impl_, detail::resources_of(handoff), handoff.token, how,
+                                    handoff.fencing_tokens, std::move(options));
 }
 
 template <class Transport, class Clock>
 auto BasicRedlock<Transport, Clock>::async_adopt(const Resources& resources, const Token& token,
                                                  const LockOptions& how, AsyncOptions options)
     -> Async<Result<lock_type>> {
-    return detail::async_adopt_from(impl_, resources.names(), token, how, {}, std::move(options));
+    return detail::async_adopt_from(impl_, resources, token, how, {}, std::move(options));
 }
 
 template <class Transport, class Clock>
@@ -83,6 +85,14 @@ Async<Result<void>> BasicLock<Transport, Clock>::async_extend(std::chrono::milli
     if (auto bad = detail::check_lock(impl_, lease_)) return detail::failed_call<T>(*std::move(bad));
     if (auto bad = detail::check_ttl(ttl, impl_->options())) return detail::failed_call<T>(*std::move(bad));
     const auto task = [&](detail::Call* call) { return impl_->extend(lease_, ttl, call); };
+    return detail::async_call<void>(impl_, task, std::move(options));
+}
+
+template <class Transport, class Clock>
+Async<Result<void>> BasicLock<Transport, Clock>::async_share(AsyncOptions options) {
+    using T = Result<void>;
+    if (auto bad = detail::check_lock(impl_, lease_)) return detail::failed_call<T>(*std::move(bad));
+    const auto task = [&](detail::Call* call) { return impl_->share(lease_, call); };
     return detail::async_call<void>(impl_, task, std::move(options));
 }
 

@@ -38,10 +38,23 @@ namespace detail {
     return value;
 }
 
+/// Reads one letter per resource: r if it is read, w if it is written.
+[[nodiscard]] inline std::vector<bool> handoff_modes(std::string_view letters) {
+    const bool has_reader = letters.find('r') != std::string_view::npos;
+    if (!has_reader || letters.find_first_not_of("rw") != std::string_view::npos) not_a_handoff();
+    std::vector<bool> shared;
+    for (const char letter : letters) shared.push_back(letter == 'r');
+    return shared;
+}
+
 }  // namespace detail
 
 REDLOCK_INLINE std::string Handoff::str() const {
-    std::string text = detail::joined({"redlock1 ", token.str(), " ", remaining.count()});
+    std::string modes(resources.size(), 'w');
+    for (std::size_t i = 0; i < modes.size() && i < shared.size(); ++i) modes[i] = shared[i] ? 'r' : 'w';
+    std::string text =
+        modes.find('r') == std::string::npos ? "redlock1" : detail::joined({"redlock2 ", modes});
+    text.append(detail::joined({" ", token.str(), " ", remaining.count()}));
     for (std::size_t i = 0; i < resources.size(); ++i) {
         const std::uint64_t fence = i < fencing_tokens.size() ? fencing_tokens[i] : 0;
         text.append(detail::joined({" ", fence, " ", resources[i].size(), ":", resources[i]}));
@@ -51,7 +64,12 @@ REDLOCK_INLINE std::string Handoff::str() const {
 
 REDLOCK_INLINE Handoff Handoff::parse(std::string_view text) {
     Handoff handoff;
-    if (detail::take_word(text, ' ') != "redlock1") detail::not_a_handoff();
+    const std::string_view version = detail::take_word(text, ' ');
+    if (version == "redlock2") {
+        handoff.shared = detail::handoff_modes(detail::take_word(text, ' '));
+    } else if (version != "redlock1") {
+        detail::not_a_handoff();
+    }
     if (text.starts_with(' '))
         detail::not_a_handoff("this is the text of an empty Handoff: the lock was no longer held");
     handoff.token = Token::parse(detail::take_word(text, ' '));
@@ -71,6 +89,7 @@ REDLOCK_INLINE Handoff Handoff::parse(std::string_view text) {
         if (text.front() != ' ') detail::not_a_handoff();
         text.remove_prefix(1);
     }
+    if (!handoff.shared.empty() && handoff.shared.size() != fences.size()) detail::not_a_handoff();
     if (fences.front() != 0) handoff.fencing_tokens = std::move(fences);
     return handoff;
 }

@@ -75,6 +75,26 @@ std::span<const std::string> BasicLock<Transport, Clock>::resources() const noex
 }
 
 template <class Transport, class Clock>
+bool BasicLock<Transport, Clock>::is_shared() const noexcept {
+    return lease_ && lease_->current_claim().only_reads();
+}
+
+template <class Transport, class Clock>
+bool BasicLock<Transport, Clock>::is_shared(std::string_view resource) const noexcept {
+    if (!lease_) return false;
+    const detail::Claim& claim = lease_->current_claim();
+    for (std::size_t i = 0; i < claim.modes.size(); ++i) {
+        if (claim.resources[i] == resource) return claim.modes[i] == '1';
+    }
+    return false;
+}
+
+template <class Transport, class Clock>
+std::optional<std::size_t> BasicLock<Transport, Clock>::permit() const noexcept {
+    return lease_ && lease_->claim->pool ? std::optional{lease_->claim->permit} : std::nullopt;
+}
+
+template <class Transport, class Clock>
 const Token& BasicLock<Transport, Clock>::token() const noexcept {
     static const Token none;
     return lease_ ? lease_->token : none;
@@ -88,7 +108,7 @@ std::uint64_t BasicLock<Transport, Clock>::fencing_token() const noexcept {
 template <class Transport, class Clock>
 std::uint64_t BasicLock<Transport, Clock>::fencing_token(std::string_view resource) const noexcept {
     const auto names = resources();
-    for (std::size_t i = 0; lease_ && i < lease_->fences.size(); ++i) {
+    for (std::size_t i = 0; i < names.size(); ++i) {
         if (names[i] == resource) return lease_->fencing_token(i);
     }
     return 0;
@@ -123,8 +143,15 @@ Result<void> BasicLock<Transport, Clock>::extend(std::chrono::milliseconds ttl) 
 }
 
 template <class Transport, class Clock>
+Result<void> BasicLock<Transport, Clock>::share() {
+    if (auto bad = detail::check_lock(impl_, lease_)) return *std::move(bad);
+    return impl_->engine().run(impl_->share(lease_, nullptr));
+}
+
+template <class Transport, class Clock>
 Result<void> BasicLock<Transport, Clock>::unlock() noexcept try {
     if (auto bad = detail::check_lock(impl_, lease_)) return *std::move(bad);
+    if (impl_->leave_reading(*lease_)) return {};
     return impl_->engine().run(impl_->release(lease_, nullptr));
 } catch (const std::bad_alloc&) {
     if (lease_ && !impl_->is_forked()) lease_->abandon(impl_->now());
@@ -134,13 +161,16 @@ Result<void> BasicLock<Transport, Clock>::unlock() noexcept try {
 template <class Transport, class Clock>
 Handoff BasicLock<Transport, Clock>::detach() {
     Handoff handoff;
-    if (!lease_ || impl_->is_forked() || !impl_->engine().run(impl_->hand_over(lease_))) return handoff;
+    if (!lease_ || impl_->is_forked()) return handoff;
+    std::optional<Token> token = impl_->engine().run(impl_->hand_over(lease_));
+    if (!token) return handoff;
     // From here on, no other thread extends or shortens the lease.
     const std::chrono::nanoseconds left = detail::time_until(lease_->valid_until(), impl_->now());
     handoff.resources = lease_->claim->resources;
-    handoff.token = lease_->token;
+    for (const char mode : lease_->current_claim().modes) handoff.shared.push_back(mode == '1');
+    handoff.token = *std::move(token);
     if (!lease_->was_shortened()) {
-        handoff.fencing_tokens.assign(lease_->fences.begin(), lease_->fences.end());
+        handoff.fencing_tokens.assign(lease_->current_fences().begin(), lease_->current_fences().end());
     }
     handoff.remaining =
         std::max(std::chrono::milliseconds{0}, std::chrono::duration_cast<std::chrono::milliseconds>(left));

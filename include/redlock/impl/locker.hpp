@@ -7,14 +7,17 @@
 #include <cstddef>
 #include <memory>
 #include <new>
+#include <optional>
 #include <string_view>
 #include <utility>
 
 #include "redlock/core/adoption.hpp"
 #include "redlock/core/algorithm.hpp"
 #include "redlock/core/lease.hpp"
+#include "redlock/core/permits.hpp"
 #include "redlock/core/renewer.hpp"
 #include "redlock/core/round_factory.hpp"
+#include "redlock/core/sharing.hpp"
 #include "redlock/engine/engine.hpp"
 #include "redlock/engine/upcalls.hpp"
 #include "redlock/options.hpp"
@@ -50,13 +53,31 @@ class Locker : public Upcalls<typename Clock::time_point> {
     /// Separate from acquire(), so that a program that never waits does not instantiate Waiting::acquire().
     [[nodiscard]] Acquiring try_acquire(const Ref<const Claim>& claim, std::chrono::milliseconds ttl,
                                         Call* call) {
-        return observed(claim, AcquiredEvent::Way::granted, algorithm_.try_acquire(claim, ttl, call));
+        return observed(claim, AcquiredEvent::Way::granted,
+                        claim->permits != 0    ? algorithm_.try_acquire(permits_, claim, ttl, call)
+                        : claim->is_joinable() ? try_read(claim, ttl, call)
+                                               : algorithm_.try_acquire(algorithm_, claim, ttl, call));
     }
 
     [[nodiscard]] Acquiring acquire(const Ref<const Claim>& claim, const LockOptions& how, Call* call) {
         if (how.wait.count() == 0) return try_acquire(claim, how.ttl, call);
         use_queues();
         return observed(claim, AcquiredEvent::Way::granted, waiting_.acquire(claim, how, call));
+    }
+
+    /// Returns a lease in a reading of this process, or null (R48). It needs no task, and so no engine. Try
+    /// it before try_acquire() and acquire().
+    [[nodiscard]] LeasePtr join(const Ref<const Claim>& claim, const LockOptions& how) {
+        if (!claim->is_joinable() || how.stop.stop_requested()) return nullptr;
+        LeasePtr lease = queues_.join_reading(claim, how.ttl);
+        if (lease && engine_.reporter()) engine_.reporter()->on_joined(*lease);
+        return lease;
+    }
+
+    /// Like acquire(), but tries join() first when the task starts.
+    Acquiring join_or_acquire(Ref<const Claim> claim, LockOptions how, Call* call) {
+        if (LeasePtr lease = join(claim, how)) co_return lease;
+        co_return co_await acquire(claim, how, call);
     }
 
     [[nodiscard]] Acquiring adopt(const Ref<const Claim>& claim, const Token& token, Numbers fences,
@@ -67,6 +88,21 @@ class Locker : public Upcalls<typename Clock::time_point> {
 
     [[nodiscard]] Task<Result<void>> extend(LeasePtr lease, std::chrono::milliseconds ttl, Call* call) {
         return algorithm_.extend(std::move(lease), ttl, call);
+    }
+
+    [[nodiscard]] Task<Result<void>> share(LeasePtr lease, Call* call) {
+        return sharing_.share(std::move(lease), call);
+    }
+
+    /// Ends a valid lease whose token other readers still use, which needs no task. Returns false if the
+    /// lease is any other.
+    [[nodiscard]] bool leave_reading(Lease<TimePoint>& lease) {
+        if (!lease.reading) return false;
+        const TimePoint left_at = now();
+        if (!lease.leave_to_others(left_at)) return false;
+        renewer_.forget(lease);
+        if (engine_.reporter()) engine_.reporter()->on_unlocked(lease, left_at, {});
+        return true;
     }
 
     /// Passes the lease on to a local waiter, or releases it and waits for a quorum.
@@ -91,11 +127,16 @@ class Locker : public Upcalls<typename Clock::time_point> {
         }
     }
 
-    /// See Algorithm::hand_over().
-    Task<bool> hand_over(LeasePtr lease) {
-        const bool is_handed_over = co_await algorithm_.hand_over(lease);
+    /// Returns the token for the adopter, or nothing; see Algorithm::hand_over().
+    Task<std::optional<Token>> hand_over(LeasePtr lease) {
+        std::optional<Token> token;
+        if (!lease->take_token()) {
+            token = co_await sharing_.hand_over(lease);
+        } else if (co_await algorithm_.hand_over(lease)) {
+            token = lease->token;
+        }
         if (lease->state() != LeaseState::held) renewer_.forget(*lease);
-        co_return is_handed_over;
+        co_return token;
     }
 
     // ---- upcalls -----------------------------------------------------------------------------------
@@ -113,6 +154,7 @@ class Locker : public Upcalls<typename Clock::time_point> {
         if (uses_queues_) queues_.on_lease_cut_short(lease);
     }
     void on_lease_ended(const Lease<TimePoint>& lease) noexcept final {
+        if (lease.claim->pool) permits_.on_released(*lease.claim);
         if (uses_queues_) queues_.on_lease_ended(lease);
     }
     void on_lease_unclaimed(const LeasePtr& lease) noexcept final { release_in_background(lease); }
@@ -129,6 +171,14 @@ class Locker : public Upcalls<typename Clock::time_point> {
         if (!uses_queues_) uses_queues_ = true;
     }
 
+    /// Makes a single attempt, and lets other readers join its lease.
+    Acquiring try_read(Ref<const Claim> claim, std::chrono::milliseconds ttl, Call* call) {
+        use_queues();
+        Result<LeasePtr> lease = co_await algorithm_.try_acquire(algorithm_, std::move(claim), ttl, call);
+        if (lease) queues_.open_reading(*lease);
+        co_return lease;
+    }
+
     [[nodiscard]] bool pass_on(Lease<TimePoint>& lease) { return uses_queues_ && queues_.pass_on(lease); }
 
     [[nodiscard]] Acquiring observed(const Ref<const Claim>& claim, AcquiredEvent::Way way, Acquiring task) {
@@ -140,10 +190,12 @@ class Locker : public Upcalls<typename Clock::time_point> {
     RoundFactory<EngineType> rounds_{engine_};
     Algorithm<EngineType> algorithm_{engine_, rounds_};
     Adoption<EngineType> adoption_{engine_, rounds_};
+    Sharing<EngineType> sharing_{engine_, rounds_, algorithm_};
+    Permits<EngineType> permits_{engine_, algorithm_};
     LocalQueues<EngineType> queues_{engine_};
-    Waiting<EngineType> waiting_{engine_, algorithm_, queues_};
+    Waiting<EngineType> waiting_{engine_, algorithm_, permits_, queues_};
     Renewer<EngineType> renewer_{engine_, algorithm_};
-    /// Until a call has waited or a release has notified a rival, nothing in waiting/ runs.
+    /// Until a call has waited or read, or a release has notified a rival, nothing in waiting/ runs.
     std::atomic<bool> uses_queues_{false};
 };
 

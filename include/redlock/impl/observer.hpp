@@ -50,10 +50,13 @@ class LogObserver final : public Observer {
         using Way = AcquiredEvent::Way;
         const std::string_view how = event.way == Way::granted   ? "acquired "
                                      : event.way == Way::adopted ? "adopted "
+                                     : event.way == Way::joined  ? "joined the readers of "
                                                                  : "received ";
         const std::string token =
             event.fencing_token == 0 ? "" : joined({", fencing token ", event.fencing_token});
-        write(Level::debug, {how, in_quotes(event.resources), " after ", in_ms(event.took), token});
+        write(Level::debug, {how, in_quotes(event.resources),
+                             event.is_shared && event.way != Way::joined ? " for reading" : "", " after ",
+                             in_ms(event.took), token});
     }
     void on_not_acquired(const NotAcquiredEvent& event) override {
         const errc code = event.failure.code();
@@ -69,6 +72,9 @@ class LogObserver final : public Observer {
         }
         write(Level::warning, {what, " of ", in_quotes(event.resources), " failed: ",
                                to_string(*event.failure), "; ", in_ms(event.remaining), " left"});
+    }
+    void on_shared(const SharedEvent& event) override {
+        write(Level::debug, {"shared ", in_quotes(event.resources), " after ", in_ms(event.took)});
     }
     void on_renewal_late(const RenewalLateEvent& event) override {
         write(Level::warning,

@@ -60,10 +60,9 @@ template <class Transport, class Clock>
 /// Returns why the call can never work, if it cannot.
 template <class Transport, class Clock>
 [[nodiscard]] std::optional<Failure> check_call(const ImplPtr<Transport, Clock>& impl,
-                                                const std::vector<std::string>& names,
-                                                const LockOptions& how) {
+                                                const Resources& resources, const LockOptions& how) {
     if (auto bad = check_impl(impl)) return bad;
-    if (auto bad = check_names(names, impl->engine().tag())) return bad;
+    if (auto bad = check_resources(resources, impl->engine().tag())) return bad;
     if (auto bad = check_lock_options(how)) return bad;
     return check_ttl(how.ttl, impl->options());
 }
@@ -78,19 +77,28 @@ template <class Transport, class Clock>
     return BasicLock<Transport, Clock>{std::move(impl), *std::move(lease)};
 }
 
+[[nodiscard]] inline Resources resources_of(const Handoff& handoff) {
+    std::vector<ResourceAccess> all;
+    for (std::size_t i = 0; i < handoff.resources.size(); ++i) {
+        all.push_back({handoff.resources[i], i < handoff.shared.size() && handoff.shared[i]});
+    }
+    return all;
+}
+
 /// Returns the fencing tokens that adopt() continues with, or why the call can never work.
 template <class Transport, class Clock>
 [[nodiscard]] Result<Numbers> fences_to_adopt(const ImplPtr<Transport, Clock>& impl,
-                                              const std::vector<std::string>& names, const Token& token,
+                                              const Resources& resources, const Token& token,
                                               const LockOptions& how,
                                               const std::vector<std::uint64_t>& fencing_tokens) {
-    if (auto bad = check_call(impl, names, how)) return *std::move(bad);
+    if (auto bad = check_call(impl, resources, how)) return *std::move(bad);
+    if (resources.permits()) return invalid("to adopt a permit, name its own resource instead of one_of()");
     if (auto bad = check_token(token, fencing_tokens)) return *std::move(bad);
     Numbers fences;
     for (const std::uint64_t fence : fencing_tokens) {
         if (impl->options().fencing) fences.push_back(static_cast<std::int64_t>(fence));
     }
-    if (!fences.empty() && fences.size() != names.size()) {
+    if (!fences.empty() && fences.size() != resources.names().size()) {
         return invalid("each resource needs exactly one fencing token");
     }
     return fences;
@@ -99,13 +107,13 @@ template <class Transport, class Clock>
 /// Takes `impl` by value, because the Redlock may be destroyed during the call.
 template <class Transport, class Clock>
 [[nodiscard]] Result<BasicLock<Transport, Clock>> adopt_from(
-    ImplPtr<Transport, Clock> impl, const std::vector<std::string>& names, const Token& token,
-    const LockOptions& how, const std::vector<std::uint64_t>& fencing_tokens) {
-    auto fences = fences_to_adopt(impl, names, token, how, fencing_tokens);
+    ImplPtr<Transport, Clock> impl, const Resources& resources, const Token& token, const LockOptions& how,
+    const std::vector<std::uint64_t>& fencing_tokens) {
+    auto fences = fences_to_adopt(impl, resources, token, how, fencing_tokens);
     if (!fences) return std::move(fences).error();
     impl->prepare(how);
     auto lease = impl->engine().run(
-        impl->adopt(claim_of(names, impl->options()), token, *std::move(fences), how.ttl, nullptr));
+        impl->adopt(claim_of(resources, how, impl->options()), token, *std::move(fences), how.ttl, nullptr));
     return lock_of(std::move(impl), std::move(lease), how);
 }
 
@@ -139,9 +147,11 @@ template <class Transport, class Clock>
 auto BasicRedlock<Transport, Clock>::try_lock(const Resources& resources, std::chrono::milliseconds ttl)
     -> Result<lock_type> {
     const LockOptions how{.ttl = ttl};
-    if (auto bad = detail::check_call(impl_, resources.names(), how)) return *std::move(bad);
+    if (auto bad = detail::check_call(impl_, resources, how)) return *std::move(bad);
     auto impl = impl_;  // another thread may destroy this Redlock during the call
-    const auto claim = detail::claim_of(resources.names(), impl->options());
+    const auto claim = detail::claim_of(resources, how, impl->options());
+    if (auto joined = impl->join(claim, how))
+        return detail::lock_of(std::move(impl), {std::move(joined)}, how);
     auto lease = impl->engine().run(impl->try_acquire(claim, ttl, nullptr));
     return detail::lock_of(std::move(impl), std::move(lease), how);
 }
@@ -149,13 +159,15 @@ auto BasicRedlock<Transport, Clock>::try_lock(const Resources& resources, std::c
 template <class Transport, class Clock>
 auto BasicRedlock<Transport, Clock>::lock(const Resources& resources, const LockOptions& how)
     -> Result<lock_type> {
-    if (auto bad = detail::check_call(impl_, resources.names(), how)) return *std::move(bad);
+    if (auto bad = detail::check_call(impl_, resources, how)) return *std::move(bad);
     auto impl = impl_;
     impl->prepare(how);
+    const auto claim = detail::claim_of(resources, how, impl->options());
+    if (auto joined = impl->join(claim, how))
+        return detail::lock_of(std::move(impl), {std::move(joined)}, how);
     detail::Call call;
     call.stop = how.stop.itself();
     if (how.wait.count() != 0) call.closing = impl->calls().closing();
-    const auto claim = detail::claim_of(resources.names(), impl->options());
     auto lease = impl->engine().run(call, impl->acquire(claim, how, &call));
     return detail::lock_of(std::move(impl), std::move(lease), how);
 }
@@ -169,7 +181,8 @@ auto BasicRedlock<Transport, Clock>::adopt(const Handoff& handoff, std::chrono::
 template <class Transport, class Clock>
 auto BasicRedlock<Transport, Clock>::adopt(const Handoff& handoff, const LockOptions& how)
     -> Result<lock_type> {
-    return detail::adopt_from(impl_, handoff.resources, handoff.token, how, handoff.fencing_tokens);
+    return detail::adopt_from(impl_, detail::resources_of(handoff), handoff.token, how,
+                              handoff.fencing_tokens);
 }
 
 template <class Transport, class Clock>
@@ -181,7 +194,7 @@ auto BasicRedlock<Transport, Clock>::adopt(const Resources& resources, const Tok
 template <class Transport, class Clock>
 auto BasicRedlock<Transport, Clock>::adopt(const Resources& resources, const Token& token,
                                            const LockOptions& how) -> Result<lock_type> {
-    return detail::adopt_from(impl_, resources.names(), token, how, {});
+    return detail::adopt_from(impl_, resources, token, how, {});
 }
 
 template <class Transport, class Clock>

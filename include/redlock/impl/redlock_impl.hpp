@@ -71,6 +71,7 @@ class RedlockImpl final : public Locker<Transport, Clock> {
 
     /// Starts the renewals of a new lease. Without them it is still watched if an observer needs its expiry.
     void hold(const LeasePtr& lease, const LockOptions& how) {
+        if (how.at_least.count() > 0) lease->keep_until = lease->acquired_at + how.at_least;
         if (how.renew) {
             lease->renewal = {how.ttl, lease->acquired_at + std::min(how.renew_limit, max_duration)};
             return renewer().watch(lease);
@@ -94,7 +95,7 @@ class RedlockImpl final : public Locker<Transport, Clock> {
             impl->release_in_background(lease);
             return drop_without_waiting(std::move(impl));
         }
-        if (lease->state() == LeaseState::released) return;
+        if (impl->leave_reading(*lease) || lease->state() == LeaseState::released) return;
         const TimePoint until = impl->now() + impl->options().node_timeout;
         try {
             if (impl->algorithm().has_many_background_releases()) {

@@ -152,6 +152,12 @@ REDLOCK_INLINE auto Shards::place(const Resources& resources) -> Result<Place> {
             {detail::in_quotes(names.front()), " and ", detail::in_quotes(name),
              " need a common hash tag to be locked together, as in {order 7}/items and {order 7}/bill"}));
     }
+    if (resources.permits() && detail::hash_tag_of(names.front()).empty()) {
+        return detail::invalid(
+            detail::joined({"the permits of ", detail::in_quotes(names.front()),
+                            " need a hash tag to stay on one shard: write ",
+                            detail::in_quotes(detail::joined({"{", names.front(), "}"}))}));
+    }
     if (const std::string_view tag = detail::hash_tag_of(names.front()); is_own_tag(tag)) {
         return detail::invalid(detail::joined({detail::in_quotes(names.front()),
                                                " would get a second tag, and be another lock: leave out {",
@@ -159,10 +165,9 @@ REDLOCK_INLINE auto Shards::place(const Resources& resources) -> Result<Place> {
     }
     const std::size_t index = index_of(names.front());
     Entry& shard = shards_[index];
-    std::vector<std::string> keys;
-    keys.reserve(names.size());
-    for (const std::string& name : names) keys.push_back(shard.prefix + name);
-    return Place{index, shard.locks, keys};
+    Resources keys = resources;
+    for (std::string& name : keys.names_) name.insert(0, shard.prefix);
+    return Place{index, shard.locks, std::move(keys)};
 }
 
 /// The names in a Handoff already have their prefix.

@@ -277,6 +277,7 @@ class Node {
         Sent sent = confirm_master(traits);
         if (sent == Sent::accepted) {
             if (options().ask_nodes && clock_watch.is_due(round->started)) ask_time();
+            if (forms_.needs_load_first(round->command)) send_own(load_command(*round->command.script()));
             by_text = forms_.needs_text(round->command);
             sent = forms_.write(round->command, by_text,
                                 [this](std::string_view bytes) { return transport().send(index_, bytes); });

@@ -19,7 +19,7 @@ class RequestForms {
     void on_up(const NodeInfo& info) {
         scripts_ = info.scripts;
         loads_scripts_ = info.loads_scripts;
-        sent_by_text_ = 0;
+        sent_ = 0;
         native_release.on_up(info);
     }
 
@@ -28,8 +28,14 @@ class RequestForms {
     [[nodiscard]] bool needs_text(const Command& command) noexcept {
         if (command.script() == nullptr || native_release.replaces(command)) return false;
         if (scripts_ == Scripts::by_text) return true;
-        const std::uint32_t bit = 1U << command.script()->index;
-        return !loads_scripts_ && (std::exchange(sent_by_text_, sent_by_text_ | bit) & bit) == 0;
+        return !loads_scripts_ && is_first_use(*command.script());
+    }
+
+    /// The login loads only the scripts of exclusive locks. Returns true if this one must be loaded first.
+    [[nodiscard]] bool needs_load_first(const Command& command) noexcept {
+        const Script* const script = command.script();
+        if (script == nullptr || script->index < loaded_scripts.size()) return false;
+        return scripts_ == Scripts::by_name && loads_scripts_ && is_first_use(*script);
     }
 
     /// Calls `send` with the request's bytes.
@@ -50,14 +56,19 @@ class RequestForms {
     /// Call if the node has forgotten a script that is not resent. Returns true if the caller must load it.
     [[nodiscard]] bool needs_load() noexcept {
         if (scripts_ != Scripts::by_name) return false;
-        if (!loads_scripts_) sent_by_text_ = 0;
+        if (!loads_scripts_) sent_ = 0;
         return loads_scripts_;
     }
 
    private:
+    [[nodiscard]] bool is_first_use(const Script& script) noexcept {
+        const std::uint32_t bit = 1U << script.index;
+        return (std::exchange(sent_, sent_ | bit) & bit) == 0;
+    }
+
     Scripts scripts_ = Scripts::by_name;
-    bool loads_scripts_ = true;       ///< see NodeInfo
-    std::uint32_t sent_by_text_ = 0;  ///< one bit per script, for this connection
+    bool loads_scripts_ = true;  ///< see NodeInfo
+    std::uint32_t sent_ = 0;     ///< one bit for each script whose text this connection has carried
 };
 
 }}}  // namespace redlock::detail

@@ -58,6 +58,10 @@ class Reporter {
         });
     }
 
+    void on_joined(const Lease<TimePoint>& lease) const noexcept {
+        on_acquired(lease, AcquiredEvent::Way::joined, lease.acquired_at);
+    }
+
     /// The call counts as waiting until on_wait_ended().
     void on_waiting(const ClaimPtr& claim) const noexcept {
         queue_->add_waiting(1);
@@ -81,7 +85,7 @@ class Reporter {
     void on_extended(const Lease<TimePoint>& lease, const Extension<TimePoint>& extension,
                      const Result<void>& result) const noexcept {
         const TimePoint now = engine_.now();
-        post(&Observer::on_extended, lease.claim, [&](ExtendedEvent& event) {
+        post(&Observer::on_extended, lease, [&](ExtendedEvent& event) {
             if (!result) event.failure = result.error().code();
             event.is_renewal = !extension.requested_ttl;
             event.took = in_us(now - extension.requested_at);
@@ -89,15 +93,22 @@ class Reporter {
         });
     }
 
+    void on_shared(const Lease<TimePoint>& lease, TimePoint began) const noexcept {
+        post(&Observer::on_shared, lease, [&](SharedEvent& event) {
+            event.took = in_us(engine_.now() - began);
+            event.fencing_token = lease.fencing_token(0);
+        });
+    }
+
     void on_renewal_late(const Lease<TimePoint>& lease, TimePoint now) const noexcept {
-        post(&Observer::on_renewal_late, lease.claim,
+        post(&Observer::on_renewal_late, lease,
              [&](RenewalLateEvent& event) { event.remaining = in_us(lease.remaining(now)); });
     }
 
     /// Reports a loss only once, although the renewer, an extension and the release may all notice it.
     void on_lost(Lease<TimePoint>& lease, TimePoint now, bool is_revoked = false) const noexcept {
         lease.report_loss_once([&](bool was_revoked, TimePoint valid_until) {
-            post(&Observer::on_lost, lease.claim, [&](LostEvent& event) {
+            post(&Observer::on_lost, lease, [&](LostEvent& event) {
                 event.reason = is_revoked || was_revoked ? LostEvent::Reason::revoked
                                                          : expiry_reason(lease, valid_until);
                 event.held_for = in_us(now - lease.acquired_at);
@@ -124,16 +135,25 @@ class Reporter {
         const auto make = [&] {
             E event;
             event.resources = claim->resources;
+            event.is_shared = claim->only_reads();
             fill(event);
             return event;
         };
         queue_->post(function, make, claim);
     }
 
+    template <class E, class Fill>
+    void post(void (Observer::*function)(const E&), const Lease<TimePoint>& lease,
+              const Fill& fill) const noexcept {
+        post(function, ClaimPtr{&lease.current_claim()}, fill);
+    }
+
     void on_acquired(const Lease<TimePoint>& lease, AcquiredEvent::Way way, TimePoint began) const noexcept {
         const TimePoint now = engine_.now();
-        post(&Observer::on_acquired, lease.claim, [&](AcquiredEvent& event) {
-            event.way = lease.was_passed_on() ? AcquiredEvent::Way::passed_on : way;
+        post(&Observer::on_acquired, lease, [&](AcquiredEvent& event) {
+            event.way = way;
+            if (lease.was_passed_on())
+                event.way = lease.reading ? AcquiredEvent::Way::joined : AcquiredEvent::Way::passed_on;
             event.took = in_us(now - began);
             event.remaining = in_us(lease.remaining(now));
             event.fencing_token = lease.fencing_token(0);
@@ -151,7 +171,7 @@ class Reporter {
 
     void on_released(const Lease<TimePoint>& lease, TimePoint when, ReleasedEvent::Way way,
                      const Result<void>& result) const noexcept {
-        post(&Observer::on_released, lease.claim, [&](ReleasedEvent& event) {
+        post(&Observer::on_released, lease, [&](ReleasedEvent& event) {
             event.way = way;
             if (!result) event.failure = result.error().code();
             event.held_for = in_us(when - lease.acquired_at);

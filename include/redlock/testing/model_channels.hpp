@@ -2,8 +2,10 @@
 // The channels of the Redis model, and the notices that go through them.
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -35,31 +37,78 @@ class ModelChannels {
     /// Returns the messages published since the last call, in order.
     [[nodiscard]] std::vector<Notice> take_notices() { return std::exchange(notices_, {}); }
 
-    /// Notifies the first waiter that has a subscriber, and removes it. Returns false if there is none.
-    bool notify_next(ModelStore& store, std::string_view queue, std::string_view resource) {
-        if (store.pttl(queue) < 0) return false;
-        for (int i = 0; i < calls_max; ++i) {
-            const std::string first = store.first_member(queue);
-            if (!ModelStore::is_waiter(first)) return false;
-            store.erase_member(queue, first);
-            if (!is_permitted_) return false;
-            const std::size_t space_at = first.find(' ');
-            const std::string payload = first.substr(space_at + 1).append(" ").append(resource);
-            if (publish(std::string_view{first}.substr(0, space_at), payload) > 0) return true;
+    /// Does what lua::notify_next does, and with `calls` what lua::wake does to a writer. Returns true if it
+    /// notified anyone.
+    bool notify_next(ModelStore& store, std::string_view queue, std::string_view resource,
+                     bool is_read = false, bool calls = false) {
+        const std::int64_t life = store.pttl(queue);
+        if (life < 0) return false;
+        bool has_notified = false;
+        const auto waiters = store.members_of(queue);
+        for (std::size_t i = 0; i < std::min(waiters.size(), calls_max); ++i) {
+            const std::string& waiter = waiters[i].name;
+            if (!ModelStore::is_waiter(waiter)) break;
+            const std::size_t zeros = zeros_of(waiter);
+            if (is_read && zeros == 0) break;
+            if (is_read && zeros > 1) continue;
+            store.erase_member(queue, waiter);
+            if (!is_permitted_) break;
+            if (publish(waiter, waiter.substr(waiter.find(' ') + 1).append(" ").append(resource)) == 0)
+                continue;
+            if (calls && zeros == 0) {
+                store.add_member(queue, called + store.now_us(), waiter);
+                store.expire(queue, store.now_ms() + std::max(life, call_ms));
+            }
+            if (zeros != 1) return true;
+            has_notified = is_read = true;
         }
-        return false;
+        return has_notified;
     }
 
+    /// Does what lua::writer_ahead does. Without `since` only a writer that was called counts.
+    std::optional<std::int64_t> writer_ahead(ModelStore& store, std::string_view queue,
+                                             std::int64_t since = INT64_MIN) {
+        constexpr std::size_t tail = 8;
+        constexpr std::size_t head = 128;
+        const std::int64_t life = store.pttl(queue);
+        for (const bool is_tail : {true, false}) {
+            auto waiters = life < 0 ? std::vector<ModelStore::Member>{} : store.members_of(queue);
+            if (!is_tail) waiters.resize(std::min(waiters.size(), head));
+            for (std::size_t i = is_tail && waiters.size() > tail ? waiters.size() - tail : 0;
+                 i < waiters.size(); ++i) {
+                const auto& [score, name] = waiters[i];
+                if (!ModelStore::is_waiter(name) || zeros_of(name) != 0 || (score >= since && score < called))
+                    continue;
+                const std::int64_t left =
+                    score < called ? life
+                                   : std::min(life, call_ms - (store.now_us() + called - score) / 1000);
+                if (left > 0 && (!is_permitted_ || publish(name, "0") > 0)) return left;
+                store.erase_member(queue, name);
+            }
+        }
+        return std::nullopt;
+    }
+
+    /// The score of a writer that was called, before the time is added.
+    static constexpr std::int64_t called = 4'000'000'000'000'000;
+
    private:
-    static constexpr int calls_max = 100;  // per script run
+    static constexpr std::int64_t call_ms = 100;
+    static constexpr std::size_t calls_max = 100;  // per script run
 
     struct Subscription {
         std::uint32_t subscriber;
         std::string channel;
     };
 
-    /// Returns the number of receivers.
-    std::size_t publish(std::string_view channel, const std::string& payload) {
+    [[nodiscard]] static std::size_t zeros_of(std::string_view waiter) noexcept {
+        const std::string_view number = waiter.substr(waiter.find(' ') + 1);
+        return std::min(number.find_first_not_of('0'), number.size());
+    }
+
+    /// Publishes on a waiter's channel, and returns the number of receivers.
+    std::size_t publish(std::string_view waiter, const std::string& payload) {
+        const std::string_view channel = waiter.substr(0, waiter.find(' '));
         std::size_t receivers = 0;
         for (const Subscription& subscription : subscriptions_) {
             if (subscription.channel != channel) continue;

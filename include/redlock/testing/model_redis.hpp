@@ -11,8 +11,8 @@
 #include <string>
 #include <string_view>
 
+#include "redlock/core/every_script.hpp"
 #include "redlock/core/meta_scripts.hpp"
-#include "redlock/core/scripts.hpp"
 #include "redlock/testing/model_channels.hpp"
 #include "redlock/testing/model_meta.hpp"
 #include "redlock/testing/model_scripts.hpp"

@@ -13,8 +13,10 @@
 #include <utility>
 #include <vector>
 
-#include "redlock/core/scripts.hpp"
+#include "redlock/core/every_script.hpp"
 #include "redlock/testing/model_channels.hpp"
+#include "redlock/testing/model_queues.hpp"
+#include "redlock/testing/model_readers.hpp"
 #include "redlock/testing/model_store.hpp"
 #include "redlock/testing/resp.hpp"
 #include "redlock/text/sha1.hpp"
@@ -33,6 +35,13 @@ class ModelScripts {
         const auto key_count = static_cast<std::size_t>(ModelStore::number(words[0]));
         if (key_count >= words.size()) return ModelReply::error("ERR wrong number of keys");
         Scope scope{words.subspan(1, key_count), {}, words.subspan(1 + key_count)};
+        if (ModelQueues::runs(script))
+            return ModelQueues{store_, channels_, scope.resources, scope.arguments}.run(script);
+        if (script.index >= read_script.index) {
+            return ModelReaders{store_, may_use_queues_ ? &channels_ : nullptr, scope.resources,
+                                scope.arguments}
+                .run(script);
+        }
         const bool is_extend = &script == &extend_script;
         const std::string_view last = scope.arguments.empty() ? "" : scope.arguments.back();
         scope.is_exact = is_extend && last == "exactly";
@@ -40,31 +49,28 @@ class ModelScripts {
         if (scope.is_exact || scope.is_above) {
             scope.arguments = scope.arguments.first(scope.arguments.size() - 1);
         }
-        const bool is_waiting = &script == &enlist_script || &script == &delist_script;
+
         // For an extend or a put-back, the number of arguments shows whether there are counters.
         const bool holds = is_extend || &script == &put_back_script;
         const bool is_adopt = &script == &adopt_script;
-        if (&script == &fenced_acquire_script || &script == &commit_script || is_waiting || is_adopt ||
+        if (&script == &fenced_acquire_script || &script == &commit_script || is_adopt ||
             &script == &peek_script || (holds && scope.arguments.size() > 2)) {
             scope.companions = scope.resources.subspan(key_count / 2);
             scope.resources = scope.resources.first(key_count / 2);
         }
-        if (!is_complete(script, scope))
-            return ModelReply::error("ERR wrong number of arguments for the script");
+        if (!is_complete(script, scope)) return ModelReply::wrong_arguments();
         if (&script == &peek_script) return peek(scope);
         if (is_adopt) return adopt(scope);
         if (&script == &commit_script) return commit(scope);
         if (is_extend) return extend(scope);
         if (&script == &put_back_script) return put_back(scope);
-        if (&script == &release_script) return release(scope);
-        if (&script == &enlist_script) return enlist(scope);
-        return is_waiting ? delist(scope) : acquire(scope);
+        return &script == &release_script ? release(scope) : acquire(scope);
     }
 
    private:
     using Entry = ModelStore::Entry;
 
-    /// The inputs of a script call: the resources, their companion keys (counters or queues) and the
+    /// The inputs of a script call: the resources, their counters and the
     /// arguments.
     struct Scope {
         Words resources;
@@ -83,18 +89,15 @@ class ModelScripts {
         if (&script == &fenced_acquire_script) return count >= 4 + k;
         if (&script == &adopt_script || &script == &commit_script) return count >= 2 + k;
         if (&script == &extend_script || &script == &put_back_script) return count >= (k == 0 ? 2 : 3 + k);
-        if (&script == &peek_script) return k == 1;
-        return count >= (&script == &enlist_script ? 3U : 1U);
+        if (&script == &peek_script) return k == 1 && count == 1;
+        return count >= 1;
     }
-
-    [[nodiscard]] static ModelReply foreign() { return ModelReply::error("FOREIGN it is not one of ours"); }
 
     ModelReply acquire(const Scope& scope) {
         for (std::size_t i = 0; i < scope.resources.size(); ++i) {
             if (!store_.exists(scope.resources[i])) continue;
             const auto place = static_cast<std::int64_t>(i) + 1;
-            const Entry& entry = *store_.find(scope.resources[i]);
-            const std::int64_t holder = digest_of(ModelStore::is_string(entry) ? entry.value : "");
+            const std::int64_t holder = store_.holder_of(scope.resources[i]);
             return {ModelReply::Kind::array, 0, {}, {0, place, store_.pttl(scope.resources[i]), holder}};
         }
         if (scope.arguments.empty()) return {ModelReply::Kind::array, 0, {}, {1}};  // a probe
@@ -123,15 +126,10 @@ class ModelScripts {
     /// argument that holds the counters' ttl. The proposals follow that argument.
     ModelReply count_on(const Scope& scope, std::size_t ttl, std::int64_t numbers) {
         ModelReply reply{ModelReply::Kind::array, 0, {}, {1}};
-        constexpr std::int64_t day_us = 86'400'000'000;
         for (std::size_t i = 0; i < scope.companions.size(); ++i) {
-            const auto counter = store_.counter_at(scope.companions[i]);
-            if (!counter || *counter + numbers > ModelStore::largest_counter) return foreign();
-            std::int64_t proposal =
-                std::min(ModelStore::number(scope.arguments[ttl + 1 + i]), ModelStore::largest_counter);
-            const bool is_near = store_.exists(scope.companions[i]) && proposal <= *counter + day_us;
-            if (!is_near) proposal = std::min(proposal, store_.now_us() + day_us);
-            reply.elements.push_back(std::max(*counter + numbers, proposal));
+            const auto value = store_.next_value(scope.companions[i], scope.arguments[ttl + 1 + i], numbers);
+            if (!value) return ModelReply::foreign();
+            reply.elements.push_back(*value);
         }
         for (std::size_t i = 0; i < scope.companions.size(); ++i) {
             const std::string value = std::to_string(reply.elements[1 + i]);
@@ -159,7 +157,7 @@ class ModelScripts {
             if (!store_.has(scope.resources[i], scope.arguments[0])) return ModelReply::number(0);
             const auto counter = store_.counter_at(scope.companions[i]);
             const std::int64_t fence = ModelStore::number(scope.arguments[2 + i]);
-            if (!counter || fence > ModelStore::largest_counter) return foreign();
+            if (!counter || fence > ModelStore::largest_counter) return ModelReply::foreign();
             if (*counter + (scope.is_above ? 1 : 0) > fence) return ModelReply::number(0);
         }
         store_.before_write();
@@ -177,7 +175,7 @@ class ModelScripts {
             if (scope.companions.empty()) continue;
             const auto counter = store_.counter_at(scope.companions[i]);
             const std::int64_t fence = ModelStore::number(scope.arguments[3 + i]);
-            if (!counter || fence > ModelStore::largest_counter) return foreign();
+            if (!counter || fence > ModelStore::largest_counter) return ModelReply::foreign();
             if (*counter > fence) return ModelReply::number(0);
         }
         return std::nullopt;
@@ -240,6 +238,14 @@ class ModelScripts {
         ModelReply reply{ModelReply::Kind::array, 0, {}, {store_.pttl(scope.resources[0]), counter}};
         reply.has_text = true;
         if (holder == nullptr) return reply;
+        if (const auto reading = ModelStore::reading_in(holder)) {
+            std::size_t count = 0;
+            for (const auto& reader : store_.members_of(scope.arguments[0])) {
+                if (reading->sole.empty() && reader.score * 1000 > store_.now_us()) ++count;
+            }
+            reply.text = "readers " + std::to_string(std::clamp<std::size_t>(count, 1, 1000));
+            return reply;
+        }
         const std::string_view token = std::string_view{holder->value}.substr(0, 1024);
         reply.text.assign(sha1_hex(token).data(), 8);
         constexpr std::size_t random_size = 40;  // a token with an owner is "<owner>:<random>"
@@ -250,55 +256,6 @@ class ModelScripts {
             token.find_first_not_of("0123456789abcdefABCDEF", colon + 1) == std::string_view::npos;
         if (has_owner) reply.text.append(" ").append(token.substr(0, colon));
         return reply;
-    }
-
-    // ---- waiting -----------------------------------------------------------------------------------
-
-    ModelReply enlist(const Scope& scope) {
-        std::vector<std::size_t> held;
-        for (std::size_t i = 0; i < scope.resources.size(); ++i) {
-            if (!store_.exists(scope.resources[i])) continue;
-            if (!store_.queue_left(scope.companions[i])) return foreign();
-            held.push_back(i);
-        }
-        if (held.empty()) return ModelReply::number(0);
-        store_.before_write();
-        std::int64_t longest = 0;
-        std::int64_t rank = 0;
-        std::string holders;
-        for (const std::size_t i : held) {
-            const std::string_view queue = scope.companions[i];
-            store_.add_member(queue, ModelStore::number(scope.arguments[1]), scope.arguments[0]);
-            if (store_.pttl(queue) < ModelStore::number(scope.arguments[2])) {
-                store_.expire(queue, store_.in_ms(scope.arguments[2]));
-            }
-            const std::int64_t left = store_.pttl(scope.resources[i]);
-            longest = std::max(longest, left < 0 ? ModelStore::largest_counter : left);
-            rank = std::max(rank, store_.rank_of(queue, scope.arguments[0]));
-            const Entry& holder = *store_.find(scope.resources[i]);
-            if (ModelStore::is_string(holder)) holders += holder.value;
-        }
-        return {ModelReply::Kind::array, 0, {}, {1, longest, rank, digest_of(holders)}};
-    }
-
-    /// Returns the first 12 digits of the text's SHA-1.
-    [[nodiscard]] static std::int64_t digest_of(std::string_view text) {
-        const auto sha1 = sha1_hex(text);
-        std::int64_t digest = 0;
-        std::from_chars(sha1.data(), sha1.data() + 12, digest, 16);
-        return digest;
-    }
-
-    ModelReply delist(const Scope& scope) {
-        bool has_begun = false;
-        for (std::size_t i = 0; i < scope.resources.size(); ++i) {
-            if (store_.queue_left(scope.companions[i]).value_or(-2) < 0) continue;
-            if (!std::exchange(has_begun, true)) store_.before_write();
-            const bool was_there = store_.erase_member(scope.companions[i], scope.arguments[0]);
-            if (was_there || store_.exists(scope.resources[i])) continue;
-            channels_.notify_next(store_, scope.companions[i], scope.resources[i]);
-        }
-        return ModelReply::number(1);
     }
 
     ModelStore& store_;

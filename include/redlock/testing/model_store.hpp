@@ -14,6 +14,8 @@
 #include <utility>
 #include <vector>
 
+#include "redlock/core/lua.hpp"
+#include "redlock/text/sha1.hpp"
 #include "redlock/version.hpp"
 
 namespace redlock { inline namespace v0_3 { namespace detail {
@@ -119,6 +121,54 @@ class ModelStore {
                                        [&](const Member& member) { return member.name == name; });
         return std::count_if(members.begin(), members.end(),
                              [&](const Member& member) { return is_before(member, *self); });
+    }
+
+    /// Returns the members of a sorted set, in order.
+    [[nodiscard]] std::vector<Member> members_of(std::string_view key) {
+        const Entry* entry = find(key);
+        std::vector<Member> members = entry == nullptr ? std::vector<Member>{} : entry->members;
+        std::sort(members.begin(), members.end(), is_before);
+        return members;
+    }
+
+    /// What a resource's value says about its readers.
+    struct Reading {
+        std::int64_t floor = 0;
+        std::string sole{};  ///< empty if the readers are in their set
+    };
+
+    [[nodiscard]] static std::optional<Reading> reading_in(const Entry* entry) {
+        constexpr std::string_view prefix = "redlock:readers ";
+        if (entry == nullptr || !entry->value.starts_with(prefix)) return std::nullopt;
+        const std::string_view rest = std::string_view{entry->value}.substr(prefix.size());
+        const std::string_view floor = rest.substr(0, rest.find(' '));
+        if (!is_digits(floor)) return std::nullopt;
+        return Reading{number(floor), std::string{rest.substr(std::min(floor.size() + 1, rest.size()))}};
+    }
+    [[nodiscard]] std::optional<Reading> reading_at(std::string_view key) { return reading_in(find(key)); }
+
+    /// Returns the next value of a fencing counter, as lua::next_values does.
+    [[nodiscard]] std::optional<std::int64_t> next_value(std::string_view key, std::string_view proposed,
+                                                         std::int64_t numbers = 1) {
+        constexpr std::int64_t day_us = 86'400'000'000;
+        const auto counter = counter_at(key);
+        if (!counter || *counter + numbers > largest_counter) return std::nullopt;
+        std::int64_t proposal = std::min(number(proposed), largest_counter);
+        if (!exists(key) || proposal > *counter + day_us) proposal = std::min(proposal, now_us_ + day_us);
+        return std::max(*counter + numbers, proposal);
+    }
+
+    /// Returns the first 12 digits of the text's SHA-1.
+    [[nodiscard]] static std::int64_t digest_of(std::string_view text) {
+        const auto sha1 = sha1_hex(text);
+        std::int64_t digest = 0;
+        std::from_chars(sha1.data(), sha1.data() + 12, digest, 16);
+        return digest;
+    }
+
+    /// Returns how a denial names the holder of a key that exists.
+    [[nodiscard]] std::int64_t holder_of(std::string_view key) {
+        return reading_at(key) ? held_by_readers : digest_of(find(key)->value);
     }
 
     /// Returns the member with the lowest score, or an empty string if there is none.

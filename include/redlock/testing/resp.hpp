@@ -32,6 +32,13 @@ struct ModelReply {
     [[nodiscard]] static ModelReply wrong_type() {
         return error("WRONGTYPE Operation against a key holding the wrong kind of value");
     }
+    [[nodiscard]] static ModelReply numbers(std::vector<std::int64_t> values) {
+        return {Kind::array, 0, {}, std::move(values)};
+    }
+    [[nodiscard]] static ModelReply foreign() { return error("FOREIGN it is not one of ours"); }
+    [[nodiscard]] static ModelReply wrong_arguments() {
+        return error("ERR wrong number of arguments for the script");
+    }
     /// Returns the error for what Redis would do, but the model does not.
     [[nodiscard]] static ModelReply unsupported(std::string_view what) {
         return error(std::string{"ERR a redlock::testing node does not support "}.append(what));

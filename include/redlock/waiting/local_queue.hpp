@@ -6,8 +6,10 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
+#include <new>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -20,14 +22,41 @@
 
 namespace redlock { inline namespace v0_3 { namespace detail {
 
+/// Identifies a queue. Readers, writers and waiters for permits have queues of their own.
+struct QueueName {
+    std::vector<std::string> resources;
+    std::string modes;
+    std::size_t permits = 0;
+};
+
+/// Orders names of queues, and anything with the same fields.
+struct ByQueueName {
+    using is_transparent = void;  // NOLINT(readability-identifier-naming)
+
+    template <class A, class B>
+    bool operator()(const A& a, const B& b) const noexcept {
+        if (a.permits != b.permits) return a.permits < b.permits;
+        return a.modes != b.modes ? a.modes < b.modes : a.resources < b.resources;
+    }
+};
+
+/// Names the queue of the writers that want a reader's resources.
+struct WritersOf {
+    const std::vector<std::string>& resources;
+    std::string_view modes{};
+    std::size_t permits = 0;
+};
+
 /// The mutex of LocalQueues guards it. A *rival* is a waiter in another process.
 template <class TimePoint>
 struct LocalQueue {
-    const std::vector<std::string>* resources = nullptr;
+    const QueueName* name = nullptr;
     List<Waiter<TimePoint>> waiters{};
-    std::int64_t count = 0;        ///< the length of `waiters`
-    std::size_t deciding = 0;      ///< counts the waiters that have stepped out to run RetryPolicy::decide
-    Ref<Lease<TimePoint>> held{};  ///< the lease that a waiter got, until it is released
+    std::int64_t count = 0;    ///< the length of `waiters`
+    std::size_t deciding = 0;  ///< counts the waiters that have stepped out to run RetryPolicy::decide
+    Ref<Lease<TimePoint>>
+        held{};  ///< the lease that a waiter got, until it is released; never a reader's or a permit
+    Ref<Lease<TimePoint>> joinable{};  ///< a lease of the latest reading, until that is released
     /// When the nodes stopped answering. It is empty while a quorum answers.
     std::optional<TimePoint> silent_since{};
 
@@ -48,7 +77,7 @@ struct LocalQueue {
     LocalQueue* next = nullptr;
 
     [[nodiscard]] bool is_unused() const noexcept {
-        return waiters.empty() && deciding == 0 && !held && !is_remembered;
+        return waiters.empty() && deciding == 0 && !held && !joinable && !is_remembered;
     }
 
     [[nodiscard]] bool is_held(TimePoint now) const { return held && held->remaining(now).count() > 0; }
@@ -61,6 +90,38 @@ struct LocalQueue {
     void remove(Waiter<TimePoint>& waiter) noexcept {
         waiters.remove(waiter);
         --count;
+    }
+
+    /// Ends the wait of a queued waiter whose `lease` is set. The waiter may be gone when this returns.
+    [[nodiscard]] Wakeup<TimePoint> dismiss(Waiter<TimePoint>& waiter) noexcept {
+        remove(waiter);
+        waiter.queue = nullptr;
+        Wakeup<TimePoint> wakeup = waiter.wakeup;
+        waiter.state.store(WaiterState::passed, std::memory_order_release);
+        return wakeup;
+    }
+
+    /// Returns a new lease in the latest reading, or null (R48).
+    template <class Engine>
+    [[nodiscard]] Ref<Lease<TimePoint>> join_reading(const Ref<const Claim>& claim,
+                                                     std::chrono::milliseconds ttl, Engine& engine) const {
+        if (!joinable || !claim->is_joinable()) return nullptr;
+        auto lease = joinable->join(claim, ttl, engine.now(), engine.options());
+        if (lease && engine.reporter()) engine.reporter()->count_as_held(*lease);
+        return lease;
+    }
+
+    /// Lets later calls join the lease's reading, and lets the queued ones join it now.
+    template <class Engine>
+    void open_reading(const Ref<Lease<TimePoint>>& lease, Engine& engine) noexcept try {
+        joinable = lease;
+        for (Waiter<TimePoint>* each = next_at(engine.now()); each != nullptr;) {
+            Waiter<TimePoint>& waiter = *std::exchange(each, each->next);
+            if (waiter.state != WaiterState::queued || waiter.is_cancelled) continue;
+            waiter.lease = join_reading(waiter.claim, waiter.how.ttl, engine);
+            if (waiter.lease) dismiss(waiter).notify(engine);
+        }
+    } catch (const std::bad_alloc&) {  // the others ask the nodes
     }
 
     /// Returns the first waiter that still wants the lock, or null.

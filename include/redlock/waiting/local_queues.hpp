@@ -2,7 +2,7 @@
 // The queues of this process, one for each list of resources.
 //
 // Only the first waiter of a queue asks the nodes. While this process holds the resources none does, because
-// unlock() passes the lease on to the next waiter.
+// unlock() passes the lease on to the next waiter. Readers do not wait for that: they join the first.
 #pragma once
 
 #include <algorithm>
@@ -13,6 +13,7 @@
 #include <cstdint>
 #include <map>
 #include <mutex>
+#include <new>
 #include <optional>
 #include <string>
 #include <utility>
@@ -71,7 +72,9 @@ class LocalQueues {
         if (waiter.queue == nullptr) return;
         QueueType& queue = *std::exchange(waiter.queue, nullptr);
         queue.remove(waiter);
-        if (waiter.lease) {
+        if (waiter.lease && waiter.lease->reading) {
+            queue.open_reading(waiter.lease, engine_);
+        } else if (waiter.lease && !waiter.claim->only_reads() && waiter.claim->permits == 0) {
             queue.held = waiter.lease;
             queue.passes = 0;
         }
@@ -192,16 +195,37 @@ class LocalQueues {
         remember(*waiter.queue, until);
     }
 
+    // ---- readers -----------------------------------------------------------------------------------
+
+    /// Returns a lease in a reading of this process, or null. No reader joins while a local writer waits.
+    [[nodiscard]] Ref<Lease<TimePoint>> join_reading(const Ref<const Claim>& claim,
+                                                     std::chrono::milliseconds ttl) {
+        if (!claim->is_joinable() || are_empty()) return nullptr;
+        const Lock lock{mutex_};
+        const QueueType* const queue = find(*claim);
+        const auto writers = queues_.find(WritersOf{claim->resources});
+        if (queue == nullptr || (writers != queues_.end() && writers->second.count > 0)) return nullptr;
+        return queue->join_reading(claim, ttl, engine_);
+    }
+
+    /// Lets other readers join a lease that was acquired without waiting.
+    void open_reading(const Ref<Lease<TimePoint>>& lease) noexcept try {
+        const Lock lock{mutex_};
+        queue_of(*lease->claim).open_reading(lease, engine_);
+    } catch (const std::bad_alloc&) {  // they ask the nodes
+    }
+
     // ---- the end of a lease ------------------------------------------------------------------------
 
     /// Passes the lease on to the next local waiter, without a message. Returns false if it must be released.
     [[nodiscard]] bool pass_on(Lease<TimePoint>& lease) {
-        if (are_empty()) return false;
+        if (are_empty() || !lease.claim->is_passable()) return false;
         Lock lock{mutex_};
         const TimePoint now = engine_.now();
         QueueType* const queue = find(*lease.claim);
         WaiterType* const next = queue != nullptr ? queue->next_at(now) : nullptr;
         if (next == nullptr || next->state != WaiterState::queued) return false;
+        if (next->how.at_least.count() > 0) return false;  // the keys may not last that long
         if (!queue->may_pass_on(now - lease.granted_at, engine_.options())) return false;
         next->lease = lease.pass_on(next->claim, next->how.ttl, now, engine_.options());
         if (!next->lease) return false;
@@ -211,10 +235,7 @@ class LocalQueues {
         }
         ++queue->passes;
         queue->held = next->lease;
-        queue->remove(*next);
-        next->queue = nullptr;
-        const Wakeup<TimePoint> wakeup = next->wakeup;
-        next->state.store(WaiterState::passed, std::memory_order_release);  // `next` may be gone from here on
+        const Wakeup<TimePoint> wakeup = queue->dismiss(*next);
         wake_first(*queue, lock);  // the new first waiter may not know when this lease ends
         if (lock.owns_lock()) lock.unlock();
         wakeup.notify(engine_);
@@ -227,20 +248,25 @@ class LocalQueues {
         Lock lock{mutex_};
         QueueType* const queue = find(*lease.claim);
         if (queue == nullptr) return;
+        if (lease.claim->only_reads()) {  // the nodes keep readers fair, and none waits for another
+            if (queue->joinable && queue->joinable->reading == lease.reading) queue->joinable.reset();
+            return static_cast<void>(erase_if_unused(*queue));
+        }
         if (queue->held.get() == &lease) queue->forget_held();
         queue->note_round_trip(lease, engine_.options());
         WaiterType* const first = queue->waiters.first();
         // Only the reply will show if the release notified a rival. Until then, assume that it did.
         if (first == nullptr && queue->has_rivals) put_rivals_first(*queue);
         if (erase_if_unused(*queue) || first == nullptr) return;
-        queue->busy += engine_.now() - lease.granted_at;
+        const auto holders = static_cast<std::int64_t>(std::max<std::size_t>(queue->name->permits, 1));
+        queue->busy += (engine_.now() - lease.granted_at) / holders;
         queue->must_yield = lease.was_passed_on() || ++queue->releases % releases_per_yield == 0;
         wake(*first, lock);
     }
 
     /// If the release notified a rival, a local call that comes right afterwards lets the rival try first.
     void on_release_answered(const Lease<TimePoint>& lease, bool has_notified) {
-        if (!has_notified && are_empty()) return;
+        if (lease.claim->only_reads() || (!has_notified && are_empty())) return;
         const Lock lock{mutex_};
         if (!has_notified) {
             QueueType* const queue = find(*lease.claim);
@@ -342,20 +368,22 @@ class LocalQueues {
     }
 
     [[nodiscard]] QueueType* find(const Claim& claim) noexcept {
-        const auto entry = queues_.find(claim.resources);
+        const auto entry = queues_.find(claim.awaited());
         return entry != queues_.end() ? &entry->second : nullptr;
     }
 
     [[nodiscard]] QueueType& queue_of(const Claim& claim) {
-        const auto entry = queues_.try_emplace(claim.resources).first;
-        entry->second.resources = &entry->first;
+        if (QueueType* const queue = find(claim)) return *queue;
+        const Claim& name = claim.awaited();
+        const auto entry = queues_.try_emplace({name.resources, name.modes, name.permits}).first;
+        entry->second.name = &entry->first;
         queue_count_ = queues_.size();
         return entry->second;
     }
 
     bool erase_if_unused(QueueType& queue) {
         if (!queue.is_unused()) return false;
-        queues_.erase(queues_.find(*queue.resources));
+        queues_.erase(queues_.find(*queue.name));
         queue_count_ = queues_.size();
         return true;
     }
@@ -375,7 +403,7 @@ class LocalQueues {
 
     Engine& engine_;
     mutable std::mutex mutex_;
-    std::map<std::vector<std::string>, QueueType> queues_;
+    std::map<QueueName, QueueType, ByQueueName> queues_;
     ParkingLot parking_lot_;
     Spinner spinner_;
     List<QueueType> remembered_;

@@ -20,6 +20,7 @@
 #include "redlock/clock.hpp"
 #include "redlock/core/command.hpp"
 #include "redlock/core/quorum.hpp"
+#include "redlock/core/vacancies.hpp"
 #include "redlock/task.hpp"
 #include "redlock/token.hpp"
 #include "redlock/waiting/local_queues.hpp"
@@ -59,13 +60,20 @@ class NodeQueue {
         const Verdict verdict = co_await engine_.verdict_of(round, waiter.call);
         note_refusals(waiter, round->ballots);
         if (verdict == Verdict::success) {
-            waiter.attempts_at_once = 0;
-            note_report(waiter, queue_report_of(round->ballots, round->tally.quorum(), longest_interval()));
-            const TimePoint check = next_check(waiter, round->started);
-            waiter.next_attempt = first_of(check, waiter.last_start());
-            co_return true;
+            const std::size_t permits = waiter.claim->permits;
+            QueueReport report =
+                permits == 0 ? queue_report_of(round->ballots, round->tally.quorum(), longest_interval())
+                             : permit_report_of(round->ballots, permits, longest_interval());
+            if (permits == 0 || report.free_in.count() > 0) {
+                waiter.attempts_at_once = 0;
+                note_report(waiter, std::move(report));
+                const TimePoint check = next_check(waiter, round->started);
+                waiter.next_attempt = first_of(check, waiter.last_start());
+                co_return true;
+            }
+        } else if (round->tally.denied() <= engine_.size() - round->tally.quorum()) {
+            co_return false;
         }
-        if (round->tally.denied() <= engine_.size() - round->tally.quorum()) co_return false;
         // So many nodes are free that nobody can hold the lock, so retry at once. That may still fail,
         // because a node that answers here may refuse to vote, so immediate retries are limited.
         waiter.note_round_trip(engine_.now() - round->started);
@@ -74,8 +82,8 @@ class NodeQueue {
     }
 
     /// Removes the waiter from the queues, after each attempt and at the end. An unused notice goes to the
-    /// next waiter.
-    void delist(WaiterType& waiter) {
+    /// next waiter, unless this one `found_no_permit`: then the next would find none either.
+    void delist(WaiterType& waiter, bool found_no_permit = false) {
         if (waiter.number == 0) return;
         waiter.was_notified = waiter.was_notified || waiter.notices > 0;
         waiter.notices = 0;
@@ -84,7 +92,12 @@ class NodeQueue {
         const TimePoint now = engine_.now();
         used_at_ = now;
         engine_.upcalls().request_turn_at(now + idle_max);
-        engine_.submit(engine_.make_round(delist_command(*waiter.claim, name_of(number)), now, now));
+        const Claim& claim = *waiter.claim;
+        const std::string name = name_of(claim, number);
+        engine_.submit(engine_.make_round(claim.permits == 0
+                                              ? delist_command(claim, name)
+                                              : permit_delist_command(claim, name, !found_no_permit),
+                                          now, now));
     }
 
     void on_notice(std::size_t node, std::string_view payload) {
@@ -93,6 +106,7 @@ class NodeQueue {
         WaiterType& waiter = *enlisted->second;
         if (waiter.notified_by[node]) return;
         waiter.notified_by[node] = true;
+        if (waiter.claim->permits != 0) waiter.permit = permit_in_notice(payload);
         if (++waiter.notices == 1 && waiter.is_reported) engine_.reporter()->on_notified(waiter.claim);
         const auto suspended = waiter.wakeup.suspended;
         if (!suspended || suspended->decided) return;
@@ -128,9 +142,10 @@ class NodeQueue {
         }
         const TimePoint started = engine_.now();
         const TimePoint deadline = first_of(started + engine_.options().node_timeout, waiter.last_start());
-        auto round = engine_.make_round(
-            enlist_command(*waiter.claim, name_of(waiter.number), waiter.since_us, 2 * longest_interval()),
-            started, deadline);
+        const auto build = waiter.claim->permits == 0 ? enlist_command : permit_enlist_command;
+        auto round = engine_.make_round(build(*waiter.claim, name_of(*waiter.claim, waiter.number),
+                                              waiter.since_us, 2 * longest_interval()),
+                                        started, deadline);
         waiter.notices = 0;
         waiter.notified_by.assign(waiter.notified_by.size(), false);
         return round;
@@ -184,8 +199,10 @@ class NodeQueue {
         engine_.transport().listen(channel_);
     }
 
-    [[nodiscard]] std::string name_of(std::uint64_t number) const {
-        return channel_ + " " + std::to_string(number);
+    /// Leading zeros say what the waiter is; see lua::waiters.
+    [[nodiscard]] std::string name_of(const Claim& claim, std::uint64_t number) const {
+        const std::string_view zeros = claim.only_reads() ? "0" : claim.resources.size() > 1 ? "00" : "";
+        return joined({channel_, " ", zeros, number});
     }
 
     Engine& engine_;

@@ -7,11 +7,13 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 #include <string_view>
 #include <system_error>
 #include <vector>
 
 #include "redlock/core/round.hpp"
+#include "redlock/core/vacancies.hpp"
 #include "redlock/result.hpp"
 
 namespace redlock { inline namespace v0_3 { namespace detail {
@@ -44,6 +46,17 @@ struct QueueReport {
     std::sort(ranks.begin(), ranks.end());
     report.free_in = std::chrono::milliseconds{lefts[quorum - 1]};
     if (!ranks.empty()) report.rank = ranks[ranks.size() / 2];
+    return report;
+}
+
+/// Like queue_report_of(), for a waiter that needs one of several permits.
+[[nodiscard]] inline QueueReport permit_report_of(const Ballots& ballots, std::size_t permits,
+                                                  std::chrono::milliseconds longest) {
+    QueueReport report;
+    report.free_in = time_to_vacancy(ballots, permits, longest);
+    for (const Ballot& ballot : ballots) {
+        if (lists_permits(ballot, permits)) report.rank = std::max(report.rank, ballot.values[0]);
+    }
     return report;
 }
 
@@ -82,6 +95,15 @@ struct QueueReport {
     const char* end = payload.data() + payload.size();
     const auto [stop, error] = std::from_chars(payload.data(), end, number);
     return error != std::errc{} || stop == end || *stop != ' ' ? 0 : number;
+}
+
+/// Returns the number of the permit that a notice names, if it names one.
+[[nodiscard]] inline std::optional<std::size_t> permit_in_notice(std::string_view payload) noexcept {
+    std::uint16_t number = 0;
+    const std::string_view digits = payload.substr(payload.rfind('/') + 1);
+    const char* end = digits.data() + digits.size();
+    const auto [stop, error] = std::from_chars(digits.data(), end, number);
+    return error == std::errc{} && stop == end ? std::optional<std::size_t>{number} : std::nullopt;
 }
 
 }}}  // namespace redlock::detail

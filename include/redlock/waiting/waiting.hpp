@@ -17,6 +17,7 @@
 #include "redlock/core/algorithm.hpp"
 #include "redlock/core/failures.hpp"
 #include "redlock/core/lease.hpp"
+#include "redlock/core/permits.hpp"
 #include "redlock/engine/call.hpp"
 #include "redlock/options.hpp"
 #include "redlock/result.hpp"
@@ -37,8 +38,13 @@ class Waiting {
     using TimePoint = typename Engine::TimePoint;
     using LeasePtr = Ref<Lease<TimePoint>>;
 
-    Waiting(Engine& engine, Algorithm<Engine>& algorithm, LocalQueues<Engine>& queues)
-        : engine_{engine}, algorithm_{algorithm}, queues_{queues}, node_queue_{engine, queues} {}
+    Waiting(Engine& engine, Algorithm<Engine>& algorithm, Permits<Engine>& permits,
+            LocalQueues<Engine>& queues)
+        : engine_{engine},
+          algorithm_{algorithm},
+          permits_{permits},
+          queues_{queues},
+          node_queue_{engine, queues} {}
 
     [[nodiscard]] NodeQueue<Engine>& node_queue() noexcept { return node_queue_; }
 
@@ -111,6 +117,8 @@ class Waiting {
                 waiter.failure = cancelled(*waiter.claim, waiter.attempts);
                 co_return;
             }
+            waiter.lease = queues_.join_reading(waiter.claim, waiter.how.ttl);
+            if (waiter.lease) co_return;
             auto slot = engine_.slot(waiter.call, waiter.last_start());
             verdict = co_await slot;
             if (verdict != Verdict::success) {
@@ -122,11 +130,12 @@ class Waiting {
             const TimePoint started = engine_.now();
             if (waiter.failure && budget.is_over(started)) co_return;
             AttemptTiming<TimePoint> timing{budget.end(), budget.connect_by()};
-            const std::int64_t tokens_to_reserve = queues_.of(waiter)->tokens_to_reserve;
-            const Attempt attempt{waiter.how.ttl, waiter.arbiter, tokens_to_reserve, is_last_attempt(waiter)};
-            Result<LeasePtr> result = co_await algorithm_.acquire(waiter.claim, attempt, timing, waiter.call);
+            Ref<Round<TimePoint>> failed;
+            Task<Result<LeasePtr>> attempt = next_attempt(waiter, timing, failed);
+            Result<LeasePtr> result = co_await attempt;
             slot.free();
-            node_queue_.delist(waiter);
+            if (!is_writer_behind_readers(*waiter.claim, failed.get()))
+                node_queue_.delist(waiter, /*found_no_permit=*/!result);
             if (result) {
                 waiter.lease = *std::move(result);
                 co_return;
@@ -135,6 +144,27 @@ class Waiting {
             if (!co_await plan_next_attempt(waiter)) co_return;
             waiter.begin_wait(engine_.reporter());
         }
+    }
+
+    [[nodiscard]] Task<Result<LeasePtr>> next_attempt(WaiterType& waiter, AttemptTiming<TimePoint>& timing,
+                                                      Ref<Round<TimePoint>>& failed) {
+        const Attempt attempt{.ttl = waiter.how.ttl,
+                              .arbiter = waiter.arbiter,
+                              .tokens_to_reserve = queues_.of(waiter)->tokens_to_reserve,
+                              .is_last = is_last_attempt(waiter),
+                              .is_tie_break = false,
+                              .since_us = waiter.since_us,
+                              .permit = std::exchange(waiter.permit, std::nullopt)};
+        if (waiter.claim->permits != 0) return permits_.acquire(waiter.claim, attempt, timing, waiter.call);
+        return algorithm_.acquire(waiter.claim, attempt, timing, waiter.call, &failed);
+    }
+
+    /// Such a writer stays in the queues between its attempts, or new readers would get in (R47).
+    [[nodiscard]] static bool is_writer_behind_readers(const Claim& claim,
+                                                       const Round<TimePoint>* failed) noexcept {
+        return failed != nullptr && !claim.has_readers() &&
+               std::any_of(failed->ballots.begin(), failed->ballots.end(),
+                           [](const Ballot& ballot) { return ballot.holder() == held_by_readers; });
     }
 
     /// Waits until the waiter is passed a lease, or is first while this process does not hold the resources.
@@ -310,6 +340,7 @@ class Waiting {
 
     Engine& engine_;
     Algorithm<Engine>& algorithm_;
+    Permits<Engine>& permits_;
     LocalQueues<Engine>& queues_;
     NodeQueue<Engine> node_queue_;
 };

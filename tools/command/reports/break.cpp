@@ -18,7 +18,7 @@
 #include <vector>
 
 #include <redlock/core/claim.hpp>
-#include <redlock/core/scripts.hpp>
+#include <redlock/core/every_script.hpp>
 #include <redlock/text/printable.hpp>
 
 #include "reports/holder.hpp"

@@ -1,0 +1,79 @@
+// SPDX-License-Identifier: Apache-2.0
+// One call to extend a lease, and how such calls take turns (R33).
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <optional>
+#include <utility>
+
+#include "redlock/core/claim.hpp"
+#include "redlock/core/round.hpp"
+#include "redlock/fwd.hpp"
+#include "redlock/support/ref.hpp"
+
+namespace redlock { inline namespace v0_3 { namespace detail {
+
+/// The result of Lease::begin_extension().
+enum class ExtensionStart : std::uint8_t {
+    begun,     ///< it is in progress until end_extension()
+    busy,      ///< another extension is in progress
+    needless,  ///< the lease already lasts long enough
+    over,      ///< the lease is not held any more
+};
+
+/// Says which extension of a lease may run next.
+enum class ExtensionState : std::uint8_t {
+    free,     ///< no extension is in progress or queued
+    taken,    ///< an extension is in progress
+    offered,  ///< an extension has ended, and the driver resumes the first in the queue at once
+};
+
+/// What a share() makes of a lease.
+struct AsReader final : Counted {
+    explicit AsReader(const Claim& writer) {
+        auto reader = make_ref<Claim>(writer);
+        reader->modes.assign(writer.resources.size(), '1');
+        claim = std::move(reader);
+    }
+
+    Ref<const Claim> claim;
+    Numbers fences;
+};
+
+/// One call to extend.
+template <class TimePoint>
+struct Extension {
+    std::optional<std::chrono::milliseconds>
+        requested_ttl;  ///< empty for a renewal, which picks its ttl later
+    TimePoint requested_at{};
+    TimePoint deadline{};
+    Ref<Suspended<TimePoint>> in_queue{};  ///< null unless it had to wait for its turn
+    Ref<AsReader> as_reader{};  ///< set if this is a share(), which takes its turn like an extension
+
+    // begin_extension() sets the rest.
+    std::chrono::milliseconds ttl{};
+    TimePoint started{};
+    TimePoint new_valid_until{};  ///< applies if a quorum confirms the extension
+    TimePoint valid_until{};      ///< applies while the extension is in progress
+    bool may_shorten = false;
+};
+
+/// Lets the next extension run when this one ends. A resumed extension may have timed out or may not need
+/// to run, so the guard resumes one after another until one begins.
+template <class Engine>
+struct ExtensionGuard {
+    Engine& engine;
+    Lease<typename Engine::TimePoint>& lease;
+    bool was_sent = false;  ///< stays false if memory runs out first
+
+    ~ExtensionGuard() {
+        if (!was_sent) {
+            lease.abandon_extension();
+            return;
+        }
+        while (const auto next = lease.next_extension()) engine.resume(*next);
+    }
+};
+
+}}}  // namespace redlock::detail

@@ -1,0 +1,194 @@
+// SPDX-License-Identifier: Apache-2.0
+// The Lua functions that the scripts share, and how a script is put together from them.
+#pragma once
+
+#include <algorithm>
+#include <array>
+#include <cstddef>
+#include <cstdint>
+#include <string_view>
+
+namespace redlock { inline namespace v0_3 { namespace detail {
+
+/// A Lua script, and its index in `every_script`.
+struct Script {
+    std::size_t index;
+    std::string_view text;
+};
+
+/// Concatenates texts at compile time.
+template <const std::string_view&... Parts>
+struct Joined {
+    static constexpr auto characters = [] {
+        std::array<char, (Parts.size() + ...)> joined{};
+        auto end = joined.begin();
+        ((end = std::copy(Parts.begin(), Parts.end(), end)), ...);
+        return joined;
+    }();
+    static constexpr std::string_view text{characters.data(), characters.size()};
+};
+
+/// In place of a digest, a denial names readers or a waiting writer with these.
+inline constexpr std::int64_t held_by_readers = 1;
+inline constexpr std::int64_t writer_is_waiting = 0;
+
+/// Shared Lua functions. A script consists of the ones that it needs, followed by its own text. They inspect
+/// a key before anything is changed, because it may belong to someone else (R30).
+namespace lua {
+
+/// Runs a command, and returns nil if the key has the wrong type. Any other error ends the script, as with
+/// redis.call.
+inline constexpr std::string_view ask = R"(
+local function ask(...)
+  local reply = redis.pcall(...)
+  if type(reply) ~= 'table' or not reply.err then return reply end
+  if string.find(reply.err, 'WRONGTYPE', 1, true) then return nil end
+  return redis.call(...)
+end)";
+
+/// The reply to an acquire whose resource `i` is held: {0, i, its PTTL, a digest of the holder's token}.
+/// All digests cover at most 1024 bytes, because hashing a large foreign value would block the node.
+inline constexpr std::string_view denial = R"(
+local function denial(i)
+  local token = redis.pcall('GET', KEYS[i])
+  if type(token) == 'string' and string.find(token, '^redlock:readers %d') then
+    return {0, i, redis.call('PTTL', KEYS[i]), 1}
+  end
+  local digest = redis.sha1hex(type(token) == 'string' and string.sub(token, 1, 1024) or '')
+  return {0, i, redis.call('PTTL', KEYS[i]), tonumber(string.sub(digest, 1, 12), 16)}
+end)";
+
+/// counter_at() returns a counter and its PTTL: 0 and -2 if it is missing, or nothing if it is not in our
+/// format. set_counter() does not add a ttl to a counter that has none.
+inline constexpr std::string_view counters = R"(
+local largest = 9007199254740991
+local function counter_at(key)
+  local text = ask('GET', key)
+  if text == false then return 0, -2 end
+  local number = text and string.find(text, '^%d+$') and tonumber(text)
+  if number and number <= largest then return number, redis.call('PTTL', key) end
+end
+local function set_counter(key, left, text, ttl)
+  if left == -1 then redis.call('SET', key, text) else redis.call('SET', key, text, 'PX', ttl) end
+end
+local function foreign(i)
+  return redis.error_reply('FOREIGN the fencing counter of resource ' .. i ..
+    ' is no number, or has no room below 2^53')
+end)";
+
+/// Returns the next values of k counters, and their PTTLs. Each value is the counter plus `numbers`, or the
+/// proposal if that is larger. The proposals follow ARGV[at]. Returns nil and the resource's index if a
+/// counter is foreign or would overflow.
+///
+/// A proposal is capped at one day ahead of the node's clock, so that one wrong clock cannot use up the range
+/// of numbers. A proposal within a day of the counter skips that check.
+inline constexpr std::string_view next_values = R"(
+local function next_values(k, at, numbers)
+  local values, lefts, ceiling = {}, {}, nil
+  for i = 1, k do
+    local counter, left = counter_at(KEYS[k + i])
+    if not counter or counter + numbers > largest then return nil, i end
+    local proposal = math.min(tonumber(ARGV[at + i]), largest)
+    if left == -2 or proposal > counter + 86400000000 then
+      if not ceiling then
+        local time = redis.call('TIME')
+        ceiling = time[1] * 1000000 + time[2] + 86400000000
+      end
+      proposal = math.min(proposal, ceiling)
+    end
+    values[i] = math.max(counter + numbers, proposal)
+    lefts[i] = left
+  end
+  return values, lefts
+end)";
+
+/// Returns a waiter's channel and number, if the member is in our format. A reader's number starts with one
+/// zero. A writer's starts with two if it waits for several resources, and then it keeps no reader out (R47).
+inline constexpr std::string_view waiters = R"(
+local function waiter_in(member)
+  local channel, number = string.match(member, '^(redlock:[0-9a-f]+) (%d+)$')
+  if channel and #channel == 48 then return channel, number end
+end)";
+
+/// Returns the PTTL of a queue: -2 if it is missing, or nothing if it is not ours.
+inline constexpr std::string_view queues = R"(
+local function left_of(queue)
+  local left = redis.call('PTTL', queue)
+  if left == -2 then return left end
+  local first = left >= 0 and ask('ZRANGE', queue, 0, 0)
+  if first and waiter_in(first[1]) then return left end
+end)";
+
+/// Notifies the first waiter in one of our queues: removes "channel number" from the queue, and publishes
+/// "number resource" on that channel. If that is a reader, so are all readers before the first writer. If the
+/// resource `is_read`, only those are. It skips waiters whose channel has no subscriber. A client that lacks
+/// the permissions notifies nobody. Returns 1 if it notified anyone, then a notified writer and the queue's
+/// PTTL.
+inline constexpr std::string_view notify_next = R"(
+local function notify_next(queue, resource, is_read)
+  local left = redis.pcall('PTTL', queue)
+  if type(left) ~= 'number' or left < 0 then return end
+  local at, notified = 0, nil
+  for _ = 1, 100 do
+    local first = redis.pcall('ZRANGE', queue, at, at)
+    if first.err or not first[1] then break end
+    local channel, number = waiter_in(first[1])
+    if not channel then break end
+    local zeros = #string.match(number, '^0*')
+    if is_read and zeros == 0 then break end
+    if is_read and zeros > 1 then
+      at = at + 1
+    else
+      if redis.pcall('ZREM', queue, first[1]) ~= 1 then break end
+      local heard = redis.pcall('PUBLISH', channel, number .. ' ' .. resource)
+      if type(heard) ~= 'number' then break end
+      if heard > 0 and zeros ~= 1 then return 1, zeros == 0 and first[1], left end
+      if heard > 0 then notified, is_read = 1, true end
+    end
+  end
+  return notified
+end)";
+
+/// Reads the node's clock, once per script.
+inline constexpr std::string_view clock = R"(
+local time
+local function now_us()
+  time = time or redis.call('TIME')
+  return time[1] * 1000000 + time[2]
+end)";
+
+/// If a writer keeps out a reader that has waited `since`, returns for how many ms it may do so (R47).
+///
+/// The writer must have waited longer, or have been *called*: the last reader to leave notifies it, and puts
+/// it at the end of the queue with the score 4e15 plus the time. That holds for 100 ms. A writer must also
+/// listen; it ignores the message "0".
+inline constexpr std::string_view writer_ahead = R"(
+local called = 4000000000000000
+local function writer_ahead(queue, since)
+  local life = redis.pcall('PTTL', queue)
+  if type(life) ~= 'number' or life < 0 then return end
+  for _, range in ipairs({{-8, -1}, {0, 127}}) do
+    local list = redis.pcall('ZRANGE', queue, range[1], range[2], 'WITHSCORES')
+    for i = 1, #list, 2 do
+      local channel, number = waiter_in(list[i])
+      local score = tonumber(list[i + 1])
+      if channel and string.byte(number) ~= 48 and (score < since or score >= called) then
+        local left = score < called and life or math.min(life, math.ceil((score - called - now_us()) / 1000) + 100)
+        if left > 0 and redis.pcall('PUBLISH', channel, '0') ~= 0 then return left end
+        redis.pcall('ZREM', queue, list[i])
+      end
+    end
+    if #list < 16 then return end
+  end
+end)";
+
+/// If a resource's value says that it is read, returns the floor and the sole reader; see reader_scripts.hpp.
+inline constexpr std::string_view reading_in = R"(
+local function reading_in(value)
+  local floor, sole = string.match(value or '', '^redlock:readers (%d+) ?(.*)$')
+  return tonumber(floor), sole ~= '' and sole or nil
+end)";
+
+}  // namespace lua
+
+}}}  // namespace redlock::detail

@@ -1,0 +1,144 @@
+// SPDX-License-Identifier: Apache-2.0
+// Acquires one of several permits. Each permit is an ordinary exclusive lock, so only the choice is made here
+// (R51).
+#pragma once
+
+#include <algorithm>
+#include <array>
+#include <atomic>
+#include <chrono>
+#include <cstddef>
+#include <optional>
+#include <utility>
+#include <vector>
+
+#include "redlock/core/algorithm.hpp"
+#include "redlock/core/failures.hpp"
+#include "redlock/core/tie_break.hpp"
+#include "redlock/core/vacancies.hpp"
+#include "redlock/result.hpp"
+#include "redlock/support/ref.hpp"
+#include "redlock/task.hpp"
+#include "redlock/text/hash.hpp"
+
+namespace redlock { inline namespace v0_3 { namespace detail {
+
+/// Returns the claim for one permit of a pool.
+[[nodiscard]] inline Ref<const Claim> permit_claim(const Ref<const Claim>& pool, std::size_t number) {
+    auto claim = make_ref<Claim>(*pool);
+    claim->resources.front() = permit_name(pool->resources.front(), number);
+    claim->permits = 0;
+    claim->pool = pool;
+    claim->permit = number;
+    return claim;
+}
+
+/// The permits that most nodes call free.
+struct Candidates {
+    std::vector<std::size_t> permits;
+    bool are_doubtful = false;  ///< some node has their keys, as a leftover or as part of a quorum
+};
+
+/// Reads the answers to a vacancies_command(). It leaves out the doubtful permits that are known to be
+/// `taken`.
+[[nodiscard]] inline Candidates candidates_of(const Ballots& ballots, const std::vector<bool>& taken) {
+    Candidates best;
+    std::size_t most = 1;
+    for (std::size_t permit = 0; permit < taken.size(); ++permit) {
+        std::size_t free = 0;
+        std::size_t held = 0;
+        for (const Ballot& ballot : ballots) {
+            if (lists_permits(ballot, taken.size())) ++(ballot.values[1 + permit] == 0 ? free : held);
+        }
+        const bool is_hopeless = ballots.size() - held < quorum_of(ballots.size());
+        if (free < most || is_hopeless || (held > 0 && taken[permit])) continue;
+        if (free > most) best.permits.clear();
+        most = free;
+        best.permits.push_back(permit);
+        best.are_doubtful = held > 0;
+    }
+    return best;
+}
+
+/// Thread-safe.
+template <class Engine>
+class Permits {
+   public:
+    using TimePoint = typename Engine::TimePoint;
+    using LeasePtr = Ref<Lease<TimePoint>>;
+
+    Permits(Engine& engine, Algorithm<Engine>& algorithm) : engine_{engine}, algorithm_{algorithm} {}
+
+    /// Makes one attempt, like Algorithm::acquire(). If the first permit is held, it asks which are free, and
+    /// tries those for up to node_timeout.
+    Task<Result<LeasePtr>> acquire(Ref<const Claim> pool, Attempt attempt, AttemptTiming<TimePoint>& timing,
+                                   Call* call) {
+        const bool is_last = std::exchange(attempt.is_last, attempt.is_last && pool->permits == 1);
+        const std::size_t first = first_choice(*pool, attempt);
+        Result<LeasePtr> result =
+            co_await algorithm_.acquire(permit_claim(pool, first), attempt, timing, call);
+        if (result || result.error() != errc::contended || pool->permits == 1) co_return result;
+
+        const TimePoint now = engine_.now();
+        AttemptTiming<TimePoint> rest{
+            first_of(timing.latest, now + (engine_.options().node_timeout - timing.took)), now};
+        Failure failure = all_held(*pool, result.error());
+        std::vector<bool> taken(pool->permits);
+        attempt.arbiter.reset();
+        for (unsigned tries = 0, doubts = 0;
+             (is_last || tries < tries_max) && !has_passed(rest.latest, engine_.now()); ++tries) {
+            const auto round = engine_.make_round(vacancies_command(*pool), engine_.now(), rest.latest);
+            const Verdict verdict = co_await engine_.verdict_of(round, call);
+            if (verdict == Verdict::cancelled) co_return Failure{errc::cancelled, describe(*pool)};
+            if (verdict != Verdict::success) break;
+            const auto left = time_to_vacancy(round->ballots, pool->permits, longest_ttl);
+            if (left < longest_ttl) failure.set_holder_remaining(left);
+            const Candidates found = candidates_of(round->ballots, taken);
+            if (found.permits.empty() || (found.are_doubtful && ++doubts > tries_max)) break;
+
+            // Contenders first spread over the free permits. If they keep meeting, a tie-break decides.
+            const std::size_t next = found.permits[random_below(found.permits.size())];
+            attempt.is_last = is_last && (found.permits.size() == 1 || found.are_doubtful || tries > 0);
+            taken[next] = attempt.is_last || found.are_doubtful;
+            result = co_await algorithm_.acquire(permit_claim(pool, next), attempt, rest, call);
+            if (result || result.error() == errc::cancelled) co_return result;
+            if (result.error() != errc::contended) break;
+        }
+        co_return failure;
+    }
+
+    /// The next attempt for this permit's pool asks for it first.
+    void on_released(const Claim& permit) noexcept { hint_of(*permit.pool) = permit.permit + 1; }
+
+   private:
+    /// Limits the doubtful permits that an attempt tries, and all its tries if it can wait in the queue
+    /// instead.
+    static constexpr unsigned tries_max = 3;
+
+    [[nodiscard]] std::size_t first_choice(const Claim& pool, const Attempt& attempt) {
+        if (attempt.permit && *attempt.permit < pool.permits) return *attempt.permit;
+        const std::size_t hint = hint_of(pool).exchange(0);
+        return hint != 0 && hint <= pool.permits ? hint - 1 : random_below(pool.permits);
+    }
+
+    [[nodiscard]] std::size_t random_below(std::size_t count) const {
+        return static_cast<std::size_t>(random_fraction(engine_.transport()) * static_cast<double>(count));
+    }
+
+    /// Pools may share a hint, which then costs them a round trip.
+    [[nodiscard]] std::atomic<std::size_t>& hint_of(const Claim& pool) noexcept {
+        return hints_[hash_of(pool.resources.front()) % hints_.size()];
+    }
+
+    [[nodiscard]] static Failure all_held(const Claim& pool, const Failure& first) {
+        Failure failure{errc::contended, describe(pool), first.nodes()};
+        failure.set_attempts(1);
+        return failure;
+    }
+
+    Engine& engine_;
+    Algorithm<Engine>& algorithm_;
+    std::array<std::atomic<std::size_t>, 61> hints_{};  ///< the last released permit plus one, or 0
+};
+
+}}}  // namespace redlock::detail

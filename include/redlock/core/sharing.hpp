@@ -1,0 +1,112 @@
+// SPDX-License-Identifier: Apache-2.0
+// What only readers do with a lease: a writer becomes one, and one hands over a token that others still use.
+#pragma once
+
+#include <optional>
+#include <string>
+#include <utility>
+
+#include "redlock/core/algorithm.hpp"
+#include "redlock/core/failures.hpp"
+#include "redlock/core/fences.hpp"
+#include "redlock/core/lease.hpp"
+#include "redlock/core/round_factory.hpp"
+#include "redlock/result.hpp"
+#include "redlock/support/ref.hpp"
+#include "redlock/task.hpp"
+#include "redlock/token.hpp"
+
+namespace redlock { inline namespace v0_3 { namespace detail {
+
+template <class Engine>
+class Sharing {
+   public:
+    using TimePoint = typename Engine::TimePoint;
+    using RoundPtr = Ref<Round<TimePoint>>;
+    using LeasePtr = Ref<Lease<TimePoint>>;
+
+    Sharing(Engine& engine, RoundFactory<Engine>& rounds, Algorithm<Engine>& algorithm)
+        : engine_{engine}, rounds_{rounds}, algorithm_{algorithm} {}
+
+    /// Turns the lease into a reader's, with new fencing tokens. If a quorum does not confirm that, the lease
+    /// is lost: the old tokens may be too low, and other readers may be in (R46).
+    Task<Result<void>> share(LeasePtr lease, Call* call) {
+        const Claim& claim = *lease->claim;
+        if (claim.pool)
+            co_return Failure{errc::invalid_argument,
+                              joined({describe(claim), " is a permit, which cannot be shared"})};
+        if (claim.only_reads()) {
+            const bool is_held = lease->remaining(engine_.now()).count() > 0;
+            co_return algorithm_.unsent(is_held ? ExtensionStart::needless : ExtensionStart::over, *lease);
+        }
+        auto slot = engine_.holder_slot(call, lease->valid_until());
+        if (co_await slot == Verdict::cancelled) co_return Failure{errc::cancelled, describe(claim)};
+        const TimePoint asked = engine_.now();
+        Extension<TimePoint> turn{.requested_ttl = std::nullopt,
+                                  .requested_at = asked,
+                                  .deadline = rounds_.end_of(asked),
+                                  .as_reader = make_ref<AsReader>(claim)};
+        ExtensionStart start = lease->begin_extension(turn, asked, engine_.options());
+        if (start == ExtensionStart::busy) start = co_await algorithm_.wait_for_turn(*lease, turn);
+        if (start != ExtensionStart::begun) co_return algorithm_.unsent(start, *lease);
+
+        // A cancelled round would cost the lease, so from here on the call runs to its end.
+        ExtensionGuard<Engine> guard{engine_, *lease};
+        RoundPtr round = rounds_.share(*lease, rounds_.end_of(engine_.now()));
+        round->if_unconnected = IfUnconnected::extend_deadline;
+        Verdict verdict = co_await engine_.verdict_of(round, nullptr);
+        Fences fences = agreed_fences(round->ballots, claim.counter_count());
+        if (verdict == Verdict::success && claim.is_fenced() && fences.empty()) {
+            fences = largest_fences(round->ballots, claim.counter_count());
+            round = rounds_.commit(*turn.as_reader->claim, lease->token, *round, fences);
+            verdict = co_await engine_.verdict_of(round, nullptr);
+        }
+        guard.was_sent = true;
+        rounds_.note_fences(fences);
+        auto* const reporter = engine_.reporter();
+        if (lease->end_share(verdict == Verdict::success, std::move(fences), engine_.now())) {
+            if (reporter) reporter->on_shared(*lease, asked);
+            co_return Result<void>{};
+        }
+        engine_.upcalls().on_lease_cut_short(*lease);
+        if (lease->expire_if_due(engine_.now()) && reporter) reporter->on_lost(*lease, engine_.now());
+        co_return Failure{errc::lost, joined({describe(claim), " could not be shared"}),
+                          engine_.nodes().reports(round->ballots)};
+    }
+
+    /// Hands over a lease whose token other readers use. The adopter would release that token under them, so
+    /// it gets a new one (R48). If no quorum confirms that, this returns nothing, and the lease stays.
+    Task<std::optional<Token>> hand_over(LeasePtr lease) {
+        if (lease->remaining(engine_.now()).count() <= 0) {
+            static_cast<void>(co_await algorithm_.release(lease, IfUnconnected::send, nullptr));
+            co_return std::nullopt;
+        }
+        Token token = rounds_.fresh_token();
+        const RoundPtr round = rounds_.copy(*lease, token);
+        const Verdict verdict = co_await engine_.verdict_of(round, nullptr);
+        const TimePoint now = engine_.now();
+        const LeaseState before =
+            verdict == Verdict::success ? lease->begin_release(now) : LeaseState::released;
+        if (before != LeaseState::held) engine_.submit(rounds_.release(*lease->claim, token, round->keys));
+        if (before == LeaseState::released) co_return std::nullopt;
+        if (!lease->has_left_token()) {  // the others have left meanwhile
+            engine_.submit(rounds_.release(*lease));
+            engine_.upcalls().on_lease_ended(*lease);
+        }
+        auto* const reporter = engine_.reporter();
+        if (before == LeaseState::lost) {
+            if (reporter) reporter->on_lost(*lease, now);
+            co_return std::nullopt;
+        }
+        if (reporter) reporter->on_handed_over(*lease, now);
+        round->keys->is_unwanted = true;  // queued requests must not create keys any more
+        co_return token;
+    }
+
+   private:
+    Engine& engine_;
+    RoundFactory<Engine>& rounds_;
+    Algorithm<Engine>& algorithm_;
+};
+
+}}}  // namespace redlock::detail

@@ -1,0 +1,63 @@
+// SPDX-License-Identifier: Apache-2.0
+// The claims that the simulated clients make.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "redlock/core/claim.hpp"
+#include "sim/plan.hpp"
+#include "sim/random.hpp"
+
+namespace redlock::sim {
+
+/// Makes the claims of one client.
+class Claims {
+   public:
+    using Ptr = detail::Ref<detail::Claim>;
+
+    Claims(const Plan& plan, std::uint32_t client) : plan_{plan}, client_{client} {}
+
+    [[nodiscard]] Ptr of(std::vector<std::string> names, std::string modes = {}) const {
+        auto claim = detail::make_ref<detail::Claim>();
+        claim->resources = std::move(names);
+        claim->modes = std::move(modes);
+        if (plan_.options.fencing) claim->fence_suffix = "redlock-fence";
+        if (plan_.options.notify && !plan_.calls_nobody[client_]) claim->queue_suffix = "redlock-queue";
+        return claim;
+    }
+
+    [[nodiscard]] Ptr red() const { return of({"red"}); }
+    [[nodiscard]] Ptr red_to_read() const { return of({"red"}, "1"); }
+
+    [[nodiscard]] Ptr for_race() const {
+        if (plan_.race_permits != 0) return permit_of(plan_.race_permits);
+        return client_ < plan_.race_readers ? red_to_read() : red();
+    }
+
+    [[nodiscard]] Ptr draw(Random& random) const {
+        if (plan_.has_readers() && plan_.seed % 5 == 0 && random.chance(90)) return permit_of(2);
+        if (plan_.has_readers() && random.chance(60)) {
+            if (random.chance(80)) return red_to_read();
+            return of({"red", "blue"}, random.chance(50) ? "11" : random.chance(50) ? "10" : "01");
+        }
+        const std::uint64_t which = random.below(12);
+        if (which == 0) return of({"blue"});
+        return which == 1 ? of({"red", "blue"}) : red();
+    }
+
+   private:
+    [[nodiscard]] Ptr permit_of(std::size_t permits) const {
+        Ptr claim = of({"gold"});
+        claim->permits = permits;
+        return claim;
+    }
+
+    const Plan& plan_;
+    std::uint32_t client_;
+};
+
+}  // namespace redlock::sim
