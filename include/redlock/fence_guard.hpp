@@ -1,0 +1,123 @@
+// SPDX-License-Identifier: Apache-2.0
+// The fence for a resource inside this process. Users include <redlock/fencing.hpp>.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <mutex>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <type_traits>
+#include <utility>
+#include <vector>
+
+#include "redlock/fence_errors.hpp"
+#include "redlock/result.hpp"
+
+namespace redlock { inline namespace v0_3 {
+
+namespace detail {
+
+/// The return type of FenceGuard::apply() for an action that returns T: Result<T>, or T if it is a Result.
+template <class T>
+struct GuardedResult {
+    using Type = Result<std::remove_cvref_t<T>>;
+};
+template <class T>
+struct GuardedResult<Result<T>> {
+    using Type = Result<T>;
+};
+
+}  // namespace detail
+
+/// Fences resources inside this process, such as a file that no other process writes. Remembers one token per
+/// resource until it is destroyed or forget() is called.
+///
+/// Thread-safe: a call waits for other threads' actions, however long they take. An action may call the same
+/// guard, but must not wait for another thread that does.
+class FenceGuard {
+   public:
+    /// Records the token unless a larger one came before. The same token may be used any number of times.
+    /// - errc::fenced: a larger token came before.
+    /// - errc::invalid_argument: the token is 0 or above fencing_token_max, or the call comes from an action
+    ///   on the same resource with a smaller token, whose remaining writes would be late.
+    [[nodiscard]] Result<void> admit(std::string_view resource, std::uint64_t token) {
+        return apply(resource, token, [] {});
+    }
+
+    /// Runs `action` if admit() accepts the token. The check and the action are atomic with respect to all
+    /// other threads' calls, on any resource. Returns the action's value as a Result (unchanged if it already
+    /// is one), or the Failure of admit(). If the action throws, the exception propagates and the token stays
+    /// recorded, since the action may have written: smaller tokens are late, and the same one may retry.
+    template <class Action>
+    [[nodiscard]] auto apply(std::string_view resource, std::uint64_t token, Action action) ->
+        typename detail::GuardedResult<std::invoke_result_t<Action>>::Type {
+        const std::lock_guard lock{mutex_};
+        if (auto refusal = note(resource, token)) return *std::move(refusal);
+        const RunningAction this_action{actions_, {resource, token}};
+        if constexpr (std::is_void_v<std::invoke_result_t<Action>>) {
+            std::move(action)();
+            return {};
+        } else {
+            return std::move(action)();
+        }
+    }
+
+    /// Returns the largest token seen, or 0.
+    [[nodiscard]] std::uint64_t largest(std::string_view resource) const {
+        const std::lock_guard lock{mutex_};
+        const auto entry = largest_.find(resource);
+        return entry == largest_.end() ? 0 : entry->second;
+    }
+
+    /// Forgets the resource's token. Call it only when no holder of an earlier lock can still write.
+    void forget(std::string_view resource) {
+        const std::lock_guard lock{mutex_};
+        if (const auto entry = largest_.find(resource); entry != largest_.end()) largest_.erase(entry);
+    }
+
+   private:
+    struct Entry {
+        std::string_view resource;
+        std::uint64_t token;
+    };
+
+    /// Records an action while it runs. Actions of one guard can nest.
+    class RunningAction {
+       public:
+        RunningAction(std::vector<Entry>& actions, Entry action) : actions_{actions} {
+            actions_.push_back(action);
+        }
+        RunningAction(const RunningAction&) = delete;
+        RunningAction& operator=(const RunningAction&) = delete;
+        ~RunningAction() { actions_.pop_back(); }
+
+       private:
+        std::vector<Entry>& actions_;
+    };
+
+    [[nodiscard]] std::optional<Failure> note(std::string_view resource, std::uint64_t token) {
+        if (auto error = detail::fence_error(token); !error.empty()) {
+            return Failure{errc::invalid_argument, std::move(error)};
+        }
+        for (const Entry& action : actions_) {
+            if (action.resource != resource || action.token >= token) continue;
+            return Failure{errc::invalid_argument, "'" + std::string{resource} + "' is being written with " +
+                                                       std::to_string(action.token) + ", before " +
+                                                       std::to_string(token)};
+        }
+        auto entry = largest_.find(resource);
+        if (entry == largest_.end()) entry = largest_.emplace(resource, token).first;
+        if (token < entry->second) return detail::fenced_off(resource, token, std::to_string(entry->second));
+        entry->second = token;
+        return std::nullopt;
+    }
+
+    mutable std::recursive_mutex mutex_;  // an action may call the guard
+    std::vector<Entry> actions_;          // the running actions, all on the thread that holds the mutex
+    std::map<std::string, std::uint64_t, std::less<>> largest_;
+};
+
+}}  // namespace redlock

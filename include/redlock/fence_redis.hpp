@@ -1,0 +1,208 @@
+// SPDX-License-Identifier: Apache-2.0
+// The fence for data on Redis, as commands for any client. Users include <redlock/fencing.hpp>.
+#pragma once
+
+#include <algorithm>
+#include <cstddef>
+#include <cstdint>
+#include <initializer_list>
+#include <span>
+#include <stdexcept>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "redlock/fence_errors.hpp"
+
+namespace redlock { inline namespace v0_3 {
+
+/// Lua that fences a script on a Redis data node. Put it first, after the "#!lua" line if there is one. Pass
+/// the fence key, which stores the largest token, as the last key, and the token as the last argument; the
+/// prologue removes both from KEYS and ARGV. It changes nothing if it ends the script with an error:
+/// - "FENCED <largest token seen>": the token is late.
+/// - "FOREIGN <why>": the fence key holds something other than a number below 2^53.
+/// - "INVALID <why>": the token is not from 1 to 2^53 - 1, or the fence key is also one of the other keys.
+inline constexpr std::string_view fence_prologue = R"(
+do
+  local fence, token = table.remove(KEYS), table.remove(ARGV)
+  local function is_below_2_to_the_53(text)
+    return string.find(text, '^%d+$') and tonumber(text) < 9007199254740992
+  end
+  if not fence or not token then
+    return redis.error_reply('INVALID the last key must be that of the fence, the last argument the token')
+  end
+  if not is_below_2_to_the_53(token) or string.sub(token, 1, 1) == '0' then
+    return redis.error_reply('INVALID the last argument is no fencing token from 1 to 2^53 - 1')
+  end
+  for _, key in ipairs(KEYS) do
+    if key == fence then return redis.error_reply('INVALID the key of the fence is that of data too') end
+  end
+  local seen = redis.call('GET', fence)
+  if seen and not is_below_2_to_the_53(seen) then
+    return redis.error_reply('FOREIGN the key of the fence holds no number below 2^53')
+  end
+  if seen and tonumber(seen) > tonumber(token) then return redis.error_reply('FENCED ' .. seen) end
+  redis.call('SET', fence, token)
+end
+)";
+
+/// Returns `body` with fence_prologue inserted. A script with the no-writes flag cannot be fenced, because
+/// Redis refuses to record its token. fenced_eval() also adds the fence key and the token.
+[[nodiscard]] inline std::string fenced_script(std::string_view body) {
+    std::string script;
+    if (body.starts_with("#!")) {
+        const std::string_view first_line = body.substr(0, body.find('\n'));
+        script.append(first_line);
+        body.remove_prefix(first_line.size());
+    }
+    return script.append(fence_prologue).append(body);
+}
+
+/// A Lua script with its KEYS and ARGV.
+struct LuaScript {
+    std::string body;
+    std::vector<std::string> keys{};
+    std::vector<std::string> arguments{};
+};
+
+namespace detail {
+
+/// Returns why `fence` and `token` cannot guard these keys, or an empty string.
+[[nodiscard]] inline std::string fence_error(std::string_view fence, std::uint64_t token,
+                                             std::span<const std::string> keys) {
+    const bool is_data = std::find(keys.begin(), keys.end(), fence) != keys.end();
+    if (is_data) return "the key of the fence is that of data too";
+    return fence_error(token);
+}
+
+/// Returns true if the command has one of these upper-case names, ignoring its case.
+[[nodiscard]] inline bool is_command(const std::vector<std::string>& command,
+                                     std::initializer_list<std::string_view> names) {
+    std::string name = command.empty() ? "" : command.front();
+    for (char& c : name) {
+        if (c >= 'a' && c <= 'z') c = static_cast<char>(c - 'a' + 'A');
+    }
+    return std::find(names.begin(), names.end(), name) != names.end();
+}
+
+/// Returns true if the command replies with the integer that it stored.
+[[nodiscard]] inline bool is_increment(const std::vector<std::string>& command) {
+    return is_command(command, {"INCR", "INCRBY", "DECR", "DECRBY", "HINCRBY"});
+}
+
+// The parts of the script that runs one command. ARGV: the command, the fence, the token.
+
+inline constexpr std::string_view fenced_call = R"(
+local reply = redis.call(unpack(ARGV, 1, #ARGV - 2))
+)";
+
+/// Lua's numbers are doubles, so a large counter is read back as text.
+inline constexpr std::string_view fenced_read_back = R"(
+if math.abs(reply) >= 2^53 then
+  local is_field = string.upper(ARGV[1]) == 'HINCRBY'
+  local digits = is_field and redis.pcall('HGET', ARGV[2], ARGV[3]) or redis.pcall('GET', ARGV[2])
+  if type(digits) == 'string' then reply = digits end
+end
+)";
+
+/// Each batch repeats the first `head` words. Its size is even, which keeps pairs together.
+inline constexpr std::string_view fenced_batches = R"(
+local reply = 0
+for first = head + 1, #ARGV - 2, 4000 do
+  local words = {unpack(ARGV, 1, head)}
+  for i = first, math.min(first + 3999, #ARGV - 2) do words[#words + 1] = ARGV[i] end
+  local result = redis.call(unpack(words))
+  reply = is_sum and reply + result or result
+end
+)";
+
+/// Checks the fence again, since the command may have more keys than its first argument. Then checks the
+/// reply.
+inline constexpr std::string_view fenced_epilogue = R"(
+local fence, token = ARGV[#ARGV - 1], ARGV[#ARGV]
+if redis.pcall('GET', fence) ~= token then  -- an error, where its type is another
+  redis.call('SET', fence, token)
+  return redis.error_reply('ERR the command itself changed the key of its fence, which is put back')
+end
+local function is_rounded(value)
+  if type(value) ~= 'table' then return type(value) == 'number' and math.abs(value) >= 2^53 end
+  for _, element in ipairs(value) do
+    if is_rounded(element) then return true end
+  end
+  return false
+end
+if is_rounded(reply) then
+  return redis.error_reply('INEXACT the command ran, but Lua rounds integer replies from 2^53 on')
+end
+return reply
+)";
+
+/// The most values that Lua's unpack() returns: its stack has 8,000 slots, and its arguments take three.
+inline constexpr std::size_t unpack_max = 7'997;
+
+/// Returns Lua that runs a long command in batches. Redis has no rollback, so this accepts only commands
+/// whose later batches cannot fail once the first has run. Throws std::invalid_argument for all others.
+[[nodiscard]] inline LuaScript in_batches(const std::vector<std::string>& command) {
+    const bool is_sum = is_command(command, {"SADD", "SREM", "HSET", "HDEL", "ZREM", "DEL", "UNLINK"});
+    if (!is_sum && !is_command(command, {"RPUSH", "LPUSH", "RPUSHX", "LPUSHX", "HMSET", "MSET"})) {
+        throw std::invalid_argument{"the command has " + std::to_string(command.size()) +
+                                    " words, but Lua can pass at most " + std::to_string(unpack_max) +
+                                    ": split it, or loop in a script with fenced_eval()"};
+    }
+    const std::size_t head = is_command(command, {"MSET", "DEL", "UNLINK"}) ? 1 : 2;
+    const std::size_t step = is_command(command, {"MSET", "HSET", "HMSET"}) ? 2 : 1;
+    if ((command.size() - head) % step != 0)
+        throw std::invalid_argument{"the command is missing its last value"};
+    LuaScript script{"local head, is_sum = " + std::to_string(head) + (is_sum ? ", true" : ", false")};
+    script.body.append(fenced_batches);
+    // Redis checks the rights and the slots of declared keys before the script starts.
+    const std::size_t keys_end = head == 1 ? command.size() : head;
+    for (std::size_t i = 1; i < keys_end; i += step) script.keys.push_back(command[i]);
+    return script;
+}
+
+[[nodiscard]] inline LuaScript in_one_call(const std::vector<std::string>& command) {
+    LuaScript script{std::string{fenced_call}};
+    if (is_increment(command)) script.body.append(fenced_read_back);
+    if (command.size() > 1) script.keys.push_back(command[1]);
+    return script;
+}
+
+}  // namespace detail
+
+/// Builds an EVAL command that runs the script unless the token is late. Any client can send it;
+/// hiredis/fenced.hpp does so with hiredis. `fence` names the key, on the same node, that stores the largest
+/// token; the script must not modify it. Do not use it inside MULTI, because EXEC still runs the other
+/// commands if the token is late. Throws std::invalid_argument if the token is 0 or above fencing_token_max,
+/// or if `fence` is one of the script's keys.
+[[nodiscard]] inline std::vector<std::string> fenced_eval(std::string_view fence, std::uint64_t token,
+                                                          const LuaScript& script) {
+    const std::string error = detail::fence_error(fence, token, script.keys);
+    if (!error.empty()) throw std::invalid_argument{error};
+    std::vector<std::string> words{"EVAL", fenced_script(script.body),
+                                   std::to_string(script.keys.size() + 1)};
+    words.insert(words.end(), script.keys.begin(), script.keys.end());
+    words.emplace_back(fence);
+    words.insert(words.end(), script.arguments.begin(), script.arguments.end());
+    words.push_back(std::to_string(token));
+    return words;
+}
+
+/// Like fenced_eval(), for a single command whose first argument is its key, such as SET or HSET.
+/// - If the command modifies the fence key, it still runs; the token is then restored and an error returned.
+/// - From a magnitude of 2^53, INCR, INCRBY, DECR, DECRBY and HINCRBY reply with their exact digits as a
+///   string. Any other command that returns such an integer runs, and then fails with "INEXACT".
+/// - A command of more than 7,997 words throws std::invalid_argument, unless it is one of the bulk writes
+///   listed in docs/fencing.md.
+[[nodiscard]] inline std::vector<std::string> fenced_command(std::string_view fence, std::uint64_t token,
+                                                             const std::vector<std::string>& command) {
+    LuaScript script =
+        command.size() > detail::unpack_max ? detail::in_batches(command) : detail::in_one_call(command);
+    script.body.append(detail::fenced_epilogue);
+    script.arguments = command;
+    script.arguments.emplace_back(fence);
+    script.arguments.push_back(std::to_string(token));
+    return fenced_eval(fence, token, script);
+}
+
+}}  // namespace redlock
