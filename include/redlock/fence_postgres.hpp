@@ -41,4 +41,47 @@ inline constexpr std::string_view postgres_fence =
     "ON CONFLICT (resource) DO UPDATE SET token = EXCLUDED.token WHERE f.token <= EXCLUDED.token "
     "RETURNING f.token";
 
+/// PostgreSQL statement that prepares the fence table for readers; run it after postgres_fence_table. It adds
+/// two columns and a trigger, and keeps all rows. That needs the table's owner, with CREATE on its schema,
+/// and waits for all transactions that use the table. Once that is done, it needs no privilege and waits for
+/// no reader or writer. Safe to run inside or outside a transaction, and from several sessions at once.
+///
+/// `written_token` is the largest token that wrote as long as `read_token` equals `token`. Otherwise `token`
+/// itself wrote. The trigger notices a write with the very token that last read, which changes no value.
+inline constexpr std::string_view postgres_read_setup =
+    "DO $$ DECLARE home text; BEGIN "
+    "PERFORM pg_advisory_xact_lock(hashtext('redlock_fence')); "
+    // A query of the catalog would use the transaction's snapshot, and miss another session's setup.
+    "BEGIN PERFORM read_token FROM redlock_fence LIMIT 0; "
+    "EXCEPTION WHEN insufficient_privilege THEN NULL; "
+    "WHEN undefined_column THEN "
+    "ALTER TABLE redlock_fence ADD COLUMN read_token bigint, ADD COLUMN written_token bigint; "
+    "home := (pg_identify_object('pg_catalog.pg_class'::regclass, 'redlock_fence'::regclass, 0)).schema; "
+    "EXECUTE 'CREATE OR REPLACE FUNCTION ' || home || '.redlock_fence_written() RETURNS trigger "
+    "LANGUAGE plpgsql AS $f$ BEGIN NEW.read_token := NULL; RETURN NEW; END $f$'; "
+    "EXECUTE 'CREATE TRIGGER redlock_fence_written BEFORE UPDATE OF token ON redlock_fence FOR EACH ROW "
+    "WHEN (OLD.read_token = NEW.token) EXECUTE PROCEDURE ' || home || '.redlock_fence_written()'; "
+    "END; END $$";
+
+/// PostgreSQL statement that records a reader's token, so that writers with smaller tokens are late: $1 is
+/// the resource, $2 the token. It returns no rows; postgres_read_check decides whether the reader is late.
+/// Run and commit it before the first read, once per token. If it raises the token, it waits for an open
+/// writer and locks the resource's row until commit. Otherwise it locks nothing. It has the errors of
+/// postgres_fence.
+inline constexpr std::string_view postgres_read_begin =
+    "INSERT INTO redlock_fence AS f (resource, token, read_token, written_token) "
+    "SELECT $1::text, $2::bigint, $2, 0 "
+    "WHERE $2 < 1 OR NOT EXISTS (SELECT 1 FROM redlock_fence WHERE resource = $1 AND token >= $2) "
+    "ON CONFLICT (resource) DO UPDATE SET token = EXCLUDED.token, read_token = EXCLUDED.token, "
+    "written_token = CASE WHEN f.read_token = f.token THEN f.written_token ELSE f.token END "
+    "WHERE f.token < EXCLUDED.token";
+
+/// PostgreSQL statement that validates the reads since postgres_read_begin, with the same $1 and $2. Run it
+/// after the reads and before you use their results, at any isolation level. Returns one row if they are
+/// valid. Returns none if a larger token has written, or if the fence has not reached the token because
+/// postgres_read_begin is missing. It locks no row and needs only SELECT.
+inline constexpr std::string_view postgres_read_check =
+    "SELECT token FROM redlock_fence WHERE resource = $1 AND $2::bigint BETWEEN "
+    "CASE WHEN read_token = token THEN greatest(written_token, 1) ELSE token END AND token";
+
 }}  // namespace redlock

@@ -19,7 +19,7 @@ namespace redlock { inline namespace v0_3 {
 /// Lua that fences a script on a Redis data node. Put it first, after the "#!lua" line if there is one. Pass
 /// the fence key, which stores the largest token, as the last key, and the token as the last argument; the
 /// prologue removes both from KEYS and ARGV. It changes nothing if it ends the script with an error:
-/// - "FENCED <largest token seen>": the token is late.
+/// - "FENCED <largest token seen>": the token is late. The number has a leading 0 if it is a reader's.
 /// - "FOREIGN <why>": the fence key holds something other than a number below 2^53.
 /// - "INVALID <why>": the token is not from 1 to 2^53 - 1, or the fence key is also one of the other keys.
 inline constexpr std::string_view fence_prologue = R"(
@@ -46,16 +46,24 @@ do
 end
 )";
 
-/// Returns `body` with fence_prologue inserted. A script with the no-writes flag cannot be fenced, because
-/// Redis refuses to record its token. fenced_eval() also adds the fence key and the token.
-[[nodiscard]] inline std::string fenced_script(std::string_view body) {
+namespace detail {
+
+[[nodiscard]] inline std::string with_prologue(std::string_view prologue, std::string_view body) {
     std::string script;
     if (body.starts_with("#!")) {
         const std::string_view first_line = body.substr(0, body.find('\n'));
         script.append(first_line);
         body.remove_prefix(first_line.size());
     }
-    return script.append(fence_prologue).append(body);
+    return script.append(prologue).append(body);
+}
+
+}  // namespace detail
+
+/// Returns `body` with fence_prologue inserted. A script with the no-writes flag cannot be fenced, because
+/// Redis refuses to record its token. fenced_eval() also adds the fence key and the token.
+[[nodiscard]] inline std::string fenced_script(std::string_view body) {
+    return detail::with_prologue(fence_prologue, body);
 }
 
 /// A Lua script with its KEYS and ARGV.
@@ -73,6 +81,24 @@ namespace detail {
     const bool is_data = std::find(keys.begin(), keys.end(), fence) != keys.end();
     if (is_data) return "the key of the fence is that of data too";
     return fence_error(token);
+}
+
+/// Builds an EVAL of the prologue and the script, with the prologue's keys and token after the script's own.
+/// Throws std::invalid_argument if they cannot guard the script.
+[[nodiscard]] inline std::vector<std::string> eval_with(std::string_view prologue,
+                                                        std::initializer_list<std::string_view> fence_keys,
+                                                        std::uint64_t token, const LuaScript& script) {
+    for (const std::string_view fence : fence_keys) {
+        const std::string error = fence_error(fence, token, script.keys);
+        if (!error.empty()) throw std::invalid_argument{error};
+    }
+    std::vector<std::string> words{"EVAL", with_prologue(prologue, script.body),
+                                   std::to_string(script.keys.size() + fence_keys.size())};
+    words.insert(words.end(), script.keys.begin(), script.keys.end());
+    for (const std::string_view fence : fence_keys) words.emplace_back(fence);
+    words.insert(words.end(), script.arguments.begin(), script.arguments.end());
+    words.push_back(std::to_string(token));
+    return words;
 }
 
 /// Returns true if the command has one of these upper-case names, ignoring its case.
@@ -116,14 +142,17 @@ for first = head + 1, #ARGV - 2, 4000 do
 end
 )";
 
-/// Checks the fence again, since the command may have more keys than its first argument. Then checks the
-/// reply.
+/// Checks the fence again, since the command may have more keys than its first argument.
 inline constexpr std::string_view fenced_epilogue = R"(
 local fence, token = ARGV[#ARGV - 1], ARGV[#ARGV]
 if redis.pcall('GET', fence) ~= token then  -- an error, where its type is another
   redis.call('SET', fence, token)
   return redis.error_reply('ERR the command itself changed the key of its fence, which is put back')
 end
+)";
+
+/// Returns `reply`, unless Lua may have rounded an integer in it.
+inline constexpr std::string_view fenced_return = R"(
 local function is_rounded(value)
   if type(value) ~= 'table' then return type(value) == 'number' and math.abs(value) >= 2^53 end
   for _, element in ipairs(value) do
@@ -140,14 +169,19 @@ return reply
 /// The most values that Lua's unpack() returns: its stack has 8,000 slots, and its arguments take three.
 inline constexpr std::size_t unpack_max = 7'997;
 
+[[nodiscard]] inline std::invalid_argument too_long(const std::vector<std::string>& command,
+                                                    std::string_view script_function) {
+    return std::invalid_argument{"the command has " + std::to_string(command.size()) +
+                                 " words, but Lua can pass at most " + std::to_string(unpack_max) +
+                                 ": split it, or loop in a script with " + std::string{script_function}};
+}
+
 /// Returns Lua that runs a long command in batches. Redis has no rollback, so this accepts only commands
 /// whose later batches cannot fail once the first has run. Throws std::invalid_argument for all others.
 [[nodiscard]] inline LuaScript in_batches(const std::vector<std::string>& command) {
     const bool is_sum = is_command(command, {"SADD", "SREM", "HSET", "HDEL", "ZREM", "DEL", "UNLINK"});
     if (!is_sum && !is_command(command, {"RPUSH", "LPUSH", "RPUSHX", "LPUSHX", "HMSET", "MSET"})) {
-        throw std::invalid_argument{"the command has " + std::to_string(command.size()) +
-                                    " words, but Lua can pass at most " + std::to_string(unpack_max) +
-                                    ": split it, or loop in a script with fenced_eval()"};
+        throw too_long(command, "fenced_eval()");
     }
     const std::size_t head = is_command(command, {"MSET", "DEL", "UNLINK"}) ? 1 : 2;
     const std::size_t step = is_command(command, {"MSET", "HSET", "HMSET"}) ? 2 : 1;
@@ -177,15 +211,7 @@ inline constexpr std::size_t unpack_max = 7'997;
 /// or if `fence` is one of the script's keys.
 [[nodiscard]] inline std::vector<std::string> fenced_eval(std::string_view fence, std::uint64_t token,
                                                           const LuaScript& script) {
-    const std::string error = detail::fence_error(fence, token, script.keys);
-    if (!error.empty()) throw std::invalid_argument{error};
-    std::vector<std::string> words{"EVAL", fenced_script(script.body),
-                                   std::to_string(script.keys.size() + 1)};
-    words.insert(words.end(), script.keys.begin(), script.keys.end());
-    words.emplace_back(fence);
-    words.insert(words.end(), script.arguments.begin(), script.arguments.end());
-    words.push_back(std::to_string(token));
-    return words;
+    return detail::eval_with(fence_prologue, {fence}, token, script);
 }
 
 /// Like fenced_eval(), for a single command whose first argument is its key, such as SET or HSET.
@@ -198,11 +224,85 @@ inline constexpr std::size_t unpack_max = 7'997;
                                                              const std::vector<std::string>& command) {
     LuaScript script =
         command.size() > detail::unpack_max ? detail::in_batches(command) : detail::in_one_call(command);
-    script.body.append(detail::fenced_epilogue);
+    script.body.append(detail::fenced_epilogue).append(detail::fenced_return);
     script.arguments = command;
     script.arguments.emplace_back(fence);
     script.arguments.push_back(std::to_string(token));
     return fenced_eval(fence, token, script);
+}
+
+/// Returns the side key of a fence, in which readers keep the largest token that wrote. It is in the fence's
+/// hash slot, unless `fence` has a '}' but no hash tag. No two fences share a side key.
+[[nodiscard]] inline std::string fence_side_key(std::string_view fence) {
+    const std::size_t open = fence.find('{');
+    const std::size_t close = fence.find('}', open);
+    if (close != std::string_view::npos && close > open + 1) return std::string{fence} + "::redlock-written";
+    return std::string{"{"}.append(fence).append("}:redlock-written");
+}
+
+/// Like fence_prologue, for a script that only reads. Pass fence_side_key() and the fence key, in this order,
+/// as the last two keys, and the token as the last argument. "FENCED <token>" names a larger token that
+/// wrote. "FOREIGN" and "INVALID" apply to both keys.
+///
+/// A reader that raises the fence stores its token with a leading 0. Writers of every release read that as
+/// the same number, and store their own token without the 0, even if it is equal. So the side key is current
+/// exactly as long as the 0 is there. Otherwise the fence's own number counts as written.
+inline constexpr std::string_view read_fence_prologue = R"(
+do
+  local fence = table.remove(KEYS)
+  local side = table.remove(KEYS)
+  local token = table.remove(ARGV) or ''
+  local function number(text, pattern)
+    local value = string.find(text, pattern) and tonumber(text)
+    return value and value < 2^53 and value
+  end
+  if not side or side == fence or not number(token, '^[1-9]%d*$') then
+    return redis.error_reply('INVALID pass the side key, the fence and a token from 1 to 2^53 - 1 last')
+  end
+  for i = 1, #KEYS do
+    if KEYS[i] == fence or KEYS[i] == side then
+      return redis.error_reply('INVALID the fence or its side key is a key of the data too')
+    end
+  end
+  local seen, record = redis.call('GET', fence) or '0', redis.call('GET', side) or 'redlock:written 0 0'
+  local recorded, written = string.match(record, '^redlock:written (%d+) (%d+)$')
+  if not number(seen, '^%d+$') or not written or not number(written, '^%d+$') then
+    return redis.error_reply('FOREIGN the fence or its side key holds other data')
+  end
+  if seen ~= '0' .. recorded then written = seen end
+  if tonumber(token) < tonumber(written) then return redis.error_reply('FENCED ' .. written) end
+  if tonumber(token) > tonumber(seen) then
+    redis.call('SET', side, 'redlock:written ' .. token .. ' ' .. written)
+    redis.call('SET', fence, '0' .. token)
+  end
+end
+)";
+
+/// Returns `body` with read_fence_prologue inserted. The body must only read, but the script must not have
+/// the no-writes flag, because it records the token.
+[[nodiscard]] inline std::string fenced_read_script(std::string_view body) {
+    return detail::with_prologue(read_fence_prologue, body);
+}
+
+/// Like fenced_eval(), for a script that only reads: it runs unless a larger token has written. `fence` is
+/// the key that the writers use. Nothing checks that the script does not write. Also throws
+/// std::invalid_argument if fence_side_key() is one of the script's keys.
+[[nodiscard]] inline std::vector<std::string> fenced_read_eval(std::string_view fence, std::uint64_t token,
+                                                               const LuaScript& script) {
+    return detail::eval_with(read_fence_prologue, {fence_side_key(fence), fence}, token, script);
+}
+
+/// Like fenced_read_eval(), for a single command that only reads and whose first argument is its key, such as
+/// GET or HGETALL. An integer reply with a magnitude of 2^53 or more fails with "INEXACT". Also throws
+/// std::invalid_argument if the command is empty or has more than 7,997 words.
+[[nodiscard]] inline std::vector<std::string> fenced_read_command(std::string_view fence, std::uint64_t token,
+                                                                  const std::vector<std::string>& command) {
+    if (command.empty()) throw std::invalid_argument{"the command is empty"};
+    if (command.size() > detail::unpack_max) throw detail::too_long(command, "fenced_read_eval()");
+    LuaScript script{"local reply = redis.call(unpack(ARGV, 1, #ARGV))", {}, command};
+    script.body.append(detail::fenced_return);
+    if (command.size() > 1) script.keys = {command[1]};
+    return fenced_read_eval(fence, token, script);
 }
 
 }}  // namespace redlock

@@ -18,6 +18,7 @@
 #include <redlock/fencing.hpp>
 
 #include "support/eventually.hpp"
+#include "support/fence_rule.hpp"
 #include "support/postgres_server.hpp"
 
 namespace redlock::test {
@@ -318,13 +319,163 @@ TEST_P(FencedPostgresAt, tokens_never_go_back_with_many_concurrent_writers) {
     EXPECT_EQ(last, any_day + writers * writes - 1);
 }
 
-INSTANTIATE_TEST_SUITE_P(Isolation, FencedPostgresAt,
-                         ::testing::Values("READ COMMITTED", "REPEATABLE READ", "SERIALIZABLE"),
-                         [](const auto& level) {
-                             std::string name{level.param};
-                             std::replace(name.begin(), name.end(), ' ', '_');
-                             return name;
-                         });
+auto isolation_levels() { return ::testing::Values("READ COMMITTED", "REPEATABLE READ", "SERIALIZABLE"); }
+
+std::string name_of_level(const ::testing::TestParamInfo<const char*>& level) {
+    std::string name{level.param};
+    std::replace(name.begin(), name.end(), ' ', '_');
+    return name;
+}
+
+INSTANTIATE_TEST_SUITE_P(Isolation, FencedPostgresAt, isolation_levels(), name_of_level);
+
+// --- readers -----------------------------------------------------------------------------------------------
+
+void begin_reading(PostgresSession& session, const std::string& resource, std::uint64_t token) {
+    session.run(postgres_read_begin, {resource, std::to_string(token)});
+}
+
+bool has_read(PostgresSession& session, const std::string& resource, std::uint64_t token) {
+    return !session.run(postgres_read_check, {resource, std::to_string(token)}).empty();
+}
+
+bool admits_reader(PostgresSession& session, const std::string& resource, std::uint64_t token) {
+    begin_reading(session, resource, token);
+    return has_read(session, resource, token);
+}
+
+/// Each test has a schema of its own, with the fence table of 0.2.0 and a row of data.
+class FencedPostgresReaders : public FencedPostgresAt {
+   public:
+    void SetUp() override {
+        FencedPostgresAt::SetUp();
+        if (IsSkipped() || HasFailure()) return;
+        static int schemas = 0;
+        schema = "\"Readers " + std::to_string(++schemas) + "\"";
+        PostgresSession session = connect();
+        session.run("CREATE SCHEMA " + schema);
+        session.run("SET client_min_messages TO error");
+        session.run(postgres_fence_table);
+        session.run("CREATE TABLE stock AS SELECT 'old'::text AS state");
+    }
+
+    /// A statement that waits for a lock for good fails, and does not hang the test.
+    [[nodiscard]] PostgresSession connect() const {
+        PostgresSession session{*server};
+        session.run("SET search_path TO " + schema);
+        session.run("SET lock_timeout TO '10s'");
+        session.run(std::string{"SET SESSION CHARACTERISTICS AS TRANSACTION ISOLATION LEVEL "} + GetParam());
+        return session;
+    }
+    [[nodiscard]] PostgresSession set_up() const {
+        PostgresSession session = connect();
+        session.run(postgres_read_setup);
+        return session;
+    }
+
+    std::string schema;
+};
+
+TEST_P(FencedPostgresReaders, R50_every_sequence_of_reads_and_writes_follows_the_rule) {
+    PostgresSession session = set_up();
+    const auto is_in = [&](const std::string& name, bool is_write, std::uint64_t token) {
+        return is_write ? admits(session, name, token) : admits_reader(session, name, token);
+    };
+    EXPECT_EQ(first_breach_of_the_fence_rule(is_read_committed() ? 4 : 3, is_in), "");
+}
+
+TEST_P(FencedPostgresReaders, R50_a_write_with_the_token_that_last_read_is_seen_within_one_transaction) {
+    PostgresSession session = set_up();
+    begin(session);
+    ASSERT_TRUE(admits_reader(session, resource, any_day));
+    ASSERT_TRUE(admits(session, resource, any_day));
+    session.run("COMMIT");
+    EXPECT_FALSE(admits_reader(session, resource, any_day - 1));
+}
+
+TEST_P(FencedPostgresReaders, two_sessions_may_set_up_at_once_and_keep_the_tokens) {
+    PostgresSession first = connect();
+    PostgresSession second = connect();
+    second.run("PREPARE released AS " + std::string{postgres_fence});
+    ASSERT_THAT(second.run("EXECUTE released('a', 5)"), ElementsAre("5"));
+    begin(first);
+    first.run(postgres_read_setup);
+    second.send(postgres_read_setup);
+    EXPECT_TRUE(comes_to_wait(second));
+    first.run("COMMIT");
+    second.rows();
+    EXPECT_FALSE(admits_reader(first, "a", 4));
+    EXPECT_TRUE(admits_reader(first, "a", 7));
+    EXPECT_THAT(second.run("EXECUTE released('a', 6)"), ElementsAre());
+    EXPECT_THAT(second.run("EXECUTE released('a', 7)"), ElementsAre("7"));
+    EXPECT_FALSE(admits_reader(first, "a", 6));
+}
+
+TEST_P(FencedPostgresReaders, only_the_first_setup_needs_the_owner_or_waits_for_writers) {
+    PostgresSession owner = connect();
+    PostgresSession user = connect();
+    owner.run("CREATE ROLE " + schema);
+    owner.run("GRANT USAGE ON SCHEMA " + schema + " TO " + schema);
+    user.run("SET ROLE " + schema);
+    EXPECT_EQ(sqlstate_of([&] { user.run(postgres_read_setup); }), "42501");
+    owner.run("SET search_path TO pg_temp, " + schema);  // a function there would vanish with the session
+    owner.run(postgres_read_setup);
+    EXPECT_THAT(user.run("SELECT 'redlock_fence_written'::regproc"), ElementsAre("redlock_fence_written"));
+    EXPECT_EQ(sqlstate_of([&] { user.run(postgres_read_setup); }), "");
+    owner.run("GRANT SELECT, INSERT, UPDATE ON redlock_fence TO " + schema);
+    begin(owner);
+    ASSERT_TRUE(admits(owner, "another", any_day));
+    user.run(postgres_read_setup);
+    EXPECT_TRUE(admits_reader(user, resource, any_day));
+    EXPECT_TRUE(admits(user, resource, any_day));
+}
+
+TEST_P(FencedPostgresReaders, an_invalid_or_unrecorded_token_is_not_admitted) {
+    PostgresSession session = set_up();
+    EXPECT_FALSE(has_read(session, resource, any_day));
+    ASSERT_TRUE(admits_reader(session, resource, any_day));
+    for (const std::uint64_t token : {std::uint64_t{0}, fencing_token_max + 1}) {
+        EXPECT_EQ(sqlstate_of([&] { begin_reading(session, resource, token); }), "23514") << token;
+        EXPECT_FALSE(has_read(session, resource, token)) << token;
+    }
+}
+
+TEST_P(FencedPostgresReaders, a_reader_waits_for_an_earlier_writer_and_sees_its_data) {
+    PostgresSession writer = set_up();
+    PostgresSession reader = connect();
+    begin(writer);
+    ASSERT_TRUE(admits(writer, resource, any_day));
+    writer.run("UPDATE stock SET state = 'new'");
+    reader.send(postgres_read_begin, {resource, std::to_string(any_day + 1)});
+    EXPECT_TRUE(comes_to_wait(reader));
+    writer.run("COMMIT");
+    EXPECT_EQ(sqlstate_of([&] { reader.rows(); }), is_read_committed() ? "" : serialization_failure);
+    if (!is_read_committed()) begin_reading(reader, resource, any_day + 1);
+    EXPECT_THAT(reader.run("SELECT state FROM stock"), ElementsAre("new"));
+    EXPECT_TRUE(has_read(reader, resource, any_day + 1));
+    EXPECT_FALSE(admits_reader(reader, resource, any_day - 1));
+}
+
+TEST_P(FencedPostgresReaders, R50_an_open_reader_blocks_nobody_and_is_refused_if_it_saw_a_later_write) {
+    PostgresSession other = set_up();
+    PostgresSession reader = connect();
+    begin_reading(other, resource, any_day);
+    begin(reader);
+    ASSERT_TRUE(admits_reader(reader, resource, any_day - 1));
+    EXPECT_TRUE(admits_reader(other, resource, any_day + 1));
+    EXPECT_TRUE(has_read(reader, resource, any_day - 1));
+    begin(other);
+    ASSERT_TRUE(admits(other, resource, any_day + 2));
+    other.run("UPDATE stock SET state = 'new'");
+    other.run("COMMIT");
+    // The higher levels read the data and the fence from one snapshot, which precedes the write.
+    EXPECT_THAT(reader.run("SELECT state FROM stock"), ElementsAre(is_read_committed() ? "new" : "old"));
+    EXPECT_EQ(has_read(reader, resource, any_day - 1), !is_read_committed());
+    reader.run("COMMIT");
+    EXPECT_FALSE(has_read(reader, resource, any_day - 1));
+}
+
+INSTANTIATE_TEST_SUITE_P(Isolation, FencedPostgresReaders, isolation_levels(), name_of_level);
 
 }  // namespace
 }  // namespace redlock::test

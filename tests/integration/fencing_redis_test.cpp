@@ -18,6 +18,7 @@
 #include <redlock/fencing.hpp>
 #include <redlock/hiredis/fenced.hpp>
 
+#include "support/fence_rule.hpp"
 #include "support/redis_server.hpp"
 
 namespace redlock::test {
@@ -45,6 +46,9 @@ class FencedRedis : public ::testing::Test {
 
     Result<hiredis::ReplyPtr> run(std::uint64_t token, const std::vector<std::string>& command) const {
         return hiredis::fenced(*connection, fence, token, command);
+    }
+    Result<hiredis::ReplyPtr> read_as(std::uint64_t token) const {
+        return hiredis::fenced_read(*connection, fence, token, {"GET", key});
     }
     // Sends EVAL as a client other than hiredis would.
     Reply eval(const std::string& body, const std::vector<std::string>& keys,
@@ -505,6 +509,117 @@ TEST_F(FencedTransaction, several_commands_are_one_step_in_a_script) {
     EXPECT_FALSE(hiredis::fenced_eval(*connection, fence, today - 1, late));
     EXPECT_EQ(node->get(key), "one");
     EXPECT_EQ(node->get(key + ":2"), "two");
+}
+
+// --- readers -----------------------------------------------------------------------------------------------
+
+// Returns the error's code and message, or "admitted".
+std::string verdict_on(const Result<hiredis::ReplyPtr>& reply) {
+    if (reply) return "admitted";
+    return std::string{to_string(reply.error().code())}.append(": ").append(reply.error().message());
+}
+
+// fence_prologue is the text of 0.2.0, so these writers are those of that release.
+TEST_F(FencedRedis, R50_every_sequence_of_reads_and_writes_follows_the_rule) {
+    const auto admits = [&](const std::string& name, bool is_write, std::uint64_t token) {
+        const auto reply = is_write ? hiredis::fenced(*connection, name, token, {"SET", key, "data"})
+                                    : hiredis::fenced_read(*connection, name, token, {"GET", key});
+        EXPECT_TRUE(reply || reply.error().code() == errc::fenced) << verdict_on(reply);
+        return reply.has_value();
+    };
+    EXPECT_EQ(first_breach_of_the_fence_rule(4, admits), "");
+}
+
+TEST_F(FencedRedis, R50_a_write_with_the_token_that_last_read_makes_earlier_readers_late) {
+    ASSERT_TRUE(read_as(today));
+    ASSERT_TRUE(read_as(today - 1));
+    EXPECT_THAT(verdict_on(run(today - 2, {"SET", key, "late"})),
+                HasSubstr("token " + std::to_string(today)));
+    ASSERT_TRUE(run(today, {"SET", key, "new"}));
+    EXPECT_THAT(verdict_on(read_as(today - 1)), HasSubstr("token " + std::to_string(today)));
+    const auto own = read_as(today);
+    ASSERT_TRUE(own);
+    EXPECT_EQ(hiredis::text_of(**own), "new");
+}
+
+TEST_F(FencedRedis, a_lost_side_key_admits_no_late_reader) {
+    ASSERT_TRUE(run(today, {"SET", key, "data"}));
+    ASSERT_TRUE(read_as(today + 1));
+    ASSERT_EQ(node->query({"DEL", fence_side_key(fence)}).number(), 1);
+    EXPECT_THAT(verdict_on(read_as(today - 1)), HasSubstr("fenced: "));
+    ASSERT_TRUE(read_as(today + 2));
+    EXPECT_THAT(verdict_on(read_as(today - 1)), HasSubstr("fenced: "));
+}
+
+TEST_F(FencedRedis, R50_a_reader_leaves_foreign_data_alone) {
+    for (const std::string& taken : {fence, fence_side_key(fence)}) {
+        for (const char* value :
+             {"", "text", "1 2", "9007199254740992", "redlock:written 1 9007199254740992"}) {
+            node->query({"SET", taken, value});
+            EXPECT_THAT(verdict_on(read_as(today)), HasSubstr("FOREIGN")) << value;
+            EXPECT_EQ(node->get(taken), value);
+        }
+        node->query({"DEL", taken});
+        node->query({"RPUSH", taken, "element"});
+        EXPECT_THAT(verdict_on(read_as(today)), HasSubstr("WRONGTYPE"));
+        EXPECT_EQ(node->query({"DEL", fence, fence_side_key(fence)}).number(), 1);
+    }
+}
+
+TEST_F(FencedRedis, a_reading_script_sees_only_its_own_keys_and_arguments) {
+    const std::string first_line = node->major_version() >= 7 ? "#!lua\n" : "";
+    const LuaScript script{first_line + "return table.concat(KEYS) .. table.concat(ARGV)", {"a", "b"}, {"c"}};
+    const auto reply = hiredis::fenced_read_eval(*connection, fence, today, script);
+    ASSERT_EQ(verdict_on(reply), "admitted");
+    EXPECT_EQ(hiredis::text_of(**reply), "abc");
+    EXPECT_TRUE(hiredis::fenced_read_eval(*connection, fence, today - 1, script));
+    EXPECT_FALSE(run(today - 1, {"SET", key, "late"}));
+}
+
+TEST_F(FencedRedis, an_invalid_read_records_nothing) {
+    const std::string side = fence_side_key(fence);
+    const std::vector<std::vector<std::string>> tails{{"0"},
+                                                      {"1", fence, "7"},
+                                                      {"2", side, fence},
+                                                      {"2", fence, fence, "7"},
+                                                      {"2", side, fence, "07"},
+                                                      {"2", side, fence, "9007199254740992"},
+                                                      {"3", side, side, fence, "7"},
+                                                      {"3", fence, side, fence, "7"}};
+    for (std::vector<std::string> request : tails) {
+        request.insert(request.begin(), {"EVAL", fenced_read_script("return 1")});
+        EXPECT_THAT(node->query(request).text, HasSubstr("INVALID"));
+    }
+    for (const auto& reply :
+         {read_as(0), read_as(fencing_token_max + 1), hiredis::fenced_read(*connection, fence, today, {}),
+          hiredis::fenced_read(*connection, fence, today, {"GET", fence}),
+          hiredis::fenced_read_eval(*connection, fence, today, {"return 1", {side}})}) {
+        EXPECT_THAT(verdict_on(reply), HasSubstr("invalid_argument"));
+    }
+    EXPECT_EQ(node->query({"EXISTS", fence, side}).number(), 0);
+}
+
+TEST_F(FencedRedis, a_read_has_the_limits_of_Lua) {
+    std::vector<std::string> command(7'997, key);
+    command.front() = "MGET";
+    EXPECT_EQ(verdict_on(hiredis::fenced_read(*connection, fence, today, command)), "admitted");
+    command.push_back(key);
+    EXPECT_THAT(verdict_on(hiredis::fenced_read(*connection, fence, today, command)),
+                HasSubstr("7998 words"));
+    node->query({"SET", key, "12345678"});
+    EXPECT_THAT(node->query(fenced_read_command(fence, today, {"BITFIELD", key, "GET", "i64", "0"})).text,
+                HasSubstr("INEXACT"));
+}
+
+TEST(FenceSideKey, R50_is_in_the_hash_slot_of_its_fence) {
+    RedisServer member{{.arguments = {"--cluster-enabled", "yes"}}};
+    const auto slot_of = [&](const std::string& key) {
+        return member.query({"CLUSTER", "KEYSLOT", key}).number();
+    };
+    for (const char* fence : {"stock:fence", "{stock}:fence", "a{b}{c}", "a{{b}}", "}{a}", "open{"}) {
+        EXPECT_EQ(slot_of(fence_side_key(fence)), slot_of(fence)) << fence;
+    }
+    EXPECT_NE(fence_side_key("stock"), fence_side_key("{stock}"));
 }
 
 }  // namespace

@@ -14,6 +14,8 @@
 
 #include <redlock/fencing.hpp>
 
+#include "support/fence_rule.hpp"
+
 namespace redlock::test {
 namespace {
 
@@ -206,6 +208,75 @@ TEST(FenceGuard, a_failure_of_the_action_is_the_failure_of_the_call) {
     EXPECT_EQ(failed.error().code(), errc::unknown);
     EXPECT_EQ(guard.apply("file", 5, []() -> Result<int> { return 3; }).value(), 3);
     EXPECT_TRUE(guard.apply("file", 5, []() -> Result<void> { return {}; }));
+}
+
+// --- readers -----------------------------------------------------------------------------------------------
+
+TEST(FenceGuard, R50_every_sequence_of_reads_and_writes_follows_the_rule) {
+    FenceGuard guard;
+    const auto admits = [&](const std::string& name, bool is_write, std::uint64_t token) {
+        bool has_run = false;
+        const auto action = [&] { has_run = true; };
+        const auto done = is_write ? guard.apply(name, token, action) : guard.read(name, token, action);
+        EXPECT_EQ(done.has_value(), has_run);
+        return has_run;
+    };
+    EXPECT_EQ(first_breach_of_the_fence_rule(5, admits), "");
+}
+
+TEST(FenceGuard, read_returns_the_result_of_the_action_or_names_the_later_writer) {
+    FenceGuard guard;
+    ASSERT_TRUE(guard.admit("file", 5));
+    EXPECT_EQ(*guard.read("file", 9, [] { return std::make_unique<int>(3); }).value(), 3);
+    EXPECT_EQ(guard.largest("file"), 9U);
+    const auto late = guard.read("file", 4, [] {});
+    ASSERT_FALSE(late);
+    EXPECT_EQ(late.error().code(), errc::fenced);
+    EXPECT_THAT(late.error().message(), HasSubstr("token 5, later than 4"));
+    guard.forget("file");
+    EXPECT_TRUE(guard.read("file", 4, [] {}));
+}
+
+TEST(FenceGuard, read_records_no_invalid_token) {
+    FenceGuard guard;
+    for (const std::uint64_t token : {std::uint64_t{0}, fencing_token_max + 1}) {
+        const auto refused = guard.read("file", token, [] {});
+        ASSERT_FALSE(refused);
+        EXPECT_EQ(refused.error().code(), errc::invalid_argument);
+    }
+    EXPECT_EQ(guard.largest("file"), 0U);
+}
+
+TEST(FenceGuard, R50_a_nested_call_cannot_make_the_running_action_late) {
+    FenceGuard guard;
+    const auto later_read = [&] { return guard.read("file", 8, [] {}); };
+    const auto read_in_write = guard.apply("file", 5, later_read);
+    ASSERT_FALSE(read_in_write);
+    EXPECT_THAT(read_in_write.error().message(), HasSubstr("is being written with 5"));
+    const auto write_in_read = guard.read("file", 6, [&] { return guard.admit("file", 7); });
+    ASSERT_FALSE(write_in_read);
+    EXPECT_THAT(write_in_read.error().message(), HasSubstr("is being read with 6"));
+    EXPECT_TRUE(guard.read("file", 6, [&] { return guard.admit("file", 6); }));
+    EXPECT_TRUE(guard.read("file", 7, later_read));
+}
+
+TEST(FenceGuard, R50_a_reader_never_sees_a_later_write_of_another_thread) {
+    constexpr std::uint64_t last_write = 4'000;
+    FenceGuard guard;
+    std::uint64_t data = 0;  // only the guard protects it
+    const std::jthread writer{[&] {
+        for (std::uint64_t token = 2; token <= last_write; token += 2) {
+            static_cast<void>(guard.apply("file", token, [&] { data = token; }));
+        }
+    }};
+    for (std::uint64_t token = 1; token < last_write; token += 2) {
+        static_cast<void>(guard.read("file", token, [&] {
+            const std::uint64_t before = data;
+            std::this_thread::yield();
+            EXPECT_EQ(data, before);
+            EXPECT_LT(data, token);
+        }));
+    }
 }
 
 }  // namespace

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-// Fenced writes to a Redis data node, over your own hiredis connection.
+// Fenced writes and reads on a Redis data node, over your own hiredis connection.
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <memory>
@@ -91,10 +92,32 @@ namespace redlock { inline namespace v0_3 { namespace detail {
     if (reply->type != REDIS_REPLY_ERROR) return reply;
     constexpr std::string_view refusal = "FENCED ";
     if (node_text.starts_with(refusal)) {
-        return fenced_off(fence, token, std::string{node_text.substr(refusal.size())});
+        // A reader's token has a leading 0.
+        const std::size_t digits =
+            std::min(node_text.find_first_not_of('0', refusal.size()), node_text.size());
+        return fenced_off(fence, token, std::string{node_text.substr(digits)});
     }
     secrets.push_back(fence);
     return Failure{errc::unknown, scrubbed(node_text, secrets)};
+}
+
+/// Returns the script's keys and arguments, which no error message may contain.
+[[nodiscard]] inline std::vector<std::string_view> secrets_of(const LuaScript& script) {
+    std::vector<std::string_view> secrets{script.keys.begin(), script.keys.end()};
+    secrets.insert(secrets.end(), script.arguments.begin(), script.arguments.end());
+    return secrets;
+}
+
+/// Returns the EVAL that `build` makes, or its objection as a Failure.
+template <class Body>
+[[nodiscard]] Result<std::vector<std::string>> built(
+    std::vector<std::string> (*build)(std::string_view, std::uint64_t, const Body&), std::string_view fence,
+    std::uint64_t token, const Body& body) {
+    try {
+        return build(fence, token, body);
+    } catch (const std::invalid_argument& error) {
+        return Failure{errc::invalid_argument, error.what()};
+    }
 }
 
 }}}  // namespace redlock::detail
@@ -123,13 +146,9 @@ namespace redlock { inline namespace v0_3 { namespace hiredis {
 [[nodiscard]] inline Result<ReplyPtr> fenced(redisContext& connection, std::string_view fence,
                                              std::uint64_t token, const std::vector<std::string>& command) {
     if (command.empty()) return Failure{errc::invalid_argument, "the command is empty"};
-    std::vector<std::string> words;
-    try {
-        words = fenced_command(fence, token, command);
-    } catch (const std::invalid_argument& error) {
-        return Failure{errc::invalid_argument, error.what()};
-    }
-    auto reply = detail::run_fenced(connection, fence, token, words, {command.begin() + 1, command.end()});
+    const auto words = detail::built(fenced_command, fence, token, command);
+    if (!words) return words.error();
+    auto reply = detail::run_fenced(connection, fence, token, *words, {command.begin() + 1, command.end()});
     const bool is_digits = reply && (*reply)->type == REDIS_REPLY_STRING && detail::is_increment(command);
     if (is_digits) return detail::integer_reply(text_of(**reply));
     return reply;
@@ -139,12 +158,30 @@ namespace redlock { inline namespace v0_3 { namespace hiredis {
 /// keys and arguments, and must not change the fence's key.
 [[nodiscard]] inline Result<ReplyPtr> fenced_eval(redisContext& connection, std::string_view fence,
                                                   std::uint64_t token, const LuaScript& script) {
-    const std::string objection = detail::fence_error(fence, token, script.keys);
-    if (!objection.empty()) return Failure{errc::invalid_argument, objection};
-    std::vector<std::string_view> secrets{script.keys.begin(), script.keys.end()};
-    secrets.insert(secrets.end(), script.arguments.begin(), script.arguments.end());
-    return detail::run_fenced(connection, fence, token, redlock::fenced_eval(fence, token, script),
-                              std::move(secrets));
+    const auto words = detail::built(redlock::fenced_eval, fence, token, script);
+    if (!words) return words.error();
+    return detail::run_fenced(connection, fence, token, *words, detail::secrets_of(script));
+}
+
+/// Runs one command that only reads, such as {"GET", key}, unless a larger token has written (errc::fenced).
+/// Readers do not refuse each other. Afterwards, a write with a smaller token is stale. `fence` is the key
+/// that the writers use; the node's user also needs GET and SET on fence_side_key(). Nothing checks that the
+/// command does not write. Errors, blocking and thread safety are those of fenced().
+[[nodiscard]] inline Result<ReplyPtr> fenced_read(redisContext& connection, std::string_view fence,
+                                                  std::uint64_t token,
+                                                  const std::vector<std::string>& command) {
+    const auto words = detail::built(fenced_read_command, fence, token, command);
+    if (!words) return words.error();
+    return detail::run_fenced(connection, fence, token, *words, {command.begin() + 1, command.end()});
+}
+
+/// Runs a Lua script that only reads; otherwise like fenced_read(). The script sees only its own keys and
+/// arguments.
+[[nodiscard]] inline Result<ReplyPtr> fenced_read_eval(redisContext& connection, std::string_view fence,
+                                                       std::uint64_t token, const LuaScript& script) {
+    const auto words = detail::built(redlock::fenced_read_eval, fence, token, script);
+    if (!words) return words.error();
+    return detail::run_fenced(connection, fence, token, *words, detail::secrets_of(script));
 }
 
 }}}  // namespace redlock::hiredis
