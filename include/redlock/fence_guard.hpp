@@ -56,7 +56,7 @@ class FenceGuard {
     template <class Action>
     [[nodiscard]] auto apply(std::string_view resource, std::uint64_t token, Action action) ->
         typename detail::GuardedResult<std::invoke_result_t<Action>>::Type {
-        return run({resource, token, Access::write}, action);
+        return run(resource, token, Access::write, action);
     }
 
     /// Like apply(), for an action that only reads. Readers do not refuse each other, whatever their tokens,
@@ -67,7 +67,7 @@ class FenceGuard {
     template <class Action>
     [[nodiscard]] auto read(std::string_view resource, std::uint64_t token, Action action) ->
         typename detail::GuardedResult<std::invoke_result_t<Action>>::Type {
-        return run({resource, token, Access::read}, action);
+        return run(resource, token, Access::read, action);
     }
 
     /// Returns the largest token that read or wrote, or 0.
@@ -112,11 +112,11 @@ class FenceGuard {
     };
 
     template <class Action>
-    [[nodiscard]] auto run(const Entry& call, Action& action) ->
+    [[nodiscard]] auto run(std::string_view resource, std::uint64_t token, Access access, Action& action) ->
         typename detail::GuardedResult<std::invoke_result_t<Action>>::Type {
         const std::lock_guard lock{mutex_};
-        if (auto refusal = note(call)) return *std::move(refusal);
-        const RunningAction this_action{actions_, call};
+        if (auto refusal = note(resource, token, access)) return *std::move(refusal);
+        const RunningAction this_action{actions_, {resource, token, access}};
         if constexpr (std::is_void_v<std::invoke_result_t<Action>>) {
             std::move(action)();
             return {};
@@ -125,8 +125,7 @@ class FenceGuard {
         }
     }
 
-    [[nodiscard]] std::optional<Failure> note(const Entry& call) {
-        const auto [resource, token, access] = call;
+    [[nodiscard]] std::optional<Failure> note(std::string_view resource, std::uint64_t token, Access access) {
         if (auto error = detail::fence_error(token); !error.empty()) {
             return Failure{errc::invalid_argument, std::move(error)};
         }
