@@ -9,9 +9,7 @@
 #include "redlock/result.hpp"
 #include "redlock/token.hpp"
 
-namespace redlock { inline namespace v0_3 {
-
-namespace detail {
+namespace redlock { inline namespace v0_3 { namespace detail {
 
 [[nodiscard]] inline Failure fenced_off(std::string_view resource, std::uint64_t token,
                                         const std::string& seen) {
@@ -26,6 +24,4 @@ namespace detail {
     return std::to_string(token) + " is not a fencing token: it must be below 2^53";
 }
 
-}  // namespace detail
-
-}}  // namespace redlock
+}}}  // namespace redlock::detail
