@@ -21,6 +21,7 @@
 #include "redlock/lock.hpp"
 #include "redlock/node_status.hpp"
 #include "redlock/options.hpp"
+#include "redlock/resources.hpp"
 #include "redlock/result.hpp"
 #include "redlock/version.hpp"
 
@@ -240,5 +241,4 @@ extern template class redlock::BasicRedlock<redlock::hiredis::Transport, redlock
 #else
 #include "redlock/impl/instances.hpp"
 #include "redlock/impl/redlock.hpp"
-#include "redlock/resources.hpp"
 #endif
