@@ -79,6 +79,14 @@ using redlock::fencing_token_max;
 using redlock::LuaScript;
 using redlock::postgres_fence;
 using redlock::postgres_fence_table;
+using redlock::fence_side_key;
+using redlock::fenced_read_command;
+using redlock::fenced_read_eval;
+using redlock::fenced_read_script;
+using redlock::postgres_read_begin;
+using redlock::postgres_read_check;
+using redlock::postgres_read_setup;
+using redlock::read_fence_prologue;
 
 // leader election
 using redlock::BasicLeaderElection;

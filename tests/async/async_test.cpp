@@ -30,6 +30,25 @@ namespace {
 
 using testing::HasSubstr;
 
+TEST(Async, reads_joins_shares_and_takes_permits) {
+    Cluster cluster{3};
+    Options options = patient();
+    options.pass_limit = 60s;
+    auto locks = connect_to(cluster, options);
+    const auto all = [&]() -> Task<> {
+        const auto first = co_await locks.async_try_lock(shared("name"), 60s);
+        const auto second = co_await locks.async_lock(shared("name"), {.ttl = 60s, .wait = 10s});
+        EXPECT_EQ(first.value().token(), second.value().token());
+        auto writer = co_await locks.async_try_lock("other", 60s);
+        const auto done = co_await writer.value().async_share();
+        EXPECT_TRUE(done && writer->is_shared());
+        const auto permit = co_await locks.async_lock(one_of("gpu", 1), {.ttl = 60s, .wait = 10s});
+        EXPECT_EQ(permit.value().resource(), "gpu/0");
+    };
+    sync_wait(all());
+    EXPECT_TRUE(driven_until(locks, [&] { return cluster.keys_left().empty(); }));
+}
+
 TEST(Async, returns_the_same_results_as_the_blocking_calls) {
     Cluster cluster{3};
     auto locks = connect_to(cluster);

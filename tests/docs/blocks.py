@@ -28,7 +28,7 @@ extern redlock::Redlock& locks;
 extern redlock::Result<redlock::Lock>& lock;
 extern std::stop_token stop;
 """
-HEADERS = ("iostream", "memory", "string", *(f"redlock/{name}.hpp" for name in (
+HEADERS = ("iostream", "memory", "shared_mutex", "string", *(f"redlock/{name}.hpp" for name in (
     "async", "check", "events", "fencing", "leader", "mutex", "observer", "redlock")))
 
 

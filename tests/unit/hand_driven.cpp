@@ -69,7 +69,7 @@ HandDriven::StartedPtr<Result<void>> HandDriven::start_unlock(const LeasePtr& le
 
 namespace {
 
-Task<bool> has_token(Task<std::optional<Token>> hand_over) { co_return(co_await hand_over).has_value(); }
+Task<bool> has_token(Task<std::optional<Token>> hand_over) { co_return (co_await hand_over).has_value(); }
 
 }  // namespace
 

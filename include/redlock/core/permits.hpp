@@ -14,6 +14,7 @@
 
 #include "redlock/core/algorithm.hpp"
 #include "redlock/core/failures.hpp"
+#include "redlock/core/round.hpp"
 #include "redlock/core/tie_break.hpp"
 #include "redlock/core/vacancies.hpp"
 #include "redlock/result.hpp"
@@ -50,8 +51,7 @@ struct Candidates {
         for (const Ballot& ballot : ballots) {
             if (lists_permits(ballot, taken.size())) ++(ballot.values[1 + permit] == 0 ? free : held);
         }
-        const bool is_hopeless = ballots.size() - held < quorum_of(ballots.size());
-        if (free < most || is_hopeless || (held > 0 && taken[permit])) continue;
+        if (free < most || (held > 0 && taken[permit])) continue;
         if (free > most) best.permits.clear();
         most = free;
         best.permits.push_back(permit);
@@ -74,9 +74,10 @@ class Permits {
     Task<Result<LeasePtr>> acquire(Ref<const Claim> pool, Attempt attempt, AttemptTiming<TimePoint>& timing,
                                    Call* call) {
         const bool is_last = std::exchange(attempt.is_last, attempt.is_last && pool->permits == 1);
-        const std::size_t first = first_choice(*pool, attempt);
+        std::size_t permit = first_choice(*pool, attempt);
+        Ref<Round<TimePoint>> failed;
         Result<LeasePtr> result =
-            co_await algorithm_.acquire(permit_claim(pool, first), attempt, timing, call);
+            co_await algorithm_.acquire(permit_claim(pool, permit), attempt, timing, call, &failed);
         if (result || result.error() != errc::contended || pool->permits == 1) co_return result;
 
         const TimePoint now = engine_.now();
@@ -84,23 +85,28 @@ class Permits {
             first_of(timing.latest, now + (engine_.options().node_timeout - timing.took)), now};
         Failure failure = all_held(*pool, result.error());
         std::vector<bool> taken(pool->permits);
+        std::vector<std::size_t> split;  // the permits that all contenders may have given up
         attempt.arbiter.reset();
         for (unsigned tries = 0, doubts = 0;
              (is_last || tries < tries_max) && !has_passed(rest.latest, engine_.now()); ++tries) {
+            taken[permit] = attempt.is_last || names_holder(failed->ballots);
+            if (is_last && !taken[permit]) split.push_back(permit);
+            std::erase_if(split, [&](std::size_t each) { return taken[each]; });
+
             const auto round = engine_.make_round(vacancies_command(*pool), engine_.now(), rest.latest);
             const Verdict verdict = co_await engine_.verdict_of(round, call);
             if (verdict == Verdict::cancelled) co_return Failure{errc::cancelled, describe(*pool)};
             if (verdict != Verdict::success) break;
             const auto left = time_to_vacancy(round->ballots, pool->permits, longest_ttl);
             if (left < longest_ttl) failure.set_holder_remaining(left);
-            const Candidates found = candidates_of(round->ballots, taken);
-            if (found.permits.empty() || (found.are_doubtful && ++doubts > tries_max)) break;
+            Candidates found = candidates_of(round->ballots, taken);
+            if (found.permits.empty() || (found.are_doubtful && ++doubts > tries_max)) found = {split, true};
+            if (found.permits.empty()) break;
 
             // Contenders first spread over the free permits. If they keep meeting, a tie-break decides.
-            const std::size_t next = found.permits[random_below(found.permits.size())];
+            permit = found.permits[random_below(found.permits.size())];
             attempt.is_last = is_last && (found.permits.size() == 1 || found.are_doubtful || tries > 0);
-            taken[next] = attempt.is_last || found.are_doubtful;
-            result = co_await algorithm_.acquire(permit_claim(pool, next), attempt, rest, call);
+            result = co_await algorithm_.acquire(permit_claim(pool, permit), attempt, rest, call, &failed);
             if (result || result.error() == errc::cancelled) co_return result;
             if (result.error() != errc::contended) break;
         }

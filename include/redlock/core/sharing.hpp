@@ -81,13 +81,13 @@ class Sharing {
             static_cast<void>(co_await algorithm_.release(lease, IfUnconnected::send, nullptr));
             co_return std::nullopt;
         }
-        Token token = rounds_.fresh_token();
-        const RoundPtr round = rounds_.copy(*lease, token);
+        Token own = rounds_.fresh_token();
+        const RoundPtr round = rounds_.copy(*lease, own);
         const Verdict verdict = co_await engine_.verdict_of(round, nullptr);
         const TimePoint now = engine_.now();
         const LeaseState before =
             verdict == Verdict::success ? lease->begin_release(now) : LeaseState::released;
-        if (before != LeaseState::held) engine_.submit(rounds_.release(*lease->claim, token, round->keys));
+        if (before != LeaseState::held) engine_.submit(rounds_.release(*lease->claim, own, round->keys));
         if (before == LeaseState::released) co_return std::nullopt;
         if (!lease->has_left_token()) {  // the others have left meanwhile
             engine_.submit(rounds_.release(*lease));
@@ -100,7 +100,7 @@ class Sharing {
         }
         if (reporter) reporter->on_handed_over(*lease, now);
         round->keys->is_unwanted = true;  // queued requests must not create keys any more
-        co_return token;
+        co_return own;
     }
 
    private:
