@@ -91,13 +91,14 @@ TEST_F(OneOf, R51_waiters_do_not_wake_each_other_over_a_permit_on_a_bare_quorum)
     occupy(cluster, "gpu/0", 1h);
     occupy(cluster, "gpu/1", 1h);
     cluster[0].query({"DEL", "gpu/0", "gpu/1"});
+    const auto published = cluster[0].command_stat("publish");
     const std::stop_source stop;
     const LockOptions how{.ttl = 1h, .wait = 60s, .stop = stop.get_token()};
     auto first = wait_in_thread(a, one_of("gpu", 2), how);
     ASSERT_TRUE(are_queued(cluster, "gpu", 1));
     EXPECT_FALSE(got(b.try_lock(one_of("gpu", 2), 60s)));
     static_cast<void>(b.inspect("gpu"));  // follows the releases of that attempt
-    EXPECT_EQ(cluster[0].command_stat("publish"), 0U);
+    EXPECT_EQ(cluster[0].command_stat("publish"), published);
     std::stop_source{stop}.request_stop();
 }
 

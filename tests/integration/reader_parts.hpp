@@ -4,7 +4,6 @@
 
 #include <gtest/gtest.h>
 
-#include <algorithm>
 #include <chrono>
 #include <cstdint>
 #include <string>
@@ -26,7 +25,12 @@ class ThreeClients : public testing::Test {
     // Returns true once `holds` is true of every node.
     template <class Predicate>
     [[nodiscard]] bool on_every_node(const Predicate& holds) {
-        return eventually(patience, [&] { return std::all_of(cluster.begin(), cluster.end(), holds); });
+        return eventually(patience, [&] {
+            for (RedisServer& node : cluster) {
+                if (!holds(node)) return false;
+            }
+            return true;
+        });
     }
 
     [[nodiscard]] bool lasts(const std::string& key, std::chrono::milliseconds least,

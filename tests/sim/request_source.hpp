@@ -207,48 +207,41 @@ class RequestSource {
                                                  "redlock:1111111111222222222233333333334444444444 1 2",
                                                  "redlock:111111111122222222223333333333444444444 1",
                                                  "redlock:11111111112222222222333333333344444444444 1"};
-
-        for (const std::string_view word : words) writer.arg(word);
-        return std::string{writer.bytes()};
-    };
-    const std::string score = std::to_string(1'750'000'000'000'000 + random_.between(-1, 4));
-    switch (random_.below(8)) {
-        case 0: return request({"SET", key, values[random_.below(values.size())]});
-        case 1: return request({"SET", key, values[random_.below(values.size())], "PX", "50000"});
-        case 2: return request({"ZADD", key, score, members[random_.below(members.size())]});
-        case 3: return request({"PERSIST", key});
-        case 4: return request({"PEXPIRE", key, "50000"});
-        case 5: return request({"HSET", key, "field", "x"});
-        default: return request({"DEL", key});
+        const std::string score = std::to_string(1'750'000'000'000'000 + random_.between(-1, 4));
+        switch (random_.below(8)) {
+            case 0: return request({"SET", key, values[random_.below(values.size())]});
+            case 1: return request({"SET", key, values[random_.below(values.size())], "PX", "50000"});
+            case 2: return request({"ZADD", key, score, members[random_.below(members.size())]});
+            case 3: return request({"PERSIST", key});
+            case 4: return request({"PEXPIRE", key, "50000"});
+            case 5: return request({"HSET", key, "field", "x"});
+            default: return request({"DEL", key});
+        }
     }
-}
 
-/// Some keys expire while the test runs.
-[[nodiscard]] milliseconds
-draw_ttl() {
-    return random_.spread(milliseconds{1}, milliseconds{100'000});
-}
+    /// Some keys expire while the test runs.
+    [[nodiscard]] milliseconds draw_ttl() { return random_.spread(milliseconds{1}, milliseconds{100'000}); }
 
-[[nodiscard]] detail::Claim draw_claim(bool is_fenced) {
-    detail::Claim claim;
-    const std::uint64_t which = random_.below(3);
-    if (which != 0) claim.resources.emplace_back("red");
-    if (which != 1) claim.resources.emplace_back("blue");
-    if (is_fenced) claim.fence_suffix = "redlock-fence";
-    return claim;
-}
+    [[nodiscard]] detail::Claim draw_claim(bool is_fenced) {
+        detail::Claim claim;
+        const std::uint64_t which = random_.below(3);
+        if (which != 0) claim.resources.emplace_back("red");
+        if (which != 1) claim.resources.emplace_back("blue");
+        if (is_fenced) claim.fence_suffix = "redlock-fence";
+        return claim;
+    }
 
-static constexpr std::array<const char*, 6> keys{"red",
-                                                 "blue",
-                                                 "{red}:redlock-fence",
-                                                 "{blue}:redlock-fence",
-                                                 "{red}:redlock-queue",
-                                                 "{blue}:redlock-queue"};
+    static constexpr std::array<const char*, 6> keys{"red",
+                                                     "blue",
+                                                     "{red}:redlock-fence",
+                                                     "{blue}:redlock-fence",
+                                                     "{red}:redlock-queue",
+                                                     "{blue}:redlock-queue"};
 
-Random random_;
-bool has_readers_;
-std::size_t plain_keys_ = keys.size();
-std::size_t foreign_count_ = 0;
+    Random random_;
+    bool has_readers_;
+    std::size_t plain_keys_ = keys.size();
+    std::size_t foreign_count_ = 0;
 };
 
 }  // namespace redlock::sim
