@@ -21,7 +21,6 @@ for subcommand in inspect 'watch --count 1'; do
 done
 expect 0 'end in .prom' -v run --metrics-file "$directory/job.txt" a true
 expect 0 '' run -e -o --close a true
-expect 125 'no shared locks' run -s a true
 expect 0 '--quarantine is shorter' -v run --quarantine 1ms a true
 expect 0 "acquired 'a'" -v run a true
 expect 0 "unlocked 'a'" -v run a true

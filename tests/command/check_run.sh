@@ -72,7 +72,7 @@ expires_in long 580000 600000
 expires_in long/2 580000 600000
 expect 1 '' run -n long true
 expect 0 '' run --ttl 10m --hold 20s short sleep 0.5
-expires_in short 1 19500
+expires_in short 1 19700 # the rest of the hold, plus 1% for clock drift
 expect 0 '' run --hold 100ms over sleep 0.2
 expect 0 '' run -n over true
 

@@ -40,4 +40,5 @@ complete_words() {
 [[ $(complete_words redlock --nodes-file=/dev/nul) == /dev/null ]] || fail 'a file after = is not completed'
 [[ $(complete_words redlock run a --al) == --also ]] || fail '--also is not completed after the name'
 [[ $(complete_words redlock run a dd if=/dev/nul) == /dev/null ]] || fail "the command's file is not completed"
+[[ $(complete_words redlock run -s a redis-cl) == *redis-cli* ]] || fail '-s is taken to have a value'
 [[ $(complete_words redlock list a: --js) == --json ]] || fail 'a final colon confuses it'

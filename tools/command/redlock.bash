@@ -27,7 +27,7 @@ _redlock() {
         return
         ;;
     --nodes | --user | --node-timeout | --quarantine | --server-name | --ttl | -w | --wait | -E | --kill-after | --interval | --count | \
-        --connect-timeout | --fence-suffix | --queue-suffix | --meta-prefix | --shards | --hold | --also | --timeout | --conflict-exit-code | -c | --command)
+        --connect-timeout | --fence-suffix | --queue-suffix | --meta-prefix | --shards | --hold | --permits | --also | --timeout | --conflict-exit-code | -c | --command)
         return
         ;;
     esac
@@ -38,7 +38,7 @@ _redlock() {
         # The lock's name is followed by a command and its arguments.
         for ((++i; i < last; ++i)); do
             case ${words[i]} in
-            -n | --nonblock | --nb | -x | -e | --exclusive | -o | --close | -v | -vv | --verbose) ;;
+            -n | --nonblock | --nb | -s | --shared | -x | -e | --exclusive | -o | --close | -v | -vv | --verbose) ;;
             -*) ((++i)) ;;
             *)
                 while [[ ${words[i + 1]} == --also ]] && ((i + 2 < last)); do ((i += 2)); done
@@ -55,6 +55,7 @@ _redlock() {
             esac
         done
         options+=' --ttl --wait --nonblock --conflict-exit-code --kill-after --hold --also --command --exclusive --close --metrics-file'
+        options+=' --shared --permits'
         ;;
     check) options+=' --json --shards' ;;
     inspect) options+=' --json' ;;

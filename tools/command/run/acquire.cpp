@@ -11,6 +11,9 @@
 #include <string_view>
 #include <thread>
 #include <utility>
+#include <vector>
+
+#include <redlock/core/claim.hpp>
 
 #include "reports/holder.hpp"
 #include "run/processes.hpp"
@@ -39,31 +42,50 @@ bool lacks_right(const redlock::Failure& failure) {
     return count > 0 && 2 * count >= failure.nodes().size();
 }
 
+redlock::Resources resources_of(const RunSettings& how) {
+    if (how.permits > 0) return redlock::one_of(how.names.front(), how.permits);
+    std::vector<redlock::ResourceAccess> all;
+    all.reserve(how.names.size());
+    for (const std::string& name : how.names) all.push_back({name, how.is_shared});
+    return all;
+}
+
+/// Returns the names that have keys on the nodes: the locks, or each permit.
+std::vector<std::string> keys_of(const RunSettings& how) {
+    if (how.permits == 0) return how.names;
+    std::vector<std::string> keys;
+    keys.reserve(how.permits);
+    for (std::size_t i = 0; i < how.permits; ++i)
+        keys.push_back(redlock::detail::permit_name(how.names.front(), i));
+    return keys;
+}
+
 /// The library assumes a holder if the nodes that did not answer could complete its quorum.
-bool is_holder_unconfirmed(redlock::Redlock& locks, const redlock::Resources& names,
-                           const redlock::Failure& failure) {
+bool is_holder_unconfirmed(redlock::Redlock& locks, const RunSettings& how, const redlock::Failure& failure) {
+    using State = redlock::Inspection::State;
     if (failure != errc::contended || failure.is_split()) return false;
     if (2 * count_nodes(failure, redlock::Vote::denied, "") > failure.nodes().size()) return false;
     bool is_undecided = false;
-    for (const std::string& name : names.names()) {
-        const auto state = locks.inspect(name).value().state;
-        if (state == redlock::Inspection::State::held) return false;
-        is_undecided = is_undecided || state == redlock::Inspection::State::undecided;
+    for (const std::string& name : keys_of(how)) {
+        const redlock::Inspection seen = locks.inspect(name).value();
+        const bool keeps_us_out = how.permits == 0 && !(how.is_shared && seen.readers > 0);
+        if (seen.state == State::held && keeps_us_out) return false;
+        is_undecided = is_undecided || seen.state == State::undecided;
     }
     return is_undecided;
 }
 
 /// A split vote does not mean that another client has the lock. So we retry until somebody has it, for as
 /// long as the keys of a crashed contender last.
-LockResult lock_or_see_holder(redlock::Redlock& locks, const redlock::Resources& names,
+LockResult lock_or_see_holder(redlock::Redlock& locks, const RunSettings& how,
                               const redlock::LockOptions& options) {
     const auto patience = std::min<std::chrono::milliseconds>(options.ttl, 1min) + 1s;
     auto end = Clock::now() + patience;
     for (;;) {
-        auto lock = locks.lock(names, options);
+        auto lock = locks.lock(resources_of(how), options);
         if (lock) return lock;
         redlock::Failure failure = lock.error();
-        if (is_holder_unconfirmed(locks, names, failure)) failure.set_split(true);
+        if (is_holder_unconfirmed(locks, how, failure)) failure.set_split(true);
         // A promoted node's quarantine starts with each new process. The next run would fare no better.
         if (failure == errc::unreachable &&
             count_nodes(failure, redlock::Vote::quarantined, "was a replica") > 0) {
@@ -93,10 +115,14 @@ LockResult wait_for_lock(redlock::Redlock& locks, const redlock::Resources& name
 
 LockResult lock(redlock::Redlock& locks, const RunSettings& how, const std::stop_token& stop,
                 Notices& notices) {
-    const redlock::LockOptions options{
-        .ttl = how.ttl, .wait = how.wait, .renew = true, .renew_limit = redlock::forever, .stop = stop};
-    if (how.wait == 0ms) return lock_or_see_holder(locks, how.names, options);
-    return wait_for_lock(locks, how.names, options, notices);
+    const redlock::LockOptions options{.ttl = how.ttl,
+                                       .wait = how.wait,
+                                       .renew = true,
+                                       .renew_limit = redlock::forever,
+                                       .stop = stop,
+                                       .at_least = std::min(how.hold, how.ttl)};
+    if (how.wait == 0ms) return lock_or_see_holder(locks, how, options);
+    return wait_for_lock(locks, resources_of(how), options, notices);
 }
 
 /// An owner is "host:pid".
@@ -110,9 +136,17 @@ bool is_outer_run(const std::string& owner, const std::string& ours) {
 /// Names each holder of our locks once.
 struct HolderReporter {
     redlock::Redlock& locks;
+    const RunSettings& how;
+    const std::future<LockResult>& pending;
     Notices& notices;
     bool is_verbose;
     std::map<std::string, std::string> reported{};
+
+    /// Readers have no owner, so once the wait is over, the reader that we see may be this run.
+    [[nodiscard]] bool may_be_ours(const redlock::Inspection& seen) const {
+        const bool has_just_ended = pending.valid() && pending.wait_for(0s) == std::future_status::ready;
+        return seen.owner == locks.options().owner || (how.is_shared && has_just_ended);
+    }
 
     bool report_minority(const std::string& name, const redlock::Inspection& seen) {
         std::string keys;
@@ -135,15 +169,18 @@ struct HolderReporter {
         const auto seen = locks.inspect(name);
         if (seen && seen->state == redlock::Inspection::State::undecided) return report_minority(name, *seen);
         if (!seen || seen->state != redlock::Inspection::State::held) return false;
-        if (seen->owner == locks.options().owner) return false;  // the wait has just succeeded
+        if (may_be_ours(*seen)) return false;
+        // Readers keep a reader out only if a writer waits. With several names, another one may be the cause.
+        const bool is_behind_writer = how.is_shared && seen->readers > 0;
+        if (is_behind_writer && how.names.size() > 1) return false;
         if (std::exchange(reported[name], seen->holder) == seen->holder) return true;
         const std::string text = lead + " '" + name + "': " + summary_of(*seen);
-        if (is_outer_run(seen->owner, locks.options().owner)) {
+        if (how.permits <= 1 && is_outer_run(seen->owner, locks.options().owner)) {
             notices.add(text + "; that is an outer redlock run: if it waits for this one, they deadlock");
         } else if (seen->remaining == redlock::forever) {
             notices.add(text + "; see redlock break");
         } else if (is_verbose) {
-            notices.add(text);
+            notices.add(text + (is_behind_writer ? "; a waiting writer goes first" : ""));
         }
         return true;
     }
@@ -164,6 +201,7 @@ std::optional<int> fatal_signal(const Front& front) {
 
 NoLock explain(const redlock::Failure& failure, const RunSettings& how, HolderReporter& holders) {
     Notices& notices = holders.notices;
+    const std::vector<std::string> keys = keys_of(how);
     if (failure == errc::contended && !failure.is_split()) {
         holders.reported.clear();
         const std::string lead = "another client holds";
@@ -171,13 +209,13 @@ NoLock explain(const redlock::Failure& failure, const RunSettings& how, HolderRe
         const auto report = [&](const std::string& name) {
             return Clock::now() < deadline && holders.report(lead, name);
         };
-        if (std::count_if(how.names.begin(), how.names.end(), report) == 0 && holders.is_verbose) {
+        if (std::count_if(keys.begin(), keys.end(), report) == 0 && holders.is_verbose) {
             notices.add(lead + " " + how.quoted_names());
         }
         return {Exit{how.conflict_status}, true};
     }
     if (lacks_right(failure)) {
-        notices.add("the user lacks a right (redlock check " + how.names.front() +
+        notices.add("the user lacks a right (redlock check " + keys.front() +
                     " lists all): " + failure.message());
     } else {
         notices.add((failure == errc::unreachable || failure.is_split() ? "no majority: " : "") +
@@ -200,14 +238,15 @@ std::variant<redlock::Lock, NoLock> acquire(redlock::Redlock& locks, const RunSe
         Signals::wake();
     }};
 
-    HolderReporter holders{locks, notices, is_verbose};
+    HolderReporter holders{locks, how, pending, notices, is_verbose};
+    const std::vector<std::string> keys = keys_of(how);
     auto look_at = how.wait == 0ms ? never : Clock::now() + 100ms;
     for (std::size_t next = 0;; front.signals.wait(look_at)) {
         if (const auto signal = fatal_signal(front)) return NoLock{Exit::by_signal(*signal)};
         if (pending.wait_for(0s) == std::future_status::ready) break;
         if (Clock::now() < look_at) continue;
-        holders.report("waiting for", how.names[next]);
-        next = (next + 1) % how.names.size();
+        holders.report("waiting for", keys[next]);
+        next = (next + 1) % keys.size();
         if (next == 0) look_at = Clock::now() + 2s;
     }
 

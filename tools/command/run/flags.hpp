@@ -48,6 +48,16 @@ inline void parse_after_name(RunSettings& how, std::vector<std::string> shell_li
     words = {shell != nullptr && *shell != '\0' ? shell : "/bin/sh", "-c", shell_lines.front()};
 }
 
+inline void check_permits(const RunSettings& how) {
+    if (how.permits == 0) return;
+    if (how.is_shared) {
+        throw std::invalid_argument{"--permits cannot be combined with --shared: a permit has one holder"};
+    }
+    if (how.names.size() > 1) {
+        throw std::invalid_argument{"--permits cannot be combined with --also: a permit is taken alone"};
+    }
+}
+
 inline void add_run(CLI::App& app, Settings& settings, RunSettings& how, std::function<int()>& chosen) {
     CLI::App* run = app.add_subcommand("run", "run a command while a lock is held");
     const auto add_time = [run](const char* flag, std::chrono::milliseconds& time, const char* help) {
@@ -72,23 +82,30 @@ inline void add_run(CLI::App& app, Settings& settings, RunSettings& how, std::fu
         ->transform(decimal)
         ->check(CLI::Range(0, 255))
         ->type_name("NUMBER");
-    run->add_flag("-x,-e,--exclusive")->description("the default, as in flock");
+    const auto* shared =
+        run->add_flag("-s,--shared")->description("run beside other readers, but never beside a writer");
+    const auto* exclusive = run->add_flag("-x,-e,--exclusive")->description("the default, as in flock");
+    run->add_option("--permits", how.permits, "take one of this many permits, NAME/0, NAME/1 and so on")
+        ->transform(decimal)
+        ->check(CLI::Range(1, 1024).description(""))
+        ->type_name("NUMBER");
     run->add_flag("-o,--close")->description("the default: background processes do not keep the lock");
-    run->add_flag_callback("-s,--shared",
-                           [] { throw std::invalid_argument{"-s: redlock has no shared locks"}; })
-        ->group("");
     add_time("--hold", how.hold, "keep the lock at least this long, even if the command ends sooner");
     add_time("--ttl", how.ttl, "how soon others get the lock if this machine dies (30s)");
     add_time("--kill-after", how.kill_after, "the time from SIGTERM to SIGKILL if the lock is lost (5s)");
     run->add_option("--metrics-file", how.metrics_file, "record the run in this textfile for node_exporter")
         ->type_name("FILE");
-    run->callback([&, name, line, nonblock] {
+    run->callback([&, run, name, line, nonblock, shared, exclusive] {
         if (how.hold > std::chrono::days{364}) throw std::invalid_argument{"--hold is at most 52 weeks"};
         if (nonblock->count() > 0 && nonblock->as<bool>()) how.wait = {};
+        for (const CLI::Option* flag : run->parse_order()) {  // the last one wins, as in flock
+            if (flag == shared || flag == exclusive) how.is_shared = flag == shared && shared->as<bool>();
+        }
         how.names.insert(how.names.begin(), name->results().front());
         how.names = unmarked(std::move(how.names));
         how.job = unmarked(std::move(how.job));
         parse_after_name(how, unmarked(line->results()));
+        check_permits(how);
         chosen = [&] { return command::run(settings, how); };
     });
 }

@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <exception>
 #include <future>
+#include <utility>
 #include <variant>
 
 #include <redlock/redlock.hpp>
@@ -46,24 +47,20 @@ Exit report_error(const std::exception& error, const RunSettings& how, RunRecord
     return {failed};
 }
 
-/// Unlocks now, or lets the keys expire at `earliest`, so that we need not stay for --hold.
-void release(redlock::Redlock& locks, redlock::Lock& lock, Clock::time_point earliest, Notices& notices) {
-    const auto rest = [&] { return std::chrono::ceil<std::chrono::milliseconds>(earliest - Clock::now()); };
+/// LockOptions::at_least cannot exceed the ttl. So for a longer --hold we adopt our own lock, with a ttl that
+/// covers the `rest` of the hold.
+void release(redlock::Redlock& locks, redlock::Lock& lock, const RunSettings& how,
+             std::chrono::milliseconds rest, Notices& notices) {
     if (!lock.owns_lock()) return;
-    if (rest() <= 0ms) {
-        const auto released = lock.unlock();  // any remaining keys will expire
-        if (!released && released.error() == redlock::errc::lost) {
-            notices.add("the lock was gone when the command finished: " + released.error().message());
-        }
-        return;
+    if (how.hold > how.ttl && rest > 0ms) {
+        auto longer = locks.adopt(lock.detach(), {.ttl = std::max(rest, how.ttl), .at_least = rest});
+        if (!longer) return notices.add("--hold is not confirmed: " + longer.error().message());
+        lock = *std::move(longer);
     }
-    // Adopting our own lock ends the renewal, which would undo the new ttl. Only extend() shortens
-    // the keys' ttl, and only if it asks for less than the adoption did.
-    const auto ttl = [&] { return std::max(rest(), 250ms); };  // outlasts a round trip
-    auto held = locks.adopt(lock.detach(), ttl() + 1s);
-    if (!held) return notices.add("--hold is not confirmed: " + held.error().message());
-    static_cast<void>(held->extend(ttl()));  // if this fails, the lock only lasts longer
-    static_cast<void>(held->detach());
+    const auto released = lock.unlock();  // any remaining keys will expire
+    if (!released && released.error() == redlock::errc::lost) {
+        notices.add("the lock was gone when the command finished: " + released.error().message());
+    }
 }
 
 /// The keeper's work, from the first attempt to the release.
@@ -93,7 +90,8 @@ Exit lock_and_run(redlock::Redlock& locks, const RunSettings& how, bool is_verbo
     const auto written = std::async([&, record] { write_metrics(how, record, notices); });
     const std::optional<Exit> exit = supervisor.wait();
     record.ran = Clock::now() - acquired_at;
-    release(locks, lock, acquired_at + how.hold, notices);
+    const auto rest = std::chrono::ceil<std::chrono::milliseconds>(acquired_at + how.hold - Clock::now());
+    release(locks, lock, how, rest, notices);
     written.wait();
     if (!exit) return finish(Outcome::lost, {.status = lock_lost, .has_lost_lock = true});
     return finish(exit->status == 0 ? Outcome::succeeded : Outcome::job_failed, *exit);

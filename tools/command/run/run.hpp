@@ -3,6 +3,7 @@
 #pragma once
 
 #include <chrono>
+#include <cstddef>
 #include <string>
 #include <vector>
 
@@ -17,6 +18,8 @@ struct RunSettings {
     std::chrono::milliseconds wait = redlock::forever;
     std::chrono::milliseconds hold{0};
     std::chrono::milliseconds kill_after{5'000};
+    bool is_shared = false;
+    std::size_t permits = 0;  ///< 0: an ordinary lock
     int conflict_status = 1;
     std::string metrics_file{};
 

@@ -14,8 +14,11 @@ namespace {
 
 using namespace std::chrono_literals;
 
-std::vector<std::string> variables_for(const redlock::Lock& lock, const std::vector<std::string>& names) {
+/// A permit goes by its own resource, such as gpu/2, because the fencing token belongs to that.
+std::vector<std::string> variables_for(const redlock::Lock& lock) {
+    const auto names = lock.resources();
     std::vector<std::string> variables;
+    if (const auto permit = lock.permit()) variables.push_back("REDLOCK_PERMIT=" + std::to_string(*permit));
     for (std::size_t i = 0; i < names.size(); ++i) {
         const std::string suffix = i == 0 ? "=" : redlock::detail::joined({"_", i + 1, "="});
         variables.push_back("REDLOCK_NAME" + suffix + names[i]);
@@ -58,7 +61,7 @@ Supervisor::Supervisor(const redlock::Lock& lock, const RunSettings& how, const 
       how_{how},
       front_{front},
       notices_{notices},
-      job_{how.job, variables_for(lock, how.names), front.signals} {}
+      job_{how.job, variables_for(lock), front.signals} {}
 
 std::optional<Exit> Supervisor::wait() try {
     await_command();
