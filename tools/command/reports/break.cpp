@@ -19,6 +19,7 @@
 
 #include <redlock/core/claim.hpp>
 #include <redlock/core/every_script.hpp>
+#include <redlock/core/reader_scripts.hpp>
 #include <redlock/text/printable.hpp>
 
 #include "reports/holder.hpp"
@@ -38,22 +39,47 @@ using Replies = std::vector<redlock::NodeReport>;
 
 constexpr int not_broken = 1;
 
-// In both scripts KEYS[1] is the lock, ARGV[1] its counter, and ARGV[2] the fence suffix.
+// In all scripts KEYS[1] is the lock. ARGV begins with its counter, the fence suffix and its set of readers.
 
 constexpr std::string_view classify_key =
     "call('EXISTS', ARGV[1]) return (kind_of(KEYS[1], ARGV[1], ARGV[2]))";
 
+/// Returns the digests of the tokens that hold a lock with this value, and whether they come from a set of
+/// ours. Of many readers it takes those that stay longest. A reading that has lost its set goes by its value.
+constexpr std::string_view digests_in = R"(
+local function digests_in(value)
+  local floor, sole = reading_in(value)
+  local has_set = floor and not sole and call('PTTL', ARGV[3]) >= 0 and call('ZRANGE', ARGV[3], -1000, -1)
+  local digests = {}
+  for i, token in ipairs(has_set or {sole or value}) do digests[i] = string.sub(redis.sha1hex(token), 1, 8) end
+  return digests, has_set
+end)";
+
+constexpr std::string_view list_readers = R"(
+local _, value = kind_of(KEYS[1], ARGV[1], ARGV[2])
+return reading_in(value) and table.concat(digests_in(value), ' ') or '')";
+
 /// Further ARGV: the queue, 'force' or '', the largest counter shown, the digests shown, the line for the
-/// log. A client that adopts a lock keeps its token, but raises the counter.
+/// log. A client that adopts a lock keeps its token, but raises the counter. A reading goes as a whole if one
+/// of the readers that were shown is still in it, and then a waiting writer is called as by the last reader.
 constexpr std::string_view delete_key = R"(
 local kind, value = kind_of(KEYS[1], ARGV[1], ARGV[2])
-if not value or not string.find(ARGV[6], string.sub(redis.sha1hex(value), 1, 8), 1, true) then return 'gone' end
-if kind ~= 'lock' and ARGV[4] ~= 'force' then error('ERR the key is no longer a lock', 0) end
-if (counter_at(ARGV[1]) or 0) > tonumber(ARGV[5]) then error('ERR the lock has changed hands', 0) end
+if not value then return 'gone' end
+local shown, was_shown = {}, false
+for digest in string.gmatch(ARGV[7], '%S+') do shown[digest] = true end
+local digests, has_set = digests_in(value)
+for _, digest in ipairs(digests) do was_shown = was_shown or shown[digest] end
+if not was_shown then return 'gone' end
+if kind ~= 'lock' and ARGV[5] ~= 'force' then error('ERR the key is no longer a lock', 0) end
+if (counter_at(ARGV[1]) or 0) > tonumber(ARGV[6]) then error('ERR the lock has changed hands', 0) end
 call('DEL', KEYS[1])
-redis.log(redis.LOG_WARNING, ARGV[7])
-notify_next(ARGV[3], KEYS[1])
+if has_set then call('DEL', ARGV[3]) end
+redis.log(redis.LOG_WARNING, ARGV[8])
+if reading_in(value) then wake(ARGV[4], KEYS[1], false, true) else notify_next(ARGV[4], KEYS[1]) end
 return 'deleted')";
+
+/// lua::wake needs this function.
+constexpr std::string_view digits = " local function digits(number) return string.format('%.0f', number) end";
 
 Nodes::Request request_of(std::string_view body, const std::string& name, const Settings& settings) {
     return {"EVAL",
@@ -61,7 +87,8 @@ Nodes::Request request_of(std::string_view body, const std::string& name, const 
             "1",
             name,
             detail::fence_key(name, settings.fence_suffix),
-            settings.fence_suffix};
+            settings.fence_suffix,
+            detail::fence_key(name, detail::readers_suffix)};
 }
 
 std::size_t count_of(const Replies& replies, std::string_view word) {
@@ -93,7 +120,9 @@ Replies classify(Nodes& nodes, const std::string& name, const Settings& settings
 
 /// Forty hex digits on a minority, with no owner and no counter, may well be a cached SHA-1.
 bool may_be_cached_digest(const Inspection& seen) {
-    const auto is_bare = [](const auto& node) { return node.owner.empty() && node.fence == 0; };
+    const auto is_bare = [](const auto& node) {
+        return node.owner.empty() && node.fence == 0 && node.readers == 0;
+    };
     return seen.state == Inspection::State::available && std::ranges::all_of(seen.nodes, is_bare);
 }
 
@@ -107,7 +136,7 @@ std::uint64_t largest_counter(const Inspection& seen) {
 
 /// Names the holder, or everybody who has a key if there is no holder.
 std::string losers_of(const Inspection& seen) {
-    if (!seen.holder.empty()) return holder_of(seen.holder, seen.owner);
+    if (!seen.holder.empty()) return holder_of(seen);
     std::set<std::string> losers;
     for (const auto& node : seen.nodes) {
         if (!node.holder.empty()) losers.insert(holder_of(node.holder, node.owner));
@@ -144,15 +173,34 @@ bool user_agrees(const std::string& name, const Inspection& seen) {
     return answer == "y" || answer == "yes";
 }
 
-Nodes::Request deletion_of(const std::string& name, const Inspection& seen, const Replies& kinds,
-                           const Settings& settings, bool is_forced) {
-    namespace lua = detail::lua;
+/// Returns the digests of the tokens that may be deleted. An Inspection only counts readers, so this asks for
+/// theirs. The fencing counter alone would not tell two readings apart if the clients have fencing off.
+std::string digests_of(Nodes& nodes, const std::string& name, const Inspection& seen, const Replies& kinds,
+                       const Settings& settings, bool is_forced) {
+    const auto request =
+        request_of(joined({detail::lua::reading_in, digests_in, list_readers}), name, settings);
+    std::vector<Nodes::Request> requests(nodes.size());
     std::string digests;
     for (std::size_t i = 0; i < kinds.size(); ++i) {
-        if (is_forced || kinds[i].detail != "foreign") digests.append(seen.nodes[i].holder).append(" ");
+        if (seen.nodes[i].readers > 0) {
+            requests[i] = request;
+        } else if (is_forced || kinds[i].detail != "foreign") {
+            digests.append(seen.nodes[i].holder).append(" ");
+        }
     }
-    auto request = request_of(joined({lua::ask, lua::counters, lua::waiters, lua::notify_next, delete_key}),
-                              name, settings);
+    for (const auto& reply : nodes.ask(requests)) {
+        if (reply.vote == Vote::granted) digests.append(reply.detail).append(" ");
+    }
+    return digests;
+}
+
+Nodes::Request deletion_of(const std::string& name, const Inspection& seen, const std::string& digests,
+                           const Settings& settings, bool is_forced) {
+    namespace lua = detail::lua;
+    auto request =
+        request_of(joined({lua::ask, lua::counters, lua::waiters, lua::notify_next, lua::clock, digits,
+                           lua::writer_ahead, lua::wake, lua::reading_in, digests_in, delete_key}),
+                   name, settings);
     request.insert(request.end(), {detail::queue_key(name, settings.queue_suffix), is_forced ? "force" : "",
                                    std::to_string(largest_counter(seen)), digests, log_line(name, seen)});
     return request;
@@ -207,6 +255,7 @@ int break_lock(const Settings& settings, const std::string& name, bool is_confir
         return leave_alone(quoted_name(name) +
                            " may be data, or another client's lock; --force deletes it anyway");
     }
+    const std::string digests = digests_of(nodes, name, seen, kinds, settings, is_forced);
     std::cout << "A holder that is alive learns of the loss only at its next renewal.\n"
                  "Until then it keeps working, even if somebody else has the lock.\n"
               << std::flush;
@@ -220,7 +269,7 @@ int break_lock(const Settings& settings, const std::string& name, bool is_confir
         }
     }
     const auto pause = milliseconds_of(std::min(settings.node_timeout_s, 2.0));
-    return report(sweep(nodes, deletion_of(name, seen, kinds, settings, is_forced), pause), nodes.quorum(),
+    return report(sweep(nodes, deletion_of(name, seen, digests, settings, is_forced), pause), nodes.quorum(),
                   name, seen);
 }
 

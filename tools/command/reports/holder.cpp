@@ -88,7 +88,7 @@ std::optional<WallTime> held_since(const Inspection& seen) {
 std::string summary_of(const Inspection& seen) {
     if (seen.state == Inspection::State::available) return "available";
     if (seen.state == Inspection::State::undecided) return "undecided: no quorum of the nodes agrees";
-    std::string text = "held by " + holder_of(seen.holder, seen.owner);
+    std::string text = "held by " + holder_of(seen);
     if (seen.remaining == redlock::forever) return text + ", but the key has no ttl and will never expire";
     text += ", for " + seconds(seen.remaining) + " more";
     if (const auto since = held_since(seen)) {
@@ -101,7 +101,7 @@ std::string summary_of(const Inspection& seen) {
 std::string description_of(const std::string& name, const Inspection& seen) {
     Table table{{"NODE", "ANSWER", "HOLDER", "LEFT", "FENCING COUNTER", ""}};
     for (const auto& node : seen.nodes) {
-        table.add({node.report.endpoint, answer_of(node), holder_of(node.holder, node.owner),
+        table.add({node.report.endpoint, answer_of(node), holder_of(node),
                    node.holder.empty() ? "" : seconds(node.ttl),
                    node.fence == 0 ? "" : std::to_string(node.fence), in_our_words(node.report.detail)});
     }

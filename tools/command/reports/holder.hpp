@@ -28,6 +28,13 @@ using WallTime = std::chrono::sys_time<std::chrono::microseconds>;
 /// The owner if the token names one, otherwise the token's digest.
 [[nodiscard]] std::string holder_of(const std::string& digest, const std::string& owner);
 
+/// The same for an Inspection or one of its nodes, but readers are counted: "2 readers".
+template <class Seen>
+[[nodiscard]] std::string holder_of(const Seen& seen) {
+    if (seen.readers == 0) return holder_of(seen.holder, seen.owner);
+    return std::to_string(seen.readers) + (seen.readers == 1 ? " reader" : " readers");
+}
+
 /// Counts the nodes that have the token with this digest.
 [[nodiscard]] std::size_t votes_for(const redlock::Inspection& seen, const std::string& digest);
 

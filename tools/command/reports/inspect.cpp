@@ -23,6 +23,7 @@ std::string nodes_json(const redlock::Inspection& seen) {
                           {"answer", json::text(answer_of(node))},
                           {"holder", json::text(node.holder)},
                           {"owner", json::text(node.owner)},
+                          {"readers", std::to_string(node.readers)},
                           {"remaining_ms", expires ? std::to_string(node.ttl.count()) : "null"},
                           {"fencing_counter", node.fence != 0 ? std::to_string(node.fence) : "null"},
                           {"detail", json::text(in_our_words(node.report.detail))}}));

@@ -63,6 +63,7 @@ std::string lock(const std::string& name, const redlock::Inspection& seen) {
                    {"state", text(to_string(seen.state))},
                    {"holder", text(seen.holder)},
                    {"owner", text(seen.owner)},
+                   {"readers", std::to_string(seen.readers)},
                    {"votes", std::to_string(votes_for(seen, seen.holder))},
                    {"remaining_ms", expires ? std::to_string(seen.remaining.count()) : "null"},
                    {"since_us", since ? std::to_string(since->time_since_epoch().count()) : "null"}});

@@ -134,7 +134,7 @@ Table::Row row_of(const std::string& name, const Inspection& seen) {
     const auto since = held_since(seen);
     return {name,
             std::string{to_string(seen.state)},
-            holder_of(seen.holder, seen.owner),
+            holder_of(seen),
             votes_of(seen),
             time_left(seen),
             since ? age_of(*since) : ""};

@@ -15,8 +15,10 @@ namespace command {
 /// kind_of() returns one of these words, and the value:
 ///   free     there is no key
 ///   lock     a token of this library. It could be a stored SHA-1, so it needs a ttl, a counter or a pid too.
+///            Or a reading, whose value is longer than a token if it includes its sole reader's.
 ///   foreign  a short string that could be the token of another Redlock client
-///   data     anything else, including fencing counters of both data formats, marks and lists
+///   data     anything else, including fencing counters of both data formats, marks, lists and sets of
+///   readers
 inline constexpr std::string_view lock_functions = R"(
 local function says(reply, pattern)
   return type(reply) == 'table' and reply.err and string.find(reply.err, pattern)
@@ -35,7 +37,7 @@ end
 local may_measure = true
 local function is_long(key)
   local size = may_measure and redis.pcall('STRLEN', key)
-  if type(size) == 'number' then return size > 128 end
+  if type(size) == 'number' then return size > 256 end
   may_measure = says(size, 'WRONGTYPE')
 end
 local function kind_of(key, counter, suffix)
@@ -45,6 +47,7 @@ local function kind_of(key, counter, suffix)
   if is_long(key) then return 'data' end
   local value = call('GET', key)
   if value == false then return 'free' end
+  if value and #value <= 256 and string.find(value, '^redlock:readers %d') then return 'lock', value end
   if not value or #value > 128 then return 'data' end
   if string.find(value, '^since %d+ in %w+$') or string.find(value, '^redlock lists\n') then return 'data' end
   if string.find(value, '^%d+$') and (string.find(key, '[}:]:fence$') or string.find(key, ':redlock%-fence$')) then
