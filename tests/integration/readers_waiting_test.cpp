@@ -88,6 +88,7 @@ TEST_F(WaitingReaders, R47_a_writer_that_gives_up_lets_the_readers_behind_it_in)
 }
 
 TEST_F(WaitingReaders, R47_a_writer_that_does_not_listen_keeps_no_reader_out) {
+    auto reader = b.try_lock(shared("name"), 1h).value();
     { const HungWaiter dead{cluster, "1"}; }
     EXPECT_TRUE(eventually(patience, [&] { return got(a.try_lock(shared("name"), 60s)); }));
 }
@@ -112,6 +113,12 @@ TEST_F(WaitingReaders, R47_a_called_writer_that_hangs_keeps_readers_out_only_bri
     ASSERT_TRUE(next);
     EXPECT_GE(std::chrono::steady_clock::now() - released, 90ms);
     EXPECT_LT(std::chrono::steady_clock::now() - released, 10s);
+}
+
+TEST_F(WaitingReaders, R47_call_a_writer_that_keeps_them_out_of_a_free_resource) {
+    const HungWaiter writer{cluster, "1"};
+    EXPECT_FALSE(got(a.try_lock(shared("name"), 60s)));
+    EXPECT_TRUE(eventually(patience, [&] { return got(a.try_lock(shared("name"), 60s)); }));
 }
 
 TEST_F(WaitingReaders, R47_do_not_prolong_the_queue_of_a_writer_that_hangs) {

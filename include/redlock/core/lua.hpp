@@ -161,24 +161,31 @@ end)";
 ///
 /// The writer must have waited longer, or have been *called*: the last reader to leave notifies it, and puts
 /// it at the end of the queue with the score 4e15 plus the time. That holds for 100 ms. A writer must also
-/// listen; it ignores the message "0".
+/// listen; it ignores the message "0". If the resource is `free`, nobody else will call the writer, so this
+/// does.
 inline constexpr std::string_view writer_ahead = R"(
 local called = 4000000000000000
-local function writer_ahead(queue, since)
+local function writer_ahead(queue, since, free)
   local life = redis.pcall('PTTL', queue)
   if type(life) ~= 'number' or life < 0 then return end
-  for _, range in ipairs({{-8, -1}, {0, 127}}) do
+  for _, range in ipairs({{-8, -1, -math.huge}, {0, 127, since}}) do
     local list = redis.pcall('ZRANGE', queue, range[1], range[2], 'WITHSCORES')
     for i = 1, #list, 2 do
       local channel, number = waiter_in(list[i])
       local score = tonumber(list[i + 1])
-      if channel and string.byte(number) ~= 48 and (score < since or score >= called) then
-        local left = score < called and life or math.min(life, math.ceil((score - called - now_us()) / 1000) + 100)
-        if left > 0 and redis.pcall('PUBLISH', channel, '0') ~= 0 then return left end
+      if channel and string.byte(number) ~= 48 and (score < range[3] or score >= called) then
+        local calls = free and score < called
+        if calls then score = called + now_us() end
+        local left = life
+        if score >= called then left = math.min(life, 100 + math.ceil((score - called - now_us()) / 1000)) end
+        if left > 0 and redis.pcall('PUBLISH', channel, calls and number .. ' ' .. free or '0') ~= 0 then
+          if calls then redis.pcall('ZADD', queue, string.format('%.0f', score), list[i]) end
+          return left
+        end
         redis.pcall('ZREM', queue, list[i])
       end
     end
-    if #list < 16 then return end
+    if since == -math.huge then return end
   end
 end)";
 

@@ -22,7 +22,7 @@ local lefts, behind_writer = {}, {}
 for i = 1, k do
   local is_held = redis.call('EXISTS', KEYS[i]) == 1
   if ARGV[4] and string.byte(ARGV[4], i) == 49 and (not is_held or reading_in(ask('GET', KEYS[i]))) then
-    behind_writer[i] = writer_ahead(KEYS[k + i], tonumber(ARGV[2]))
+    behind_writer[i] = writer_ahead(KEYS[k + i], tonumber(ARGV[2]), not is_held and KEYS[i])
     is_held = behind_writer[i]
   end
   if is_held then
@@ -37,7 +37,9 @@ local longest, last, holders = 0, 0, ''
 for i = 1, k do
   if lefts[i] then
     redis.call('ZADD', KEYS[k + i], ARGV[2], ARGV[1])
-    if not behind_writer[i] and lefts[i] < tonumber(ARGV[3]) then redis.call('PEXPIRE', KEYS[k + i], ARGV[3]) end
+    if not behind_writer[i] and lefts[i] < tonumber(ARGV[3]) then
+      redis.call('PEXPIRE', KEYS[k + i], ARGV[3])
+    end
     local left = behind_writer[i] or redis.call('PTTL', KEYS[i])
     longest = math.max(longest, left < 0 and 9007199254740991 or left)
     local rank = redis.pcall('ZRANK', KEYS[k + i], ARGV[1])
@@ -60,7 +62,8 @@ for i = 1, k do
   if (left_of(queue) or -2) >= 0 then
     local value = ask('GET', KEYS[i])
     local last = value == false and redis.call('ZRANGE', queue, -1, -1, 'WITHSCORES') or {}
-    local was_notified = redis.call('ZREM', queue, ARGV[1]) == 0 or last[1] == ARGV[1] and tonumber(last[2]) >= called
+    local was_called = last[1] == ARGV[1] and tonumber(last[2]) >= called
+    local was_notified = redis.call('ZREM', queue, ARGV[1]) == 0 or was_called
     local is_read = reading_in(value)
     if (is_read or value == false and was_notified) and not writer_ahead(queue, -math.huge) then
       notify_next(queue, KEYS[i], is_read)

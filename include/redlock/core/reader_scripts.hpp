@@ -137,7 +137,7 @@ local all, ttl = {}, tonumber(ARGV[3])
 for i = 1, k do
   local r, queue = look(i), ARGV[6 + (fenced and k or 0) + i]
   if r.value ~= false and not (r.reads and r.floor) then return denial(i) end
-  if r.reads and queue and writer_ahead(queue, tonumber(ARGV[5])) then
+  if r.reads and queue and writer_ahead(queue, tonumber(ARGV[5]), not r.value and r.key) then
     return {0, i, math.max(redis.call('PTTL', r.key), 0), 0}
   end
   if has_foreign_set(r) then return foreign_set(i) end
@@ -176,7 +176,9 @@ if not values then return foreign(lefts) end
 for i = 1, k do
   local r, fence = look(i), fenced and tonumber(ARGV[3 + k + i])
   r.counter = fenced and counter_at(KEYS[k + i]) or 0
-  if not holds(r) or fenced and (r.floor or r.counter) > fence then return {0, i, redis.call('PTTL', r.key)} end
+  if not holds(r) or fenced and (r.floor or r.counter) > fence then
+    return {0, i, redis.call('PTTL', r.key)}
+  end
   if fenced and r.reads then values[i] = fence end
   all[i] = r
 end
@@ -230,7 +232,9 @@ end
 if absent and how ~= 'restore' then return -1 end
 local longest = 0
 for i, r in ipairs(all) do
-  if fenced then set_counter(KEYS[k + i], r.counter_left, digits(math.max(r.counter, ARGV[4 + i])), ARGV[4]) end
+  if fenced then
+    set_counter(KEYS[k + i], r.counter_left, digits(math.max(r.counter, ARGV[4 + i])), ARGV[4])
+  end
   local left = r.reads and (time_left(r) or 0) or redis.call('PTTL', r.key)
   if left >= ttl and (r.reads or how ~= 'exactly') then
     longest = math.max(longest, left)

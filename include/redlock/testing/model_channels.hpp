@@ -53,8 +53,7 @@ class ModelChannels {
             if (is_read && zeros > 1) continue;
             store.erase_member(queue, waiter);
             if (!is_permitted_) break;
-            if (publish(waiter, waiter.substr(waiter.find(' ') + 1).append(" ").append(resource)) == 0)
-                continue;
+            if (publish(waiter, notice_for(waiter, resource)) == 0) continue;
             if (calls && zeros == 0) {
                 store.add_member(queue, called + store.now_us(), waiter);
                 store.expire(queue, store.now_ms() + std::max(life, call_ms));
@@ -65,24 +64,31 @@ class ModelChannels {
         return has_notified;
     }
 
-    /// Does what lua::writer_ahead does. Without `since` only a writer that was called counts.
+    /// Does what lua::writer_ahead does. Without a `resource` only a writer that was called counts.
     std::optional<std::int64_t> writer_ahead(ModelStore& store, std::string_view queue,
-                                             std::int64_t since = INT64_MIN) {
+                                             std::string_view resource = {}, std::int64_t since = 0) {
         constexpr std::size_t tail = 8;
         constexpr std::size_t head = 128;
         const std::int64_t life = store.pttl(queue);
         for (const bool is_tail : {true, false}) {
-            auto waiters = life < 0 ? std::vector<ModelStore::Member>{} : store.members_of(queue);
+            if (life < 0 || (!is_tail && resource.empty())) break;
+            auto waiters = store.members_of(queue);
             if (!is_tail) waiters.resize(std::min(waiters.size(), head));
-            for (std::size_t i = is_tail && waiters.size() > tail ? waiters.size() - tail : 0;
+            for (std::size_t i = is_tail ? waiters.size() - std::min(waiters.size(), tail) : 0;
                  i < waiters.size(); ++i) {
-                const auto& [score, name] = waiters[i];
-                if (!ModelStore::is_waiter(name) || zeros_of(name) != 0 || (score >= since && score < called))
-                    continue;
+                auto [score, name] = waiters[i];
+                if (!ModelStore::is_waiter(name) || zeros_of(name) != 0) continue;
+                if (score < called && (is_tail || score >= since)) continue;
+                const bool calls = score < called && !store.exists(resource);
+                if (calls) score = called + store.now_us();
                 const std::int64_t left =
                     score < called ? life
                                    : std::min(life, call_ms - (store.now_us() + called - score) / 1000);
-                if (left > 0 && (!is_permitted_ || publish(name, "0") > 0)) return left;
+                if (left > 0 &&
+                    (!is_permitted_ || publish(name, calls ? notice_for(name, resource) : "0") > 0)) {
+                    if (calls) store.add_member(queue, score, name);
+                    return left;
+                }
                 store.erase_member(queue, name);
             }
         }
@@ -104,6 +110,10 @@ class ModelChannels {
     [[nodiscard]] static std::size_t zeros_of(std::string_view waiter) noexcept {
         const std::string_view number = waiter.substr(waiter.find(' ') + 1);
         return std::min(number.find_first_not_of('0'), number.size());
+    }
+
+    [[nodiscard]] static std::string notice_for(const std::string& waiter, std::string_view resource) {
+        return waiter.substr(waiter.find(' ') + 1).append(" ").append(resource);
     }
 
     /// Publishes on a waiter's channel, and returns the number of receivers.

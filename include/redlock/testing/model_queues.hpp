@@ -64,7 +64,7 @@ class ModelQueues {
             std::optional<std::int64_t> behind_writer;
             if (i < modes.size() && modes[i] == '1' && (!is_held || store_.reading_at(keys_[i]))) {
                 behind_writer =
-                    channels_.writer_ahead(store_, queue_of(i), ModelStore::number(arguments_[1]));
+                    channels_.writer_ahead(store_, queue_of(i), keys_[i], ModelStore::number(arguments_[1]));
                 is_held = behind_writer.has_value();
             }
             if (!is_held) continue;

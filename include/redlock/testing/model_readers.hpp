@@ -167,7 +167,7 @@ class ModelReaders {
             }
             const std::size_t queue_at = 6 + fences_ + i;
             if (reads(i) && channels_ != nullptr && queue_at < arguments_.size() &&
-                channels_->writer_ahead(store_, arguments_[queue_at], number(4))) {
+                channels_->writer_ahead(store_, arguments_[queue_at], keys_[i], number(4))) {
                 return ModelReply::numbers({0, denial.elements[1],
                                             std::max<std::int64_t>(denial.elements[2], 0),
                                             writer_is_waiting});

@@ -103,7 +103,8 @@ class Planner {
         if (random_.chance(40)) wiring.socket_room = static_cast<std::size_t>(random_.spread(4096, 65536));
         if (random_.chance(50)) wiring.piece_max = static_cast<std::size_t>(random_.spread(64, 8192));
         if (random_.one_in(16)) {
-            wiring.piece_max = static_cast<std::size_t>(random_.between(4, 32));
+            wiring.piece_max = static_cast<std::size_t>(random_.between(4, 32)) *
+                               (plan_.has_readers() ? 8 : 1);  // their scripts are longer
             // With pieces this small a login takes a thousand events, so reconnect less often.
             plan_.options.reconnect_min = plan_.options.reconnect_max = milliseconds{500};
         }
