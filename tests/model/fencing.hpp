@@ -2,7 +2,7 @@
 // The fencing algorithm as a transition system: every state it can be in, every step it can take.
 //
 // This is the file to review. If it allows everything that the scripts and the client do, the results hold
-// for them. The search is in check.cpp and knows nothing about tokens.
+// for them. The search is in search.hpp and knows nothing about tokens.
 //
 // The model allows more than a real system does, so whatever holds here also holds there:
 //  - A message arrives at any later time or never, and in any order, even on one connection. Nothing marks
@@ -34,11 +34,11 @@
 #include <cstddef>
 #include <string>
 
-namespace model {
+#include "common.hpp"
 
-constexpr int nodes_max = 5;
+namespace model::fencing {
+
 constexpr int acquisitions_max = 4;
-constexpr int nobody = -1;
 
 // Says when the client accepts M, the largest value in a quorum of grants, as its token.
 enum class Agreement {
@@ -160,10 +160,7 @@ enum class Kind {
     forget,
     reseed,
     come_back,
-    count_
 };
-
-enum class Broken { nothing, same_token, order, extended_too_late };
 
 struct Step {
     Kind kind{};
@@ -174,13 +171,9 @@ struct Step {
     Broken broken = Broken::nothing;
 };
 
-[[nodiscard]] inline std::string name_of(int who) {
-    return who == nobody ? "nobody" : std::string(1, static_cast<char>('A' + who));
-}
-
 [[nodiscard]] inline std::string in_words(const Step& step) {
     const std::string who = name_of(step.who);
-    const std::string node = "node " + std::to_string(step.node + 1);
+    const std::string node = name_of_node(step.node);
     const std::string value = std::to_string(step.value);
     const std::string gone =
         step.evicted == nobody ? "" : name_of(step.evicted) + "'s key vanishes from " + node + "; ";
@@ -202,7 +195,6 @@ struct Step {
         case Kind::forget: return node + " forgets everything, counter is now " + value;
         case Kind::reseed: return node + " gets its counter from the others: " + value;
         case Kind::come_back: return node + " votes again";
-        case Kind::count_: break;
     }
     return "?";
 }
@@ -524,7 +516,6 @@ class Steps {
 
     // ---- small helpers -------------------------------------------------------------------------
 
-    static std::size_t index(int i) { return static_cast<std::size_t>(i); }
     const Node& at_node(int node) const { return s_.nodes[index(node)]; }
     const Acquisition& at(int who) const { return s_.acquisitions[index(who)]; }
     [[nodiscard]] bool holds(int who) const { return at(who).phase == completed; }
@@ -611,20 +602,11 @@ class Steps {
     Visit& visit_;
 };
 
+inline State initial_state(const Model&) { return {}; }
+
 template <class Visit>
 void for_each_step(const Model& model, const State& state, Visit&& visit) {
     Steps<Visit>{model, state, visit}.all();
-}
-
-// Nodes are interchangeable, so states that differ only in the nodes' names are explored once. Insertion sort
-// is enough, since there are never more than five nodes.
-inline void sort_nodes(const Model& model, State& state) {
-    const auto first = state.nodes.begin();
-    for (auto at = first + 1; at < first + model.nodes; ++at) {
-        for (auto down = at; down != first && *down < *(down - 1); --down) {
-            std::swap(*down, *(down - 1));
-        }
-    }
 }
 
 // Calls use(field, bits, least) for every number in a state. `bits` is 0 if this model never changes the
@@ -663,4 +645,4 @@ void for_each_field(const Model& model, State& state, Use&& use) {
     use(state.has_forgotten, forgets, 0);
 }
 
-}  // namespace model
+}  // namespace model::fencing

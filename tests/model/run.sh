@@ -106,7 +106,6 @@ status=0
 prove || status=$?
 note_status "$status"
 
-heading 'Exploration: every state of N nodes and K acquisitions'
 status=0
 (explore) || status=$?
 note_status "$status"
