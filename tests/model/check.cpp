@@ -11,6 +11,7 @@
 
 #include "common.hpp"
 #include "fencing_variants.hpp"
+#include "readers_variants.hpp"
 #include "report.hpp"
 #include "search.hpp"
 
@@ -117,5 +118,6 @@ class Checker {
 int main(int argc, char** argv) {
     model::Checker checker{model::parse(argc, argv)};
     checker.check("fencing", "the fencing tokens of exclusive locks", model::fencing::variants());
+    checker.check("readers", "the fencing tokens of readers and writers", model::readers::variants());
     return checker.exit_status();
 }
