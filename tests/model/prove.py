@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Proves the fencing algorithm by induction, for any number of clients and unbounded integers.
 
-The exploration in check.cpp is exhaustive, but covers only a few acquisitions and small numbers. This proof
+The exploration of fencing.hpp is exhaustive, but covers only a few acquisitions and small numbers. This proof
 covers all of them with the usual argument. It states an invariant Inv about one state, and shows that
 
     1. Inv holds at the start;
@@ -60,15 +60,9 @@ step, or break the claims. The exit status is 0 if all results are as expected, 
 not installed.
 """
 
-import argparse
 import sys
-import time
 
-try:
-    import z3
-except ImportError:
-    print("prove.py: skipped, the z3 module is missing (Debian: python3-z3)", file=sys.stderr)
-    sys.exit(77)
+from induction import check_all, parse_arguments, step, z3
 
 NEITHER, A, B = 0, 1, 2
 THIRD, FOURTH = 3, 4  # acquisitions that are not in focus
@@ -130,25 +124,19 @@ def other(x):
     return B if x == A else A
 
 
-def step(before, after, condition, changes):
-    """Builds a step from its precondition and its changes. All other variables keep their values."""
-    parts = list(condition)
-    changed = {variable.get_id(): value for variable, value in changes}
-    for old, new in zip(before.variables(), after.variables()):
-        parts.append(new == changed.get(old.get_id(), old))
-    return z3.And(parts)
-
-
 class System:
     """The algorithm for N nodes and a pair of acquisitions. `broken` leaves out one of its checks."""
 
+    pairs = PAIRS
+    state = State
+
     def __init__(self, nodes, quorum=None, broken="", pair="both acquire"):
         self.nodes = nodes
-        self.token = PAIRS[pair]
+        self.token = self.pairs[pair]
         self.quorum = quorum or nodes // 2 + 1
         self.broken = broken
-        self.s = State(nodes)
-        self.t = State(nodes, "'")
+        self.s = self.state(nodes)
+        self.t = self.state(nodes, "'")
         # The block size of each acquisition, which never changes.
         self.block = {x: 1 if self.adopts(x) else z3.Int(f"block{'AB'[x - 1]}") for x in (A, B)}
 
@@ -306,39 +294,6 @@ class System:
         }
 
 
-def satisfiable(solver, *formulas):
-    """Returns True if the formulas are consistent with the solver's assertions."""
-    answer = solver.check(*formulas)
-    if answer == z3.unknown:
-        raise RuntimeError("the solver gave up: " + solver.reason_unknown())
-    return answer == z3.sat
-
-
-def failing(premises, lines):
-    """Returns the names of the lines that do not follow from the premises."""
-    solver = z3.Solver()
-    solver.add(premises)
-    if not satisfiable(solver, z3.Not(z3.And(list(lines.values())))):
-        return []
-    return [name for name, line in lines.items() if satisfiable(solver, z3.Not(line))]
-
-
-def prove(system):
-    """Returns (number of steps, obligations that fail)."""
-    inv, inv_after = system.invariant(system.s), system.invariant(system.t)
-    inv_before = z3.And(list(inv.values()))
-    failed = {f"start: {line}" for line in failing([system.initial()], inv)}
-    count = 0
-    for name, relation in system.steps():
-        count += 1
-        # A step that is never possible would preserve any invariant.
-        if not satisfiable(z3.Solver(), inv_before, relation):
-            failed.add(f"{name}: never possible")
-        failed |= {f"{name}: {line}" for line in failing([inv_before, relation], inv_after)}
-    failed |= {f"claim {claim}" for claim in failing([inv_before], system.claims())}
-    return count, sorted(failed)
-
-
 BROKEN = [  # what is left out, the pair, N, quorum, what has to fail
     ("commit without the owner check", "both acquire", 3, None, "commit: unique"),
     ("commit without counter <= M", "both acquire", 3, None, "commit: counter"),
@@ -352,41 +307,10 @@ BROKEN = [  # what is left out, the pair, N, quorum, what has to fail
 ]
 
 
-def print_table(rows, markdown):
-    if markdown:
-        for number, row in enumerate(rows):
-            print("| " + " | ".join(row) + " |")
-            if number == 0:
-                print("|" + "---|" * len(row))
-        return
-    widths = [max(len(row[column]) for row in rows) for column in range(len(rows[0]))]
-    for row in rows:
-        print("  ".join(cell.ljust(width) for cell, width in zip(row, widths)).rstrip())
-
-
 def main():
-    parser = argparse.ArgumentParser(description="Proves the fencing algorithm by induction, with z3.")
-    parser.add_argument("--long", action="store_true", help="more values of N")
-    parser.add_argument("--markdown", action="store_true", help="print the table as Markdown")
-    arguments = parser.parse_args()
-
-    sizes = range(1, 10) if arguments.long else (1, 2, 3, 5)
+    sizes, markdown = parse_arguments("Proves the fencing algorithm by induction, with z3.")
     cases = [("the algorithm", pair, nodes, None, None) for pair in PAIRS for nodes in sizes] + BROKEN
-    rows = [("variant", "pair", "size", "expected", "steps", "seconds", "result")]
-    surprises = 0
-    for variant, pair, nodes, quorum, must_fail in cases:
-        began = time.monotonic()
-        system = System(nodes, quorum, variant, pair)
-        count, failed = prove(system)
-        surprise = must_fail not in failed if must_fail else bool(failed)
-        surprises += surprise
-        result = "fails: " + ", ".join(failed) if failed else "proved"
-        rows.append((variant, pair, f"N={nodes} q={system.quorum}", f"fails: {must_fail}" if must_fail else "proved",
-                     str(count), f"{time.monotonic() - began:.1f}",
-                     result + ("  <-- NOT AS EXPECTED" if surprise else "")))
-        print("  ".join(rows[-1]), file=sys.stderr, flush=True)
-    print_table(rows, arguments.markdown)
-    return 1 if surprises else 0
+    return check_all(System, cases, markdown)
 
 
 if __name__ == "__main__":

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: Apache-2.0
-# Checks the fencing algorithm in two ways: explores every state of small models (check.cpp) and proves the
-# general case by induction (prove.py). Takes minutes on one core.
+# Checks the algorithms in two ways: explores every state of small models (check.cpp) and proves the claims about
+# fencing tokens by induction (prove.py, prove_readers.py). Takes minutes on one core.
 #
 # usage: run.sh [--long] [--markdown]
 #   --long      also explore larger models
@@ -85,13 +85,13 @@ explore() {
 }
 
 prove() {
-    local python status=0
+    local script=$1 python status=0
     python=$(find_python)
     if [[ -z $python ]]; then
         echo "run.sh: proof skipped: no Python with the z3 module found (Debian: python3-z3)" >&2
         return 77
     fi
-    "$python" "$here/prove.py" "${long[@]}" "${markdown[@]}" || status=$?
+    "$python" -B "$here/$script" "${long[@]}" "${markdown[@]}" || status=$?
     return "$status"
 }
 
@@ -101,9 +101,14 @@ if ((${#markdown[@]})); then
     echo "This page is the output of \`tests/model/run.sh ${long[*]:+${long[*]} }--markdown\`. [README.md](README.md) explains the terms."
 fi
 
-heading 'Induction: any number of clients, any numbers'
+heading 'Induction: the fencing tokens of exclusive locks'
 status=0
-prove || status=$?
+prove prove.py || status=$?
+note_status "$status"
+
+heading 'Induction: the fencing tokens of readers and writers'
+status=0
+prove prove_readers.py || status=$?
 note_status "$status"
 
 status=0
