@@ -10,7 +10,9 @@
 #include <vector>
 
 #include "common.hpp"
+#include "exclusion_variants.hpp"
 #include "fencing_variants.hpp"
+#include "joining_variants.hpp"
 #include "readers_variants.hpp"
 #include "report.hpp"
 #include "search.hpp"
@@ -119,5 +121,7 @@ int main(int argc, char** argv) {
     model::Checker checker{model::parse(argc, argv)};
     checker.check("fencing", "the fencing tokens of exclusive locks", model::fencing::variants());
     checker.check("readers", "the fencing tokens of readers and writers", model::readers::variants());
+    checker.check("exclusion", "exclusion of readers, writers and permits", model::exclusion::variants());
+    checker.check("joining", "threads that share a lease", model::joining::variants());
     return checker.exit_status();
 }

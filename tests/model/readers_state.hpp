@@ -155,7 +155,7 @@ struct Step {
 }
 
 [[nodiscard]] inline std::string in_words(const Client& client) {
-    const std::string modes = modes_in_words(client.writes, client.reads);
+    std::string modes = modes_in_words(client.writes, client.reads);
     switch (client.start) {
         case Start::acquire: break;
         case Start::adopt: return "adopt by " + name_of(client.from) + "'s token: " + modes;

@@ -35,8 +35,7 @@ struct Outcome {
 };
 
 inline double now_s() {
-    using namespace std::chrono;
-    return duration<double>(steady_clock::now().time_since_epoch()).count();
+    return std::chrono::duration<double>(std::chrono::steady_clock::now().time_since_epoch()).count();
 }
 
 // Nodes are interchangeable, so states that differ only in the nodes' names are explored once. Insertion sort
