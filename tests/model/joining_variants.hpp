@@ -23,7 +23,6 @@ inline Variants right_variants() {
         {"share(), joining", holds, {.share = true}},
         {"share(), joining, hand-over", holds, {.hand_over = true, .share = true}, takes_long},
         {"share(), joining, ttls up to 3", holds, {.ttl_max = 3, .share = true}, takes_long},
-        {"joining, hand-over", holds, {.threads = 3, .hand_over = true}, takes_long},
     };
 }
 

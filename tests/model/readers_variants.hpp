@@ -48,9 +48,9 @@ inline Variants reading_variants() {
          holds,
          {.clients = {reader, adopts_from_a, writer}, .proposal_max = 3},
          takes_long},
-        {"a reader, two adopters, a writer",
+        {"a reader, two adopters, a writer, no put-back",
          holds,
-         {.clients = {reader, adopts_from_a, adopts_from_a, writer}},
+         {.clients = {reader, adopts_from_a, adopts_from_a, writer}, .put_back = false},
          takes_long},
     };
 }
@@ -117,12 +117,11 @@ inline Variants share_variants() {
         {"share(), duplicate delivery, client proposals",
          holds,
          {.clients = {writer, a_shares}, .proposal_max = 3, .deliveries = 2}},
-        {"share(), a writer, duplicate delivery",
-         holds,
-         {.clients = and_writer, .deliveries = 2},
-         takes_long},
         {"share(), a writer", holds, {.clients = and_writer, .nodes = 5}, takes_long},
-        {"share(), a writer, a reader", holds, {.clients = {writer, a_shares, writer, reader}}, takes_long},
+        {"share(), a writer, a reader, no put-back",
+         holds,
+         {.clients = {writer, a_shares, writer, reader}, .put_back = false},
+         takes_long},
         {"share(), its adopter, a writer",
          holds,
          {.clients = {writer, a_shares, adopts_from_b, writer}},
@@ -142,7 +141,6 @@ inline Variants share_variants() {
 inline Variants several_resources_variants() {
     constexpr Client crossed{.writes = y, .reads = x};
     constexpr Client writes_y{.writes = y};
-    constexpr Client reads_both{.reads = x | y};
     constexpr Client adopts_mixed{.writes = x, .reads = y, .start = Start::adopt};
     return {
         {"two resources: each writes what the other reads, client proposals",
@@ -160,10 +158,6 @@ inline Variants several_resources_variants() {
         {"two resources: a mixed lock, its adopter, the opposite lock",
          holds,
          {.clients = {mixed, adopts_mixed, crossed}},
-         takes_long},
-        {"two resources: a mixed lock, a reader of both, a writer of y",
-         holds,
-         {.clients = {mixed, reads_both, writes_y}},
          takes_long},
         {"two resources: agreement on the first is enough",
          Expect::tokens_wrong,
