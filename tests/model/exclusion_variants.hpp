@@ -24,7 +24,6 @@ inline Variants lock_variants() {
         {"readers and writers, share()", holds, {.nodes = 5, .share = true}, takes_long},
         {"two resources, share()", holds, {.clients = 2, .resources = 2, .share = true}},
         {"two resources", holds, {.resources = 2}, takes_long},
-        {"two resources, share()", holds, {.resources = 2, .share = true}, takes_long},
         {"any reader that leaves deletes the key", not_exclusive, {.flaw = Flaw::any_reader_deletes_key}},
         {"a writer goes on after an unconfirmed share()",
          not_exclusive,
