@@ -16,7 +16,7 @@ inline Variants right_variants() {
     constexpr auto holds = Expect::holds;
     constexpr bool takes_long = true;
     return {
-        {"joining", holds, {.threads = 3}},
+        {"joining", holds, {.threads = 3}, takes_long},
         {"joining, ttls up to 3", holds, {.ttl_max = 3}, takes_long},
         {"joining", holds, {.nodes = 5}},
         {"joining, hand-over", holds, {.hand_over = true}},

@@ -61,7 +61,7 @@ struct Model {
     bool put_back = true;
     bool checks_refusals = false;  // checks claim (d), which needs more state
     // If true, one node may lose the counter of a resource that is read, once per run. That reading then
-    // lasts until the counter is back at the floor, which is the kindest case.
+    // lasts until the counter is back at the floor.
     bool loses_counter = false;
     bool protects_readers = true;  // if false, the claims compare a token with the writers' tokens only
     Flaw flaw = Flaw::none;
