@@ -31,20 +31,25 @@ expect_nothing_left() {
     [[ -z $left ]] || fail "$1 has left processes: $left"
 }
 
-# expect_report <expected text of the report> <argument...>
+# expect_report <expected texts of the report, separated by |> <argument...>
 expect_report() {
-    local expected=$1 status=0
+    local texts expected status=0
+    IFS='|' read -r -a texts <<<"$1"
     shift
     printf 'redlock_chaos %s\n' "$*"
     "$program" --seconds 3 "$@" >"$directory/output" 2>&1 || status=$?
     [[ $status -eq 1 ]] || fail "$* ended with status $status, not 1"
-    grep -q -- "^VIOLATION: .*$expected" "$directory/output" || fail "$* did not report '$expected'"
+    for expected in "${texts[@]}"; do
+        grep -q -- "^VIOLATION: .*$expected" "$directory/output" || fail "$* did not report '$expected'"
+    done
     expect_nothing_left "$*"
 }
 
 expect_report 'two holders at once' --break validity
-expect_report 'fencing tokens out of order' --break quorum
-expect_report 'a fence refused the token of a valid holder' --break quorum
+expect_report 'fencing tokens out of order|a fence refused the token of a valid holder|a reader beside a writer|a permit held twice' \
+    --break quorum
+expect_report "a permit too many|a reader has a writer's fencing token|a holder before the end of at_least" \
+    --break permits --break share --break at_least
 expect_report 'lost updates' --break quorum --break fence
 expect_report 'has ended by itself, by signal 6' --break crash
 

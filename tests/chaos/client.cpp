@@ -4,6 +4,8 @@
 #include <signal.h>
 #include <unistd.h>
 
+#include <algorithm>
+#include <array>
 #include <chrono>
 #include <condition_variable>
 #include <cstdio>
@@ -17,8 +19,10 @@
 #include <random>
 #include <stop_token>
 #include <thread>
+#include <utility>
 #include <vector>
 
+#include "chaos/features.hpp"
 #include "chaos/section.hpp"
 #include "chaos/shared_state.hpp"
 #include "redlock/redlock.hpp"
@@ -41,7 +45,8 @@ class Mailbox {
         const auto name = sender_ + "." + std::to_string(worker) + "." + std::to_string(number);
         std::ofstream file{directory_ / ("part." + name)};
         if (!(file << handoff.str()).flush()) throw CannotRun{"cannot write a hand-over: is the disk full?"};
-        fs::rename(directory_ / ("part." + name), directory_ / ("from." + name));
+        fs::rename(directory_ / ("part." + name),
+                   directory_ / ("from." + name + (reads(handoff) ? ".reader" : "")));
     }
 
     // Returns a handoff that another client has sent, if there is one.
@@ -49,6 +54,7 @@ class Mailbox {
         for (const auto& entry : fs::directory_iterator{directory_}) {
             const std::string name = entry.path().filename();
             if (!name.starts_with("from.") || name.starts_with("from." + sender_ + ".")) continue;
+            if (!has_readers && name.ends_with(".reader")) continue;
             const fs::path mine = directory_ / ("taken." + std::to_string(worker));
             std::error_code taken_by_another;
             fs::rename(entry.path(), mine, taken_by_another);
@@ -64,12 +70,27 @@ class Mailbox {
     std::string sender_;
 };
 
+// Detects that a reader has joined another of this process, by the token of the last lease on each resource.
+class LastReaders {
+   public:
+    [[nodiscard]] bool has_joined(const Lock& lock) {
+        const std::lock_guard guard{mutex_};
+        return std::exchange(tokens_.at(resource_index(lock.resource())), lock.token()) == lock.token();
+    }
+
+   private:
+    std::mutex mutex_;
+    std::array<std::optional<Token>, resource_count> tokens_;
+};
+
 class Worker {
    public:
-    Worker(const ClientSettings& settings, SharedMemory& shared, Redlock& locks, std::size_t thread)
+    Worker(const ClientSettings& settings, SharedMemory& shared, Redlock& locks, LastReaders& readers,
+           std::size_t thread)
         : settings_{settings},
           shared_{shared},
           locks_{locks},
+          readers_{readers},
           index_{settings.client * threads_per_client + thread},
           slot_{shared->workers.at(index_)},
           mailbox_{settings.directory, settings.client},
@@ -110,18 +131,40 @@ class Worker {
         how.renew = one_in(2);
         how.wait = up_to(one_in(4) ? longest_wait : longest_wait / 20);
         how.stop = stop_;
+        const milliseconds at_least = has_readers && one_in(10) ? up_to(200ms) : 0ms;
+        if (!settings_.defects.at_least) set_at_least(how, at_least);
+        constexpr milliseconds rounding = 2ms;
+        kept_until_ = at_least > 0ms ? time_now() + ns(at_least - rounding) : 0;
         return how;
     }
 
+    [[nodiscard]] Resources some_resources() {
+        if (has_readers && one_in(6))
+            return any_permit(pool_name, permit_count + (settings_.defects.permits ? 1 : 0));
+        std::vector<bool> is_read{has_readers && one_in(2)};
+        // Most readers want one of two resources, so that they meet.
+        std::vector<std::string> names{
+            resource_name(random_() % (is_read.front() && !one_in(4) ? 2 : ordinary_count))};
+        const auto other = resource_name(random_() % ordinary_count);
+        if (one_in(6) && other != names.front()) {
+            names.push_back(other);
+            is_read.push_back(has_readers && one_in(2));
+        }
+        return resources_of(names, is_read);
+    }
+
     void acquire() {
-        std::vector<std::string> names{resource_name(random_() % resource_count)};
-        const auto other = resource_name(random_() % resource_count);
-        if (one_in(6) && other != names.front()) names.push_back(other);
+        const Resources resources = some_resources();
         const LockOptions how = some_options();
+        const bool tries_once = one_in(5);
+        if (tries_once) kept_until_ = 0;
         enter(Activity::locking);
-        auto lock = one_in(5) ? locks_.try_lock(names, how.ttl) : locks_.lock(names, how);
-        if (lock) return hold(*lock, how);
+        auto lock = tries_once ? locks_.try_lock(resources, how.ttl) : locks_.lock(resources, how);
         Counts& counts = shared_->counts;
+        if (lock) {
+            if (reads(*lock) && readers_.has_joined(*lock)) ++counts.joined;
+            return hold(*lock, how);
+        }
         if (lock.error() == errc::contended) {
             ++counts.contended;
         } else if (lock.error() == errc::unreachable) {
@@ -135,24 +178,25 @@ class Worker {
         const LockOptions how = some_options();
         enter(Activity::adopting);
         auto lock =
-            one_in(2) ? locks_.adopt(handoff, how) : locks_.adopt(handoff.resources, handoff.token, how);
+            one_in(2) ? locks_.adopt(handoff, how) : locks_.adopt(resources_of(handoff), handoff.token, how);
         ++(lock ? shared_->counts.adopted : shared_->counts.adoptions_failed);
+        if (lock && reads(handoff)) ++shared_->counts.readers_adopted;
         if (lock) hold(*lock, how);
     }
 
     void hold(Lock& lock, const LockOptions& how) {
-        enter(Activity::holding);
-        {
-            Section section{shared_, index_, settings_.defects, lock};
-            if (!section.is_valid()) return;
-            if (settings_.defects.crash && index_ == 0 && ++rounds_ > 3) std::abort();
-            if (!section.read()) return;
-            // A careless holder ignores the validity and relies on the fence alone.
-            const bool is_careless = one_in(4) || settings_.defects.validity;
-            work(section, lock, how, is_careless);
-            if (section.is_valid() || is_careless) section.write();
-        }
-        if (one_in(8)) return hand_over(lock);
+        const bool is_permit = resource_index(lock.resource()) >= ordinary_count;
+        if (!lock) return;
+        shared_->note_acquisition(slot_, time_now());
+        if (reads(lock)) ++shared_->counts.read;
+        if (is_permit) ++shared_->counts.permits;
+        if (!has_readers) ++shared_->counts.by_release;
+        const bool shares = has_readers && !is_permit && one_in(5);
+        const bool hands_over = one_in(8);
+        if (hands_over) kept_until_ = 0;  // detach() overrides at_least
+        if (!run_section(lock, how, shares ? 0 : kept_until_)) return;
+        if (shares && !go_on_reading(lock, how)) return;
+        if (hands_over) return hand_over(lock);
         enter(Activity::unlocking);
         if (one_in(8)) return;  // the destructor unlocks
         const auto released = lock.unlock();
@@ -160,6 +204,34 @@ class Worker {
             ++(released.error() == errc::lost ? shared_->counts.unlocked_late
                                               : shared_->counts.unlock_unknown);
         }
+    }
+
+    // Returns false if the work could not begin.
+    [[nodiscard]] bool run_section(Lock& lock, const LockOptions& how, Nanoseconds kept_until,
+                                   std::uint64_t wrong_token = 0) {
+        enter(Activity::holding);
+        Section section{shared_, index_, settings_.defects, lock, wrong_token};
+        if (!section.is_valid()) return false;
+        if (settings_.defects.crash && index_ == 0 && ++rounds_ > 3) std::abort();
+        if (!section.read()) return false;
+        // A careless holder ignores the validity and relies on the fence alone.
+        const bool is_careless = one_in(4) || settings_.defects.validity;
+        work(section, lock, how, is_careless);
+        if (section.is_valid() || is_careless) section.write();
+        section.leave(kept_until);
+        return true;
+    }
+
+    [[nodiscard]] bool go_on_reading(Lock& lock, const LockOptions& how) {
+        const std::uint64_t token = lock.fencing_token();
+        const bool wrote = !reads(lock, lock.resource());
+        enter(Activity::sharing);
+        if (!share(lock)) {
+            ++shared_->counts.shares_failed;
+            return false;
+        }
+        if (wrote) ++shared_->counts.became_readers;
+        return run_section(lock, how, kept_until_, settings_.defects.share ? token : 0);
     }
 
     [[nodiscard]] milliseconds some_work(milliseconds ttl) {
@@ -197,6 +269,7 @@ class Worker {
     const ClientSettings& settings_;
     SharedMemory& shared_;
     Redlock& locks_;
+    LastReaders& readers_;
     std::size_t index_;
     WorkerSlot& slot_;
     Mailbox mailbox_;
@@ -204,6 +277,7 @@ class Worker {
     std::stop_token stop_;
     std::mutex mutex_;
     std::condition_variable_any changed_;
+    Nanoseconds kept_until_ = 0;  // the current lock's at_least does not end before this
     std::uint64_t sent_ = 0;
     int rounds_ = 0;
 };
@@ -241,11 +315,12 @@ int run_client(const ClientSettings& settings) {
 
     SharedMemory shared{settings.directory, SharedMemory::Open::existing};
     Redlock locks{nodes_to_use(settings), client_options(settings)};
+    LastReaders readers;
     std::vector<std::jthread> threads;
     for (std::size_t i = 0; i < threads_per_client; ++i) {
         threads.emplace_back([&, i](const std::stop_token& stop) {
             try {
-                Worker{settings, shared, locks, i}.run(stop);
+                Worker{settings, shared, locks, readers, i}.run(stop);
             } catch (const CannotRun& error) {
                 end_at_once(i, error, exit_cannot_run);
             } catch (const std::exception& error) {

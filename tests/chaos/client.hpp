@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// One client process: threads that lock, hold, extend, hand over and release until SIGTERM.
+// One client process: threads that lock, read, take permits, extend, share, hand over and release until
+// SIGTERM.
 #pragma once
 
 #include "chaos/settings.hpp"

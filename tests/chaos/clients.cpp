@@ -37,6 +37,7 @@ void Clients::start(std::size_t index) {
     test::Command command{{std::filesystem::read_symlink("/proc/self/exe"), "client"},
                           {},
                           output_file(settings.directory, index)};
+    if (index == client_count - 1 && !released_.empty()) command.arguments = {released_};
     for (auto& argument : settings.arguments()) command.arguments.push_back(std::move(argument));
     clients_.at(index).process.start(command);
     clients_.at(index).is_expected_to_run = true;
@@ -73,8 +74,8 @@ void Clients::kill(std::size_t index) {
             if (id == 0) continue;
             // The dead client's lock stays valid for the time that it was granted. Nobody else may get it
             // until then.
-            abandoned_.push_back(
-                {id, open.resource, static_cast<std::uint32_t>(worker), open.from, open.until, open.token});
+            abandoned_.push_back({id, open.resource, static_cast<std::uint32_t>(worker), open.from,
+                                  open.until, open.token, open.access});
         }
     }
 }

@@ -5,8 +5,10 @@
 
 #include <array>
 #include <cstddef>
+#include <cstdint>
 #include <map>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "chaos/settings.hpp"
@@ -21,22 +23,21 @@ class Judge {
     // Drops the holds that ended before `time`.
     void forget_before(Nanoseconds time);
 
-    // Returns one sentence per violation.
+    // Returns one sentence per violation, for the first few of each kind.
     [[nodiscard]] const std::vector<std::string>& violations() const { return violations_; }
-    [[nodiscard]] std::size_t two_holders() const { return two_holders_; }
-    [[nodiscard]] std::size_t tokens_out_of_order() const { return tokens_out_of_order_; }
+    [[nodiscard]] std::size_t violation_count() const;
     [[nodiscard]] std::size_t judged() const { return judged_; }
 
    private:
-    using Holds = std::map<Nanoseconds, HoldRecord>;  // keyed by start time
+    using Holds = std::map<std::pair<Nanoseconds, std::uint64_t>, HoldRecord>;  // keyed by start time and id
 
+    // At least one of the two writes, and `first` did not begin later.
     void compare(const HoldRecord& first, const HoldRecord& second);
-    void note(const char* what, const HoldRecord& first, const HoldRecord& second);
+    void note(const std::string& what, const HoldRecord& first, const HoldRecord* second = nullptr);
 
     std::array<Holds, resource_count> holds_;
     std::vector<std::string> violations_;
-    std::size_t two_holders_ = 0;
-    std::size_t tokens_out_of_order_ = 0;
+    std::map<std::string, std::size_t> counts_;  // of each kind of violation
     std::size_t judged_ = 0;
 };
 

@@ -4,29 +4,44 @@
 #include <algorithm>
 #include <cstdio>
 #include <limits>
+#include <stdexcept>
+
+#include "chaos/features.hpp"
 
 namespace redlock::chaos {
 
-std::string resource_name(std::size_t index) { return "resource " + std::to_string(index); }
+std::string resource_name(std::size_t index) {
+    if (index < ordinary_count) return "resource " + std::to_string(index);
+    return std::string{pool_name} + "/" + std::to_string(index - ordinary_count);
+}
 
-Section::Section(SharedMemory& shared, std::size_t worker, const Defects& defects, const Lock& lock)
-    : shared_{shared}, slot_{shared->workers.at(worker)}, worker_{worker}, defects_{defects}, lock_{lock} {
+std::size_t resource_index(std::string_view name) {
     for (std::size_t i = 0; i < resource_count; ++i) {
-        const std::uint64_t token = lock.fencing_token(resource_name(i));
-        if (token != 0) holds_.push_back({i, token, 0});
+        if (resource_name(i) == name) return i;
     }
+    throw std::runtime_error{"got a lock on '" + std::string{name} + "', which nobody asked for"};
+}
+
+Section::Section(SharedMemory& shared, std::size_t worker, const Defects& defects, const Lock& lock,
+                 std::uint64_t token)
+    : shared_{shared}, slot_{shared->workers.at(worker)}, worker_{worker}, defects_{defects}, lock_{lock} {
+    for (const std::string& name : lock.resources()) {
+        holds_.push_back({resource_index(name), lock.fencing_token(name),
+                          reads(lock, name) ? Access::read : Access::write});
+    }
+    if (token != 0) holds_.front().token = token;
     const Nanoseconds now = time_now();
     const Nanoseconds left = ns(lock.remaining());
     if (left <= 0) return;
     is_open_ = true;
     valid_at_ = now;
-    shared_->note_acquisition(slot_, now);
     for (std::size_t i = 0; i < holds_.size(); ++i) {
         OpenHold& open = slot_.holds.at(i);
         open.resource = static_cast<std::uint32_t>(holds_[i].resource);
         open.from = now;
         open.until = now + left;
         open.token = holds_[i].token;
+        open.access = holds_[i].access;
         open.id = shared_->next_hold++;
     }
 }
@@ -46,7 +61,7 @@ bool Section::is_valid() {
 
 bool Section::read() {
     for (Hold& hold : holds_) {
-        const auto value = shared_->counters.at(hold.resource).read(token_for_fence(hold));
+        const auto value = shared_->counters.at(hold.resource).read(token_for_fence(hold), hold.access);
         if (!value) {
             note_refusal(hold);
             return false;
@@ -59,7 +74,10 @@ bool Section::read() {
 void Section::write() {
     for (const Hold& hold : holds_) {
         GuardedCounter& counter = shared_->counters.at(hold.resource);
-        if (!counter.write(token_for_fence(hold), hold.value + 1)) return note_refusal(hold);
+        const std::uint64_t token = token_for_fence(hold);
+        const bool is_admitted = hold.access == Access::read ? counter.read(token, Access::read).has_value()
+                                                             : counter.write(token, hold.value + 1);
+        if (!is_admitted) return note_refusal(hold);
     }
 }
 
@@ -89,17 +107,18 @@ Nanoseconds Section::end_of_validity() const {
     return valid_at_;
 }
 
-void Section::leave() {
+void Section::leave(Nanoseconds kept_until) {
     if (!is_open_) return;
     is_open_ = false;
     const Nanoseconds now = time_now();
     const bool is_valid = defects_.validity || lock_.remaining().count() > 0;
     if (!is_valid) ++shared_->counts.outlived;
     const Nanoseconds until = is_valid ? now : end_of_validity();
+    if (kept_until > until) ++shared_->counts.kept;
     for (std::size_t i = 0; i < holds_.size(); ++i) {
         OpenHold& open = slot_.holds[i];
-        shared_.append(
-            {open.id, open.resource, static_cast<std::uint32_t>(worker_), open.from, until, holds_[i].token});
+        shared_.append({open.id, open.resource, static_cast<std::uint32_t>(worker_), open.from, until,
+                        holds_[i].token, holds_[i].access, kept_until});
         open.id = 0;
     }
 }

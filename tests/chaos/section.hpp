@@ -7,6 +7,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "chaos/settings.hpp"
@@ -15,12 +16,17 @@
 
 namespace redlock::chaos {
 
+inline constexpr const char* pool_name = "pool";
 [[nodiscard]] std::string resource_name(std::size_t index);
+// The inverse. Throws if there is no such resource.
+[[nodiscard]] std::size_t resource_index(std::string_view name);
 
 class Section {
    public:
     // Enters the section for the thread `worker`, if the lock is valid.
-    Section(SharedMemory& shared, std::size_t worker, const Defects& defects, const Lock& lock);
+    // A `token` other than 0 replaces the fencing token of its first resource, which is a defect.
+    Section(SharedMemory& shared, std::size_t worker, const Defects& defects, const Lock& lock,
+            std::uint64_t token = 0);
     Section(const Section&) = delete;
     Section& operator=(const Section&) = delete;
     ~Section() { leave(); }
@@ -30,15 +36,16 @@ class Section {
     [[nodiscard]] bool is_valid();
     // Reads the counters. Returns false if a fence refuses.
     [[nodiscard]] bool read();
-    // Writes what was read, plus one.
+    // Writes what was read, plus one. Reads again what the lock only reads.
     void write();
-    // Call this before releasing the lock.
-    void leave();
+    // Call this before releasing or sharing the lock. Its keys will stay at least until `kept_until`.
+    void leave(Nanoseconds kept_until = 0);
 
    private:
     struct Hold {
         std::size_t resource = 0;
         std::uint64_t token = 0;
+        Access access = Access::write;
         std::uint64_t value = 0;
     };
 

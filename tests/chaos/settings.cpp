@@ -8,11 +8,10 @@
 namespace redlock::chaos {
 namespace {
 
-constexpr std::pair<const char*, bool Defects::*> named_defects[] = {{"quorum", &Defects::quorum},
-                                                                     {"fence", &Defects::fence},
-                                                                     {"validity", &Defects::validity},
-                                                                     {"crash", &Defects::crash},
-                                                                     {"hang", &Defects::hang}};
+constexpr std::pair<const char*, bool Defects::*> named_defects[] = {
+    {"quorum", &Defects::quorum},   {"fence", &Defects::fence}, {"validity", &Defects::validity},
+    {"permits", &Defects::permits}, {"share", &Defects::share}, {"at_least", &Defects::at_least},
+    {"crash", &Defects::crash},     {"hang", &Defects::hang}};
 
 }  // namespace
 

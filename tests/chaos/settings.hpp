@@ -20,7 +20,12 @@ inline constexpr std::size_t minority = 2;  // of the nodes
 inline constexpr std::size_t client_count = 6;
 inline constexpr std::size_t threads_per_client = 4;
 inline constexpr std::size_t worker_count = client_count * threads_per_client;
-inline constexpr std::size_t resource_count = 12;
+
+// The ordinary resources come first, then the permits of one pool, then a permit that nobody may get.
+inline constexpr std::size_t ordinary_count = 12;
+inline constexpr std::size_t permit_count = 3;
+inline constexpr std::size_t surplus_permit = ordinary_count + permit_count;
+inline constexpr std::size_t resource_count = surplus_permit + 1;
 
 // The ttls in use, including extensions. A quarantine lasts for the longest ttl.
 inline constexpr std::chrono::milliseconds short_ttl{800};
@@ -41,6 +46,9 @@ struct Defects {
     bool quorum = false;    // each client locks at one node only
     bool fence = false;     // writes carry no fencing token
     bool validity = false;  // holders continue after their validity has ended
+    bool permits = false;   // clients ask for one of too many permits
+    bool share = false;     // a writer that becomes a reader keeps its fencing token
+    bool at_least = false;  // clients rely on a minimum time of holding without asking for it
     bool crash = false;     // a client exits by itself
     bool hang = false;      // a worker stops working
 

@@ -18,6 +18,7 @@ const char* to_string(Activity activity) {
         case Activity::locking: return "lock() or try_lock()";
         case Activity::holding: return "the critical section";
         case Activity::extending: return "extend()";
+        case Activity::sharing: return "share()";
         case Activity::unlocking: return "unlock()";
         case Activity::detaching: return "detach()";
         case Activity::adopting: return "adopt()";
@@ -69,13 +70,14 @@ void GuardedCounter::initialise() {
     ::pthread_mutexattr_setrobust(&attributes, PTHREAD_MUTEX_ROBUST);
     ::pthread_mutex_init(&mutex_, &attributes);
     ::pthread_mutexattr_destroy(&attributes);
-    largest_token_ = value_ = admitted_ = next_value_ = next_admitted_ = 0;
+    largest_token_ = largest_of_writers_ = value_ = admitted_ = next_value_ = next_admitted_ = 0;
     is_writing_ = false;
 }
 
-bool GuardedCounter::admit(std::uint64_t token) {
-    if (token < largest_token_) return false;
-    largest_token_ = token;
+bool GuardedCounter::admit(std::uint64_t token, Access holder) {
+    if (token < (holder == Access::read ? largest_of_writers_ : largest_token_)) return false;
+    largest_token_ = std::max(largest_token_, token);
+    if (holder == Access::write) largest_of_writers_ = token;
     return true;
 }
 
@@ -87,15 +89,15 @@ void GuardedCounter::finish_write() {
     is_writing_ = false;
 }
 
-std::optional<std::uint64_t> GuardedCounter::read(std::uint64_t token) {
+std::optional<std::uint64_t> GuardedCounter::read(std::uint64_t token, Access holder) {
     const Locked locked{*this};
-    if (!admit(token)) return std::nullopt;
+    if (!admit(token, holder)) return std::nullopt;
     return value_;
 }
 
 bool GuardedCounter::write(std::uint64_t token, std::uint64_t value) {
     const Locked locked{*this};
-    if (!admit(token)) return false;
+    if (!admit(token, Access::write)) return false;
     next_value_ = value;
     next_admitted_ = admitted_ + 1;
     std::atomic_signal_fence(std::memory_order_seq_cst);

@@ -19,8 +19,19 @@
 namespace redlock::chaos {
 
 // What a worker is doing. The report of a hung worker shows it.
-enum class Activity : std::uint32_t { nothing, locking, holding, extending, unlocking, detaching, adopting };
+enum class Activity : std::uint32_t {
+    nothing,
+    locking,
+    holding,
+    extending,
+    sharing,
+    unlocking,
+    detaching,
+    adopting
+};
 [[nodiscard]] const char* to_string(Activity activity);
+
+enum class Access : std::uint64_t { write, read };  // wide, so that a record has no padding
 
 // The period in which a holder had the right to act on a resource, according to the library.
 struct HoldRecord {
@@ -30,6 +41,8 @@ struct HoldRecord {
     Nanoseconds from = 0;
     Nanoseconds until = 0;
     std::uint64_t token = 0;
+    Access access = Access::write;
+    Nanoseconds kept_until = 0;  // the end of LockOptions::at_least
 };
 
 // A hold that has not ended. If its process is killed, the supervisor reads it here.
@@ -39,6 +52,7 @@ struct OpenHold {
     std::atomic<Nanoseconds> from{0};
     std::atomic<Nanoseconds> until{0};
     std::atomic<std::uint64_t> token{0};
+    std::atomic<Access> access{Access::write};
 };
 
 struct alignas(64) WorkerSlot {
@@ -65,8 +79,8 @@ class GuardedCounter {
    public:
     void initialise();
 
-    // Returns the number, or nothing if the token is stale.
-    [[nodiscard]] std::optional<std::uint64_t> read(std::uint64_t token);
+    // Returns the number, or nothing if the token is stale. Readers do not make each other stale.
+    [[nodiscard]] std::optional<std::uint64_t> read(std::uint64_t token, Access holder);
     // Returns true if the fence admitted the write.
     [[nodiscard]] bool write(std::uint64_t token, std::uint64_t value);
 
@@ -77,11 +91,12 @@ class GuardedCounter {
    private:
     class Locked;
 
-    bool admit(std::uint64_t token);
+    bool admit(std::uint64_t token, Access holder);
     void finish_write();
 
     pthread_mutex_t mutex_;  // robust and process-shared: a client may be killed while it holds it
     std::uint64_t largest_token_;
+    std::uint64_t largest_of_writers_;
     std::uint64_t value_;
     std::uint64_t admitted_;
     // A write in progress. If the writer is killed, the next owner of the mutex completes it.
@@ -94,6 +109,13 @@ struct Counts {
     using Count = std::atomic<std::uint64_t>;
 
     Count acquired{0};
+    Count read{0};    // locks that read at least one resource
+    Count joined{0};  // reads with a lease that the process already had
+    Count became_readers{0};
+    Count shares_failed{0};
+    Count permits{0};
+    Count kept{0};        // releases before the end of at_least
+    Count by_release{0};  // acquisitions by the client of an earlier release
     Count contended{0};
     Count unreachable{0};
     Count failed_otherwise{0};
@@ -101,6 +123,7 @@ struct Counts {
     Count extensions_failed{0};
     Count handed_over{0};
     Count adopted{0};
+    Count readers_adopted{0};
     Count adoptions_failed{0};
     Count outlived{0};        // sections whose validity ended before their work
     Count ended_early{0};     // the validity ended early because a quorum said so

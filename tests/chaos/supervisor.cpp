@@ -34,7 +34,8 @@ Supervisor::Supervisor(const RunSettings& settings, const EndSignals& signals)
       random_{settings.seed},
       shared_{directory_.path().string(), SharedMemory::Open::create},
       clients_{{0, settings.seed, 0ms, settings.defects, directory_.path().string(), nodes_.uris()},
-               *shared_} {
+               *shared_,
+               settings.released} {
     ::signal(SIGPIPE, SIG_IGN);  // hiredis may write to a connection that a server has closed
     std::filesystem::create_directory(directory_.path() / "handoffs");
 }
@@ -45,6 +46,7 @@ bool Supervisor::run() {
         if (violation_count() == 0) run_part(part);
     }
     expect_no_keys();
+    expect_every_feature();
     return violation_count() == 0;
 }
 
@@ -188,19 +190,32 @@ void Supervisor::expect_no_keys() {
     }
 }
 
+void Supervisor::expect_every_feature() {
+    if (settings_.lasts < 30s || violation_count() > 0) return;
+    const auto expect = [this](const char* what, const Counts::Count& count) {
+        if (count == 0) violate(std::string{"the run is incomplete: no client "} + what);
+    };
+    const Counts& counts = shared_->counts;
+    expect("joined a reader", counts.joined);
+    expect("called share()", counts.became_readers);
+    expect("adopted a reader", counts.readers_adopted);
+    expect("got a permit", counts.permits);
+    expect("unlocked before the end of at_least", counts.kept);
+    if (!settings_.released.empty()) expect("of the earlier release got a lock", counts.by_release);
+}
+
 void Supervisor::violate(const std::string& what) {
     violations_.push_back(what);
     std::printf("VIOLATION: %s\n", what.c_str());
     std::fflush(stdout);
 }
 
-std::size_t Supervisor::violation_count() const {
-    return violations_.size() + judge_.two_holders() + judge_.tokens_out_of_order();
-}
+std::size_t Supervisor::violation_count() const { return violations_.size() + judge_.violation_count(); }
 
 bool Supervisor::is_to_stop() const {
-    // These defects have several effects, in any order, so do not stop at the first violation.
-    return violation_count() > 0 && !settings_.defects.fence && !settings_.defects.quorum;
+    // These defects have several effects or are combined with others, so do not stop at the first violation.
+    const Defects& defects = settings_.defects;
+    return violation_count() > 0 && !defects.fence && !defects.quorum && !defects.permits;
 }
 
 // --- the report --------------------------------------------------------------------------------------------
@@ -228,6 +243,13 @@ void Supervisor::report() {
     };
     std::printf("clients:\n");
     line("acquisitions, adoptions among them", counts.acquired);
+    line("… by the client of an earlier release", counts.by_release);
+    line("… of permits", counts.permits);
+    line("… of readers", counts.read);
+    line("… that joined a reader of their process", counts.joined);
+    line("writers that became readers", counts.became_readers);
+    line("calls of share() that failed", counts.shares_failed);
+    line("releases before the end of at_least", counts.kept);
     line("attempts that failed: contended", counts.contended);
     line("… unreachable", counts.unreachable);
     line("… too slow, or cancelled at the end of a part", counts.failed_otherwise);
@@ -235,6 +257,7 @@ void Supervisor::report() {
     line("extensions that failed", counts.extensions_failed);
     line("locks handed over", counts.handed_over);
     line("… and adopted by another process", counts.adopted);
+    line("… readers among them", counts.readers_adopted);
     line("adoptions that failed", counts.adoptions_failed);
     line("holders that outlived their validity", counts.outlived);
     line("… whose validity a quorum ended before its time", counts.ended_early);
@@ -250,8 +273,8 @@ void Supervisor::report() {
         seconds(shared_->overall.longest), minority, seconds(shared_->minority.longest));
     std::printf("longest time until every worker had a lock after the faults: %.3f s\n",
                 seconds(longest_recovery_.count()));
-    std::printf("violations: %zu two holders, %zu tokens out of order, %zu others\n", judge_.two_holders(),
-                judge_.tokens_out_of_order(), violations_.size());
+    std::printf("violations: %zu in the intervals and their tokens, %zu others\n", judge_.violation_count(),
+                violations_.size());
     for (std::size_t i = 0; i < client_count; ++i) {
         const auto output = clients_.output_of(i);
         if (!output.empty()) std::printf("client %zu has printed:\n%s\n", i, output.c_str());

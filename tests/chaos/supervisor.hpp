@@ -25,6 +25,7 @@ struct RunSettings {
     std::chrono::seconds lasts{60};
     std::uint64_t seed = 0;
     Defects defects;
+    std::string released;  // the program of a client that was built from an earlier release, if any
 };
 
 class Supervisor {
@@ -52,6 +53,8 @@ class Supervisor {
     void expect_everybody_to_acquire();
     // Once all clients are gone, every key must expire.
     void expect_no_keys();
+    // A run that is long enough must have used each feature.
+    void expect_every_feature();
     void violate(const std::string& what);
     void print_progress();
     [[nodiscard]] std::size_t violation_count() const;
