@@ -29,6 +29,7 @@ void register_async();
 void register_leases();
 void register_lock_unlock();
 void register_passing();
+void register_readers();
 void register_threads();
 void register_tls();
 void register_contention();

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <chrono>
 #include <cstddef>
+#include <thread>
 #include <vector>
 
 namespace redlock::bench {
@@ -40,6 +41,17 @@ class Latencies {
     std::vector<double> microseconds_;
     std::size_t count_ = 0;
 };
+
+// Rests after each cycle. The rest is not measured.
+template <class Cycle>
+void take_turn(int cycles, Latencies& latencies, std::chrono::microseconds rest, Cycle cycle) {
+    for (int i = 0; i < cycles; ++i) {
+        const auto start = SteadyClock::now();
+        cycle();
+        latencies.add(SteadyClock::now() - start);
+        if (rest.count() > 0) std::this_thread::sleep_for(rest);
+    }
+}
 
 // The q-quantile of sorted values; 0 if there are none.
 [[nodiscard]] inline double quantile(const std::vector<double>& sorted, double q) {

@@ -11,7 +11,6 @@
 #include <redlock/redlock.hpp>
 #include <stdexcept>
 #include <string>
-#include <thread>
 #include <utility>
 
 #include "benchmarks.hpp"
@@ -77,17 +76,6 @@ class LibraryContender {
     Redlock locks_;
     std::string resource_;
 };
-
-// Rests after each cycle. The rest is not measured.
-template <class Cycle>
-void take_turn(int cycles, Latencies& latencies, std::chrono::microseconds rest, Cycle cycle) {
-    for (int i = 0; i < cycles; ++i) {
-        const auto start = SteadyClock::now();
-        cycle();
-        latencies.add(SteadyClock::now() - start);
-        if (rest > 0us) std::this_thread::sleep_for(rest);
-    }
-}
 
 void report(benchmark::State& state, const Latencies& raw, const Latencies& library) {
     const auto raw_sorted = Latencies::sorted({raw});

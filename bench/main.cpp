@@ -65,6 +65,7 @@ int main(int argc, char** argv) {
         describe_machine();
         redlock::bench::register_lock_unlock();
         redlock::bench::register_passing();
+        redlock::bench::register_readers();
         redlock::bench::register_threads();
         redlock::bench::register_contention();
         redlock::bench::register_leases();

@@ -4,11 +4,9 @@
 // lock. Within each repetition they run one after another.
 #include <benchmark/benchmark.h>
 
-#include <atomic>
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
-#include <cstdlib>
 #include <deque>
 #include <mutex>
 #include <redlock/redlock.hpp>
@@ -20,7 +18,7 @@
 
 #include "benchmarks.hpp"
 #include "environment.hpp"
-#include "latency.hpp"
+#include "race.hpp"
 
 namespace redlock::bench {
 namespace {
@@ -28,11 +26,6 @@ namespace {
 using namespace std::chrono_literals;
 
 constexpr std::size_t node_count = 5;
-
-std::chrono::milliseconds window() {
-    const char* chosen = std::getenv("REDLOCK_BENCH_WINDOW_MS");
-    return std::chrono::milliseconds{chosen != nullptr ? std::atol(chosen) : 300};
-}
 
 // First come, first served: a queue with a semaphore for each waiter.
 class LockInMemory {
@@ -64,42 +57,7 @@ class LockInMemory {
     bool is_taken_ = false;
 };
 
-struct Outcome {
-    double per_s = 0;
-    double p50_us = 0;  // median wait
-    double p99_us = 0;
-};
-
-// Runs threads that lock and unlock as often as they can. `lock` blocks until the thread has the lock.
-template <class Lock, class Unlock>
-Outcome race(std::size_t threads, Lock lock, Unlock unlock) {
-    std::atomic<int> phase{0};  // 1: measuring, 2: over
-    std::vector<Latencies> waits(threads);
-    std::vector<std::thread> running;
-    for (std::size_t i = 0; i < threads; ++i) {
-        running.emplace_back([&, i] {
-            while (phase < 2) {
-                const auto wanted = SteadyClock::now();
-                auto held = lock();
-                if (phase == 1) waits[i].add(SteadyClock::now() - wanted);
-                unlock(held);
-            }
-        });
-    }
-    std::this_thread::sleep_for(200ms);
-    const auto start = SteadyClock::now();
-    phase = 1;
-    std::this_thread::sleep_for(window());
-    phase = 2;
-    const std::chrono::duration<double> elapsed = SteadyClock::now() - start;
-    for (auto& thread : running) thread.join();
-    std::size_t count = 0;
-    for (const Latencies& each : waits) count += each.count();
-    const auto sorted = Latencies::sorted(waits);
-    return {static_cast<double>(count) / elapsed.count(), quantile(sorted, 0.5), quantile(sorted, 0.99)};
-}
-
-Outcome in_memory(std::size_t threads) {
+RaceOutcome in_memory(std::size_t threads) {
     LockInMemory lock;
     return race(
         threads,
@@ -110,8 +68,8 @@ Outcome in_memory(std::size_t threads) {
         [&](bool) { lock.unlock(); });
 }
 
-Outcome by_redlock(std::size_t threads, Path path, std::chrono::milliseconds pass_limit,
-                   double poll_share = Options{}.poll_share) {
+RaceOutcome by_redlock(std::size_t threads, Path path, std::chrono::milliseconds pass_limit,
+                       double poll_share = Options{}.poll_share) {
     Options options;
     options.poll_share = poll_share;
     options.pass_limit = pass_limit;
@@ -124,11 +82,11 @@ Outcome by_redlock(std::size_t threads, Path path, std::chrono::milliseconds pas
 
 void measure(benchmark::State& state, std::size_t threads, Path path) {
     while (state.KeepRunning()) {
-        const Outcome memory = in_memory(threads);
-        const Outcome passing = by_redlock(threads, path, Options{}.pass_limit);
-        const Outcome no_gaps = by_redlock(threads, path, Options{}.pass_limit, 0);
-        const Outcome asking = by_redlock(threads, path, 0ms);
-        const Outcome alone = by_redlock(1, path, 0ms);
+        const RaceOutcome memory = in_memory(threads);
+        const RaceOutcome passing = by_redlock(threads, path, Options{}.pass_limit);
+        const RaceOutcome no_gaps = by_redlock(threads, path, Options{}.pass_limit, 0);
+        const RaceOutcome asking = by_redlock(threads, path, 0ms);
+        const RaceOutcome alone = by_redlock(1, path, 0ms);
         auto& counters = state.counters;
         counters["in_memory_per_s"] = memory.per_s;
         counters["passing_per_s"] = passing.per_s;

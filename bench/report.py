@@ -338,6 +338,29 @@ def print_passing(results):
     table("A lock that ends with its scope, N=5 (median, µs)", ["", "lock + unlock", "scope", "ratio"], rows)
 
 
+def print_readers(results):
+    def part(what, title, head, columns):
+        rows = [
+            [PATHS[path], *(show(results.median(f"readers/{what}/{path}", counter), form) for counter, form in columns)]
+            for path in ("unix", "delayed")
+        ]
+        table(f"{title}, N=5, fenced", ["", *head], rows)
+
+    columns = (("lock_p50_us", ".1f"), ("read_p50_us", ".1f"), ("read_p50_us/lock_p50_us", ".2f"))
+    part("uncontended", "Uncontended acquire + unlock (median, µs)", ["lock", "read", "ratio"], columns)
+    columns = (("alone_per_s", ".0f"), ("together_per_s", ".0f"), ("together_per_s/alone_per_s", ".1f"))
+    part("threads", "Reads per second of one process on one resource", ["1 thread", "64 threads", "ratio"], columns)
+    columns = (
+        ("round_trip_us", ".0f"),
+        ("wait_p50_us", ".0f"),
+        ("wait_p50_us/round_trip_us", ".1f"),
+        ("wait_max_us", ".0f"),
+        ("writes", ".0f"),
+    )
+    head = ["lock() alone", "wait p50", "ratio", "longest", "writes"]
+    part("writer", "One writer among 24 busy readers with a Redlock each (µs)", head, columns)
+
+
 def print_summary(results):
     of_bound, of_own = "redlock_per_s/pipelined_per_s", "redlock_per_s/own_connections_per_s"
     processor = "redlock_processor_us/own_connections_processor_us"
@@ -382,6 +405,16 @@ def targets_of_passing(results):
     yield "2 processes with 8 threads: × without passing", results.median(crowds, "passing_per_s/asking_per_s"), 10, False
     for path, most in (("unix", 0.90), ("delayed", 0.53)):
         yield f"a scope, {PATHS[path]}: × lock + unlock", results.median(f"scope/{path}/fenced", "ratio"), most, True
+
+
+def targets_of_readers(results):
+    for path in ("unix", "delayed"):
+        for what, claim, counter, limit, is_upper in (
+            ("uncontended", "an uncontended read, {}: × a lock", "read_p50_us/lock_p50_us", 1.1, True),
+            ("threads", "64 reading threads, {}: × one thread", "together_per_s/alone_per_s", 50, False),
+            ("writer", "a writer among 24 readers, {}: round trips", "wait_p50_us/round_trip_us", 20, True),
+        ):
+            yield claim.format(PATHS[path]), results.median(f"readers/{what}/{path}", counter), limit, is_upper
 
 
 def targets_of_coroutines(results):
@@ -429,6 +462,7 @@ def all_targets(results):
         *targets(results),
         *targets_of_waiting(results),
         *targets_of_passing(results),
+        *targets_of_readers(results),
         *targets_of_coroutines(results),
     ]
 
@@ -537,7 +571,7 @@ def main():
     print_header(results)
     for section in (
         print_latency, print_observer, print_tls, print_async, print_pending, print_hung, print_threads, print_leases, print_contention,
-        print_passing, print_native_release, print_summary,
+        print_passing, print_readers, print_native_release, print_summary,
     ):
         section(results)
     missed, unmeasured = print_targets(results)

@@ -69,6 +69,9 @@ class Impossible(unittest.TestCase):
             ("lock_unlock/delayed/plain/N5/hung0", "ratio", (1.0,), (0, math.inf, math.nan)),
             ("passing/poller", "no_gaps_per_s", (0, 9000), (-1,)),
             ("passing/poller", "no_gaps_alone_per_s", (9000,), (0,)),
+            ("readers/uncontended/delayed", "read_p50_us", (3500,), (1700,)),
+            ("readers/threads/delayed", "alone_per_s", (280,), (0, 600)),
+            ("readers/writer/delayed", "round_trip_us", (1700,), (100,)),
             ("leases/batch/delayed", "batch_us", (25,), (0.5,)),
             ("leases/batch/unix", "batch_us", (20,), (0.05,)),
             ("leases/renewing", "bytes_per_lease", (2000,), (0,)),
@@ -122,6 +125,20 @@ class Program(unittest.TestCase):
     def test_a_missed_target_is_a_failure(self):
         status, errors = self.run_with(self.handover(4.0), "--partial")
         self.assertEqual((status, errors), (1, "missed: next holder, round trips, 4.00, not ≤ 3.00\n"))
+
+    def test_readers_are_judged_by_ratios_within_a_run(self):
+        writer = {"round_trip_us": 2000, "wait_max_us": 90000, "writes": 50}
+        for what, base, counter, met, missed, message in (
+            ("uncontended", {"lock_p50_us": 4000}, "read_p50_us", 4360, 4440, "× a lock, 1.11, not ≤ 1.10"),
+            ("threads", {"alone_per_s": 200}, "together_per_s", 10000, 9800, "× one thread, 49.00, not ≥ 50.00"),
+            ("writer", writer, "wait_p50_us", 40000, 42000, "round trips, 21.00, not ≤ 20.00"),
+        ):
+            with self.subTest(what):
+                run = {"run_type": "iteration", "run_name": f"readers/{what}/delayed", **base}
+                self.assertEqual(self.run_with([{**run, counter: met}], "--partial"), (0, ""))
+                status, errors = self.run_with([{**run, counter: missed}], "--partial")
+                self.assertEqual(status, 1)
+                self.assertIn(message, errors)
 
     def test_a_failed_benchmark_is_a_failure(self):
         failed = {"run_type": "iteration", "run_name": "x", "error_occurred": True, "error_message": "why"}
