@@ -102,29 +102,34 @@ class BusyReaders {
     std::vector<std::jthread> threads_;
 };
 
-// The round trip is the median time of the writer's lock() before the readers start: one request to each
-// node, until a quorum has answered. The wait is the time of the same call among the readers.
+// The wait is the time of the writer's lock() on the resource that is read. The round trip is the time of its
+// lock() on a free resource just before: one request to each node, until a quorum has answered. So both
+// include the load that the readers put on the machine. The idle round trip is taken before they start.
 void measure_writer(benchmark::State& state, Path path) {
     Redlock locks = connect(path);
     const std::string name = Environment::fresh_resource();
-    const auto write = [&](Latencies& waits) {
+    const std::string free_name = Environment::fresh_resource();
+    const auto write = [&](const std::string& resource, Latencies& waits) {
         const auto wanted = SteadyClock::now();
-        Lock lock = wait_for(locks, name);
+        Lock lock = wait_for(locks, resource);
         waits.add(SteadyClock::now() - wanted);
         lock.unlock();
     };
     while (state.KeepRunning()) {
-        Latencies alone;
-        while (alone.count() < 100) write(alone);
+        Latencies idle;
+        while (idle.count() < 100) write(free_name, idle);
         const BusyReaders readers{path, name};
         readers.await_rounds(10);
+        Latencies round_trips;
         Latencies waits;
         const auto end = SteadyClock::now() + 10 * race_window();
         do {
             readers.await_rounds(2);  // they are all back after the last write
-            write(waits);
+            write(free_name, round_trips);
+            write(name, waits);
         } while (SteadyClock::now() < end);
-        state.counters["round_trip_us"] = median_us(alone);
+        state.counters["idle_round_trip_us"] = median_us(idle);
+        state.counters["round_trip_us"] = median_us(round_trips);
         state.counters["wait_p50_us"] = median_us(waits);
         state.counters["wait_max_us"] = quantile(Latencies::sorted({waits}), 1);
         state.counters["writes"] = static_cast<double>(waits.count());

@@ -354,10 +354,12 @@ def print_readers(results):
         ("round_trip_us", ".0f"),
         ("wait_p50_us", ".0f"),
         ("wait_p50_us/round_trip_us", ".1f"),
+        ("idle_round_trip_us", ".0f"),
+        ("wait_p50_us/idle_round_trip_us", ".1f"),
         ("wait_max_us", ".0f"),
         ("writes", ".0f"),
     )
-    head = ["lock() alone", "wait p50", "ratio", "longest", "writes"]
+    head = ["round trip", "wait p50", "ratio", "idle round trip", "ratio", "longest", "writes"]
     part("writer", "One writer among 24 busy readers with a Redlock each (µs)", head, columns)
 
 
@@ -412,7 +414,7 @@ def targets_of_readers(results):
         for what, claim, counter, limit, is_upper in (
             ("uncontended", "an uncontended read, {}: × a lock", "read_p50_us/lock_p50_us", 1.1, True),
             ("threads", "64 reading threads, {}: × one thread", "together_per_s/alone_per_s", 50, False),
-            ("writer", "a writer among 24 readers, {}: round trips", "wait_p50_us/round_trip_us", 20, True),
+            ("writer", "a writer among 24 readers, {}: round trips under that load", "wait_p50_us/round_trip_us", 20, True),
         ):
             yield claim.format(PATHS[path]), results.median(f"readers/{what}/{path}", counter), limit, is_upper
 

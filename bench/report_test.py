@@ -127,11 +127,11 @@ class Program(unittest.TestCase):
         self.assertEqual((status, errors), (1, "missed: next holder, round trips, 4.00, not ≤ 3.00\n"))
 
     def test_readers_are_judged_by_ratios_within_a_run(self):
-        writer = {"round_trip_us": 2000, "wait_max_us": 90000, "writes": 50}
+        writer = {"round_trip_us": 2000, "idle_round_trip_us": 1700, "wait_max_us": 90000, "writes": 50}
         for what, base, counter, met, missed, message in (
             ("uncontended", {"lock_p50_us": 4000}, "read_p50_us", 4360, 4440, "× a lock, 1.11, not ≤ 1.10"),
             ("threads", {"alone_per_s": 200}, "together_per_s", 10000, 9800, "× one thread, 49.00, not ≥ 50.00"),
-            ("writer", writer, "wait_p50_us", 40000, 42000, "round trips, 21.00, not ≤ 20.00"),
+            ("writer", writer, "wait_p50_us", 40000, 42000, "under that load, 21.00, not ≤ 20.00"),
         ):
             with self.subTest(what):
                 run = {"run_type": "iteration", "run_name": f"readers/{what}/delayed", **base}
