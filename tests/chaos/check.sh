@@ -31,10 +31,10 @@ expect_nothing_left() {
     [[ -z $left ]] || fail "$1 has left processes: $left"
 }
 
-# expect_report <expected texts of the report, separated by |> <argument...>
+# expect_report <expected texts of the report, separated by ;> <argument...>
 expect_report() {
     local texts expected status=0
-    IFS='|' read -r -a texts <<<"$1"
+    IFS=';' read -r -a texts <<<"$1"
     shift
     printf 'redlock_chaos %s\n' "$*"
     "$program" --seconds 3 "$@" >"$directory/output" 2>&1 || status=$?
@@ -45,10 +45,11 @@ expect_report() {
     expect_nothing_left "$*"
 }
 
-expect_report 'two holders at once' --break validity
-expect_report 'fencing tokens out of order|a fence refused the token of a valid holder|a reader beside a writer|a permit held twice' \
-    --break quorum
-expect_report "a permit too many|a reader has a writer's fencing token|a holder before the end of at_least" \
+# This run stops at its first violation, whichever kind that is.
+expect_report '\(two holders at once\|a reader beside a writer\|a permit held twice\)' --break validity
+overlaps='two holders at once;a reader beside a writer;a permit held twice'
+expect_report "$overlaps;fencing tokens out of order;a fence refused the token of a valid holder" --break quorum
+expect_report "a permit too many;a reader has a writer's fencing token;a holder before the end of at_least" \
     --break permits --break share --break at_least
 expect_report 'lost updates' --break quorum --break fence
 expect_report 'has ended by itself, by signal 6' --break crash
