@@ -158,7 +158,7 @@ class BasicSharedMutex : private BasicMutex<Transport, Clock> {
     using Base::unlock;
 
     /// The same for a reader. lock_shared() and the try functions throw redlock::Error with
-    /// errc::invalid_argument if this thread already reads.
+    /// errc::invalid_argument if this thread already holds the mutex.
     void lock_shared() { Base::lock_or_throw(to_read_); }
     [[nodiscard]] bool try_lock_shared() { return try_lock_shared_for(std::chrono::seconds{0}); }
     template <class Rep, class Period>

@@ -298,6 +298,9 @@ TEST_F(SharedMutexes, refuse_what_cannot_work) {
     const std::shared_lock reader{mutex};
     EXPECT_THROW(mutex.lock_shared(), Error);
     EXPECT_THROW(mutex.lock(), Error);
+    SharedMutex other{a, "other"};
+    const std::unique_lock writer{other};
+    EXPECT_THROW(static_cast<void>(other.try_lock_shared()), Error);
 }
 
 }  // namespace

@@ -38,6 +38,11 @@ class Occupancy {
         return !admits(reads);
     }
 
+    [[nodiscard]] bool is_written_by_this_thread() const {
+        const std::lock_guard lock{mutex_};
+        return inside_ == writer && last_in_ == std::this_thread::get_id();
+    }
+
     /// Unless another thread keeps this one out, calls `store` with the mutex held, and returns true.
     template <class Store>
     [[nodiscard]] bool try_enter(bool reads, const Store& store) {
@@ -45,6 +50,7 @@ class Occupancy {
         if (!admits(reads)) return false;
         store();
         inside_ = reads ? inside_ + 1 : writer;
+        last_in_ = std::this_thread::get_id();
         return true;
     }
 
@@ -87,6 +93,7 @@ class Occupancy {
     mutable std::mutex mutex_;
     std::condition_variable_any freed_;
     std::ptrdiff_t inside_ = 0;  ///< the number of readers, or `writer`
+    std::thread::id last_in_;
     std::optional<Failure> last_failure_;
     ForkMark fork_mark_;
 };
@@ -164,6 +171,9 @@ Result<void> BasicMutex<Transport, Clock>::enter(const Resources& what, LockOpti
     const std::thread::id thread = std::this_thread::get_id();
     if (const auto guard = occupancy_->guard(); readers_.contains(thread)) {
         return detail::invalid("this thread already holds the SharedMutex as a reader");
+    }
+    if (reads && occupancy_->is_written_by_this_thread()) {
+        return detail::invalid("this thread already holds the SharedMutex as the writer");
     }
     for (;;) {
         how.wait = end ? std::chrono::ceil<std::chrono::milliseconds>(detail::left_until(*end)) : forever;

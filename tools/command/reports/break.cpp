@@ -51,7 +51,9 @@ local function digests_in(value)
   local floor, sole = reading_in(value)
   local has_set = floor and not sole and call('PTTL', ARGV[3]) >= 0 and call('ZRANGE', ARGV[3], -1000, -1)
   local digests = {}
-  for i, token in ipairs(has_set or {sole or value}) do digests[i] = string.sub(redis.sha1hex(token), 1, 8) end
+  for i, token in ipairs(has_set or {sole or value}) do
+    digests[i] = string.sub(redis.sha1hex(token), 1, 8)
+  end
   return digests, has_set
 end)";
 
