@@ -131,7 +131,8 @@ class Worker {
         how.renew = one_in(2);
         how.wait = up_to(one_in(4) ? longest_wait : longest_wait / 20);
         how.stop = stop_;
-        const milliseconds at_least = has_readers && one_in(10) ? up_to(200ms) : 0ms;
+        const bool keeps = has_readers && (one_in(10) || settings_.defects.at_least);
+        const milliseconds at_least = keeps ? up_to(200ms) : 0ms;
         if (!settings_.defects.at_least) set_at_least(how, at_least);
         constexpr milliseconds rounding = 2ms;
         kept_until_ = at_least > 0ms ? time_now() + ns(at_least - rounding) : 0;

@@ -140,7 +140,7 @@ struct SharedState {
     Gap minority;  // while at most a minority of the nodes was in trouble
     Counts counts;
     std::array<WorkerSlot, worker_count> workers;
-    std::array<GuardedCounter, resource_count> counters;
+    std::array<GuardedCounter, resource_count> counters{};
 
     void note_acquisition(WorkerSlot& worker, Nanoseconds now);
 };
