@@ -160,8 +160,8 @@ class BasicLock {
     /// has no fencing tokens, so the adopter takes new ones. If fencing is off, the result is empty instead
     /// and this Lock keeps holding.
     ///
-    /// If other readers of this Redlock share the lease, the adopter needs a token of its own. That takes one
-    /// round trip and blocks as extend() does. If it fails, or a share() is in progress, the result is empty
+    /// If other readers of this Redlock share the lease, the adopter needs a token of its own. That takes two
+    /// round trips, each bounded like extend(). If it fails, or a share() is in progress, the result is empty
     /// and this Lock keeps holding.
     Handoff detach();
 

@@ -236,7 +236,7 @@ struct LockOptions {
     std::chrono::milliseconds wait_unreachable = forever;
     /// The minimum time of holding, counted from acquisition. If you unlock earlier, the keys stay for the
     /// rest of it, so that a short job does not run again on a machine whose clock is behind. 0 to `ttl`. An
-    /// extend() with a shorter ttl, or detach(), overrides it.
+    /// extend() that shortens a writer's lease overrides it, and so does detach().
     std::chrono::milliseconds at_least{0};
 };
 

@@ -51,6 +51,8 @@ template <class Transport, class Clock>
 ///   | check()    | connect_timeout + node_timeout      | –                               |
 ///   | destructor | node_timeout; twice that with an observer; see ~BasicRedlock() | –    |
 ///
+/// For one_of(), read three node_timeouts in place of one.
+///
 /// The async_…() calls never block. They fail in the same ways and take as long, or longer if thousands are
 /// queued (see docs/async.md).
 ///

@@ -16,6 +16,7 @@
 #include "integration/reader_parts.hpp"
 #include "redlock/observer.hpp"
 #include "redlock/shards.hpp"
+#include "support/delay_proxy.hpp"
 #include "support/got.hpp"
 
 namespace redlock::test {
@@ -68,6 +69,26 @@ TEST_F(OneOf, R51_finds_a_permit_that_has_a_leftover_on_one_node) {
         cluster[node].query({"SET", "gpu/1", "leftover"});
         EXPECT_EQ(a.try_lock(one_of("gpu", 2), 60s).value().permit(), 1U);
         cluster[node].query({"DEL", "gpu/1"});
+    }
+}
+
+TEST_F(OneOf, R51_each_of_its_round_trips_has_a_node_timeout) {
+    for (int i = 1; i < 64; ++i) occupy(cluster, "gpu/" + std::to_string(i), 1h);
+    DelayProxy proxy{cluster.uris(), 200ms};
+    Options options = patient();
+    options.node_timeout = 1s;
+    options.connect_timeout = 20s;
+    Redlock far{proxy.uris(), options};
+    const auto permit = far.try_lock(one_of("gpu", 64), 60s);
+    ASSERT_TRUE(permit) << permit.error().message();
+    EXPECT_EQ(permit->permit(), 0U);
+}
+
+TEST_F(OneOf, R51_says_why_a_free_permit_is_refused) {
+    occupy(cluster, "gpu/1", 1h);
+    on_all({"SET", "{gpu/0}:redlock-fence", "theirs"});
+    for (int i = 0; i < 20; ++i) {
+        ASSERT_THAT(a.try_lock(one_of("gpu", 2), 60s).error().message(), HasSubstr("FOREIGN"));
     }
 }
 

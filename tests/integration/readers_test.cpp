@@ -105,6 +105,12 @@ TEST_F(Readers, R30_leave_other_data_in_the_key_of_their_set_alone) {
     ASSERT_TRUE(first.unlock());
     EXPECT_TRUE(
         on_every_node([](RedisServer& node) { return node.get("{name}:redlock-readers") == "theirs"; }));
+
+    on_all({"ZADD", "{other}:redlock-readers", "1", "theirs"});
+    on_all({"PEXPIRE", "{other}:redlock-readers", "60000"});
+    const auto sole = a.try_lock(shared("other"), 60s).value();
+    ASSERT_TRUE(lasts("other", 1s, 60s));
+    EXPECT_THAT(b.try_lock(shared("other"), 60s).error().message(), HasSubstr("FOREIGN the set of readers"));
 }
 
 TEST_F(Readers, R46_share_a_fencing_token_between_those_of_the_writers) {

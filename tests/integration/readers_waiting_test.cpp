@@ -74,6 +74,16 @@ TEST_F(WaitingReaders, R47_a_release_notifies_all_readers_before_the_first_write
     EXPECT_TRUE(are_queued(cluster, "name", 2));
 }
 
+TEST_F(WaitingReaders, R47_a_local_writer_keeps_readers_out_after_a_share) {
+    auto first = a.lock("name", for_long).value();
+    auto writer = wait_in_thread(a, "name");
+    ASSERT_TRUE(first.share());
+    EXPECT_TRUE(are_queued(cluster, "name", 1));
+    EXPECT_FALSE(got(b.try_lock(shared("name"), 60s)));
+    ASSERT_TRUE(first.unlock());
+    EXPECT_TRUE(writer.get());
+}
+
 TEST_F(WaitingReaders, R47_a_writer_that_gives_up_lets_the_readers_behind_it_in) {
     auto reader = a.try_lock(shared("name"), 1h).value();
     const std::stop_source stop;
@@ -149,13 +159,13 @@ TEST_F(Joining, R48_a_thousand_reads_cost_one_acquire_and_one_release) {
 
 TEST_F(Joining, R48_gives_between_three_quarters_and_all_of_the_validity_asked_for) {
     auto first = a.try_lock(shared("name"), 1h).value();
-    const auto shorter = a.try_lock(shared("name"), 60s).value();
-    EXPECT_EQ(shorter.token(), first.token());
-    EXPECT_LE(shorter.remaining(), 60s);
+
     const auto longer = a.try_lock(shared("name"), 70min).value();
     EXPECT_EQ(longer.token(), first.token());
     EXPECT_LE(longer.remaining(), 1h);
-    EXPECT_NE(a.try_lock(shared("name"), 90min).value().token(), first.token());
+    EXPECT_NE(a.try_lock(shared("name"), 50min).value().token(), first.token());
+    const auto latest = a.try_lock(shared("name"), 1h).value();
+    EXPECT_NE(a.try_lock(shared("name"), 90min).value().token(), latest.token());
 }
 
 TEST_F(Joining, R48_ends_with_pass_limit) {
@@ -186,7 +196,8 @@ TEST_F(Joining, R48_ends_when_the_lease_is_revoked) {
 
 TEST_F(Joining, R48_a_reader_that_has_expired_leaves_the_token_to_the_others) {
     auto first = a.try_lock(shared("name"), 1h).value();
-    auto brief = a.try_lock(shared("name"), 20ms).value();
+    auto brief = a.try_lock(shared("name"), 1h).value();
+    static_cast<void>(brief.extend(20ms));
     ASSERT_TRUE(eventually(patience, [&] { return !brief.owns_lock(); }));
     EXPECT_EQ(brief.unlock().error(), errc::lost);
     EXPECT_TRUE(first.extend(1h));
@@ -222,6 +233,16 @@ TEST_F(Joining, R48_an_adopter_gets_a_token_of_its_own) {
     EXPECT_TRUE(staying.extend(1h));
     EXPECT_EQ(staying.detach().token, staying.token());
     EXPECT_NE(a.try_lock(shared("name"), 1h).value().token(), staying.token());
+}
+
+TEST_F(Joining, R48_a_hand_over_does_not_bring_back_a_lock_that_was_lost) {
+    auto staying = a.try_lock(shared("name"), 1h).value();
+    auto leaving = a.try_lock(shared("name"), 1h).value();
+    ASSERT_TRUE(lasts("name", 1s, 1h));
+    on_all({"DEL", "name"});
+    EXPECT_FALSE(leaving.detach());
+    EXPECT_FALSE(leaving.owns_lock());
+    EXPECT_TRUE(is_clean(cluster));
 }
 
 TEST_F(Joining, the_observer_hears_of_readers) {

@@ -432,6 +432,7 @@ class SimClient final {
         calls_.push_back({&call, cancel_at, {}});
         const TimePoint began = engine_.now();
         const auto delayed_before = delayed();
+        const milliseconds attempt_time = claim->timeouts_per_attempt() * plan_.options.node_timeout;
         note("wants ", claim->only_reads() ? "to read " : "", claim->resources.front(),
              claim->resources.size() > 1 ? " and more" : "", " for ", how.ttl);
         std::optional<Result<SimLeasePtr>> awaited;
@@ -446,12 +447,12 @@ class SimClient final {
         if (is_over_ || !awaited) co_return nullptr;
         Result<SimLeasePtr>& result = *awaited;
         if (how.wait != forever || cancel_at) {
-            std::chrono::nanoseconds bound = connected_timeout();
+            std::chrono::nanoseconds bound = plan_.options.connect_timeout + attempt_time;
             if (how.wait.count() != 0) {
                 const std::chrono::nanoseconds wait = how.wait == forever ? *cancel_at - began : how.wait;
                 const auto connecting =
                     std::min<std::chrono::nanoseconds>(plan_.options.connect_timeout, wait);
-                bound = std::max<std::chrono::nanoseconds>(wait, connecting + plan_.options.node_timeout);
+                bound = std::max<std::chrono::nanoseconds>(wait, connecting + attempt_time);
             }
             check_bound("acquire", began, bound + delayed() - delayed_before);
         }

@@ -51,7 +51,7 @@ inline Instant draw_distances(Plan& plan, Random& random) {
         (random.chance(50) ? plan.race_permits : plan.race_readers) =
             static_cast<std::uint32_t>(random.between(1, std::int64_t{plan.client_count}));
         // Each contender may lose a tie-break for every permit but the last.
-        plan.options.node_timeout *= std::max<std::uint32_t>(plan.race_permits, 1);
+        plan.options.node_timeout *= std::max<std::uint32_t>((plan.race_permits + 2) / 3, 1);
     }
     plan.awaits = random.one_in(4);
     if (random.chance(50)) {

@@ -64,6 +64,37 @@ TEST(LocalQueue, the_winner_leaves_the_queue_and_the_next_gets_it_after_the_rele
     EXPECT_TRUE(second->task.take());
 }
 
+TEST(LocalQueue, R48_the_waiter_behind_one_that_joins_takes_its_turn) {
+    using namespace redlock::detail;
+    using TimePoint = HandDriven::TimePoint;
+    World world{3};
+    const Options options;
+    HandDriven::Locker locker{std::make_unique<ScriptedTransport>(world), world.clock, options};
+    const auto claim = make_ref<Claim>(std::vector<std::string>{"name"});
+    claim->modes = "1";
+    const TimePoint now = locker.now();
+    const LockOptions brief{.ttl = 10s};
+    const LockOptions longer{.ttl = 1h};
+    const TimeBudget<TimePoint> budget{now, 1min, 50ms, 1s};
+    Waiter<TimePoint> leaving{claim, brief, budget, nullptr};
+    Waiter<TimePoint> joining{claim, brief, budget, nullptr};
+    Waiter<TimePoint> behind{claim, longer, budget, nullptr};
+    for (auto* waiter : {&leaving, &joining, &behind}) {
+        locker.queues().join(*waiter);
+        static_cast<void>(locker.queues().while_queued(*waiter));
+    }
+    locker.queues().leave(leaving);
+
+    // A call without a wait gets its lease before the new first waiter has run.
+    const auto lease = make_ref<Lease<TimePoint>>(claim, Token{}, Numbers{}, nullptr, now, now + 9s);
+    lease->reading = make_ref<Reading<TimePoint>>(now + 9s);
+    locker.queues().open_reading(lease);
+    EXPECT_TRUE(joining.lease);
+    EXPECT_FALSE(behind.lease);
+    EXPECT_TRUE(behind.wakeup.suspended->was_resumed);
+    locker.queues().leave(behind);
+}
+
 TEST(LocalQueue, when_the_first_gives_up_the_next_contends) {
     World world{3};
     world.jitter = 255;

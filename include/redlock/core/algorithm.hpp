@@ -53,7 +53,8 @@ class Algorithm {
         const Verdict admitted = co_await slot;
         if (admitted != Verdict::success) co_return not_admitted(*claim, admitted);
         const TimePoint now = engine_.now();
-        Timing timing{now + engine_.options().node_timeout, now + engine_.options().connect_timeout};
+        Timing timing{now + claim->timeouts_per_attempt() * engine_.options().node_timeout,
+                      now + engine_.options().connect_timeout};
         const Attempt attempt{.ttl = ttl, .is_last = true};
         co_return co_await source.acquire(std::move(claim), attempt, timing, call);
     }

@@ -79,6 +79,9 @@ struct Claim final : Counted {
     [[nodiscard]] bool is_joinable() const noexcept { return only_reads() && at_least.count() == 0; }
     /// Returns true if the next call of this process may take the lease over (R38).
     [[nodiscard]] bool is_passable() const noexcept { return !has_readers() && !pool; }
+    /// Returns how many node_timeouts an attempt may take. One for a permit asks, looks for another and asks
+    /// again.
+    [[nodiscard]] int timeouts_per_attempt() const noexcept { return permits > 1 ? 3 : 1; }
     /// Returns the claim that its waiters queue for.
     [[nodiscard]] const Claim& awaited() const noexcept { return pool ? *pool : *this; }
     [[nodiscard]] bool is_fenced() const noexcept { return !fence_suffix.empty(); }

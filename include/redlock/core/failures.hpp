@@ -23,7 +23,7 @@ namespace redlock { inline namespace v0_3 { namespace detail {
 
 /// Names the first resources of a claim, and says how many more there are.
 [[nodiscard]] inline std::string describe(const Claim& claim) {
-    const std::string names = in_quotes(claim.resources);
+    std::string names = in_quotes(claim.resources);
     if (claim.permits == 0) return names;
     return joined({names, " (", claim.permits, claim.permits == 1 ? " permit)" : " permits)"});
 }

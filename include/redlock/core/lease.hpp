@@ -256,32 +256,29 @@ class Lease : public Timer<TimePoint> {
     void abandon(TimePoint now) { static_cast<void>(begin_release(now)); }
 
     /// Ends this lease and returns a new one, with the same keys, for another call in this process. Returns
-    /// null if the lease must be released instead. The next holder must get at least three quarters of the
-    /// validity that it asked for, and no more than all of it. No extension that may still run on a node may
-    /// change that.
+    /// null if the lease must be released instead. No extension that may still run on a node may change its
+    /// validity.
     [[nodiscard]] Ref<Lease> pass_on(const Ref<const Claim>& next_claim, std::chrono::milliseconds asked_for,
                                      TimePoint now, const Options& options) {
         const std::lock_guard lock{mutex_};
         const bool has_stable_ttl = extension_state_ == ExtensionState::free && !was_shortened_;
         if (state_ != LeaseState::held || !has_stable_ttl || passes_left == 0) return nullptr;
         if (is_sharing_ || (keep_until && (*keep_until - now).count() > 0)) return nullptr;
-        const std::chrono::nanoseconds left = time_until(valid_until_, now);
-        const std::chrono::nanoseconds full = validity_of(asked_for, {}, options);
-        if (left > full || left < 3 * (full / 4)) return nullptr;
+        if (!suits(time_until(valid_until_, now), asked_for, options)) return nullptr;
         auto next = make_ref<Lease>(*this, next_claim, now);
         leave_held(LeaseState::released);
         return next;
     }
 
-    /// Returns a lease with the same token for another reader in this process, or null. It gets the validity
-    /// that is left, which must be three quarters of what it asked for. This lease may have ended.
+    /// Returns a lease with the same token and validity for another reader in this process, or null. This
+    /// lease may have ended.
     [[nodiscard]] Ref<Lease> join(const Ref<const Claim>& own_claim, std::chrono::milliseconds asked_for,
                                   TimePoint now, const Options& options) const {
-        const std::chrono::nanoseconds full = validity_of(asked_for, {}, options);
         const bool is_recent = now - granted_at < options.pass_limit;
-        if (!is_recent || reading->is_revoked || time_until(reading->valid_until, now) < 3 * (full / 4))
+        if (!is_recent || reading->is_revoked ||
+            !suits(time_until(reading->valid_until, now), asked_for, options))
             return nullptr;
-        auto joined = make_ref<Lease>(*this, own_claim, now, first_of(reading->valid_until, now + full));
+        auto joined = make_ref<Lease>(*this, own_claim, now, reading->valid_until);
         return reading->join() ? joined : nullptr;
     }
 

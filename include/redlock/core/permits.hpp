@@ -34,32 +34,6 @@ namespace redlock { inline namespace v0_3 { namespace detail {
     return claim;
 }
 
-/// The permits that most nodes call free.
-struct Candidates {
-    std::vector<std::size_t> permits;
-    bool are_doubtful = false;  ///< some node has their keys, as a leftover or as part of a quorum
-};
-
-/// Reads the answers to a vacancies_command(). It leaves out the doubtful permits that are known to be
-/// `taken`.
-[[nodiscard]] inline Candidates candidates_of(const Ballots& ballots, const std::vector<bool>& taken) {
-    Candidates best;
-    std::size_t most = 1;
-    for (std::size_t permit = 0; permit < taken.size(); ++permit) {
-        std::size_t free = 0;
-        std::size_t held = 0;
-        for (const Ballot& ballot : ballots) {
-            if (lists_permits(ballot, taken.size())) ++(ballot.values[1 + permit] == 0 ? free : held);
-        }
-        if (free < most || (held > 0 && taken[permit])) continue;
-        if (free > most) best.permits.clear();
-        most = free;
-        best.permits.push_back(permit);
-        best.are_doubtful = held > 0;
-    }
-    return best;
-}
-
 /// Thread-safe.
 template <class Engine>
 class Permits {
@@ -70,7 +44,7 @@ class Permits {
     Permits(Engine& engine, Algorithm<Engine>& algorithm) : engine_{engine}, algorithm_{algorithm} {}
 
     /// Makes one attempt, like Algorithm::acquire(). If the first permit is held, it asks which are free, and
-    /// tries those for up to node_timeout.
+    /// tries those.
     Task<Result<LeasePtr>> acquire(Ref<const Claim> pool, Attempt attempt, AttemptTiming<TimePoint>& timing,
                                    Call* call) {
         const bool is_last = std::exchange(attempt.is_last, attempt.is_last && pool->permits == 1);
@@ -81,8 +55,9 @@ class Permits {
         if (result || result.error() != errc::contended || pool->permits == 1) co_return result;
 
         const TimePoint now = engine_.now();
+        const auto node_timeout = engine_.options().node_timeout;
         AttemptTiming<TimePoint> rest{
-            first_of(timing.latest, now + (engine_.options().node_timeout - timing.took)), now};
+            first_of(timing.latest, now + (pool->timeouts_per_attempt() * node_timeout - timing.took)), now};
         Failure failure = all_held(*pool, result.error());
         std::vector<bool> taken(pool->permits);
         std::vector<std::size_t> split;  // the permits that all contenders may have given up
@@ -93,10 +68,14 @@ class Permits {
             if (is_last && !taken[permit]) split.push_back(permit);
             std::erase_if(split, [&](std::size_t each) { return taken[each]; });
 
-            const auto round = engine_.make_round(vacancies_command(*pool), engine_.now(), rest.latest);
+            const auto round = engine_.make_round(vacancies_command(*pool), engine_.now(),
+                                                  first_of(rest.latest, engine_.now() + node_timeout));
             const Verdict verdict = co_await engine_.verdict_of(round, call);
             if (verdict == Verdict::cancelled) co_return Failure{errc::cancelled, describe(*pool)};
-            if (verdict != Verdict::success) break;
+            if (has_passed(rest.latest, engine_.now())) break;
+            if (verdict != Verdict::success)
+                co_return attempt_failure(errc::unreachable, *pool, round->ballots,
+                                          engine_.nodes().reports(round->ballots));
             const auto left = time_to_vacancy(round->ballots, pool->permits, longest_ttl);
             if (left < longest_ttl) failure.set_holder_remaining(left);
             Candidates found = candidates_of(round->ballots, taken);
@@ -108,7 +87,9 @@ class Permits {
             attempt.is_last = is_last && (found.permits.size() == 1 || found.are_doubtful || tries > 0);
             result = co_await algorithm_.acquire(permit_claim(pool, permit), attempt, rest, call, &failed);
             if (result || result.error() == errc::cancelled) co_return result;
-            if (result.error() != errc::contended) break;
+            // A round that was cut short says nothing about the nodes.
+            if (result.error() != errc::contended && !has_passed(rest.latest, engine_.now()))
+                co_return result;
         }
         co_return failure;
     }

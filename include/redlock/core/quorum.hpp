@@ -37,6 +37,14 @@ inline constexpr std::chrono::milliseconds longest_ttl = std::chrono::hours{8'76
     return ttl - elapsed - drift_of(ttl, options);
 }
 
+/// Returns true if a call may get an existing lease with this validity `left`: at least three quarters of
+/// what it asked for, and no more than all of it.
+[[nodiscard]] inline bool suits(std::chrono::nanoseconds left, std::chrono::milliseconds asked_for,
+                                const Options& options) noexcept {
+    const std::chrono::nanoseconds full = validity_of(asked_for, {}, options);
+    return !(left > full || left < 3 * (full / 4));
+}
+
 /// Counts the votes of one round as they arrive.
 class Tally {
    public:

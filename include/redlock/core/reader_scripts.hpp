@@ -45,6 +45,7 @@ local function digits(number) return string.format('%.0f', number) end)";
 
 /// set_end() lets our token read for `ms` from now, or leave if that is 0. It also removes one reader that
 /// has expired. Returns false if the reading is over. enter() only raises our end, and may begin a reading.
+/// A set is ours if it expires with its last score.
 inline constexpr std::string_view readers = R"(
 local function set_end(r, ms)
   if r.sole == token then
@@ -80,7 +81,9 @@ end
 local function has_foreign_set(r)
   if not r.floor or r.sole == token then return false end
   local left = redis.call('PTTL', r.set)
-  return left == -1 or left >= 0 and not ask('ZRANGE', r.set, 0, 0)
+  if left < 0 then return left == -1 end
+  local last = ask('ZRANGE', r.set, -1, -1, 'WITHSCORES')
+  return not last or last[2] and math.abs(last[2] - now_ms() - left) > 1000
 end
 local function foreign_set(i)
   return redis.error_reply('FOREIGN the set of readers of resource ' .. i .. ' is not one of ours')

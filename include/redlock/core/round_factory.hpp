@@ -214,6 +214,14 @@ class RoundFactory {
         return round;
     }
 
+    /// Asks whether the nodes still have a reader. The extension is too short to change anything.
+    [[nodiscard]] RoundPtr confirm(const LeaseType& lease) const {
+        RoundPtr round = hold_round(Command::Kind::extend, lease, std::chrono::milliseconds{1}, false);
+        round->deadline = end_of(round->started);
+        round->waits_for_denial = true;
+        return round;
+    }
+
     /// Takes new fencing tokens for a token that another client held.
     [[nodiscard]] RoundPtr adopt(const Claim& claim, const Token& token) const {
         const TimePoint started = engine_.now();

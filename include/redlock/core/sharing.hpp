@@ -64,11 +64,13 @@ class Sharing {
         guard.was_sent = true;
         rounds_.note_fences(fences);
         auto* const reporter = engine_.reporter();
-        if (lease->end_share(verdict == Verdict::success, std::move(fences), engine_.now())) {
+        const bool is_shared =
+            lease->end_share(verdict == Verdict::success, std::move(fences), engine_.now());
+        engine_.upcalls().on_lease_cut_short(*lease);
+        if (is_shared) {
             if (reporter) reporter->on_shared(*lease, asked);
             co_return Result<void>{};
         }
-        engine_.upcalls().on_lease_cut_short(*lease);
         if (lease->expire_if_due(engine_.now()) && reporter) reporter->on_lost(*lease, engine_.now());
         co_return Failure{errc::lost, joined({describe(claim), " could not be shared"}),
                           engine_.nodes().reports(round->ballots)};
@@ -83,10 +85,16 @@ class Sharing {
         }
         Token own = rounds_.fresh_token();
         const RoundPtr round = rounds_.copy(*lease, own);
-        const Verdict verdict = co_await engine_.verdict_of(round, nullptr);
+        Verdict verdict = co_await engine_.verdict_of(round, nullptr);
+        if (verdict == Verdict::success) {  // the copy must not bring back a lock that was lost
+            const RoundPtr check = rounds_.confirm(*lease);
+            verdict = co_await engine_.verdict_of(check, nullptr);
+            if (check->tally.denied() >= check->tally.quorum()) lease->revoke();
+        }
         const TimePoint now = engine_.now();
-        const LeaseState before =
-            verdict == Verdict::success ? lease->begin_release(now) : LeaseState::released;
+        const LeaseState before = verdict == Verdict::success || lease->was_revoked()
+                                      ? lease->begin_release(now)
+                                      : LeaseState::released;
         if (before != LeaseState::held) engine_.submit(rounds_.release(*lease->claim, own, round->keys));
         if (before == LeaseState::released) co_return std::nullopt;
         if (!lease->has_left_token()) {  // the others have left meanwhile

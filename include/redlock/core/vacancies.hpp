@@ -8,6 +8,7 @@
 #include <cstdint>
 #include <string_view>
 #include <utility>
+#include <vector>
 
 #include "redlock/core/claim.hpp"
 #include "redlock/core/command.hpp"
@@ -51,6 +52,32 @@ namespace redlock { inline namespace v0_3 { namespace detail {
 
 [[nodiscard]] inline bool lists_permits(const Ballot& ballot, std::size_t permits) noexcept {
     return ballot.vote == Vote::granted && ballot.values.size() == 1 + permits;
+}
+
+/// The permits that most nodes call free.
+struct Candidates {
+    std::vector<std::size_t> permits;
+    bool are_doubtful = false;  ///< some node has their keys, as a leftover or as part of a quorum
+};
+
+/// Reads the answers to a vacancies_command(). It leaves out the doubtful permits that are known to be
+/// `taken`.
+[[nodiscard]] inline Candidates candidates_of(const Ballots& ballots, const std::vector<bool>& taken) {
+    Candidates best;
+    std::size_t most = 1;
+    for (std::size_t permit = 0; permit < taken.size(); ++permit) {
+        std::size_t free = 0;
+        std::size_t held = 0;
+        for (const Ballot& ballot : ballots) {
+            if (lists_permits(ballot, taken.size())) ++(ballot.values[1 + permit] == 0 ? free : held);
+        }
+        if (free < most || (held > 0 && taken[permit])) continue;
+        if (free > most) best.permits.clear();
+        most = free;
+        best.permits.push_back(permit);
+        best.are_doubtful = held > 0;
+    }
+    return best;
 }
 
 /// Returns the time until a quorum has one of the permits free, but at most `longest`.

@@ -27,7 +27,7 @@ struct Upcalls {
     /// A turn is needed at `when`, even if nobody calls. Replaces the previous request. Driver only.
     virtual void request_turn_at(TimePoint /*when*/) noexcept {}
 
-    /// An extension has shortened the lease, or found it revoked.
+    /// An extension has shortened the lease, or found it revoked; or a share() has ended.
     virtual void on_lease_cut_short(Lease<TimePoint>& /*lease*/) {}
     /// The lease was handed over, or its release was submitted. Later requests follow that release.
     virtual void on_lease_ended(const Lease<TimePoint>& /*lease*/) noexcept {}

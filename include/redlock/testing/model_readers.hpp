@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
+#include <cstdlib>
 #include <optional>
 #include <span>
 #include <string>
@@ -90,7 +91,8 @@ class ModelReaders {
         const auto reading = store_.reading_at(keys_[i]);
         const ModelStore::Entry* set = store_.find(set_key(i));
         return reading && reading->sole != token() && set != nullptr &&
-               (set->members.empty() || set->expires_ms == ModelStore::forever_ms);
+               (set->members.empty() ||
+                std::abs(set->expires_ms - store_.members_of(set_key(i)).back().score) > 1000);
     }
 
     [[nodiscard]] ModelReply not_ours(std::size_t i) {

@@ -210,8 +210,10 @@ class LocalQueues {
 
     /// Lets other readers join a lease that was acquired without waiting.
     void open_reading(const Ref<Lease<TimePoint>>& lease) noexcept try {
-        const Lock lock{mutex_};
-        queue_of(*lease->claim).open_reading(lease, engine_);
+        Lock lock{mutex_};
+        QueueType& queue = queue_of(*lease->claim);
+        queue.open_reading(lease, engine_);
+        wake_first(queue, lock);       // the one that was first may have joined
     } catch (const std::bad_alloc&) {  // they ask the nodes
     }
 
@@ -280,12 +282,15 @@ class LocalQueues {
         put_rivals_first(queue);
     }
 
-    /// The lease may end sooner than the first waiter expects.
+    /// The lease may end sooner than the first waiter expects. If it has become a reader's, that waiter must
+    /// enlist, to keep new readers out.
     void on_lease_cut_short(const Lease<TimePoint>& lease) {
         if (are_empty()) return;
         Lock lock{mutex_};
         QueueType* const queue = find(*lease.claim);
-        if (queue != nullptr && queue->held.get() == &lease) wake_first(*queue, lock);
+        if (queue == nullptr || queue->held.get() != &lease) return;
+        if (lease.current_claim().only_reads()) queue->forget_held();
+        if (!erase_if_unused(*queue)) wake_first(*queue, lock);
     }
 
     /// Drops what remember() has kept, once it has expired. The driver calls it in every turn.

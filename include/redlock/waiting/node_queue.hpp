@@ -71,6 +71,8 @@ class NodeQueue {
                 waiter.next_attempt = first_of(check, waiter.last_start());
                 co_return true;
             }
+            const Candidates found = candidates_of(round->ballots, std::vector<bool>(permits));
+            if (!found.permits.empty()) waiter.permit = found.permits[waiter.number % found.permits.size()];
         } else if (round->tally.denied() <= engine_.size() - round->tally.quorum()) {
             co_return false;
         }

@@ -91,7 +91,7 @@ struct Waiter {
     std::chrono::nanoseconds round_trip{0};  ///< how long a quorum last took to answer
     TimePoint next_attempt{};                ///< the latest start of the next one
     std::optional<std::size_t> arbiter{};    ///< the node that the next one asks first
-    std::optional<std::size_t> permit{};     ///< the permit that a notice named, which the next one asks for
+    std::optional<std::size_t> permit{};     ///< the permit that the next one asks for first
     std::vector<bool> silent_arbiters{};     ///< the nodes that did not answer as arbiters
 
     // Its place in the queues on the nodes.

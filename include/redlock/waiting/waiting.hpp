@@ -56,10 +56,11 @@ class Waiting {
             if (co_await engine_.next_turn(call) == Verdict::cancelled) co_return cancelled(*claim, 0);
         }
         const Options& options = engine_.options();
+        const auto attempt_time = claim->timeouts_per_attempt() * options.node_timeout;
         WaiterType waiter{
             std::move(claim),
             how,
-            {engine_.now(), std::min(how.wait, max_duration), options.node_timeout, options.connect_timeout},
+            {engine_.now(), std::min(how.wait, max_duration), attempt_time, options.connect_timeout},
             call};
         queues_.join(waiter);
         const ScopeExit at_end{[this, &waiter] { end_wait(waiter); }};
