@@ -86,7 +86,8 @@ TEST(LocalQueue, R48_the_waiter_behind_one_that_joins_takes_its_turn) {
     locker.queues().leave(leaving);
 
     // A call without a wait gets its lease before the new first waiter has run.
-    const auto lease = make_ref<Lease<TimePoint>>(claim, Token{}, Numbers{}, nullptr, now, now + 9s);
+    const auto lease =
+        make_ref<redlock::detail::Lease<TimePoint>>(claim, Token{}, Numbers{}, nullptr, now, now + 9s);
     lease->reading = make_ref<Reading<TimePoint>>(now + 9s);
     locker.queues().open_reading(lease);
     EXPECT_TRUE(joining.lease);
