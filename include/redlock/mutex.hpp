@@ -144,6 +144,7 @@ class BasicSharedMutex : private BasicMutex<Transport, Clock> {
     using Base = BasicMutex<Transport, Clock>;
 
    public:
+    /// The lock that held() returns.
     using lock_type = BasicLock<Transport, Clock>;
 
     /// Creates an unlocked mutex, like Mutex. Also throws std::invalid_argument for one_of() or shared().
