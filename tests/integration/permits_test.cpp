@@ -65,10 +65,10 @@ TEST_F(OneOf, R51_the_largest_number_in_use_is_the_limit) {
 
 TEST_F(OneOf, R51_finds_a_permit_that_has_a_leftover_on_one_node) {
     occupy(cluster, "gpu/0", 60s);
-    for (std::size_t node = 0; node < cluster.size(); ++node) {
-        cluster[node].query({"SET", "gpu/1", "leftover"});
+    for (RedisServer& node : cluster) {
+        node.query({"SET", "gpu/1", "leftover"});
         EXPECT_EQ(a.try_lock(one_of("gpu", 2), 60s).value().permit(), 1U);
-        cluster[node].query({"DEL", "gpu/1"});
+        node.query({"DEL", "gpu/1"});
     }
 }
 

@@ -25,7 +25,7 @@ class ModelStore {
     static constexpr std::int64_t forever_ms = INT64_MAX;
 
     struct Member {
-        std::int64_t score;
+        std::int64_t score = 0;
         std::string name;
     };
     [[nodiscard]] static bool is_before(const Member& a, const Member& b) noexcept {
