@@ -71,11 +71,9 @@ class Permits {
             const auto round = engine_.make_round(vacancies_command(*pool), engine_.now(),
                                                   first_of(rest.latest, engine_.now() + node_timeout));
             const Verdict verdict = co_await engine_.verdict_of(round, call);
-            if (verdict == Verdict::cancelled) co_return Failure{errc::cancelled, describe(*pool)};
+            if (verdict == Verdict::cancelled) co_return failure_of(errc::cancelled, *pool, *round);
             if (has_passed(rest.latest, engine_.now())) break;
-            if (verdict != Verdict::success)
-                co_return attempt_failure(errc::unreachable, *pool, round->ballots,
-                                          engine_.nodes().reports(round->ballots));
+            if (verdict != Verdict::success) co_return failure_of(errc::unreachable, *pool, *round);
             const auto left = time_to_vacancy(round->ballots, pool->permits, longest_ttl);
             if (left < longest_ttl) failure.set_holder_remaining(left);
             Candidates found = candidates_of(round->ballots, taken);
@@ -115,6 +113,10 @@ class Permits {
     /// Pools may share a hint, which then costs them a round trip.
     [[nodiscard]] std::atomic<std::size_t>& hint_of(const Claim& pool) noexcept {
         return hints_[hash_of(pool.resources.front()) % hints_.size()];
+    }
+
+    [[nodiscard]] Failure failure_of(errc reason, const Claim& pool, const Round<TimePoint>& round) const {
+        return attempt_failure(reason, pool, round.ballots, engine_.nodes().reports(round.ballots));
     }
 
     [[nodiscard]] static Failure all_held(const Claim& pool, const Failure& first) {
