@@ -426,7 +426,7 @@ requirements)
             read -r -a flags <<<"${lack%%:*}"
             output=$("$CXX" "${flags[@]}" -Wfatal-errors -fsyntax-only "-I$source_dir/include" -x c++ "$header" 2>&1) &&
                 fail "$header compiles with ${lack%%:*}"
-            grep -m 1 'error' <<<"$output" | grep -q "${lack#*:}" || fail "$header: $output"
+            grep -m 1 ' error: ' <<<"$output" | grep -q "${lack#*:}" || fail "$header: $output"
         done
     done
     ;;
