@@ -11,7 +11,7 @@ set(frozen release_0_1 release_0_2)
 if(TARGET redlock::asio AND TARGET redlock::prometheus AND TARGET redlock::tls)
   list(APPEND frozen release_0_2_components)
 endif()
-foreach(name IN ITEMS client ${frozen})
+foreach(name IN ITEMS client reader_client ${frozen})
   redlock_program(redlock_compat_${name} COMPILED ${name}.cpp)
   target_compile_options(redlock_compat_${name} PRIVATE -O0 -g0)
   if(name MATCHES "_components$")
@@ -32,5 +32,11 @@ if(REDLOCK_PYTHON3)
       fleet_${commit} "${REDLOCK_PYTHON3}" -B fleet_test.py ${commit} "${CMAKE_CURRENT_BINARY_DIR}/${commit}"
       $<TARGET_FILE:redlock_compat_client> $<TARGET_FILE:redlock_clock_shim> ${CMAKE_CXX_COMPILER_LAUNCHER}
       "${compiler}")
+    compat_test(
+      readers_${commit} "${REDLOCK_PYTHON3}" -B readers_test.py ${commit} "${CMAKE_CURRENT_BINARY_DIR}/${commit}"
+      $<TARGET_FILE:redlock_compat_reader_client> $<TARGET_FILE:redlock_clock_shim> ${CMAKE_CXX_COMPILER_LAUNCHER}
+      "${compiler}")
+    # Both build the old client in one folder, so that the second finds it in the compiler cache.
+    set_tests_properties(compat.fleet_${commit} compat.readers_${commit} PROPERTIES RESOURCE_LOCK client_${commit})
   endforeach()
 endif()

@@ -29,10 +29,6 @@ void run(auto& locks, redlock::Lock& lock, const std::string& command, const std
     };
     if (command == "try") keep(locks.try_lock(argument, 10min));
     if (command == "wait") keep(locks.lock(argument, {.ttl = 10min, .wait = 5min}));
-#if REDLOCK_VERSION_MAJOR > 0 || REDLOCK_VERSION_MINOR > 2
-    if (command == "try_read") keep(locks.try_lock(redlock::shared(argument), 10min));
-    if (command == "read") keep(locks.lock(redlock::shared(argument), {.ttl = 10min, .wait = 5min}));
-#endif
     if (command == "adopt") keep(locks.adopt(redlock::Handoff::parse(argument), 10min));
     if (command == "extend") lock.extend(10min).value();
     if (command == "unlock") lock.unlock().value();

@@ -107,9 +107,9 @@ class Fleet(unittest.TestCase):
         for node in self.nodes:
             self.assertEqual(query(node, "ACL", "SETUSER", "locks", *rights.split()), "+OK")
 
-    def old_client(self, *flags, hours_ahead=1):
-        """Its clock is wrong, so only a shared counter keeps the fencing tokens in order."""
-        pathlib.Path(self.folder, "clock-offset").write_bytes(struct.pack("q", hours_ahead * 3600 * 10**6))
+    def old_client(self, *flags):
+        """Its clock is an hour ahead, so only a shared counter keeps the fencing tokens in order."""
+        pathlib.Path(self.folder, "clock-offset").write_bytes(struct.pack("q", 3600 * 10**6))
         return self.start(OLD_CLIENT, self.uris, *flags, env={**os.environ, "LD_PRELOAD": CLOCK_SHIM})
 
     def new_client(self, *flags):
@@ -128,25 +128,9 @@ class Fleet(unittest.TestCase):
         self.assertEqual(ask(client, "unlock"), "")
         return token
 
-    def enqueue(self, waiter, command="wait", place=1):
-        send(waiter, command)
-        wait_until(lambda: query(self.nodes[0], "ZCARD", QUEUE) == f":{place}")
-
-    def alternate_with_readers(self, hours_ahead):
-        self.start_nodes(3)
-        writer, readers = self.old_client(hours_ahead=hours_ahead), [self.new_client(), self.new_client()]
-        written = 0
-        for _ in range(2):
-            tokens = [int(ask(reader, "read")) for reader in readers]
-            self.assertGreater(min(tokens), written)
-            for reader in readers:
-                self.assertRegex(ask(writer, "try"), "^contended")
-                self.assertEqual(ask(reader, "extend"), "")
-                self.assertEqual(ask(reader, "unlock"), "")
-            written = int(ask(writer, "wait"))
-            self.assertGreater(written, max(tokens))
-            self.assertRegex(ask(readers[0], "try_read"), "^contended")
-            self.assertEqual(ask(writer, "unlock"), "")
+    def enqueue(self, waiter):
+        send(waiter, "wait")
+        wait_until(lambda: query(self.nodes[0], "ZCARD", QUEUE) == ":1")
 
     def test_each_excludes_the_other(self):
         for holder, other in self.both_ways(3):
@@ -178,40 +162,6 @@ class Fleet(unittest.TestCase):
             self.assertEqual(query(self.nodes[0], "ZCARD", QUEUE), ":0")
             self.assertGreater(int(answer(waiter)), token)
             self.assertEqual(ask(waiter, "unlock"), "")
-
-    def test_readers_alternate_with_an_old_writer_whose_clock_is_ahead(self):
-        self.alternate_with_readers(hours_ahead=1)
-
-    def test_readers_alternate_with_an_old_writer_whose_clock_is_behind(self):
-        self.alternate_with_readers(hours_ahead=-1)
-
-    @unittest.skipIf(IS_FORMAT_1, "readers do not support this release's queue")
-    def test_a_waiting_old_writer_keeps_new_readers_out_and_the_last_reader_wakes_it(self):
-        self.start_nodes(1)
-        writer = self.old_client("never_polls")
-        first, last, late = (self.new_client() for _ in range(3))
-        tokens = [int(ask(reader, "read")) for reader in (first, last)]
-        self.enqueue(writer)
-        self.assertRegex(ask(late, "try_read"), "^contended")
-        self.assertEqual(ask(first, "unlock"), "")
-        self.assertRegex(ask(late, "try_read"), "^contended")
-        self.assertEqual(ask(last, "unlock"), "")
-        written = int(answer(writer))
-        self.assertGreater(written, max(tokens))
-        self.assertEqual(ask(writer, "unlock"), "")
-        self.assertGreater(int(ask(late, "read")), written)
-
-    @unittest.skipIf(IS_FORMAT_1, "readers do not support this release's queue")
-    def test_the_release_of_an_old_writer_lets_all_waiting_readers_in(self):
-        # The old release notifies one waiter. These readers never poll, and none unlocks.
-        self.start_nodes(1)
-        writer, readers = self.old_client(), [self.new_client("never_polls") for _ in range(3)]
-        written = int(ask(writer, "wait"))
-        for place, reader in enumerate(readers, 1):
-            self.enqueue(reader, "read", place)
-        self.assertEqual(ask(writer, "unlock"), "")
-        for reader in readers:
-            self.assertGreater(int(answer(reader)), written)
 
     def test_each_adopts_from_the_other(self):
         for giver, taker in self.both_ways(3):
