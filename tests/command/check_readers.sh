@@ -67,6 +67,17 @@ permits_limit_the_jobs() {
     expect 1 'they deadlock' run --permits 1 solo "$redlock" run -n --permits 1 solo true
 }
 
+# Each look at a permit waits for the hung node, so looking at all of them would take 100 s.
+permits_give_up_soon_beside_a_hung_node() {
+    on 1 eval "for i = 0, 499 do redis.call('SET', 'many/' .. i, 'theirs', 'PX', 600000) end" 0
+    kill -STOP "${pids[2]}"
+    local began=$SECONDS
+    "$redlock" --node-timeout 200ms run -n --ttl 1s --permits 500 many true 2>"$directory/many.out" &&
+        fail 'it ran without a permit'
+    kill -CONT "${pids[2]}"
+    ((SECONDS - began < 30)) || fail "it gave up only after $((SECONDS - began)) s"
+}
+
 permits_refuse_what_cannot_work() {
     local count
     for count in 0 1025 -1 many; do expect 125 '^redlock: .*--permits' run --permits "$count" gpu true; done
@@ -160,5 +171,6 @@ break_spares_other_readers_and_data() {
 
 before_case() { everywhere flushall; }
 run_cases readers_share_and_writers_wait permits_limit_the_jobs permits_refuse_what_cannot_work \
+    permits_give_up_soon_beside_a_hung_node \
     hold_applies_to_readers_and_permits reports_count_readers_and_hide_tokens break_ends_a_reading \
     break_calls_the_waiting_writer break_spares_other_readers_and_data

@@ -17,8 +17,7 @@ namespace command {
 ///   lock     a token of this library. It could be a stored SHA-1, so it needs a ttl, a counter or a pid too.
 ///            Or a reading, whose value is longer than a token if it includes its sole reader's.
 ///   foreign  a short string that could be the token of another Redlock client
-///   data     anything else, including fencing counters of both data formats, marks, lists and sets of
-///   readers
+///   data     anything else, such as fencing counters of both formats, marks, lists and sets of readers
 inline constexpr std::string_view lock_functions = R"(
 local function says(reply, pattern)
   return type(reply) == 'table' and reply.err and string.find(reply.err, pattern)

@@ -66,7 +66,9 @@ bool is_holder_unconfirmed(redlock::Redlock& locks, const RunSettings& how, cons
     if (failure != errc::contended || failure.is_split()) return false;
     if (2 * count_nodes(failure, redlock::Vote::denied, "") > failure.nodes().size()) return false;
     bool is_undecided = false;
+    const auto deadline = Clock::now() + 1s;  // a hung node delays each look, and there may be 1,024 permits
     for (const std::string& name : keys_of(how)) {
+        if (how.permits > 0 && Clock::now() >= deadline) break;
         const redlock::Inspection seen = locks.inspect(name).value();
         const bool keeps_us_out = how.permits == 0 && !(how.is_shared && seen.readers > 0);
         if (seen.state == State::held && keeps_us_out) return false;
