@@ -67,14 +67,17 @@ permits_limit_the_jobs() {
     expect 1 'they deadlock' run --permits 1 solo "$redlock" run -n --permits 1 solo true
 }
 
-# Each look at a permit waits for the hung node, so looking at all of them would take 100 s.
-permits_give_up_soon_beside_a_hung_node() {
-    on 1 eval "for i = 0, 499 do redis.call('SET', 'many/' .. i, 'theirs', 'PX', 600000) end" 0
-    kill -STOP "${pids[2]}"
-    local began=$SECONDS
-    "$redlock" --node-timeout 200ms run -n --ttl 1s --permits 500 many true 2>"$directory/many.out" &&
+# Node 3 is up, but slower than the node timeout. Each look at a permit waits for it: 50 s for all of them.
+permits_give_up_soon_beside_a_slow_node() {
+    local node began=$SECONDS
+    for node in 1 3; do on "$node" eval "for i = 0, 999 do redis.call('SET', 'many/' .. i, 'theirs', 'EX', 600) end" 0; done
+    launch busy.out redis-cli -s "$directory/node3.sock" -r 400 eval "
+        local function now() local time = redis.call('TIME') return time[1] + time[2] / 1e6 end
+        local done = now() + 0.3
+        while now() < done do end" 0
+    "$redlock" --connect-timeout 5s --node-timeout 50ms run -n --ttl 1s --permits 1000 many true 2>"$directory/many.out" &&
         fail 'it ran without a permit'
-    kill -CONT "${pids[2]}"
+    kill "$wrapper"
     ((SECONDS - began < 30)) || fail "it gave up only after $((SECONDS - began)) s"
 }
 
@@ -171,6 +174,6 @@ break_spares_other_readers_and_data() {
 
 before_case() { everywhere flushall; }
 run_cases readers_share_and_writers_wait permits_limit_the_jobs permits_refuse_what_cannot_work \
-    permits_give_up_soon_beside_a_hung_node \
+    permits_give_up_soon_beside_a_slow_node \
     hold_applies_to_readers_and_permits reports_count_readers_and_hide_tokens break_ends_a_reading \
     break_calls_the_waiting_writer break_spares_other_readers_and_data

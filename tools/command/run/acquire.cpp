@@ -66,7 +66,7 @@ bool is_holder_unconfirmed(redlock::Redlock& locks, const RunSettings& how, cons
     if (failure != errc::contended || failure.is_split()) return false;
     if (2 * count_nodes(failure, redlock::Vote::denied, "") > failure.nodes().size()) return false;
     bool is_undecided = false;
-    const auto deadline = Clock::now() + 1s;  // a hung node delays each look, and there may be 1,024 permits
+    const auto deadline = Clock::now() + 1s;  // a slow node delays each look, and there may be 1,024 permits
     for (const std::string& name : keys_of(how)) {
         if (how.permits > 0 && Clock::now() >= deadline) break;
         const redlock::Inspection seen = locks.inspect(name).value();
@@ -207,7 +207,7 @@ NoLock explain(const redlock::Failure& failure, const RunSettings& how, HolderRe
     if (failure == errc::contended && !failure.is_split()) {
         holders.reported.clear();
         const std::string lead = "another client holds";
-        const auto deadline = Clock::now() + 1s;  // a hung node delays each look
+        const auto deadline = Clock::now() + 1s;  // a slow node delays each look
         const auto report = [&](const std::string& name) {
             return Clock::now() < deadline && holders.report(lead, name);
         };
