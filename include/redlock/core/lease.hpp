@@ -16,12 +16,11 @@
 
 #include "redlock/clock.hpp"
 #include "redlock/core/claim.hpp"
+#include "redlock/core/extension.hpp"
 #include "redlock/core/quorum.hpp"
+#include "redlock/core/reading.hpp"
 #include "redlock/core/reply.hpp"
 #include "redlock/core/round.hpp"
-
-#include "redlock/core/extension.hpp"
-#include "redlock/core/reading.hpp"
 #include "redlock/options.hpp"
 #include "redlock/support/ref.hpp"
 #include "redlock/support/timers.hpp"
@@ -78,7 +77,8 @@ class Lease : public Timer<TimePoint> {
           held_mark{before.held_mark},  // until it gets its own, so that the count does not dip
           valid_until_{before.valid_until_},
           last_extension_{before.last_extension_} {}
-    /// Joins the reading of `first`, until `until`.
+
+    /// Joins the reading of `first`, until `until`; see join().
     Lease(const Lease& first, Ref<const Claim> own_claim, TimePoint now, TimePoint until)
         : claim{std::move(own_claim)},
           token{first.token},
@@ -111,9 +111,8 @@ class Lease : public Timer<TimePoint> {
 
     /// The observer counts the lease as held until this is destroyed. Set it before the lease is shared.
     Ref<const Counted> held_mark;
-    Ref<Reading<TimePoint>> reading;  ///< set if other calls may join; set it before the lease is shared
-    std::optional<TimePoint>
-        keep_until;  ///< the end of LockOptions::at_least; set once the caller has the lease
+    Ref<Reading<TimePoint>> reading;      ///< set if other calls may join; set it before the lease is shared
+    std::optional<TimePoint> keep_until;  ///< the end of at_least; set once the caller has the lease
 
     std::optional<Renewal> renewal;               ///< set before the renewer has the lease
     std::atomic<bool> has_failed_renewal{false};  ///< the last renewal failed
@@ -275,9 +274,8 @@ class Lease : public Timer<TimePoint> {
     [[nodiscard]] Ref<Lease> join(const Ref<const Claim>& own_claim, std::chrono::milliseconds asked_for,
                                   TimePoint now, const Options& options) const {
         const bool is_recent = now - granted_at < options.pass_limit;
-        if (!is_recent || reading->is_revoked ||
-            !suits(time_until(reading->valid_until, now), asked_for, options))
-            return nullptr;
+        if (!is_recent || reading->is_revoked) return nullptr;
+        if (!suits(time_until(reading->valid_until, now), asked_for, options)) return nullptr;
         auto joined = make_ref<Lease>(*this, own_claim, now, reading->valid_until);
         return reading->join() ? joined : nullptr;
     }
@@ -430,7 +428,6 @@ class Lease : public Timer<TimePoint> {
     }
 
     mutable std::mutex mutex_;
-
     LeaseState state_ = LeaseState::held;
     TimePoint valid_until_;
     bool was_shortened_ = false;

@@ -42,7 +42,7 @@ inline constexpr std::chrono::milliseconds longest_ttl = std::chrono::hours{8'76
 [[nodiscard]] inline bool suits(std::chrono::nanoseconds left, std::chrono::milliseconds asked_for,
                                 const Options& options) noexcept {
     const std::chrono::nanoseconds full = validity_of(asked_for, {}, options);
-    return !(left > full || left < 3 * (full / 4));
+    return 3 * (full / 4) <= left && left <= full;
 }
 
 /// Counts the votes of one round as they arrive.

@@ -19,14 +19,14 @@ template <class TimePoint>
 struct TimeBudget {
     TimePoint began;
     std::chrono::nanoseconds wait;
-    std::chrono::nanoseconds node_timeout;
+    std::chrono::nanoseconds attempt_time;  ///< node_timeout, or three of them for a permit
     std::chrono::nanoseconds connect_timeout;
 
     /// Attempts wait for connections until this time.
     [[nodiscard]] TimePoint connect_by() const { return began + std::min(connect_timeout, wait); }
 
-    /// Attempts end by this time. The first always gets a full node_timeout.
-    [[nodiscard]] TimePoint end() const { return began + std::max(wait, node_timeout); }
+    /// Attempts end by this time. The first always gets the full attempt_time.
+    [[nodiscard]] TimePoint end() const { return began + std::max(wait, attempt_time); }
 
     /// Returns true if no further attempt may start.
     [[nodiscard]] bool is_over(TimePoint now) const { return has_passed(began + wait, now); }
@@ -35,7 +35,7 @@ struct TimeBudget {
     /// `round_trip` is how long the nodes take to answer, or 0 if unknown.
     [[nodiscard]] TimePoint last_start(std::chrono::nanoseconds round_trip) const {
         constexpr std::chrono::nanoseconds least = std::chrono::milliseconds{1};
-        return began + (wait - std::min(node_timeout, 2 * round_trip + least));
+        return began + (wait - std::min(attempt_time, 2 * round_trip + least));
     }
 
     /// Returns when the next attempt starts: after the delay, but by last_start(). Returns nothing if that

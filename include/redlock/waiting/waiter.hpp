@@ -112,7 +112,7 @@ struct Waiter {
     }
 
     /// A round that seems longer than node_timeout was read late, which says nothing about the nodes.
-    void note_round_trip(std::chrono::nanoseconds took) { round_trip = std::min(took, budget.node_timeout); }
+    void note_round_trip(std::chrono::nanoseconds took) { round_trip = std::min(took, budget.attempt_time); }
 
     /// Returns the latest start of its last attempt.
     [[nodiscard]] TimePoint last_start() const { return budget.last_start(round_trip); }

@@ -257,14 +257,14 @@ class Waiting {
     [[nodiscard]] bool is_last_attempt(const WaiterType& waiter) const {
         const RetryPolicy& retry = engine_.options().retry;
         if (waiter.attempts + 1 == retry.max_attempts) return true;
-        return waiter.attempts == 0 && (retry.decide || waiter.budget.wait <= waiter.budget.node_timeout);
+        return waiter.attempts == 0 && (retry.decide || waiter.budget.wait <= waiter.budget.attempt_time);
     }
 
     /// Records a failed attempt. Returns false if no other may follow.
     [[nodiscard]] bool note_failure(WaiterType& waiter, Failure&& failure, TimePoint started,
                                     std::chrono::nanoseconds took) {
         ++waiter.attempts;
-        const bool was_cut_short = waiter.budget.end() - started < waiter.budget.node_timeout;
+        const bool was_cut_short = waiter.budget.end() - started < waiter.budget.attempt_time;
         if (waiter.failure && failure == errc::unreachable && was_cut_short) {
             waiter.failure->set_attempts(waiter.attempts);  // this failure says nothing about the nodes
             return false;
