@@ -72,6 +72,21 @@ TEST(ASIO_SUITE, coroutines) {
     EXPECT_TRUE(is_clean(cluster)) << "releases by destructors must finish without a running loop";
 }
 
+TEST(ASIO_SUITE, a_writer_that_shares_lets_readers_in) {
+    Cluster cluster{3};
+    net::thread_pool pool{1};
+    AsioRedlock locks{pool, cluster.uris(), patient()};
+    AsioRedlock others{pool, cluster.uris(), patient()};
+    Lock writer = locks.async_try_lock("a", 60s, net::use_future).get().value();
+    EXPECT_EQ(others.async_try_lock(shared("a"), 60s, net::use_future).get().error(), errc::contended);
+    EXPECT_EQ(others.async_share(writer, net::use_future).get().error(), errc::invalid_argument);
+
+    ASSERT_TRUE(locks.async_share(writer, net::use_future).get());
+    const auto reader = others.async_try_lock(shared("a"), 60s, net::use_future).get();
+    EXPECT_TRUE(reader) << reader.error().message();
+    EXPECT_EQ(others.async_try_lock("a", 60s, net::use_future).get().error(), errc::contended);
+}
+
 TEST(ASIO_SUITE, futures_callbacks_and_executors) {
     Cluster cluster{3};
     net::thread_pool pool{2};

@@ -61,6 +61,22 @@ TEST_F(Metrics, sum_up_over_the_redlocks_that_share_an_observer) {
     EXPECT_TRUE(has("redlock_waiting 0")) << text();
 }
 
+TEST_F(Metrics, count_readers_among_all_calls_and_by_themselves) {
+    PrometheusObserver observer{registry};
+    auto acquired = of<AcquiredEvent>(&one);
+    observer.on_acquired(acquired);
+    acquired.is_shared = true;
+    observer.on_acquired(acquired);
+    acquired.way = AcquiredEvent::Way::joined;
+    observer.on_acquired(acquired);
+    observer.on_shared(of<SharedEvent>(&one));
+    EXPECT_TRUE(has(R"(redlock_calls_total{outcome="granted"} 2)")) << text();
+    EXPECT_TRUE(has(R"(redlock_reader_calls_total{outcome="granted"} 1)")) << text();
+    EXPECT_TRUE(has(R"(redlock_reader_calls_total{outcome="joined"} 1)")) << text();
+    EXPECT_TRUE(has(R"(redlock_reader_calls_total{outcome="contended"} 0)")) << text();
+    EXPECT_TRUE(has("redlock_shares_total 1")) << text();
+}
+
 TEST_F(Metrics, a_node_is_up_while_any_redlock_reaches_it) {
     PrometheusObserver observer{registry};
     auto node = of<NodeEvent>(&one);

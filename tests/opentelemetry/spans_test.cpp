@@ -163,6 +163,20 @@ TEST_F(Spans, a_lock_that_is_passed_on_belongs_to_the_trace_of_its_new_holder) {
     EXPECT_EQ(outcome_of(span("redlock.hold", second->GetContext().span_id())), "unlocked");
 }
 
+TEST_F(Spans, say_that_a_call_reads_and_that_it_joined) {
+    auto locks = traced();
+    std::vector<Lock> held;
+    const auto acquire_span_of = [&](const auto& resource) -> const SpanData& {
+        const auto request = start_span("request");
+        const otel::trace::Scope active{request};
+        held.push_back(locks.lock(resource, {.ttl = 60s, .wait = patience}).value());
+        return span("redlock.acquire", request->GetContext().span_id());
+    };
+    EXPECT_FALSE(acquire_span_of("a").GetAttributes().contains("redlock.shared"));
+    EXPECT_TRUE(attribute<bool>(acquire_span_of(shared("b")), "redlock.shared"));
+    EXPECT_EQ(outcome_of(acquire_span_of(shared("b"))), "joined");
+}
+
 TEST_F(Spans, an_asynchronous_call_has_the_context_in_which_it_was_made) {
     auto locks = traced();
     const auto request = start_span("request");
