@@ -123,6 +123,13 @@ INSTANTIATE_TEST_SUITE_P(OfBoth, ReaderSchedules, testing::Values(Depth::message
                              return which.param == Depth::streams ? "streams" : "messages";
                          });
 
+// A node refuses EVALSHA, and the script that reads is larger than the socket's buffer. No reply wakes the
+// client.
+TEST(ReaderSchedule, a_request_that_exceeds_the_socket_buffer_is_sent_without_a_stall) {
+    const Totals totals = run_many({Plan::first_reader_seed + 20'002'159, 1}, Broken::none, Depth::streams);
+    EXPECT_FALSE(totals.violation) << story_of(totals, Broken::none, Depth::streams);
+}
+
 // Runs one part of the 2 million schedules and reports progress. The seeds differ in every run. To repeat a
 // run, set REDLOCK_SIM_SEED to its first seed.
 void run_long(std::uint64_t part, std::uint64_t count, Depth depth, std::uint64_t base = 0) {

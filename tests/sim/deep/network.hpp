@@ -147,6 +147,7 @@ class Network {
         Connection& connection = connections_[id];
         if (connection.stage == Stage::ended && connection.error != 0) return -1;
         const std::size_t size = std::min(bytes.size(), room_of(connection));
+        connection.awaits_room = size < bytes.size();
         if (size == 0) return 0;
         if (!connection.is_dead) post_to_server(id, {Piece::Kind::bytes, std::string{bytes.substr(0, size)}});
         return static_cast<std::ptrdiff_t>(size);
@@ -186,7 +187,7 @@ class Network {
 
     std::optional<std::uint32_t> happen(const Event& event) {
         switch (event.kind) {
-            case Event::Kind::to_node: deliver_to_server(event.subject); return std::nullopt;
+            case Event::Kind::to_node: return drain(event.subject);
             case Event::Kind::to_client: return deliver_to_client(event.subject);
             case Event::Kind::lookup: return end_lookup(*lookups_[event.subject]);
             default: return std::nullopt;
@@ -285,6 +286,7 @@ class Network {
         bool was_connected = false;
         bool is_client_open = true;
         bool is_dead = false;
+        bool awaits_room = false;     ///< the client's last write did not fit
         bool is_turned_away = false;  ///< the server has answered "too many clients"
         Instant held_until{0};        ///< sent data arrives no earlier than this
         std::optional<Session> session{};
@@ -415,6 +417,17 @@ class Network {
     }
 
     // ---- at the server -----------------------------------------------------------------------------
+
+    /// Delivers the next piece. Returns the client if it waits for room and half of the socket's buffer is
+    /// free, because poll() wakes then.
+    std::optional<std::uint32_t> drain(ConnectionId id) {
+        deliver_to_server(id);
+        Connection& connection = connections_[id];
+        if (!connection.awaits_room || 2 * room_of(connection) < plan_.wiring.socket_room)
+            return std::nullopt;
+        connection.awaits_room = false;
+        return connection.client;
+    }
 
     void deliver_to_server(ConnectionId id) {
         Connection& connection = connections_[id];
