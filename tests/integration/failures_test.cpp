@@ -216,6 +216,27 @@ TEST(Restart, R12_a_minority_that_restarts_empty_is_repaired_by_the_next_extensi
     EXPECT_TRUE(is_clean(cluster));
 }
 
+TEST(Restart, R12_a_lock_stays_on_a_bare_quorum_if_a_contender_has_raised_another_nodes_counter) {
+    Cluster cluster{3};
+    auto locks = connect_to(cluster);
+    auto contender = connect_to(cluster);
+    warm_up(locks);
+    warm_up(contender);
+    cluster[2].query({"SET", "name", "of another"});
+    auto lock = locks.try_lock("name", 60s).value();
+    ASSERT_TRUE(eventually(patience, [&] { return lock.nodes()[2].vote == Vote::denied; }));
+    cluster[2].query({"DEL", "name"});
+    ASSERT_EQ(contender.try_lock("name", 60s).error(), errc::contended);
+    ASSERT_TRUE(eventually(
+        patience, [&] { return cluster[2].get("{name}:redlock-fence") && !cluster[2].get("name"); }));
+
+    for (int i = 0; i < 3; ++i) EXPECT_TRUE(lock.extend(60s));
+    EXPECT_EQ(cluster.count_holding("name"), 2U);
+    cluster[0].restart(Data::discard);
+    EXPECT_TRUE(eventually(patience, [&] { return !lock.extend(60s) && !lock.owns_lock(); }));
+    EXPECT_EQ(lock.nodes()[2].vote, Vote::denied);
+}
+
 // In some other libraries a refresh silently reacquires the lock after it has expired.
 TEST(Restart, R12_the_lock_is_lost_if_a_majority_restarts_empty) {
     Cluster cluster{3};

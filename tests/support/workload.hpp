@@ -38,8 +38,10 @@ class Workload {
         std::size_t overlaps = 0;  // grants while another holder's lock was valid
         std::size_t tokens_out_of_order = 0;
         std::size_t lost = 0;
-        std::size_t lost_after_renewal = 0;  // of those, the locks that had outlived their first ttl
-        Clock::duration longest_pause{0};    // between two grants of one name, while nobody held it
+        // Of those, the locks that had outlived their first ttl and that no node had denied. A renewal may be
+        // unable to restore the key on such a node (R12).
+        std::size_t lost_after_renewal = 0;
+        Clock::duration longest_pause{0};  // between two grants of one name, while nobody held it
     };
     // Stands for one process. Its destructor releases its locks, and ends it.
     using Client = std::vector<std::jthread>;
@@ -99,12 +101,19 @@ class Workload {
             std::this_thread::sleep_for(std::chrono::milliseconds{2});  // the work
             if (const auto now = Clock::now(); lock.owns_lock()) held_at = now;
         } while (Clock::now() < until && lock.owns_lock() && !stop.stop_requested());
+        const bool is_lost = !lock.owns_lock();
+        const bool should_have_lasted = is_lost && held_at - began > settings_.ttl && !was_denied(lock);
         const std::lock_guard guard{mutex_};
         std::erase(states_[name].holders, &lock);
         states_[name].freed_at = Clock::now();
-        if (lock.owns_lock()) return;
-        ++verdict_.lost;
-        if (held_at - began > settings_.ttl) ++verdict_.lost_after_renewal;
+        if (is_lost) ++verdict_.lost;
+        if (should_have_lasted) ++verdict_.lost_after_renewal;
+    }
+
+    [[nodiscard]] static bool was_denied(const Lock& lock) {
+        const std::vector<NodeReport> nodes = lock.nodes();
+        return std::any_of(nodes.begin(), nodes.end(),
+                           [](const NodeReport& node) { return node.vote == Vote::denied; });
     }
 
     Clock::time_point enter(const std::string& name, const Lock& lock) {
