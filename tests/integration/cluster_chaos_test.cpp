@@ -79,7 +79,7 @@ class ClusterChaos : public testing::Test {
                 << "after fault " << faults << ", of kind " << static_cast<int>(*fault);
         }
         EXPECT_TRUE(load.goes_on());
-        expect_sound(load);
+        expect_sound(load, /*nodes_fail=*/true);
         expect_sound(hot);
         std::printf("%zu faults, %zu locks, %zu lost before their first renewal\n", faults,
                     load.verdict().granted + hot.verdict().granted, load.verdict().lost + hot.verdict().lost);

@@ -59,12 +59,13 @@ class ListRecorder : public Recorder {
     }
 };
 
-inline void expect_sound(const Workload& load) {
+// If a node fails without warning, a lock on a bare quorum may be lost (R12).
+inline void expect_sound(const Workload& load, bool nodes_fail = false) {
     const Workload::Verdict verdict = load.verdict();
     EXPECT_GT(verdict.granted, 0U);
     EXPECT_EQ(verdict.overlaps, 0U);
     EXPECT_EQ(verdict.tokens_out_of_order, 0U);
-    EXPECT_EQ(verdict.lost_after_renewal, 0U);
+    EXPECT_EQ(verdict.lost_after_renewal, nodes_fail ? verdict.lost_on_bare_quorum : 0U);
 }
 
 }  // namespace redlock::test

@@ -38,10 +38,9 @@ class Workload {
         std::size_t overlaps = 0;  // grants while another holder's lock was valid
         std::size_t tokens_out_of_order = 0;
         std::size_t lost = 0;
-        // Of those, the locks that had outlived their first ttl and that no node had denied. A renewal may be
-        // unable to restore the key on such a node (R12).
-        std::size_t lost_after_renewal = 0;
-        Clock::duration longest_pause{0};  // between two grants of one name, while nobody held it
+        std::size_t lost_after_renewal = 0;   // of those, the locks that had outlived their first ttl
+        std::size_t lost_on_bare_quorum = 0;  // of those, the locks that a node had denied (R12)
+        Clock::duration longest_pause{0};     // between two grants of one name, while nobody held it
     };
     // Stands for one process. Its destructor releases its locks, and ends it.
     using Client = std::vector<std::jthread>;
@@ -102,12 +101,14 @@ class Workload {
             if (const auto now = Clock::now(); lock.owns_lock()) held_at = now;
         } while (Clock::now() < until && lock.owns_lock() && !stop.stop_requested());
         const bool is_lost = !lock.owns_lock();
-        const bool should_have_lasted = is_lost && held_at - began > settings_.ttl && !was_denied(lock);
+        const bool is_lost_after_renewal = is_lost && held_at - began > settings_.ttl;
+        const bool is_lost_on_bare_quorum = is_lost_after_renewal && was_denied(lock);
         const std::lock_guard guard{mutex_};
         std::erase(states_[name].holders, &lock);
         states_[name].freed_at = Clock::now();
         if (is_lost) ++verdict_.lost;
-        if (should_have_lasted) ++verdict_.lost_after_renewal;
+        if (is_lost_after_renewal) ++verdict_.lost_after_renewal;
+        if (is_lost_on_bare_quorum) ++verdict_.lost_on_bare_quorum;
     }
 
     [[nodiscard]] static bool was_denied(const Lock& lock) {
