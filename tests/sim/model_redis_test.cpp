@@ -120,27 +120,31 @@ class ModelAgainstRedis : public testing::Test {
         return got_ == wanted && notices_[0] + "| " + notices_[1] == published;
     }
 
-    /// Runs requests on both servers as `user`. The published messages must match too.
+    /// Runs a request on both servers as `user`. The replies and the published messages must match. Returns
+    /// false if the time was ambiguous, so that both servers were reset.
+    bool compare(const std::string& request, test::RedisClient& user) {
+        std::string_view stream = request;
+        EXPECT_TRUE(take_request(stream, words_));
+        EXPECT_TRUE(stream.empty());
+        const std::string wanted = words_of(ask(user, {words_.begin(), words_.end()}));
+        const std::string published = hear(0) + "| " + hear(1);
+        if (reset_if_ambiguous()) return false;
+        notice_count_ += published.size() > 2 ? 1 : 0;
+        EXPECT_TRUE(agrees(request, wanted, published))
+            << "Redis: " << wanted << ", published " << published << "\nmodel: " << got_ << ", published "
+            << notices_[0] << "| " << notices_[1] << "\nrequest: " << request;
+        return true;
+    }
+
+    /// Compares up to `count` requests, and stops at the first difference.
     void compare(RequestSource& source, test::RedisClient& user, int count) {
-        for (int i = 0; i < count && !testing::Test::HasFatalFailure(); ++i) {
+        for (int i = 0; i < count && !HasFailure(); ++i) {
             if (i % 500 == 499) {
                 server_.query({"SCRIPT", "FLUSH"});
                 model_.forget_scripts();
             }
             if (i % 100 == 99 && &user == &client_) change_subscription(i / 100 % 2);
-            const std::string request = source.next();
-            std::string_view stream = request;
-            ASSERT_TRUE(take_request(stream, words_));
-            ASSERT_TRUE(stream.empty());
-            std::vector<std::string> words;
-            for (const std::string_view word : words_) words.emplace_back(word);
-            const std::string wanted = words_of(ask(user, words));
-            const std::string published = hear(0) + "| " + hear(1);
-            if (reset_if_ambiguous()) continue;
-            notice_count_ += published.size() > 2 ? 1 : 0;
-            ASSERT_TRUE(agrees(request, wanted, published))
-                << "request " << i << ": " << request << "\nRedis: " << wanted << ", published " << published
-                << "\nmodel: " << got_ << ", published " << notices_[0] << "| " << notices_[1];
+            compare(source.next(), user);
         }
     }
 
@@ -211,6 +215,32 @@ TEST_F(ModelAgainstRedis, agrees_on_readers_and_permits) {
     compare(source, client_, 15'000);
     for (int i = 0; i < 50 && notice_count_ <= 100; ++i) compare(source, client_, 1000);
     EXPECT_GT(notice_count_, 100U);
+}
+
+// A writer is called at any microsecond, but its call runs out in whole milliseconds, as keys do.
+TEST_F(ModelAgainstRedis, agrees_on_the_time_that_a_called_writer_has_left) {
+    const detail::Claim writing{{"red"}, {}, "redlock-queue"};
+    detail::Claim reading = writing;
+    reading.modes = "1";
+    const std::string channel = RequestSource::channels[0];
+    const auto runs = [&](const detail::Command& command) {
+        const bool is_script = command.script() != nullptr;
+        return !HasFailure() &&
+               compare(is_script ? command.with_script_text() : std::string{command.bytes()}, client_);
+    };
+    change_subscription(0);
+    int countdowns = 0;
+    for (int call = 0; call < 2000 && countdowns < 1000 && !HasFailure(); ++call) {
+        const Token token = Token::parse("ours");
+        bool is_called = runs(detail::acquire_command(writing, token, 60s, {})) &&
+                         runs(detail::enlist_command(writing, channel + " 1", 1, 60s)) &&
+                         runs(detail::release_command({{"red"}}, token));
+        while (is_called) {
+            is_called = runs(detail::enlist_command(reading, channel + " 02", 2, 60s)) && got_ != "0";
+            countdowns += is_called ? 1 : 0;
+        }
+    }
+    EXPECT_GE(countdowns, 1000);
 }
 
 TEST_F(ModelAgainstRedis, agrees_on_marks_and_lists) {

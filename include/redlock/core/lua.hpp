@@ -155,14 +155,15 @@ local time
 local function now_us()
   time = time or redis.call('TIME')
   return time[1] * 1000000 + time[2]
-end)";
+end
+local function now_ms() return math.floor(now_us() / 1000) end)";
 
 /// If a writer keeps out a reader that has waited `since`, returns for how many ms it may do so (R47).
 ///
 /// The writer must have waited longer, or have been *called*: the last reader to leave notifies it, and puts
-/// it at the end of the queue with the score 4e15 plus the time. That holds for 100 ms. A writer must also
-/// listen; it ignores the message "0". If the resource is `free`, nobody else will call the writer, so this
-/// does.
+/// it at the end of the queue with the score 4e15 plus the time. That holds for 100 ms, counted in whole
+/// ms like a key's ttl. A writer must also listen; it ignores the message "0". If the resource is `free`,
+/// nobody else will call the writer, so this does.
 inline constexpr std::string_view writer_ahead = R"(
 local called = 4000000000000000
 local function writer_ahead(queue, since, free)
@@ -177,7 +178,9 @@ local function writer_ahead(queue, since, free)
         local calls = free and score < called
         if calls then score = called + now_us() end
         local left = life
-        if score >= called then left = math.min(life, 100 + math.ceil((score - called - now_us()) / 1000)) end
+        if score >= called then
+          left = math.min(life, math.floor((score - called) / 1000) + 100 - now_ms())
+        end
         if left > 0 and redis.pcall('PUBLISH', channel, calls and number .. ' ' .. free or '0') ~= 0 then
           if calls then redis.pcall('ZADD', queue, string.format('%.0f', score), list[i]) end
           return left

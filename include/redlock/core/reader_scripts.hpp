@@ -31,7 +31,6 @@ local function look(i)
   return {key = KEYS[i], set = KEYS[#KEYS - k + i], reads = string.byte(ARGV[2], i) == 49, value = value,
     floor = floor, sole = sole}
 end
-local function now_ms() return math.floor(now_us() / 1000) end
 local function time_left(r)
   if r.sole == token then return redis.call('PTTL', r.key) end
   local rank = r.floor and not r.sole and ask('ZRANK', r.set, token)

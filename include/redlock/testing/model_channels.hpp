@@ -83,7 +83,7 @@ class ModelChannels {
                 if (calls) score = called + store.now_us();
                 const std::int64_t left =
                     score < called ? life
-                                   : std::min(life, call_ms - (store.now_us() + called - score) / 1000);
+                                   : std::min(life, (score - called) / 1000 + call_ms - store.now_ms());
                 if (left > 0 &&
                     (!is_permitted_ || publish(name, calls ? notice_for(name, resource) : "0") > 0)) {
                     if (calls) store.add_member(queue, score, name);

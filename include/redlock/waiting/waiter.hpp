@@ -111,7 +111,7 @@ struct Waiter {
         if (reporter != nullptr && !std::exchange(is_reported, true)) reporter->on_waiting(claim);
     }
 
-    /// A round that seems longer than node_timeout was read late, which says nothing about the nodes.
+    /// A round that seems longer than an attempt may take was read late, which says nothing about the nodes.
     void note_round_trip(std::chrono::nanoseconds took) { round_trip = std::min(took, budget.attempt_time); }
 
     /// Returns the latest start of its last attempt.
