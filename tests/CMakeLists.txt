@@ -29,6 +29,13 @@ add_library(redlock_clock_shim SHARED support/clock_shim.cpp)
 target_compile_features(redlock_clock_shim PRIVATE cxx_std_20)
 target_compile_options(redlock_clock_shim PRIVATE -fno-exceptions -fno-rtti)
 
+# Finds races in tests; see CONTRIBUTING.md.
+if(CMAKE_SYSTEM_NAME STREQUAL "Linux")
+  add_library(redlock_stall_shim SHARED support/stall_shim.cpp)
+  target_compile_features(redlock_stall_shim PRIVATE cxx_std_20)
+  target_link_libraries(redlock_stall_shim PRIVATE ${CMAKE_DL_LIBS})
+endif()
+
 redlock_test_parts(redlock_test_places support/places.cpp)
 target_compile_definitions(redlock_test_places PRIVATE "REDLOCK_PROJECT_FOLDER=\"${PROJECT_SOURCE_DIR}\""
                                                        "REDLOCK_CLOCK_SHIM=\"$<TARGET_FILE:redlock_clock_shim>\"")
