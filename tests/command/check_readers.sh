@@ -21,13 +21,14 @@ has_members() { [[ $(at_nodes zcard "$2" | sort -u) == "$1" ]]; }
 has_readers() { [[ $("$redlock" inspect "$2" | grep -cE "held +$1 reader") -eq 3 ]]; }
 lasts() { (($(at_nodes pttl "$1" | sort -n | sed -n 2p) > $2)); }
 
-# plant_readers <name> <token>...: writes a reading as clients without fencing do.
+# plant_readers <name> <token>...: writes a reading as clients without fencing do. It makes one call per node, so that
+# it fits between the two passes of a break.
 plant_readers() {
-    local token
-    everywhere del "{$1}:redlock-readers"
-    everywhere set "$1" 'redlock:readers 0' ex 600
-    for token in "${@:2}"; do everywhere zadd "{$1}:redlock-readers" $(($(date +%s%3N) + 600000)) "$token"; done
-    everywhere expire "{$1}:redlock-readers" 600
+    everywhere eval "
+        redis.call('DEL', KEYS[2])
+        redis.call('SET', KEYS[1], 'redlock:readers 0', 'EX', 600)
+        for i = 2, #ARGV do redis.call('ZADD', KEYS[2], ARGV[1], ARGV[i]) end
+        redis.call('EXPIRE', KEYS[2], 600)" 2 "$1" "{$1}:redlock-readers" $(($(date +%s%3N) + 600000)) "${@:2}"
 }
 
 readers_share_and_writers_wait() {

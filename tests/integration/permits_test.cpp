@@ -14,7 +14,6 @@
 #include <vector>
 
 #include "integration/reader_parts.hpp"
-#include "redlock/observer.hpp"
 #include "redlock/shards.hpp"
 #include "support/delay_proxy.hpp"
 #include "support/got.hpp"
@@ -189,17 +188,13 @@ TEST_F(AtLeast, R49_a_waiter_gets_the_lock_when_it_is_over) {
 }
 
 TEST_F(AtLeast, R49_such_a_lock_is_neither_passed_on_nor_joined) {
-    Options options = joining();
+    Options options = counting_waits();
     options.fencing = false;  // so that the fencing tokens do not limit the passes
-    std::atomic<bool> is_waiting{false};
-    options.observer = log_to(
-        [&](Level, std::string_view line) { is_waiting = is_waiting || line.starts_with("must wait"); },
-        Level::debug);
     auto locks = connect_to(cluster, options);
     const std::stop_source stop;
     auto lock = locks.lock("name", {.ttl = 1h, .wait = 1s, .at_least = 10min}).value();
     auto next = wait_in_thread(locks, "name", {.ttl = 1h, .wait = 60s, .stop = stop.get_token()});
-    ASSERT_TRUE(eventually(patience, [&] { return is_waiting.load(); }));
+    ASSERT_TRUE(have_waited(1));
     ASSERT_TRUE(lock.unlock());
     EXPECT_TRUE(are_queued(cluster, "name", 1));
     std::stop_source{stop}.request_stop();

@@ -4,12 +4,15 @@
 
 #include <gtest/gtest.h>
 
+#include <atomic>
 #include <chrono>
 #include <cstdint>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "integration/waiting_parts.hpp"
+#include "redlock/observer.hpp"
 
 namespace redlock::test {
 
@@ -20,6 +23,20 @@ class ThreeClients : public testing::Test {
         Options options = notified_only();
         options.pass_limit = 60s;
         return options;
+    }
+
+    // Like joining(), for a client whose calls have_waited() counts.
+    [[nodiscard]] Options counting_waits() {
+        Options options = joining();
+        options.observer =
+            log_to([this](Level, std::string_view line) { waits_ += line.starts_with("must wait") ? 1 : 0; },
+                   Level::debug);
+        return options;
+    }
+
+    // Returns true once that many calls have begun to wait. The nodes do not show a call that waits locally.
+    [[nodiscard]] bool have_waited(int calls) const {
+        return eventually(patience, [&] { return waits_ == calls; });
     }
 
     // Returns true once `holds` is true of every node.
@@ -54,6 +71,9 @@ class ThreeClients : public testing::Test {
     void SetUp() override {
         for (Redlock* locks : {&a, &b, &c}) static_cast<void>(locks->check());  // connects to every node
     }
+
+   private:
+    std::atomic<int> waits_{0};
 };
 
 }  // namespace redlock::test

@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <future>
 #include <stdexcept>
 #include <string>
 #include <vector>
@@ -20,14 +21,18 @@ using testing::HasSubstr;
 using Readers = ThreeClients;
 
 TEST_F(Readers, R45_hold_together_and_keep_writers_out_until_the_last_has_left) {
+    const auto sets_have = [&](long long readers) {
+        return on_every_node([&](RedisServer& node) {
+            return node.query({"ZCARD", "{name}:redlock-readers"}).number() == readers;
+        });
+    };
     auto first = a.try_lock(shared("name"), 60s).value();
     auto second = b.try_lock(shared("name"), 60s).value();
+    ASSERT_TRUE(sets_have(2));
     EXPECT_TRUE(first.is_shared());
     EXPECT_THAT(c.try_lock("name", 60s).error().message(), HasSubstr("readers hold it"));
     ASSERT_TRUE(first.unlock());
-    ASSERT_TRUE(on_every_node([](RedisServer& node) {
-        return node.query({"ZCARD", "{name}:redlock-readers"}).number() == 1;
-    }));
+    ASSERT_TRUE(sets_have(1));
     for (RedisServer& node : cluster)
         EXPECT_NE(node.query({"SET", "name", "x", "NX", "PX", "100"}).text, "OK");
     ASSERT_TRUE(second.unlock());
@@ -203,16 +208,22 @@ TEST_F(Readers, R46_a_share_that_is_not_confirmed_loses_the_lock) {
     EXPECT_TRUE(is_clean(cluster));
 }
 
-TEST_F(Readers, R46_a_lock_that_was_shared_is_not_passed_on_to_a_local_writer) {
-    Options options = joining();
+TEST_F(Readers, R46_a_local_writer_waits_for_the_readers_that_a_share_lets_in) {
+    Options options = counting_waits();
     options.fencing = false;  // so that the fencing tokens do not limit the passes
     auto locks = connect_to(cluster, options);
     auto writer = locks.lock("name", for_long).value();
+    // The reader must wait first. Otherwise the next writer may keep it out (R47).
+    auto waiting = wait_in_thread(b, shared("name"));
+    ASSERT_TRUE(are_queued(cluster, "name", 1));
     auto next = wait_in_thread(locks, "name");
+    ASSERT_TRUE(have_waited(1));
     ASSERT_TRUE(writer.share());
-    auto reader = b.lock(shared("name"), for_long).value();
+    ASSERT_TRUE(is_soon_over(waiting));
+    auto reader = waiting.get().value();
     ASSERT_TRUE(writer.unlock());
     EXPECT_TRUE(are_queued(cluster, "name", 1));
+    EXPECT_EQ(next.wait_for(0s), std::future_status::timeout);
     ASSERT_TRUE(reader.unlock());
     EXPECT_TRUE(next.get());
 }

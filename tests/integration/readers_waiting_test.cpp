@@ -75,8 +75,10 @@ TEST_F(WaitingReaders, R47_a_release_notifies_all_readers_before_the_first_write
 }
 
 TEST_F(WaitingReaders, R47_a_local_writer_keeps_readers_out_after_a_share) {
-    auto first = a.lock("name", for_long).value();
-    auto writer = wait_in_thread(a, "name");
+    auto locks = connect_to(cluster, counting_waits());
+    auto first = locks.lock("name", for_long).value();
+    auto writer = wait_in_thread(locks, "name");
+    ASSERT_TRUE(have_waited(1));
     ASSERT_TRUE(first.share());
     EXPECT_TRUE(are_queued(cluster, "name", 1));
     EXPECT_FALSE(got(b.try_lock(shared("name"), 60s)));
@@ -205,16 +207,12 @@ TEST_F(Joining, R48_a_reader_that_has_expired_leaves_the_token_to_the_others) {
 
 TEST_F(Joining, R48_readers_that_waited_together_get_one_lease) {
     auto writer = b.try_lock("name", 1h).value();
-    std::atomic<int> waiting{0};
-    Options options = joining();
+    Options options = counting_waits();
     options.retry.decide = nullptr;
-    options.observer =
-        log_to([&](Level, std::string_view line) { waiting += line.starts_with("must wait") ? 1 : 0; },
-               Level::debug);
     auto locks = connect_to(cluster, options);
     std::vector<std::future<Result<Lock>>> readers(8);
     for (auto& reader : readers) reader = wait_in_thread(locks, shared("name"));
-    ASSERT_TRUE(eventually(patience, [&] { return waiting == 8; }));
+    ASSERT_TRUE(have_waited(8));
     ASSERT_TRUE(writer.unlock());
     std::vector<Lock> held;
     held.reserve(readers.size());

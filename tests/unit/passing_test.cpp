@@ -4,6 +4,7 @@
 #include <gtest/gtest.h>
 
 #include <cstdint>
+#include <optional>
 #include <set>
 #include <utility>
 #include <vector>
@@ -168,6 +169,22 @@ TEST_F(Passing, R38_does_not_pass_on_a_lease_that_was_handed_over) {
     const LeasePtr lease = got(next);
     ASSERT_TRUE(lease);
     EXPECT_GT(lease->fencing_token(0), static_cast<std::uint64_t>(held->fences[0]));
+}
+
+// share() wakes the next waiter, but the unlock may come before that waiter runs.
+TEST_F(Passing, R46_does_not_pass_on_a_lease_that_was_shared) {
+    const Options options = with_numbers();
+    const auto now = world.clock.now();
+    const LeasePtr lease = held->pass_on(held->claim, 10s, now, options);
+    ASSERT_TRUE(lease && lease->passes_left > 0);
+    detail::Extension<HandDriven::TimePoint> share{
+        .requested_ttl = std::nullopt,
+        .deadline = now + 1s,
+        .as_reader = detail::make_ref<detail::AsReader>(*lease->claim)};
+    ASSERT_EQ(lease->begin_extension(share, now, options), detail::ExtensionStart::begun);
+    ASSERT_TRUE(lease->end_share(true, lease->fences, now));
+    ASSERT_FALSE(lease->next_extension());
+    EXPECT_FALSE(lease->pass_on(lease->claim, 10s, now, options));
 }
 
 TEST_F(Passing, R38_skips_a_waiter_that_has_given_up) {
