@@ -22,7 +22,10 @@ cmake --build build/matrix --target example_testing_catch2 \
 status=0
 run_tests() {
     REDIS_SERVER=valkey-server ctest --test-dir build/matrix -j "$((2 * jobs))" -LE '^long$' --no-tests=error \
-        --output-on-failure "$@" || status=1
+        --output-on-failure "$@" && return
+    status=1
+    # The next ctest would overwrite the log, from which tests/run.sh quotes the failures.
+    mv -- build/matrix/Testing "$(mktemp -d build/failed.XXXXXX)"
 }
 run_tests -L '^(header|unit|integration|tls|async|asio|testing|memory)$'
 run_tests -L '^opentelemetry$'
