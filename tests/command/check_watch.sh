@@ -7,8 +7,6 @@ set -euo pipefail
 source "$(dirname -- "${BASH_SOURCE[0]}")/tmux.sh"
 # shellcheck source=tests/command/reports.sh
 source "$(dirname -- "${BASH_SOURCE[0]}")/reports.sh"
-open_terminal one
-open_terminal two
 
 # Five nodes and thirty locks on 80 x 24.
 start_servers node4 node5
@@ -71,19 +69,20 @@ kill -STOP "${pids[4]}"
 timeout 20 "$redlock" --nodes "$five" watch --count 1 orders/{01..99} >"$directory/out" || fail 'a hung node slows watch down'
 said 'orders/30 held by'
 
-type_in one "$redlock watch --count 1"
-await 'it does not say how to see locks' shows one 'give their names'
+open_terminal once
+type_in once "$redlock watch --count 1"
+await 'it does not say how to see locks' shows once 'give their names'
 
-# The live table shows a node that hangs and is then killed.
-type_in one "clear; $redlock watch --interval 100ms a"
-await 'there is no table' shows one 'node1.sock +up +master'
+# The live table shows a node that hangs and is then killed. The terminal is new, so a table on it proves that watch
+# has connected. A node that hangs before that is down, not silent.
+open_terminal live
+type_in live "$redlock watch --interval 100ms b"
+await 'there is no table' shows live 'node1.sock +up +master'
 kill -STOP "${pids[0]}"
-await 'the hung node is not seen' shows one 'node1.sock +silent'
+await 'the hung node is not seen' shows live 'node1.sock +silent'
 kill -CONT "${pids[0]}"
 kill -KILL "${pids[2]}"
-await 'the dead node is not seen' shows one 'node3.sock +down'
-await 'the node is not back' shows one 'node1.sock +up +master'
-type_in two "$redlock run b sleep 1000"
-tmux send-keys -t one C-c
-type_in one "clear; $redlock watch --interval 100ms b"
-await 'the holder is not seen' shows one "^b +held +[^ ]+:[0-9]+ +2 of 3"
+await 'the dead node is not seen' shows live 'node3.sock +down'
+await 'the node is not back' shows live 'node1.sock +up +master'
+type_in once "$redlock run b sleep 1000"
+await 'the holder is not seen' shows live "^b +held +[^ ]+:[0-9]+ +2 of 3"
