@@ -72,8 +72,8 @@ template <class Transport, class Clock>
 ///
 /// `Clock` measures time, and `Transport` reaches the nodes. If memory runs out, a call throws std::bad_alloc
 /// and leaves any granted keys to expire; Lock::unlock() and destructors give up instead of throwing. If it
-/// runs out while a thread runs the I/O, the process terminates (std::terminate), because no other thread
-/// would take over.
+/// runs out while a thread runs the I/O or waits for the thread that does, the process terminates
+/// (std::terminate), because other calls would be stranded.
 template <class Transport, class Clock>
 class BasicRedlock {
    public:

@@ -49,6 +49,9 @@ struct Trial {
     Threads threads = Threads::this_one;
 };
 
+// A short lease may expire before a busy machine has renewed it.
+[[nodiscard]] bool may_expire(const Trial& trial) { return trial.threads == Threads::all; }
+
 // How an attempt's process ends, unless it calls std::terminate.
 enum Ended { enough = 1, succeeded, failed, threw, unusable, leaking, holding_descriptors, not_prepared };
 
@@ -124,7 +127,12 @@ constexpr long more_than_enough = 10'000;  // allocations
 [[nodiscard]] Ends with_ever_more_memory(const Trial& trial, const std::vector<std::string>& uris,
                                          Source source) {
     // This first run makes the process's one-time allocations, so that they do not count as leaks.
-    EXPECT_EQ(run(trial, uris, more_than_enough, source), enough);
+    Ended first = failed;
+    EXPECT_TRUE(eventually(patience, [&] {
+        first = run(trial, uris, more_than_enough, source);
+        return first != failed || !may_expire(trial);
+    }));
+    EXPECT_EQ(first, enough);
     Ends ends;
     for (long count = 0; count < more_than_enough; ++count) {
         const ChildEnd end = run_in_child([&] { return in_child(trial, uris, count, source); });
@@ -156,8 +164,7 @@ class Short : public testing::Test {
         // Only one node's connection is affected, so a quorum remains.
         const Ends hiredis = with_ever_more_memory(trial, cluster->uris(), Source::malloc);
         EXPECT_TRUE(HIREDIS_MAJOR == 0 || hiredis.count(process_ended) == 0);
-        // A short lease may expire before a busy machine has renewed it.
-        EXPECT_TRUE(trial.threads == Threads::all || hiredis.count(failed) == 0);
+        EXPECT_TRUE(may_expire(trial) || hiredis.count(failed) == 0);
     }
 
     static inline Cluster* cluster = nullptr;

@@ -4,11 +4,13 @@
 
 #include <gtest/gtest.h>
 
+#include <cerrno>
 #include <memory>
 #include <optional>
 #include <string_view>
 
 #include "memory/failing_memory.hpp"
+#include "memory/failing_system.hpp"
 #include "redlock/custom.hpp"
 #include "unit/scripted_world.hpp"
 
@@ -62,6 +64,9 @@ struct Frugal {
         FAIL() << "the call still runs out of memory after 1000 allocations";
     }
 
+    // If the background thread took over the I/O, a call would wait for it. Running out of memory there ends
+    // the process, as redlock.hpp documents.
+    Refused threads{SystemCall::pthread_create, EAGAIN};
     World world{5};
     FrugalRedlock locks;
 };
