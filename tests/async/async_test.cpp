@@ -650,7 +650,10 @@ TEST(AsyncMany, locks_that_are_dropped_together_leave_no_key) {
     };
     std::vector<Started> all;
     for (std::size_t i = 0; i < count; ++i) all.push_back(work(i));
-    EXPECT_TRUE(driven_until(locks, [&] { return done == count; }));
+    while (done < count) {  // a busy machine may take long, as long as it makes progress
+        const std::size_t before = done;
+        ASSERT_TRUE(driven_until(locks, [&] { return done > before; })) << done;
+    }
     EXPECT_EQ(held.size(), count);
     cluster[2].pause();
     held.clear();

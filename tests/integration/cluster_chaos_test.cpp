@@ -58,6 +58,14 @@ class ClusterChaos : public testing::Test {
         Redlock holder = connect();
         const auto held = holder.lock("{t}held", {.ttl = ttl, .wait = 60s, .renew = true});
         ASSERT_TRUE(held) << held.error().message();
+        // One cluster may still have been in quarantine. The lock survives a fault only after a renewal has
+        // put its key there (R12).
+        for (RedisCluster& cluster : clusters) {
+            RedisServer& master = cluster.master_of("t");
+            ASSERT_TRUE(eventually(patience, [&] {
+                return master.query({"EXISTS", "{t}held"}).number() == 1;
+            }));
+        }
         const Workload::Client steady = load.start(connect());
         Workload::Client recent = load.start(connect());
         const Workload::Client busy = hot.start(connect());
