@@ -625,7 +625,9 @@ TEST(AsyncMany, all_calls_are_served_within_the_concurrency_limit) {
         ++done;
     };
     std::vector<Started> all;
+    cluster.pause_first(2);  // a call that ended would make room for another
     for (std::size_t i = 0; i < count + 3; ++i) all.push_back(work(i));
+    cluster.resume_all();
     while (done + refused < all.size()) {  // a busy machine may take long, as long as it makes progress
         const std::size_t before = done + refused;
         ASSERT_TRUE(driven_until(locks, [&] { return done + refused > before; })) << done;

@@ -63,7 +63,8 @@ class WaitingLocalQueue : public testing::Test {
 
     static Options plain() {
         Options options = notified_only();
-        options.fencing = false;  // so that an attempt is a SET
+        options.meta_prefix.clear();  // an announcement would count as a SET
+        options.fencing = false;      // so that an attempt is a SET
         options.node_timeout = 2s;
         return options;
     }
