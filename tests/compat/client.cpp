@@ -1,14 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
-// A client that fleet_test.py controls: it reads one command per line and answers with one line.
+// A client that the Python tests control: it reads one command per line and answers with one line.
 // It must compile with the headers of every release.
 //
-//   client NODES [migrated] [never_polls]
+//   client NODES [migrated] [never_polls] [quarantine] [named]
 #include <chrono>
 #include <iostream>
 #include <string>
+#include <utility>
+#include <vector>
 
 #include <redlock/fencing.hpp>
 #include <redlock/redlock.hpp>
+
+#define HAS_FORMAT_3 (REDLOCK_VERSION_MAJOR > 0 || REDLOCK_VERSION_MINOR >= 3)
 
 namespace {
 
@@ -36,6 +40,27 @@ void run(auto& locks, redlock::Lock& lock, const std::string& command, const std
     if (command == "inspect") std::cout << to_string(locks.inspect(argument).value().state);
     if (command == "fenced")
         print_command(redlock::fenced_command("fence", std::stoull(argument), {"SET", "data", argument}));
+#if HAS_FORMAT_3
+    if (command == "try_read") keep(locks.try_lock(redlock::shared(argument), 10min));
+    if (command == "read") keep(locks.lock(redlock::shared(argument), {.ttl = 10min, .wait = 5min}));
+    if (command == "share") lock.share().value();
+    if (command == "readers") std::cout << locks.inspect(argument).value().readers;
+    if (command == "try_permit") keep(locks.try_lock(redlock::one_of(argument, 2), 10min));
+    if (command == "permit") keep(locks.lock(redlock::one_of(argument, 2), {.ttl = 10min, .wait = 5min}));
+    if (command == "resource") std::cout << lock.resource();
+    if (command == "fenced_read")
+        print_command(redlock::fenced_read_command("fence", std::stoull(argument), {"EXISTS", "data"}));
+    if (command == "nodes") {
+        for (const redlock::NodeStatus& node : locks.nodes()) std::cout << to_string(node.state) << ' ';
+    }
+    if (command == "other_lists") {
+        const redlock::CheckReport report = locks.check().value();
+        for (const redlock::Finding& finding : report.findings) {
+            if (finding.code == redlock::Finding::Code::other_list)
+                std::cout << to_string(finding.severity) << ": " << finding.what << ' ';
+        }
+    }
+#endif
 }
 
 }  // namespace
@@ -54,6 +79,10 @@ int main(int argc, char** argv) {
             options.fence_suffix = "fence";
             options.queue_suffix = "queue";
         }
+#if HAS_FORMAT_3
+        if (flag == "quarantine") options.restart_quarantine = 1h;
+        if (flag == "named") options.owner = "app1";
+#endif
     }
     redlock::Redlock locks{std::string{argv[1]}, options};
     redlock::Lock lock;

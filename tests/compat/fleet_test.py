@@ -2,14 +2,13 @@
 # SPDX-License-Identifier: Apache-2.0
 """Runs a released client, built from the git history, beside the current one on the same nodes.
 
-  fleet_test.py COMMIT SCRATCH NEW_CLIENT CLOCK_SHIM COMPILER...
+  fleet_test.py COMMIT SCRATCH NEW_CLIENT CLOCK_SHIM
 
-The exit status is 77 if the checkout does not have the commit.
+old_client.py builds the released client in SCRATCH. The exit status is 77 if the checkout does not have the commit.
 """
 
 import concurrent.futures
 import os
-import pathlib
 import select
 import shutil
 import socket
@@ -20,32 +19,29 @@ import tempfile
 import time
 import unittest
 
-HERE = pathlib.Path(__file__).resolve().parent
-COMMIT, SCRATCH, NEW_CLIENT, CLOCK_SHIM, *COMPILER = sys.argv[1:]
+import old_client
+
+COMMIT, SCRATCH, NEW_CLIENT, CLOCK_SHIM = sys.argv[1:]
 OLD_CLIENT = f"{SCRATCH}/client"
 PATIENCE = 30
 NAME = "orders/1"
 
-# 0.1 uses data format 1. These are the rights that each release documents, and those that docs/migration.md adds.
-IS_FORMAT_1 = COMMIT.startswith("60732c6")
+FORMAT = {"60732c6": 1, "69b8ca7": 2, "a76b7b8": 3}[COMMIT[:7]]
+IS_FORMAT_1 = FORMAT == 1
+needs_format_3 = unittest.skipIf(FORMAT < 3, "this release has no readers, permits, marks or lists")
+
+# These are the rights that each release documents, and those that docs/migration.md adds.
 RIGHTS = ("on >secret ~orders/* ~{orders/* &redlock:* +set +get +del +exists +pttl +pexpire +time +eval +evalsha "
           "+script|load +zadd +zrem +publish +subscribe +info +client|id +client|setname +client|kill +select "
-          + ("+zpopmin" if IS_FORMAT_1 else "+zrange +zrank"))
+          + {1: "+zpopmin", 2: "+zrange +zrank", 3: "+zrange +zrank ~redlock-lists ~redlock-since"}[FORMAT])
 MIGRATION_RIGHTS = "+zrange +zrank"
 QUEUE = "{orders/1}:queue" if IS_FORMAT_1 else "{orders/1}:redlock-queue"
 
 
-def build_old_client():
-    git = ["git", "-C", HERE.parents[1]]
-    if not shutil.which("git") or subprocess.run([*git, "cat-file", "-e", COMMIT], check=False).returncode:
-        print(f"skipped: git finds no commit {COMMIT} here; use a full clone, or run `git fetch --unshallow`")
-        sys.exit(77)
-    os.makedirs(SCRATCH, exist_ok=True)
-    headers = subprocess.check_output([*git, "archive", COMMIT, "include"])
-    subprocess.run(["tar", "-xC", SCRATCH], input=headers, check=True)
-    subprocess.check_call([*COMPILER, "-std=c++20", f"-I{SCRATCH}/include", "-c", HERE / "client.cpp",
-                           "-o", f"{OLD_CLIENT}.o"])
-    subprocess.check_call([*COMPILER, f"{OLD_CLIENT}.o", "-lhiredis", "-pthread", "-o", OLD_CLIENT])
+def set_clock(folder, hours_ahead):
+    """Moves the clock of the processes that run in the folder with the shim. Truncating the file would crash them."""
+    with open(os.open(f"{folder}/clock-offset", os.O_WRONLY | os.O_CREAT, 0o600), "wb") as offset:
+        offset.write(struct.pack("q", hours_ahead * 3600 * 10**6))
 
 
 def wait_until(condition):
@@ -56,14 +52,19 @@ def wait_until(condition):
 
 
 def query(node, *words):
-    """Returns the first line of the node's reply, or None if the node is not listening."""
+    """Returns the first line of the node's reply or of its string, or None if the node is not listening."""
     with socket.socket(socket.AF_UNIX) as connection:
         connection.settimeout(PATIENCE)
         if connection.connect_ex(node):
             return None
         connection.sendall((f"*{len(words)}\r\n" + "".join(f"${len(word)}\r\n{word}\r\n" for word in words)).encode())
         with connection.makefile() as reply:
-            return reply.readline().strip()
+            line = reply.readline().strip()
+            return reply.readline().strip() if line.startswith("$") and line != "$-1" else line
+
+
+def uris_of(nodes):
+    return ",".join(f"unix://locks:secret@{node}" for node in nodes)
 
 
 def send(client, command, argument=NAME):
@@ -82,24 +83,27 @@ def ask(client, command, argument=NAME):
     return answer(client)
 
 
-class Fleet(unittest.TestCase):
+class FleetCase(unittest.TestCase):
+    """Starts the nodes and the clients."""
+
     def setUp(self):
         self.folder = tempfile.mkdtemp(prefix="redlock.", dir="/tmp")  # a socket's path must be short
         self.addCleanup(shutil.rmtree, self.folder)
 
-    def start(self, *command, **options):
-        process = subprocess.Popen(command, cwd=self.folder, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True,
-                                   **options)
+    def start(self, *command, clock=None):
+        """`clock` is a folder for set_clock(). Without it, the process has the machine's clock."""
+        process = subprocess.Popen(command, cwd=clock or self.folder, stdin=subprocess.PIPE, stdout=subprocess.PIPE,
+                                   text=True, env={**os.environ, "LD_PRELOAD": CLOCK_SHIM} if clock else None)
         self.addCleanup(process.communicate)
         self.addCleanup(process.kill)
         return process
 
-    def start_nodes(self, count):
+    def start_nodes(self, count, clock=None):
         server = os.environ.get("REDIS_SERVER") or shutil.which("redis-server") or "valkey-server"
         self.nodes = [f"{self.folder}/{index}" for index in range(count)]
-        self.uris = ",".join(f"unix://locks:secret@{node}" for node in self.nodes)
+        self.uris = uris_of(self.nodes)
         for node in self.nodes:
-            self.start(server, "--port", "0", "--unixsocket", node, "--save", "")
+            self.start(server, "--port", "0", "--unixsocket", node, "--save", "", clock=clock)
         wait_until(lambda: all(query(node, "PING") == "+PONG" for node in self.nodes))
         self.set_rights(RIGHTS)
 
@@ -107,16 +111,21 @@ class Fleet(unittest.TestCase):
         for node in self.nodes:
             self.assertEqual(query(node, "ACL", "SETUSER", "locks", *rights.split()), "+OK")
 
-    def old_client(self, *flags):
-        """Its clock is an hour ahead, so only a shared counter keeps the fencing tokens in order."""
-        pathlib.Path(self.folder, "clock-offset").write_bytes(struct.pack("q", 3600 * 10**6))
-        return self.start(OLD_CLIENT, self.uris, *flags, env={**os.environ, "LD_PRELOAD": CLOCK_SHIM})
+    def old_client(self, *flags, uris=None, hours_ahead=1):
+        """Its clock is wrong, so only a shared counter keeps the fencing tokens in order."""
+        clock = tempfile.mkdtemp(dir=self.folder)
+        set_clock(clock, hours_ahead)
+        return self.start(OLD_CLIENT, uris or self.uris, *flags, clock=clock)
 
-    def new_client(self, *flags):
+    def new_client(self, *flags, uris=None):
         if IS_FORMAT_1:
             self.set_rights(MIGRATION_RIGHTS)
             flags += ("migrated",)
-        return self.start(NEW_CLIENT, self.uris, *flags)
+        return self.start(NEW_CLIENT, uris or self.uris, *flags)
+
+    def both_orders(self):
+        """Returns the functions that start a client of each release, in both orders."""
+        return (self.old_client, self.new_client), (self.new_client, self.old_client)
 
     def both_ways(self, node_count, *flags):
         self.start_nodes(node_count)
@@ -128,10 +137,16 @@ class Fleet(unittest.TestCase):
         self.assertEqual(ask(client, "unlock"), "")
         return token
 
-    def enqueue(self, waiter):
-        send(waiter, "wait")
-        wait_until(lambda: query(self.nodes[0], "ZCARD", QUEUE) == ":1")
+    def enqueue(self, waiter, command="wait", place=1):
+        send(waiter, command)
+        wait_until(lambda: query(self.nodes[0], "ZCARD", QUEUE) == f":{place}")
 
+    def fenced(self, client, command, token):
+        """Sends the first node the fenced write or read that the client builds."""
+        return query(self.nodes[0], *(bytes.fromhex(word).decode() for word in ask(client, command, token).split()))
+
+
+class Fleet(FleetCase):
     def test_each_excludes_the_other(self):
         for holder, other in self.both_ways(3):
             self.assertGreater(int(ask(holder, "wait")), 0)
@@ -170,13 +185,9 @@ class Fleet(unittest.TestCase):
             self.assertEqual(ask(taker, "unlock"), "")
 
     def test_each_respects_the_fence_of_the_other(self):
-        def write(client, token):
-            words = [bytes.fromhex(word).decode() for word in ask(client, "fenced", token).split()]
-            return query(self.nodes[0], *words)
-
         for token, (first, late) in zip((10, 20), self.both_ways(1)):
-            self.assertEqual(write(first, token), "+OK")
-            self.assertEqual(write(late, token - 1), f"-FENCED {token}")
+            self.assertEqual(self.fenced(first, "fenced", token), "+OK")
+            self.assertEqual(self.fenced(late, "fenced", token - 1), f"-FENCED {token}")
 
     def test_rolling_upgrade_and_rollback_keep_the_counter(self):
         self.start_nodes(3)
@@ -204,6 +215,68 @@ class Fleet(unittest.TestCase):
         self.assertEqual(query(self.nodes[0], "ZCARD", QUEUE), ":1")
 
 
-if __name__ == "__main__":
-    build_old_client()
+@needs_format_3
+class MarksAndLists(FleetCase):
+    """The nodes have a clock of their own, because both keys matter only on servers that have run for a while."""
+
+    def setUp(self):
+        super().setUp()
+        self.clock = tempfile.mkdtemp(dir=self.folder)
+
+    def wait_for_key(self, key, nodes):
+        wait_until(lambda: all(query(node, "EXISTS", key) == ":1" for node in nodes))
+
+    def connected(self, client):
+        wait_until(lambda: ask(client, "nodes") == "up up up")
+        return client
+
+    def marks_show_the_empty_node(self, writer, reader):
+        self.start_nodes(3, self.clock)
+        first = writer("quarantine")
+        ask(first, "nodes")
+        self.wait_for_key("redlock-since", self.nodes)
+        marks = [query(node, "GET", "redlock-since") for node in self.nodes[:2]]
+        set_clock(self.clock, 24)
+        self.assertEqual(query(self.nodes[2], "FLUSHALL"), "+OK")
+        # A client that ignored or replaced the two old marks would excuse the third node.
+        second = reader("quarantine")
+        wait_until(lambda: ask(second, "nodes") == "up up quarantined")
+        self.assertEqual([query(node, "GET", "redlock-since") for node in self.nodes[:2]], marks)
+
+    def test_a_new_client_reads_the_marks_of_an_old_one(self):
+        self.marks_show_the_empty_node(self.old_client, self.new_client)
+
+    def test_an_old_client_reads_the_marks_of_a_new_one(self):
+        self.marks_show_the_empty_node(self.new_client, self.old_client)
+
+    def lists_show_the_stranger(self, writer, reader):
+        self.start_nodes(4, self.clock)
+        set_clock(self.clock, 24)
+        ours = self.nodes[:3]
+        first = self.connected(writer("named", uris=uris_of(ours)))
+        self.take_turn(first)
+        self.wait_for_key("redlock-lists", ours)
+        # Only the hashes of the run ids show that these are the same nodes.
+        respelled = [node.replace(self.folder, f"{self.folder}/.") for node in ours]
+        self.assertEqual(ask(self.connected(reader(uris=uris_of(respelled))), "other_lists"), "")
+        stranger = self.connected(reader(uris=uris_of(self.nodes[1:])))
+        self.assertRegex(ask(stranger, "other_lists"), "^error: .*@app1")
+        # The stranger adds its own list, and keeps the other.
+        self.take_turn(stranger)
+        wait_until(lambda: ask(first, "other_lists").startswith("error: "))
+        self.assertRegex(ask(stranger, "other_lists"), "^error: .*@app1")
+
+    def test_a_new_client_reads_and_keeps_the_list_of_an_old_one(self):
+        self.lists_show_the_stranger(self.old_client, self.new_client)
+
+    def test_an_old_client_reads_and_keeps_the_list_of_a_new_one(self):
+        self.lists_show_the_stranger(self.new_client, self.old_client)
+
+
+def main():
+    old_client.skip_without(COMMIT)
     unittest.main(argv=sys.argv[:1])
+
+
+if __name__ == "__main__":
+    main()

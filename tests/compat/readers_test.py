@@ -1,30 +1,25 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""Runs a released writer beside current readers. The arguments are those of fleet_test.py, with reader_client."""
+"""Mixes released and current writers, readers and holders of permits. The arguments are those of fleet_test.py."""
 
-import os
-import pathlib
-import struct
-import sys
 import unittest
 
-import fleet_test
-from fleet_test import CLOCK_SHIM, IS_FORMAT_1, OLD_CLIENT, QUEUE, answer, ask, query, send, wait_until
+from fleet_test import IS_FORMAT_1, NAME, FleetCase, answer, ask, main, needs_format_3
 
 
-class Readers(fleet_test.Fleet):
-    def old_client(self, *flags, hours_ahead=1):
-        """Its clock is wrong, so only a shared counter keeps the fencing tokens in order."""
-        pathlib.Path(self.folder, "clock-offset").write_bytes(struct.pack("q", hours_ahead * 3600 * 10**6))
-        return self.start(OLD_CLIENT, self.uris, *flags, env={**os.environ, "LD_PRELOAD": CLOCK_SHIM})
+class OldWriterAndNewReaders(FleetCase):
+    hours_ahead = 1  # of the old clients
 
-    def enqueue(self, waiter, command="wait", place=1):
-        send(waiter, command)
-        wait_until(lambda: query(self.nodes[0], "ZCARD", QUEUE) == f":{place}")
+    def writer(self, *flags):
+        return self.old_client(*flags, hours_ahead=self.hours_ahead)
 
-    def alternate_with_readers(self, hours_ahead):
+    def reader(self, *flags):
+        return self.new_client(*flags)
+
+    def alternate(self, hours_ahead):
+        self.hours_ahead = hours_ahead
         self.start_nodes(3)
-        writer, readers = self.old_client(hours_ahead=hours_ahead), [self.new_client(), self.new_client()]
+        writer, readers = self.writer(), [self.reader(), self.reader()]
         written = 0
         for _ in range(2):
             tokens = [int(ask(reader, "read")) for reader in readers]
@@ -38,17 +33,17 @@ class Readers(fleet_test.Fleet):
             self.assertRegex(ask(readers[0], "try_read"), "^contended")
             self.assertEqual(ask(writer, "unlock"), "")
 
-    def test_readers_alternate_with_an_old_writer_whose_clock_is_ahead(self):
-        self.alternate_with_readers(hours_ahead=1)
+    def test_they_alternate_if_the_old_clock_is_ahead(self):
+        self.alternate(hours_ahead=1)
 
-    def test_readers_alternate_with_an_old_writer_whose_clock_is_behind(self):
-        self.alternate_with_readers(hours_ahead=-1)
+    def test_they_alternate_if_the_old_clock_is_behind(self):
+        self.alternate(hours_ahead=-1)
 
     @unittest.skipIf(IS_FORMAT_1, "readers do not support this release's queue")
-    def test_a_waiting_old_writer_keeps_new_readers_out_and_the_last_reader_wakes_it(self):
+    def test_a_waiting_writer_keeps_more_readers_out_and_the_last_reader_wakes_it(self):
         self.start_nodes(1)
-        writer = self.old_client("never_polls")
-        first, last, late = (self.new_client() for _ in range(3))
+        writer = self.writer("never_polls")
+        first, last, late = (self.reader() for _ in range(3))
         tokens = [int(ask(reader, "read")) for reader in (first, last)]
         self.enqueue(writer)
         self.assertRegex(ask(late, "try_read"), "^contended")
@@ -61,10 +56,10 @@ class Readers(fleet_test.Fleet):
         self.assertGreater(int(ask(late, "read")), written)
 
     @unittest.skipIf(IS_FORMAT_1, "readers do not support this release's queue")
-    def test_the_release_of_an_old_writer_lets_all_waiting_readers_in(self):
-        # The old release notifies one waiter. These readers never poll, and none unlocks.
+    def test_the_release_of_a_writer_lets_all_waiting_readers_in(self):
+        # A release of 0.2 notifies only one waiter. These readers never poll, and none unlocks.
         self.start_nodes(1)
-        writer, readers = self.old_client(), [self.new_client("never_polls") for _ in range(3)]
+        writer, readers = self.writer(), [self.reader("never_polls") for _ in range(3)]
         written = int(ask(writer, "wait"))
         for place, reader in enumerate(readers, 1):
             self.enqueue(reader, "read", place)
@@ -72,8 +67,98 @@ class Readers(fleet_test.Fleet):
         for reader in readers:
             self.assertGreater(int(answer(reader)), written)
 
+    def test_each_respects_the_fence_of_the_other(self):
+        self.start_nodes(1)
+        writer, reader = self.writer(), self.reader()
+        self.assertEqual(self.fenced(writer, "fenced", 10), "+OK")
+        self.assertEqual(self.fenced(reader, "fenced_read", 9), "-FENCED 10")
+        self.assertEqual(self.fenced(reader, "fenced_read", 20), ":1")
+        self.assertEqual(self.fenced(writer, "fenced", 19), "-FENCED 020")
+        # A write with the reader's own token makes smaller readers late.
+        self.assertEqual(self.fenced(writer, "fenced", 20), "+OK")
+        self.assertEqual(self.fenced(reader, "fenced_read", 19), "-FENCED 20")
+
+
+@needs_format_3
+class NewWriterAndOldReaders(OldWriterAndNewReaders):
+    writer, reader = OldWriterAndNewReaders.reader, OldWriterAndNewReaders.writer
+
+
+@needs_format_3
+class ReadersOfBothReleases(FleetCase):
+    def test_they_read_together_and_the_last_keeps_writers_out(self):
+        self.start_nodes(1)
+        writers = [self.old_client(), self.new_client()]
+        for starts_first, starts_second in self.both_orders():
+            readers = [starts_first(), starts_second()]
+            tokens = [int(ask(reader, "try_read")) for reader in readers]
+            for count, reader in zip(("2", "1"), readers):
+                self.assertEqual(ask(reader, "extend"), "")
+                for writer in writers:
+                    self.assertEqual(ask(writer, "readers"), count)
+                    self.assertRegex(ask(writer, "try"), "^contended")
+                self.assertEqual(ask(reader, "unlock"), "")
+            for writer in writers:
+                self.assertGreater(self.take_turn(writer), max(tokens))
+
+    def test_each_reads_beside_a_writer_that_has_become_a_reader(self):
+        for writer, reader in self.both_ways(1):
+            written = int(ask(writer, "wait"))
+            self.assertEqual(ask(writer, "share"), "")
+            self.assertGreater(int(ask(reader, "try_read")), written)
+            for client in (writer, reader):
+                self.assertEqual(ask(client, "unlock"), "")
+
+    def test_each_adopts_a_reader_of_the_other(self):
+        for giver, taker in self.both_ways(1):
+            token = int(ask(giver, "read"))
+            self.assertGreaterEqual(int(ask(taker, "adopt", ask(giver, "detach"))), token)
+            self.assertGreater(int(ask(giver, "try_read")), 0)
+            for client in (taker, giver):
+                self.assertEqual(ask(client, "unlock"), "")
+            self.assertEqual(ask(giver, "inspect"), "available")
+
+    def test_a_fence_admits_the_smaller_reader_of_either_release(self):
+        # Only the side key tells the second reader which token wrote.
+        for written, (first, second) in zip((10, 20), self.both_ways(1)):
+            self.assertEqual(self.fenced(first, "fenced", written), "+OK")
+            self.assertEqual(self.fenced(first, "fenced_read", written + 5), ":1")
+            self.assertEqual(self.fenced(second, "fenced_read", written + 1), ":1")
+            self.assertEqual(self.fenced(second, "fenced_read", written - 1), f"-FENCED {written}")
+
+
+@needs_format_3
+class PermitsOfBothReleases(FleetCase):
+    """The pool has two permits."""
+
+    def test_they_share_one_limit_and_exclude_writers_of_a_permit(self):
+        self.start_nodes(3)
+        others = [self.old_client(), self.new_client()]
+        for starts_first, starts_second in self.both_orders():
+            holders = [starts_first(), starts_second()]
+            for holder in holders:
+                self.assertGreater(int(ask(holder, "permit")), 0)
+            permits = [ask(holder, "resource") for holder in holders]
+            self.assertCountEqual(permits, [f"{NAME}/0", f"{NAME}/1"])
+            for other in others:
+                self.assertRegex(ask(other, "try_permit"), "^contended")
+                for permit in permits:
+                    self.assertRegex(ask(other, "try", permit), "^contended")
+            for holder in holders:
+                self.assertEqual(ask(holder, "extend"), "")
+                self.assertEqual(ask(holder, "unlock"), "")
+
+    def test_each_wakes_the_other(self):
+        self.start_nodes(1)
+        self.assertGreater(int(ask(self.old_client(), "permit")), 0)
+        old, new = self.old_client("never_polls"), self.new_client("never_polls")
+        token = int(ask(old, "permit"))
+        for holder, waiter in ((old, new), (new, old)):
+            self.enqueue(waiter, "permit")
+            self.assertEqual(ask(holder, "unlock"), "")
+            previous, token = token, int(answer(waiter))
+            self.assertGreater(token, previous)
+
 
 if __name__ == "__main__":
-    fleet_test.build_old_client()
-    own_tests = [f"Readers.{name}" for name in vars(Readers) if name.startswith("test_")]
-    unittest.main(argv=sys.argv[:1], defaultTest=own_tests)
+    main()

@@ -256,7 +256,7 @@ wrong_component)
 wrong_version)
     expect_refused 9
     expect_refused "0.$((${minor_version#0.} + 1))"
-    for earlier in 0.1 0.2 0.2.0; do
+    for earlier in 0.1 0.2 0.2.0 0.3 0.3.0; do
         configure -DREDLOCK_FROM=find_package -DCMAKE_PREFIX_PATH="$REDLOCK_PREFIX" -DREDLOCK_WANTED=$earlier
     done
     ;;
@@ -322,8 +322,9 @@ module)
         command -v "clang-scan-deps-$($CXX -dumpversion | cut -d. -f1)" clang-scan-deps >/dev/null; then
         "$cmake" -G Ninja -S "$here/module" -B "$scratch/build" -DREDLOCK_SOURCE="$source_dir" \
             -DCMAKE_CXX_COMPILER_LAUNCHER=
-        "$cmake" --build "$scratch/build" --target consumer_module
-        run_with_node "$scratch/build/consumer_module"
+        "$cmake" --build "$scratch/build" --target release_0_2 release_0_3
+        run_with_node "$scratch/build/release_0_2"
+        run_with_node "$scratch/build/release_0_3"
         "$cmake" --install "$scratch/build" --prefix "$scratch/prefix" >/dev/null
         "$cmake" -G Ninja -S "$here/module" -B "$scratch/user" -DCMAKE_PREFIX_PATH="$(realpath -- "$scratch/prefix")" \
             -DCMAKE_CXX_COMPILER_LAUNCHER=
@@ -406,7 +407,17 @@ pkg_config)
     "${compile[@]}" "-std=${STANDARDS%%,*}" "${flags[@]}" -c "$frozen" -o "$scratch/main.o"
     "${compile[@]}" "-std=${STANDARDS##*,}" "${flags[@]}" -c "$here/project/other.cpp" -o "$scratch/other.o"
     "$CXX" "$scratch/main.o" "$scratch/other.o" "${libraries[@]}" -o "$scratch/consumer"
-    LD_LIBRARY_PATH=$(dirname -- "$config"):${LD_LIBRARY_PATH:-} run_with_node "$scratch/consumer"
+    programs=(consumer)
+    if [[ ${SHARED:-} == ON ]]; then
+        # The shared library must also export what later releases added.
+        "${compile[@]}" "-std=${STANDARDS%%,*}" "${flags[@]}" -c "$here/../compat/release_0_3.cpp" \
+            -o "$scratch/release_0_3.o"
+        "$CXX" "$scratch/release_0_3.o" "${libraries[@]}" -o "$scratch/release_0_3"
+        programs+=(release_0_3)
+    fi
+    for program in "${programs[@]}"; do
+        LD_LIBRARY_PATH=$(dirname -- "$config"):${LD_LIBRARY_PATH:-} run_with_node "$scratch/$program"
+    done
     ;;
 misuse)
     # Each file must fail to compile for the reason in its "expected:" line, and must compile with -DRIGHT.
