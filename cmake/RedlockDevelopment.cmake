@@ -4,7 +4,7 @@
 set(REDLOCK_SANITIZE
     ""
     CACHE STRING "Sanitizers for redlock's own programs: 'address,undefined' or 'thread'")
-option(REDLOCK_UNITY "Use unity builds for the test suites, which takes a third of the time" OFF)
+option(REDLOCK_UNITY "Use unity builds for the tests and the command, which is several times as fast" OFF)
 option(REDLOCK_POSIX "Use the portable system calls in redlock's own programs, instead of those of Linux" OFF)
 option(REDLOCK_WERROR "Treat warnings in redlock's own programs as errors" OFF)
 
@@ -75,6 +75,12 @@ function(redlock_program name)
   else()
     redlock_use(${name})
   endif()
+endfunction()
+
+# redlock_unity(<target>): with REDLOCK_UNITY, compiles the target in a few large translation units. Most of a file's
+# compile time goes into the headers that all files share. The files of such a target cannot reuse a local name.
+function(redlock_unity target)
+  set_target_properties(${target} PROPERTIES UNITY_BUILD "${REDLOCK_UNITY}" UNITY_BUILD_BATCH_SIZE 40)
 endfunction()
 
 # redlock_use_libpq(<program>): links PostgreSQL's client library and defines REDLOCK_HAS_LIBPQ. Does nothing if

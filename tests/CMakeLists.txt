@@ -3,9 +3,13 @@
 # suites use the compiled library if it is built. header/ and consumer/ test header-only use.
 #
 # Labels: unit, sim, integration, tls, async, asio, testing, metrics, opentelemetry, memory, fuzz, model,
-# header, consumer, compat, command, mutants, chaos, examples, bench, and long for tests that take minutes. A
-# test suite whose name ends in "Long" (TEST(RandomSchedulesLong, ...)) gets the label long instead of its
-# folder's, REDLOCK_LONG=1 in its environment, and a timeout of an hour. The test presets skip it.
+# header, consumer, compat, command, mutants, chaos, examples and bench. Two kinds of tests get another label instead
+# of their folder's:
+#
+# - sim-slow and integration-slow: most schedules, and the suites that wait for failovers or put load on the nodes.
+#   tests/run.sh without arguments skips them.
+# - long: a suite whose name ends in "Long" (TEST(RandomSchedulesLong, ...)). It gets REDLOCK_LONG=1 in its
+#   environment and a timeout of an hour. The test presets skip it.
 
 find_package(GTest REQUIRED)
 include(GoogleTest)
@@ -18,10 +22,12 @@ function(redlock_test_parts name)
   add_library(${name} OBJECT ${ARGN})
   redlock_use(${name} COMPILED)
   target_include_directories(${name} PUBLIC "${CMAKE_CURRENT_SOURCE_DIR}")
+  redlock_unity(${name})
 endfunction()
 
 redlock_test_parts(redlock_scripted_world unit/memory_node.cpp unit/scripted_world.cpp unit/scripted_redlock.cpp
                    unit/hand_driven.cpp)
+target_compile_options(redlock_scripted_world PRIVATE -O0)
 redlock_test_parts(redlock_simulation sim/run.cpp sim/deep/run.cpp)
 
 # Servers load this through LD_PRELOAD. It must not need a sanitizer's runtime, so it links nothing of ours.
@@ -44,9 +50,25 @@ target_compile_definitions(redlock_test_places PRIVATE "REDLOCK_PROJECT_FOLDER=\
 set(redlock_busy 2)
 set(redlock_waiting 1)
 
-# redlock_suite(<label> <timeout> <slots> [<parts>]): builds the folder tests/<label> as one program, with a
-# ctest entry for each test.
+# redlock_each_test(<program> <prefix> <filter> <property>...): adds a ctest entry for each test that matches.
+function(redlock_each_test program prefix filter)
+  # List the tests when ctest starts, not after linking. A program that cannot start then fails a test
+  # instead of the build.
+  gtest_discover_tests(
+    ${program}
+    TEST_PREFIX "${prefix}."
+    TEST_FILTER "${filter}"
+    NO_PRETTY_VALUES
+    DISCOVERY_MODE PRE_TEST
+    DISCOVERY_TIMEOUT 60
+    PROPERTIES ${ARGN})
+endfunction()
+
+# redlock_suite(<label> <timeout> <slots> [<parts>] [SLOW <pattern>...] [TOGETHER <name>]): builds the folder
+# tests/<label> as one program, with a ctest entry for each test. Tests that match a SLOW pattern get the label
+# <label>-slow. Tests that contain the TOGETHER name share one entry and one process.
 function(redlock_suite label timeout_s slots)
+  cmake_parse_arguments(PARSE_ARGV 3 arg "" TOGETHER SLOW)
   file(GLOB_RECURSE sources CONFIGURE_DEPENDS "${label}/*_test.cpp" "${label}/*_parts.cpp")
   if(NOT sources)
     return()
@@ -55,50 +77,53 @@ function(redlock_suite label timeout_s slots)
   set(program redlock_${label}_tests)
   redlock_program(${program} COMPILED ${sources})
   target_include_directories(${program} PRIVATE "${CMAKE_CURRENT_SOURCE_DIR}")
-  target_link_libraries(${program} PRIVATE ${ARGN} GTest::gmock GTest::gtest_main)
-  set_target_properties(${program} PROPERTIES UNITY_BUILD "${REDLOCK_UNITY}" UNITY_BUILD_BATCH_SIZE 8)
-  if(NOT label STREQUAL "sim")
-    # Optimising a test takes longer than running it. The library that it links is still optimised.
-    target_compile_options(${program} PRIVATE -O0)
-  endif()
+  target_link_libraries(${program} PRIVATE ${arg_UNPARSED_ARGUMENTS} GTest::gmock GTest::gtest_main)
+  redlock_unity(${program})
+  # Optimising a test takes longer than running it. The library that it links is still optimised.
+  target_compile_options(${program} PRIVATE -O0)
   add_dependencies(redlock_suites ${program})
 
+  set(others "-*Long.*")
+  redlock_each_test(${program} ${label} "*Long.*" LABELS long TIMEOUT 3600 PROCESSORS ${redlock_busy}
+                    ENVIRONMENT "REDLOCK_LONG=1")
+  if(arg_SLOW)
+    list(JOIN arg_SLOW ":" slow)
+    # The COST makes them start first. If they started last, the other processor would sit idle.
+    redlock_each_test(${program} ${label}-slow "${slow}" LABELS ${label}-slow TIMEOUT 300 PROCESSORS ${slots} COST 10)
+    string(APPEND others ":${slow}")
+  endif()
+  if(arg_TOGETHER)
+    string(APPEND others ":*${arg_TOGETHER}*")
+    add_test(NAME ${label}.${arg_TOGETHER} COMMAND ${program} "--gtest_filter=*${arg_TOGETHER}*-*Long.*" --gtest_brief=1)
+    set_tests_properties(${label}.${arg_TOGETHER} PROPERTIES LABELS ${label} TIMEOUT 600 PROCESSORS ${slots} COST 10)
+  endif()
   if(REDLOCK_SANITIZE AND NOT label STREQUAL "sim")
     # Under a sanitizer, starting the program takes longer than most tests, so each process runs many.
     set(shards 16)
     foreach(shard RANGE 1 ${shards})
       math(EXPR index "${shard} - 1")
-      add_test(NAME ${label}.${shard}_of_${shards} COMMAND ${program} --gtest_filter=-*Long.* --gtest_brief=1)
+      add_test(NAME ${label}.${shard}_of_${shards} COMMAND ${program} "--gtest_filter=${others}" --gtest_brief=1)
       set_tests_properties(
         ${label}.${shard}_of_${shards}
-        PROPERTIES LABELS "${label}" TIMEOUT 600 PROCESSORS ${slots} ENVIRONMENT
+        PROPERTIES LABELS ${label} TIMEOUT 600 PROCESSORS ${slots} ENVIRONMENT
                    "GTEST_TOTAL_SHARDS=${shards};GTEST_SHARD_INDEX=${index}")
     endforeach()
   else()
-    # List the tests when ctest starts, not after linking. A program that cannot start then fails a test
-    # instead of the build.
-    gtest_discover_tests(
-      ${program}
-      TEST_PREFIX "${label}."
-      TEST_FILTER "-*Long.*"
-      NO_PRETTY_VALUES
-      DISCOVERY_MODE PRE_TEST
-      DISCOVERY_TIMEOUT 60
-      PROPERTIES LABELS "${label}" TIMEOUT ${timeout_s} PROCESSORS ${slots})
+    redlock_each_test(${program} ${label} "${others}" LABELS ${label} TIMEOUT ${timeout_s} PROCESSORS ${slots})
   endif()
-  gtest_discover_tests(
-    ${program}
-    TEST_PREFIX "${label}."
-    TEST_FILTER "*Long.*"
-    NO_PRETTY_VALUES
-    DISCOVERY_MODE PRE_TEST
-    DISCOVERY_TIMEOUT 60
-    PROPERTIES LABELS long TIMEOUT 3600 PROCESSORS ${redlock_busy} ENVIRONMENT "REDLOCK_LONG=1")
 endfunction()
 
 redlock_suite(unit 60 ${redlock_busy} redlock_scripted_world redlock_test_places)
-redlock_suite(sim 300 ${redlock_busy} redlock_simulation redlock_test_support redlock_test_places)
-redlock_suite(integration 120 ${redlock_waiting} redlock_test_support redlock_test_places)
+redlock_suite(sim 300 ${redlock_busy} redlock_test_support redlock_test_places SLOW Slow/*)
+# The linker keeps the first copy of an inline function, so the optimised simulators must come before the tests.
+target_link_options(redlock_sim_tests PRIVATE $<TARGET_OBJECTS:redlock_simulation>)
+set_target_properties(redlock_sim_tests PROPERTIES LINK_DEPENDS $<TARGET_OBJECTS:redlock_simulation>)
+# Creating a PostgreSQL cluster takes longer than the tests that use it.
+redlock_suite(
+  integration 120 ${redlock_waiting} redlock_test_support redlock_test_places
+  TOGETHER FencedPostgres
+  SLOW ClusterChaos.* ClusterGrowth.* FencingFaults.* FencingStress.* Flight.* Lists.* Procedure.* RealCluster.*
+       Sentinel.* SentinelFailover.*)
 if(TARGET redlock::tls)
   redlock_suite(tls 120 ${redlock_waiting} redlock_test_support redlock::tls)
 endif()
@@ -123,7 +148,7 @@ endif()
 if(NOT REDLOCK_SANITIZE) # sanitizers replace operator new themselves
   redlock_suite(memory 120 ${redlock_busy} redlock_scripted_world redlock_test_support)
   # The scripted nodes and the real servers cannot share a translation unit.
-  set_target_properties(redlock_memory_tests PROPERTIES UNITY_BUILD OFF)
+  set_source_files_properties(memory/shortage_of_memory_test.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 endif()
 
 if(TARGET redlock_integration_tests)
@@ -143,6 +168,14 @@ add_subdirectory(command)
 add_subdirectory(docs)
 add_subdirectory(mutants)
 add_subdirectory(chaos)
+
+# Builds what the part "suites" of tests/run.sh runs.
+add_custom_target(redlock_gate)
+foreach(name IN ITEMS unit_tests sim_tests integration_tests memory_tests metrics_tests command compat)
+  if(TARGET redlock_${name})
+    add_dependencies(redlock_gate redlock_${name})
+  endif()
+endforeach()
 
 file(GLOB model CONFIGURE_DEPENDS "model/run.sh")
 if(model)

@@ -2,6 +2,7 @@
 # Fault injection on real nodes. One program is both the supervisor and the clients.
 redlock_program(redlock_chaos COMPILED main.cpp client.cpp clients.cpp judge.cpp nodes.cpp plan.cpp section.cpp settings.cpp
                 shared_state.cpp supervisor.cpp)
+redlock_unity(redlock_chaos)
 target_link_libraries(redlock_chaos PRIVATE redlock_test_support)
 target_include_directories(redlock_chaos PRIVATE "${CMAKE_CURRENT_SOURCE_DIR}/..")
 

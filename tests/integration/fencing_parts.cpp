@@ -24,6 +24,7 @@ class WatchedTransport : public hiredis::Transport {
         : hiredis::Transport{Endpoints{uris}.list(), options}, sent_{std::move(sent)} {}
 
     core::Sent send(std::size_t node, std::string_view request) {
+        if (sent_->before_each) sent_->before_each(request);
         const bool is_commit = runs(request, core::commit_script);
         if (is_commit && sent_->before_commit) std::exchange(sent_->before_commit, nullptr)();
         const core::Sent sent = hiredis::Transport::send(node, request);
@@ -54,7 +55,7 @@ void teach(Cluster& nodes) {
 
 Watched::Watched(const std::vector<std::string>& uris, const Options& options,
                  std::chrono::microseconds clock_error)
-    : locks{std::make_unique<WatchedTransport>(uris, options, sent), options, SteeredClock{clock_error}} {}
+    : clock{clock_error}, locks{std::make_unique<WatchedTransport>(uris, options, sent), options, clock} {}
 
 Judgement judge(const std::vector<Acquisition>& history) {
     Judgement judgement{history.size(), 0, 0};

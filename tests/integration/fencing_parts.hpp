@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// Shared by the fencing tests: a transport that counts its requests, a wall clock that the test sets, and the
-// check of a history of tokens.
+// A transport that counts its requests, a clock that the test steers, and the check of a history of tokens.
+// Extend these instead of writing another transport or clock: each new pair compiles the whole library again.
 #pragma once
 
 #include <atomic>
@@ -34,17 +34,36 @@ struct SentRequests {
     std::atomic<std::uint64_t> acquires{0};
     std::atomic<std::uint64_t> commits{0};
     std::function<void()> before_commit;  ///< called once, before the first byte of a second round
+    std::function<void(std::string_view request)> before_each;
 };
 
-/// A LeaseClock whose wall clock is off by an amount that the test sets.
+/// A LeaseClock whose wall clock is off by an amount that the test sets. All copies are suspended together,
+/// and count their readings together.
 class SteeredClock : public LeaseClock {
    public:
     SteeredClock() = default;
     explicit SteeredClock(std::chrono::microseconds error) : error_{error} {}
-    [[nodiscard]] std::int64_t wall_us() const noexcept { return LeaseClock::wall_us() + error_.count(); }
+
+    [[nodiscard]] time_point now() const noexcept {
+        return LeaseClock::now() + std::chrono::nanoseconds{shared_->suspended_ns.load()};
+    }
+    [[nodiscard]] std::int64_t wall_us() const noexcept {
+        // Relaxed, so that the count does not hide a race from ThreadSanitizer.
+        shared_->wall_readings.fetch_add(1, std::memory_order_relaxed);
+        return LeaseClock::wall_us() + error_.count();
+    }
+
+    void suspend_for(std::chrono::nanoseconds time) const { shared_->suspended_ns += time.count(); }
+    [[nodiscard]] std::size_t wall_readings() const { return shared_->wall_readings; }
 
    private:
+    struct Shared {
+        std::atomic<std::int64_t> suspended_ns{0};
+        std::atomic<std::size_t> wall_readings{0};
+    };
+
     std::chrono::microseconds error_{0};
+    std::shared_ptr<Shared> shared_ = std::make_shared<Shared>();
 };
 
 /// hiredis::Transport that records what the library sends.
@@ -77,6 +96,7 @@ void teach(Cluster& nodes);
 
 struct Watched {
     std::shared_ptr<SentRequests> sent = std::make_shared<SentRequests>();
+    SteeredClock clock;
     WatchedRedlock locks;
 
     explicit Watched(const std::vector<std::string>& uris, const Options& options = fencing_options(),

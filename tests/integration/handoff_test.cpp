@@ -61,7 +61,7 @@ class Peer : public testing::Environment {
     }
 };
 
-[[maybe_unused]] const auto* const peer = testing::AddGlobalTestEnvironment(new Peer);
+[[maybe_unused]] const auto* const peer_environment = testing::AddGlobalTestEnvironment(new Peer);
 
 // Starts the other process and talks to it.
 class PeerProcess {

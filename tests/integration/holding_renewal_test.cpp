@@ -126,9 +126,9 @@ TEST(HoldingRenewal, R12_nothing_is_put_back_over_another_holder) {
 }
 
 TEST(HoldingRenewal, If_a_majority_is_killed_the_lock_is_lost_before_another_client_gets_it) {
-    ServerOptions durable;
-    durable.append_only = true;
-    Nodes nodes{5, durable};
+    ServerOptions persistent;
+    persistent.append_only = true;
+    Nodes nodes{5, persistent};
     auto lock = nodes.hold_everywhere(renewing());
     const auto lost = lock.lost();
     Contender contender = another(nodes, lock);

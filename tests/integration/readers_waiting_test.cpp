@@ -35,11 +35,11 @@ class HungWaiter {
    public:
     HungWaiter(Cluster& cluster, const std::string& number, const std::string& life_ms = "60000") {
         const std::string channel = "redlock:" + std::string(40, 'a');
-        const std::string member = channel + " " + number;
+        const std::string entry = channel + " " + number;
         for (RedisServer& node : cluster) {
             listeners_.push_back(std::make_unique<RedisClient>(Address::unix_path(node.socket_path())));
             listeners_.back()->query({"SUBSCRIBE", channel});
-            node.query({"ZADD", "{name}:redlock-queue", "1", member});
+            node.query({"ZADD", "{name}:redlock-queue", "1", entry});
             node.query({"PEXPIRE", "{name}:redlock-queue", life_ms});
         }
     }

@@ -18,7 +18,7 @@ namespace redlock::test {
 namespace {
 
 const std::string password = "Xq7-vaulted-Lm3-Zk9w";
-const std::string user = "Uj4-private-Wm2q";
+const std::string username = "Uj4-private-Wm2q";
 const std::string secret_name = "Rn8-thing-Hk3-Py6k";
 
 // Collects every text that the library produces.
@@ -87,16 +87,16 @@ TEST(Secrets, R31_in_any_part_of_a_bad_URI_are_not_revealed) {
                                          "http://", "REDIS://", "redis:/", "//"};
     const std::vector<std::string> middles{password + "@",
                                            ":" + password + "@",
-                                           user + ":" + password + "@",
-                                           user + ":" + password,
+                                           username + ":" + password + "@",
+                                           username + ":" + password,
                                            ":" + password,
-                                           user + ":" + password + "@@",
-                                           user + ":" + password + "/@",
-                                           user + ":%zz" + password + "@",
-                                           user + ":" + password + "%00@",
-                                           user + ":" + password + " @",
-                                           user + ":" + password + "\n@",
-                                           "redis://" + user + ":" + password + "@"};
+                                           username + ":" + password + "@@",
+                                           username + ":" + password + "/@",
+                                           username + ":%zz" + password + "@",
+                                           username + ":" + password + "%00@",
+                                           username + ":" + password + " @",
+                                           username + ":" + password + "\n@",
+                                           "redis://" + username + ":" + password + "@"};
     const std::vector<std::string> tails{"",
                                          "a",
                                          "a:port",
@@ -130,7 +130,7 @@ TEST(Secrets, R31_in_any_part_of_a_bad_URI_are_not_revealed) {
         }
     }
     EXPECT_GT(refused, 1000U);
-    said.expect_none_of({password, user});
+    said.expect_none_of({password, username});
 }
 
 // Replies like a server that echoes the whole request in each of its errors.
@@ -165,7 +165,7 @@ void use(Said& said, Redlock& locks) {
 TEST(Secrets, R31_that_a_server_echoes_in_its_errors_are_not_revealed) {
     Said said;
     std::vector<std::string> tokens;
-    const std::string named = "NOPERM ACL failure: User " + user + " has no permissions";  // Redis 8
+    const std::string named = "NOPERM ACL failure: User " + username + " has no permissions";  // Redis 8
     for (const std::string code :
          {"ERR", "NOPERM", "WRONGPASS", "BUSY", "READONLY", "NOAUTH", "OOM", "proxy:", named.c_str()}) {
         for (const std::string command :
@@ -180,9 +180,9 @@ TEST(Secrets, R31_that_a_server_echoes_in_its_errors_are_not_revealed) {
                 options.node_timeout = options.connect_timeout = 100ms;
                 std::string uri = node.uri() + "?db=1";
                 if (by_callable) {
-                    options.credentials = [](const Endpoint&) { return Credentials{user, password}; };
+                    options.credentials = [](const Endpoint&) { return Credentials{username, password}; };
                 } else {
-                    uri.insert(uri.find("://") + 3, user + ":" + password + "@");
+                    uri.insert(uri.find("://") + 3, username + ":" + password + "@");
                 }
                 for (const bool fencing : {true, false}) {
                     options.fencing = fencing;
@@ -201,7 +201,7 @@ TEST(Secrets, R31_that_a_server_echoes_in_its_errors_are_not_revealed) {
     EXPECT_GT(tokens.size(), 20U);
     EXPECT_NE(said.text().find("***"), std::string::npos)
         << "the server echoed the secrets, so they must appear masked";
-    said.expect_none_of({password, user, secret_name, "Tk5-Ew8c-Bv3a-Ix7"});
+    said.expect_none_of({password, username, secret_name, "Tk5-Ew8c-Bv3a-Ix7"});
     said.expect_none_of(tokens);
 }
 
@@ -211,33 +211,34 @@ TEST(Secrets, R31_of_users_and_keys_on_a_real_server_are_not_revealed) {
     const auto uri = [&](const std::string& login) {
         return "unix://" + login + "@" + cluster[0].socket_path();
     };
-    cluster[0].query({"ACL", "SETUSER", user, "on", ">" + password, "~other:*", "+@all"});
+    cluster[0].query({"ACL", "SETUSER", username, "on", ">" + password, "~other:*", "+@all"});
     Said said;
     const std::string wrong = "Qa5-Yb7-Kd2-Mf9z";
-    for (const std::string& login :
-         {":" + wrong, user + ":" + wrong, user + "x:" + password, user + ":" + password, ":" + password}) {
+    for (const std::string& login : {":" + wrong, username + ":" + wrong, username + "x:" + password,
+                                     username + ":" + password, ":" + password}) {
         Options options = brisk();
         Redlock locks{{uri(login)}, options};
         use(said, locks);
     }
     for (const std::string right : {"-eval", "-evalsha", "-set", "-info", "-client", "-script", "-@all"}) {
-        cluster[0].query({"ACL", "SETUSER", user, "reset", "on", ">" + password, "~*", "&*", "+@all", right});
-        Redlock locks{{uri(user + ":" + password)}, brisk()};
+        cluster[0].query(
+            {"ACL", "SETUSER", username, "reset", "on", ">" + password, "~*", "&*", "+@all", right});
+        Redlock locks{{uri(username + ":" + password)}, brisk()};
         use(said, locks);
     }
     for (const int kind : {1, 2, 3}) {
         Options options = brisk();
         options.credentials = [=](const Endpoint&) -> Credentials {
-            if (kind == 1) return {user, wrong};
-            if (kind == 2) return {user, password + std::string{1, '\0'}};
-            return {user + std::string(70'000, 'x'), password};
+            if (kind == 1) return {username, wrong};
+            if (kind == 2) return {username, password + std::string{1, '\0'}};
+            return {username + std::string(70'000, 'x'), password};
         };
         Redlock locks{cluster.uris(), options};
         use(said, locks);
     }
     EXPECT_NE(said.text().find("WRONGPASS"), std::string::npos);
     EXPECT_NE(said.text().find("NOPERM"), std::string::npos);
-    said.expect_none_of({password, user, secret_name, wrong});
+    said.expect_none_of({password, username, secret_name, wrong});
 }
 
 TEST(Secrets, R31_of_held_handed_over_and_lost_locks_are_not_revealed) {

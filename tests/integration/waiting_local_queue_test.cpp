@@ -6,34 +6,17 @@
 #include <memory>
 #include <thread>
 
+#include "integration/fencing_parts.hpp"
 #include "integration/waiting_parts.hpp"
-#include "redlock/custom.hpp"
 #include "redlock/handoff.hpp"
-#include "redlock/hiredis/transport.hpp"
 
 namespace redlock::test {
 namespace {
 
-// The wall clock gives each waiter its place, and is read once more for each attempt. So this counts the
-// calls that have begun to wait, and the attempts.
-class CountingClock : public LeaseClock {
-   public:
-    [[nodiscard]] std::int64_t wall_us() const {
-        ++*asked_;
-        return LeaseClock::wall_us();
-    }
-    [[nodiscard]] std::size_t asked() const { return *asked_; }
-
-   private:
-    std::shared_ptr<std::atomic<std::size_t>> asked_ = std::make_shared<std::atomic<std::size_t>>(0);
-};
-
 // Another Redlock holds the resource, and one call already waits in the nodes' queues. From then on only new
-// waiters read the clock.
+// waiters read the wall clock, which gives each its place.
 class WaitingLocalQueue : public testing::Test {
    protected:
-    using Locks = BasicRedlock<hiredis::Transport, CountingClock>;
-
     void SetUp() override {
         held = holding.try_lock("name", 1h).value();
         ASSERT_TRUE(eventually(patience, [&] { return cluster.count_holding("name") == 3; }));
@@ -44,9 +27,9 @@ class WaitingLocalQueue : public testing::Test {
 
     // Starts a waiter. Returns when it is in the local queue.
     [[nodiscard]] auto enter(LockOptions how = for_long) {
-        const auto before = clock.asked();
+        const auto before = client.clock.wall_readings();
         auto waiting = wait_in_thread(locks, "name", std::move(how));
-        EXPECT_TRUE(eventually(patience, [&] { return clock.asked() > before; }));
+        EXPECT_TRUE(eventually(patience, [&] { return client.clock.wall_readings() > before; }));
         return waiting;
     }
 
@@ -70,12 +53,11 @@ class WaitingLocalQueue : public testing::Test {
     }
 
     Cluster cluster{3};
-    CountingClock clock;
     Redlock holding = connect_to(cluster, plain());
-    Locks locks{std::make_unique<hiredis::Transport>(Endpoints{cluster.uris()}.list(), plain()), plain(),
-                clock};
+    Watched client{cluster.uris(), plain()};
+    WatchedRedlock& locks = client.locks;
     std::optional<Lock> held;
-    std::future<Result<Locks::lock_type>> first;
+    std::future<Result<WatchedLock>> first;
 };
 
 TEST_F(WaitingLocalQueue, only_one_of_64_threads_contends) {
@@ -83,7 +65,7 @@ TEST_F(WaitingLocalQueue, only_one_of_64_threads_contends) {
     std::vector<std::thread> crowd;
     std::atomic<std::size_t> failures{0};
     std::atomic<std::size_t> granted{0};
-    const auto before = clock.asked();
+    const auto before = client.clock.wall_readings();
     for (int i = 0; i < 63; ++i) {
         crowd.emplace_back([&] {
             auto lock = locks.lock("name", for_long);
@@ -91,7 +73,7 @@ TEST_F(WaitingLocalQueue, only_one_of_64_threads_contends) {
             if (!lock || !lock->unlock()) ++failures;
         });
     }
-    EXPECT_TRUE(eventually(patience, [&] { return clock.asked() >= before + 63; }));
+    EXPECT_TRUE(eventually(patience, [&] { return client.clock.wall_readings() >= before + 63; }));
     EXPECT_EQ(cluster.command_stat("set"), sets) << "only the first waiter may make attempts";
     EXPECT_TRUE(are_queued(cluster, "name", 1));
     EXPECT_TRUE(held->unlock());
@@ -109,13 +91,13 @@ TEST_F(WaitingLocalQueue, serves_in_the_order_of_arrival) {
     std::vector<std::size_t> order;  // guarded by the lock itself
     std::vector<std::future<bool>> waiting;
     for (std::size_t i = 0; i < 8; ++i) {
-        const auto before = clock.asked();
+        const auto before = client.clock.wall_readings();
         waiting.push_back(std::async(std::launch::async, [&, i] {
             auto lock = locks.lock("name", for_long);
             if (lock) order.push_back(i);
             return lock && lock->unlock();
         }));
-        ASSERT_TRUE(eventually(patience, [&] { return clock.asked() > before; }));
+        ASSERT_TRUE(eventually(patience, [&] { return client.clock.wall_readings() > before; }));
     }
     ASSERT_TRUE(held->unlock());
     ASSERT_TRUE(first.get().value().unlock());
@@ -189,9 +171,9 @@ TEST_F(WaitingLocalQueue, R8_a_stopped_waiter_makes_no_attempt_while_another_thr
     for (int i = 0; i < 500 && !HasFailure(); ++i) {
         auto mine = locks.lock("other", for_long).value();
         std::stop_source stop;
-        const auto before = clock.asked();
+        const auto before = client.clock.wall_readings();
         auto waiting = wait_in_thread(locks, "other", {.ttl = 1h, .wait = 60s, .stop = stop.get_token()});
-        ASSERT_TRUE(eventually(patience, [&] { return clock.asked() > before; }));
+        ASSERT_TRUE(eventually(patience, [&] { return client.clock.wall_readings() > before; }));
         stop.request_stop();
         ASSERT_TRUE(mine.unlock());
         const auto result = waiting.get();

@@ -9,9 +9,8 @@
 #include <iterator>
 #include <thread>
 
+#include "integration/fencing_parts.hpp"
 #include "integration/waiting_parts.hpp"
-#include "redlock/custom.hpp"
-#include "redlock/hiredis/transport.hpp"
 #include "support/child_process.hpp"
 
 namespace redlock::test {
@@ -21,30 +20,18 @@ constexpr const char* task_variable = "REDLOCK_TEST_WAITING";
 constexpr std::size_t attempts_noted = 12;
 using Steady = std::chrono::steady_clock;
 
-// Records when each attempt is sent, which is a SET.
-class NotingTransport : public hiredis::Transport {
-   public:
-    NotingTransport(const std::string& uri, const Options& options)
-        : hiredis::Transport{Endpoints{uri}.list(), options} {}
-
-    redlock::detail::Sent send(std::size_t node, std::string_view request) {
-        if (request.find("SET") != std::string_view::npos) times.push_back(Steady::now());
-        return hiredis::Transport::send(node, request);
-    }
-
-    std::vector<Steady::time_point> times;
-};
-
 std::vector<double> delays_of_attempts(const std::string& uri) {
     Options options = patient();
     options.meta_prefix.clear();  // so that only attempts are sent
     options.notify = false;
     options.fencing = false;
     options.retry = {.base = 60ms, .cap = 60ms, .multiplier = 1, .max_attempts = attempts_noted};
-    auto transport = std::make_unique<NotingTransport>(uri, options);
-    const auto& times = transport->times;
-    BasicRedlock<NotingTransport, LeaseClock> locks{std::move(transport), options};
-    static_cast<void>(locks.lock("name", {.ttl = 1h, .wait = 60s}));
+    std::vector<Steady::time_point> times;
+    Watched client{{uri}, options};
+    client.sent->before_each = [&](std::string_view request) {
+        if (request.find("SET") != std::string_view::npos) times.push_back(Steady::now());
+    };
+    static_cast<void>(client.locks.lock("name", {.ttl = 1h, .wait = 60s}));
     std::vector<double> delays;
     for (std::size_t i = 1; i < times.size(); ++i) {
         delays.push_back(std::chrono::duration<double, std::milli>(times[i] - times[i - 1]).count());

@@ -16,7 +16,7 @@ namespace {
 
 using memory::Source;
 
-struct Way {
+struct Allocator {
     const char* name;
     Source source;
     std::function<void*()> allocate;
@@ -28,7 +28,7 @@ volatile std::size_t size = 64;
 volatile std::size_t alignment = 64;
 const std::align_val_t aligned{64};
 
-const Way ways[] = {
+const Allocator allocators[] = {
     {"malloc", Source::malloc, [] { return std::malloc(size); }},
     {"calloc", Source::malloc, [] { return std::calloc(2, size); }},
     {"realloc", Source::malloc, [] { return std::realloc(nullptr, size); }},
@@ -46,25 +46,25 @@ const Way ways[] = {
 };
 
 TEST(FailingMemory, every_way_to_allocate_is_counted) {
-    for (const Way& way : ways) {
+    for (const Allocator& allocator : allocators) {
         const long before = memory::blocks_in_use();
-        void* memory = way.allocate();
+        void* memory = allocator.allocate();
         const long with_it = memory::blocks_in_use();
-        way.release(memory);
+        allocator.release(memory);
         const long after = memory::blocks_in_use();
-        EXPECT_EQ(with_it - before, 1) << way.name;
-        EXPECT_EQ(after - before, 0) << way.name;
+        EXPECT_EQ(with_it - before, 1) << allocator.name;
+        EXPECT_EQ(after - before, 0) << allocator.name;
     }
 }
 
 TEST(FailingMemory, every_way_to_allocate_fails_on_demand) {
-    for (const Way& way : ways) {
-        memory::fail_after(0, way.source);
-        void* failed = way.allocate();
+    for (const Allocator& allocator : allocators) {
+        memory::fail_after(0, allocator.source);
+        void* failed = allocator.allocate();
         memory::fail_never();
-        EXPECT_TRUE(memory::has_failed()) << way.name;
-        EXPECT_EQ(failed, nullptr) << way.name;
-        way.release(failed);
+        EXPECT_TRUE(memory::has_failed()) << allocator.name;
+        EXPECT_EQ(failed, nullptr) << allocator.name;
+        allocator.release(failed);
     }
 }
 

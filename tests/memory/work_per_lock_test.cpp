@@ -128,16 +128,16 @@ TEST(WorkPerLock, Five_nodes_take_ten_sends_and_no_other_kind_of_call) {
 }
 
 TEST(WorkPerLock, A_recycler_keeps_a_limited_amount_and_frees_it_at_its_end) {
-    constexpr std::size_t size = 1000;
-    constexpr auto kept = static_cast<long>(Recycler::kept_bytes_max / size);
+    constexpr std::size_t block_size = 1000;
+    constexpr auto kept = static_cast<long>(Recycler::kept_bytes_max / block_size);
     std::vector<void*> blocks(2 * kept);
     const long before = memory::blocks_in_use();
     {
         Recycler outer;
         {
             Recycler inner;
-            for (void*& block : blocks) block = Recycler::allocate(size);
-            for (void* block : blocks) Recycler::free(block, size);
+            for (void*& block : blocks) block = Recycler::allocate(block_size);
+            for (void* block : blocks) Recycler::free(block, block_size);
         }
         EXPECT_EQ(memory::blocks_in_use() - before, kept);
     }

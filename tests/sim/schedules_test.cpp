@@ -8,6 +8,7 @@
 #include <cstdio>
 #include <sstream>
 #include <string>
+#include <tuple>
 
 #include "sim/run.hpp"
 #include "support/seed.hpp"
@@ -28,7 +29,20 @@ std::string story_of(const Totals& totals, Broken broken, Depth depth = Depth::m
     return story.str();
 }
 
-// ---- what CI runs: 20,000 schedules, in parts so that they run side by side -------------------------------
+// ---- fixed seeds, in parts so that they run side by side --------------------------------------------------
+// Every run of the tests has the parts "First". Only tests/run.sh --all has the parts "Slow".
+
+struct Part {
+    Depth depth = Depth::messages;
+    std::uint64_t offset = 0;  ///< from the first seed of its kind
+    std::uint64_t count = 0;
+};
+
+std::string name_of_part(const testing::TestParamInfo<Part>& which) {
+    const Part& part = which.param;
+    return std::to_string(part.count) + (part.depth == Depth::streams ? "_deep" : "") + "_from_" +
+           std::to_string(part.offset);
+}
 
 class Schedules : public testing::TestWithParam<std::uint64_t> {};
 
@@ -44,7 +58,8 @@ TEST_P(Schedules, none_of_2000_violates_a_property) {
     }
 }
 
-INSTANTIATE_TEST_SUITE_P(Part, Schedules, testing::Range(std::uint64_t{0}, std::uint64_t{10}));
+INSTANTIATE_TEST_SUITE_P(First, Schedules, testing::Values(0));
+INSTANTIATE_TEST_SUITE_P(Slow, Schedules, testing::Range(std::uint64_t{1}, std::uint64_t{10}));
 
 class DeepSchedules : public testing::TestWithParam<std::uint64_t> {};
 
@@ -61,32 +76,35 @@ TEST_P(DeepSchedules, none_of_500_violates_a_property) {
     }
 }
 
-INSTANTIATE_TEST_SUITE_P(Part, DeepSchedules, testing::Range(std::uint64_t{0}, std::uint64_t{8}));
+INSTANTIATE_TEST_SUITE_P(First, DeepSchedules, testing::Values(0));
+INSTANTIATE_TEST_SUITE_P(Slow, DeepSchedules, testing::Range(std::uint64_t{1}, std::uint64_t{8}));
 
 // Nodes have DELEX or DELIFEQ, and some refuse it (R41).
-class NativeSchedules : public testing::TestWithParam<Depth> {};
+class NativeSchedules : public testing::TestWithParam<Part> {};
 
 TEST_P(NativeSchedules, none_violates_a_property) {
-    const std::uint64_t count = GetParam() == Depth::streams ? 500 : 2000;
-    const Totals totals = run_many({Plan::first_native_seed, count}, Broken::none, GetParam());
-    EXPECT_FALSE(totals.violation) << story_of(totals, Broken::none, GetParam());
+    const auto [depth, offset, count] = GetParam();
+    const Totals totals = run_many({Plan::first_native_seed + offset, count}, Broken::none, depth);
+    EXPECT_FALSE(totals.violation) << story_of(totals, Broken::none, depth);
     EXPECT_TRUE(totals.overlapping.empty());
     EXPECT_GT(totals.native_deletes, totals.schedules);
     EXPECT_GT(totals.native_refusals, totals.schedules);
 }
 
-INSTANTIATE_TEST_SUITE_P(OfBoth, NativeSchedules, testing::Values(Depth::messages, Depth::streams),
-                         [](const auto& which) {
-                             return which.param == Depth::streams ? "streams" : "messages";
-                         });
+INSTANTIATE_TEST_SUITE_P(First, NativeSchedules,
+                         testing::Values(Part{Depth::messages, 0, 400}, Part{Depth::streams, 0, 100}),
+                         name_of_part);
+INSTANTIATE_TEST_SUITE_P(Slow, NativeSchedules,
+                         testing::Values(Part{Depth::messages, 400, 1600}, Part{Depth::streams, 100, 400}),
+                         name_of_part);
 
 // Nodes are clusters whose slots move and whose masters fail over (R42), or old servers replace them (R43).
-class ClusterSchedules : public testing::TestWithParam<std::uint64_t> {};
+class ClusterSchedules : public testing::TestWithParam<Part> {};
 
-TEST_P(ClusterSchedules, none_of_250_violates_a_property) {
-    const Totals totals =
-        run_many({Plan::first_cluster_seed + GetParam() * 250, 250}, Broken::none, Depth::streams);
-    EXPECT_FALSE(totals.violation) << story_of(totals, Broken::none, Depth::streams);
+TEST_P(ClusterSchedules, none_violates_a_property) {
+    const auto [depth, offset, count] = GetParam();
+    const Totals totals = run_many({Plan::first_cluster_seed + offset, count}, Broken::none, depth);
+    EXPECT_FALSE(totals.violation) << story_of(totals, Broken::none, depth);
     EXPECT_TRUE(totals.overlapping.empty());
     EXPECT_GT(totals.acquired, totals.schedules);
     const Redirections& seen = totals.redirections;
@@ -104,24 +122,29 @@ TEST(ClusterSchedule, R25_a_master_that_loses_the_slot_in_a_failover_and_regains
     EXPECT_FALSE(totals.violation) << story_of(totals, Broken::none, Depth::streams);
 }
 
-INSTANTIATE_TEST_SUITE_P(Part, ClusterSchedules, testing::Range(std::uint64_t{0}, std::uint64_t{2}));
+INSTANTIATE_TEST_SUITE_P(First, ClusterSchedules, testing::Values(Part{Depth::streams, 0, 100}),
+                         name_of_part);
+INSTANTIATE_TEST_SUITE_P(Slow, ClusterSchedules, testing::Values(Part{Depth::streams, 100, 400}),
+                         name_of_part);
 
 // Clients also read, share, take permits and hold for a minimum time (R45 to R51).
-class ReaderSchedules : public testing::TestWithParam<Depth> {};
+class ReaderSchedules : public testing::TestWithParam<Part> {};
 
 TEST_P(ReaderSchedules, none_violates_a_property) {
-    const std::uint64_t count = GetParam() == Depth::streams ? 600 : 3000;
-    const Totals totals = run_many({Plan::first_reader_seed, count}, Broken::none, GetParam());
-    EXPECT_FALSE(totals.violation) << story_of(totals, Broken::none, GetParam());
+    const auto [depth, offset, count] = GetParam();
+    const Totals totals = run_many({Plan::first_reader_seed + offset, count}, Broken::none, depth);
+    EXPECT_FALSE(totals.violation) << story_of(totals, Broken::none, depth);
     EXPECT_TRUE(totals.overlapping.empty());
     const ReaderCounts& seen = totals.readers;
     EXPECT_GT(std::min({seen.side_by_side, seen.joined, seen.shares, seen.permits}), count / 10);
 }
 
-INSTANTIATE_TEST_SUITE_P(OfBoth, ReaderSchedules, testing::Values(Depth::messages, Depth::streams),
-                         [](const auto& which) {
-                             return which.param == Depth::streams ? "streams" : "messages";
-                         });
+INSTANTIATE_TEST_SUITE_P(First, ReaderSchedules,
+                         testing::Values(Part{Depth::messages, 0, 1000}, Part{Depth::streams, 0, 200}),
+                         name_of_part);
+INSTANTIATE_TEST_SUITE_P(Slow, ReaderSchedules,
+                         testing::Values(Part{Depth::messages, 1000, 2000}, Part{Depth::streams, 200, 400}),
+                         name_of_part);
 
 // A node refuses EVALSHA, and the script that reads is larger than the socket's buffer. No reply wakes the
 // client.
@@ -174,20 +197,27 @@ TEST(ClusterSchedulesLong, none_of_20000_violates_a_property) {
 
 // ---- assumptions broken on purpose ------------------------------------------------------------------------
 
-class BrokenAssumption : public testing::TestWithParam<Broken> {};
+class BrokenAssumption : public testing::TestWithParam<std::tuple<Broken, Seeds>> {};
 
 TEST_P(BrokenAssumption, violates_only_mutual_exclusion) {
-    const Totals totals = run_many({1, 3000}, GetParam());
+    const auto [broken, seeds] = GetParam();
+    const Totals totals = run_many(seeds, broken);
     EXPECT_FALSE(totals.overlapping.empty()) << "the exclusion check should have found overlapping leases";
-    EXPECT_FALSE(totals.violation) << story_of(totals, GetParam());
+    EXPECT_FALSE(totals.violation) << story_of(totals, broken);
 }
 
-INSTANTIATE_TEST_SUITE_P(Each, BrokenAssumption, testing::Values(Broken::drift, Broken::jump, Broken::memory),
-                         [](const auto& which) {
-                             return which.param == Broken::drift  ? "drift"
-                                    : which.param == Broken::jump ? "jump"
-                                                                  : "memory";
-                         });
+auto each_assumption(Seeds seeds) {
+    return testing::Combine(testing::Values(Broken::drift, Broken::jump, Broken::memory),
+                            testing::Values(seeds));
+}
+
+std::string name_of_assumption(const testing::TestParamInfo<BrokenAssumption::ParamType>& which) {
+    const Broken broken = std::get<Broken>(which.param);
+    return broken == Broken::drift ? "drift" : broken == Broken::jump ? "jump" : "memory";
+}
+
+INSTANTIATE_TEST_SUITE_P(First, BrokenAssumption, each_assumption({1, 600}), name_of_assumption);
+INSTANTIATE_TEST_SUITE_P(Slow, BrokenAssumption, each_assumption({601, 2400}), name_of_assumption);
 
 // ---- the simulator itself ---------------------------------------------------------------------------------
 
@@ -205,7 +235,9 @@ TEST_P(Simulator, gives_the_same_timeline_for_the_same_seed) {
 }
 
 TEST_P(Simulator, makes_a_failing_schedule_smaller) {
-    const Totals totals = run_many({1, 1000}, Broken::memory, GetParam());
+    Totals totals;
+    for (std::uint64_t seed = 1; seed <= 1000 && totals.overlapping.empty(); ++seed)
+        totals = run_many({seed, 1}, Broken::memory, GetParam());
     ASSERT_FALSE(totals.overlapping.empty());
     const Plan plan = plan_of(totals.overlapping.front(), Broken::memory, GetParam());
     const Plan smaller = Shrinker{plan, [](const Outcome& outcome) { return outcome.overlaps > 0; }}.shrink();

@@ -103,7 +103,7 @@ TEST(EventQueue, closing_does_not_wait_forever_for_an_observer_that_hangs) {
     EXPECT_TRUE(slow->hears("closed"));
 }
 
-class ThrowingObserver : public Recorder {
+class ThrowingRecorder : public Recorder {
    public:
     void on_waiting(const WaitingEvent& event) override {
         Recorder::on_waiting(event);
@@ -113,7 +113,7 @@ class ThrowingObserver : public Recorder {
 };
 
 TEST(EventQueue, exceptions_from_an_observer_are_ignored) {
-    const auto throwing = std::make_shared<ThrowingObserver>();
+    const auto throwing = std::make_shared<ThrowingRecorder>();
     const auto queue = detail::make_ref<EventQueue>(throwing);
     for (int i = 0; i < 3; ++i) tell_waiting(*queue);
     queue->close(patience);

@@ -274,17 +274,16 @@ TEST(NodeStatuses, say_how_each_node_is_now) {
     world.clock.advance(1s);
     const auto nodes = locks.nodes();
     ASSERT_EQ(nodes.size(), 5U);
-    using State = NodeStatus::State;
-    EXPECT_EQ(nodes[0].state, State::up);
+    EXPECT_EQ(nodes[0].state, NodeStatus::State::up);
     EXPECT_EQ(nodes[0].role, NodeStatus::Role::master);
     EXPECT_GT(nodes[0].latency.count(), 0);
-    EXPECT_EQ(nodes[1].state, State::down);
+    EXPECT_EQ(nodes[1].state, NodeStatus::State::down);
     EXPECT_NE(nodes[1].detail, "");
-    EXPECT_EQ(nodes[2].state, State::silent);
+    EXPECT_EQ(nodes[2].state, NodeStatus::State::silent);
     EXPECT_GT(nodes[2].unanswered, 0U);
-    EXPECT_EQ(nodes[3].state, State::quarantined);
+    EXPECT_EQ(nodes[3].state, NodeStatus::State::quarantined);
     EXPECT_GT(nodes[3].quarantine, 59min);
-    EXPECT_EQ(nodes[4].state, State::down);
+    EXPECT_EQ(nodes[4].state, NodeStatus::State::down);
     EXPECT_EQ(nodes[4].role, NodeStatus::Role::replica) << nodes[4].detail;
 }
 

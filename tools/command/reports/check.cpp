@@ -64,7 +64,7 @@ std::string other_findings(const redlock::CheckReport& report) {
     return text;
 }
 
-std::string first_line(Status status, const std::string& summary) {
+std::string headline(Status status, const std::string& summary) {
     std::string line = joined({status_names.at(status), ": "});
     for (const char byte : redlock::detail::printable(summary)) {
         line.append(byte == '|' ? "\\x7c" : std::string{byte});  // Nagios reads performance data after a bar
@@ -113,7 +113,7 @@ int print(const Verdict& verdict, bool is_json) {
     if (is_json) {
         std::cout << json::merged(to_json(report), verdict_json(status, summary, voters, quorum)) << '\n';
     } else {
-        std::cout << first_line(status, summary) << report;
+        std::cout << headline(status, summary) << report;
     }
     return status;
 }
@@ -147,7 +147,7 @@ int check_shards(const Settings& settings, std::size_t count, bool is_json) {
 int check_unknown(const std::string& reason, bool is_json) {
     constexpr const char* no_report = R"({"fit":false,"worst":null,"nodes":[],"findings":[]})";
     std::cout << (is_json ? json::merged(no_report, verdict_json(unknown, reason, 0, 0)) + "\n"
-                          : first_line(unknown, reason));
+                          : headline(unknown, reason));
     return unknown;
 }
 

@@ -20,7 +20,7 @@ namespace command {
 namespace {
 
 constexpr std::size_t nodes_max = 1000;
-constexpr std::string_view digits = "0123456789";
+constexpr std::string_view decimal_digits = "0123456789";
 
 bool contains(std::string_view text, std::string_view part) { return text.find(part) != npos; }
 
@@ -32,7 +32,9 @@ std::string lower_case(std::string_view text) {
 
 std::string_view first_word(std::string_view text) { return text.substr(0, text.find_first_of(" \t\n")); }
 
-bool is_number(std::string_view text) { return !text.empty() && text.find_first_not_of(digits) == npos; }
+bool is_number(std::string_view text) {
+    return !text.empty() && text.find_first_not_of(decimal_digits) == npos;
+}
 
 /// Accepts host:port, localhost and IPv4 addresses. Any other lone word could be a heading.
 bool is_address(std::string_view word) {
