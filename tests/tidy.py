@@ -1,66 +1,144 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""Runs clang-tidy on one file, unless the same input has passed before.
+"""Runs clang-tidy on the files whose input has not passed before.
 
-  tidy.py BUILD_FOLDER FILE    takes the compiler flags from the build
-  tidy.py FILE -- FLAG...      for a file that no build on this machine compiles
+  tidy.py [--one-by-one] BUILD_FOLDER FILE...    takes the compiler flags from the build
+  tidy.py FILE... -- FLAG...                     for files that no build on this machine compiles
+
+clang-tidy spends most of its time in the headers that all files share, so it reads the files of one target as one
+text. If that text fails, it reads each of them alone, and that decides. Only --one-by-one finds a using-declaration
+that its own file does not use but a later file does.
 
 The input is the file with all that it includes, its compiler flags, the checks and the version of clang-tidy. Each
 pass leaves an empty file in ${XDG_CACHE_HOME:-~/.cache}/redlock/tidy, which all checkouts share.
 """
 
+import concurrent.futures
+import dataclasses
+import functools
 import hashlib
 import json
 import os
 import pathlib
+import re
 import shlex
 import subprocess
 import sys
+import tempfile
 
 ROOT = pathlib.Path(__file__).resolve().parents[1]
+PASSED = pathlib.Path(os.environ.get("XDG_CACHE_HOME") or pathlib.Path.home() / ".cache") / "redlock" / "tidy"
 
 
-def compilations_in(build, source):
-    """Lists the build's commands for the file, without their output and input, each with its folder."""
+@dataclasses.dataclass(frozen=True)
+class Source:
+    path: pathlib.Path
+    options: tuple  # these tell clang-tidy the compiler flags
+    command: tuple = ()  # the compiler and its flags; empty if clang-tidy has to guess them
+    folder: str = "."  # the command's working directory
+    target: str = ""  # empty if the file must be read alone
+
+
+def sources_in(build, paths, may_join):
     entries = json.loads((build / "compile_commands.json").read_text(encoding="utf-8"))
-    commands = [(shlex.split(entry["command"]), entry["directory"]) for entry in entries
-                if pathlib.Path(entry["file"]).resolve() == source]
-    return [(words[:words.index("-o")], folder) for words, folder in commands]
+    by_path = {pathlib.Path(entry["file"]).resolve(): entry for entry in entries}
+    for path in paths:
+        if path not in by_path:
+            yield Source(path, ("-p", build))
+            continue
+        words = shlex.split(by_path[path]["command"])
+        output = words.index("-o")
+        target = re.search(r"CMakeFiles/([^/]+)[.]dir/", words[output + 1])[1] if may_join else ""
+        yield Source(path, ("-p", build), tuple(words[:output]), by_path[path]["directory"], target)
 
 
-def key_of(source, compilations):
-    """Returns nothing if there is no compilation, because clang-tidy then guesses the flags."""
-    if not compilations:
+@functools.cache
+def tidy_says(*arguments):
+    return subprocess.check_output(["clang-tidy", *arguments], text=True)
+
+
+def checks_for(source):
+    return tidy_says("--dump-config", str(source.path.parent / "any.cpp"), "--")
+
+
+def record_of(source):
+    """Returns the file that records a pass of this input, or nothing if the input is unknown."""
+    if not source.command:
         return None
-    commands = [(["clang-tidy", "--version"], ROOT), (["clang-tidy", "--dump-config", str(source), "--"], ROOT)]
     # Unlike plain preprocessing, this keeps the comments and the macros.
-    commands += [([*words, "-E", "-frewrite-includes", str(source)], folder) for words, folder in compilations]
-    digest = hashlib.sha256()
-    for command, folder in commands:
-        done = subprocess.run(command, cwd=folder, capture_output=True, check=False)
-        if done.returncode != 0:
-            return None
-        digest.update((os.fsencode(" ".join(command)) + done.stdout).replace(os.fsencode(ROOT), b""))
-    return digest.hexdigest()
+    done = subprocess.run([*source.command, "-E", "-frewrite-includes", source.path], cwd=source.folder,
+                          capture_output=True, check=False)
+    if done.returncode != 0:
+        return None
+    settings = os.fsencode("\n".join([tidy_says("--version"), checks_for(source), *source.command, source.target]))
+    return PASSED / hashlib.sha256((settings + done.stdout).replace(os.fsencode(ROOT), b"")).hexdigest()
 
 
-def main():
-    if sys.argv[2] == "--":
-        source, options = pathlib.Path(sys.argv[1]).resolve(), sys.argv[2:]
-        compilations = [(["clang++", *sys.argv[3:]], os.getcwd())]
-    else:
-        build, source = (pathlib.Path(argument).resolve() for argument in sys.argv[1:])
-        options, compilations = ["-p", build], compilations_in(build, source)
-    passed = pathlib.Path(os.environ.get("XDG_CACHE_HOME") or pathlib.Path.home() / ".cache") / "redlock" / "tidy"
-    key = key_of(source, compilations)
-    if key and (passed / key).exists():
-        return 0
-    status = subprocess.run(["clang-tidy", "--quiet", source, *options], check=False).returncode
-    if status == 0 and key and key == key_of(source, compilations):  # the file may have been edited meanwhile
-        passed.mkdir(parents=True, exist_ok=True)
-        (passed / key).touch()
-    return status
+def passes_alone(source):
+    done = subprocess.run(["clang-tidy", "--quiet", source.path, *source.options], check=False,
+                          stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
+    if done.returncode != 0:
+        os.write(1, done.stdout)
+    return done.returncode == 0
+
+
+def pass_together(sources):
+    """Copies the files into one instead of including them, because several checks read only the main file."""
+    first = sources[0]
+    folders = [f"-iquote{folder}" for folder in sorted({source.path.parent for source in sources})]
+    with tempfile.TemporaryDirectory() as scratch:
+        text = pathlib.Path(scratch, "together.cpp")
+        # After an #undef, readability-duplicate-include forgets the earlier includes.
+        text.write_bytes(b"\n#undef REDLOCK_NEXT_FILE\n".join(source.path.read_bytes() for source in sources))
+        done = subprocess.run(["clang-tidy", "--quiet", f"--config={checks_for(first)}", text, "--",
+                               *first.command[1:], *folders], cwd=first.folder, capture_output=True, text=True,
+                              errors="replace", check=False)
+    if done.returncode != 0:
+        finding = re.search(r"error: (.*)", done.stdout)
+        print(f"{first.target}: reading {len(sources)} files one by one, which is slow, because together they give: "
+              f"{finding[1] if finding else done.stderr}", flush=True)
+    return done.returncode == 0
+
+
+def groups_of(sources):
+    """Lists the groups that can be read together, the largest first so that no processor waits at the end."""
+    groups = {}
+    for source in sources:
+        groups.setdefault((source.target or source.path, source.command, checks_for(source)), []).append(source)
+    return sorted(groups.values(), key=lambda group: -sum(source.path.stat().st_size for source in group))
+
+
+def check(sources):
+    """Returns true if all pass."""
+    with concurrent.futures.ThreadPoolExecutor(len(os.sched_getaffinity(0))) as pool:
+        records = dict(zip(sources, pool.map(record_of, sources)))
+        unread = [source for source, record in records.items() if not (record and record.exists())]
+
+        def attempt(group):
+            is_clean = passes_alone(group[0]) if len(group) == 1 else pass_together(group)
+            for source in group:
+                if is_clean and records[source] and records[source] == record_of(source):  # unless edited meanwhile
+                    PASSED.mkdir(parents=True, exist_ok=True)
+                    records[source].touch()
+            return is_clean
+
+        groups = groups_of(unread)
+        failed = [group for group, is_clean in zip(groups, pool.map(attempt, groups)) if not is_clean]
+        alone = list(pool.map(attempt, [[source] for group in failed if len(group) > 1 for source in group]))
+    print(f"clang-tidy read {len(unread)} files; {len(records) - len(unread)} more have passed before")
+    return all(alone) and all(len(group) > 1 for group in failed)
+
+
+def main(arguments):
+    if "--" in arguments:
+        end = arguments.index("--")
+        return check([Source(pathlib.Path(name).resolve(), tuple(arguments[end:]), ("clang++", *arguments[end + 1:]))
+                      for name in arguments[:end]])
+    paths = [pathlib.Path(name).resolve() for name in arguments if name != "--one-by-one"]
+    if len(paths) < 2:
+        sys.exit(__doc__)
+    return check(list(sources_in(paths[0], paths[1:], may_join="--one-by-one" not in arguments)))
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    sys.exit(0 if main(sys.argv[1:]) else 1)
