@@ -3,7 +3,8 @@
 # Builds the tests with g++ and runs them, on Debian or Ubuntu. Installs missing packages first.
 #
 #   tests/run.sh                  unit tests, simulations, and integration tests on private Redis servers
-#   tests/run.sh --all            everything that CI runs: all parts below that are not marked "long"
+#   tests/run.sh --gate           what CI runs for each change: the linters, the sanitizers and every suite
+#   tests/run.sh --all            what CI runs each night, and what a release needs: all parts not marked "long"
 #   tests/run.sh --long           everything, including the tests that take hours
 #   tests/run.sh --leg NAME       only that part (may be repeated)
 #   tests/run.sh --fuzz SECONDS   only the fuzz targets, each for that long
@@ -16,370 +17,16 @@ set -euo pipefail
 cd -- "$(dirname -- "${BASH_SOURCE[0]}")/.."
 fuzz_seconds=
 chaos_seconds=60
-jobs=$(nproc)
-test_slots=$((2 * jobs))  # tests/CMakeLists.txt says which tests take one and which two
 
-# --- the parts -------------------------------------------------------------------------------------------
-
-# --all runs the parts in this order. The function leg_<name> (with _ for -) runs a part, and fails if it
-# does.
-legs_in_order=(format shell python site asan-ubsan tsan-clang fuzz bare matrix packages model tidy tsan posix long main tests chaos)
-declare -A about=(
-    [format]='clang-format on the C++ files'
-    [shell]='shellcheck on the shell scripts'
-    [python]='flake8 on the Python files; mypy on those outside tests'
-    [tidy]='clang-tidy on all headers, the examples and the command'
-    [site]='builds the documentation site and the API reference; warnings fail'
-    [asan-ubsan]='AddressSanitizer and UndefinedBehaviorSanitizer'
-    [tsan-clang]='ThreadSanitizer'
-    [fuzz]='libFuzzer, each target for 15 seconds'
-    [bare]='the two commands of the README, and the packages, in a bare Debian 13: g++ 14, hiredis 1.2, Redis 8'
-    [matrix]='clang++ 19, optimised, with the POSIX calls, Valkey 8 and OpenTelemetry, in a Debian 13 root'
-    [packages]='the Debian packages, the vcpkg port and the Conan recipe'
-    [model]='explores and proves the models of fencing tokens, readers and permits'
-    [tsan]='long: ThreadSanitizer with g++'
-    [posix]='long: all tests with g++ and the POSIX calls instead of those of Linux'
-    [long]='long: tests that take minutes each, all mutants, and other slow checks'
-    [main]='g++: all tests except the model; with micromamba, native releases on Redis 8.8 and Valkey 9.1'
-    [tests]='g++: unit tests, simulations and integration tests'
-    [chaos]='fault injection on real nodes and clients; REDLOCK_CHAOS_SEED repeats an earlier run'
-)
-# The groups in tools/packages.txt that each part needs.
-declare -A needs=(
-    [format]='format'
-    [shell]='shell'
-    [python]='python'
-    [tidy]='build test headers tidy'
-    [site]='docs'
-    [asan-ubsan]='build run test headers servers sanitize'
-    [tsan-clang]='build run test headers servers sanitize'
-    [fuzz]='build test sanitize'
-    [bare]='root'
-    [matrix]='root build test tidy'
-    [packages]='build packages lintian'
-    [model]='build main'
-    [tsan]='build run test headers servers'
-    [posix]='build run test headers servers main'
-    [long]='build run test headers servers main root'
-    [main]='build run test headers servers main'
-    [tests]='build run test'
-    [chaos]='build run test'
-)
-
-leg_format() {
-    # Other versions of clang-format format differently.
-    local wanted=14 found
-    found=$(clang-format --version | sed 's/.*version \([0-9]*\).*/\1/')
-    if [[ $found != "$wanted" ]]; then
-        echo "skipped: this is clang-format $found; the format needs version $wanted"
-        return 0
-    fi
-    find include tests bench examples tools packaging \( -name '*.hpp' -o -name '*.cpp' \) -print0 |
-        xargs -0 -r clang-format --dry-run -Werror && return
-    echo 'clang-format -i FILE fixes it'
-    return 1
-}
-
-leg_shell() {
-    { find bench docs examples tests tools \( -name '*.sh' -o -name '*.bash' \) -print0 && printf '.ci/run\0'; } |
-        xargs -0 shellcheck
-}
-
-# mypy skips these files, which are not fully typed.
-untyped_python='./bench/compare/clients.py
-./bench/compare/compare.py
-./bench/compile_cost/table.py
-./bench/compile_cost/table_test.py
-./bench/report.py
-./bench/report_test.py
-./docs/internals/architecture.py
-./docs/reference.py
-./docs/terminal.py
-./examples/check_metrics.py
-./packaging/conan/conanfile.py
-./packaging/conan/test_package/conanfile.py'
-
-leg_python() {
-    find . -name '*.py' -not -path './build/*' -print0 | xargs -0 flake8
-    # Check one file at a time, because several have the same name.
-    find . -name '*.py' -not -path './build/*' -not -path './tests/*' -print0 |
-        { grep -zvxF "$untyped_python" || true; } |
-        xargs -0 -r -n 1 -P "$jobs" mypy --strict --no-error-summary
-}
-
-# Each version of clang-tidy has different checks.
-has_our_clang_tidy() {
-    local wanted=14 found
-    found=$(clang-tidy --version | sed -n 's/.*version \([0-9]*\).*/\1/p')
-    [[ $found == "$wanted" ]] && return
-    echo "skipped: this is clang-tidy $found; the checks need version $wanted"
-    return 1
-}
-
-leg_tidy() {
-    has_our_clang_tidy || return 0
-    configure dev-clang
-    # Each benchmark includes the whole library and takes half a minute to check.
-    local folders=(examples tools)
-    if [[ $long == yes ]]; then folders+=(bench); fi
-    { printf '%s\0' build/dev-clang/tests/header/all_headers.cpp && new_tests &&
-        find "${folders[@]}" -name '*.cpp' -not -path 'bench/compare/*' -print0; } |
-        xargs -0 -P "$jobs" -n 1 tests/tidy.py build/dev-clang
-}
-
-# Lists the test sources that were added after this commit. clang-tidy checks no other tests.
-new_tests() {
-    local release=69b8ca7
-    if git cat-file -e "$release"; then
-        git diff -z --name-only --diff-filter=A "$release" -- 'tests/*.cpp' ':!*opentelemetry*'
-    else
-        echo 'skipping the tests, because git cannot tell which are new' >&2
-    fi
-}
-
-leg_site() { docs/site.sh; }
-
-leg_model() {
-    ulimit -t 900 # processor time, because in the background it may wait for long
-    tests/model/run.sh || [[ $? -eq 77 ]] # 77: a tool is missing, and CI is not set
-}
-
-leg_bare() { tests/roots/bare.sh 13 --ccache examples tests packages; }
-
-leg_matrix() {
-    tests/matrix/run.sh "$jobs"
-    tidy_opentelemetry
-}
-
-# Debian 12 has no OpenTelemetry, so this takes its headers from the root of the part "matrix".
-tidy_opentelemetry() {
-    local headers=${XDG_CACHE_HOME:-${HOME:-/root}/.cache}/redlock/debian-13/usr/include
-    [[ -d $headers/opentelemetry ]] && has_our_clang_tidy || return 0
-    printf '%s\0' tests/opentelemetry/*.cpp tests/consumer/project/opentelemetry.cpp |
-        xargs -0 -P "$jobs" -I {} tests/tidy.py {} -- -std=c++20 -Iinclude -Itests -DREDLOCK_COMPILED \
-            -DHAVE_ABSEIL -idirafter "$headers"
-}
-
-# The part "bare" builds the default packages, optimised and with g++.
-leg_packages() { CXX=clang++ tests/packages/make.sh shared; }
-
-leg_asan_ubsan() {
-    # clang++ compiles them in a third of the time.
-    local preset=asan-ubsan-clang
-    has_clang_sanitizers || preset=asan-ubsan
-    sanitize "$preset"
-    # The part "fuzz" runs a simulator with both sanitizers.
-    if [[ $long == yes ]]; then
-        build "$preset" redlock_suites
-        run_tests "$preset" -L '^(sim|metrics|fuzz)$'
-    fi
-}
-
-leg_tsan() { sanitize tsan; }
-
-leg_tsan_clang() {
-    local preset=tsan-clang
-    has_clang_sanitizers || preset=tsan
-    sanitize "$preset"
-}
-
-# sanitize <preset>: runs the unit tests and the suites that use sockets or threads.
-sanitize() {
-    local suite targets=()
-    for suite in unit integration tls async asio testing; do targets+=("redlock_${suite}_tests"); done
-    build "$1" "${targets[@]}"
-    without_address_randomness ctest --preset "$1" -j "$test_slots" -L '^(unit|integration|tls|async|asio|testing)$'
-}
-
-# Runs one fuzz target per processor at a time.
-leg_fuzz() {
-    if ! has_clang_fuzzer; then
-        echo 'skipped: clang++ has no libFuzzer here'
-        return 0
-    fi
-    build fuzz redlock_fuzz
-    local program status=0 running=0
-    for program in build/fuzz/tests/fuzz/redlock_fuzz_*; do
-        if [[ $running -ge $jobs ]]; then
-            wait -n || status=1
-            running=$((running - 1))
-        fi
-        fuzz "$program" "${program##*redlock_fuzz_}" &
-        running=$((running + 1))
-    done
-    while [[ $running -gt 0 ]]; do
-        wait -n || status=1
-        running=$((running - 1))
-    done
-    return "$status"
-}
-
-# Runs one target until an input violates a property. The inputs that libFuzzer adds to the corpus stay in
-# build/ for the next run, and a failing input is saved next to them.
-fuzz() {
-    local program=$1 target=$2 status=0
-    mkdir -p "build/fuzz/corpus/$target"
-    "$program" -max_total_time="$fuzz_seconds" -timeout=60 -rss_limit_mb=2048 -print_final_stats=1 \
-        -artifact_prefix="build/fuzz/found-$target-" \
-        "build/fuzz/corpus/$target" "tests/fuzz/corpus/$target" >"build/fuzz/$target.log" 2>&1 || status=1
-    if [[ $status -ne 0 ]]; then
-        grep -v '^#[0-9]' -- "build/fuzz/$target.log" | tail -n 60
-        {
-            printf 'fuzz.%s: ' "$target"
-            grep -a -m 1 -E '^(NOT SO|==[0-9]+== ?ERROR)' -- "build/fuzz/$target.log" | cut -c 1-300 || true
-            grep -a '^Base64' -- "build/fuzz/$target.log" | cut -c 1-2000 || true # the input
-        } >>build/leg-reasons
-    fi
-    printf '%-10s %s\n' "$target" "$(grep -E '(INITED|DONE)' "build/fuzz/$target.log" | tail -n 1)"
-    return "$status"
-}
-
-leg_long() {
-    # Build file by file, because a unity build can hide a missing include.
-    build dev redlock_suites redlock_internal_headers
-    build release redlock_bench  # as in bench/run.sh: g++ gives more warnings at -O3
-    build release-clang all
-    run_tests release-clang -L '^(unit|sim|memory|fuzz)$'
-    ctest --test-dir build/release-clang -j "$test_slots" -L '^long$' --output-on-failure
-    build tsan redlock_integration_tests
-    without_address_randomness ctest --test-dir build/tsan -R 'integration[.]StressLong' --output-on-failure
-    tests/roots/bare.sh 12
-}
-
-leg_main() {
-    build ci all
-    local status=0
-    test_new_servers || status=1
-    run_tests ci -E '^model$'
-    return "$status"
-}
-
-# Debian's servers have neither DELEX nor DELIFEQ, so this runs the tests of those on servers from conda-forge.
-test_new_servers() {
-    if ! command -v micromamba >/dev/null; then
-        echo 'skipped: the tests on Redis 8.8 and Valkey 9.1 need micromamba'
-        return 0
-    fi
-    local package prefix server status=0
-    for package in redis-server=8.8.0 valkey-server=9.1.0; do
-        prefix=${XDG_CACHE_HOME:-${HOME:-/root}/.cache}/redlock/${package/=/-}
-        server=$prefix/bin/${package%=*}
-        if [[ ! -x $server && $setup == no ]]; then
-            echo "skipped: $package is not installed, and --no-setup installs nothing"
-            continue
-        fi
-        echo "native releases on $package"
-        { [[ -x $server ]] || micromamba create -q -y -p "$prefix" --override-channels -c conda-forge "$package"; } &&
-            REDIS_SERVER=$server REDLOCK_EXPECT_NATIVE_RELEASE=1 timeout 300 build/ci/tests/redlock_integration_tests \
-                --gtest_filter='NativeRelease*' --gtest_brief=1 && continue
-        echo "native releases on $package" >>build/leg-reasons
-        status=1
-    done
-    return "$status"
-}
-
-leg_posix() {
-    build posix all
-    run_tests posix
-}
-
-leg_tests() {
-    # The rest of the project may need packages that are not installed.
-    configure ci -DREDLOCK_BUILD_TOOLS=OFF
-    build_targets ci redlock_unit_tests redlock_sim_tests redlock_integration_tests
-    local progress=()
-    if [[ -t 1 ]]; then progress=(--progress); fi # one line instead of a thousand
-    run_tests ci -L '^(unit|sim|integration)$' "${progress[@]}"
-}
-
-leg_chaos() {
-    configure ci -DREDLOCK_BUILD_TOOLS=OFF
-    build_targets ci redlock_chaos
-    build/ci/tests/chaos/redlock_chaos --seconds "$chaos_seconds"
-}
-
-# build <preset> <target>...
-build() {
-    configure "$1"
-    build_targets "$@"
-}
-
-# configure <preset> [cmake argument...]
-# If the compiler in PATH has changed, CMake deletes its cache and configures without the preset's variables, such as
-# the sanitizers. A second run restores them.
-configure() {
-    local log=build/configure-$1.log status
-    for _ in first second; do
-        status=0
-        cmake --preset "$@" >"$log" 2>&1 || status=1
-        grep -q 'require your cache to be deleted' -- "$log" || break
-        status=1
-    done
-    [[ $status -eq 0 ]] || cat -- "$log"
-    return "$status"
-}
-
-# build_targets <preset> <target>...
-build_targets() {
-    local preset=$1
-    shift
-    cmake --build --preset "$preset" --target "$@" -- -k 0 && return
-    # Collect the errors, to repeat them at the end of a long output.
-    cmake --build --preset "$preset" --target "$@" -- -k 0 2>&1 | grep -E '(error|FAILED|Killed)' |
-        cut -c 1-300 | head -n 12 >>build/leg-reasons
-    return 1
-}
-
-# run_tests <preset> [ctest argument...]
-run_tests() {
-    local preset=$1
-    shift
-    ctest --preset "$preset" -j "$test_slots" "$@"
-}
-
-# Prints the failed tests and other failures of the part that has just run.
-reasons_of_failure() {
-    cat -- build/leg-reasons
-    find build -path '*/Testing/Temporary/LastTestsFailed.log' -newer build/leg-began \
-        -exec sed 's/^[0-9]*://' {} +
-    # Under a sanitizer one process runs many tests, so take their names from its output.
-    find build -path 'build/*san*/Testing/Temporary/LastTest.log' -newer build/leg-began \
-        -exec sed -n 's/^\[  FAILED  \] \([^ ,]*[.][^ ,]*\).*/\1/p' {} + | sort -u
-}
-
-# Prints the messages of the first few failed tests.
-first_failures() {
-    find build -path '*/Testing/Temporary/LastTest.log' -newer build/leg-began -exec awk '
-        / Testing: / { name = substr($0, index($0, " Testing: ") + 10) }
-        /: Failure$/ && name != last && count++ < 5 {
-            last = name
-            print "\n" name "\n" $0
-            for (i = 0; i < 6 && (getline line) > 0 && line != ""; ++i) print substr(line, 1, 300)
-        }' {} +
-}
-
-# The package is optional, because not every distribution ships the runtimes separately from clang.
-has_clang_sanitizers() {
-    echo 'int main() {}' | clang++ -fsanitize=thread -x c++ - -o /dev/null 2>/dev/null
-}
-
-# libFuzzer comes with the sanitizer runtimes.
-has_clang_fuzzer() {
-    echo 'extern "C" int LLVMFuzzerTestOneInput(const char*, unsigned long) { return 0; }' |
-        clang++ -fsanitize=fuzzer -x c++ - -o /dev/null 2>/dev/null
-}
-
-# Older ThreadSanitizer runtimes fail if the kernel randomises too many address bits.
-without_address_randomness() {
-    local wrapper=()
-    if setarch -R true 2>/dev/null; then wrapper=(setarch -R); fi
-    "${wrapper[@]}" "$@"
-}
+# shellcheck source=tests/runner/build.sh
+. tests/runner/build.sh
+# shellcheck source=tests/runner/legs.sh
+. tests/runner/legs.sh
 
 # --- parts in the background ----------------------------------------------------------------------------
 
-# These parts only compute and have no deadlines, and the others often leave a processor idle. So --all starts them
-# first, at the lowest priority.
+# These parts only compute and have no deadlines, and the others often leave a processor idle. So --gate and --all
+# start them first, at the lowest priority.
 background_legs=(model tidy)
 declare -A background_pids=()
 
@@ -408,6 +55,16 @@ end_background_legs() {
     for pid in "${background_pids[@]}"; do kill -- "-$pid" 2>/dev/null || true; done
 }
 
+# --- the record for tools/release.sh --------------------------------------------------------------------
+
+# Prints the checkout's commit, or nothing if it has uncommitted changes.
+clean_commit() {
+    local changes
+    if [[ -e .git ]] && changes=$(git status --porcelain 2>/dev/null) && [[ -z $changes ]]; then
+        git rev-parse -q --verify HEAD || true
+    fi
+}
+
 # --- the options ----------------------------------------------------------------------------------------
 
 usage() {
@@ -421,10 +78,12 @@ usage() {
 
 legs=()
 setup=yes
+gate=no
 all=no
 long=no
 while [[ $# -gt 0 ]]; do
     case $1 in
+    --gate) gate=yes ;;
     --all) all=yes ;;
     --long) all=yes long=yes ;;
     --no-setup) setup=no ;;
@@ -471,18 +130,25 @@ if [[ -z $fuzz_seconds ]]; then
     [[ $long == no ]] || fuzz_seconds=120
 fi
 
-if [[ ${#legs[@]} -eq 0 && $all == no ]]; then
-    legs=(tests)
-    echo 'The first run takes about ten minutes on two cores, mostly for installing and compiling.'
-elif [[ ${#legs[@]} -eq 0 ]]; then
+is_whole=no # whether this run is all that a release needs
+if [[ ${#legs[@]} -gt 0 ]]; then
+    : # named parts override --gate and --all
+elif [[ $all == yes ]]; then
+    is_whole=yes
     for leg in "${legs_in_order[@]}"; do
         case $leg in
-        tests | chaos) ;; # main includes these
+        suites | tests | chaos) ;; # main includes these
         tsan | posix | long) [[ $long == no ]] || legs+=("$leg") ;;
         *) legs+=("$leg") ;;
         esac
     done
-    echo 'This takes about 40 minutes on two cores, and twice as long with an empty compiler cache.'
+    [[ $long == yes ]] || echo 'With empty caches, this takes about an hour on two cores.'
+elif [[ $gate == yes ]]; then
+    legs=("${gate_legs[@]}")
+    echo 'With empty caches, this takes up to 25 minutes on two cores.'
+else
+    legs=(tests)
+    echo 'The first run takes about 7 minutes on two cores, mostly for installing and compiling.'
 fi
 
 # --- running the parts ----------------------------------------------------------------------------------
@@ -501,8 +167,12 @@ failed=()
 reasons=()
 said=()
 mkdir -p build
+if [[ $is_whole == yes ]]; then
+    rm -f build/all-passed
+    tested_commit=$(clean_commit)
+fi
 for leg in "${background_legs[@]}"; do
-    if [[ $all == yes && " ${legs[*]} " == *" $leg "* ]]; then start_in_background "$leg"; fi
+    if [[ ($gate == yes || $all == yes) && " ${legs[*]} " == *" $leg "* ]]; then start_in_background "$leg"; fi
 done
 for index in "${!legs[@]}"; do
     leg=${legs[$index]}
@@ -539,3 +209,4 @@ if [[ ${#failed[@]} -gt 0 ]]; then
     [[ ${#said[@]} -eq 0 ]] || printf '%s\n' "${said[@]}"
     exit 1
 fi
+if [[ -n ${tested_commit:-} && $tested_commit == "$(clean_commit)" ]]; then echo "$tested_commit" >build/all-passed; fi

@@ -4,7 +4,8 @@
 #
 #   tools/release.sh set X.Y.Z    writes a new version everywhere
 #   tools/release.sh versions     fails if a file's version differs from the header's
-#   tools/release.sh check        checks that this commit can be released: versions, changelog, clean tree, unused tag
+#   tools/release.sh check        checks that this commit can be released: versions, changelog, clean tree, unused tag,
+#                                 and a green tests/run.sh --all
 #   tools/release.sh build [URL [ARCHIVE_URL]]
 #                                 writes the source archive, the single header, their checksums and the recipes for
 #                                 vcpkg and Conan Center to build/dist/X.Y.Z
@@ -94,8 +95,12 @@ check_release() {
     version=$(version_of_header)
     check_versions || exit 1
     grep -qE "^## $version – [0-9]{4}-[0-9]{2}-[0-9]{2}\$" CHANGELOG.md || fail "the section $version of CHANGELOG.md has no date"
+    [[ $(grep -m 1 '^## ' CHANGELOG.md) == "## $version "* ]] ||
+        fail "CHANGELOG.md has a section above $version: run tools/release.sh set with the new version"
     check_clean
     ! git rev-parse -q --verify "refs/tags/v$version" >/dev/null || fail "the tag v$version exists already"
+    [[ $(cat build/all-passed 2>/dev/null) == "$(git rev-parse HEAD)" ]] ||
+        fail 'tests/run.sh --all has not passed on this commit: run it in this checkout'
 }
 
 # Prints the web address of the remote "origin", without a login. Prints nothing if it is missing or a local path.
@@ -167,7 +172,7 @@ set) set_version "${2:-}" ;;
 versions) check_versions ;;
 check)
     check_release
-    echo 'release: all is well; after a green tests/run.sh --all: tools/release.sh tag'
+    echo 'release: all is well; next: tools/release.sh tag'
     ;;
 build) build_release "${@:2}" ;;
 tag) tag_release "${@:2}" ;;

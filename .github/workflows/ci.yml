@@ -1,17 +1,20 @@
 # SPDX-License-Identifier: Apache-2.0
-# Runs the same checks as .ci/run does locally.
+# Runs the gate for each change, and all checks each night or on request.
 name: ci
 
 on:
   push:
     branches: [main]
   pull_request:
+  schedule:
+    - cron: "17 2 * * *"
+  workflow_dispatch:
 
 permissions:
   contents: read
 
 concurrency:
-  group: ${{ github.workflow }}-${{ github.ref }}
+  group: ${{ github.workflow }}-${{ github.event_name }}-${{ github.ref }}
   cancel-in-progress: true
 
 jobs:
@@ -33,7 +36,7 @@ jobs:
     name: ${{ matrix.name }}
     runs-on: ${{ matrix.runner }}
     container: ${{ matrix.container }}
-    timeout-minutes: 90
+    timeout-minutes: ${{ (github.event_name == 'push' || github.event_name == 'pull_request') && 90 || 180 }}
     steps:
       # Without git the checkout is a tarball, which has no history.
       - if: matrix.container
@@ -44,4 +47,7 @@ jobs:
       - uses: actions/checkout@v4
         with:
           fetch-depth: 0 # tests/compat builds earlier releases, and clang-tidy reads only newer tests
-      - run: .ci/run
+      - if: github.event_name == 'push' || github.event_name == 'pull_request'
+        run: .ci/run
+      - if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
+        run: .ci/run --all

@@ -16,7 +16,7 @@ cmake --preset matrix "$REDLOCK_CMAKE_FLAG" >build/configure.log 2>&1 || {
     cat -- build/configure.log
     exit 1
 }
-cmake --build build/matrix --target example_testing_catch2 \
+cmake --build build/matrix --target example_testing_catch2 redlock_compat_release_0_3_opentelemetry \
     redlock_{header,unit,sim,integration,tls,async,asio,testing,memory,opentelemetry}_tests -- -j "$jobs" -k 0
 
 status=0
@@ -27,8 +27,8 @@ run_tests() {
     # The next ctest would overwrite the log, from which tests/run.sh quotes the failures.
     mv -- build/matrix/Testing "$(mktemp -d build/failed.XXXXXX)"
 }
-run_tests -L '^(header|unit|integration|tls|async|asio|testing|memory)$'
+run_tests -L '^(header|unit|integration|integration-slow|tls|async|asio|testing|memory)$'
 run_tests -L '^opentelemetry$'
-run_tests -R 'AgainstRedis|^examples[.]testing[.]catch2$|^consumer[.]opentelemetry$'
+run_tests -R 'AgainstRedis|^examples[.]testing[.]catch2$|^(consumer[.]|compat[.].*_)opentelemetry$'
 CXX=clang++ tests/consumer/check.sh module build/module || status=1
 exit "$status"

@@ -11,6 +11,7 @@ mkdir -p -- "$1/my repository"
 out=$(cd -- "$1" && pwd)
 cd -- "$source_dir"
 cp -R -- .gitignore CMakeLists.txt LICENSE cmake include packaging src tools "$out/my repository"
+cp -R --parents -- tests/run.sh tests/runner "$out/my repository"
 cd -- "$out/my repository"
 
 # Neither the caller's repository nor the caller's settings may be used.
@@ -36,6 +37,14 @@ refuses() {
     [[ $(git tag) == "$tags" ]] || fail "tagged despite: $output"
 }
 
+# run_all <command> [argument...]: runs tests/run.sh --all, whose only part here is the command.
+run_all() { ONLY=$1 tests/run.sh --all --no-setup "${@:2}" >/dev/null; }
+cat >tests/runner/legs.sh <<'END'
+legs_in_order=(only)
+declare -A about=([only]='a stand-in')
+leg_only() { $ONLY; }
+END
+
 url=https://host.invalid/team/redlock
 dist=build/dist/7.8.9
 archive=redlock-7.8.9.tar.gz
@@ -45,10 +54,31 @@ git add -A
 git commit -q -m 'Prepare'
 
 refuses 'has no date' tag "$url"
+printf '## 7.9.0 – unreleased\n## 7.8.9 – 2030-01-02\n' >CHANGELOG.md
+refuses 'has a section above 7.8.9' tag "$url"
 echo '## 7.8.9 – 2030-01-02' >CHANGELOG.md
 refuses 'uncommitted changes' tag "$url"
 refuses 'uncommitted changes' build "$url"
 git commit -q -a -m 'Date'
+
+# Only a whole, green run of --all on the unchanged commit allows the tag.
+untested='--all has not passed on this commit'
+refuses "$untested" check
+run_all 'true'
+git commit -q --allow-empty -m 'Change'
+refuses "$untested" tag "$url"
+run_all 'true' --leg only
+refuses "$untested" tag "$url"
+run_all 'touch edited' && rm edited
+refuses "$untested" tag "$url"
+touch edited && run_all 'rm edited'
+refuses "$untested" tag "$url"
+run_all 'true'
+tools/release.sh check >/dev/null
+! run_all 'false' || fail 'a part failed, but the run passed'
+refuses "$untested" tag "$url"
+run_all 'true'
+
 refuses "needs the project's URL" tag
 refuses 'not a plain URL' tag 'https://host.invalid/a"b'
 refuses 'not a plain URL' tag 'https://me:secret@host.invalid/redlock'
@@ -71,6 +101,7 @@ done
 git clone -q . ../clone
 git -C ../clone config tar.umask 077
 git -C ../clone config core.autocrlf true
+(cd ../clone && run_all 'true')
 (umask 077 && TZ=Asia/Tokyo ../clone/tools/release.sh tag "$url/" >/dev/null)
 diff -r -- "$dist" "../clone/$dist" || fail 'the release is not reproducible'
 [[ -z $(git tag) ]] || fail 'the clone pushed its tag'

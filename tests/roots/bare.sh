@@ -8,7 +8,7 @@
 #   --ccache    "tests" and "packages" reuse what earlier runs compiled, so their times are not a newcomer's. A missing
 #               package still fails them. The cache is in ${XDG_CACHE_HOME:-~/.cache}/redlock
 #   examples    ./examples/run.sh, which must install once, and neither install nor compile when it runs again
-#   tests       ./tests/run.sh, and the strict warnings, which differ between versions of g++
+#   tests       ./tests/run.sh, and then the slow tests and the strict warnings, which differ between versions of g++
 #   packages    builds the Debian packages, installs them, and uses them
 #
 # Without a name, it runs all three. It prints how long each takes, or "skipped: <why>" if no root can be
@@ -34,7 +34,7 @@ fi
 
 declare -A commands=(
     [examples]='./examples/run.sh'
-    [tests]='./tests/run.sh && cmake --build build/ci --target redlock_strict_warnings'
+    [tests]='./tests/run.sh'
     [packages]='tools/setup.sh build packages && tests/packages/make.sh && tests/packages/use.sh build/packages'
 )
 for name in "$@"; do
@@ -93,6 +93,15 @@ check_examples() {
     [[ $(list_built) == "$built" ]] || fail 'the second run built something'
 }
 
+check_tests() {
+    local began=$SECONDS
+    run_part tests
+    times+=("Debian $debian, tests: ./tests/run.sh took $((SECONDS - began)) s")
+    # shellcheck disable=SC2016  # for the inner shell to expand
+    in_root "$folder/root" bash -c 'cd /redlock && cmake --build build/ci --target redlock_strict_warnings &&
+        ctest --preset ci -j "$((2 * $(nproc)))" -L slow'
+}
+
 times=()
 for name in "$@"; do
     # Each part starts from a fresh checkout, but keeps the packages that earlier parts installed.
@@ -101,7 +110,11 @@ for name in "$@"; do
     if [[ -n ${compiler_cache:-} && $name != examples ]]; then in_root "$folder/root" /redlock/tools/setup.sh cache; fi
     printf '\n--- Debian %s: %s\n' "$debian" "${commands[$name]}"
     began=$SECONDS
-    if [[ $name == examples ]]; then check_examples; else run_part "$name"; fi
+    case $name in
+    examples) check_examples ;;
+    tests) check_tests ;;
+    *) run_part "$name" ;;
+    esac
     times+=("Debian $debian, $name: $((SECONDS - began)) s")
 done
 printf '%s\n' "${times[@]}"

@@ -1,0 +1,291 @@
+# shellcheck shell=bash disable=SC2034,SC2154  # tests/run.sh sets the options and reads the tables
+# SPDX-License-Identifier: Apache-2.0
+# The parts of tests/run.sh.
+
+# --all runs the parts in this order. The function leg_<name> (with _ for -) runs a part, and fails if it
+# does.
+legs_in_order=(format shell python site asan-ubsan tsan-clang fuzz bare matrix packages model tidy tsan posix long main suites tests chaos)
+gate_legs=(format shell python asan-ubsan tsan-clang tidy suites)
+declare -A about=(
+    [format]='clang-format on the C++ files'
+    [shell]='shellcheck on the shell scripts'
+    [python]='flake8 on the Python files; mypy on those outside tests'
+    [tidy]='clang-tidy on all headers, the examples and the command'
+    [site]='builds the documentation site and the API reference; warnings fail'
+    [asan-ubsan]='AddressSanitizer and UndefinedBehaviorSanitizer'
+    [tsan-clang]='ThreadSanitizer'
+    [fuzz]='libFuzzer, each target for 15 seconds'
+    [bare]='the two commands of the README, and the packages, in a bare Debian 13: g++ 14, hiredis 1.2, Redis 8'
+    [matrix]='clang++ 19, optimised, with the POSIX calls, Valkey 8 and OpenTelemetry, in a Debian 13 root'
+    [packages]='the Debian packages, the vcpkg port and the Conan recipe'
+    [model]='explores and proves the models of fencing tokens, readers and permits'
+    [tsan]='long: ThreadSanitizer with g++'
+    [posix]='long: all tests with g++ and the POSIX calls instead of those of Linux'
+    [long]='long: tests that take minutes each, all mutants, and other slow checks'
+    [main]='g++: all tests except the model; with micromamba, native releases on Redis 8.8 and Valkey 9.1'
+    [suites]='g++: the suites, the command, the documents, the frozen programs, the last release and find_package'
+    [tests]='g++: unit tests, simulations and integration tests'
+    [chaos]='fault injection on real nodes and clients; REDLOCK_CHAOS_SEED repeats an earlier run'
+)
+# The groups in tools/packages.txt that each part needs.
+declare -A needs=(
+    [format]='format'
+    [shell]='shell'
+    [python]='python'
+    [tidy]='build test headers tidy'
+    [site]='docs'
+    [asan-ubsan]='build run test headers servers sanitize'
+    [tsan-clang]='build run test headers servers sanitize'
+    [fuzz]='build test sanitize'
+    [bare]='root'
+    [matrix]='root build test tidy'
+    [packages]='build packages lintian'
+    [model]='build main'
+    [tsan]='build run test headers servers'
+    [posix]='build run test headers servers main'
+    [long]='build run test headers servers main root'
+    [main]='build run test headers servers main'
+    [suites]='build run test headers servers main'
+    [tests]='build run test'
+    [chaos]='build run test'
+)
+
+leg_format() {
+    # Other versions of clang-format format differently.
+    local wanted=14 found
+    found=$(clang-format --version | sed 's/.*version \([0-9]*\).*/\1/')
+    if [[ $found != "$wanted" ]]; then
+        echo "skipped: this is clang-format $found; the format needs version $wanted"
+        return 0
+    fi
+    find include tests bench examples tools packaging \( -name '*.hpp' -o -name '*.cpp' \) -print0 |
+        xargs -0 -r clang-format --dry-run -Werror && return
+    echo 'clang-format -i FILE fixes it'
+    return 1
+}
+
+leg_shell() {
+    { find bench docs examples tests tools \( -name '*.sh' -o -name '*.bash' \) -print0 && printf '.ci/run\0'; } |
+        xargs -0 shellcheck
+}
+
+# mypy skips these files, which are not fully typed.
+untyped_python='./bench/compare/clients.py
+./bench/compare/compare.py
+./bench/compile_cost/table.py
+./bench/compile_cost/table_test.py
+./bench/report.py
+./bench/report_test.py
+./docs/internals/architecture.py
+./docs/reference.py
+./docs/terminal.py
+./examples/check_metrics.py
+./packaging/conan/conanfile.py
+./packaging/conan/test_package/conanfile.py'
+
+leg_python() {
+    find . -name '*.py' -not -path './build/*' -print0 | xargs -0 flake8
+    # Check one file at a time, because several have the same name.
+    find . -name '*.py' -not -path './build/*' -not -path './tests/*' -print0 |
+        { grep -zvxF "$untyped_python" || true; } |
+        xargs -0 -r -n 1 -P "$jobs" mypy --strict --no-error-summary
+}
+
+# Each version of clang-tidy has different checks.
+has_our_clang_tidy() {
+    local wanted=14 found
+    found=$(clang-tidy --version | sed -n 's/.*version \([0-9]*\).*/\1/p')
+    [[ $found == "$wanted" ]] && return
+    echo "skipped: this is clang-tidy $found; the checks need version $wanted"
+    return 1
+}
+
+leg_tidy() {
+    has_our_clang_tidy || return 0
+    configure dev-clang
+    # Each benchmark includes the whole library and takes half a minute to check.
+    local folders=(examples tools) options=()
+    if [[ $long == yes ]]; then folders+=(bench) options=(--one-by-one); fi
+    { printf '%s\0' build/dev-clang/tests/header/all_headers.cpp && new_tests &&
+        find "${folders[@]}" -name '*.cpp' -not -path 'bench/compare/*' -print0; } |
+        xargs -0 tests/tidy.py "${options[@]}" build/dev-clang
+}
+
+# Lists the test sources that were added after this commit. clang-tidy checks no other tests.
+new_tests() {
+    local release=69b8ca7
+    if git cat-file -e "$release"; then
+        git diff -z --name-only --diff-filter=A "$release" -- 'tests/*.cpp' ':!*opentelemetry*'
+    else
+        echo 'skipping the tests, because git cannot tell which are new' >&2
+    fi
+}
+
+leg_site() { docs/site.sh; }
+
+leg_model() {
+    ulimit -t 900 # processor time, because in the background it may wait for long
+    tests/model/run.sh || [[ $? -eq 77 ]] # 77: a tool is missing, and CI is not set
+}
+
+leg_bare() { tests/roots/bare.sh 13 --ccache examples tests packages; }
+
+leg_matrix() {
+    tests/matrix/run.sh "$jobs"
+    tidy_opentelemetry
+}
+
+# Debian 12 has no OpenTelemetry, so this takes its headers from the root of the part "matrix".
+tidy_opentelemetry() {
+    local headers=${XDG_CACHE_HOME:-${HOME:-/root}/.cache}/redlock/debian-13/usr/include
+    [[ -d $headers/opentelemetry ]] && has_our_clang_tidy || return 0
+    tests/tidy.py tests/opentelemetry/*.cpp tests/compat/*_opentelemetry.cpp tests/consumer/project/opentelemetry.cpp \
+        -- -std=c++20 -Iinclude -Itests -DREDLOCK_COMPILED -DHAVE_ABSEIL -idirafter "$headers"
+}
+
+# The part "bare" builds the default packages, optimised and with g++.
+leg_packages() { CXX=clang++ tests/packages/make.sh shared; }
+
+leg_asan_ubsan() {
+    # clang++ compiles them in a third of the time.
+    local preset=asan-ubsan-clang
+    has_clang_sanitizers || preset=asan-ubsan
+    sanitize "$preset"
+    # The part "fuzz" runs a simulator with both sanitizers.
+    if [[ $long == yes ]]; then
+        build "$preset" redlock_suites
+        run_tests "$preset" -L '^(sim|sim-slow|metrics|fuzz)$'
+    fi
+}
+
+leg_tsan() { sanitize tsan; }
+
+leg_tsan_clang() {
+    local preset=tsan-clang
+    has_clang_sanitizers || preset=tsan
+    sanitize "$preset"
+}
+
+# sanitize <preset>: runs the unit tests and the suites that use sockets or threads.
+sanitize() {
+    local suite targets=()
+    for suite in unit integration tls async asio testing; do targets+=("redlock_${suite}_tests"); done
+    build "$1" "${targets[@]}"
+    without_address_randomness ctest --preset "$1" -j "$test_slots" \
+        -L '^(unit|integration|integration-slow|tls|async|asio|testing)$'
+}
+
+# Runs one fuzz target per processor at a time.
+leg_fuzz() {
+    if ! has_clang_fuzzer; then
+        echo 'skipped: clang++ has no libFuzzer here'
+        return 0
+    fi
+    build fuzz redlock_fuzz
+    local program status=0 running=0
+    for program in build/fuzz/tests/fuzz/redlock_fuzz_*; do
+        if [[ $running -ge $jobs ]]; then
+            wait -n || status=1
+            running=$((running - 1))
+        fi
+        fuzz "$program" "${program##*redlock_fuzz_}" &
+        running=$((running + 1))
+    done
+    while [[ $running -gt 0 ]]; do
+        wait -n || status=1
+        running=$((running - 1))
+    done
+    return "$status"
+}
+
+# Runs one target until an input violates a property. The inputs that libFuzzer adds to the corpus stay in
+# build/ for the next run, and a failing input is saved next to them.
+fuzz() {
+    local program=$1 target=$2 status=0
+    mkdir -p "build/fuzz/corpus/$target"
+    "$program" -max_total_time="$fuzz_seconds" -timeout=60 -rss_limit_mb=2048 -print_final_stats=1 \
+        -artifact_prefix="build/fuzz/found-$target-" \
+        "build/fuzz/corpus/$target" "tests/fuzz/corpus/$target" >"build/fuzz/$target.log" 2>&1 || status=1
+    if [[ $status -ne 0 ]]; then
+        grep -v '^#[0-9]' -- "build/fuzz/$target.log" | tail -n 60
+        {
+            printf 'fuzz.%s: ' "$target"
+            grep -a -m 1 -E '^(NOT SO|==[0-9]+== ?ERROR)' -- "build/fuzz/$target.log" | cut -c 1-300 || true
+            grep -a '^Base64' -- "build/fuzz/$target.log" | cut -c 1-2000 || true # the input
+        } >>build/leg-reasons
+    fi
+    printf '%-10s %s\n' "$target" "$(grep -E '(INITED|DONE)' "build/fuzz/$target.log" | tail -n 1)"
+    return "$status"
+}
+
+leg_long() {
+    # Build file by file, because a unity build can hide a missing include.
+    build dev redlock_suites redlock_internal_headers
+    build release redlock_bench  # as in bench/run.sh: g++ gives more warnings at -O3
+    build release-clang all
+    run_tests release-clang -L '^(unit|sim|sim-slow|memory|fuzz)$'
+    ctest --test-dir build/release-clang -j "$test_slots" -L '^long$' --output-on-failure
+    build tsan redlock_integration_tests
+    without_address_randomness ctest --test-dir build/tsan -R 'integration[.]StressLong' --output-on-failure
+    tests/roots/bare.sh 12
+}
+
+leg_main() {
+    build ci all
+    local status=0
+    test_new_servers || status=1
+    run_tests ci -E '^model$'
+    return "$status"
+}
+
+# Debian's servers have neither DELEX nor DELIFEQ, so this runs the tests of those on servers from conda-forge.
+test_new_servers() {
+    if ! command -v micromamba >/dev/null; then
+        echo 'skipped: the tests on Redis 8.8 and Valkey 9.1 need micromamba'
+        return 0
+    fi
+    local package prefix server status=0
+    for package in redis-server=8.8.0 valkey-server=9.1.0; do
+        prefix=${XDG_CACHE_HOME:-${HOME:-/root}/.cache}/redlock/${package/=/-}
+        server=$prefix/bin/${package%=*}
+        if [[ ! -x $server && $setup == no ]]; then
+            echo "skipped: $package is not installed, and --no-setup installs nothing"
+            continue
+        fi
+        echo "native releases on $package"
+        { [[ -x $server ]] || micromamba create -q -y -p "$prefix" --override-channels -c conda-forge "$package"; } &&
+            REDIS_SERVER=$server REDLOCK_EXPECT_NATIVE_RELEASE=1 timeout 300 build/ci/tests/redlock_integration_tests \
+                --gtest_filter='NativeRelease*' --gtest_brief=1 && continue
+        echo "native releases on $package" >>build/leg-reasons
+        status=1
+    done
+    return "$status"
+}
+
+# The sanitizers' builds run the other suites: TLS, asynchronous calls, Asio and test nodes.
+leg_suites() {
+    build ci redlock_gate
+    local names='(unit|sim|integration|memory|metrics|command|docs|header)[.].*|readme|mutants.list'
+    names+='|consumer.find_package|compat.(release_.*|programs_are_unchanged|.*_a76b7b8)'
+    run_tests ci -R "^($names)$" -E '^header.each_alone_and_all_linked$'
+}
+
+leg_posix() {
+    build posix all
+    run_tests posix
+}
+
+leg_tests() {
+    # The rest of the project may need packages that are not installed.
+    configure ci -DREDLOCK_BUILD_TOOLS=OFF
+    build_targets ci redlock_unit_tests redlock_sim_tests redlock_integration_tests
+    local progress=()
+    if [[ -t 1 ]]; then progress=(--progress); fi # one line instead of a thousand
+    run_tests ci -L '^(unit|sim|integration)$' "${progress[@]}"
+}
+
+leg_chaos() {
+    configure ci -DREDLOCK_BUILD_TOOLS=OFF
+    build_targets ci redlock_chaos
+    build/ci/tests/chaos/redlock_chaos --seconds "$chaos_seconds"
+}
