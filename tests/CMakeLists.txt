@@ -3,8 +3,8 @@
 # suites use the compiled library if it is built. header/ and consumer/ test header-only use.
 #
 # Labels: unit, sim, integration, tls, async, asio, testing, metrics, opentelemetry, memory, fuzz, model,
-# header, consumer, compat, command, mutants, chaos, examples and bench. Two kinds of tests get another label instead
-# of their folder's:
+# unsanitized, header, consumer, compat, command, mutants, chaos, examples and bench. Two kinds of tests get another
+# label instead of their folder's:
 #
 # - sim-slow and integration-slow: most schedules, and the suites that wait for failovers or put load on the nodes.
 #   tests/run.sh without arguments skips them.
@@ -99,7 +99,10 @@ function(redlock_suite label timeout_s slots)
   endif()
   if(REDLOCK_SANITIZE AND NOT label STREQUAL "sim")
     # Under a sanitizer, starting the program takes longer than most tests, so each process runs many.
-    set(shards 16)
+    set(shards 4)
+    if(label STREQUAL "integration")
+      set(shards 16)
+    endif()
     foreach(shard RANGE 1 ${shards})
       math(EXPR index "${shard} - 1")
       add_test(NAME ${label}.${shard}_of_${shards} COMMAND ${program} "--gtest_filter=${others}" --gtest_brief=1)
@@ -113,17 +116,18 @@ function(redlock_suite label timeout_s slots)
   endif()
 endfunction()
 
-redlock_suite(unit 60 ${redlock_busy} redlock_scripted_world redlock_test_places)
-redlock_suite(sim 300 ${redlock_busy} redlock_test_support redlock_test_places SLOW Slow/*)
-# The linker keeps the first copy of an inline function, so the optimised simulators must come before the tests.
-target_link_options(redlock_sim_tests PRIVATE $<TARGET_OBJECTS:redlock_simulation>)
-set_target_properties(redlock_sim_tests PROPERTIES LINK_DEPENDS $<TARGET_OBJECTS:redlock_simulation>)
+# This suite comes first, because it takes longest to compile.
 # Creating a PostgreSQL cluster takes longer than the tests that use it.
 redlock_suite(
   integration 120 ${redlock_waiting} redlock_test_support redlock_test_places
   TOGETHER FencedPostgres
   SLOW ClusterChaos.* ClusterGrowth.* FencingFaults.* FencingStress.* Flight.* Lists.* Procedure.* RealCluster.*
        Sentinel.* SentinelFailover.*)
+redlock_suite(unit 60 ${redlock_busy} redlock_scripted_world redlock_test_places)
+redlock_suite(sim 300 ${redlock_busy} redlock_test_support redlock_test_places SLOW Slow/*)
+# The linker keeps the first copy of an inline function, so the optimised simulators must come before the tests.
+target_link_options(redlock_sim_tests PRIVATE $<TARGET_OBJECTS:redlock_simulation>)
+set_target_properties(redlock_sim_tests PROPERTIES LINK_DEPENDS $<TARGET_OBJECTS:redlock_simulation>)
 if(TARGET redlock::tls)
   redlock_suite(tls 120 ${redlock_waiting} redlock_test_support redlock::tls)
 endif()
@@ -149,6 +153,16 @@ if(NOT REDLOCK_SANITIZE) # sanitizers replace operator new themselves
   redlock_suite(memory 120 ${redlock_busy} redlock_scripted_world redlock_test_support)
   # The scripted nodes and the real servers cannot share a translation unit.
   set_source_files_properties(memory/shortage_of_memory_test.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
+
+  # The gate builds the suite integration only with sanitizers. These files have tests that sanitizers cannot run.
+  redlock_program(redlock_unsanitized_tests COMPILED integration/fork_test.cpp integration/resolver_test.cpp
+                  integration/shortage_test.cpp)
+  target_include_directories(redlock_unsanitized_tests PRIVATE "${CMAKE_CURRENT_SOURCE_DIR}")
+  target_link_libraries(redlock_unsanitized_tests PRIVATE redlock_test_support redlock_test_places GTest::gmock
+                                                          GTest::gtest_main)
+  target_compile_options(redlock_unsanitized_tests PRIVATE -O0)
+  redlock_unity(redlock_unsanitized_tests)
+  redlock_each_test(redlock_unsanitized_tests unsanitized "-*Long.*" LABELS unsanitized TIMEOUT 120)
 endif()
 
 if(TARGET redlock_integration_tests)
@@ -171,7 +185,7 @@ add_subdirectory(chaos)
 
 # Builds what the part "suites" of tests/run.sh runs.
 add_custom_target(redlock_gate)
-foreach(name IN ITEMS unit_tests sim_tests integration_tests memory_tests metrics_tests command compat)
+foreach(name IN ITEMS sim_tests unsanitized_tests memory_tests metrics_tests command compat)
   if(TARGET redlock_${name})
     add_dependencies(redlock_gate redlock_${name})
   endif()

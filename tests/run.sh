@@ -125,6 +125,8 @@ while [[ $# -gt 0 ]]; do
     shift
 done
 
+[[ $all == no ]] || gate=no # .ci/run --all passes both
+
 if [[ -z $fuzz_seconds ]]; then
     fuzz_seconds=15
     [[ $long == no ]] || fuzz_seconds=120

@@ -2,17 +2,22 @@
 # SPDX-License-Identifier: Apache-2.0
 """Runs clang-tidy on the files whose input has not passed before.
 
-  tidy.py [--one-by-one] BUILD_FOLDER FILE...    takes the compiler flags from the build
-  tidy.py FILE... -- FLAG...                     for files that no build on this machine compiles
+  tidy.py [OPTION...] BUILD_FOLDER FILE...    takes the compiler flags from the build
+  tidy.py FILE... -- FLAG...                  for files that no build on this machine compiles
+
+  --shallow      runs all checks, but the static analyzer follows fewer paths and calls. It also skips the templates
+                 that a file does not use, unless the file is in BUILD_FOLDER, as the list of all headers is
+  --one-by-one   reads each file alone
 
 clang-tidy spends most of its time in the headers that all files share, so it reads the files of one target as one
-text. If that text fails, it reads each of them alone, and that decides. Only --one-by-one finds a using-declaration
-that its own file does not use but a later file does.
+text, and likewise the one-file programs of a folder. If that text fails, it reads each file alone, and that decides.
+Only --one-by-one finds a using-declaration that its own file does not use but a later file does.
 
 The input is the file with all that it includes, its compiler flags, the checks and the version of clang-tidy. Each
 pass leaves an empty file in ${XDG_CACHE_HOME:-~/.cache}/redlock/tidy, which all checkouts share.
 """
 
+import collections
 import concurrent.futures
 import dataclasses
 import functools
@@ -22,12 +27,15 @@ import os
 import pathlib
 import re
 import shlex
+import shutil
 import subprocess
 import sys
 import tempfile
 
 ROOT = pathlib.Path(__file__).resolve().parents[1]
 PASSED = pathlib.Path(os.environ.get("XDG_CACHE_HOME") or pathlib.Path.home() / ".cache") / "redlock" / "tidy"
+SHALLOW = tuple(f"--extra-arg={word}" for word in ("-Xclang", "-analyzer-config", "-Xclang", "mode=shallow"))
+USED_TEMPLATES = ("--extra-arg=-fdelayed-template-parsing",)
 
 
 @dataclasses.dataclass(frozen=True)
@@ -37,19 +45,21 @@ class Source:
     command: tuple = ()  # the compiler and its flags; empty if clang-tidy has to guess them
     folder: str = "."  # the command's working directory
     target: str = ""  # empty if the file must be read alone
+    depth: tuple = ()  # the options that limit how much clang-tidy reads
 
 
-def sources_in(build, paths, may_join):
+def sources_in(build, paths, may_join, is_shallow):
     entries = json.loads((build / "compile_commands.json").read_text(encoding="utf-8"))
     by_path = {pathlib.Path(entry["file"]).resolve(): entry for entry in entries}
     for path in paths:
+        depth = () if not is_shallow else SHALLOW if build in path.parents else SHALLOW + USED_TEMPLATES
         if path not in by_path:
-            yield Source(path, ("-p", build))
+            yield Source(path, ("-p", build), depth=depth)
             continue
         words = shlex.split(by_path[path]["command"])
         output = words.index("-o")
         target = re.search(r"CMakeFiles/([^/]+)[.]dir/", words[output + 1])[1] if may_join else ""
-        yield Source(path, ("-p", build), tuple(words[:output]), by_path[path]["directory"], target)
+        yield Source(path, ("-p", build), tuple(words[:output]), by_path[path]["directory"], target, depth)
 
 
 @functools.cache
@@ -70,32 +80,63 @@ def record_of(source):
                           capture_output=True, check=False)
     if done.returncode != 0:
         return None
-    settings = os.fsencode("\n".join([tidy_says("--version"), checks_for(source), *source.command, source.target]))
+    words = [tidy_says("--version"), checks_for(source), *source.command, source.target, *source.depth]
+    settings = os.fsencode("\n".join(words))
     return PASSED / hashlib.sha256((settings + done.stdout).replace(os.fsencode(ROOT), b"")).hexdigest()
 
 
 def passes_alone(source):
-    done = subprocess.run(["clang-tidy", "--quiet", source.path, *source.options], check=False,
+    done = subprocess.run(["clang-tidy", "--quiet", *source.depth, source.path, *source.options], check=False,
                           stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
     if done.returncode != 0:
         os.write(1, done.stdout)
     return done.returncode == 0
 
 
+def is_plain_program(source):
+    """Returns true if the file has a main(), and means the same inside a namespace and after other files."""
+    text = source.path.read_bytes()
+    return b"\nint main(" in text and not re.search(rb"^(namespace \w|#define|#if)", text, re.MULTILINE)
+
+
+def in_namespace(text, name):
+    body = [*re.finditer(rb"^#include.*\n", text, re.MULTILINE)][-1].end()
+    return b"%snamespace %s {\n%s}\n" % (text[:body], name, text[body:])
+
+
+def joined_text(sources):
+    texts = [source.path.read_bytes() for source in sources]
+    if all(map(is_plain_program, sources)):
+        texts = [in_namespace(text, b"program_%d" % number) for number, text in enumerate(texts)]
+    # After an #undef, readability-duplicate-include forgets the earlier includes.
+    return b"\n#undef REDLOCK_NEXT_FILE\n".join(texts)
+
+
+def flags_to_join(sources):
+    """Returns each flag that any of the files has."""
+    commands = [" ".join(map(shlex.quote, source.command[1:])).replace("-isystem ", "-isystem") for source in sources]
+    flags = dict.fromkeys(flag for command in commands for flag in shlex.split(command))
+    return [*flags, *sorted({f"-iquote{source.path.parent}" for source in sources}),
+            "-Wno-return-type"]  # inside a namespace, main() would need a return
+
+
 def pass_together(sources):
     """Copies the files into one instead of including them, because several checks read only the main file."""
     first = sources[0]
-    folders = [f"-iquote{folder}" for folder in sorted({source.path.parent for source in sources})]
     with tempfile.TemporaryDirectory() as scratch:
-        text = pathlib.Path(scratch, "together.cpp")
-        # After an #undef, readability-duplicate-include forgets the earlier includes.
-        text.write_bytes(b"\n#undef REDLOCK_NEXT_FILE\n".join(source.path.read_bytes() for source in sources))
-        done = subprocess.run(["clang-tidy", "--quiet", f"--config={checks_for(first)}", text, "--",
-                               *first.command[1:], *folders], cwd=first.folder, capture_output=True, text=True,
-                              errors="replace", check=False)
+        # The text gets the checks of the first file's folder.
+        folder = first.path.parent.relative_to(ROOT)
+        text = pathlib.Path(scratch, folder, "together.cpp")
+        text.parent.mkdir(parents=True)
+        for config in (place / ".clang-tidy" for place in (folder, *folder.parents)):
+            if (ROOT / config).exists():
+                shutil.copy(ROOT / config, scratch / config)
+        text.write_bytes(joined_text(sources))
+        done = subprocess.run(["clang-tidy", "--quiet", *first.depth, text, "--", *flags_to_join(sources)],
+                              cwd=first.folder, capture_output=True, text=True, errors="replace", check=False)
     if done.returncode != 0:
         finding = re.search(r"error: (.*)", done.stdout)
-        print(f"{first.target}: reading {len(sources)} files one by one, which is slow, because together they give: "
+        print(f"{first.path.parent.name}: reading {len(sources)} files one by one, which is slow. Together they give: "
               f"{finding[1] if finding else done.stderr}", flush=True)
     return done.returncode == 0
 
@@ -103,8 +144,11 @@ def pass_together(sources):
 def groups_of(sources):
     """Lists the groups that can be read together, the largest first so that no processor waits at the end."""
     groups = {}
+    sizes = collections.Counter(source.target for source in sources)
     for source in sources:
-        groups.setdefault((source.target or source.path, source.command, checks_for(source)), []).append(source)
+        is_program = source.target and sizes[source.target] == 1 and is_plain_program(source)
+        name = source.path.parent if is_program else (source.target or source.path, source.command)
+        groups.setdefault((name, checks_for(source)), []).append(source)
     return sorted(groups.values(), key=lambda group: -sum(source.path.stat().st_size for source in group))
 
 
@@ -134,10 +178,10 @@ def main(arguments):
         end = arguments.index("--")
         return check([Source(pathlib.Path(name).resolve(), tuple(arguments[end:]), ("clang++", *arguments[end + 1:]))
                       for name in arguments[:end]])
-    paths = [pathlib.Path(name).resolve() for name in arguments if name != "--one-by-one"]
+    paths = [pathlib.Path(name).resolve() for name in arguments if name not in ("--one-by-one", "--shallow")]
     if len(paths) < 2:
         sys.exit(__doc__)
-    return check(list(sources_in(paths[0], paths[1:], may_join="--one-by-one" not in arguments)))
+    return check(list(sources_in(paths[0], paths[1:], "--one-by-one" not in arguments, "--shallow" in arguments)))
 
 
 if __name__ == "__main__":

@@ -12,7 +12,7 @@ compilers_that_fit() {
     limit=$(cat /sys/fs/cgroup/memory.max 2>/dev/null) || true # a container's
     if [[ $limit =~ ^[0-9]+$ ]] && ((limit / 1024 < kilobytes)); then kilobytes=$((limit / 1024)); fi
     fit=$((kilobytes / 2500000))
-    echo $((fit < 1 ? 1 : fit < jobs + 2 ? fit : jobs + 2))
+    echo $((fit < 1 ? 1 : fit < jobs ? fit : jobs))
 }
 
 # build <preset> <target>...

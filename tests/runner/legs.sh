@@ -23,7 +23,7 @@ declare -A about=(
     [posix]='long: all tests with g++ and the POSIX calls instead of those of Linux'
     [long]='long: tests that take minutes each, all mutants, and other slow checks'
     [main]='g++: all tests except the model; with micromamba, native releases on Redis 8.8 and Valkey 9.1'
-    [suites]='g++: the suites, the command, the documents, the frozen programs, the last release and find_package'
+    [suites]='g++: simulations, memory, the command, the documents, frozen programs, the last release, find_package'
     [tests]='g++: unit tests, simulations and integration tests'
     [chaos]='fault injection on real nodes and clients; REDLOCK_CHAOS_SEED repeats an earlier run'
 )
@@ -106,6 +106,7 @@ leg_tidy() {
     # Each benchmark includes the whole library and takes half a minute to check.
     local folders=(examples tools) options=()
     if [[ $long == yes ]]; then folders+=(bench) options=(--one-by-one); fi
+    if [[ $gate == yes ]]; then options=(--shallow); fi
     { printf '%s\0' build/dev-clang/tests/header/all_headers.cpp && new_tests &&
         find "${folders[@]}" -name '*.cpp' -not -path 'bench/compare/*' -print0; } |
         xargs -0 tests/tidy.py "${options[@]}" build/dev-clang
@@ -150,7 +151,8 @@ leg_asan_ubsan() {
     # clang++ compiles them in a third of the time.
     local preset=asan-ubsan-clang
     has_clang_sanitizers || preset=asan-ubsan
-    sanitize "$preset"
+    # The gate runs the slow tests only with ThreadSanitizer.
+    if [[ $gate == yes ]]; then sanitize "$preset" -E '^integration-slow'; else sanitize "$preset"; fi
     # The part "fuzz" runs a simulator with both sanitizers.
     if [[ $long == yes ]]; then
         build "$preset" redlock_suites
@@ -166,12 +168,12 @@ leg_tsan_clang() {
     sanitize "$preset"
 }
 
-# sanitize <preset>: runs the unit tests and the suites that use sockets or threads.
+# sanitize <preset> [ctest argument...]: runs the unit tests and the suites that use sockets or threads.
 sanitize() {
     local suite targets=()
     for suite in unit integration tls async asio testing; do targets+=("redlock_${suite}_tests"); done
     build "$1" "${targets[@]}"
-    without_address_randomness ctest --preset "$1" -j "$test_slots" \
+    without_address_randomness ctest --preset "$1" -j "$test_slots" "${@:2}" \
         -L '^(unit|integration|integration-slow|tls|async|asio|testing)$'
 }
 
@@ -262,10 +264,10 @@ test_new_servers() {
     return "$status"
 }
 
-# The sanitizers' builds run the other suites: TLS, asynchronous calls, Asio and test nodes.
+# The sanitizers' builds run the other suites.
 leg_suites() {
     build ci redlock_gate
-    local names='(unit|sim|integration|memory|metrics|command|docs|header)[.].*|readme|mutants.list'
+    local names='(sim|unsanitized|memory|metrics|command|docs|header)[.].*|readme|mutants.list'
     names+='|consumer.find_package|compat.(release_.*|programs_are_unchanged|.*_a76b7b8)'
     run_tests ci -R "^($names)$" -E '^header.each_alone_and_all_linked$'
 }
