@@ -3,7 +3,7 @@
 
 set(REDLOCK_SANITIZE
     ""
-    CACHE STRING "Sanitizers for redlock's own programs: 'address,undefined' or 'thread'")
+    CACHE STRING "Sanitizers for redlock's own programs: 'address', 'address,undefined' or 'thread'")
 option(REDLOCK_UNITY "Use unity builds for the tests and the command, which is several times as fast" OFF)
 option(REDLOCK_POSIX "Use the portable system calls in redlock's own programs, instead of those of Linux" OFF)
 option(REDLOCK_WERROR "Treat warnings in redlock's own programs as errors" OFF)

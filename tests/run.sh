@@ -139,7 +139,7 @@ elif [[ $all == yes ]]; then
     is_whole=yes
     for leg in "${legs_in_order[@]}"; do
         case $leg in
-        suites | tests | chaos) ;; # main includes these
+        asan | suites | tests | chaos) ;; # asan-ubsan and main include these
         tsan | posix | long) [[ $long == no ]] || legs+=("$leg") ;;
         *) legs+=("$leg") ;;
         esac
@@ -169,6 +169,7 @@ failed=()
 reasons=()
 said=()
 mkdir -p build
+: >build/skipped
 if [[ $is_whole == yes ]]; then
     rm -f build/all-passed
     tested_commit=$(clean_commit)
@@ -205,6 +206,11 @@ for index in "${!legs[@]}"; do
     fi
 done
 
+if [[ -s build/skipped ]]; then
+    printf '\nThis run is incomplete:\n'
+    sort -u build/skipped
+    tested_commit=
+fi
 if [[ ${#failed[@]} -gt 0 ]]; then
     printf '\nFAILED: %s\n' "${failed[*]}"
     [[ ${#reasons[@]} -eq 0 ]] || printf '  %s\n' "${reasons[@]}"

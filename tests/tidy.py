@@ -2,16 +2,14 @@
 # SPDX-License-Identifier: Apache-2.0
 """Runs clang-tidy on the files whose input has not passed before.
 
-  tidy.py [OPTION...] BUILD_FOLDER FILE...    takes the compiler flags from the build
-  tidy.py FILE... -- FLAG...                  for files that no build on this machine compiles
+  tidy.py [--quick] BUILD_FOLDER FILE...    takes the compiler flags from the build
+  tidy.py FILE... -- FLAG...                for files that no build on this machine compiles
 
-  --shallow      runs all checks, but the static analyzer follows fewer paths and calls. It also skips the templates
-                 that a file does not use, unless the file is in BUILD_FOLDER, as the list of all headers is
-  --one-by-one   reads each file alone
+--quick runs the same checks in less than half the time, and may miss a finding:
 
-clang-tidy spends most of its time in the headers that all files share, so it reads the files of one target as one
-text, and likewise the one-file programs of a folder. If that text fails, it reads each file alone, and that decides.
-Only --one-by-one finds a using-declaration that its own file does not use but a later file does.
+- clang-tidy spends most of its time in the headers that all files share. So it reads the files of one target as one
+  text, and likewise the one-file programs of a folder. If that text fails, it reads each file alone, and that decides.
+- The static analyzer follows fewer paths and calls.
 
 The input is the file with all that it includes, its compiler flags, the checks and the version of clang-tidy. Each
 pass leaves an empty file in ${XDG_CACHE_HOME:-~/.cache}/redlock/tidy, which all checkouts share.
@@ -35,7 +33,6 @@ import tempfile
 ROOT = pathlib.Path(__file__).resolve().parents[1]
 PASSED = pathlib.Path(os.environ.get("XDG_CACHE_HOME") or pathlib.Path.home() / ".cache") / "redlock" / "tidy"
 SHALLOW = tuple(f"--extra-arg={word}" for word in ("-Xclang", "-analyzer-config", "-Xclang", "mode=shallow"))
-USED_TEMPLATES = ("--extra-arg=-fdelayed-template-parsing",)
 
 
 @dataclasses.dataclass(frozen=True)
@@ -45,20 +42,20 @@ class Source:
     command: tuple = ()  # the compiler and its flags; empty if clang-tidy has to guess them
     folder: str = "."  # the command's working directory
     target: str = ""  # empty if the file must be read alone
-    depth: tuple = ()  # the options that limit how much clang-tidy reads
+    depth: tuple = ()  # the options that limit the static analyzer
 
 
-def sources_in(build, paths, may_join, is_shallow):
+def sources_in(build, paths, is_quick):
     entries = json.loads((build / "compile_commands.json").read_text(encoding="utf-8"))
     by_path = {pathlib.Path(entry["file"]).resolve(): entry for entry in entries}
+    depth = SHALLOW if is_quick else ()
     for path in paths:
-        depth = () if not is_shallow else SHALLOW if build in path.parents else SHALLOW + USED_TEMPLATES
         if path not in by_path:
             yield Source(path, ("-p", build), depth=depth)
             continue
         words = shlex.split(by_path[path]["command"])
         output = words.index("-o")
-        target = re.search(r"CMakeFiles/([^/]+)[.]dir/", words[output + 1])[1] if may_join else ""
+        target = re.search(r"CMakeFiles/([^/]+)[.]dir/", words[output + 1])[1] if is_quick else ""
         yield Source(path, ("-p", build), tuple(words[:output]), by_path[path]["directory"], target, depth)
 
 
@@ -178,10 +175,10 @@ def main(arguments):
         end = arguments.index("--")
         return check([Source(pathlib.Path(name).resolve(), tuple(arguments[end:]), ("clang++", *arguments[end + 1:]))
                       for name in arguments[:end]])
-    paths = [pathlib.Path(name).resolve() for name in arguments if name not in ("--one-by-one", "--shallow")]
+    paths = [pathlib.Path(name).resolve() for name in arguments if name != "--quick"]
     if len(paths) < 2:
         sys.exit(__doc__)
-    return check(list(sources_in(paths[0], paths[1:], "--one-by-one" not in arguments, "--shallow" in arguments)))
+    return check(list(sources_in(paths[0], paths[1:], "--quick" in arguments)))
 
 
 if __name__ == "__main__":

@@ -100,7 +100,7 @@ check_release() {
     check_clean
     ! git rev-parse -q --verify "refs/tags/v$version" >/dev/null || fail "the tag v$version exists already"
     [[ $(cat build/all-passed 2>/dev/null) == "$(git rev-parse HEAD)" ]] ||
-        fail 'tests/run.sh --all has not passed on this commit: run it in this checkout'
+        fail 'tests/run.sh --all has not passed on this commit: run it in this checkout, on a machine where it skips nothing'
 }
 
 # Prints the web address of the remote "origin", without a login. Prints nothing if it is missing or a local path.

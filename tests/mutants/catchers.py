@@ -34,11 +34,16 @@ def find_compiler():
 
 
 @functools.cache
+def test_sources():
+    return {path: path.read_text(encoding="utf-8") for path in TESTS.rglob("*_test.cpp")}
+
+
+@functools.cache
 def file_of(test):
     """Returns the source file that defines the test `Suite.name`."""
     suite, _, name = test.partition(".")
     macro = re.compile(rf"^(TYPED_)?TEST(_F|_P)?\(\s*{re.escape(suite)}\s*,\s*{re.escape(name)}\s*\)", re.MULTILINE)
-    found = [path for path in TESTS.rglob("*_test.cpp") if macro.search(path.read_text(encoding="utf-8"))]
+    found = [path for path, text in test_sources().items() if name in text and macro.search(text)]
     if len(found) != 1:
         raise Wrong(f"there are {len(found)} tests called {test}, expected one")
     return found[0]

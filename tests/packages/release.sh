@@ -69,6 +69,8 @@ git commit -q --allow-empty -m 'Change'
 refuses "$untested" tag "$url"
 run_all 'true' --leg only
 refuses "$untested" tag "$url"
+run_all 'eval echo skipped: a tool is missing >>build/skipped'
+refuses "$untested" tag "$url"
 run_all 'touch edited' && rm edited
 refuses "$untested" tag "$url"
 touch edited && run_all 'rm edited'

@@ -4,8 +4,8 @@
 
 # --all runs the parts in this order. The function leg_<name> (with _ for -) runs a part, and fails if it
 # does.
-legs_in_order=(format shell python site asan-ubsan tsan-clang fuzz bare matrix packages model tidy tsan posix long main suites tests chaos)
-gate_legs=(format shell python asan-ubsan tsan-clang tidy suites)
+legs_in_order=(format shell python site asan-ubsan tsan-clang fuzz bare matrix packages model tidy tsan posix long main asan suites tests chaos)
+gate_legs=(format shell python asan tsan-clang tidy suites)
 declare -A about=(
     [format]='clang-format on the C++ files'
     [shell]='shellcheck on the shell scripts'
@@ -23,6 +23,7 @@ declare -A about=(
     [posix]='long: all tests with g++ and the POSIX calls instead of those of Linux'
     [long]='long: tests that take minutes each, all mutants, and other slow checks'
     [main]='g++: all tests except the model; with micromamba, native releases on Redis 8.8 and Valkey 9.1'
+    [asan]='AddressSanitizer, without the slow integration tests'
     [suites]='g++: simulations, memory, the command, the documents, frozen programs, the last release, find_package'
     [tests]='g++: unit tests, simulations and integration tests'
     [chaos]='fault injection on real nodes and clients; REDLOCK_CHAOS_SEED repeats an earlier run'
@@ -45,17 +46,27 @@ declare -A needs=(
     [posix]='build run test headers servers main'
     [long]='build run test headers servers main root'
     [main]='build run test headers servers main'
+    [asan]='build run test headers servers sanitize'
     [suites]='build run test headers servers main'
     [tests]='build run test'
     [chaos]='build run test'
 )
+
+# skip <reason>: tests/run.sh repeats the reason at its end.
+skip() { echo "skipped: $1" | tee -a build/skipped; }
+
+# noting_skips <command...>: for a script that prints "skipped: <reason>" itself.
+noting_skips() {
+    "$@" | tee build/leg-output
+    grep '^skipped: ' build/leg-output >>build/skipped || true
+}
 
 leg_format() {
     # Other versions of clang-format format differently.
     local wanted=14 found
     found=$(clang-format --version | sed 's/.*version \([0-9]*\).*/\1/')
     if [[ $found != "$wanted" ]]; then
-        echo "skipped: this is clang-format $found; the format needs version $wanted"
+        skip "this is clang-format $found; the format needs version $wanted"
         return 0
     fi
     find include tests bench examples tools packaging \( -name '*.hpp' -o -name '*.cpp' \) -print0 |
@@ -96,7 +107,7 @@ has_our_clang_tidy() {
     local wanted=14 found
     found=$(clang-tidy --version | sed -n 's/.*version \([0-9]*\).*/\1/p')
     [[ $found == "$wanted" ]] && return
-    echo "skipped: this is clang-tidy $found; the checks need version $wanted"
+    skip "this is clang-tidy $found; the checks need version $wanted"
     return 1
 }
 
@@ -105,8 +116,8 @@ leg_tidy() {
     configure dev-clang
     # Each benchmark includes the whole library and takes half a minute to check.
     local folders=(examples tools) options=()
-    if [[ $long == yes ]]; then folders+=(bench) options=(--one-by-one); fi
-    if [[ $gate == yes ]]; then options=(--shallow); fi
+    if [[ $long == yes ]]; then folders+=(bench); fi
+    if [[ $gate == yes ]]; then options=(--quick); fi
     { printf '%s\0' build/dev-clang/tests/header/all_headers.cpp && new_tests &&
         find "${folders[@]}" -name '*.cpp' -not -path 'bench/compare/*' -print0; } |
         xargs -0 tests/tidy.py "${options[@]}" build/dev-clang
@@ -118,7 +129,7 @@ new_tests() {
     if git cat-file -e "$release"; then
         git diff -z --name-only --diff-filter=A "$release" -- 'tests/*.cpp' ':!*opentelemetry*'
     else
-        echo 'skipping the tests, because git cannot tell which are new' >&2
+        skip 'clang-tidy on the tests, because git cannot tell which are new' >&2
     fi
 }
 
@@ -126,13 +137,14 @@ leg_site() { docs/site.sh; }
 
 leg_model() {
     ulimit -t 900 # processor time, because in the background it may wait for long
-    tests/model/run.sh || [[ $? -eq 77 ]] # 77: a tool is missing, and CI is not set
+    tests/model/run.sh && return
+    [[ $? -eq 77 ]] && skip 'a model, because a tool is missing' # 77 only if CI is not set
 }
 
-leg_bare() { tests/roots/bare.sh 13 --ccache examples tests packages; }
+leg_bare() { noting_skips tests/roots/bare.sh 13 --ccache examples tests packages; }
 
 leg_matrix() {
-    tests/matrix/run.sh "$jobs"
+    noting_skips tests/matrix/run.sh "$jobs"
     tidy_opentelemetry
 }
 
@@ -147,12 +159,17 @@ tidy_opentelemetry() {
 # The part "bare" builds the default packages, optimised and with g++.
 leg_packages() { CXX=clang++ tests/packages/make.sh shared; }
 
+leg_asan() {
+    local preset=asan-clang
+    has_clang_sanitizers || preset=asan-ubsan
+    sanitize "$preset" -E '^integration-slow' # the gate runs these with ThreadSanitizer
+}
+
 leg_asan_ubsan() {
     # clang++ compiles them in a third of the time.
     local preset=asan-ubsan-clang
     has_clang_sanitizers || preset=asan-ubsan
-    # The gate runs the slow tests only with ThreadSanitizer.
-    if [[ $gate == yes ]]; then sanitize "$preset" -E '^integration-slow'; else sanitize "$preset"; fi
+    sanitize "$preset"
     # The part "fuzz" runs a simulator with both sanitizers.
     if [[ $long == yes ]]; then
         build "$preset" redlock_suites
@@ -165,7 +182,7 @@ leg_tsan() { sanitize tsan; }
 leg_tsan_clang() {
     local preset=tsan-clang
     has_clang_sanitizers || preset=tsan
-    sanitize "$preset"
+    if [[ $gate == yes ]]; then sanitize "$preset" -E '^(unit|tls)-slow'; else sanitize "$preset"; fi
 }
 
 # sanitize <preset> [ctest argument...]: runs the unit tests and the suites that use sockets or threads.
@@ -174,13 +191,13 @@ sanitize() {
     for suite in unit integration tls async asio testing; do targets+=("redlock_${suite}_tests"); done
     build "$1" "${targets[@]}"
     without_address_randomness ctest --preset "$1" -j "$test_slots" "${@:2}" \
-        -L '^(unit|integration|integration-slow|tls|async|asio|testing)$'
+        -L '^(unit|integration|tls|async|asio|testing)(-slow)?$'
 }
 
 # Runs one fuzz target per processor at a time.
 leg_fuzz() {
     if ! has_clang_fuzzer; then
-        echo 'skipped: clang++ has no libFuzzer here'
+        skip 'clang++ has no libFuzzer here'
         return 0
     fi
     build fuzz redlock_fuzz
@@ -229,7 +246,7 @@ leg_long() {
     ctest --test-dir build/release-clang -j "$test_slots" -L '^long$' --output-on-failure
     build tsan redlock_integration_tests
     without_address_randomness ctest --test-dir build/tsan -R 'integration[.]StressLong' --output-on-failure
-    tests/roots/bare.sh 12
+    noting_skips tests/roots/bare.sh 12
 }
 
 leg_main() {
@@ -243,7 +260,7 @@ leg_main() {
 # Debian's servers have neither DELEX nor DELIFEQ, so this runs the tests of those on servers from conda-forge.
 test_new_servers() {
     if ! command -v micromamba >/dev/null; then
-        echo 'skipped: the tests on Redis 8.8 and Valkey 9.1 need micromamba'
+        skip 'the tests on Redis 8.8 and Valkey 9.1 need micromamba'
         return 0
     fi
     local package prefix server status=0
@@ -251,7 +268,7 @@ test_new_servers() {
         prefix=${XDG_CACHE_HOME:-${HOME:-/root}/.cache}/redlock/${package/=/-}
         server=$prefix/bin/${package%=*}
         if [[ ! -x $server && $setup == no ]]; then
-            echo "skipped: $package is not installed, and --no-setup installs nothing"
+            skip "$package is not installed, and --no-setup installs nothing"
             continue
         fi
         echo "native releases on $package"
