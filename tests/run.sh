@@ -3,15 +3,15 @@
 # Builds the tests with g++ and runs them, on Debian or Ubuntu. Installs missing packages first.
 #
 #   tests/run.sh                  unit tests, simulations, and integration tests on private Redis servers
-#   tests/run.sh --gate           what CI runs for each change: the linters, the sanitizers and every suite
-#   tests/run.sh --all            what CI runs each night, and what a release needs: all parts not marked "long"
+#   tests/run.sh --gate           what CI runs for each change: the linters, the sanitizers and most tests
+#   tests/run.sh --all            what CI runs each night, and what a release needs: all checks not marked "long"
 #   tests/run.sh --long           everything, including the tests that take hours
-#   tests/run.sh --leg NAME       only that part (may be repeated)
+#   tests/run.sh --leg NAME       only that part (may be repeated); with --gate or --long, as that run does it
 #   tests/run.sh --fuzz SECONDS   only the fuzz targets, each for that long
 #   tests/run.sh --chaos SECONDS  only fault injection on real nodes and clients, for that long (3 or more)
 #   tests/run.sh --no-setup       installs nothing
 #
-# Ends with ctest's summary. The exit status is 1 if any part failed.
+# Ends with ctest's summary. The exit status is 1 if any part failed. A skipped part is no failure.
 set -euo pipefail
 
 cd -- "$(dirname -- "${BASH_SOURCE[0]}")/.."
@@ -74,6 +74,7 @@ usage() {
     for leg in "${legs_in_order[@]}"; do
         printf '  %-12s %s\n' "$leg" "${about[$leg]}"
     done
+    printf '\nThe parts of --gate: %s\n' "${gate_legs[*]}"
 }
 
 legs=()

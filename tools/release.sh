@@ -94,7 +94,8 @@ check_release() {
     local version
     version=$(version_of_header)
     check_versions || exit 1
-    grep -qE "^## $version – [0-9]{4}-[0-9]{2}-[0-9]{2}\$" CHANGELOG.md || fail "the section $version of CHANGELOG.md has no date"
+    grep -qE "^## $version – [0-9]{4}-[0-9]{2}-[0-9]{2}\$" CHANGELOG.md ||
+        fail "the section $version of CHANGELOG.md has no date: write \"## $version – YYYY-MM-DD\", with an en dash"
     [[ $(grep -m 1 '^## ' CHANGELOG.md) == "## $version "* ]] ||
         fail "CHANGELOG.md has a section above $version: run tools/release.sh set with the new version"
     check_clean

@@ -10,10 +10,10 @@ declare -A about=(
     [format]='clang-format on the C++ files'
     [shell]='shellcheck on the shell scripts'
     [python]='flake8 on the Python files; mypy on those outside tests'
-    [tidy]='clang-tidy on all headers, the examples and the command'
+    [tidy]='clang-tidy on all headers, the examples, the command and the newer tests'
     [site]='builds the documentation site and the API reference; warnings fail'
     [asan-ubsan]='AddressSanitizer and UndefinedBehaviorSanitizer'
-    [tsan-clang]='ThreadSanitizer'
+    [tsan-clang]='ThreadSanitizer with clang++'
     [fuzz]='libFuzzer, each target for 15 seconds'
     [bare]='the two commands of the README, and the packages, in a bare Debian 13: g++ 14, hiredis 1.2, Redis 8'
     [matrix]='clang++ 19, optimised, with the POSIX calls, Valkey 8 and OpenTelemetry, in a Debian 13 root'
@@ -128,12 +128,16 @@ new_tests() {
     local release=69b8ca7
     if git cat-file -e "$release"; then
         git diff -z --name-only --diff-filter=A "$release" -- 'tests/*.cpp' ':!*opentelemetry*'
+        git ls-files -z --others --exclude-standard -- 'tests/*.cpp' ':!*opentelemetry*'
     else
         skip 'clang-tidy on the tests, because git cannot tell which are new' >&2
     fi
 }
 
-leg_site() { docs/site.sh; }
+leg_site() {
+    # docs/site.sh would install it.
+    if command -v doxygen >/dev/null; then docs/site.sh; else skip 'the site needs doxygen'; fi
+}
 
 leg_model() {
     ulimit -t 900 # processor time, because in the background it may wait for long
@@ -157,7 +161,7 @@ tidy_opentelemetry() {
 }
 
 # The part "bare" builds the default packages, optimised and with g++.
-leg_packages() { CXX=clang++ tests/packages/make.sh shared; }
+leg_packages() { CXX=clang++ noting_skips tests/packages/make.sh shared; }
 
 leg_asan() {
     local preset=asan-clang
