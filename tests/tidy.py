@@ -5,17 +5,16 @@
   tidy.py [--quick] BUILD_FOLDER FILE...    takes the compiler flags from the build
   tidy.py FILE... -- FLAG...                for files that no build on this machine compiles
 
---quick runs the same checks in less than half the time, and may miss a finding:
+--quick runs the same checks several times as fast, and may miss a finding:
 
-- clang-tidy spends most of its time in the headers that all files share. So it reads the files of one target as one
-  text, and likewise the one-file programs of a folder. If that text fails, it reads each file alone, and that decides.
+- The checks skip the system headers. This needs the target redlock_tidy_plugin of the build.
+- It reads the files of one target as one text. If that text fails, it reads each file alone, and that decides.
 - The static analyzer follows fewer paths and calls.
 
 The input is the file with all that it includes, its compiler flags, the checks and the version of clang-tidy. Each
 pass leaves an empty file in ${XDG_CACHE_HOME:-~/.cache}/redlock/tidy, which all checkouts share.
 """
 
-import collections
 import concurrent.futures
 import dataclasses
 import functools
@@ -42,13 +41,14 @@ class Source:
     command: tuple = ()  # the compiler and its flags; empty if clang-tidy has to guess them
     folder: str = "."  # the command's working directory
     target: str = ""  # empty if the file must be read alone
-    depth: tuple = ()  # the options that limit the static analyzer
+    depth: tuple = ()  # the options that limit what clang-tidy reads
 
 
 def sources_in(build, paths, is_quick):
     entries = json.loads((build / "compile_commands.json").read_text(encoding="utf-8"))
     by_path = {pathlib.Path(entry["file"]).resolve(): entry for entry in entries}
-    depth = SHALLOW if is_quick else ()
+    plugin = (f"--load={build}/tests/libredlock_tidy_plugin.so", "--checks=redlock-own-code")
+    depth = plugin + SHALLOW if is_quick else ()
     for path in paths:
         if path not in by_path:
             yield Source(path, ("-p", build), depth=depth)
@@ -78,6 +78,8 @@ def record_of(source):
     if done.returncode != 0:
         return None
     words = [tidy_says("--version"), checks_for(source), *source.command, source.target, *source.depth]
+    if source.depth:
+        words.append((ROOT / "tests/tidy_plugin.cpp").read_text(encoding="utf-8"))
     settings = os.fsencode("\n".join(words))
     return PASSED / hashlib.sha256((settings + done.stdout).replace(os.fsencode(ROOT), b"")).hexdigest()
 
@@ -90,36 +92,10 @@ def passes_alone(source):
     return done.returncode == 0
 
 
-def is_plain_program(source):
-    """Returns true if the file has a main(), and means the same inside a namespace and after other files."""
-    text = source.path.read_bytes()
-    return b"\nint main(" in text and not re.search(rb"^(namespace \w|#define|#if)", text, re.MULTILINE)
-
-
-def in_namespace(text, name):
-    body = [*re.finditer(rb"^#include.*\n", text, re.MULTILINE)][-1].end()
-    return b"%snamespace %s {\n%s}\n" % (text[:body], name, text[body:])
-
-
-def joined_text(sources):
-    texts = [source.path.read_bytes() for source in sources]
-    if all(map(is_plain_program, sources)):
-        texts = [in_namespace(text, b"program_%d" % number) for number, text in enumerate(texts)]
-    # After an #undef, readability-duplicate-include forgets the earlier includes.
-    return b"\n#undef REDLOCK_NEXT_FILE\n".join(texts)
-
-
-def flags_to_join(sources):
-    """Returns each flag that any of the files has."""
-    commands = [" ".join(map(shlex.quote, source.command[1:])).replace("-isystem ", "-isystem") for source in sources]
-    flags = dict.fromkeys(flag for command in commands for flag in shlex.split(command))
-    return [*flags, *sorted({f"-iquote{source.path.parent}" for source in sources}),
-            "-Wno-return-type"]  # inside a namespace, main() would need a return
-
-
 def pass_together(sources):
     """Copies the files into one instead of including them, because several checks read only the main file."""
     first = sources[0]
+    folders = sorted({f"-iquote{source.path.parent}" for source in sources})
     with tempfile.TemporaryDirectory() as scratch:
         # The text gets the checks of the first file's folder.
         folder = first.path.parent.relative_to(ROOT)
@@ -128,12 +104,13 @@ def pass_together(sources):
         for config in (place / ".clang-tidy" for place in (folder, *folder.parents)):
             if (ROOT / config).exists():
                 shutil.copy(ROOT / config, scratch / config)
-        text.write_bytes(joined_text(sources))
-        done = subprocess.run(["clang-tidy", "--quiet", *first.depth, text, "--", *flags_to_join(sources)],
+        # After an #undef, readability-duplicate-include forgets the earlier includes.
+        text.write_bytes(b"\n#undef REDLOCK_NEXT_FILE\n".join(source.path.read_bytes() for source in sources))
+        done = subprocess.run(["clang-tidy", "--quiet", *first.depth, text, "--", *first.command[1:], *folders],
                               cwd=first.folder, capture_output=True, text=True, errors="replace", check=False)
     if done.returncode != 0:
         finding = re.search(r"error: (.*)", done.stdout)
-        print(f"{first.path.parent.name}: reading {len(sources)} files one by one, which is slow. Together they give: "
+        print(f"{first.target}: reading {len(sources)} files one by one, which is slow. Together they give: "
               f"{finding[1] if finding else done.stderr}", flush=True)
     return done.returncode == 0
 
@@ -141,11 +118,8 @@ def pass_together(sources):
 def groups_of(sources):
     """Lists the groups that can be read together, the largest first so that no processor waits at the end."""
     groups = {}
-    sizes = collections.Counter(source.target for source in sources)
     for source in sources:
-        is_program = source.target and sizes[source.target] == 1 and is_plain_program(source)
-        name = source.path.parent if is_program else (source.target or source.path, source.command)
-        groups.setdefault((name, checks_for(source)), []).append(source)
+        groups.setdefault((source.target or source.path, source.command, checks_for(source)), []).append(source)
     return sorted(groups.values(), key=lambda group: -sum(source.path.stat().st_size for source in group))
 
 

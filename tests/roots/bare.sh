@@ -99,7 +99,7 @@ check_tests() {
     times+=("Debian $debian, tests: ./tests/run.sh took $((SECONDS - began)) s")
     # shellcheck disable=SC2016  # for the inner shell to expand
     in_root "$folder/root" bash -c 'cd /redlock && cmake --build build/ci --target redlock_strict_warnings &&
-        ctest --preset ci -j "$((2 * $(nproc)))" -L slow'
+        ctest --preset ci -j "$((2 * $(nproc)))" -R "slow|Schedules"'
 }
 
 times=()

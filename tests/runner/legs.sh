@@ -117,7 +117,10 @@ leg_tidy() {
     # Each benchmark includes the whole library and takes half a minute to check.
     local folders=(examples tools) options=()
     if [[ $long == yes ]]; then folders+=(bench); fi
-    if [[ $gate == yes ]]; then options=(--quick); fi
+    if [[ $gate == yes ]]; then
+        build_targets dev-clang redlock_tidy_plugin
+        options=(--quick)
+    fi
     { printf '%s\0' build/dev-clang/tests/header/all_headers.cpp && new_tests &&
         find "${folders[@]}" -name '*.cpp' -not -path 'bench/compare/*' -print0; } |
         xargs -0 tests/tidy.py "${options[@]}" build/dev-clang
@@ -304,7 +307,7 @@ leg_tests() {
     build_targets ci redlock_unit_tests redlock_sim_tests redlock_integration_tests
     local progress=()
     if [[ -t 1 ]]; then progress=(--progress); fi # one line instead of a thousand
-    run_tests ci -L '^(unit|sim|integration)$' "${progress[@]}"
+    run_tests ci -L '^(unit|sim|integration)$' -E 'DeepSchedules|Schedules.*_deep_' "${progress[@]}"
 }
 
 leg_chaos() {

@@ -30,7 +30,7 @@ std::string story_of(const Totals& totals, Broken broken, Depth depth = Depth::m
 }
 
 // ---- fixed seeds, in parts so that they run side by side --------------------------------------------------
-// Every run of the tests has the parts "First". Only tests/run.sh --all has the parts "Slow".
+// The gate runs the parts "First", and tests/run.sh --all adds the parts "Slow".
 
 struct Part {
     Depth depth = Depth::messages;
