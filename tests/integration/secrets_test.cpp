@@ -6,6 +6,8 @@
 #include <sstream>
 #include <stdexcept>
 #include <string>
+#include <string_view>
+#include <unordered_map>
 #include <vector>
 
 #include "integration/connection_parts.hpp"
@@ -66,14 +68,17 @@ class Said {
     // Expects no part of a secret that is too long to be a coincidence.
     void expect_none_of(const std::vector<std::string>& secrets) const {
         constexpr std::size_t telling = 8;
-        for (const std::string& secret : secrets) {
+        std::unordered_map<std::string_view, std::string_view> secret_of;
+        for (const std::string_view secret : secrets) {
             ASSERT_GE(secret.size(), telling);
             for (std::size_t at = 0; at + telling <= secret.size(); ++at) {
-                const auto found = text_.find(secret.substr(at, telling));
-                EXPECT_EQ(found, std::string::npos)
-                    << secret << " in: " << text_.substr(text_.rfind('\n', found) + 1, 300);
-                if (found != std::string::npos) return;
+                secret_of.emplace(secret.substr(at, telling), secret);
             }
+        }
+        for (std::size_t at = 0; at + telling <= text_.size(); ++at) {
+            const auto found = secret_of.find(std::string_view{text_}.substr(at, telling));
+            if (found == secret_of.end()) continue;
+            FAIL() << found->second << " in: " << text_.substr(text_.rfind('\n', at) + 1, 300);
         }
     }
 

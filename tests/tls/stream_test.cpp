@@ -179,7 +179,8 @@ TEST(TlsStream, bytes_pass_in_pieces_of_any_size) {
             pair.server().say("an answer");
             pair.server().say(", and another");
             EXPECT_EQ(pair.turn(), "an answer, and another");
-            const std::string text = long_text(100'000);  // several records
+            // Both sizes take several records. The wire moves all its bytes for each piece, which is slow.
+            const std::string text = long_text(piece < 10 ? 35'000 : 100'000);
             EXPECT_EQ(pair.stream().send(text), static_cast<std::ptrdiff_t>(text.size()));
             EXPECT_EQ(pair.turn(), "");
             EXPECT_EQ(pair.server().received(), "before the handshake is over" + text);
