@@ -24,9 +24,9 @@ milliseconds draw(std::mt19937_64& random, milliseconds from, milliseconds to) {
 // Returns the time from the end of the fault until the node votes again.
 milliseconds recovery_of(FaultKind kind, const Part& part) {
     // This is more than the supervisor allows, so a fault that ends a little late does no harm.
-    constexpr milliseconds reconnecting = 800ms;
+    constexpr milliseconds allowance = 800ms;
     const bool restarts = kind == FaultKind::kill_keep || kind == FaultKind::kill_forget;
-    return reconnecting + (restarts ? quarantine_of_restarted(part) + 700ms : 0ms);
+    return allowance + (restarts ? quarantine_of_restarted(part) + 700ms : 0ms);
 }
 
 Fault draw_node_fault(FaultKind kind, std::mt19937_64& random) {
