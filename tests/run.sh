@@ -145,10 +145,10 @@ elif [[ $all == yes ]]; then
         *) legs+=("$leg") ;;
         esac
     done
-    [[ $long == yes ]] || echo 'With empty caches, this takes about an hour on two cores.'
+    [[ $long == yes ]] || echo 'With empty caches, this takes about two hours on two cores.'
 elif [[ $gate == yes ]]; then
     legs=("${gate_legs[@]}")
-    echo 'With empty caches, this takes 25 to 30 minutes on two cores.'
+    echo 'With empty caches, this takes about 25 minutes on two cores.'
 else
     legs=(tests)
     echo 'The first run takes about 7 minutes on two cores, mostly for installing and compiling.'
