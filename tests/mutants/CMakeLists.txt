@@ -13,7 +13,7 @@ function(redlock_mutants_test name label timeout_s)
   set_tests_properties(${name} PROPERTIES LABELS ${label} TIMEOUT ${timeout_s} PROCESSORS ${redlock_busy})
 endfunction()
 
-redlock_mutants_test(mutants.list mutants 120 --check)
+redlock_mutants_test(mutants.list mutants 30 --check)
 redlock_mutants_test(mutants.quick mutants 900 --quick)
 set_tests_properties(mutants.quick PROPERTIES COST 100) # makes it start first
 redlock_mutants_test(mutants.long long 7200)
