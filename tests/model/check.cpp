@@ -13,6 +13,7 @@
 #include "exclusion_variants.hpp"
 #include "fencing_variants.hpp"
 #include "joining_variants.hpp"
+#include "raising_variants.hpp"
 #include "readers_variants.hpp"
 #include "report.hpp"
 #include "search.hpp"
@@ -123,5 +124,6 @@ int main(int argc, char** argv) {
     checker.check("readers", "the fencing tokens of readers and writers", model::readers::variants());
     checker.check("exclusion", "exclusion of readers, writers and permits", model::exclusion::variants());
     checker.check("joining", "threads that share a lease", model::joining::variants());
+    checker.check("raising", "a holder that gets its key back", model::raising::variants());
     return checker.exit_status();
 }
