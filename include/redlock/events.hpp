@@ -86,9 +86,10 @@ struct ExtendedEvent : ResourceEvent {
     bool is_renewal = false;
     std::chrono::microseconds took{0};
     std::chrono::microseconds remaining{0};
+    std::vector<NodeReport> nodes{};  ///< the votes, if it failed
 };
 
-/// Lock::share() has made a writer a reader. If it fails, the lock is lost instead.
+/// Lock::share() has made a writer a reader.
 struct SharedEvent : ResourceEvent {
     std::chrono::microseconds took{0};
     std::uint64_t fencing_token = 0;  ///< the first resource's new one; 0 if fencing is off
@@ -109,6 +110,8 @@ struct LostEvent : ResourceEvent {
     };
     Reason reason = Reason::expired;
     std::chrono::microseconds held_for{0};
+    /// The votes on the last extension or renewal, if that failed.
+    std::vector<NodeReport> nodes{};
 };
 
 /// A holder gave up its lock before it expired.

@@ -52,7 +52,7 @@ inline constexpr bool is_held_by_scope<BasicLock<Transport, Clock>> = true;
 template <class Transport, class Clock>
 class BasicLock {
     using ImplPtr = std::shared_ptr<detail::RedlockImpl<Transport, Clock>>;
-    using LeasePtr = detail::Ref<detail::Lease<typename Clock::time_point>>;
+    using LeasePtr = detail::Ref<detail::Lease<detail::TimePointOf<Clock>>>;
 
    public:
     /// A time point on the lease clock.

@@ -23,6 +23,9 @@ int main(int argc, char** argv) {
         // Every third is followed by one with readers.
         if (!totals.violation && seed % 3 == 0)
             totals = run_many({Plan::first_reader_seed + seed / 3, 1}, Broken::none, depth);
+        // Every fourth is followed by one in which locks must be kept.
+        if (!totals.violation && seed % 4 == 0)
+            totals = run_many({Plan::first_keep_seed + seed / 4, 1}, Broken::none, depth);
         // Every fifth deep one is followed by one with clusters.
         if (!totals.violation && depth == Depth::streams && seed % 5 == 0)
             totals = run_many({Plan::first_cluster_seed + seed / 5, 1}, Broken::none, depth);

@@ -32,7 +32,7 @@ class AsyncUser {
     using Engine = typename Locker::EngineType;
     using LeasePtr = SimLeasePtr;
     using LockType = SimLeasePtr;
-    using TimePoint = SimClock::time_point;
+    using TimePoint = SimTime;
 
     AsyncUser(Locker& locker, Random random)
         : locker_{locker}, engine_{locker.engine()}, calls_{engine_}, random_{random} {}

@@ -49,13 +49,13 @@ class Claims {
         return which == 1 ? of({"red", "blue"}) : red();
     }
 
-   private:
     [[nodiscard]] Ptr permit_of(std::size_t permits) const {
         Ptr claim = of({"gold"});
         claim->permits = permits;
         return claim;
     }
 
+   private:
     const Plan& plan_;
     std::uint32_t client_;
 };

@@ -30,7 +30,7 @@ class SimClient final {
     using Network = typename Floor::Network;
     using Transport = typename Floor::Transport;
     using Engine = detail::Engine<Transport, SimClock>;
-    using TimePoint = SimClock::time_point;
+    using TimePoint = SimTime;
     template <class T>
     using Task = Task<T>;
 
@@ -175,6 +175,9 @@ class SimClient final {
     }
 
    private:
+    template <class Client>
+    friend class Keeper;
+
     /// As long as a call blocks its thread.
     class Blocked {
        public:
@@ -206,7 +209,7 @@ class SimClient final {
     [[nodiscard]] ClientTime make_time() const {
         const Pace steady{plan_.client_ppm[index_]};
         const Pace slewed{plan_.client_ppm[index_] + plan_.slew_ppm[index_]};
-        return {&network_.now(), steady, slewed, {}, plan_.wall_skew_us[index_]};
+        return {&network_.now(), steady, slewed, {}, plan_.wall_skew_us[index_], plan_.is_slewed_first};
     }
     [[nodiscard]] Transport& transport() const { return engine_.transport(); }
     [[nodiscard]] Instant true_time(TimePoint local) const { return time_.when(local); }
@@ -482,7 +485,7 @@ class SimClient final {
         if (!token) co_return false;
         note("detaches ", token->str().substr(0, 6));
         abandoned_.push_back(token->str());
-        const bool is_alone = lease->was_shortened() || random.chance(75);
+        const bool is_alone = !lease->hands_over_fences() || random.chance(75);
         auto fences = is_alone ? detail::Numbers{} : lease->current_fences();
         handovers_.post({lease->claim->resources, *token, std::move(fences), lease->current_claim().modes});
         co_return true;
@@ -523,6 +526,7 @@ class SimClient final {
         const TimePoint began = engine_.now();
         const Instant began_true = network_.now();
         const auto delayed_before = delayed();
+        const Instant end_before = true_time(lease->valid_until());
         std::optional<Result<void>> awaited;
         if (plan_.awaits) {
             awaited = co_await async_.extend(lease, ttl, async_.draw_give_up(plan_.options.node_timeout));
@@ -535,8 +539,13 @@ class SimClient final {
              result ? "yes" : to_string(result.error().code()));
         check_bound("extend", began, connected_timeout() + delayed() - delayed_before);
         if (result) history_.extended(*lease, began_true);
+        const bool is_alone = !lease->renewal && !plan_.awaits;
+        if (!result && is_alone && true_time(lease->valid_until()) > end_before)
+            history_.report(Property::exclusion,
+                            "an extension that nobody confirmed has prolonged the lease");
         const TimePoint asked_for = began + (ttl - detail::drift_of(ttl, plan_.options));
-        if (result && lease->state() == detail::LeaseState::held && lease->valid_until() < asked_for) {
+        if (result && lease->state() == detail::LeaseState::held &&
+            (asked_for - lease->valid_until()).count() > 0) {
             history_.report(Property::bounded,
                             "an extension succeeded, but the lease is shorter than requested");
         }

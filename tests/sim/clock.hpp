@@ -39,8 +39,8 @@ struct Pace {
 };
 
 /// One client's redlock::Clock. As on a real machine, a time point is a pair of readings: one from a
-/// constant-rate clock and one from a clock that may be slewed. The time between two points is the larger of
-/// the two differences.
+/// constant-rate clock and one from a clock that may be slewed, in either order. The time between two points
+/// is the larger of the two differences.
 class SimClock {
    public:
     class time_point {
@@ -48,27 +48,27 @@ class SimClock {
         static constexpr std::size_t reading_count = 2;
 
         constexpr time_point() = default;
-        constexpr time_point(std::chrono::nanoseconds steady, std::chrono::nanoseconds slewed) noexcept
-            : steady_{steady}, slewed_{slewed} {}
+        constexpr time_point(std::chrono::nanoseconds first, std::chrono::nanoseconds second) noexcept
+            : first_{first}, second_{second} {}
 
         [[nodiscard]] constexpr std::chrono::nanoseconds reading(std::size_t i) const noexcept {
-            return i == 0 ? steady_ : slewed_;
+            return i == 0 ? first_ : second_;
         }
 
         friend constexpr time_point earlier(time_point a, time_point b) noexcept {
-            return {std::min(a.steady_, b.steady_), std::min(a.slewed_, b.slewed_)};
+            return {std::min(a.first_, b.first_), std::min(a.second_, b.second_)};
         }
         friend constexpr std::chrono::nanoseconds operator-(time_point later, time_point earlier) noexcept {
-            return std::max(later.steady_ - earlier.steady_, later.slewed_ - earlier.slewed_);
+            return std::max(later.first_ - earlier.first_, later.second_ - earlier.second_);
         }
         friend constexpr time_point operator+(time_point point, std::chrono::nanoseconds d) noexcept {
-            return {point.steady_ + d, point.slewed_ + d};
+            return {point.first_ + d, point.second_ + d};
         }
         friend constexpr auto operator<=>(time_point, time_point) noexcept = default;
 
        private:
-        std::chrono::nanoseconds steady_{0};
-        std::chrono::nanoseconds slewed_{0};
+        std::chrono::nanoseconds first_{0};
+        std::chrono::nanoseconds second_{0};
     };
 
     /// The state of one client's clocks.
@@ -78,13 +78,17 @@ class SimClock {
         Pace slewed;
         std::chrono::nanoseconds skipped{0};  ///< set only at shutdown, to end the remaining work
         std::int64_t wall_skew_us = 0;
+        bool is_slewed_first = false;
 
+        [[nodiscard]] const Pace& pace(std::size_t reading) const noexcept {
+            return (reading == 0) == is_slewed_first ? slewed : steady;
+        }
         [[nodiscard]] time_point at(Instant time) const noexcept {
-            return time_point{steady.at(time), slewed.at(time)} + skipped;
+            return time_point{pace(0).at(time), pace(1).at(time)} + skipped;
         }
         /// Returns the first instant at which `point` has passed.
-        [[nodiscard]] Instant when(time_point point) const noexcept {
-            return std::min(steady.when(point.reading(0)), slewed.when(point.reading(1)));
+        [[nodiscard]] Instant when(detail::Moment<time_point> point) const noexcept {
+            return std::min(pace(0).when(point.reading(0)), pace(1).when(point.reading(1)));
         }
     };
 
@@ -92,7 +96,7 @@ class SimClock {
 
     [[nodiscard]] time_point now() const noexcept { return time_->at(*time_->now); }
     [[nodiscard]] std::int64_t wall_us() const noexcept {
-        return epoch_us + time_->wall_skew_us + now().reading(0).count() / 1000;
+        return epoch_us + time_->wall_skew_us + now().reading(time_->is_slewed_first ? 1 : 0).count() / 1000;
     }
 
    private:
@@ -102,6 +106,7 @@ class SimClock {
 static_assert(Clock<SimClock>);
 
 using ClientTime = SimClock::Time;
+using SimTime = detail::TimePointOf<SimClock>;
 
 /// A node's wall clock, which can be set.
 struct NodeTime {

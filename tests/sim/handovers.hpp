@@ -35,6 +35,14 @@ class HandOvers {
         return taken;
     }
 
+    /// Returns the latest, and delivers it to nobody else.
+    [[nodiscard]] std::optional<HandedOver> take_once() {
+        if (waiting_.empty()) return std::nullopt;
+        HandedOver taken = std::move(waiting_.back());
+        waiting_.pop_back();
+        return taken;
+    }
+
    private:
     std::vector<HandedOver> waiting_;
 };

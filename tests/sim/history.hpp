@@ -18,7 +18,7 @@
 
 namespace redlock::sim {
 
-using SimLease = detail::Lease<SimClock::time_point>;
+using SimLease = detail::Lease<SimTime>;
 using SimLeasePtr = detail::Ref<SimLease>;
 
 class History {
@@ -64,7 +64,7 @@ class History {
             if (tenure.client != client || tenure.lease->state() != detail::LeaseState::held) continue;
             const auto until = tenure.lease->valid_until();
             if (until == tenure.known_until) continue;
-            const bool is_longer = tenure.known_until < until;
+            const bool is_longer = (until - tenure.known_until).count() > 0;
             tenure.known_until = until;
             if (is_longer) check_exclusion(tenure);
         }
@@ -103,7 +103,7 @@ class History {
         std::uint32_t client;
         SimLeasePtr lease;
         const ClientTime* time;  ///< the holder's clocks
-        SimClock::time_point known_until;
+        SimTime known_until;
 
         [[nodiscard]] bool is_valid() const {
             return lease->state() == detail::LeaseState::held &&

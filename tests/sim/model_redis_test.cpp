@@ -8,6 +8,7 @@
 #include <cstdint>
 #include <cstdlib>
 #include <initializer_list>
+#include <map>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -15,6 +16,7 @@
 
 #include "redlock/core/command.hpp"
 #include "sim/model.hpp"
+#include "sim/node.hpp"
 #include "sim/random.hpp"
 #include "sim/request_source.hpp"
 #include "support/redis_client.hpp"
@@ -215,6 +217,30 @@ TEST_F(ModelAgainstRedis, agrees_on_readers_and_permits) {
     compare(source, client_, 15'000);
     for (int i = 0; i < 50 && notice_count_ <= 100; ++i) compare(source, client_, 1000);
     EXPECT_GT(notice_count_, 100U);
+}
+
+// Each request finds the server full. If it is refused, it runs again with room, so that there are locks.
+TEST_F(ModelAgainstRedis, agrees_on_what_a_full_node_refuses) {
+    RequestSource source{12, /*has_readers=*/true};
+    std::map<std::string, int> served;
+    for (int i = 0; i < 4000; ++i) {
+        const std::string request = source.next();
+        std::string_view stream = request;
+        ASSERT_TRUE(take_request(stream, words_));
+        const std::vector<std::string> words{words_.begin(), words_.end()};
+        client_.query({"CONFIG", "SET", "maxmemory", "1"});
+        const test::Reply reply = client_.query(words);
+        client_.query({"CONFIG", "SET", "maxmemory", "0"});
+        const std::string what{name_of(words_)};
+        if (reply.is_error() && detail::has_code(reply.text, "OOM")) {
+            ASSERT_TRUE(needs_memory(words_)) << request;
+            client_.query(words);
+        } else if (reply.integer == 1 || (!reply.elements.empty() && reply.elements[0].integer == 1)) {
+            ++served[what];
+        }
+    }
+    for (const char* what : {"extend", "share", "leave", "release"}) EXPECT_GT(served[what], 0) << what;
+    for (const char* what : {"acquire", "adopt"}) EXPECT_EQ(served[what], 0) << what;
 }
 
 // A writer is called at any microsecond, but its call runs out in whole milliseconds, as keys do.

@@ -320,7 +320,8 @@ class Network {
         Connection& connection = connections_[id];
         connection.to_client.messages.clear();
         Link& way = link(connection.client, connection.node);
-        const bool is_late = plan_.hooks == nullptr && way.random.one_in(4);
+        // If locks must be kept, a fault ends when the plan says so.
+        const bool is_late = plan_.hooks == nullptr && plan_.outages.empty() && way.random.one_in(4);
         const Instant late =
             is_late ? way.random.spread(Instant{1'000'000}, Instant{2'000'000'000}) : Instant{0};
         connection.to_client.last_arrival = std::max(connection.to_client.last_arrival, now_ + late);

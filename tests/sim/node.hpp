@@ -213,6 +213,16 @@ class SimNode {
     return is(detail::release_script) ? "release" : "unknown script";
 }
 
+/// Returns true if a full node refuses the request. It lets a script finish if the first write takes no
+/// memory.
+[[nodiscard]] inline bool needs_memory(ModelRedis::Words words) noexcept {
+    const std::string_view what = name_of(words);
+    if (what == "commit")
+        return words[1] == detail::commit_script.text || words[1] == detail::sha1_of(detail::commit_script);
+    return what != "release" && what != "leave" && what != "extend" && what != "share" && what != "delist" &&
+           !is_native_delete(what);
+}
+
 [[nodiscard]] inline std::string_view token_of(ModelRedis::Words words) noexcept {
     if (words[0] == "SET") return words[2];
     for (const std::string_view word : words.subspan(std::min<std::size_t>(2, words.size()))) {

@@ -31,6 +31,8 @@ enum class Property : char {
     one_wins = 'n',         ///< of simultaneous attempts for a free resource, exactly one succeeds
     writer_served = 'o',    ///< without faults, busy readers do not starve a writer
     few_permits = 'p',      ///< no more permits are held than exist
+    kept = 'q',             ///< a renewed lock outlasts the faults of one minority after another
+    refilled = 's',         ///< two renewals after such faults, every node has its key
     running = 'r',          ///< the simulation terminates
 };
 
@@ -75,6 +77,7 @@ struct Outcome {
     std::optional<Violation> violation;
     std::size_t events = 0;
     std::size_t acquired = 0;
+    std::size_t kept = 0;            ///< renewed locks that had to be kept
     std::size_t overlaps = 0;        ///< overlapping leases, if an assumption is broken
     std::size_t fence_failures = 0;  ///< fencing violations, if an assumption is broken
     std::size_t native_deletes = 0;  ///< keys that DELEX or DELIFEQ removed

@@ -185,10 +185,20 @@ struct Plan {
     static constexpr std::uint64_t first_cluster_seed = 2 * first_native_seed;
     /// Only the range after that has readers, permits and minimum times of holding.
     static constexpr std::uint64_t first_reader_seed = 3 * first_native_seed;
+    /// The range after that has the schedules in which renewed locks must be kept; see KeepPlanner.
+    static constexpr std::uint64_t first_keep_seed = 4 * first_native_seed;
     static constexpr std::uint32_t nodes_max = 7;
     static constexpr std::uint32_t clients_max = 7;
     static constexpr std::uint32_t working_clients_max = 4;  ///< only a race has more
     static constexpr milliseconds hoard_ttl = std::chrono::minutes{5};
+
+    /// A time in which a minority of the nodes is faulty.
+    struct Outage {
+        Instant start;
+        Instant end;
+    };
+    /// What the workers ask for if locks must be kept.
+    enum class Kept : std::uint8_t { writers, readers, permits, pairs };
 
     std::uint64_t seed = 0;
     Broken broken = Broken::none;
@@ -201,7 +211,8 @@ struct Plan {
     milliseconds ttl_max{0};            ///< the longest ttl that is requested
     std::array<std::int64_t, nodes_max> node_ppm{};
     std::array<std::int64_t, clients_max> client_ppm{};
-    std::array<std::int64_t, clients_max> slew_ppm{};  ///< applies to the second reading of a client's clock
+    std::array<std::int64_t, clients_max> slew_ppm{};  ///< applies to one reading of a client's clock
+    bool is_slewed_first = false;                      ///< that is the first reading, as in LeaseClock
     std::array<std::int64_t, clients_max> wall_skew_us{};
     std::chrono::nanoseconds delay{0};  ///< the typical one-way delay
     unsigned tail_percent = 0;          ///< the share of messages that take much longer
@@ -223,6 +234,10 @@ struct Plan {
     std::uint32_t race_readers = 0;  ///< this many of its clients only read
     std::array<Instant, std::size_t{clients_max} * nodes_max> distances{};  ///< per link; added to `delay`
     std::array<NativeDelete, nodes_max> native_deletes{};
+    std::vector<Outage> outages;  ///< if there are any, renewed locks must be kept
+    Kept kept = Kept::writers;
+    Instant poll_pause{0};  ///< the longest pause of a rival between two calls
+
     Depth depth = Depth::messages;
     Wiring wiring;
     std::vector<Fault> faults;
@@ -233,6 +248,8 @@ struct Plan {
     }
     [[nodiscard]] bool has_readers() const noexcept { return seed / first_native_seed == 3; }
 
+    /// Returns how long a holder may need to get its key onto a healthy node that lacks it.
+    [[nodiscard]] Instant time_to_spread() const noexcept { return 4 * options.node_timeout; }
     [[nodiscard]] bool has_secrets() const noexcept { return !wiring.password.empty(); }
     /// Returns true if there are no faults, every node votes, and every release notifies.
     [[nodiscard]] bool is_calm() const {
@@ -253,6 +270,7 @@ struct Plan {
 
     /// Returns true if the algorithm's assumptions hold, which guarantees mutual exclusion.
     [[nodiscard]] bool is_sound() const {
+        if (!outages.empty()) return true;  // a quorum has the keys at all times
         constexpr std::int64_t bound_ppm = 5000;
         const auto is_wild = [](std::int64_t ppm) { return ppm > bound_ppm || ppm < -bound_ppm; };
         if (std::any_of(node_ppm.begin(), node_ppm.end(), is_wild)) return false;
@@ -292,6 +310,7 @@ class Planner {
         draw_faults();
         draw_slews();
         draw_tight_quarantine();
+        plan_.is_slewed_first = Random{plan_.seed, 5001}.chance(50);
         if (plan_.seed / Plan::first_native_seed == 1) draw_native_deletes();
         return std::move(plan_);
     }

@@ -19,6 +19,7 @@ struct Port {
     Stage stage = Stage::down;
     ConnectionId connection = no_connection;
     Instant connect_by{0};
+    Instant failed_at{0};
     Instant retry_at{0};
     unsigned failures = 0;      ///< since the last answered request
     bool has_answered = false;  ///< on this connection
@@ -41,7 +42,7 @@ struct Port {
     void fail(Network& network, Random& random) {
         network.hang_up(connection);
         connection = no_connection;
-        retry_at = network.now();
+        retry_at = failed_at = network.now();
         if (!std::exchange(has_answered, false)) retry_at += backoff(network.plan().options, random);
         stage = Stage::down;
     }

@@ -48,7 +48,9 @@ class RequestSource {
             }
             case 2: return bytes(detail::release_command(with_queues(claim), token));
             case 3: return bytes(detail::commit_command(claim, token, fence_ttl, fences, random_.chance(50)));
-            case 4: return bytes(detail::hold_command(Kind::extend, claim, token, ttl, fence_ttl, fences));
+            case 4:
+                return bytes(detail::hold_command(Kind::extend, claim, token, ttl, fence_ttl, fences,
+                                                  random_.one_in(4), draw_raise(claim)));
             case 5: return bytes(detail::hold_command(Kind::put_back, claim, token, ttl, fence_ttl, fences));
             case 6: return bytes(detail::adopt_command(claim, token, fence_ttl, fences));
             default: return random_.one_in(4) ? bytes(detail::probe_command(claim)) : plain(ttl);
@@ -114,7 +116,8 @@ class RequestSource {
             case 2:
             case 3:
                 return bytes(detail::reader_hold_command(which == 2 ? Kind::extend : Kind::put_back, claim,
-                                                         token, ttl, fence_ttl, fences, random_.chance(50)));
+                                                         token, ttl, fence_ttl, fences, random_.chance(50),
+                                                         which == 2 ? draw_raise(claim) : 0));
             case 4:
                 if (random_.chance(70)) claim.modes.clear();
                 return bytes(detail::share_command(claim, token, fence_ttl, random_.between(1, 12), fences));
@@ -217,6 +220,10 @@ class RequestSource {
             case 5: return request({"HSET", key, "field", "x"});
             default: return request({"DEL", key});
         }
+    }
+
+    [[nodiscard]] std::int64_t draw_raise(const detail::Claim& claim) {
+        return claim.is_fenced() && random_.chance(50) ? random_.between(6, 14) : 0;
     }
 
     /// Some keys expire while the test runs.

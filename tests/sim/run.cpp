@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "sim/deep/planner.hpp"
+#include "sim/keep_plan.hpp"
 #include "sim/plan.hpp"
 #include "sim/race.hpp"
 #include "sim/transport.hpp"
@@ -16,6 +17,7 @@
 namespace redlock::sim {
 
 Plan plan_of(std::uint64_t seed, Broken broken, Depth depth) {
+    if (seed / Plan::first_native_seed == 4 && broken == Broken::none) return KeepPlanner{seed, depth}.draw();
     Plan plan = Planner{seed, broken}.draw();
     return depth == Depth::streams ? deep::Planner{std::move(plan)}.draw() : plan;
 }
@@ -35,6 +37,7 @@ Totals run_many(Seeds seeds, Broken broken, Depth depth) {
         ++totals.schedules;
         totals.events += outcome.events;
         totals.acquired += outcome.acquired;
+        totals.kept += outcome.kept;
         totals.native_deletes += outcome.native_deletes;
         totals.native_refusals += outcome.native_refusals;
         totals.redirections.add(outcome.redirections);

@@ -32,6 +32,7 @@ struct Totals {
     std::size_t schedules = 0;
     std::size_t events = 0;
     std::size_t acquired = 0;
+    std::size_t kept = 0;
     std::size_t native_deletes = 0;
     std::size_t native_refusals = 0;
     Redirections redirections;

@@ -144,7 +144,7 @@ class ScenarioClient final {
     };
     struct Watched {
         SimLeasePtr lease;
-        SimClock::time_point known_until;
+        SimTime known_until;
         std::stop_callback<std::function<void()>> on_lost;
 
         Watched(const SimLeasePtr& what, std::function<void()> on_loss)
@@ -202,7 +202,7 @@ class ScenarioClient final {
 
     std::deque<Worker> workers_;
     std::deque<Watched> watched_;
-    std::optional<SimClock::time_point> renewer_due_;
+    std::optional<SimTime> renewer_due_;
     bool is_crashed_ = false;
 };
 

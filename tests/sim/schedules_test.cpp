@@ -153,6 +153,24 @@ TEST(ReaderSchedule, a_request_that_exceeds_the_socket_buffer_is_sent_without_a_
     EXPECT_FALSE(totals.violation) << story_of(totals, Broken::none, Depth::streams);
 }
 
+// Renewed locks of every kind outlast the faults of one minority after another, among rivals (R12, R52).
+class KeepSchedules : public testing::TestWithParam<Part> {};
+
+TEST_P(KeepSchedules, none_violates_a_property) {
+    const auto [depth, offset, count] = GetParam();
+    const Totals totals = run_many({Plan::first_keep_seed + offset, count}, Broken::none, depth);
+    EXPECT_FALSE(totals.violation) << story_of(totals, Broken::none, depth);
+    EXPECT_TRUE(totals.overlapping.empty());
+    EXPECT_GT(totals.kept, totals.schedules) << "the schedules kept too few locks to prove anything";
+}
+
+INSTANTIATE_TEST_SUITE_P(First, KeepSchedules,
+                         testing::Values(Part{Depth::messages, 0, 300}, Part{Depth::streams, 0, 60}),
+                         name_of_part);
+INSTANTIATE_TEST_SUITE_P(Slow, KeepSchedules,
+                         testing::Values(Part{Depth::messages, 300, 2700}, Part{Depth::streams, 60, 540}),
+                         name_of_part);
+
 // Runs one part of the 2 million schedules and reports progress. The seeds differ in every run. To repeat a
 // run, set REDLOCK_SIM_SEED to its first seed.
 void run_long(std::uint64_t part, std::uint64_t count, Depth depth, std::uint64_t base = 0) {
@@ -190,6 +208,15 @@ TEST_P(ReaderSchedulesLong, none_of_250000_and_10000_deep_violates_a_property) {
     run_long(GetParam(), 10'000, Depth::streams, Plan::first_reader_seed);
 }
 INSTANTIATE_TEST_SUITE_P(Part, ReaderSchedulesLong, testing::Range(std::uint64_t{0}, std::uint64_t{8}));
+
+class KeepSchedulesLong : public testing::TestWithParam<std::uint64_t> {};
+
+TEST_P(KeepSchedulesLong, none_of_250000_and_7500_deep_violates_a_property) {
+    run_long(GetParam(), 250'000, Depth::messages, Plan::first_keep_seed);
+    run_long(GetParam(), 7500, Depth::streams, Plan::first_keep_seed);
+}
+
+INSTANTIATE_TEST_SUITE_P(Part, KeepSchedulesLong, testing::Range(std::uint64_t{0}, std::uint64_t{4}));
 
 TEST(ClusterSchedulesLong, none_of_20000_violates_a_property) {
     run_long(0, 20'000, Depth::streams, Plan::first_cluster_seed);

@@ -59,6 +59,12 @@ class SimTransport {
     }
     void keep_trying(std::size_t node, bool is_wanted) { ports_[node].is_wanted = is_wanted; }
 
+    void shorten_backoff(std::size_t node, milliseconds longest) {
+        NodePort& port = ports_[node];
+        port.retry_at = std::min(port.retry_at,
+                                 port.failed_at + std::max(longest, network_.plan().options.reconnect_min));
+    }
+
     detail::Sent send(std::size_t node, std::string_view request) {
         NodePort& port = ports_[node];
         if (port.stage != Stage::up) return connect(node);

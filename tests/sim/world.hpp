@@ -16,6 +16,8 @@
 #include "sim/events.hpp"
 #include "sim/handovers.hpp"
 #include "sim/history.hpp"
+#include "sim/keeper.hpp"
+#include "sim/kept_locks.hpp"
 #include "sim/outcome.hpp"
 #include "sim/plan.hpp"
 #include "sim/relay.hpp"
@@ -42,9 +44,10 @@ class World {
     World& operator=(const World&) = delete;
 
     Outcome run() {
-        plan_.race_at ? race() : work();
+        plan_.race_at ? race() : plan_.outages.empty() ? work() : keep();
         outcome_.violation = history_.violation();
         outcome_.acquired = history_.acquired_count();
+        outcome_.kept = kept_.count();
         outcome_.readers = history_.readers();
         outcome_.overlaps = history_.overlap_count();
         outcome_.fence_failures = history_.fence_failure_count();
@@ -62,10 +65,14 @@ class World {
    private:
     // ---- phases ------------------------------------------------------------------------------------
 
-    void work() {
+    void plan_faults() {
         for (std::uint32_t i = 0; i < plan_.faults.size(); ++i) {
             queue_.add(plan_.faults[i].at, Event::Kind::fault, i);
         }
+    }
+
+    void work() {
+        plan_faults();
         // A cluster that changes its master may lose counters without a crash of its SimNode.
         if (plan_.has_clusters() && plan_.may_forget()) history_.set_counters_lost();
         for (Client& client : clients_) client.start_working();
@@ -81,6 +88,21 @@ class World {
         if (!history_.violation() && plan_.is_calm() && plan_.has_readers() && plan_.has_true_clocks())
             check_writer();
         if (!history_.violation()) check_nothing_owed();
+    }
+
+    void keep() {
+        plan_faults();
+        for (Client& client : clients_) keepers_.emplace_back(client, kept_).start();
+        for (std::uint32_t c = 0; c < clients_.size(); ++c) step(c);
+        for (const Plan::Outage& outage : plan_.outages) {
+            const Instant until = kept_.refilled_by(outage);
+            while (!queue_.empty() && queue_.next().at <= until && !history_.violation()) happen();
+            now_ = until;
+            if (!history_.violation()) kept_.check_refilled(outage, network_.nodes());
+        }
+        live_with_faults();
+        if (!history_.violation()) settle();
+        if (!history_.violation()) check_orphans();
     }
 
     void race() {
@@ -403,6 +425,8 @@ class World {
     Network network_;
     History history_;
     HandOvers handovers_;
+    KeptLocks kept_{plan_, now_, history_};
+    std::deque<Keeper<Client>> keepers_;
     std::deque<Client> clients_;
     Outcome outcome_;
 };

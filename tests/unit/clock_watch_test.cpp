@@ -150,8 +150,6 @@ TEST_F(ClockJumps, R35_a_node_that_jumped_does_not_count_in_extensions_of_older_
     auto lock = locks.try_lock("name", 60s).value();
     static_cast<void>(lock.nodes());
     jump(0, 61s);
-    pass_time();
-    EXPECT_TRUE(lock.extend(60s)) << "two of three are a quorum";
     jump(1, -61s);
     pass_time();
     const auto extended = lock.extend(60s);
@@ -167,6 +165,18 @@ TEST_F(ClockJumps, R35_a_node_that_jumped_does_not_count_in_extensions_of_older_
     auto next = locks.try_lock("name", 60s).value();
     pass_time();
     EXPECT_TRUE(next.extend(60s)) << "the lock was granted after the jumps";
+}
+
+TEST_F(ClockJumps, R35_a_node_counts_again_once_the_others_have_extended_the_lease) {
+    auto locks = connected_to(world);
+    auto lock = locks.try_lock("name", 60s).value();
+    static_cast<void>(lock.nodes());
+    for (std::size_t node = 0; node < 3; ++node) {
+        jump(node, 61s);
+        pass_time();
+        EXPECT_TRUE(lock.extend(60s)) << "two of three are a quorum";
+        static_cast<void>(lock.nodes());
+    }
 }
 
 // A lease gives up the drift to cover such steps: 602 ms of a minute.

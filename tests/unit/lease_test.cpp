@@ -206,7 +206,7 @@ TEST(Lease, R13_after_a_release_has_begun_nothing_extends) {
     auto later = extension_by(20s, 7s);
     EXPECT_EQ(begin(*lease, later, 7s), ExtensionStart::over);
     EXPECT_LE(lease->remaining(at(7s)), 0ns);
-    EXPECT_FALSE(lease->lock_if_held());
+    EXPECT_FALSE(lease->may_put_back(at(7s)));
 }
 
 TEST(Lease, only_the_first_release_sees_it_held) {
@@ -263,6 +263,20 @@ TEST(Lease, R33_a_renewal_is_skipped_unless_it_gains_time_on_both_clocks) {
     EXPECT_TRUE(lease.renewal_ttl(even, without_drift()));
     const Point ahead{1h + 1s, 1h + 5s};  // by the second reading, the limit is 7 s away
     EXPECT_FALSE(lease.renewal_ttl(ahead, without_drift()));
+}
+
+// The slewed reading puts the new end before the old one, and the raw reading after it.
+TEST(Lease, R27_an_extension_without_an_answer_prolongs_no_reading_of_the_clock) {
+    using Point = LeaseClock::time_point;
+    using Moment = detail::TimePointOf<LeaseClock>;
+    static_assert(!std::totally_ordered<Moment> && std::totally_ordered<Point>);
+    const Point acquired{1h, 1h};
+    detail::Lease<Moment> lease{
+        detail::make_ref<detail::Claim>(), Token::parse("token"), {}, nullptr, acquired, acquired + 10s};
+    const Point slowed{1h + 4600ms, 1h + 5s};
+    detail::Extension<Moment> extension{5250ms, slowed, slowed + 1s};
+    ASSERT_EQ(lease.begin_extension(extension, slowed, without_drift()), ExtensionStart::begun);
+    EXPECT_LE(lease.remaining(Point{1h + 9200ms, 1h + 10s}), 0ns);
 }
 
 }  // namespace

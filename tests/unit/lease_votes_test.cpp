@@ -39,7 +39,7 @@ TEST(LeaseVotes, the_request_of_an_extension_is_freed_too) {
     const auto extension = client.start_extend(lease, 20s);
     client.pass(20ms);
     ASSERT_TRUE(extension->is_done && extension->task.take());
-    const auto summary = lease->exchange_last_extension(nullptr);
+    const auto& summary = lease->keys->last_extension;
     ASSERT_TRUE(summary);
     EXPECT_EQ(summary.use_count(), 1);
     EXPECT_TRUE(std::all_of(summary->ballots.begin(), summary->ballots.end(),

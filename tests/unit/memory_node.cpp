@@ -241,28 +241,34 @@ ScriptedReply MemoryNode::commit(const Call& call, Time now) {
 }
 
 ScriptedReply MemoryNode::hold(const Call& call, bool is_put_back, Time now) {
+    const bool is_raise = call.is_fenced && call.args.size() > 3 + call.count;
     bool is_absent = false;
     for (std::size_t i = 0; i < call.count; ++i) {
         const auto owner = get(call.keys[i], now);
-        if (owner && *owner != call.args[0]) return ScriptedReply::number(0);
+        if (owner && *owner != call.args[0]) {
+            if (!is_put_back) return ScriptedReply::number(0);
+            return ScriptedReply::list({0, static_cast<std::int64_t>(i + 1), pttl(call.keys[i], now)});
+        }
         const auto before = call.is_fenced ? counter(call, i, now) : 0;
         const std::int64_t fence = call.is_fenced ? std::stoll(call.args[3 + i]) : 0;
         if (!before || fence > largest_counter) return foreign();
-        if (*before > fence) return ScriptedReply::number(0);
+        const bool is_raised_already = is_raise && *before == std::stoll(call.args.back());
+        if (*before > fence && !is_raised_already)
+            return is_put_back ? ScriptedReply::list({-1, *before}) : ScriptedReply::number(0);
         is_absent = is_absent || !owner;
     }
     if (is_absent && !is_put_back) return ScriptedReply::number(-1);
     std::int64_t longest = 0;
     for (std::size_t i = 0; i < call.count; ++i) {
-        const bool is_there = get(call.keys[i], now).has_value();
         const Time ttl = milliseconds(call.args[1]);
         const Time left = time_to_live(call.keys[i], now);
         const bool is_longer = call.is_exact || left < ttl;
         if (!is_longer) longest = std::chrono::ceil<std::chrono::milliseconds>(left).count();
-        if (is_put_back ? !is_there : is_longer) {
+        if (is_longer) {
             set(call.keys[i], call.args[0], milliseconds(call.args[1]), now);
         }
-        if (call.is_fenced) set_counter(call, i, call.args[3 + i], call.args[2], now);
+        if (call.is_fenced)
+            set_counter(call, i, call.args[3 + (is_raise ? call.count : i)], call.args[2], now);
     }
     if (!is_put_back && longest > 0) return ScriptedReply::list({1, longest});
     return ScriptedReply::number(1);

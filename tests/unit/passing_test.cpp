@@ -178,10 +178,9 @@ TEST_F(Passing, R46_does_not_pass_on_a_lease_that_was_shared) {
     const LeasePtr lease = held->pass_on(held->claim, 10s, now, options);
     ASSERT_TRUE(lease && lease->passes_left > 0);
     detail::Extension<HandDriven::TimePoint> share{
-        .requested_ttl = std::nullopt,
-        .deadline = now + 1s,
-        .as_reader = detail::make_ref<detail::AsReader>(*lease->claim)};
+        .requested_ttl = std::nullopt, .deadline = now + 1s, .only_takes_turn = true};
     ASSERT_EQ(lease->begin_extension(share, now, options), detail::ExtensionStart::begun);
+    ASSERT_TRUE(lease->begin_share(detail::make_ref<detail::AsReader>(*lease->claim), now));
     ASSERT_TRUE(lease->end_share(true, lease->fences, now));
     ASSERT_FALSE(lease->next_extension());
     EXPECT_FALSE(lease->pass_on(lease->claim, 10s, now, options));

@@ -2,10 +2,35 @@
 // Tests renewal and lost() (R13 to R15), on in-memory nodes with exact timing.
 #include <gtest/gtest.h>
 
+#include <memory>
+#include <mutex>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "redlock/observer.hpp"
+#include "support/eventually.hpp"
 #include "unit/hand_driven.hpp"
 
 namespace redlock::test {
 namespace {
+
+// Collects what the observer's thread logs.
+class LogLines {
+   public:
+    void add(std::string_view line) {
+        const std::lock_guard lock{mutex_};
+        text_.append(line).append("\n");
+    }
+    [[nodiscard]] std::string text() const {
+        const std::lock_guard lock{mutex_};
+        return text_;
+    }
+
+   private:
+    mutable std::mutex mutex_;
+    std::string text_;
+};
 
 // Acquires a 300 ms lease that is renewed for one second in total.
 HandDriven::LeasePtr renewed_lease(HandDriven& client) {
@@ -57,6 +82,53 @@ TEST(Renewer, R14_a_lease_that_is_almost_due_is_renewed_with_one_that_is_due) {
     EXPECT_GT(time_between_renewals(30s, 45ms), 10ms) << "at most 10 ms early";
     EXPECT_GT(time_between_renewals(600ms, 15ms), 2ms) << "at most a 512th of the validity early";
     EXPECT_GT(time_between_renewals(30s, 15ms, 16), 2ms) << "a batch fills at most a 16th of the backlog";
+}
+
+// The process was paused, so that all its leases are due at once. A short lease comes due while they wait.
+TEST(Renewer, R53_leases_that_are_due_together_are_renewed_in_portions_and_the_shortest_first) {
+    World world{3};
+    Options options = plain_options();
+    options.backlog = 16;
+    HandDriven client{world, options};
+    std::vector<HandDriven::LeasePtr> leases;
+    const auto hold = [&](const std::string& name, std::chrono::milliseconds ttl) {
+        const auto& lease = leases.emplace_back(client.lock(name, {.ttl = ttl}));
+        lease->renewal = {ttl, lease->acquired_at + 1h};
+        client.keep(lease);
+    };
+    for (int i = 0; i < 200; ++i) hold(std::to_string(i), 30s);
+    world.clock.advance(20s);
+    world.forget_handed();
+    const auto pause_end = world.clock.now();
+    client.pass(0ms);
+    EXPECT_LE(world.handed_to(0, "extend").size(), 8U);
+    hold("short", 40ms);
+    client.pass(200ms);
+    EXPECT_GT(leases.back()->remaining(world.clock.now()), 0ns);
+    leases.pop_back();
+    for (const auto& lease : leases) ASSERT_GT(lease->remaining(pause_end), 29s);
+}
+
+TEST(Renewer, R15_a_lock_that_expires_says_what_the_nodes_answered) {
+    const auto lines = std::make_shared<LogLines>();
+    {
+        World world{3};
+        Options options = plain_options();
+        options.observer =
+            log_to([lines](Level /*level*/, std::string_view text) { lines->add(text); }, Level::error);
+        HandDriven client{world, options};
+        const auto lease = renewed_lease(client);
+        world.refuse(1);
+        world[2]->says = [](const Request& /*any*/) {
+            return ScriptedReply::error("MISCONF the disk is full");
+        };
+        client.pass(400ms);
+        ASSERT_TRUE(eventually(patience, [&] { return !lines->text().empty(); }));
+    }
+    const std::string text = lines->text();
+    for (const char* part :
+         {"it expired", "granted", "unreachable (connection refused)", "MISCONF the disk is full"})
+        EXPECT_NE(text.find(part), std::string::npos) << text;
 }
 
 // A bug in other libraries: they treat the lock as lost if one node is down during renewal.

@@ -27,7 +27,7 @@ namespace redlock { inline namespace v0_3 { namespace detail {
 template <class Transport, class Clock>
 class AsyncCalls {
    public:
-    using TimePoint = typename Clock::time_point;
+    using TimePoint = TimePointOf<Clock>;
 
     /// Marks a scope in which this thread runs a resumed coroutine, or is inside an executor.
     class Resumed {

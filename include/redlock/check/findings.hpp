@@ -409,7 +409,7 @@ class NodeExamination {
               joined({describe_jump(*facts_.jump, facts_.jump_is_of_another_server), ", noticed ",
                       age.count(), " s ago"}),
               "ttls are counted on that clock: its locks may have expired early, and it does not count "
-              "toward extending older leases",
+              "toward the next extension of each lease",
               facts_.jump_is_of_another_server
                   ? "synchronise the clocks of the servers (NTP), so that a failover does not change the time"
                   : "slew the clock rather than step it while locks are held");

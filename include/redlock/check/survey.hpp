@@ -31,7 +31,7 @@ template <class Transport, class Clock>
 class Survey {
    public:
     using EngineType = Engine<Transport, Clock>;
-    using TimePoint = typename Clock::time_point;
+    using TimePoint = TimePointOf<Clock>;
     using RoundPtr = typename EngineType::RoundPtr;
 
     /// If `resource` is not empty, the rights to its keys are probed too.

@@ -10,6 +10,7 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
+#include <memory>
 #include <new>
 #include <optional>
 #include <utility>
@@ -140,7 +141,7 @@ class Algorithm {
 
         const TimePoint connect_by = asked + options.connect_timeout;
         RoundPtr round = rounds_.extend(*lease, extension);
-        if (extension.started < connect_by) round->if_unconnected = IfUnconnected::defer;
+        if (!has_passed(connect_by, extension.started)) round->if_unconnected = IfUnconnected::defer;
         Verdict verdict = co_await engine_.verdict_of(round, call);
         if (verdict == Verdict::deferred) {
             co_await engine_.connections_until(first_of(connect_by, extension.valid_until), call);
@@ -153,10 +154,39 @@ class Algorithm {
         }
         guard.was_sent = true;
         Result<void> result = end_extension(lease, extension, round, verdict);
-        if (!extension.requested_ttl) lease->has_failed_renewal = !result;
-        if (reporter()) reporter()->on_extended(*lease, extension, result);
+        if (!result) {
+            const bool was_cut_short =
+                verdict == Verdict::timed_out && has_passed(extension.valid_until, round->deadline);
+            lease->note_failure(std::make_shared<const Failure>(result.error()), was_cut_short);
+        }
+        if (reporter())
+            reporter()->on_extended(*lease, extension, result ? nullptr : &result.error(), engine_.now());
         check_lost(*lease);
         co_return result;
+    }
+
+    /// Raises the lease's ceiling to `number`, or to the one that is pending (R52). Returns true if a quorum
+    /// has confirmed that. It takes its turn, because an extension with the old ceiling would be denied after
+    /// it.
+    Task<bool> raise(LeasePtr lease, std::int64_t number) {
+        const TimePoint asked = engine_.now();
+        Extension<TimePoint> turn{
+            .requested_ttl = std::nullopt, .deadline = rounds_.end_of(asked), .only_takes_turn = true};
+        ExtensionStart start = lease->begin_extension(turn, asked, engine_.options());
+        if (start == ExtensionStart::busy) start = co_await wait_for_turn(*lease, turn);
+        if (start != ExtensionStart::begun) co_return false;
+
+        ExtensionGuard<Engine> guard{engine_, *lease};
+        bool is_raised = false;
+        if (lease->begin_raise(number, engine_.now())) {
+            const RoundPtr round = rounds_.confirm(*lease);
+            const Verdict verdict = co_await engine_.verdict_of(round, nullptr);
+            is_raised = verdict == Verdict::success;
+            if (is_raised) lease->keys->ceiling.confirm(round->raise_to);
+        }
+        guard.was_sent = true;
+        lease->end_turn();
+        co_return is_raised;
     }
 
     /// Waits until the extensions before this one have ended, and tries to begin it.
@@ -347,9 +377,12 @@ class Algorithm {
     /// Applies the verdict to the lease.
     [[nodiscard]] Result<void> end_extension(const LeasePtr& lease, const Extension<TimePoint>& extension,
                                              const RoundPtr& round, Verdict verdict) {
+        if (verdict == Verdict::success) lease->keys->ceiling.confirm(round->raise_to);
         if (lease->end_extension(extension, verdict == Verdict::success, engine_.now())) {
             round->forget_values();
-            put_back(*lease, *round, extension.ttl);
+            lease->keys->last_extension = round->summary;
+            round->extended = lease;
+            engine_.upcalls().on_lease_confirmed(lease);
             return {};
         }
         if (round->tally.denied() >= round->tally.quorum()) {
@@ -360,14 +393,6 @@ class Algorithm {
         if (lease->state() == LeaseState::released)
             return failure_of(errc::lost, *lease, *round, " was released during the extension");
         return failure_of(verdict == Verdict::cancelled ? errc::cancelled : errc::unknown, *lease, *round);
-    }
-
-    /// Restores the keys on the nodes that have lost them, now that a quorum has confirmed the lease.
-    void put_back(Lease<TimePoint>& lease, const Round<TimePoint>& extension, std::chrono::milliseconds ttl) {
-        const auto before = lease.exchange_last_extension(extension.summary);
-        RoundPtr round = rounds_.put_back(lease, extension, before.get(), ttl);
-        if (!round) return;
-        if (const auto held = lease.lock_if_held()) engine_.submit(std::move(round));
     }
 
     void check_lost(Lease<TimePoint>& lease) const {

@@ -284,16 +284,19 @@ struct FenceRequest {
 }
 
 /// Builds an extend or a put_back, which take the same arguments. With `exactly`, an extension may shorten
-/// the lease.
+/// the lease. `fences` are the ceilings, and an extension raises them to `raise_to` unless that is 0.
 [[nodiscard]] inline Command hold_command(Command::Kind kind, const Claim& claim, const Token& token,
                                           std::chrono::milliseconds ttl, std::chrono::milliseconds fence_ttl,
-                                          std::span<const std::int64_t> fences, bool exactly = false) {
+                                          std::span<const std::int64_t> fences, bool exactly = false,
+                                          std::int64_t raise_to = 0) {
     const Script& script = kind == Command::Kind::put_back ? put_back_script : extend_script;
-    const std::size_t count = (claim.is_fenced() ? 3 + fences.size() : 2) + (exactly ? 1 : 0);
+    const std::size_t count =
+        (claim.is_fenced() ? 3 + fences.size() : 2) + (raise_to != 0 ? 1 : 0) + (exactly ? 1 : 0);
     RequestWriter writer = begin_script(script, claim, claim.fence_suffix, count);
     writer.arg(token.str()).arg(ttl);
     if (claim.is_fenced()) writer.arg(fence_ttl);
     for (const std::int64_t fence : fences) writer.arg(fence);
+    if (raise_to != 0) writer.arg(raise_to);
     if (exactly) writer.arg("exactly");
     return {kind, std::move(writer), &script};
 }

@@ -49,7 +49,7 @@ struct Extension {
     TimePoint requested_at{};
     TimePoint deadline{};
     Ref<Suspended<TimePoint>> in_queue{};  ///< null unless it had to wait for its turn
-    Ref<AsReader> as_reader{};  ///< set if this is a share(), which takes its turn like an extension
+    bool only_takes_turn = false;          ///< for a share() or a raise, which leave the validity as it is
 
     // begin_extension() sets the rest.
     std::chrono::milliseconds ttl{};

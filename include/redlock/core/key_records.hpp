@@ -9,10 +9,23 @@
 #include <cstdint>
 #include <optional>
 
+#include "redlock/clock.hpp"
+#include "redlock/core/ceiling.hpp"
+#include "redlock/core/presence.hpp"
 #include "redlock/core/quorum.hpp"
+#include "redlock/core/reply.hpp"
 #include "redlock/support/ref.hpp"
 
 namespace redlock { inline namespace v0_3 { namespace detail {
+
+/// What a lease keeps of a round. The rest of the round is freed.
+struct RoundSummary final : Counted {
+    explicit RoundSummary(std::size_t node_count) : ballots(node_count) {}
+
+    Ballots ballots;
+    std::chrono::nanoseconds drift{0};  ///< how far the clocks may differ by the end of the lease
+    std::chrono::nanoseconds took{0};   ///< how long the acquisition took
+};
 
 /// A node's current or most recent connection.
 template <class TimePoint>
@@ -29,10 +42,16 @@ struct Link {
 template <class TimePoint>
 class KeyRecords final : public Counted {
    public:
-    explicit KeyRecords(std::size_t node_count) : records_(node_count) {}
+    explicit KeyRecords(std::size_t node_count) : presence{node_count}, records_(node_count) {}
 
     /// Set by the release or the hand-over: no request may create keys any more. Any thread may set it.
     std::atomic<bool> is_unwanted{false};
+
+    Ceiling ceiling;
+    Presence presence;
+    bool is_refilling = false;  ///< the Refiller is at work
+    /// The votes on the last extension that a quorum confirmed, if any (R35).
+    Ref<const RoundSummary> last_extension;
 
     /// Records a request that creates or extends keys. They expire `lifetime` after it runs.
     void on_sent(std::size_t node, const Link<TimePoint>& link, std::chrono::nanoseconds lifetime) {
@@ -74,7 +93,7 @@ class KeyRecords final : public Counted {
                                                                 TimePoint now) {
         Record& record = refreshed(node, link);
         std::optional<TimePoint> end = record.until;
-        if (record.unanswered > 0 && (!end || *end < now + record.lifetime)) end = now + record.lifetime;
+        if (record.unanswered > 0) end = last_of(end.value_or(now), now + record.lifetime);
         if (end && (*end - now).count() <= 0) return std::nullopt;
         return end;
     }
@@ -86,9 +105,7 @@ class KeyRecords final : public Counted {
         std::uint32_t unanswered = 0;          ///< counts the requests without a reply
         std::uint32_t link = 0;                ///< the connection that they were sent on
 
-        void raise(TimePoint end) {
-            if (!until || *until < end) until = end;
-        }
+        void raise(TimePoint end) { until = until ? last_of(*until, end) : end; }
     };
 
     /// Returns the node's record, brought up to date. A request on an earlier connection ran before the

@@ -8,6 +8,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <limits>
+#include <memory>
 #include <mutex>
 #include <optional>
 #include <stop_token>
@@ -22,6 +23,7 @@
 #include "redlock/core/reply.hpp"
 #include "redlock/core/round.hpp"
 #include "redlock/options.hpp"
+#include "redlock/result.hpp"
 #include "redlock/support/ref.hpp"
 #include "redlock/support/timers.hpp"
 #include "redlock/token.hpp"
@@ -75,8 +77,7 @@ class Lease : public Timer<TimePoint> {
           granted_at{before.granted_at},
           acquired_at{now},
           held_mark{before.held_mark},  // until it gets its own, so that the count does not dip
-          valid_until_{before.valid_until_},
-          last_extension_{before.last_extension_} {}
+          valid_until_{before.valid_until_} {}
 
     /// Joins the reading of `first`, until `until`; see join().
     Lease(const Lease& first, Ref<const Claim> own_claim, TimePoint now, TimePoint until)
@@ -114,13 +115,16 @@ class Lease : public Timer<TimePoint> {
     Ref<Reading<TimePoint>> reading;      ///< set if other calls may join; set it before the lease is shared
     std::optional<TimePoint> keep_until;  ///< the end of at_least; set once the caller has the lease
 
-    std::optional<Renewal> renewal;               ///< set before the renewer has the lease
-    std::atomic<bool> has_failed_renewal{false};  ///< the last renewal failed
-    bool is_asynchronous = false;                 ///< its Lock's destructor does not wait; set once
+    std::optional<Renewal> renewal;  ///< set before the renewer has the lease
+    bool is_asynchronous = false;    ///< its Lock's destructor does not wait; set once
 
     // The renewer's mutex guards these and the Timer base, which says when the lease is due.
     bool is_renewing = false;
-    bool is_late = false;  ///< the observer was notified that the renewal is late
+    bool has_failed_renewal = false;       ///< the last renewal failed
+    bool has_followed_revocation = false;  ///< another holder's renewal has found the token gone
+    bool is_late = false;                  ///< the observer was notified that the renewal is late
+    std::optional<TimePoint> look_at;      ///< when to look whether all nodes have granted the lease
+    std::uint32_t renewals_seen = 0;       ///< see Reading::Renewals::count
 
     /// Returns this holder's fencing token for a resource.
     [[nodiscard]] std::uint64_t fencing_token(std::size_t resource) const noexcept {
@@ -129,9 +133,19 @@ class Lease : public Timer<TimePoint> {
                                                               : fences[resource] - passes_left);
     }
 
-    /// Returns the values in the counters. They change when a share() is confirmed.
+    /// Returns the values in the counters before any raise. They change when a share() is confirmed.
     [[nodiscard]] const Numbers& current_fences() const noexcept {
         return is_share_confirmed_ ? shared_->fences : fences;
+    }
+
+    /// Returns the largest counter that the nodes may have for each resource (R52).
+    [[nodiscard]] Numbers ceilings() const { return keys->ceiling.over(current_fences()); }
+
+    /// Returns the largest of them, or 0 without fencing.
+    [[nodiscard]] std::int64_t highest_ceiling() const noexcept {
+        std::int64_t highest = keys->ceiling.confirmed();
+        for (const std::int64_t fence : current_fences()) highest = std::max(highest, fence);
+        return highest;
     }
 
     /// Returns the claim with the modes that the nodes may have. They change when a share() begins.
@@ -169,11 +183,14 @@ class Lease : public Timer<TimePoint> {
     [[nodiscard]] ExtensionStart begin_extension(Extension<TimePoint>& extension, TimePoint now,
                                                  const Options& options) {
         const std::lock_guard lock{mutex_};
-        if (state_ != LeaseState::held || has_passed(valid_until_, now)) return ExtensionStart::over;
+        if (!is_valid(now)) return ExtensionStart::over;
         const bool is_next =
             extension_state_ == (extension.in_queue ? ExtensionState::offered : ExtensionState::free);
         if (!is_next || has_passed(extension.deadline, now)) return ExtensionStart::busy;
-        if (extension.as_reader) return begin_share(extension);
+        if (extension.only_takes_turn) {
+            extension_state_ = ExtensionState::taken;
+            return ExtensionStart::begun;
+        }
         const auto ttl = extension.requested_ttl ? extension.requested_ttl : useful_renewal_ttl(now, options);
         if (!ttl) return ExtensionStart::needless;
         const std::chrono::nanoseconds validity = *ttl - drift_of(*ttl, options);
@@ -185,9 +202,9 @@ class Lease : public Timer<TimePoint> {
         extension.ttl = *ttl;
         extension.started = now;
         extension.new_valid_until = end;
-        extension.may_shorten = !(valid_until_ < end);
+        extension.may_shorten = has_passed(end, valid_until_);
         was_shortened_ = was_shortened_ || extension.may_shorten;
-        valid_until_ = std::min(valid_until_, extension.new_valid_until);
+        valid_until_ = first_of(valid_until_, extension.new_valid_until);
         extension.valid_until = valid_until_;
         return ExtensionStart::begun;
     }
@@ -197,9 +214,45 @@ class Lease : public Timer<TimePoint> {
     bool end_extension(const Extension<TimePoint>& extension, bool succeeded, TimePoint now) {
         const std::lock_guard lock{mutex_};
         extension_state_ = ExtensionState::offered;
-        if (!succeeded || state_ != LeaseState::held || has_passed(valid_until_, now)) return false;
-        valid_until_ = std::max(valid_until_, extension.new_valid_until);
+        if (!succeeded || !is_valid(now)) return false;
+        valid_until_ = extension.new_valid_until;
         confirmed_from_ = extension.started;
+        failure_.reset();
+        return true;
+    }
+
+    /// Takes the validity that another holder's renewal, begun at `started`, has won for the token (R48). It
+    /// takes no more than a renewal of its own would have given.
+    void follow_renewal(TimePoint started, TimePoint until, TimePoint now, const Options& options) {
+        const std::lock_guard lock{mutex_};
+        if (!is_valid(now) || extension_state_ != ExtensionState::free) return;
+        const auto ttl = useful_renewal_ttl(started, options);
+        if (!ttl) return;
+        const TimePoint end = first_of(until, started + (*ttl - drift_of(*ttl, options)));
+        if (is_no_later(valid_until_, end)) valid_until_ = end;
+        failure_.reset();
+    }
+
+    /// Ends the turn of a share() or a raise.
+    void end_turn() noexcept {
+        const std::lock_guard lock{mutex_};
+        extension_state_ = ExtensionState::offered;
+    }
+
+    /// Call it in the lease's turn. Returns false if the lease has ended: an adopter may rely on the ceiling.
+    [[nodiscard]] bool begin_raise(std::int64_t number, TimePoint now) {
+        const std::lock_guard lock{mutex_};
+        if (is_valid(now)) keys->ceiling.propose(number);
+        return is_valid(now);
+    }
+
+    /// Call it in the lease's turn. From here on a node may have the token as a reader's. Returns false if
+    /// the lease has ended.
+    [[nodiscard]] bool begin_share(Ref<AsReader> as_reader, TimePoint now) {
+        const std::lock_guard lock{mutex_};
+        if (!is_valid(now)) return false;
+        shared_ = std::move(as_reader);
+        is_sharing_ = true;
         return true;
     }
 
@@ -207,10 +260,13 @@ class Lease : public Timer<TimePoint> {
     bool end_share(bool succeeded, Numbers new_fences, TimePoint now) {
         const std::lock_guard lock{mutex_};
         extension_state_ = ExtensionState::offered;
-        if (state_ != LeaseState::held || has_passed(valid_until_, now)) return false;
+        if (!is_valid(now)) return false;
         if (!succeeded) {
             revoke_held();
             return false;
+        }
+        for (std::size_t i = 0; i < new_fences.size(); ++i) {  // what it has read keeps its fencing token
+            if (claim->has_readers() && claim->modes[i] == '1') new_fences[i] = fences[i];
         }
         shared_->fences = std::move(new_fences);
         is_share_confirmed_ = true;
@@ -283,8 +339,7 @@ class Lease : public Timer<TimePoint> {
     /// Ends the lease if it is valid and other readers use its token, and returns true then.
     [[nodiscard]] bool leave_to_others(TimePoint now) {
         const std::lock_guard lock{mutex_};
-        if (state_ != LeaseState::held || has_passed(valid_until_, now) || !reading->leave_unless_alone())
-            return false;
+        if (!is_valid(now) || !reading->leave_unless_alone()) return false;
         leave_held(LeaseState::released);
         return true;
     }
@@ -313,19 +368,17 @@ class Lease : public Timer<TimePoint> {
         return end_holding(now);
     }
 
-    /// Returns true if an extension shortened the lease. Its fencing tokens are then not handed over, so the
-    /// next holder takes new ones.
-    [[nodiscard]] bool was_shortened() const {
+    /// Returns false if the next holder must take new fencing tokens: an extension has shortened the lease,
+    /// or the counters may be above them.
+    [[nodiscard]] bool hands_over_fences() const {
         const std::lock_guard lock{mutex_};
-        return was_shortened_;
+        return !was_shortened_ && !keys->ceiling.was_raised();
     }
 
-    /// Keeps a release from starting while the returned lock is owned. The lock is not owned if the lease is
-    /// not held.
-    [[nodiscard]] std::unique_lock<std::mutex> lock_if_held() {
-        std::unique_lock lock{mutex_};
-        if (state_ != LeaseState::held) lock.unlock();
-        return lock;
+    /// Returns false once the lease has ended, and while a share() decides what the nodes have.
+    [[nodiscard]] bool may_put_back(TimePoint now) const {
+        const std::lock_guard lock{mutex_};
+        return is_valid(now) && is_sharing_ == is_share_confirmed_;
     }
 
     /// Marks an expired lease as lost. Returns true if the lease is lost, because it expired or was revoked.
@@ -346,12 +399,25 @@ class Lease : public Timer<TimePoint> {
         return was_revoked_;
     }
 
-    /// Calls `report(was_revoked, valid_until)`, only the first time. It holds the mutex meanwhile, so that a
-    /// second thread that notices the loss cannot queue its later events first.
+    /// Notes why an extension has failed. A round that the end of the validity cut short says less than an
+    /// earlier one.
+    void note_failure(std::shared_ptr<const Failure> failure, bool was_cut_short = false) {
+        const std::lock_guard lock{mutex_};
+        if (!failure_ || !was_cut_short) failure_ = std::move(failure);
+    }
+
+    /// Returns why the last extension has failed, or null if it has not.
+    [[nodiscard]] std::shared_ptr<const Failure> failure() const {
+        const std::lock_guard lock{mutex_};
+        return failure_;
+    }
+
+    /// Calls `report(was_revoked, valid_until, failure)`, only the first time. It holds the mutex meanwhile,
+    /// so that a second thread that notices the loss cannot queue its later events first.
     template <class Report>
     void report_loss_once(const Report& report) {
         const std::lock_guard lock{mutex_};
-        if (!std::exchange(is_loss_reported_, true)) report(was_revoked_, valid_until_);
+        if (!std::exchange(is_loss_reported_, true)) report(was_revoked_, valid_until_, failure_.get());
     }
 
     /// Returns the source of lost(). It has no stop state until someone asks for the token.
@@ -370,14 +436,12 @@ class Lease : public Timer<TimePoint> {
         return lost_.get_token();
     }
 
-    /// Stores the summary of an extension, and returns the previous one. Late votes are still added.
-    SummaryPtr exchange_last_extension(SummaryPtr extension) {
-        const std::lock_guard lock{mutex_};
-        return std::exchange(last_extension_, std::move(extension));
-    }
-
    private:
     // These functions need the mutex, unless the lease is not shared.
+    [[nodiscard]] bool is_valid(TimePoint now) const {
+        return state_ == LeaseState::held && !has_passed(valid_until_, now);
+    }
+
     void leave_held(LeaseState next) noexcept {
         held_mark.reset();
         state_ = next;
@@ -387,16 +451,6 @@ class Lease : public Timer<TimePoint> {
         leave_held(LeaseState::lost);
         was_revoked_ = true;
         if (reading) reading->is_revoked = true;
-    }
-
-    /// From here on a node may have the token as a reader's.
-    [[nodiscard]] ExtensionStart begin_share(Extension<TimePoint>& share) {
-        if (is_sharing_) return ExtensionStart::needless;
-        extension_state_ = ExtensionState::taken;
-        share.valid_until = valid_until_;
-        shared_ = share.as_reader;
-        is_sharing_ = true;
-        return ExtensionStart::begun;
     }
 
     [[nodiscard]] std::optional<std::chrono::milliseconds> useful_renewal_ttl(TimePoint when,
@@ -415,8 +469,8 @@ class Lease : public Timer<TimePoint> {
     /// many threads extend at once, one round serves all that are waiting. An extension that would shorten
     /// the lease is never served this way.
     [[nodiscard]] bool is_served(TimePoint asked, TimePoint least, TimePoint most) const {
-        return confirmed_from_ && !(*confirmed_from_ < asked) && !(valid_until_ < least) &&
-               !(most < valid_until_);
+        return confirmed_from_ && is_no_later(asked, *confirmed_from_) && is_no_later(least, valid_until_) &&
+               is_no_later(valid_until_, most);
     }
 
     LeaseState end_holding(TimePoint now) {
@@ -440,7 +494,7 @@ class Lease : public Timer<TimePoint> {
     Ref<AsReader> shared_;
     ExtensionState extension_state_ = ExtensionState::free;
     std::optional<TimePoint> confirmed_from_;  ///< when the last confirmed extension began
-    SummaryPtr last_extension_;
+    std::shared_ptr<const Failure> failure_;
     std::stop_source lost_{std::nostopstate};  ///< created on first use
 
     std::vector<SuspendedPtr> extensions_;  ///< driver only: the queued extensions, usually none

@@ -89,12 +89,15 @@ inline constexpr std::int64_t never_waited = fencing_token_max;
 [[nodiscard]] inline Command reader_hold_command(Command::Kind kind, const Claim& claim, const Token& token,
                                                  std::chrono::milliseconds ttl,
                                                  std::chrono::milliseconds fence_ttl,
-                                                 std::span<const std::int64_t> fences, bool exactly) {
+                                                 std::span<const std::int64_t> fences, bool exactly,
+                                                 std::int64_t raise_to = 0) {
     const std::string_view how = kind == Command::Kind::put_back ? "restore" : exactly ? "exactly" : "";
-    RequestWriter writer = begin_reader_script(reader_extend_script, claim, token.str(),
-                                               2 + fences.size() + (how.empty() ? 0 : 1));
+    RequestWriter writer =
+        begin_reader_script(reader_extend_script, claim, token.str(),
+                            2 + fences.size() + (raise_to != 0 ? 1 : 0) + (how.empty() ? 0 : 1));
     writer.arg(ttl).arg(fence_ttl);
     for (const std::int64_t fence : fences) writer.arg(fence);
+    if (raise_to != 0) writer.arg(raise_to);
     if (!how.empty()) writer.arg(how);
     return {kind, std::move(writer), &reader_extend_script};
 }

@@ -21,7 +21,10 @@ namespace redlock { inline namespace v0_3 { namespace detail {
 namespace lua {
 
 /// look() describes resource `i`. time_left() returns the ms that our token has left as a reader, or nothing
-/// if it is not one.
+/// if it is not one. A reader that has expired is none, although it may still be in the set.
+///
+/// A full node lets a script finish if its first write takes no memory. So a holder's scripts begin with
+/// go_on_if_full(), which changes nothing.
 inline constexpr std::string_view resources = R"(
 local token, k = ARGV[1], #ARGV[2]
 local fenced = #KEYS == 3 * k
@@ -34,8 +37,10 @@ end
 local function time_left(r)
   if r.sole == token then return redis.call('PTTL', r.key) end
   local rank = r.floor and not r.sole and ask('ZRANK', r.set, token)
-  return rank and redis.call('ZRANGE', r.set, rank, rank, 'WITHSCORES')[2] - now_ms() or nil
+  local left = rank and redis.call('ZRANGE', r.set, rank, rank, 'WITHSCORES')[2] - now_ms()
+  return left and left >= 0 and left or nil
 end
+local function go_on_if_full(r) redis.pcall('ZREM', r.set, '') end
 local function holds(r)
   if r.reads then return time_left(r) ~= nil end
   return r.value == token
@@ -168,7 +173,7 @@ inline constexpr Script reader_adopt_script{
     13,
     Joined<lua::reader_basics, lua::counters, lua::next_values, lua::take_values, reader_adopt_text>::text};
 
-/// ARGV: token, the modes so far, fence_ttl, with fencing a proposal and then our fencing value per resource,
+/// ARGV: token, the modes so far, fence_ttl, with fencing a proposal and then our ceiling per resource,
 /// and the queues. Each resource that we write becomes one that we read, for the time that it has left and
 /// with a new fencing value. Replies like an adoption.
 inline constexpr std::string_view share_text = R"(
@@ -184,6 +189,7 @@ for i = 1, k do
   if fenced and r.reads then values[i] = fence end
   all[i] = r
 end
+go_on_if_full(all[1])
 for i, r in ipairs(all) do
   if fenced then set_counter(KEYS[k + i], lefts[i], digits(math.max(values[i], r.counter)), ARGV[3]) end
   if not r.reads then
@@ -207,35 +213,45 @@ for i = 1, k do
   counters[i], lefts[i] = counter_at(KEYS[k + i])
   if not counters[i] or fence > largest then return foreign(i) end
   if (r.reads and r.floor + 1 or counters[i] + above) > fence then return 0 end
+  go_on_if_full(r)
 end
 for i = 1, k do set_counter(KEYS[k + i], lefts[i], digits(math.max(counters[i], ARGV[3 + i])), ARGV[3]) end
 return 1)";
 inline constexpr Script reader_commit_script{
     15, Joined<lua::reader_basics, lua::counters, reader_commit_text>::text};
 
-/// ARGV: token, modes, ttl, fence_ttl, with fencing our value per resource, and optionally 'exactly' or
-/// 'restore'. Extends like extend_text, or with 'restore' puts back like put_back_text. A reader compares its
-/// value with the floor, and its end is never lowered, because other threads may rely on it.
+/// ARGV: token, modes, ttl, fence_ttl, with fencing our ceiling per resource and perhaps the number to raise
+/// it to, and optionally 'exactly' or 'restore'. Extends like extend_text, or with 'restore' puts back like
+/// put_back_text. A reader compares its ceiling with the floor, and its end is never lowered, because other
+/// threads may rely on it. If the node has missed our share(), 'restore' replaces the writer's key.
 inline constexpr std::string_view reader_extend_text = R"(
-local how, ttl = ARGV[#ARGV], tonumber(ARGV[3])
-local all, absent = {}, false
+local how, ttl, raised = ARGV[#ARGV], tonumber(ARGV[3]), fenced and tonumber(ARGV[5 + k])
+local restores = how == 'restore'
+local all, absent, above = {}, false, 0
 for i = 1, k do
   local r, fence = look(i), fenced and tonumber(ARGV[4 + i])
-  if r.value ~= false and not (r.reads and r.floor or holds(r)) then return 0 end
+  if r.value ~= false and r.value ~= token and not (r.reads and r.floor) then
+    return restores and {0, i, redis.call('PTTL', r.key)} or 0
+  end
   if fenced then
     r.counter, r.counter_left = counter_at(KEYS[k + i])
     if not r.counter or fence > largest then return foreign(i) end
-    if (r.floor or r.counter) > fence then return 0 end
+    local bar = r.floor or r.counter
+    if bar > fence and (r.reads or bar ~= raised) then above = math.max(above, bar) end
   end
   if has_foreign_set(r) then return foreign_set(i) end
   absent = absent or not holds(r)
   all[i] = r
 end
-if absent and how ~= 'restore' then return -1 end
+if above > 0 then return restores and {-1, above} or 0 end
+if not restores then
+  if absent then return -1 end
+  go_on_if_full(all[1])
+end
 local longest = 0
 for i, r in ipairs(all) do
   if fenced then
-    set_counter(KEYS[k + i], r.counter_left, digits(math.max(r.counter, ARGV[4 + i])), ARGV[4])
+    set_counter(KEYS[k + i], r.counter_left, digits(math.max(r.counter, raised or ARGV[4 + i])), ARGV[4])
   end
   local left = r.reads and (time_left(r) or 0) or redis.call('PTTL', r.key)
   if left >= ttl and (r.reads or how ~= 'exactly') then
@@ -246,7 +262,7 @@ for i, r in ipairs(all) do
     redis.call('SET', r.key, token, 'PX', ARGV[3])
   end
 end
-if longest > 0 and how ~= 'restore' then return {1, longest} end
+if longest > 0 and not restores then return {1, longest} end
 return 1)";
 inline constexpr Script reader_extend_script{
     16, Joined<lua::reader_basics, lua::readers, lua::counters, reader_extend_text>::text};
@@ -271,6 +287,7 @@ for i = 1, k do
   if left then freed = freed + 1 end
   if left and (rest == 0 or left > rest) then
     if r.value == token then r.sole = token end  -- a writer's key ends like a sole reader's
+    if rest > 0 and not r.sole then go_on_if_full(r) end
     if not set_end(r, rest) then notified = wake(ARGV[3 + i], r.key, false, r.floor) or notified end
   end
 end

@@ -4,12 +4,16 @@
 
 #include <atomic>
 #include <cstdint>
+#include <memory>
+#include <optional>
 
+#include "redlock/result.hpp"
 #include "redlock/support/ref.hpp"
 
 namespace redlock { inline namespace v0_3 { namespace detail {
 
-/// Each holder has a Lease of its own, which it extends and may lose. The last to leave releases the token.
+/// Each holder has a Lease of its own, which it extends and may lose. One holder's renewal serves them all.
+/// The last to leave releases the token.
 /// Thread-safe.
 template <class TimePoint>
 class Reading final : public Counted {
@@ -18,6 +22,21 @@ class Reading final : public Counted {
 
     const TimePoint valid_until;          ///< as the acquire gave it; the nodes never end the token earlier
     std::atomic<bool> is_revoked{false};  ///< a holder has found that a quorum lacks the token
+
+    /// The renewals of the token so far. The renewer's mutex guards them.
+    struct Renewals {
+        struct Success {
+            TimePoint started;
+            TimePoint valid_until;
+        };
+        bool has_looked_at_grant = false;
+        bool is_in_progress = false;
+        std::uint32_t count = 0;  ///< of those that have ended
+        TimePoint last_started{};
+        TimePoint last_ended{};
+        std::shared_ptr<const Failure> last_failure;  ///< null if the last one succeeded
+        std::optional<Success> last_success;
+    } renewals;
 
     /// Returns false if the last holder has left.
     [[nodiscard]] bool join() noexcept {

@@ -48,6 +48,7 @@ struct Ballot {
     ///   - acquire, adopt or probe, denied: the resource's index from 1, its PTTL in ms, and (except for
     ///     adopt) a digest of the holder's token;
     ///   - extend, if the keys already last long enough: their PTTL in ms;
+    ///   - put-back, denied: the resource's index from 1 and its PTTL; absent: the counter above the ceiling;
     ///   - release: one number if it notified a waiter;
     ///   - enlist: the holder's PTTL in ms, the waiter's rank, a digest of the holder's token;
     ///   - vacancies: the waiter's rank, then the time in ms until each permit is free;
@@ -155,6 +156,16 @@ using Ballots = PerNode<Ballot>;
     return answer;
 }
 
+/// Reads the array with which a put-back says what is in its way.
+[[nodiscard]] inline Ballot read_put_back_reply(const Reply& reply) {
+    Ballot answer = read_acquire_reply(reply);
+    if (answer.vote == Vote::denied && answer.values.size() == 2) return answer;
+    const bool has_counter =
+        answer.values.size() == 1 && reply.elements[0].integer == -1 && answer.values[0] > 0;
+    if (has_counter) return {Vote::absent, {}, std::move(answer.values)};
+    return {Vote::refused, "an unexpected reply", {}};
+}
+
 /// Any well-formed reply to a peek counts as granted.
 [[nodiscard]] inline Ballot read_peek_reply(const Reply& reply) {
     Ballot answer{Vote::granted, {}, {}};
@@ -197,6 +208,8 @@ using Ballots = PerNode<Ballot>;
         kind == Command::Kind::share || kind == Command::Kind::vacancies) {
         return read_acquire_reply(reply);
     }
+    if (kind == Command::Kind::put_back && reply.kind == Reply::Kind::array)
+        return read_put_back_reply(reply);
     if (kind == Command::Kind::peek) return read_peek_reply(reply);
     if (kind == Command::Kind::time) return read_time_reply(reply);
     if (kind == Command::Kind::question || kind == Command::Kind::announce) return read_question_reply(reply);

@@ -21,6 +21,8 @@
 
 namespace redlock { inline namespace v0_3 { namespace detail {
 
+template <class TimePoint>
+class Lease;
 struct Call;  // see engine/call.hpp; the algorithm only passes it on
 
 /// The outcome that resumes a coroutine.
@@ -85,15 +87,6 @@ struct Suspended : Timer<TimePoint> {
     return false;
 }
 
-/// What a lease keeps of a round. The rest of the round is freed.
-struct RoundSummary final : Counted {
-    explicit RoundSummary(std::size_t node_count) : ballots(node_count) {}
-
-    Ballots ballots;
-    std::chrono::nanoseconds drift{0};  ///< how far the clocks may differ by the end of the lease
-    std::chrono::nanoseconds took{0};   ///< how long the acquisition took
-};
-
 /// What happens to a round that starts while a quorum is still connecting (R22).
 enum class IfUnconnected : std::uint8_t {
     send,             ///< it goes to the connected nodes and keeps its deadline
@@ -125,8 +118,14 @@ struct Round final : Suspended<TimePoint> {
     Ref<KeyRecords<TimePoint>> keys;           ///< the keys that the round creates, extends or deletes
     std::chrono::nanoseconds key_lifetime{0};  ///< how long the keys last at least, once the command runs
     /// The votes that granted the lease which this round extends. A yes does not count if the node's clock
-    /// has jumped by more than the drift since then (R35).
+    /// has jumped by more than the drift since then, or since KeyRecords::last_extension (R35).
     Ref<const RoundSummary> granted_by;
+
+    Ref<Lease<TimePoint>>
+        extended;               ///< set once a quorum has confirmed it, so that a late no starts a refill
+    std::int64_t raise_to = 0;  ///< if a quorum says yes, this is the token's ceiling (R52)
+    /// If this is not 0, the round cuts a longer reconnect delay down to it (R22).
+    std::chrono::milliseconds reconnect_within{0};
 
     Command command;  ///< last, so that its bytes do not separate the fields that each reply reads
 

@@ -65,15 +65,6 @@ struct AttemptTiming {
     std::chrono::nanoseconds took{0};
 };
 
-/// Returns true if the node lacks the lease's key. Its vote on this extension decides or, if that is still
-/// pending, its vote on the previous one.
-[[nodiscard]] inline bool lacks_key(const Ballots& extension, const RoundSummary* before,
-                                    std::size_t node) noexcept {
-    const Vote vote = extension[node].vote;
-    if (vote == Vote::pending) return before != nullptr && before->ballots[node].vote == Vote::absent;
-    return vote == Vote::absent;
-}
-
 /// Builds the round for each step of the algorithm. Thread-safe.
 template <class Engine>
 class RoundFactory {
@@ -120,7 +111,7 @@ class RoundFactory {
         round->waits_for_holder = attempt.is_last;
         set_key_lifetime(*round, ttl);
         round->keys = new_records();
-        if (started < timing.connect_by) round->if_unconnected = IfUnconnected::defer;
+        if (!has_passed(timing.connect_by, started)) round->if_unconnected = IfUnconnected::defer;
         return round;
     }
 
@@ -150,25 +141,19 @@ class RoundFactory {
         return commit;
     }
 
+    /// A node that is back must be connected by the next renewal, however long it was down.
     [[nodiscard]] RoundPtr extend(const LeaseType& lease, const Extension<TimePoint>& extension) const {
-        RoundPtr round = hold_round(Command::Kind::extend, lease, extension.ttl, extension.may_shorten);
+        RoundPtr round = extension_round(lease, extension.ttl, extension.may_shorten);
         round->deadline = first_of(extension.deadline, extension.valid_until);
-        round->waits_for_denial = true;
+        round->reconnect_within = std::max(extension.ttl / 4, std::chrono::milliseconds{100});
         return round;
     }
 
-    /// Restores the key on the nodes that lack it, just after a quorum has confirmed the lease. `before` has
-    /// the votes on the previous extension, if any. Returns null if no node lacks the key.
-    [[nodiscard]] RoundPtr put_back(const LeaseType& lease, const Round<TimePoint>& extension,
-                                    const RoundSummary* before, std::chrono::milliseconds ttl) const {
-        RoundPtr round;
-        for (std::size_t i = 0; i < engine_.size(); ++i) {
-            if (round || !lacks_key(extension.ballots, before, i)) continue;
-            round = hold_round(Command::Kind::put_back, lease, ttl, false);
-        }
-        for (std::size_t i = 0; round && i < engine_.size(); ++i) {
-            if (!lacks_key(extension.ballots, before, i)) round->set_vote(i, Vote::denied);
-        }
+    /// Restores the keys until the end of the lease's validity. The caller picks the nodes.
+    [[nodiscard]] RoundPtr put_back(const LeaseType& lease) const {
+        RoundPtr round = hold_round(Command::Kind::put_back, lease, lease.token, ttl_for(lease));
+        round->keys = lease.keys;
+        round->waits_for_all = true;
         return round;
     }
 
@@ -195,31 +180,24 @@ class RoundFactory {
     [[nodiscard]] RoundPtr share(const LeaseType& lease, TimePoint deadline) const {
         const std::int64_t proposal = highest_fence_.proposal(engine_.clock().wall_us(), 1);
         RoundPtr round = engine_.make_round(
-            share_command(*lease.claim, lease.token, counter_ttl(), proposal, lease.fences), engine_.now(),
-            deadline);
+            share_command(*lease.claim, lease.token, counter_ttl(), proposal, lease.ceilings()),
+            engine_.now(), deadline);
+        round->keys = lease.keys;
         round->granted_by = lease.summary;
         return round;
     }
 
-    /// Lets `token` read beside a reader, with its fencing tokens and until its validity ends.
+    /// Lets `token` read beside a reader, with its ceiling and until its validity ends.
     [[nodiscard]] RoundPtr copy(const LeaseType& lease, const Token& token) const {
-        const TimePoint started = engine_.now();
-        const auto ttl = std::max(ttl_until(lease.valid_until()), std::chrono::milliseconds{1});
-        RoundPtr round = engine_.make_round(reader_hold_command(Command::Kind::put_back, *lease.claim, token,
-                                                                ttl, counter_ttl(), lease.fences, false),
-                                            started, end_of(started));
+        RoundPtr round = hold_round(Command::Kind::put_back, lease, token, ttl_for(lease));
         round->if_unconnected = IfUnconnected::extend_deadline;
-        set_key_lifetime(*round, ttl);
         round->keys = new_records();
         return round;
     }
 
-    /// Asks whether the nodes still have a reader. The extension is too short to change anything.
+    /// Asks whether the nodes still have the lease. The extension is too short to prolong anything.
     [[nodiscard]] RoundPtr confirm(const LeaseType& lease) const {
-        RoundPtr round = hold_round(Command::Kind::extend, lease, std::chrono::milliseconds{1}, false);
-        round->deadline = end_of(round->started);
-        round->waits_for_denial = true;
-        return round;
+        return extension_round(lease, std::chrono::milliseconds{1}, false);
     }
 
     /// Takes new fencing tokens for a token that another client held.
@@ -235,9 +213,9 @@ class RoundFactory {
                                           std::chrono::milliseconds ttl, const Fences& fences) const {
         const TimePoint started = engine_.now();
         const auto build = claim.has_readers() ? reader_hold_command : hold_command;
-        RoundPtr round =
-            engine_.make_round(build(Command::Kind::extend, claim, token, ttl, counter_ttl(), fences, false),
-                               started, end_of(started));
+        RoundPtr round = engine_.make_round(
+            build(Command::Kind::extend, claim, token, ttl, counter_ttl(), fences, false, 0), started,
+            end_of(started));
         round->waits_for_denial = true;
         set_key_lifetime(*round, ttl);
         round->keys = new_records();
@@ -265,17 +243,32 @@ class RoundFactory {
         return wall_us - wall_us % std::chrono::microseconds{renewal_period()}.count();
     }
 
-    [[nodiscard]] RoundPtr hold_round(Command::Kind kind, const LeaseType& lease,
-                                      std::chrono::milliseconds ttl, bool exactly) const {
+    [[nodiscard]] RoundPtr hold_round(Command::Kind kind, const LeaseType& lease, const Token& token,
+                                      std::chrono::milliseconds ttl, bool exactly = false,
+                                      std::int64_t raise_to = 0) const {
         const Claim& claim = lease.current_claim();
         const auto build = claim.has_readers() ? reader_hold_command : hold_command;
-        Command command =
-            build(kind, claim, lease.token, ttl, counter_ttl(), lease.current_fences(), exactly);
-        RoundPtr round = engine_.make_round(std::move(command), engine_.now(), TimePoint{});
-        round->keys = lease.keys;
-        round->granted_by = lease.summary;
+        Command command = build(kind, claim, token, ttl, counter_ttl(), lease.ceilings(), exactly, raise_to);
+        const TimePoint started = engine_.now();
+        RoundPtr round = engine_.make_round(std::move(command), started, end_of(started));
         set_key_lifetime(*round, ttl);
         return round;
+    }
+
+    /// Every extension carries a raise that is pending, because some nodes may have its number already.
+    [[nodiscard]] RoundPtr extension_round(const LeaseType& lease, std::chrono::milliseconds ttl,
+                                           bool exactly) const {
+        const std::int64_t raise_to = lease.keys->ceiling.pending();
+        RoundPtr round = hold_round(Command::Kind::extend, lease, lease.token, ttl, exactly, raise_to);
+        round->raise_to = raise_to;
+        round->keys = lease.keys;
+        round->granted_by = lease.summary;
+        round->waits_for_denial = true;
+        return round;
+    }
+
+    [[nodiscard]] std::chrono::milliseconds ttl_for(const LeaseType& lease) const {
+        return std::max(ttl_until(lease.valid_until()), std::chrono::milliseconds{1});
     }
 
     [[nodiscard]] RoundPtr release_round(Command&& command, KeyRecordsPtr keys) const {

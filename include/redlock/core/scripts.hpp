@@ -87,9 +87,10 @@ for i = 1, k do set_counter(KEYS[k + i], lefts[i], ARGV[2 + i], ARGV[2]) end
 return 1)";
 inline constexpr Script commit_script{3, Joined<lua::ask, lua::counters, commit_text>::text};
 
-/// ARGV: token, ttl, with fencing also fence_ttl and our fencing value per resource, and optionally
-/// 'exactly'. Only 'exactly' may shorten the ttl, because a request may arrive after an adopter has extended
-/// the lease further. Returns:
+/// ARGV: token, ttl, with fencing also fence_ttl, our ceiling per resource and perhaps the number to raise it
+/// to (R52), and optionally 'exactly'. Only 'exactly' may shorten the ttl, because a request may arrive after
+/// an adopter has extended the lease further. PEXPIRE comes first, because a full node lets a script finish
+/// if its first write takes no memory. Returns:
 ///   - 1 if it extended the keys;
 ///   - {1, PTTL} if that much was already left, and still is;
 ///   - 0 if a key is not ours, or a larger fencing value was given out since;
@@ -98,6 +99,7 @@ inline constexpr std::string_view extend_text = R"(
 local exactly = ARGV[#ARGV] == 'exactly'
 local fenced = #ARGV > (exactly and 3 or 2)
 local k = fenced and #KEYS / 2 or #KEYS
+local raised = fenced and tonumber(ARGV[4 + k])
 local absent = false
 local lefts = {}
 for i = 1, k do
@@ -106,7 +108,7 @@ for i = 1, k do
   if fenced then
     local counter, left = counter_at(KEYS[k + i])
     if not counter or tonumber(ARGV[3 + i]) > largest then return foreign(i) end
-    if counter > tonumber(ARGV[3 + i]) then return 0 end
+    if counter > tonumber(ARGV[3 + i]) and counter ~= raised then return 0 end
     lefts[i] = left
   end
   absent = absent or not owner
@@ -118,32 +120,38 @@ for i = 1, k do
   if exactly or left < tonumber(ARGV[2]) then
     redis.call('PEXPIRE', KEYS[i], ARGV[2])
   else
+    redis.call('PEXPIRE', KEYS[i], string.format('%.0f', left))
     longest = math.max(longest, left)
   end
-  if fenced then set_counter(KEYS[k + i], lefts[i], ARGV[3 + i], ARGV[3]) end
+  if fenced then set_counter(KEYS[k + i], lefts[i], ARGV[raised and 4 + k or 3 + i], ARGV[3]) end
 end
 if longest > 0 then return {1, longest} end
 return 1)";
 inline constexpr Script extend_script{4, Joined<lua::ask, lua::counters, extend_text>::text};
 
-/// ARGV as for extend, but never 'exactly'. Restores a lease on a node that lost it while a quorum kept it.
+/// ARGV as for extend, but never a raise or 'exactly'. Restores a lease on a node that lacks it while a
+/// quorum has it. It prolongs a key that has missed an extension. Returns:
+///   - 1 if the node has the keys now;
+///   - {0, i, its PTTL} if someone else has resource `i`;
+///   - {-1, the counter} if that is above our ceiling.
 inline constexpr std::string_view put_back_text = R"(
 local fenced = #ARGV > 2
 local k = fenced and #KEYS / 2 or #KEYS
-local lefts = {}
+local lefts, above = {}, 0
 for i = 1, k do
   local owner = ask('GET', KEYS[i])
-  if owner ~= false and owner ~= ARGV[1] then return 0 end
+  if owner ~= false and owner ~= ARGV[1] then return {0, i, redis.call('PTTL', KEYS[i])} end
   if fenced then
     local counter, left = counter_at(KEYS[k + i])
     if not counter or tonumber(ARGV[3 + i]) > largest then return foreign(i) end
-    if counter > tonumber(ARGV[3 + i]) then return 0 end
+    if counter > tonumber(ARGV[3 + i]) then above = math.max(above, counter) end
     lefts[i] = left
   end
 end
+if above > 0 then return {-1, above} end
 for i = 1, k do
   if fenced then set_counter(KEYS[k + i], lefts[i], ARGV[3 + i], ARGV[3]) end
-  redis.call('SET', KEYS[i], ARGV[1], 'NX', 'PX', ARGV[2])
+  if redis.call('PTTL', KEYS[i]) < tonumber(ARGV[2]) then redis.call('SET', KEYS[i], ARGV[1], 'PX', ARGV[2]) end
 end
 return 1)";
 inline constexpr Script put_back_script{5, Joined<lua::ask, lua::counters, put_back_text>::text};

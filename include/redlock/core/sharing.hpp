@@ -2,6 +2,8 @@
 // What only readers do with a lease: a writer becomes one, and one hands over a token that others still use.
 #pragma once
 
+#include <algorithm>
+#include <cstddef>
 #include <optional>
 #include <string>
 #include <utility>
@@ -29,7 +31,8 @@ class Sharing {
         : engine_{engine}, rounds_{rounds}, algorithm_{algorithm} {}
 
     /// Turns the lease into a reader's, with new fencing tokens. If a quorum does not confirm that, the lease
-    /// is lost: the old tokens may be too low, and other readers may be in (R46).
+    /// is lost: the old tokens may be too low, and other readers may be in (R46). If no quorum can be asked,
+    /// nothing is sent.
     Task<Result<void>> share(LeasePtr lease, Call* call) {
         const Claim& claim = *lease->claim;
         if (claim.pool)
@@ -42,23 +45,30 @@ class Sharing {
         auto slot = engine_.holder_slot(call, lease->valid_until());
         if (co_await slot == Verdict::cancelled) co_return Failure{errc::cancelled, describe(claim)};
         const TimePoint asked = engine_.now();
-        Extension<TimePoint> turn{.requested_ttl = std::nullopt,
-                                  .requested_at = asked,
-                                  .deadline = rounds_.end_of(asked),
-                                  .as_reader = make_ref<AsReader>(claim)};
+        Extension<TimePoint> turn{
+            .requested_ttl = std::nullopt, .deadline = rounds_.end_of(asked), .only_takes_turn = true};
         ExtensionStart start = lease->begin_extension(turn, asked, engine_.options());
         if (start == ExtensionStart::busy) start = co_await algorithm_.wait_for_turn(*lease, turn);
         if (start != ExtensionStart::begun) co_return algorithm_.unsent(start, *lease);
 
         // A cancelled round would cost the lease, so from here on the call runs to its end.
         ExtensionGuard<Engine> guard{engine_, *lease};
+        const auto as_reader = make_ref<AsReader>(claim);
+        std::optional<Result<void>> unsent = co_await prepare(lease, turn.deadline);
+        if (!unsent && !lease->begin_share(as_reader, engine_.now()))
+            unsent = algorithm_.unsent(ExtensionStart::over, *lease);
+        if (unsent) {
+            guard.was_sent = true;
+            lease->end_turn();
+            co_return *std::move(unsent);
+        }
         RoundPtr round = rounds_.share(*lease, rounds_.end_of(engine_.now()));
-        round->if_unconnected = IfUnconnected::extend_deadline;
+        const RoundPtr first = round;
         Verdict verdict = co_await engine_.verdict_of(round, nullptr);
         Fences fences = agreed_fences(round->ballots, claim.counter_count());
         if (verdict == Verdict::success && claim.is_fenced() && fences.empty()) {
             fences = largest_fences(round->ballots, claim.counter_count());
-            round = rounds_.commit(*turn.as_reader->claim, lease->token, *round, fences);
+            round = rounds_.commit(*as_reader->claim, lease->token, *round, fences);
             verdict = co_await engine_.verdict_of(round, nullptr);
         }
         guard.was_sent = true;
@@ -69,6 +79,8 @@ class Sharing {
         engine_.upcalls().on_lease_cut_short(*lease);
         if (is_shared) {
             if (reporter) reporter->on_shared(*lease, asked);
+            note_missed(*lease, first->ballots);
+            engine_.upcalls().on_lease_confirmed(lease);
             co_return Result<void>{};
         }
         if (lease->expire_if_due(engine_.now()) && reporter) reporter->on_lost(*lease, engine_.now());
@@ -112,6 +124,53 @@ class Sharing {
     }
 
    private:
+    /// Makes sure that a quorum can be asked, because a share that only some nodes run costs the lease.
+    /// Returns the result of the call if it must not be sent. A pending raise is confirmed first, by
+    /// `deadline`.
+    Task<std::optional<Result<void>>> prepare(LeasePtr lease, TimePoint deadline) {
+        if (lease->current_claim().only_reads()) co_return Result<void>{};
+        const TimePoint began = engine_.now();
+        co_await engine_.after_io();  // an unread reply would hide the end of a connection
+        co_await engine_.connections_until(began + engine_.options().connect_timeout, nullptr);
+        Ballots ballots;
+        if (lease->keys->ceiling.pending() != 0) {
+            const RoundPtr raise = rounds_.confirm(*lease);
+            raise->deadline = first_of(raise->deadline, deadline + (engine_.now() - began));
+            const Verdict verdict = co_await engine_.verdict_of(raise, nullptr);
+            if (verdict == Verdict::success) lease->keys->ceiling.confirm(raise->raise_to);
+            ballots = raise->ballots;
+        }
+        if (lease->keys->ceiling.pending() == 0) {
+            ballots = expected_votes(*lease);
+            const auto is_yes = [](const Ballot& ballot) { return ballot.vote == Vote::pending; };
+            if (std::cmp_greater_equal(std::count_if(ballots.begin(), ballots.end(), is_yes),
+                                       quorum_of(ballots.size())))
+                co_return std::nullopt;
+        }
+        co_return Result<void>{Failure{errc::unreachable,
+                                       joined({describe(*lease->claim), " was not shared, and still writes"}),
+                                       engine_.nodes().reports(ballots)}};
+    }
+
+    /// The vote is pending for each node that may say yes.
+    [[nodiscard]] Ballots expected_votes(const Lease<TimePoint>& lease) const {
+        Ballots ballots(engine_.size());
+        for (std::size_t i = 0; i < ballots.size(); ++i) {
+            ballots[i] = engine_.nodes()[i].expected_vote();
+            if (ballots[i].vote == Vote::pending && lease.keys->presence.has_said_no(i))
+                ballots[i].vote = Vote::absent;
+        }
+        return ballots;
+    }
+
+    /// A node that has not run the share still has the writer's key, which a put-back replaces.
+    static void note_missed(const Lease<TimePoint>& lease, const Ballots& ballots) noexcept {
+        for (std::size_t i = 0; i < ballots.size(); ++i) {
+            const Vote vote = ballots[i].vote;
+            if (vote != Vote::granted && vote != Vote::pending) lease.keys->presence.on_answer(i, 0, false);
+        }
+    }
+
     Engine& engine_;
     RoundFactory<Engine>& rounds_;
     Algorithm<Engine>& algorithm_;

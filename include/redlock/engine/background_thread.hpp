@@ -29,7 +29,7 @@ namespace redlock { inline namespace v0_3 { namespace detail {
 template <class Transport, class Clock>
 class BackgroundThread final {
    public:
-    using TimePoint = typename Clock::time_point;
+    using TimePoint = TimePointOf<Clock>;
 
     BackgroundThread(Engine<Transport, Clock>& engine, Renewer<Engine<Transport, Clock>>& renewer)
         : engine_{engine}, renewer_{renewer} {}
@@ -158,7 +158,7 @@ class BackgroundThread final {
         std::uint64_t unfinished_before = 0;
         for (;;) {
             std::optional<TimePoint> due = renewer_.run_due();
-            const bool is_renewing = renewer_.renewals() > 0;
+            const bool is_renewing = renewer_.tasks() > 0;
             std::unique_lock lock{mutex_};
             if (stop_by_ && (!is_renewing || has_passed(*stop_by_, engine_.now()))) return;
             if (reminder_ && has_passed(*reminder_, engine_.now())) {

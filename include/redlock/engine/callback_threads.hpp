@@ -19,10 +19,13 @@
 namespace redlock { inline namespace v0_3 { namespace detail {
 
 /// A pool that grows, so that no callback waits for others longer than `serial_time`: while a callback is
-/// queued, a thread is free for it. Idle threads exit. Each thread shares ownership of the pool, so a
-/// callback may outlive its Redlock. Thread-safe.
+/// queued, a thread is free for it, up to `threads_max`. Idle threads exit. Each thread shares ownership of
+/// the pool, so a callback may outlive its Redlock. Thread-safe.
 class CallbackThreads final : public Counted {
    public:
+    /// If this many callbacks block, the others wait for them. Lock::lost() documents the number.
+    static constexpr std::size_t threads_max = 128;
+
     CallbackThreads() = default;
     CallbackThreads(const CallbackThreads&) = delete;
     CallbackThreads& operator=(const CallbackThreads&) = delete;
@@ -58,7 +61,7 @@ class CallbackThreads final : public Counted {
     [[nodiscard]] bool is_idle() const noexcept { return queue_.empty() && running_ == 0; }
 
     void keep_one_free() {
-        if (threads_.size() > running_) return;
+        if (threads_.size() > running_ || threads_.size() >= threads_max) return;
         std::list<std::thread> added(1);
         added.front() =
             start_thread([self = Ref<CallbackThreads>{this}, place = added.begin()] { self->run(place); });

@@ -32,7 +32,7 @@ namespace redlock { inline namespace v0_3 { namespace detail {
 template <class Transport, class Clock>
 class Scheduler : protected TransportEvents {
    public:
-    using TimePoint = typename Clock::time_point;
+    using TimePoint = TimePointOf<Clock>;
     using RoundPtr = Ref<Round<TimePoint>>;
     using SuspendedPtr = Ref<Suspended<TimePoint>>;
     using Kind = typename Suspended<TimePoint>::Kind;
@@ -156,8 +156,8 @@ class Scheduler : protected TransportEvents {
 
     /// Moves the deadline to an earlier time.
     void resume_by(Suspended<TimePoint>& suspended, TimePoint deadline) {
-        if (!(deadline < suspended.deadline)) return;
-        suspended.deadline = deadline;
+        if (is_no_later(suspended.deadline, deadline)) return;
+        suspended.deadline = first_of(suspended.deadline, deadline);
         timers_.update(suspended);
     }
 
@@ -167,9 +167,12 @@ class Scheduler : protected TransportEvents {
         for (const SuspendedPtr& suspended : std::exchange(awaiting_connections_, {})) resume(*suspended);
     }
 
-    /// Returns true if nothing needs a driver: no unwritten bytes, no waiting call, no node with work left.
+    /// Counts the tasks that nobody awaits, and that need a driver until they end.
+    std::size_t chores = 0;
+
+    /// Returns true if nothing needs a driver: no chore, unwritten byte, waiting call or node with work left.
     [[nodiscard]] bool is_idle() const {
-        return !transport_->unfinished() && !admission_.has_waiting() && nodes_.are_idle();
+        return chores == 0 && !transport_->unfinished() && !admission_.has_waiting() && nodes_.are_idle();
     }
 
     [[nodiscard]] std::optional<TimePoint> next_timer() const {

@@ -27,6 +27,9 @@ struct Upcalls {
     /// A turn is needed at `when`, even if nobody calls. Replaces the previous request. Driver only.
     virtual void request_turn_at(TimePoint /*when*/) noexcept {}
 
+    /// A quorum has confirmed an extension or a share(), or a node has said no to it later. Driver only.
+    virtual void on_lease_confirmed(const Ref<Lease<TimePoint>>& /*lease*/) noexcept {}
+
     /// An extension has shortened the lease, or found it revoked; or a share() has ended.
     virtual void on_lease_cut_short(Lease<TimePoint>& /*lease*/) {}
     /// The lease was handed over, or its release was submitted. Later requests follow that release.

@@ -53,7 +53,13 @@ class Backoff {
         failures_ = std::min(failures_ + 1, doublings);
         jitter_ = jitter_ * 1664525U + 1013904223U;  // any spread will do
         const std::int64_t shortest = (longest + 1) / 2;
+        since_ = since;
         until_ = since + std::chrono::milliseconds{shortest + jitter_ % (longest - shortest + 1)};
+    }
+
+    /// Cuts the current delay down to `longest`, but not below the minimum.
+    void shorten(std::chrono::milliseconds longest) noexcept {
+        until_ = std::min(until_, since_ + std::max(longest, min_));
     }
 
    private:
@@ -69,6 +75,7 @@ class Backoff {
     unsigned failures_ = 0;
     unsigned short_lived_ = 0;  ///< consecutive short-lived connections
     std::uint32_t jitter_;
+    TimePoint since_{};
     TimePoint until_{};
 };
 

@@ -67,6 +67,7 @@ class Connection {
     }
 
     void keep_trying(bool is_wanted) noexcept { is_wanted_ = is_wanted; }
+    void shorten_backoff(std::chrono::milliseconds longest) noexcept { backoff_.shorten(longest); }
 
     detail::Sent connect() {
         if (stream_ && (has_ended_idle() || needs_new_login())) end_stream();

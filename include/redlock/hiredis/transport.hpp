@@ -69,6 +69,10 @@ class BasicTransport {
     void keep_trying(std::size_t node, bool is_wanted) noexcept {
         connections_[node]->keep_trying(is_wanted);
     }
+    /// Optional in a Transport: cuts the node's current reconnect delay down to `longest`.
+    void shorten_backoff(std::size_t node, std::chrono::milliseconds longest) noexcept {
+        connections_[node]->shorten_backoff(longest);
+    }
 
     [[nodiscard]] bool unfinished() const noexcept {
         for (const auto& connection : connections_) {

@@ -122,7 +122,8 @@ std::chrono::nanoseconds BasicLock<Transport, Clock>::remaining() const noexcept
 
 template <class Transport, class Clock>
 typename Clock::time_point BasicLock<Transport, Clock>::expires_at() const noexcept {
-    return lease_ && !impl_->is_forked() ? lease_->valid_until() : time_point{};
+    using detail::clock_point;
+    return lease_ && !impl_->is_forked() ? clock_point(lease_->valid_until()) : time_point{};
 }
 
 template <class Transport, class Clock>
@@ -169,7 +170,7 @@ Handoff BasicLock<Transport, Clock>::detach() {
     handoff.resources = lease_->claim->resources;
     for (const char mode : lease_->current_claim().modes) handoff.shared.push_back(mode == '1');
     handoff.token = *std::move(token);
-    if (!lease_->was_shortened()) {
+    if (lease_->hands_over_fences()) {
         handoff.fencing_tokens.assign(lease_->current_fences().begin(), lease_->current_fences().end());
     }
     handoff.remaining =

@@ -15,6 +15,7 @@
 #include "redlock/core/algorithm.hpp"
 #include "redlock/core/lease.hpp"
 #include "redlock/core/permits.hpp"
+#include "redlock/core/refiller.hpp"
 #include "redlock/core/renewer.hpp"
 #include "redlock/core/round_factory.hpp"
 #include "redlock/core/sharing.hpp"
@@ -33,10 +34,10 @@ namespace redlock { inline namespace v0_3 { namespace detail {
 /// A blocking call runs one of these tasks with Engine::run(), and an asynchronous call with a RunningCall.
 /// Locker starts no thread, so the simulators use it as it is. Thread-safe.
 template <class Transport, class Clock>
-class Locker : public Upcalls<typename Clock::time_point> {
+class Locker : public Upcalls<TimePointOf<Clock>> {
    public:
     using EngineType = Engine<Transport, Clock>;
-    using TimePoint = typename Clock::time_point;
+    using TimePoint = TimePointOf<Clock>;
     using LeasePtr = Ref<Lease<TimePoint>>;
     using Acquiring = Task<Result<LeasePtr>>;
 
@@ -149,6 +150,8 @@ class Locker : public Upcalls<typename Clock::time_point> {
         queues_.forget_expired();
         waiting_.node_queue().close_idle();
     }
+    void on_lease_confirmed(const LeasePtr& lease) noexcept final { refiller_.start(lease); }
+
     void on_lease_cut_short(Lease<TimePoint>& lease) final {
         renewer_.on_lease_cut_short(lease);
         if (uses_queues_) queues_.on_lease_cut_short(lease);
@@ -194,7 +197,8 @@ class Locker : public Upcalls<typename Clock::time_point> {
     Permits<EngineType> permits_{engine_, algorithm_};
     LocalQueues<EngineType> queues_{engine_};
     Waiting<EngineType> waiting_{engine_, algorithm_, permits_, queues_};
-    Renewer<EngineType> renewer_{engine_, algorithm_};
+    Refiller<EngineType> refiller_{engine_, rounds_, algorithm_};
+    Renewer<EngineType> renewer_{engine_, algorithm_, refiller_};
     /// Until a call has waited or read, or a release has notified a rival, nothing in waiting/ runs.
     std::atomic<bool> uses_queues_{false};
 };

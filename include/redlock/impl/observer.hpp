@@ -11,6 +11,7 @@
 #include <utility>
 #include <vector>
 
+#include "redlock/impl/result.hpp"
 #include "redlock/observe/combined_observer.hpp"
 #include "redlock/support/inline.hpp"
 #include "redlock/text/printable.hpp"
@@ -70,8 +71,9 @@ class LogObserver final : public Observer {
             return write(Level::debug, {what, " of ", in_quotes(event.resources), ": valid for ",
                                         in_ms(event.remaining), " more"});
         }
-        write(Level::warning, {what, " of ", in_quotes(event.resources), " failed: ",
-                               to_string(*event.failure), "; ", in_ms(event.remaining), " left"});
+        write(Level::warning,
+              {what, " of ", in_quotes(event.resources), " failed: ", to_string(*event.failure), "; ",
+               in_ms(event.remaining), " left", votes_in_words(event.nodes)});
     }
     void on_shared(const SharedEvent& event) override {
         write(Level::debug, {"shared ", in_quotes(event.resources), " after ", in_ms(event.took)});
@@ -87,7 +89,8 @@ class LogObserver final : public Observer {
                                          ? "a quorum of the nodes no longer has it"
                                          : "it was renewed up to its renew_limit";
         write(event.reason == Reason::renew_limit ? Level::info : Level::error,
-              {"lost ", in_quotes(event.resources), " after ", in_ms(event.held_for), ": ", why});
+              {"lost ", in_quotes(event.resources), " after ", in_ms(event.held_for), ": ", why,
+               event.nodes.empty() ? "" : "; its last extension failed", votes_in_words(event.nodes)});
     }
     void on_released(const ReleasedEvent& event) override {
         using Way = ReleasedEvent::Way;

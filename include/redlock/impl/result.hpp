@@ -14,6 +14,20 @@
 
 namespace redlock { inline namespace v0_3 {
 
+namespace detail {
+
+/// Returns what each node said, in brackets and after a space. Returns nothing if there is no report.
+[[nodiscard]] inline std::string votes_in_words(const std::vector<NodeReport>& nodes) {
+    std::string text;
+    for (const NodeReport& node : nodes) {
+        text.append(joined({text.empty() ? " [" : "; ", node.endpoint, " ", to_string(node.vote)}));
+        if (!node.detail.empty()) text.append(joined({" (", node.detail, ")"}));
+    }
+    return nodes.empty() ? text : text + "]";
+}
+
+}  // namespace detail
+
 // Defined out of line so that a program with hidden symbols shares the compiled library's category.
 REDLOCK_INLINE const std::error_category& error_category() noexcept {
     static const detail::ErrorCategory category;
@@ -31,14 +45,7 @@ REDLOCK_INLINE std::string Failure::message() const {
     if (!what_.empty()) text.append(": ").append(what_);
     if (is_split_) text.append(", split vote: no holder has a quorum");
     if (attempts_ > 1) text.append(detail::joined({", after ", attempts_, " attempts"}));
-    const char* separator = " [";
-    for (const NodeReport& node : nodes_) {
-        text.append(detail::joined({separator, node.endpoint, " ", to_string(node.vote)}));
-        if (!node.detail.empty()) text.append(detail::joined({" (", node.detail, ")"}));
-        separator = "; ";
-    }
-    if (!nodes_.empty()) text.append("]");
-    return detail::printable(text);
+    return detail::printable(text + detail::votes_in_words(nodes_));
 }
 
 REDLOCK_INLINE Error::Error(Failure failure)

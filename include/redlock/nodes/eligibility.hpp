@@ -101,7 +101,7 @@ class Eligibility {
         constexpr std::chrono::seconds together{5};
         if (run_id_.empty()) return false;
         if (!marked_at_ || !other.marked_at_) return true;
-        if (now < quarantined_until_ && !(now < other.quarantined_until_)) return false;
+        if (!is_no_later(quarantined_until_, now) && is_no_later(other.quarantined_until_, now)) return false;
         return *marked_at_ - *other.marked_at_ <= together && *other.marked_at_ - *marked_at_ <= together;
     }
     /// The mark is young only because no client kept marks before, so the uptime alone counts.

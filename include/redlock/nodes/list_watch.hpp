@@ -70,7 +70,7 @@ class ListWatch {
         Post& post = posts_[i];
         if (post.key.empty() || round.key_lifetime.count() == 0) return;
         const TimePoint ends = round.started + round.key_lifetime;
-        if (post.until && !(*post.until < ends)) return;
+        if (post.until && is_no_later(ends, *post.until)) return;
         post.until = ends + interval;
         announce(i, describe());
     }

@@ -81,6 +81,7 @@ class Node {
     /// Sends the round, queues it for the next connection, or records why the node cannot vote.
     void offer(const RoundPtr& round) {
         round->ballots[index_].clock_jumped = clock_watch.jumped();
+        if (!is_up && round->reconnect_within.count() > 0) shorten_backoff(round->reconnect_within);
         const Sent state = ensure_connected();
         const bool must_wait = state != Sent::accepted && !round->traits().is_release;
         if (must_wait && state != Sent::connecting) {
@@ -106,6 +107,16 @@ class Node {
         const Round<TimePoint>* oldest = (is_up ? in_flight : unsent).oldest_for_lease();
         const bool is_overdue = oldest != nullptr && time - oldest->started >= options().node_timeout;
         return is_overdue || (!is_up && !transport().is_promising(index_));
+    }
+
+    /// Returns why the node would not vote on an acquire now. The vote is pending if it would.
+    [[nodiscard]] Ballot expected_vote() {
+        if (ensure_connected() != Sent::accepted) {
+            const Fault fault = transport().fault(index_);
+            return {fault.vote, std::string{fault.text}};
+        }
+        if (const auto reason = quarantine()) return {Vote::quarantined, reason->text()};
+        return {was_hung_at(engine_.now()) ? Vote::timeout : Vote::pending};
     }
 
     /// If a connect hangs after an earlier one failed, gives that failure as the reason for the timeout.
@@ -221,6 +232,11 @@ class Node {
     void disconnect(const Fault& fault) {
         transport().drop(index_, fault);
         on_down(fault);
+    }
+
+    void shorten_backoff(std::chrono::milliseconds longest) {
+        if constexpr (requires { transport().shorten_backoff(index_, longest); })
+            transport().shorten_backoff(index_, longest);
     }
 
     void disconnect_duplicate() {
@@ -392,6 +408,7 @@ class Node {
         if (reporter && !is_contradicted) reporter->on_answer(*round, answer);
         apply_quarantine(*round, answer);
         apply_clock_jump(*round, answer);
+        apply_raise(*round, answer);
         engine_.nodes().on_answer(index_, round, answer);
         if (round->traits().is_release && answer.vote == Vote::refused) on_release_refused(round);
         if (is_contradicted) return disconnect({answer.vote, answer.text});
@@ -413,6 +430,12 @@ class Node {
         if (may_have_run && !arrived_by_) arrived_by_ = engine_.now();
         if (may_have_run) until = *arrived_by_ + round.key_lifetime_after(answer, options());
         round.keys->on_answered(index_, until);
+        const bool is_granted = answer.vote == Vote::granted;
+        const bool has_drawn =
+            is_granted && round.command.kind() == Command::Kind::acquire && !answer.values.empty();
+        round.keys->presence.on_answer(
+            index_, link.number, is_granted,
+            has_drawn ? *std::max_element(answer.values.begin(), answer.values.end()) : 0);
     }
 
     void note_time(const Round<TimePoint>& round, const Ballot& answer, const Reply& reply) {
@@ -438,16 +461,25 @@ class Node {
         answer.text = reason->text();
     }
 
-    /// A yes does not count if the node's clock has jumped by more than the drift since it granted the lease.
-    /// A no still counts, because the key is gone (R35).
+    /// A yes does not count if the node's clock has jumped by more than the drift since the lease was granted
+    /// or last extended. A no still counts, because the key is gone (R35).
     void apply_clock_jump(const Round<TimePoint>& round, Ballot& answer) const {
         round.ballots[index_].clock_jumped = clock_watch.jumped();
         if (!round.granted_by || answer.vote != Vote::granted) return;
-        const RoundSummary& granted = *round.granted_by;
+        const RoundSummary& granted =
+            round.keys->last_extension ? *round.keys->last_extension : *round.granted_by;
         if (clock_watch.jumped() - granted.ballots[index_].clock_jumped <= granted.drift) return;
         answer.vote = Vote::refused;
         answer.text =
             describe_jump(clock_watch.last_jump()->by, clock_watch.last_jump()->is_of_another_server);
+    }
+
+    void apply_raise(const Round<TimePoint>& round, Ballot& answer) const {
+        if (round.raise_to == 0 || answer.vote != Vote::granted ||
+            round.keys->presence.counts_in_raise(index_))
+            return;
+        answer.vote = Vote::refused;
+        answer.text = "it had not granted the lock when its ceiling was raised";
     }
 
     Engine& engine_;

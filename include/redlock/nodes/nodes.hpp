@@ -231,6 +231,7 @@ class Nodes {
         const bool is_first = before == Vote::pending;  // a release may be sent, and answered, again
         if (ballot.text != text) ballot.text = text;    // both are usually empty
         if (round->decided && nodes_[i].reporter) nodes_[i].reporter->on_late_vote(*round, before);
+        if (round->extended && vote != Vote::granted) engine_.upcalls().on_lease_confirmed(round->extended);
         if (round->decided || !is_first) return;
         round->tally.count(vote);
         if (round->arbiter) return follow_arbiter(round, vote);

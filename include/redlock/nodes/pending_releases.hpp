@@ -103,7 +103,7 @@ class PendingReleases {
         while (const Ref<Urgent> due = urgent_.due(now)) {
             // A late reply may have pushed the keys' expiry back.
             const auto end = due->release->keys ? due->release->keys->known_expiry(node, link) : std::nullopt;
-            if (end && due->until < *end) due->until = *end;
+            if (end) due->until = last_of(due->until, *end);
             if (const std::chrono::nanoseconds left = due->until - now; left.count() > 0) {
                 due->deadline = now + left;
                 urgent_.update(*due);

@@ -77,7 +77,7 @@ class NodeReporter {
             }
             return on_failing(round.started, answer.text);
         }
-        if (!failed_at_ || round.started < *failed_at_) return;
+        if (!failed_at_ || !has_passed(*failed_at_, round.started)) return;
         server_.reset();
         on_up();
     }

@@ -82,14 +82,17 @@ class Reporter {
         }
     }
 
+    /// `failure` is null on success.
     void on_extended(const Lease<TimePoint>& lease, const Extension<TimePoint>& extension,
-                     const Result<void>& result) const noexcept {
-        const TimePoint now = engine_.now();
+                     const Failure* failure, TimePoint ended) const noexcept {
         post(&Observer::on_extended, lease, [&](ExtendedEvent& event) {
-            if (!result) event.failure = result.error().code();
+            if (failure != nullptr) {
+                event.failure = failure->code();
+                event.nodes = failure->nodes();
+            }
             event.is_renewal = !extension.requested_ttl;
-            event.took = in_us(now - extension.requested_at);
-            event.remaining = in_us(lease.remaining(now));
+            event.took = in_us(ended - extension.requested_at);
+            event.remaining = in_us(lease.remaining(engine_.now()));
         });
     }
 
@@ -107,11 +110,12 @@ class Reporter {
 
     /// Reports a loss only once, although the renewer, an extension and the release may all notice it.
     void on_lost(Lease<TimePoint>& lease, TimePoint now, bool is_revoked = false) const noexcept {
-        lease.report_loss_once([&](bool was_revoked, TimePoint valid_until) {
+        lease.report_loss_once([&](bool was_revoked, TimePoint valid_until, const Failure* failure) {
             post(&Observer::on_lost, lease, [&](LostEvent& event) {
                 event.reason = is_revoked || was_revoked ? LostEvent::Reason::revoked
                                                          : expiry_reason(lease, valid_until);
                 event.held_for = in_us(now - lease.acquired_at);
+                if (failure != nullptr) event.nodes = failure->nodes();
             });
         });
     }

@@ -75,7 +75,8 @@ class ModelReaders {
         if (reading && reading->sole == token()) return store_.pttl(keys_[i]);
         if (!reading || !reading->sole.empty()) return std::nullopt;
         for (const auto& reader : store_.members_of(set_key(i))) {
-            if (reader.name == token()) return reader.score - store_.now_ms();
+            if (reader.name == token() && reader.score >= store_.now_ms())
+                return reader.score - store_.now_ms();
         }
         return std::nullopt;
     }
@@ -244,32 +245,45 @@ class ModelReaders {
 
     ModelReply extend() {
         const std::string_view how = arguments_.back();
+        const bool restores = how == "restore";
+        const bool is_raise =
+            fences_ != 0 && arguments_.size() > 4 + k_ + (restores || how == "exactly" ? 1 : 0);
+        const std::int64_t raised = is_raise ? number(4 + k_) : 0;
         bool is_absent = false;
+        std::int64_t above = 0;
         for (std::size_t i = 0; i < k_; ++i) {
-            if (!is_open(i) && !holds(i)) return ModelReply::number(0);
+            if (!is_open(i) && !store_.has(keys_[i], token()))
+                return restores ? not_ours(i) : ModelReply::number(0);
             if (fences_ != 0) {
                 if (!store_.counter_at(counter_key(i)) || number(4 + i) > ModelStore::largest_counter)
                     return ModelReply::foreign();
-                if (bar(i) > number(4 + i)) return ModelReply::number(0);
+                if (bar(i) > number(4 + i) && (reads(i) || bar(i) != raised)) above = std::max(above, bar(i));
             }
             if (has_foreign_set(i)) return ModelReply::foreign();
             is_absent = is_absent || !holds(i);
         }
-        if (is_absent && how != "restore") return ModelReply::number(-1);
+        if (above > 0) return restores ? ModelReply::numbers({-1, above}) : ModelReply::number(0);
+        if (is_absent && !restores) return ModelReply::number(-1);
+        const std::int64_t longest = hold(raised, how == "exactly");
+        return longest > 0 && !restores ? ModelReply::numbers({1, longest}) : ModelReply::number(1);
+    }
+
+    /// Writes what an extension or a put-back asks for. Returns the longest ttl that needed no change, or 0.
+    std::int64_t hold(std::int64_t raised, bool is_exact) {
         store_.before_write();
         std::int64_t longest = 0;
         for (std::size_t i = 0; i < k_; ++i) {
             const std::int64_t before = counter(i);
-            if (fences_ != 0) raise_counter(i, number(4 + i), 3);
+            if (fences_ != 0) raise_counter(i, raised != 0 ? raised : number(4 + i), 3);
             const std::int64_t left = reads(i) ? time_left(i).value_or(0) : store_.pttl(keys_[i]);
-            if (left >= number(2) && (reads(i) || how != "exactly")) {
+            if (left >= number(2) && (reads(i) || !is_exact)) {
                 longest = std::max(longest, left);
             } else {
                 reads(i) ? enter(i, before, number(2))
                          : store_.put(keys_[i], token(), store_.in_ms(arguments_[2]));
             }
         }
-        return longest > 0 && how != "restore" ? ModelReply::numbers({1, longest}) : ModelReply::number(1);
+        return longest;
     }
 
     ModelReply leave() {

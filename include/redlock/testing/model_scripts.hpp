@@ -51,7 +51,8 @@ class ModelScripts {
         }
 
         // For an extend or a put-back, the number of arguments shows whether there are counters.
-        const bool holds = is_extend || &script == &put_back_script;
+        scope.is_put_back = &script == &put_back_script;
+        const bool holds = is_extend || scope.is_put_back;
         const bool is_adopt = &script == &adopt_script;
         if (&script == &fenced_acquire_script || &script == &commit_script || is_adopt ||
             &script == &peek_script || (holds && scope.arguments.size() > 2)) {
@@ -63,7 +64,7 @@ class ModelScripts {
         if (is_adopt) return adopt(scope);
         if (&script == &commit_script) return commit(scope);
         if (is_extend) return extend(scope);
-        if (&script == &put_back_script) return put_back(scope);
+        if (scope.is_put_back) return put_back(scope);
         return &script == &release_script ? release(scope) : acquire(scope);
     }
 
@@ -78,6 +79,7 @@ class ModelScripts {
         Words arguments;
         bool is_exact = false;  ///< the extension may shorten the ttl
         bool is_above = false;  ///< the commit must exceed the counters
+        bool is_put_back = false;
     };
 
     /// Returns true if the script has all the keys and arguments that it reads.
@@ -167,23 +169,40 @@ class ModelScripts {
         return ModelReply::number(1);
     }
 
-    /// Returns the refusal if a key belongs to another client or a larger fencing token has been issued.
+    /// Returns the number that an extension raises the ceiling to, or 0.
+    [[nodiscard]] static std::int64_t raised_to(const Scope& scope) noexcept {
+        const std::size_t at = 3 + scope.companions.size();
+        return !scope.is_put_back && !scope.companions.empty() && at < scope.arguments.size()
+                   ? ModelStore::number(scope.arguments[at])
+                   : 0;
+    }
+
+    /// Returns the refusal if a key belongs to another client or a counter is above the ceiling.
     [[nodiscard]] std::optional<ModelReply> refusal(const Scope& scope) {
+        std::int64_t above = 0;
         for (std::size_t i = 0; i < scope.resources.size(); ++i) {
             const bool is_ours = store_.has(scope.resources[i], scope.arguments[0]);
-            if (!is_ours && store_.exists(scope.resources[i])) return ModelReply::number(0);
+            if (!is_ours && store_.exists(scope.resources[i])) {
+                if (!scope.is_put_back) return ModelReply::number(0);
+                return ModelReply::numbers(
+                    {0, static_cast<std::int64_t>(i) + 1, store_.pttl(scope.resources[i])});
+            }
             if (scope.companions.empty()) continue;
             const auto counter = store_.counter_at(scope.companions[i]);
             const std::int64_t fence = ModelStore::number(scope.arguments[3 + i]);
             if (!counter || fence > ModelStore::largest_counter) return ModelReply::foreign();
-            if (*counter > fence) return ModelReply::number(0);
+            if (*counter <= fence || *counter == raised_to(scope)) continue;
+            if (!scope.is_put_back) return ModelReply::number(0);
+            above = std::max(above, *counter);
         }
+        if (above > 0) return ModelReply::numbers({-1, above});
         return std::nullopt;
     }
 
     void raise_counters(const Scope& scope) {
         for (std::size_t i = 0; i < scope.companions.size(); ++i) {
-            store_.put_counter(scope.companions[i], scope.arguments[3 + i], store_.in_ms(scope.arguments[2]));
+            const std::size_t at = 3 + (raised_to(scope) != 0 ? scope.companions.size() : i);
+            store_.put_counter(scope.companions[i], scope.arguments[at], store_.in_ms(scope.arguments[2]));
         }
     }
 
@@ -212,7 +231,7 @@ class ModelScripts {
         store_.before_write();
         raise_counters(scope);
         for (const std::string_view resource : scope.resources) {
-            if (store_.exists(resource)) continue;
+            if (store_.pttl(resource) >= ModelStore::number(scope.arguments[1])) continue;
             store_.put(resource, scope.arguments[0], store_.in_ms(scope.arguments[1]));
         }
         return ModelReply::number(1);

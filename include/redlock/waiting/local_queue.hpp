@@ -146,7 +146,7 @@ struct LocalQueue {
     /// Returns when the nodes will have been silent for longer than the waiter accepts, if ever.
     [[nodiscard]] std::optional<TimePoint> unreachable_deadline(const Waiter<TimePoint>& waiter) const {
         if (!silent_since || waiter.how.wait_unreachable == forever) return std::nullopt;
-        return std::max(*silent_since, waiter.budget.began) +
+        return last_of(*silent_since, waiter.budget.began) +
                std::min(waiter.how.wait_unreachable, max_duration);
     }
 

@@ -191,7 +191,7 @@ class LocalQueues {
     /// Makes the waiters poll until `until`, instead of relying on notices.
     void note_polled(WaiterType& waiter, TimePoint until) {
         const Lock lock{mutex_};
-        waiter.queue->polled_until = std::max(until, waiter.queue->polled_until.value_or(until));
+        waiter.queue->polled_until = last_of(until, waiter.queue->polled_until.value_or(until));
         remember(*waiter.queue, until);
     }
 

@@ -170,11 +170,6 @@ class Server {
         constexpr std::array served{"AUTH", "INFO", "CLIENT", "SELECT", "SUBSCRIBE", "CLUSTER"};
         return std::any_of(served.begin(), served.end(), [=](const char* other) { return name == other; });
     }
-    /// Once a script has written, Redis lets it finish even if memory is full.
-    [[nodiscard]] static bool needs_memory(Words words) noexcept {
-        const std::string_view what = name_of(words);
-        return what != "release" && what != "extend" && what != "delist" && !is_native_delete(what);
-    }
 
     [[nodiscard]] std::optional<std::string> denial(Words words) const {
         using Denied = Wiring::Denied;

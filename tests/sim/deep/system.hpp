@@ -56,7 +56,7 @@ struct Machine {
     static constexpr std::chrono::nanoseconds since_boot = std::chrono::hours{1};
 
     [[nodiscard]] hiredis::SteadyTime now() const {
-        return hiredis::SteadyTime{since_boot + time.at(network.now()).reading(1)};
+        return hiredis::SteadyTime{since_boot + time.slewed.at(network.now()) + time.skipped};
     }
     [[nodiscard]] Instant true_time(hiredis::SteadyTime when) const {
         return time.slewed.when(when.time_since_epoch() - since_boot - time.skipped);

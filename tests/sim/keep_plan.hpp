@@ -1,0 +1,161 @@
+// SPDX-License-Identifier: Apache-2.0
+// Plans a schedule in which renewed locks must be kept: one minority of the nodes after another is faulty,
+// with a ttl in between, while rivals wait, poll and read.
+#pragma once
+
+#include <algorithm>
+#include <array>
+#include <chrono>
+#include <cstdint>
+#include <utility>
+
+#include "sim/plan.hpp"
+#include "sim/random.hpp"
+
+namespace redlock::sim {
+
+class KeepPlanner {
+   public:
+    KeepPlanner(std::uint64_t seed, Depth depth) : random_{seed, 6000} {
+        plan_.seed = seed;
+        plan_.depth = depth;
+    }
+
+    [[nodiscard]] Plan draw() {
+        draw_world();
+        draw_times();
+        draw_clocks();
+        Instant at = random_.between(2 * plan_.time_to_spread(), Instant{plan_.ttl});
+        for (std::int64_t left = random_.between(2, 3); left > 0; --left) {
+            const Instant end = draw_outage(at);
+            plan_.outages.push_back({at, end});
+            at = end + plan_.ttl;
+        }
+        return std::move(plan_);
+    }
+
+   private:
+    using Kind = Fault::Kind;
+
+    void draw_world() {
+        constexpr std::array<std::uint32_t, 8> node_counts{3, 3, 3, 3, 3, 4, 5, 5};
+        plan_.node_count = random_.one_in(32) ? 7 : node_counts[random_.below(node_counts.size())];
+        plan_.client_count = static_cast<std::uint32_t>(random_.between(2, 3));
+        for (std::uint32_t c = 0; c < plan_.client_count; ++c)
+            plan_.worker_count[c] = random_.one_in(4) ? 2 : 1;
+        plan_.kept = static_cast<Plan::Kept>(random_.below(4));
+        plan_.loads_scripts = random_.chance(70);
+        plan_.options.fencing = random_.chance(90);
+        plan_.options.notify = random_.chance(80);
+        plan_.wiring.nodes.resize(plan_.node_count);
+        plan_.wiring.rests_when_idle = random_.chance(50);
+        plan_.wiring.has_old_marks = true;
+    }
+
+    void draw_times() {
+        Options& options = plan_.options;
+        plan_.ttl = plan_.ttl_max = random_.spread(milliseconds{600}, milliseconds{20'000});
+        options.node_timeout = random_.spread(milliseconds{10}, plan_.ttl / 60);
+        options.connect_timeout = random_.spread(4 * options.node_timeout, milliseconds{2000});
+        options.reconnect_max = random_.spread(milliseconds{10}, milliseconds{2000});
+        options.pass_limit = options.node_timeout;
+        options.retry.base = plan_.ttl / random_.between(8, 64);
+        options.retry.cap = plan_.ttl / random_.between(1, 4);
+        if (random_.chance(50)) options.restart_quarantine = plan_.ttl;
+        const std::chrono::microseconds longest = std::chrono::microseconds{options.node_timeout} / 16;
+        plan_.delay = random_.spread(std::chrono::microseconds{50}, longest);
+        plan_.poll_pause = random_.spread(Instant{plan_.ttl} / 16, Instant{plan_.ttl} / 2);
+        if (!random_.one_in(256)) return;
+        // Such a poller has the key of a free node most of the time.
+        plan_.options.node_timeout = plan_.ttl / 60;
+        plan_.delay = Instant{options.node_timeout} / 16;
+        options.connect_timeout = std::max(options.connect_timeout, 4 * options.node_timeout);
+        plan_.poll_pause = plan_.delay;
+    }
+
+    void draw_clocks() {
+        if (random_.chance(50)) return;
+        for (auto& ppm : plan_.node_ppm) ppm = random_.between(-5000, 5000);
+        for (auto& skew : plan_.wall_skew_us)
+            skew = random_.spread(std::int64_t{1}, std::int64_t{60'000'000}) * (random_.chance(50) ? 1 : -1);
+    }
+
+    /// Adds the faults of one minority, and returns when the last has ended.
+    [[nodiscard]] Instant draw_outage(Instant at) {
+        if (plan_.depth == Depth::streams && random_.one_in(16)) return fill_all_nodes(at);
+        Instant end = at;
+        const auto count = static_cast<std::uint32_t>(random_.between(1, (plan_.node_count - 1) / 2));
+        for (std::uint32_t i = 0; i < count; ++i) {
+            Fault fault{.kind = draw_kind(), .at = at, .node = next_node_++ % plan_.node_count};
+            fault.lasts = random_.chance(50)
+                              ? random_.spread(Instant{milliseconds{1}}, Instant{plan_.ttl})
+                              : random_.between(Instant{plan_.ttl} / 2, Instant{plan_.ttl} * 3 / 2);
+            fault.client = static_cast<std::uint32_t>(random_.below(plan_.client_count));
+            add_details(fault);
+            plan_.faults.push_back(fault);
+            end = std::max(end, at + fault.lasts + aftermath_of(fault));
+        }
+        return end;
+    }
+
+    /// A full node takes no new lock, but keeps those that it has.
+    [[nodiscard]] Instant fill_all_nodes(Instant at) {
+        constexpr std::int64_t out_of_memory = 4;
+        const Instant lasts = Instant{plan_.ttl} * 3 / 2;
+        for (std::uint32_t node = 0; node < plan_.node_count; ++node) {
+            plan_.faults.push_back(
+                {.kind = Kind::refuse, .at = at, .lasts = lasts, .node = node, .amount = out_of_memory});
+        }
+        return at + lasts;
+    }
+
+    [[nodiscard]] Kind draw_kind() {
+        constexpr std::array usual{Kind::crash_lose, Kind::crash_lose, Kind::crash_keep, Kind::hang};
+        constexpr std::array others{Kind::crash_undo,    Kind::partition,     Kind::slow,
+                                    Kind::refuse,        Kind::demote,        Kind::half_reset,
+                                    Kind::flush_scripts, Kind::clock_forward, Kind::clock_back};
+        constexpr std::array of_streams{Kind::dead, Kind::hang_up, Kind::failover, Kind::resync};
+        if (random_.chance(60)) return usual[random_.below(usual.size())];
+        if (plan_.depth == Depth::streams && random_.chance(30))
+            return of_streams[random_.below(of_streams.size())];
+        return others[random_.below(others.size())];
+    }
+
+    void add_details(Fault& fault) {
+        for (std::uint32_t c = 0; c < plan_.client_count; ++c) {
+            if (c == fault.client || random_.chance(50))
+                fault.links |= std::uint64_t{1} << (c * Plan::nodes_max + fault.node);
+        }
+        if (fault.kind == Kind::crash_undo || fault.kind == Kind::failover)
+            fault.amount = random_.between(1, 6);
+        if (fault.kind == Kind::refuse) fault.amount = random_.between(0, 4);
+        if (fault.kind == Kind::hang_up) fault.amount = random_.between(0, 20);
+        if (fault.kind == Kind::clock_forward || fault.kind == Kind::clock_back)
+            fault.amount = random_.between(1000, std::chrono::microseconds{2 * plan_.ttl}.count());
+    }
+
+    /// Returns how long a node stays faulty after the cause has ended.
+    [[nodiscard]] Instant aftermath_of(const Fault& fault) const {
+        const Options& options = plan_.options;
+        const milliseconds silence = std::max(milliseconds{2000}, 10 * options.node_timeout);
+        switch (fault.kind) {
+            case Kind::slow: return 6 * options.node_timeout;
+            case Kind::dead:
+                return plan_.ttl / 3 + 2 * silence;  // until a client gives the connection up
+            // Nobody knows of a jump before asking for the time, which happens at most once a second.
+            case Kind::clock_forward:
+            case Kind::clock_back: return std::chrono::seconds{1} + std::chrono::microseconds{fault.amount};
+            // The node may have a rival's key again, whose release it has forgotten or will never get.
+            case Kind::crash_undo:
+            case Kind::failover:
+            case Kind::resync: return plan_.ttl;
+            default: return Instant{0};
+        }
+    }
+
+    Random random_;
+    Plan plan_;
+    std::uint32_t next_node_ = 0;
+};
+
+}  // namespace redlock::sim

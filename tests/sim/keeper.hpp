@@ -1,0 +1,104 @@
+// SPDX-License-Identifier: Apache-2.0
+// The workers of a schedule in which locks must be kept: whoever gets a lock renews it, and the others are
+// its rivals.
+#pragma once
+
+#include <algorithm>
+#include <chrono>
+#include <cstdint>
+#include <optional>
+#include <utility>
+
+#include "sim/claims.hpp"
+#include "sim/handovers.hpp"
+#include "sim/kept_locks.hpp"
+#include "sim/plan.hpp"
+#include "sim/random.hpp"
+
+namespace redlock::sim {
+
+template <class Client>
+class Keeper {
+   public:
+    Keeper(Client& client, KeptLocks& kept) : client_{client}, plan_{client.plan_}, kept_{kept} {}
+
+    void start() {
+        for (std::uint32_t w = 0; w < plan_.worker_count[client_.index_]; ++w)
+            client_.start(work(Random{plan_.seed, 6100 + client_.index_ * 10 + w}));
+    }
+
+   private:
+    [[nodiscard]] Instant time_left() const {
+        return client_.is_over_ ? Instant{0} : kept_.end() - client_.network_.now();
+    }
+
+    [[nodiscard]] auto sleep(Instant time) const {
+        return client_.engine_.sleep_until(client_.engine_.now() + time, nullptr);
+    }
+
+    /// All workers begin at once, so the first lock is often granted by a bare quorum.
+    Task<bool> work(Random random) {
+        const bool polls = random.chance(50);
+        const Claims::Ptr claim = draw_claim(random);
+        const bool only_passes_by = claim->only_reads() && random.chance(30);
+        while (time_left().count() > 0) {
+            LockOptions how{.ttl = plan_.ttl};
+            if (!polls) how.wait = std::chrono::ceil<milliseconds>(time_left());
+            SimLeasePtr lease = co_await client_.acquire(claim, how, {});
+            if (lease && !only_passes_by) lease = co_await hold(std::move(lease), random);
+            if (lease && !client_.is_over_) co_await client_.release(std::move(lease));
+            co_await sleep(random.between(Instant{0}, plan_.poll_pause));
+        }
+        co_return true;
+    }
+
+    /// Mostly holds until the end. Returns the lease to release, if any.
+    Task<SimLeasePtr> hold(SimLeasePtr lease, Random& random) {
+        while (lease && time_left().count() > 0) {
+            if (!lease->renewal) {
+                lease->renewal = {plan_.ttl, lease->acquired_at + std::chrono::hours{1}};
+                client_.keep(lease);
+                if (kept_.has_time_to_spread()) kept_.add(lease);
+            }
+            const Instant whole = time_left();
+            co_await sleep(random.chance(70) ? whole : random.between(Instant{0}, whole));
+            if (client_.is_over_) co_return nullptr;
+            const std::uint64_t next = time_left().count() > 0 ? random.below(3) : 0;
+            // A node that misses a share() leaves a bare quorum, as one that misses an acquire does.
+            if (next == 1 && kept_.has_time_to_spread()) {
+                co_await client_.share(lease);
+                continue;
+            }
+            kept_.check_kept(*lease, client_.engine_.now());
+            if (next != 2) break;
+            lease = co_await hand_over_to_itself(std::move(lease), random);
+        }
+        if (lease && !client_.is_over_) kept_.check_kept(*lease, client_.engine_.now());
+        co_return lease;
+    }
+
+    Task<SimLeasePtr> hand_over_to_itself(SimLeasePtr lease, Random& random) {
+        co_await client_.hand_over(std::move(lease), random);
+        std::optional<HandedOver> handed = client_.handovers_.take_once();
+        if (!handed || client_.is_over_) co_return nullptr;
+        co_return co_await client_.adopt(*std::move(handed), plan_.ttl);
+    }
+
+    [[nodiscard]] Claims::Ptr draw_claim(Random& random) const {
+        const Claims& claims = client_.claims_;
+        switch (plan_.kept) {
+            case Plan::Kept::writers: return claims.red();
+            case Plan::Kept::readers: return random.chance(65) ? claims.red_to_read() : claims.red();
+            case Plan::Kept::permits: return claims.permit_of(2);
+            case Plan::Kept::pairs: break;
+        }
+        if (random.chance(30)) return claims.of({random.chance(50) ? "red" : "blue"});
+        return claims.of({"red", "blue"}, random.chance(50) ? "" : random.chance(50) ? "10" : "11");
+    }
+
+    Client& client_;
+    const Plan& plan_;
+    KeptLocks& kept_;
+};
+
+}  // namespace redlock::sim

@@ -1,0 +1,223 @@
+// SPDX-License-Identifier: Apache-2.0
+// Tests how a holder gets its key back on a node that lacks it (R12, R52), on in-memory nodes.
+#include <gtest/gtest.h>
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <utility>
+
+#include "unit/hand_driven.hpp"
+
+namespace redlock::test {
+namespace {
+
+// A client with fencing, and the lock that it holds.
+template <std::size_t NodeCount>
+class Refilling : public testing::Test {
+   protected:
+    static Options with_fencing() {
+        Options options = plain_options();
+        options.fencing = true;
+        return options;
+    }
+
+    void acquire() {
+        lease = client.lock("name", {.ttl = 10s});
+        ASSERT_TRUE(lease);
+        fence = lease->fences[0];
+    }
+
+    [[nodiscard]] Result<void> extend() {
+        const auto extension = client.start_extend(lease, 10s);
+        client.pass(200ms);
+        return extension->task.take();
+    }
+
+    [[nodiscard]] std::int64_t counter(std::size_t node) const {
+        return std::stoll(world.get(node, detail::fence_key("name")).value_or("0"));
+    }
+    void set_counter(std::size_t node, std::int64_t value) {
+        world.put(node, detail::fence_key("name"), std::to_string(value), 1h);
+    }
+
+    // Leaves the node as a rival's failed attempt does.
+    void lose_to_rival(std::size_t node) {
+        world.erase(node, "name");
+        set_counter(node, fence + rival_ahead);
+    }
+
+    [[nodiscard]] static bool is_raise(const Request& request) {
+        return kind_of(request) == "extend" && request.size() == 10;
+    }
+
+    // Calls `then` before the node runs its first raise. The node gives the reply that `then` returns, if
+    // any.
+    template <class Then>
+    void at_first_raise(std::size_t node, Then then) {
+        world[node]->says = [then, is_first = true](const Request& request) mutable {
+            return is_raise(request) && std::exchange(is_first, false) ? then(request) : std::nullopt;
+        };
+    }
+
+    static constexpr std::int64_t rival_ahead = 1'000'000;
+
+    World world{NodeCount};
+    HandDriven client{world, with_fencing()};
+    HandDriven::LeasePtr lease;
+    std::int64_t fence = 0;
+};
+
+using Refill = Refilling<3>;
+using RefillOfFive = Refilling<5>;
+using ReplyOrNone = std::optional<ScriptedReply>;
+
+TEST_F(Refill, R52_a_raise_brings_the_key_back_and_keeps_the_fencing_token) {
+    acquire();
+    const auto until = lease->valid_until();
+    for (std::size_t node = 0; node < 3; ++node) {
+        world.erase(node, "name");
+        set_counter(node, counter(node) + rival_ahead);
+        ASSERT_TRUE(extend()) << node;
+        EXPECT_EQ(world.count_holding("name"), 3U);
+    }
+    EXPECT_EQ(lease->fencing_token(0), static_cast<std::uint64_t>(fence));
+    EXPECT_GT(counter(0), fence + 3 * rival_ahead);
+    EXPECT_LT(counter(0), fence + 3 * rival_ahead + 100'000) << "the margins must stay small";
+    EXPECT_LT(lease->valid_until() - until, 500ms) << "a raise must not prolong the lease";
+    EXPECT_FALSE(lease->hands_over_fences()) << "the counters are above them";
+    EXPECT_TRUE(client.is_settled());
+}
+
+TEST_F(Refill, R52_a_healthy_lock_sends_only_its_renewals) {
+    world[2]->round_trip = 5ms;
+    acquire();
+    lease->renewal = {10s, lease->acquired_at + 1h};
+    client.keep(lease);
+    world.forget_handed();
+    client.pass(7s);
+    EXPECT_EQ(world.handed().size(), 6U);
+    EXPECT_EQ(world.handed("extend").size(), 6U);
+    EXPECT_TRUE(lease->hands_over_fences());
+}
+
+// The key is ours again on a node where a later holder has completed, as after a put-back that ran late.
+TEST_F(Refill, R52_a_raise_does_not_pass_over_a_later_holder) {
+    acquire();
+    lose_to_rival(2);
+    at_first_raise(1, [&](const Request& /*raise*/) -> ReplyOrNone {
+        set_counter(1, fence + rival_ahead);
+        return std::nullopt;
+    });
+    ASSERT_TRUE(extend());
+    EXPECT_FALSE(world.get(2, "name"));
+    EXPECT_EQ(extend().error(), errc::lost);
+}
+
+TEST_F(Refill, R52_a_raise_whose_reply_is_lost_is_repeated_with_the_same_number) {
+    acquire();
+    lose_to_rival(2);
+    at_first_raise(1, [&](const Request& raise) -> ReplyOrNone {
+        set_counter(1, std::stoll(raise.back()));
+        return ScriptedReply::nil();
+    });
+    ASSERT_TRUE(extend());
+    EXPECT_FALSE(world.get(2, "name")) << "no quorum has confirmed the raise";
+    const std::int64_t raised = counter(1);
+    ASSERT_TRUE(extend());
+    EXPECT_EQ(world.count_holding("name"), 3U);
+    EXPECT_EQ(counter(2), raised);
+}
+
+TEST_F(Refill, R52_the_margin_outruns_a_rival_that_proposes_its_clock) {
+    acquire();
+    lose_to_rival(2);
+    world[2]->says = [&](const Request& /*any*/) -> ReplyOrNone {
+        if (!world.get(2, "name")) set_counter(2, world.clock.wall_us() + rival_ahead);
+        return std::nullopt;
+    };
+    ASSERT_TRUE(extend());
+    EXPECT_EQ(world.count_holding("name"), 3U);
+    EXPECT_LE(world.handed("put_back").size(), 4U);
+}
+
+TEST_F(Refill, R52_a_counter_without_room_is_left_alone) {
+    acquire();
+    world.erase(2, "name");
+    set_counter(2, static_cast<std::int64_t>(fencing_token_max) - 5);
+    ASSERT_TRUE(extend());
+    EXPECT_EQ(counter(0), fence);
+    EXPECT_TRUE(client.is_settled());
+}
+
+TEST_F(RefillOfFive, R52_a_node_whose_acquire_was_outstanding_does_not_count_in_the_raise) {
+    world.hang(4);
+    acquire();
+    lose_to_rival(3);
+    at_first_raise(2, [](const Request& /*raise*/) -> ReplyOrNone { return ScriptedReply::error("BUSY"); });
+    const auto extension = client.start_extend(lease, 10s);
+    for (int step = 0; step < 200 && counter(0) == fence; ++step) client.pass(1ms);
+    world.resume(4);
+    client.pass(100ms);
+    EXPECT_EQ(counter(4), counter(0)) << "node 4 must have run the raise";
+    EXPECT_NE(lease->keys->ceiling.pending(), 0);
+    ASSERT_TRUE(extend());
+    EXPECT_EQ(world.count_holding("name"), 5U);
+}
+
+TEST_F(RefillOfFive, R52_a_raise_is_above_what_a_late_acquire_drew) {
+    const std::int64_t drawn = world.clock.wall_us() + 50 * rival_ahead;
+    set_counter(4, drawn - 1);
+    world[4]->round_trip = 5ms;
+    acquire();
+    world[4]->says = [](const Request& /*any*/) { return ScriptedReply::error("BUSY"); };
+    lose_to_rival(3);
+    ASSERT_TRUE(extend());
+    EXPECT_EQ(counter(4), drawn);
+    EXPECT_GT(counter(3), drawn);
+}
+
+TEST_F(Refill, R12_a_renewed_lock_leaves_its_bare_quorum_long_before_the_first_renewal) {
+    world.put(2, "name", "a rival's attempt", 20ms);
+    acquire();
+    lease->renewal = {10s, lease->acquired_at + 1h};
+    client.keep(lease);
+    client.pass(100ms);
+    EXPECT_EQ(world.get(2, "name"), lease->token.str());
+}
+
+TEST_F(Refill, R12_the_put_back_is_repeated_while_attempts_of_rivals_come_and_go) {
+    acquire();
+    int attempts = 0;
+    world[2]->says = [&](const Request& /*any*/) -> ReplyOrNone {
+        ++attempts <= 40 ? world.put(2, "name", "attempt " + std::to_string(attempts))
+                         : world.erase(2, "name");
+        return std::nullopt;
+    };
+    ASSERT_TRUE(extend());
+    EXPECT_EQ(world.get(2, "name"), lease->token.str());
+}
+
+TEST_F(Refill, R12_a_key_that_a_rival_has_left_behind_costs_few_requests) {
+    acquire();
+    world.put(2, "name", "of a client that crashed");
+    ASSERT_TRUE(extend());
+    EXPECT_LE(world.handed("put_back").size(), 8U);
+    EXPECT_EQ(world.get(2, "name"), "of a client that crashed");
+    EXPECT_TRUE(client.is_settled());
+}
+
+TEST_F(Refill, R12_a_put_back_prolongs_a_key_that_has_missed_the_extension) {
+    acquire();
+    client.pass(9s);
+    world[2]->says = [](const Request& request) -> ReplyOrNone {
+        return kind_of(request) == "extend" ? ReplyOrNone{ScriptedReply::error("BUSY")} : std::nullopt;
+    };
+    ASSERT_TRUE(extend());
+    client.pass(2s);
+    EXPECT_EQ(world.count_holding("name"), 3U);
+}
+
+}  // namespace
+}  // namespace redlock::test
