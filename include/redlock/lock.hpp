@@ -111,7 +111,9 @@ class BasicLock {
     /// Callbacks run on a library thread with no library mutex held. They may block and may call anything,
     /// including this Redlock, but must not throw. Callbacks of different Locks may run concurrently. A slow
     /// callback delays the other callbacks of this Lock, and those of other Locks by about 10 ms, but never a
-    /// renewal. Only the destructor of its std::stop_callback waits for a running callback; ours do not.
+    /// renewal. At most 128 callbacks run at once; while that many block, other Locks' tokens are late, but
+    /// not owns_lock(). Only the destructor of its std::stop_callback waits for a running callback; ours do
+    /// not.
     [[nodiscard]] std::stop_token lost() const;
 
     /// Extends the lock to `ttl` from now, provided that a quorum still has it. Takes one round trip and
@@ -127,9 +129,10 @@ class BasicLock {
     /// Stops writing and goes on reading, with no writer in between. Other readers may get in as soon as this
     /// is called. The validity, renewal and lost() continue, but each resource gets a new fencing token.
     /// Takes one round trip, rarely two, and blocks as extend() does; twice as long if it has to wait for an
-    /// extension. Does nothing if the lock already only reads.
+    /// extension or a node is out. Does nothing if the lock already only reads.
     /// - errc::lost: the lock was lost before, or no quorum confirmed the change. Then it is lost now.
     /// - errc::unknown: an extension was in progress the whole time. The lock still writes.
+    /// - errc::unreachable: too many nodes are down or in quarantine. The lock still writes.
     /// - errc::invalid_argument: the lock is a permit.
     [[nodiscard]] Result<void> share();
 
@@ -158,7 +161,8 @@ class BasicLock {
     ///
     /// An extension that shortened the lease may still reach a node late. After such an extension the result
     /// has no fencing tokens, so the adopter takes new ones. If fencing is off, the result is empty instead
-    /// and this Lock keeps holding.
+    /// and this Lock keeps holding. It has no fencing tokens either if the nodes' counters have moved past
+    /// them, so that the key could return to a node after a rival's attempt.
     ///
     /// If other readers of this Redlock share the lease, the adopter needs a token of its own. That takes two
     /// round trips, each bounded like extend(). If it fails, or a share() is in progress, the result is empty

@@ -151,7 +151,7 @@ struct Options {
     /// call waits for its first connections. 1 ms to 1 h.
     std::chrono::milliseconds connect_timeout{1000};
     /// Bounds of the delay before reconnecting to a node. The delay doubles, with jitter, until the node
-    /// answers a request again. 1 ms to 1 h.
+    /// answers a request again. An extension cuts it down to a quarter of its ttl, or to 100 ms. 1 ms to 1 h.
     std::chrono::milliseconds reconnect_min{10};
     std::chrono::milliseconds reconnect_max{2000};
     /// Maximum unanswered requests per node; beyond that it is skipped and votes `timeout`. 16 to 1,000,000.

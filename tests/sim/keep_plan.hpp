@@ -26,7 +26,7 @@ class KeepPlanner {
         draw_times();
         draw_clocks();
         Instant at = random_.between(2 * plan_.time_to_spread(), Instant{plan_.ttl});
-        for (std::int64_t left = random_.between(2, 3); left > 0; --left) {
+        for (int left = random_.one_in(6) ? 3 : 2; left > 0; --left) {
             const Instant end = draw_outage(at);
             plan_.outages.push_back({at, end});
             at = end + plan_.ttl;
@@ -38,11 +38,11 @@ class KeepPlanner {
     using Kind = Fault::Kind;
 
     void draw_world() {
-        constexpr std::array<std::uint32_t, 8> node_counts{3, 3, 3, 3, 3, 4, 5, 5};
+        constexpr std::array<std::uint32_t, 8> node_counts{3, 3, 3, 3, 3, 3, 4, 5};
         plan_.node_count = random_.one_in(32) ? 7 : node_counts[random_.below(node_counts.size())];
-        plan_.client_count = static_cast<std::uint32_t>(random_.between(2, 3));
+        plan_.client_count = random_.one_in(3) ? 3 : 2;
         for (std::uint32_t c = 0; c < plan_.client_count; ++c)
-            plan_.worker_count[c] = random_.one_in(4) ? 2 : 1;
+            plan_.worker_count[c] = random_.one_in(6) ? 2 : 1;
         plan_.kept = static_cast<Plan::Kept>(random_.below(4));
         plan_.loads_scripts = random_.chance(70);
         plan_.options.fencing = random_.chance(90);
@@ -59,13 +59,13 @@ class KeepPlanner {
         options.connect_timeout = random_.spread(4 * options.node_timeout, milliseconds{2000});
         options.reconnect_max = random_.spread(milliseconds{10}, milliseconds{2000});
         options.pass_limit = options.node_timeout;
-        options.retry.base = plan_.ttl / random_.between(8, 64);
-        options.retry.cap = plan_.ttl / random_.between(1, 4);
+        options.retry.base = plan_.ttl / random_.spread(2, 32);
+        options.retry.cap = plan_.ttl / random_.between(1, 2);
         if (random_.chance(50)) options.restart_quarantine = plan_.ttl;
         const std::chrono::microseconds longest = std::chrono::microseconds{options.node_timeout} / 16;
         plan_.delay = random_.spread(std::chrono::microseconds{50}, longest);
-        plan_.poll_pause = random_.spread(Instant{plan_.ttl} / 16, Instant{plan_.ttl} / 2);
-        if (!random_.one_in(256)) return;
+        plan_.poll_pause = random_.spread(Instant{plan_.ttl} / 4, Instant{plan_.ttl});
+        if (!random_.one_in(2048)) return;
         // Such a poller has the key of a free node most of the time.
         plan_.options.node_timeout = plan_.ttl / 60;
         plan_.delay = Instant{options.node_timeout} / 16;

@@ -328,8 +328,8 @@ inline std::string clock_jumps() {
         R"(
 The nodes' clocks jump while A holds the lock. About once a second, A sends TIME before a request (not
 shown), so it learns that n1's clock was set before it counts n1's vote. The key may have expired early on
-n1, so n1 does not count in extensions of this lease. n2 and n3 are still a quorum, until n2's clock jumps
-too.
+n1, so n1 does not count in this extension. n2 and n3 are a quorum. After that n1 counts again, so the lock
+also outlasts a jump of n2's clock.
 )",
         {.clients = 1}};
     scenario.start(0ms, a, extend_at_1500_and_3000);
@@ -339,7 +339,8 @@ too.
     scenario.at(700ms, "n1's clock is set 5 s ahead", ahead(n1));
     scenario.at(2200ms, "n2's clock is set 5 s ahead", ahead(n2));
     scenario.comment(1502ms, "n1 said yes, but its vote does not count.");
-    scenario.comment(3002ms, "The deadline from the first extension still applies. The lock ends then.");
+    scenario.comment(
+        3002ms, "This time n2 does not count. If both had jumped at once, the old deadline would stand.");
     return scenario.run_until(3100ms);
 }
 

@@ -123,8 +123,9 @@ class Lease : public Timer<TimePoint> {
     bool has_failed_renewal = false;       ///< the last renewal failed
     bool has_followed_revocation = false;  ///< another holder's renewal has found the token gone
     bool is_late = false;                  ///< the observer was notified that the renewal is late
-    std::optional<TimePoint> look_at;      ///< when to look whether all nodes have granted the lease
-    std::uint32_t renewals_seen = 0;       ///< see Reading::Renewals::count
+    TimePoint watched_since{};
+    std::optional<TimePoint> look_at;  ///< when to look whether all nodes have granted the lease
+    std::uint32_t renewals_seen = 0;   ///< see Reading::Renewals::count
 
     /// Returns this holder's fencing token for a resource.
     [[nodiscard]] std::uint64_t fencing_token(std::size_t resource) const noexcept {

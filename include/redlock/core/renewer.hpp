@@ -48,7 +48,8 @@ class Renewer {
                 std::min<std::chrono::nanoseconds>(engine_.options().node_timeout, lease->renewal->ttl / 16);
             lease->look_at = lease->granted_at + wait;
         }
-        lease->deadline = due_time(*lease, engine_.now());
+        lease->watched_since = engine_.now();
+        lease->deadline = due_time(*lease, lease->watched_since);
         leases_.add(lease);
         return true;
     }
@@ -123,7 +124,7 @@ class Renewer {
     /// the first renewal (R12). A lock that is released sooner than this sends nothing.
     void look_at_grant(const LeasePtr& lease, Lock& lock) {
         lease->look_at.reset();
-        reschedule(*lease, lease->acquired_at);
+        reschedule(*lease, lease->watched_since);
         if (lease->keys->presence.is_granted_by_all()) return;
         if (lease->reading && std::exchange(lease->reading->renewals.has_looked_at_grant, true)) return;
         ++tasks_;

@@ -2,7 +2,6 @@
 // What only readers do with a lease: a writer becomes one, and one hands over a token that others still use.
 #pragma once
 
-#include <algorithm>
 #include <cstddef>
 #include <optional>
 #include <string>
@@ -125,42 +124,41 @@ class Sharing {
 
    private:
     /// Makes sure that a quorum can be asked, because a share that only some nodes run costs the lease.
-    /// Returns the result of the call if it must not be sent. A pending raise is confirmed first, by
-    /// `deadline`.
+    /// Returns the result of the call if it must not be sent.
+    ///
+    /// If some nodes are out, one more fault may leave too few. So a quorum of the others must first confirm
+    /// the lease, by `deadline`. That also completes a pending raise.
     Task<std::optional<Result<void>>> prepare(LeasePtr lease, TimePoint deadline) {
         if (lease->current_claim().only_reads()) co_return Result<void>{};
         const TimePoint began = engine_.now();
         co_await engine_.after_io();  // an unread reply would hide the end of a connection
         co_await engine_.connections_until(began + engine_.options().connect_timeout, nullptr);
-        Ballots ballots;
-        if (lease->keys->ceiling.pending() != 0) {
-            const RoundPtr raise = rounds_.confirm(*lease);
-            raise->deadline = first_of(raise->deadline, deadline + (engine_.now() - began));
-            const Verdict verdict = co_await engine_.verdict_of(raise, nullptr);
-            if (verdict == Verdict::success) lease->keys->ceiling.confirm(raise->raise_to);
-            ballots = raise->ballots;
-        }
-        if (lease->keys->ceiling.pending() == 0) {
-            ballots = expected_votes(*lease);
-            const auto is_yes = [](const Ballot& ballot) { return ballot.vote == Vote::pending; };
-            if (std::cmp_greater_equal(std::count_if(ballots.begin(), ballots.end(), is_yes),
-                                       quorum_of(ballots.size())))
+        const RoundPtr round = rounds_.confirm(*lease);
+        round->deadline = first_of(round->deadline, deadline + (engine_.now() - began));
+        exclude_non_voters(*lease, *round);
+        if (round->tally.pending() == engine_.size() && round->raise_to == 0) co_return std::nullopt;
+        if (round->tally.may_reach_quorum()) {
+            const Verdict verdict = co_await engine_.verdict_of(round, nullptr);
+            if (verdict == Verdict::success) {
+                lease->keys->ceiling.confirm(round->raise_to);
                 co_return std::nullopt;
+            }
         }
         co_return Result<void>{Failure{errc::unreachable,
                                        joined({describe(*lease->claim), " was not shared, and still writes"}),
-                                       engine_.nodes().reports(ballots)}};
+                                       engine_.nodes().reports(round->ballots)}};
     }
 
-    /// The vote is pending for each node that may say yes.
-    [[nodiscard]] Ballots expected_votes(const Lease<TimePoint>& lease) const {
-        Ballots ballots(engine_.size());
-        for (std::size_t i = 0; i < ballots.size(); ++i) {
-            ballots[i] = engine_.nodes()[i].expected_vote();
-            if (ballots[i].vote == Vote::pending && lease.keys->presence.has_said_no(i))
-                ballots[i].vote = Vote::absent;
+    /// Votes for each node that would not say yes to a share.
+    void exclude_non_voters(const Lease<TimePoint>& lease, Round<TimePoint>& round) const {
+        for (std::size_t i = 0; i < engine_.size(); ++i) {
+            Ballot ballot = engine_.nodes()[i].expected_vote();
+            if (ballot.vote == Vote::pending && lease.keys->presence.has_said_no(i))
+                ballot.vote = Vote::absent;
+            if (ballot.vote == Vote::pending) continue;
+            round.set_vote(i, ballot.vote);
+            round.ballots[i] = std::move(ballot);
         }
-        return ballots;
     }
 
     /// A node that has not run the share still has the writer's key, which a put-back replaces.
