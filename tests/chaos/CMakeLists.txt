@@ -25,3 +25,14 @@ add_test(NAME chaos.long COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/with_release.sh" $
 set_tests_properties(chaos.long PROPERTIES LABELS long TIMEOUT 1200 PROCESSORS 4 SKIP_RETURN_CODE 77)
 add_test(NAME chaos.checks COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/check.sh" $<TARGET_FILE:redlock_chaos>)
 set_tests_properties(chaos.checks PROPERTIES LABELS chaos TIMEOUT 300 PROCESSORS 4)
+
+# Rolling restarts and hangs, which must cost no lock. A round takes about 45 s, and mostly waits. All six runs
+# at once would starve the servers on a busy machine, so two run at a time.
+redlock_program(redlock_rolling COMPILED rolling_main.cpp rolling_fleet.cpp settings.cpp)
+redlock_unity(redlock_rolling)
+target_link_libraries(redlock_rolling PRIVATE redlock_test_support)
+target_include_directories(redlock_rolling PRIVATE "${CMAKE_CURRENT_SOURCE_DIR}/..")
+add_test(NAME chaos.rolling COMMAND redlock_rolling --rounds 1)
+set_tests_properties(chaos.rolling PROPERTIES LABELS chaos TIMEOUT 300 PROCESSORS ${redlock_busy})
+add_test(NAME chaos.rolling.long COMMAND redlock_rolling --rounds 10)
+set_tests_properties(chaos.rolling.long PROPERTIES LABELS long TIMEOUT 1200 PROCESSORS ${redlock_busy})
