@@ -20,6 +20,7 @@
 
 #include "integration/connection_parts.hpp"
 #include "integration/fixture.hpp"
+#include "integration/kinds.hpp"
 #include "integration/sentinel_parts.hpp"
 #include "integration/shifted_clocks.hpp"
 #include "integration/waiting_parts.hpp"
@@ -513,26 +514,37 @@ TEST_F(CheckedClocks, A_wrong_clock_is_found) {
 
 TEST_F(CheckedClocks, R35_a_node_whose_clock_jumped_does_not_count_when_an_older_lease_is_extended) {
     Redlock locks{nodes->uris(), patient()};
-    auto lock = locks.lock("name", {.ttl = 1h, .wait = 30s}).value();
-    const bool is_everywhere = eventually(patience, [&] { return nodes->count_holding("name") == 3; });
-    ASSERT_TRUE(is_everywhere);
+    auto all = hold_every_kind(locks, {.ttl = 1h, .wait = 30s});
+    ASSERT_TRUE(come_to_be_on(3, *nodes, all));
     ASSERT_TRUE(locks.check());
     shift_clock((*nodes)[0], 61s);
-    EXPECT_FALSE(locks.check().value().is_fit());
-    EXPECT_TRUE(lock.extend(1h)) << "the other two nodes still count";
-    shift_clock((*nodes)[1], 61s);
     const auto report = locks.check().value();
+    EXPECT_FALSE(report.is_fit());
     EXPECT_THAT(found(report, Code::clock_jumped, 0).what, HasSubstr("its clock has jumped by +61.0 s"))
         << report;
     EXPECT_EQ(report.nodes[2].clock_jump, std::nullopt);
-    const auto extended = lock.extend(2h);
-    ASSERT_FALSE(extended);
-    EXPECT_EQ(extended.error(), errc::unknown);
-    EXPECT_THAT(extended.error().message(), HasSubstr("its clock has jumped by +61.0 s"));
-    EXPECT_TRUE(lock.owns_lock());
-    ASSERT_TRUE(lock.unlock());
-    auto next = locks.lock("name", {.ttl = 1h, .wait = 30s}).value();
-    EXPECT_TRUE(next.extend(2h));
+    EXPECT_TRUE(extend_all(all, 1h)) << "the other two nodes still count";
+
+    shift_clock((*nodes)[1], 61s);
+    ASSERT_TRUE(locks.check());
+    EXPECT_TRUE(extend_all(all, 1h)) << "the first node must count again after a confirmed extension";
+
+    shift_clock((*nodes)[0], 122s);
+    shift_clock((*nodes)[2], 61s);
+    ASSERT_TRUE(locks.check());
+    for (HeldKind& held : all) {
+        SCOPED_TRACE(held.key);
+        for (int i = 0; i < 2; ++i) {  // an extension that no quorum confirms gives no node its vote back
+            const auto extended = held.lock.extend(2h);
+            ASSERT_FALSE(extended);
+            EXPECT_EQ(extended.error(), errc::unknown);
+            EXPECT_THAT(extended.error().message(), HasSubstr("its clock has jumped by +61.0 s"));
+        }
+        EXPECT_TRUE(held.lock.owns_lock());
+    }
+    ASSERT_TRUE(unlock_all(all));
+    auto next = hold_every_kind(locks, {.ttl = 1h, .wait = 30s});
+    EXPECT_TRUE(extend_all(next, 2h));
 }
 
 }  // namespace

@@ -7,6 +7,7 @@
 #include <chrono>
 #include <functional>
 #include <future>
+#include <map>
 #include <memory>
 #include <string>
 #include <utility>
@@ -14,6 +15,7 @@
 
 #include "integration/documented_rule.hpp"
 #include "integration/growth_parts.hpp"
+#include "integration/kinds.hpp"
 #include "support/redis_cluster.hpp"
 
 namespace redlock::test {
@@ -31,18 +33,24 @@ bool is_served_by(Redlock& locks, RedisCluster& cluster, const RedisServer& serv
     return eventually(patience, [&] { return locks.nodes().front().master == cluster.place(server); });
 }
 
-// Takes a lock, and lets `lose_it` give the slot a master that lacks it. A new client must not get it too.
-void expect_no_second_holder(std::chrono::seconds ttl, const std::function<void(RedisCluster&)>& lose_it) {
+// Takes locks, and lets `lose_them` give the slot a master that lacks them. A new client must not get them
+// too, with any kind of lock.
+void expect_no_second_holder(std::chrono::seconds ttl, const std::function<void(RedisCluster&)>& lose_them) {
     RedisCluster cluster;
     Redlock locks{cluster.uri("t"), quarantined_for(ttl)};
-    const auto lock = locks.lock("{t}a", {.ttl = ttl, .wait = 60s});
-    ASSERT_TRUE(lock) << lock.error().message();
-    lose_it(cluster);
-    ASSERT_EQ(cluster.master_of("t").get("{t}a"), std::nullopt);
+    std::map<std::string, Lock> held;
+    for (const LockKind& kind : every_kind("{t}")) {
+        held[kind.key] = locks.lock(kind.rival, {.ttl = ttl, .wait = 60s}).value();
+    }
+    lose_them(cluster);
+    for (const auto& [key, lock] : held) ASSERT_EQ(cluster.master_of("t").get(key), std::nullopt) << key;
     Redlock newcomer{cluster.uri("t"), quarantined_for(ttl)};
-    const auto second = newcomer.lock("{t}a", {.ttl = 1s, .wait = 60s});
-    ASSERT_TRUE(second) << second.error().message();
-    EXPECT_FALSE(lock->owns_lock());
+    const auto take_over = [&](const LockKind& kind) {
+        const auto second = newcomer.lock(kind.resources, {.ttl = 1s, .wait = 60s});
+        ASSERT_TRUE(second) << second.error().message();
+        EXPECT_FALSE(held.at(kind.key).owns_lock());
+    };
+    for_every_kind_at_once(take_over, "{t}");
 }
 
 TEST(RealCluster, R42_locks_on_the_master_of_the_tag_and_reports_where_that_is) {
@@ -69,6 +77,7 @@ TEST(RealCluster, R42_a_held_lock_moves_with_its_slot) {
     Redlock rival{cluster.uri("t"), quarantined_for(0s)};
     auto lock = locks.try_lock("{t}a", 60s);
     ASSERT_TRUE(lock);
+    auto all = hold_every_kind(locks, {.ttl = 60s}, "{t}");
     const RedisCluster::Move move = cluster.begin_move(cluster.slot_of("t"), cluster.other_master("t"));
     EXPECT_EQ(finding_of(rival, Code::slot_moving).value().severity, Severity::error);
 
@@ -85,6 +94,11 @@ TEST(RealCluster, R42_a_held_lock_moves_with_its_slot) {
         eventually(patience, [&] { return rival.try_lock("{t}a", 60s).error().code() == errc::contended; }));
     EXPECT_TRUE(lock->unlock());
     EXPECT_EQ(move.target.get("{t}a"), std::nullopt);
+    EXPECT_TRUE(extend_all(all));
+    for (const HeldKind& held : all)
+        EXPECT_EQ(rival.try_lock(held.rival, 60s).error(), errc::contended) << held.key;
+    EXPECT_TRUE(unlock_all(all));
+    for (const HeldKind& held : all) EXPECT_EQ(move.target.get(held.key), std::nullopt) << held.key;
 }
 
 TEST(RealCluster, R42_a_waiter_is_notified_by_the_new_master) {
@@ -140,7 +154,7 @@ TEST(RealCluster, R43_a_crashed_masters_successor_grants_no_forgotten_lock) {
 TEST(RealCluster, R43_a_failover_in_the_middle_of_a_move_grants_no_lock_twice) {
     expect_no_second_holder(4s, [](RedisCluster& cluster) {
         const RedisCluster::Move move = cluster.begin_move(cluster.slot_of("t"), cluster.other_master("t"));
-        cluster.move_keys(move, {"{t}a"});
+        for (const LockKind& kind : every_kind("{t}")) cluster.move_keys(move, {kind.key});
         RedisServer& replica = cluster.replica_of(move.source);
         ASSERT_EQ(replica.query({"CLUSTER", "FAILOVER"}).text, "OK");
         ASSERT_TRUE(eventually(patience, [&] { return &cluster.master_of("t") == &replica; }));

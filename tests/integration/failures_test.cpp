@@ -6,6 +6,7 @@
 #include <optional>
 
 #include "integration/fixture.hpp"
+#include "integration/kinds.hpp"
 #include "support/recorder.hpp"
 
 namespace redlock::test {
@@ -13,6 +14,20 @@ namespace {
 
 class Minority : public ::testing::TestWithParam<std::size_t> {
    protected:
+    // The second pass finds what the first has left behind.
+    static void use_every_kind(Redlock& locks) {
+        for (int i = 0; i < 2; ++i) {
+            auto all = hold_every_kind(locks);
+            EXPECT_TRUE(extend_all(all));
+            EXPECT_TRUE(unlock_all(all));
+        }
+        // A call whose first choice is held also asks the nodes which permits are free.
+        const auto first = locks.try_lock(one_of("pair", 2), 60s);
+        const auto second = locks.try_lock(one_of("pair", 2), 60s);
+        EXPECT_TRUE(first && second);
+        EXPECT_EQ(locks.try_lock(one_of("pair", 2), 60s).error(), errc::contended);
+    }
+
     Cluster cluster{5};
 };
 
@@ -22,12 +37,7 @@ TEST_P(Minority, locking_works_if_it_is_killed) {
     auto locks = connect_to(cluster);
     warm_up(locks);
     cluster.kill_first(GetParam());
-    for (int i = 0; i < 5; ++i) {
-        auto lock = locks.try_lock("name", 60s);
-        ASSERT_TRUE(lock) << lock.error().message();
-        EXPECT_TRUE(lock->extend(60s));
-        EXPECT_TRUE(lock->unlock());
-    }
+    use_every_kind(locks);
     EXPECT_TRUE(is_clean(cluster));
 }
 
@@ -45,14 +55,9 @@ TEST_P(Minority, causes_no_delay_if_stopped_and_keeps_no_key_after_it_resumes) {
     warm_up(locks);
     cluster.pause_first(GetParam());
     const auto before = std::chrono::steady_clock::now();
-    for (int i = 0; i < 5; ++i) {
-        auto lock = locks.try_lock("name", 60s);
-        ASSERT_TRUE(lock) << lock.error().message();
-        EXPECT_TRUE(lock->extend(60s));
-        EXPECT_TRUE(lock->unlock());
-    }
+    use_every_kind(locks);
     EXPECT_LT(std::chrono::steady_clock::now() - before, patient().node_timeout)
-        << "all fifteen rounds together must take less than one node_timeout";
+        << "all rounds together must take less than one node_timeout";
     cluster.resume_all();
     EXPECT_TRUE(is_clean(cluster));
 }
@@ -90,17 +95,26 @@ TEST(Majority, if_killed_locking_fails_fast_and_clearly_and_leaves_no_key_on_liv
     Cluster cluster{5};
     auto locks = connect_to(cluster, brisk());
     warm_up(locks);
+    auto all = hold_every_kind(locks, {.ttl = 60s, .wait = patience}, "held ");
     cluster.kill_first(3);
-    const auto before = std::chrono::steady_clock::now();
-    const auto lock = locks.try_lock("name", 60s);
-    const auto elapsed = std::chrono::steady_clock::now() - before;
-    ASSERT_FALSE(lock);
-    EXPECT_EQ(lock.error().code(), errc::unreachable) << lock.error().message();
-    EXPECT_LT(elapsed, brisk().node_timeout + 2s);
-    for (std::size_t i = 0; i < 3; ++i) {
-        EXPECT_EQ(lock.error().nodes()[i].vote, Vote::unreachable) << lock.error().message();
-        EXPECT_FALSE(lock.error().nodes()[i].detail.empty());
+    for (const LockKind& kind : every_kind()) {
+        SCOPED_TRACE(kind.key);
+        const auto before = std::chrono::steady_clock::now();
+        const auto lock = locks.try_lock(kind.resources, 60s);
+        const auto elapsed = std::chrono::steady_clock::now() - before;
+        ASSERT_FALSE(lock);
+        EXPECT_EQ(lock.error().code(), errc::unreachable) << lock.error().message();
+        EXPECT_LT(elapsed, brisk().node_timeout + 2s);
+        for (std::size_t i = 0; i < 3; ++i) {
+            EXPECT_EQ(lock.error().nodes()[i].vote, Vote::unreachable) << lock.error().message();
+            EXPECT_FALSE(lock.error().nodes()[i].detail.empty());
+        }
     }
+    for (HeldKind& held : all) {
+        EXPECT_EQ(held.lock.extend(60s).error(), errc::unknown) << held.key;
+        EXPECT_TRUE(held.lock.owns_lock()) << held.key << " must last until its validity ends";
+    }
+    all.clear();
     EXPECT_TRUE(is_clean(cluster));
 }
 
@@ -199,62 +213,86 @@ TEST(Restart, of_all_nodes_between_calls_costs_no_attempt) {
 TEST(Restart, R12_a_minority_that_restarts_empty_is_repaired_by_the_next_extensions) {
     Cluster cluster{5};
     auto locks = connect_to(cluster);
-    auto lock = locks.try_lock("name", 60s);
-    ASSERT_TRUE(lock) << lock.error().message();
-    ASSERT_TRUE(eventually(patience, [&] { return cluster.count_holding("name") == 5; }));
+    auto all = hold_every_kind(locks);
+    ASSERT_TRUE(come_to_be_on(5, cluster, all));
     cluster[0].restart(Data::discard);
     cluster[1].restart(Data::discard);
-    ASSERT_EQ(cluster.count_holding("name"), 3U);
-    EXPECT_TRUE(eventually(patience, [&] {
-        EXPECT_TRUE(lock->extend(60s));
-        return cluster.count_holding("name") == 5;
-    }));
-    for (const auto& value : cluster.values("name")) EXPECT_EQ(value, lock->token().str());
-    const auto fence = std::to_string(lock->fencing_token());
-    for (const auto& value : cluster.values("{name}:redlock-fence")) EXPECT_EQ(value, fence);
-    ASSERT_TRUE(lock->unlock());
+    ASSERT_TRUE(come_to_be_on(3, cluster, all));
+    for (HeldKind& held : all) {
+        SCOPED_TRACE(held.key);
+        EXPECT_TRUE(eventually(patience, [&] {
+            EXPECT_TRUE(held.lock.extend(60s));
+            return nodes_with(cluster, held.lock) == 5;
+        }));
+        const auto fence = std::to_string(held.lock.fencing_token());
+        for (const auto& value : cluster.values("{" + held.key + "}:redlock-fence")) {
+            if (held.key == "readers") {  // the other reader may have a larger token
+                EXPECT_GE(std::stoull(value.value_or("0")), held.lock.fencing_token());
+            } else {
+                EXPECT_EQ(value, fence);
+            }
+        }
+    }
+    ASSERT_TRUE(unlock_all(all));
     EXPECT_TRUE(is_clean(cluster));
 }
 
-TEST(Restart, R12_a_lock_stays_on_a_bare_quorum_if_a_contender_has_raised_another_nodes_counter) {
+TEST(Restart, R52_a_holder_gets_its_key_back_although_a_rival_has_raised_the_counter) {
     Cluster cluster{3};
     auto locks = connect_to(cluster);
-    auto contender = connect_to(cluster);
-    warm_up(locks);
-    warm_up(contender);
-    cluster[2].query({"SET", "name", "of another"});
-    auto lock = locks.try_lock("name", 60s).value();
-    ASSERT_TRUE(eventually(patience, [&] { return lock.nodes()[2].vote == Vote::denied; }));
-    cluster[2].query({"DEL", "name"});
-    ASSERT_EQ(contender.try_lock("name", 60s).error(), errc::contended);
-    ASSERT_TRUE(eventually(
-        patience, [&] { return cluster[2].get("{name}:redlock-fence") && !cluster[2].get("name"); }));
+    auto rival = connect_to(cluster);
+    warm_up(rival);
+    auto all = hold_every_kind(locks);
+    ASSERT_TRUE(come_to_be_on(3, cluster, all));
+    for (const HeldKind& held : all)
+        cluster[2].query({"DEL", held.key, "{" + held.key + "}:redlock-readers"});
+    std::vector<std::uint64_t> fencing_tokens;
+    for (const HeldKind& held : all) {
+        fencing_tokens.push_back(held.lock.fencing_token());
+        ASSERT_TRUE(eventually(patience, [&] {
+            EXPECT_EQ(rival.try_lock(held.rival, 60s).error(), errc::contended);
+            const auto counter = cluster[2].get("{" + held.key + "}:redlock-fence");
+            return std::stoull(counter.value_or("0")) > held.lock.fencing_token();
+        })) << held.key;
+    }
+    static_cast<void>(rival.nodes());  // its releases have arrived
+    ASSERT_TRUE(come_to_be_on(2, cluster, all));
 
-    for (int i = 0; i < 3; ++i) EXPECT_TRUE(lock.extend(60s));
-    EXPECT_EQ(cluster.count_holding("name"), 2U);
+    EXPECT_TRUE(extend_all(all));
+    ASSERT_TRUE(come_to_be_on(3, cluster, all)) << "the keys must return without another call";
     cluster[0].restart(Data::discard);
-    EXPECT_TRUE(eventually(patience, [&] { return !lock.extend(60s) && !lock.owns_lock(); }));
-    EXPECT_EQ(lock.nodes()[2].vote, Vote::denied);
+    EXPECT_TRUE(extend_all(all)) << "the node that got the keys back must count";
+    for (std::size_t i = 0; i < all.size(); ++i) {
+        EXPECT_EQ(all[i].lock.fencing_token(), fencing_tokens[i]) << all[i].key;
+    }
+
+    EXPECT_TRUE(unlock_all(all));
+    for (std::size_t i = 0; i < all.size(); ++i) {
+        const auto next = rival.lock(all[i].rival, {.ttl = 60s, .wait = patience});
+        ASSERT_TRUE(next) << next.error().message();
+        EXPECT_GT(next->fencing_token(), fencing_tokens[i]) << all[i].key;
+    }
 }
 
 // In some other libraries a refresh silently reacquires the lock after it has expired.
 TEST(Restart, R12_the_lock_is_lost_if_a_majority_restarts_empty) {
     Cluster cluster{3};
     auto locks = connect_to(cluster);
-    auto lock = locks.try_lock("name", 60s);
-    ASSERT_TRUE(lock) << lock.error().message();
-    ASSERT_TRUE(eventually(patience, [&] { return cluster.count_holding("name") == 3; }));
+    auto all = hold_every_kind(locks);
+    ASSERT_TRUE(come_to_be_on(3, cluster, all));
     cluster[0].restart(Data::discard);
     cluster[1].restart(Data::discard);
-    std::optional<errc> outcome;
-    EXPECT_TRUE(eventually(patience, [&] {
-        const auto extended = lock->extend(60s);
-        EXPECT_FALSE(extended);
-        outcome = extended.error().code();
-        return outcome == errc::lost;
-    }));
-    EXPECT_FALSE(lock->owns_lock());
-    EXPECT_EQ(cluster.count_holding("name"), 1U) << "the lost keys must not be reacquired";
+    for (HeldKind& held : all) {
+        SCOPED_TRACE(held.key);
+        EXPECT_TRUE(eventually(patience, [&] {
+            const auto extended = held.lock.extend(60s);
+            EXPECT_FALSE(extended);
+            return extended.error().code() == errc::lost;
+        }));
+        EXPECT_FALSE(held.lock.owns_lock());
+        EXPECT_TRUE(eventually(patience, [&] { return held.lock.lost().stop_requested(); }));
+        EXPECT_EQ(cluster.count_holding(held.key), 1U) << "the lost keys must not be reacquired";
+    }
 }
 
 TEST(Restart, R25_a_node_that_restarted_sits_out_its_quarantine) {
@@ -262,12 +300,15 @@ TEST(Restart, R25_a_node_that_restarted_sits_out_its_quarantine) {
     Options options = patient();
     options.restart_quarantine = 1h;
     auto locks = connect_to(cluster, options);
-    const auto lock = locks.try_lock("name", 60s);
-    ASSERT_FALSE(lock) << "all nodes have just started, so they are in quarantine";
-    EXPECT_EQ(lock.error().code(), errc::unreachable);
-    const auto votes = votes_of(lock.error().nodes());
-    EXPECT_GE(std::count(votes.begin(), votes.end(), Vote::quarantined), 2)
-        << "a majority must report quarantine; the third node may be pending";
+    for (const LockKind& kind : every_kind()) {
+        SCOPED_TRACE(kind.key);
+        const auto lock = locks.try_lock(kind.resources, 60s);
+        ASSERT_FALSE(lock) << "all nodes have just started, so they are in quarantine";
+        EXPECT_EQ(lock.error().code(), errc::unreachable);
+        const auto votes = votes_of(lock.error().nodes());
+        EXPECT_GE(std::count(votes.begin(), votes.end(), Vote::quarantined), 2)
+            << "a majority must report quarantine; the third node may be pending";
+    }
 }
 
 // Each call returns without waiting. If it did not read either, the replies to its requests would pile up.

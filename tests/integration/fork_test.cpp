@@ -17,6 +17,7 @@
 #include <vector>
 
 #include "integration/fixture.hpp"
+#include "integration/kinds.hpp"
 #include "redlock/async.hpp"
 #include "redlock/mutex.hpp"
 #include "support/asleep.hpp"
@@ -52,43 +53,41 @@ int check_refused(const std::optional<Failure>& failure) {
 TEST(Fork, the_child_gets_a_clear_error_and_the_parents_lock_and_connections_are_unharmed) {
     Cluster cluster{3};
     auto locks = std::make_unique<Redlock>(connect_to(cluster));
-    std::optional<Lock> lock = locks->try_lock("name", 60s).value();
-    ASSERT_TRUE(eventually(patience, [&] { return cluster.count_holding("name") == 3; }));
+    auto all = hold_every_kind(*locks);
+    ASSERT_TRUE(come_to_be_on(3, cluster, all));
     const auto connections = cluster[0].info("stats", "total_connections_received");
 
-    const auto tries = in_child([&] {
-        auto attempt = locks->try_lock("other", 60s);
-        return attempt ? 1 : check_refused(attempt.error());
-    });
-    EXPECT_EQ(tries, 0);
-    const auto extends = in_child([&] {
-        const auto extended = lock->extend(120s);
-        return extended ? 1 : check_refused(extended.error());
-    });
-    EXPECT_EQ(extends, 0);
-    const auto unlocks = in_child([&] {
-        const auto unlocked = lock->unlock();
-        return unlocked ? 1 : check_refused(unlocked.error());
-    });
-    EXPECT_EQ(unlocks, 0);
+    const auto for_each_in_child = [&](const auto& call) {
+        return in_child([&] {
+            for (HeldKind& held : all) {
+                const auto result = call(held);
+                if (const int status = result ? 1 : check_refused(result.error())) return status;
+            }
+            return 0;
+        });
+    };
+    // In the parent, a reader could join the lease without a request.
+    EXPECT_EQ(for_each_in_child([&](HeldKind& held) { return locks->try_lock(held.resources, 60s); }), 0);
+    EXPECT_EQ(for_each_in_child([](HeldKind& held) { return held.lock.extend(120s); }), 0);
+    EXPECT_EQ(for_each_in_child([](HeldKind& held) { return held.lock.share(); }), 0);
+    EXPECT_EQ(for_each_in_child([](HeldKind& held) { return held.lock.unlock(); }), 0);
     const auto checks = in_child([&] {
         const auto checked = locks->check();
         return checked ? 1 : check_refused(checked.error());
     });
     EXPECT_EQ(checks, 0);
     const auto destroys = in_child([&] {
-        lock.reset();
+        all.clear();
         locks.reset();
         return 0;
     });
     EXPECT_EQ(destroys, 0) << "an empty status means that the child hung";
 
-    EXPECT_EQ(cluster.count_holding("name"), 3U);
+    for (const HeldKind& held : all) EXPECT_EQ(nodes_with(cluster, held.lock), 3U) << held.key;
     EXPECT_EQ(cluster[0].info("stats", "total_connections_received"), connections);
-    EXPECT_TRUE(lock->owns_lock());
-    EXPECT_TRUE(lock->extend(60s));
+    EXPECT_TRUE(extend_all(all));
     EXPECT_TRUE(locks->try_lock("other", 60s));
-    EXPECT_TRUE(lock->unlock());
+    EXPECT_TRUE(unlock_all(all));
     EXPECT_TRUE(is_clean(cluster));
 }
 
@@ -149,22 +148,24 @@ TEST(Exit, right_after_a_scope_leaves_the_resource_free) {
     GTEST_SKIP() << unlike_a_child;
 #endif
     Cluster cluster{3};
-    const auto name = [](int i) { return "name" + std::to_string(i); };
-    constexpr int children = 40;
+    const auto kind = [](int i) { return every_kind(std::to_string(i)).at(static_cast<std::size_t>(i % 3)); };
+    constexpr int children = 42;
     for (int i = 0; i < children; ++i) {
         Options options = patient();
         options.io_thread = i % 2 == 0;
         const auto status = in_child([&] {
             auto locks = std::make_unique<Redlock>(connect_to(cluster, options));
             warm_up(*locks);
-            const bool is_held = got(locks->try_lock(name(i), 600s));
+            const bool is_held = got(locks->try_lock(kind(i).resources, 600s));
             static_cast<void>(locks.release());  // never destroyed
             return is_held ? 0 : 1;
         });
         EXPECT_EQ(status, 0);
     }
     auto locks = connect_to(cluster);
-    for (int i = 0; i < children; ++i) EXPECT_TRUE(got(locks.lock(name(i), {.ttl = 600s, .wait = patience})));
+    for (int i = 0; i < children; ++i) {
+        EXPECT_TRUE(got(locks.lock(kind(i).rival, {.ttl = 600s, .wait = patience}))) << kind(i).key;
+    }
 }
 
 // A guard unlocks at the end of its scope, in the child too.

@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 // Late votes, requests that a hung node runs after the attempt has ended, and replaced connections.
+#include <algorithm>
 #include <map>
 #include <optional>
 
 #include "integration/fixture.hpp"
+#include "integration/kinds.hpp"
 #include "support/delay_proxy.hpp"
 #include "support/fake_node.hpp"
 
@@ -35,9 +37,11 @@ TEST(Late, R7_a_set_that_lands_after_we_gave_up_is_undone) {
         auto locks = connect_to(cluster, options);
         warm_up(locks);
         cluster.pause_first(2);
-        const auto lock = locks.try_lock("name", 60s);
-        ASSERT_FALSE(lock);
-        EXPECT_EQ(lock.error().code(), errc::unreachable) << lock.error().message();
+        for_every_kind_at_once([&](const LockKind& kind) {
+            const auto lock = locks.try_lock(kind.resources, 60s);
+            ASSERT_FALSE(lock);
+            EXPECT_EQ(lock.error().code(), errc::unreachable) << lock.error().message();
+        });
         cluster.resume_all();
         // A node that answers has read the earlier requests.
         for (std::size_t i = 0; i < 2; ++i) cluster[i].query({"PING"});
@@ -51,17 +55,17 @@ TEST(Late, R20_a_release_that_was_lost_with_its_connection_comes_with_the_next_o
     DelayProxy proxy{{cluster[0].uri()}, 0ms};
     Redlock locks{{proxy.uris()[0], cluster[1].uri(), cluster[2].uri()}, patient()};
     warm_up(locks);
-    auto lock = locks.try_lock("name", 60s);
-    ASSERT_TRUE(lock) << lock.error().message();
-    ASSERT_TRUE(eventually(patience, [&] { return cluster.count_holding("name") == 3; }));
+    auto all = hold_every_kind(locks);
+    ASSERT_TRUE(come_to_be_on(3, cluster, all));
     proxy.hang(0, Direction::to_node);
-    ASSERT_TRUE(lock->unlock());
-    EXPECT_EQ(cluster.count_holding("name"), 1U);
+    ASSERT_TRUE(unlock_all(all));
+    for (const HeldKind& held : all) EXPECT_TRUE(cluster[0].get(held.key)) << held.key;
     proxy.cut(0);
     proxy.resume(0);
     EXPECT_TRUE(eventually(patience, [&] {
         static_cast<void>(locks.try_lock("other", 60s));  // any call will do to run the I/O
-        return cluster.count_holding("name") == 0;
+        return std::none_of(all.begin(), all.end(),
+                            [&](const HeldKind& held) { return cluster.count_holding(held.key) > 0; });
     }));
     EXPECT_TRUE(has_ended_a_connection(cluster[0]));
 }

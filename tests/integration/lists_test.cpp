@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "integration/growth_parts.hpp"
+#include "integration/kinds.hpp"
 
 namespace redlock::test {
 namespace {
@@ -42,12 +43,17 @@ TEST_F(Lists, R44_exchanging_a_node_in_one_step_gives_two_holders_and_is_caught)
     Redlock old_list = connect({0, 1, 2, 3, 4}, "old");
     Redlock new_list = connect({0, 1, 2, 3, 5}, "new");
     ASSERT_TRUE(all_vote(old_list) && all_vote(new_list));
-    for (const std::size_t node : {2U, 3U}) servers[node].query({"SET", "a", "a failed attempt"});
-    const auto first = old_list.try_lock("a", 60s);
-    ASSERT_TRUE(first);
+    std::vector<HeldKind> first;
+    for (const LockKind& kind : every_kind()) {
+        for (const std::size_t node : {2U, 3U}) servers[node].query({"SET", kind.key, "a failed attempt"});
+        first.push_back({kind, old_list.try_lock(kind.resources, 60s).value()});
+    }
     ASSERT_TRUE(eventually(
         patience, [&] { return servers[2].get("redlock-lists") && servers[3].get("redlock-lists"); }));
-    for (const std::size_t node : {2U, 3U}) servers[node].query({"DEL", "a"});
+    ASSERT_TRUE(all_vote(old_list));  // every node has answered the attempts
+    for (const HeldKind& held : first) {
+        for (const std::size_t node : {2U, 3U}) servers[node].query({"DEL", held.key});
+    }
 
     const CheckReport before = new_list.check().value();
     EXPECT_EQ(before.findings.at(0).code, Finding::Code::other_list) << before;
@@ -55,8 +61,10 @@ TEST_F(Lists, R44_exchanging_a_node_in_one_step_gives_two_holders_and_is_caught)
     EXPECT_THAT(before.findings.at(0).what, HasSubstr("the client 'old' uses another list of 5 nodes"));
     EXPECT_FALSE(finding_of(old_list, Finding::Code::other_list)) << "check() must not announce its list";
 
-    const auto second = new_list.try_lock("a", 60s);
-    EXPECT_TRUE(second && first->owns_lock()) << "this is why the change is forbidden";
+    for (const HeldKind& held : first) {
+        const auto second = new_list.try_lock(held.rival, 60s);
+        EXPECT_TRUE(second && held.lock.owns_lock()) << held.key << ": this is why the change is forbidden";
+    }
     EXPECT_TRUE(recorder->hears("other list: dangerous old"));
     EXPECT_TRUE(eventually(patience, [&] {
         return got(old_list.try_lock("b", 60s)) && recorder->count("other list: dangerous new") > 0;

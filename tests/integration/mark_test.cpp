@@ -5,10 +5,12 @@
 
 #include <chrono>
 #include <filesystem>
+#include <map>
 #include <memory>
 #include <string>
 
 #include "integration/growth_parts.hpp"
+#include "integration/kinds.hpp"
 
 namespace redlock::test {
 namespace {
@@ -43,10 +45,12 @@ TEST_F(Mark, R43_an_old_empty_server_that_takes_a_nodes_address_sits_out_the_qua
     for (const std::size_t node : {0U, 1U, 2U})
         servers[node].query({"SET", "redlock-since", "since 1700000000 in any"});
     Redlock holder = connect();
-    servers[0].query({"SET", "a", "a failed attempt"});
-    const auto lock = holder.try_lock("a", 2s);
-    ASSERT_TRUE(lock);
-    servers[0].query({"DEL", "a"});
+    std::map<std::string, Lock> held;
+    for (const LockKind& kind : every_kind()) {
+        servers[0].query({"SET", kind.key, "a failed attempt"});
+        held[kind.key] = holder.try_lock(kind.rival, 2s).value();
+        servers[0].query({"DEL", kind.key});
+    }
     servers[2].kill();
     std::filesystem::remove(servers[2].socket_path());
     std::filesystem::create_symlink(servers[3].socket_path(), servers[2].socket_path());
@@ -55,9 +59,11 @@ TEST_F(Mark, R43_an_old_empty_server_that_takes_a_nodes_address_sits_out_the_qua
     EXPECT_THAT(finding_of(newcomer, Finding::Code::quarantined).value_or(Finding{}).what,
                 HasSubstr("it was empty"));
     EXPECT_TRUE(recorder->hears("quarantined 2"));
-    const auto second = newcomer.lock("a", {.ttl = 2s, .wait = 30s});
-    EXPECT_TRUE(second);
-    EXPECT_FALSE(lock->owns_lock());
+    for_every_kind_at_once([&](const LockKind& kind) {
+        const auto second = newcomer.lock(kind.resources, {.ttl = 2s, .wait = 30s});
+        EXPECT_TRUE(second);
+        EXPECT_FALSE(held.at(kind.key).owns_lock());
+    });
     EXPECT_TRUE(all_vote(newcomer));
 }
 

@@ -5,6 +5,7 @@
 #include <filesystem>
 #include <future>
 
+#include "integration/kinds.hpp"
 #include "integration/waiting_parts.hpp"
 
 namespace redlock::test {
@@ -23,10 +24,10 @@ class ServerState : public ::testing::Test {
 
     // Locks on the two other nodes until the third reports this text.
     [[nodiscard]] bool is_refused_with(const std::string& text) { return reports(Vote::refused, text); }
-    [[nodiscard]] bool reports(Vote vote, const std::string& text = {}) {
+    [[nodiscard]] bool reports(Vote vote, const std::string& text = {}, const Resources& resources = "name") {
         return eventually(patience, [&] {
             // If the node refused a release, it still has the keys.
-            const auto lock = locks.lock("name", {.ttl = 60s, .wait = 20s});
+            const auto lock = locks.lock(resources, {.ttl = 60s, .wait = 20s});
             EXPECT_TRUE(lock) << lock.error().message();
             if (!lock) return true;
             const bool has_voted =
@@ -212,9 +213,13 @@ TEST_F(ServerState, BUSY_is_a_refusal_and_the_node_recovers) {
 TEST_F(ServerState, READONLY_after_a_failover_is_rechecked_until_the_node_is_a_master) {
     RedisServer other{{.tcp = true}};
     ASSERT_EQ(node().query({"REPLICAOF", "127.0.0.1", std::to_string(other.port())}).text, "OK");
-    EXPECT_TRUE(is_refused_with("it is a replica, not a master"));
+    for (const LockKind& kind : every_kind()) {
+        EXPECT_TRUE(reports(Vote::refused, "it is a replica, not a master", kind.resources)) << kind.key;
+    }
     expect_failure_alone("it is a replica, not a master");
     ASSERT_EQ(node().query({"REPLICAOF", "NO", "ONE"}).text, "OK");
+    for (const LockKind& kind : every_kind())
+        EXPECT_TRUE(reports(Vote::granted, {}, kind.resources)) << kind.key;
     expect_all_is_well();
 }
 

@@ -5,6 +5,7 @@
 #include <latch>
 #include <thread>
 
+#include "integration/kinds.hpp"
 #include "integration/waiting_parts.hpp"
 #include "support/delay_proxy.hpp"
 
@@ -128,6 +129,9 @@ int races_with_one_winner(std::size_t count, std::chrono::microseconds distance,
     }
     int good = 0;
     for (int race = 0; race < races; ++race) {
+        // The kinds take turns. One client asks for the kind, and the others are its rivals.
+        const LockKind kind =
+            every_kind("race " + std::to_string(race)).at(static_cast<std::size_t>(race % 3));
         std::latch start{std::ssize(clients)};
         std::latch end{std::ssize(clients)};
         std::atomic<int> winners{0};
@@ -135,7 +139,8 @@ int races_with_one_winner(std::size_t count, std::chrono::microseconds distance,
         for (Redlock& client : clients) {
             threads.emplace_back([&, locks = &client] {
                 start.arrive_and_wait();
-                const auto lock = locks->try_lock("race " + std::to_string(race), 1min);
+                const auto lock =
+                    locks->try_lock(locks == clients.data() ? kind.resources : kind.rival, 1min);
                 if (lock) ++winners;
                 EXPECT_TRUE(lock || (lock.error() == errc::contended && !lock.error().is_split()))
                     << lock.error().message();
