@@ -97,7 +97,7 @@ class Flight : public testing::Test {
     }
 
     Cluster cluster{5};
-    core::Upcalls<LeaseClock::time_point> upcalls;
+    core::Upcalls<Engine::TimePoint> upcalls;
     Engine engine{std::make_unique<hiredis::Transport>(Endpoints{cluster.uris()}.list(), generous()),
                   {},
                   generous(),
