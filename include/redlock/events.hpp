@@ -110,7 +110,7 @@ struct LostEvent : ResourceEvent {
     };
     Reason reason = Reason::expired;
     std::chrono::microseconds held_for{0};
-    /// The votes on the last extension or renewal, if that failed.
+    /// The votes on the last extension, renewal or share(), if that failed.
     std::vector<NodeReport> nodes{};
 };
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Tests what many locks of one process cost together: their renewals (R48, R53) and their callbacks (R15).
+// Tests what many locks of one process cost together: renewals (R48), put-backs (R12) and callbacks (R15).
 #include <gtest/gtest.h>
 
 #include <algorithm>
@@ -69,6 +69,17 @@ TEST_F(JoinedRenewal, R48_all_learn_that_the_token_is_gone) {
     cluster[0].query({"DEL", "name"});
     EXPECT_TRUE(seen->hears("lost revoked", readers.size())) << seen->text();
     EXPECT_TRUE(eventually(patience, [&] { return lost.stop_requested(); }));
+}
+
+TEST(ManyResources, R12_return_to_a_node_one_by_one) {
+    Nodes nodes{3};
+    auto lock = nodes.locks.lock({"a", "b"}, {.ttl = 60s, .wait = 5s}).value();
+    static_cast<void>(nodes.locks.nodes());
+    nodes.cluster[2].query({"DEL", "a"});
+    nodes.cluster[2].query({"SET", "b", "a rival's attempt", "PX", "60000"});
+    EXPECT_TRUE(
+        eventually(patience, [&] { return lock.extend(60s) && nodes.cluster.count_holding("a") == 3; }));
+    EXPECT_EQ(nodes.cluster[2].get("b"), "a rival's attempt");
 }
 
 TEST(ManyLosses, R15_block_a_bounded_number_of_threads_and_owns_lock_is_never_late) {

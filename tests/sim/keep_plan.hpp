@@ -70,7 +70,7 @@ class KeepPlanner {
         plan_.options.node_timeout = plan_.ttl / 60;
         plan_.delay = Instant{options.node_timeout} / 16;
         options.connect_timeout = std::max(options.connect_timeout, 4 * options.node_timeout);
-        plan_.poll_pause = plan_.delay;
+        plan_.poll_pause = plan_.delay / 64;
     }
 
     void draw_clocks() {

@@ -199,6 +199,19 @@ TEST_F(Refill, R12_the_put_back_is_repeated_while_attempts_of_rivals_come_and_go
     EXPECT_EQ(world.get(2, "name"), lease->token.str());
 }
 
+TEST_F(Refill, R12_a_loop_of_tries_leaves_a_node_free_that_the_holder_lacks) {
+    for (const std::size_t node : {0U, 1U, 2U}) world[node]->round_trip = 4ms;
+    for (const std::size_t node : {0U, 1U}) world.put(node, "name", "the holder's");
+    auto attempt = client.start_lock("name", {.ttl = 10s});
+    int free_steps = 0;
+    for (int step = 0; step < 200 || !attempt->is_done; ++step) {
+        if (attempt->is_done) attempt = client.start_lock("name", {.ttl = 10s});
+        client.pass(1ms);
+        free_steps += world.get(2, "name") ? 0 : 1;
+    }
+    EXPECT_GT(free_steps, 100);
+}
+
 TEST_F(Refill, R12_a_key_that_a_rival_has_left_behind_costs_few_requests) {
     acquire();
     world.put(2, "name", "of a client that crashed");

@@ -4,6 +4,7 @@
 
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -107,6 +108,28 @@ TEST(Renewer, R53_leases_that_are_due_together_are_renewed_in_portions_and_the_s
     EXPECT_GT(leases.back()->remaining(world.clock.now()), 0ns);
     leases.pop_back();
     for (const auto& lease : leases) ASSERT_GT(lease->remaining(pause_end), 29s);
+}
+
+TEST(RenewalLine, R53_widens_for_far_nodes_and_narrows_if_renewals_queue_or_fail) {
+    World world{1};
+    HandDriven client{world};
+    const auto lease = client.lock("name", {.ttl = 10s});
+    detail::RenewalLine<HandDriven::TimePoint> line{Options{}};
+    int in_progress = 0;
+    for (int i = 0; i < 20'000; ++i) in_progress += line.enter(lease) ? 1 : 0;
+    // Ends that many renewals, each after `took`, and returns how many are in progress then.
+    const auto after = [&](int count, std::optional<Nanoseconds> took) {
+        for (int i = 0; i < count; ++i) {
+            line.leave(*lease, took);
+            for (--in_progress; line.next();) ++in_progress;
+        }
+        return in_progress;
+    };
+    EXPECT_EQ(in_progress, 128);
+    EXPECT_EQ(after(2000, 30ms), 1024);
+    EXPECT_EQ(after(2000, 40ms), 128);
+    EXPECT_EQ(after(2000, 31ms), 1024);
+    EXPECT_EQ(after(1024, std::nullopt), 128);
 }
 
 TEST(Renewer, R15_a_lock_that_expires_says_what_the_nodes_answered) {

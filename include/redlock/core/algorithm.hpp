@@ -57,7 +57,14 @@ class Algorithm {
         Timing timing{now + claim->timeouts_per_attempt() * engine_.options().node_timeout,
                       now + engine_.options().connect_timeout};
         const Attempt attempt{.ttl = ttl, .is_last = true};
-        co_return co_await source.acquire(std::move(claim), attempt, timing, call);
+        Result<LeasePtr> result = co_await source.acquire(std::move(claim), attempt, timing, call);
+        if (!result && result.error() == errc::contended && is_in_holders_way(now)) {
+            slot.free();
+            const auto pause = std::chrono::duration_cast<std::chrono::nanoseconds>(
+                (1 + 2 * random_fraction(engine_.transport())) * timing.took);
+            co_await engine_.sleep_until(first_of(engine_.now() + pause, timing.latest), call);
+        }
+        co_return result;
     }
 
     /// Makes one attempt [8]–[14]. If it fails, `failed_round` receives its last round.
@@ -113,7 +120,9 @@ class Algorithm {
         const errc reason = reason_of(*last, verdict);
         if (reporter()) reporter()->on_attempt(claim, last->ballots, reason, timing.took);
         // [14] [18] Release at once on all nodes, also on those that failed or have not answered.
-        engine_.submit(rounds_.release(*claim, token, round->keys));
+        RoundPtr undo = rounds_.release(*claim, token, round->keys);
+        undo->undoes_try = attempt.is_last && names_holder(last->ballots);
+        engine_.submit(std::move(undo));
         if (failed_round != nullptr) *failed_round = last;
         if (attempt.is_last && !attempt.is_tie_break && last == round && reason == errc::contended &&
             !names_holder(last->ballots)) {
@@ -159,7 +168,8 @@ class Algorithm {
                 verdict == Verdict::timed_out && has_passed(extension.valid_until, round->deadline);
             lease->note_failure(std::make_shared<const Failure>(result.error()), was_cut_short);
         }
-        if (reporter())
+        const bool is_moot = !ttl && lease->state() == LeaseState::released;  // a renewal beside the unlock
+        if (reporter() && !is_moot)
             reporter()->on_extended(*lease, extension, result ? nullptr : &result.error(), engine_.now());
         check_lost(*lease);
         co_return result;
@@ -348,6 +358,13 @@ class Algorithm {
         }
         if (tie.suggests_holder()) failure.set_split(false);
         co_return failure;
+    }
+
+    /// A loop of tries has the key nearly all the time on a node that the holder lacks, so that the holder
+    /// never gets it back. If an earlier try has just had such a key, a failed one ends with a pause (R12).
+    [[nodiscard]] bool is_in_holders_way(TimePoint began) const {
+        const std::optional<TimePoint>& undone_at = engine_.nodes().undone_at();
+        return undone_at && !has_passed(*undone_at + engine_.options().node_timeout, began);
     }
 
     /// Returns why an attempt failed.

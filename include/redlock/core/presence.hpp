@@ -19,6 +19,9 @@ class Presence {
    public:
     explicit Presence(std::size_t node_count) : nodes_(node_count) {}
 
+    /// Records the request for the lease. A node that is only slow is expected to grant it.
+    void on_asked(std::size_t node, std::uint32_t link) noexcept { nodes_[node].granted_on = link; }
+
     /// Records an answer that came on connection number `link`. `drawn` is the largest fencing value that it
     /// gives, which only the grant of an acquire does.
     void on_answer(std::size_t node, std::uint32_t link, bool is_granted, std::int64_t drawn = 0) noexcept {
@@ -65,7 +68,7 @@ class Presence {
    private:
     struct Record {
         std::int64_t drawn = 0;        ///< by the acquire, until the node has accepted the ceiling
-        std::uint32_t granted_on = 0;  ///< the connection of the last answer, if that was a yes
+        std::uint32_t granted_on = 0;  ///< the connection of the last answer, if that was or should be a yes
         bool has_said_no = false;      ///< in its last answer
         bool has_granted = false;      ///< at any time
         bool counts_in_raise = false;

@@ -227,43 +227,47 @@ inline constexpr Script reader_commit_script{
 inline constexpr std::string_view reader_extend_text = R"(
 local how, ttl, raised = ARGV[#ARGV], tonumber(ARGV[3]), fenced and tonumber(ARGV[5 + k])
 local restores = how == 'restore'
-local all, absent, above = {}, false, 0
+local all, absent, above, rival = {}, false, 0, nil
 for i = 1, k do
-  local r, fence = look(i), fenced and tonumber(ARGV[4 + i])
+  local r = look(i)
+  r.index, r.ceiling, r.counter = i, fenced and tonumber(ARGV[4 + i]) or 0, 0
+  if fenced then r.counter, r.counter_left = counter_at(KEYS[k + i]) end
+  local bar = r.floor or r.counter
   if r.value ~= false and r.value ~= token and not (r.reads and r.floor) then
-    return restores and {0, i, redis.call('PTTL', r.key)} or 0
+    rival = rival or {0, i, redis.call('PTTL', r.key)}
+  elseif not r.counter or r.ceiling > largest then
+    return foreign(i)
+  elseif fenced and bar > r.ceiling and (r.reads or bar ~= raised) then
+    above = math.max(above, bar)
+  elseif has_foreign_set(r) then
+    return foreign_set(i)
+  else
+    absent = absent or not holds(r)
+    all[#all + 1] = r
   end
-  if fenced then
-    r.counter, r.counter_left = counter_at(KEYS[k + i])
-    if not r.counter or fence > largest then return foreign(i) end
-    local bar = r.floor or r.counter
-    if bar > fence and (r.reads or bar ~= raised) then above = math.max(above, bar) end
-  end
-  if has_foreign_set(r) then return foreign_set(i) end
-  absent = absent or not holds(r)
-  all[i] = r
 end
-if above > 0 then return restores and {-1, above} or 0 end
 if not restores then
+  if #all < k then return 0 end
   if absent then return -1 end
   go_on_if_full(all[1])
 end
 local longest = 0
-for i, r in ipairs(all) do
+for _, r in ipairs(all) do
   if fenced then
-    set_counter(KEYS[k + i], r.counter_left, digits(math.max(r.counter, raised or ARGV[4 + i])), ARGV[4])
+    set_counter(KEYS[k + r.index], r.counter_left, digits(math.max(r.counter, raised or r.ceiling)), ARGV[4])
   end
   local left = r.reads and (time_left(r) or 0) or redis.call('PTTL', r.key)
   if left >= ttl and (r.reads or how ~= 'exactly') then
     longest = math.max(longest, left)
   elseif r.reads then
-    enter(r, r.counter or 0, ttl)
+    enter(r, r.counter, ttl)
   else
     redis.call('SET', r.key, token, 'PX', ARGV[3])
   end
 end
+if above > 0 then return {-1, above} end
 if longest > 0 and not restores then return {1, longest} end
-return 1)";
+return rival or 1)";
 inline constexpr Script reader_extend_script{
     16, Joined<lua::reader_basics, lua::readers, lua::counters, reader_extend_text>::text};
 

@@ -139,8 +139,11 @@ class Refiller {
 
     /// A node that is down or hung gets nothing. An extension finds out when it is back.
     [[nodiscard]] bool is_lacking(const Lease<TimePoint>& lease, std::size_t i) const {
-        const auto& node = engine_.nodes()[i];
-        if (node.is_up && !lease.keys->presence.may_lack(i, node.link.number, lease.highest_ceiling()))
+        auto& node = engine_.nodes()[i];
+        if (!node.is_up) node.ensure_connected();
+        const bool is_first_connect = node.link.number == 0;  // the acquire is still to be sent
+        if ((node.is_up || is_first_connect) &&
+            !lease.keys->presence.may_lack(i, node.link.number, lease.highest_ceiling()))
             return false;
         return !node.was_hung_at(engine_.now());
     }

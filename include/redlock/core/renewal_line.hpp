@@ -2,6 +2,7 @@
 // Limits how many renewals are in progress at once (R53).
 #pragma once
 
+#include <algorithm>
 #include <chrono>
 #include <cstddef>
 #include <optional>
@@ -11,7 +12,6 @@
 #include "redlock/options.hpp"
 #include "redlock/support/ref.hpp"
 #include "redlock/support/timers.hpp"
-#include "redlock/support/window.hpp"
 
 namespace redlock { inline namespace v0_3 { namespace detail {
 
@@ -22,7 +22,10 @@ class RenewalLine {
    public:
     using LeasePtr = Ref<Lease<TimePoint>>;
 
-    explicit RenewalLine(const Options& options) : window_{options.backlog / 4, options.node_timeout} {}
+    explicit RenewalLine(const Options& options)
+        : node_timeout_{options.node_timeout},
+          widest_{options.backlog / 4},
+          narrowest_{std::min<std::size_t>(widest_, 128)} {}
 
     /// Returns true if the renewal may start now. Otherwise next() returns the lease later.
     [[nodiscard]] bool enter(const LeasePtr& lease) {
@@ -35,11 +38,11 @@ class RenewalLine {
     }
 
     /// Returns true if a renewal would not have to wait.
-    [[nodiscard]] bool has_room() const noexcept { return waiting_.empty() && load_ < window_.width(); }
+    [[nodiscard]] bool has_room() const noexcept { return waiting_.empty() && load_ < width_; }
 
     /// Returns a lease whose renewal may start now, or null.
     [[nodiscard]] LeasePtr next() {
-        if (waiting_.empty() || load_ >= window_.width()) return nullptr;
+        if (waiting_.empty() || load_ >= width_) return nullptr;
         const Ref<Place> first = waiting_.earliest();
         waiting_.remove(*first);
         load_ += load_of(*first->lease);
@@ -49,7 +52,7 @@ class RenewalLine {
     /// Call it when a renewal has ended. `took` is empty if it has failed.
     void leave(const Lease<TimePoint>& lease, std::optional<std::chrono::nanoseconds> took) noexcept {
         load_ -= load_of(lease);
-        if (took) window_.adapt(*took, !waiting_.empty());
+        took ? adapt(*took) : set_width(width_ / 2);
     }
 
    private:
@@ -63,8 +66,26 @@ class RenewalLine {
         return lease.claim->resources.size();
     }
 
-    Window window_;
-    std::size_t load_ = 0;  ///< of the renewals in progress
+    /// Far nodes need many renewals in transit. But what a renewal takes beyond the round trip is spent in a
+    /// queue, and that may use up only a small part of the time that its round has.
+    void adapt(std::chrono::nanoseconds took) noexcept {
+        if (took < round_trip_ || (load_ == 0 && waiting_.empty())) round_trip_ = took;
+        const bool is_queueing = took - round_trip_ > (node_timeout_ - round_trip_) / 8;
+        if (is_queueing) {
+            set_width(width_ - 1);
+        } else if (!waiting_.empty()) {
+            set_width(width_ + 1);
+        }
+    }
+
+    void set_width(std::size_t width) noexcept { width_ = std::clamp(width, narrowest_, widest_); }
+
+    const std::chrono::nanoseconds node_timeout_;
+    const std::size_t widest_;
+    const std::size_t narrowest_;
+    std::size_t width_ = narrowest_;                       ///< the load at which renewals begin to wait
+    std::chrono::nanoseconds round_trip_ = node_timeout_;  ///< the shortest since the line was last idle
+    std::size_t load_ = 0;                                 ///< of the renewals in progress
     Timers<Place> waiting_;
 };
 

@@ -111,6 +111,8 @@ struct Round final : Suspended<TimePoint> {
 
     IfUnconnected if_unconnected = IfUnconnected::send;
     std::optional<std::size_t> arbiter;  ///< the node to ask first; if empty, all are asked at once
+    bool is_first_of_token = false;      ///< it asks for the lease
+    bool undoes_try = false;             ///< it releases a last attempt that a holder has denied
     bool waits_for_all = false;          ///< wait for every vote
     bool waits_for_denial = false;       ///< if no quorum can say yes, wait for a quorum's no (R11)
     bool waits_for_holder = false;       ///< if denied, wait until the votes show a holder or a split (R39)

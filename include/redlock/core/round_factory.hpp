@@ -111,6 +111,7 @@ class RoundFactory {
         round->waits_for_holder = attempt.is_last;
         set_key_lifetime(*round, ttl);
         round->keys = new_records();
+        round->is_first_of_token = true;
         if (!has_passed(timing.connect_by, started)) round->if_unconnected = IfUnconnected::defer;
         return round;
     }
@@ -217,6 +218,7 @@ class RoundFactory {
             build(Command::Kind::extend, claim, token, ttl, counter_ttl(), fences, false, 0), started,
             end_of(started));
         round->waits_for_denial = true;
+        round->is_first_of_token = true;
         set_key_lifetime(*round, ttl);
         round->keys = new_records();
         return round;

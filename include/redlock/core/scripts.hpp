@@ -130,30 +130,37 @@ return 1)";
 inline constexpr Script extend_script{4, Joined<lua::ask, lua::counters, extend_text>::text};
 
 /// ARGV as for extend, but never a raise or 'exactly'. Restores a lease on a node that lacks it while a
-/// quorum has it. It prolongs a key that has missed an extension. Returns:
-///   - 1 if the node has the keys now;
-///   - {0, i, its PTTL} if someone else has resource `i`;
-///   - {-1, the counter} if that is above our ceiling.
+/// quorum has it, and prolongs a key that has missed an extension. It takes each resource that it can,
+/// because rivals may never leave all free at once. Returns:
+///   - 1 if the node has all keys now;
+///   - {-1, the counter} if that is above our ceiling;
+///   - otherwise {0, i, its PTTL} if someone else has resource `i`.
 inline constexpr std::string_view put_back_text = R"(
 local fenced = #ARGV > 2
 local k = fenced and #KEYS / 2 or #KEYS
-local lefts, above = {}, 0
+local lefts, above, rival = {}, 0, nil
 for i = 1, k do
-  local owner = ask('GET', KEYS[i])
-  if owner ~= false and owner ~= ARGV[1] then return {0, i, redis.call('PTTL', KEYS[i])} end
-  if fenced then
-    local counter, left = counter_at(KEYS[k + i])
-    if not counter or tonumber(ARGV[3 + i]) > largest then return foreign(i) end
-    if counter > tonumber(ARGV[3 + i]) then above = math.max(above, counter) end
+  local owner, counter, left = ask('GET', KEYS[i]), 0, -2
+  if fenced then counter, left = counter_at(KEYS[k + i]) end
+  local ceiling = fenced and tonumber(ARGV[3 + i]) or 0
+  if owner ~= false and owner ~= ARGV[1] then
+    rival = rival or {0, i, redis.call('PTTL', KEYS[i])}
+  elseif not counter or ceiling > largest then
+    return foreign(i)
+  elseif counter > ceiling then
+    above = math.max(above, counter)
+  else
     lefts[i] = left
   end
 end
-if above > 0 then return {-1, above} end
 for i = 1, k do
-  if fenced then set_counter(KEYS[k + i], lefts[i], ARGV[3 + i], ARGV[3]) end
-  if redis.call('PTTL', KEYS[i]) < tonumber(ARGV[2]) then redis.call('SET', KEYS[i], ARGV[1], 'PX', ARGV[2]) end
+  if lefts[i] and fenced then set_counter(KEYS[k + i], lefts[i], ARGV[3 + i], ARGV[3]) end
+  if lefts[i] and redis.call('PTTL', KEYS[i]) < tonumber(ARGV[2]) then
+    redis.call('SET', KEYS[i], ARGV[1], 'PX', ARGV[2])
+  end
 end
-return 1)";
+if above > 0 then return {-1, above} end
+return rival or 1)";
 inline constexpr Script put_back_script{5, Joined<lua::ask, lua::counters, put_back_text>::text};
 
 /// ARGV: token, then the resources' queues if waiters are to be notified. The queues are not KEYS, because a

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstddef>
+#include <memory>
 #include <optional>
 #include <string>
 #include <utility>
@@ -73,6 +74,11 @@ class Sharing {
         guard.was_sent = true;
         rounds_.note_fences(fences);
         auto* const reporter = engine_.reporter();
+        const auto failure = [&] {
+            return Failure{errc::lost, joined({describe(claim), " could not be shared"}),
+                           engine_.nodes().reports(round->ballots)};
+        };
+        if (verdict != Verdict::success) lease->note_failure(std::make_shared<const Failure>(failure()));
         const bool is_shared =
             lease->end_share(verdict == Verdict::success, std::move(fences), engine_.now());
         engine_.upcalls().on_lease_cut_short(*lease);
@@ -83,8 +89,7 @@ class Sharing {
             co_return Result<void>{};
         }
         if (lease->expire_if_due(engine_.now()) && reporter) reporter->on_lost(*lease, engine_.now());
-        co_return Failure{errc::lost, joined({describe(claim), " could not be shared"}),
-                          engine_.nodes().reports(round->ballots)};
+        co_return failure();
     }
 
     /// Hands over a lease whose token other readers use. The adopter would release that token under them, so

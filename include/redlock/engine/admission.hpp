@@ -2,6 +2,7 @@
 // Limits how many asynchronous calls have requests at the nodes at once.
 #pragma once
 
+#include <algorithm>
 #include <chrono>
 #include <coroutine>
 #include <cstdint>
@@ -13,7 +14,6 @@
 #include "redlock/memory/ring.hpp"
 #include "redlock/options.hpp"
 #include "redlock/support/ref.hpp"
-#include "redlock/support/window.hpp"
 
 namespace redlock { inline namespace v0_3 { namespace detail {
 
@@ -24,7 +24,10 @@ class Admission {
    public:
     using SuspendedPtr = Ref<Suspended<TimePoint>>;
 
-    explicit Admission(const Options& options) : window_{options.backlog / 4, options.node_timeout} {}
+    explicit Admission(const Options& options)
+        : fastest_{options.node_timeout},
+          limit_max_{options.backlog / 4},
+          limit_min_{std::min<std::uint32_t>(limit_max_, 128)} {}
 
     TimePoint admitted_at{};  ///< when the calls that are being resumed were admitted
 
@@ -38,14 +41,21 @@ class Admission {
     /// Admits the next waiting call if a slot is free, or returns null. Holders go first, because others may
     /// be waiting for their releases.
     [[nodiscard]] SuspendedPtr next() {
-        SuspendedPtr holder = next_of(holders_, window_.widest());
-        return holder ? holder : next_of(others_, window_.width());
+        SuspendedPtr holder = next_of(holders_, limit_max_);
+        return holder ? holder : next_of(others_, limit_);
     }
 
-    /// Frees a slot.
+    /// Frees a slot and adapts the limit. If calls take about as long as they would alone, they are in
+    /// transit and the nodes can take more. If they take much longer, they queue at the nodes.
     void leave(std::chrono::nanoseconds took) noexcept {
         --count_;
-        window_.adapt(took, !others_.empty());
+        constexpr std::chrono::nanoseconds least{50'000};                        // some calls ask no node
+        fastest_ = std::min(std::max(took, least), fastest_ + fastest_ / 1024);  // the route may change
+        if (took > 4 * fastest_) {
+            limit_ = std::max(limit_ - 1, limit_min_);
+        } else if (took < 2 * fastest_ && !others_.empty()) {
+            limit_ = std::min(limit_ + 1, limit_max_);
+        }
     }
 
     /// Removes a waiting call without admitting it. Returns null if none waits.
@@ -62,7 +72,10 @@ class Admission {
         return waiting.pop_front();
     }
 
-    Window window_;
+    std::chrono::nanoseconds fastest_;
+    const std::uint32_t limit_max_;
+    const std::uint32_t limit_min_;
+    std::uint32_t limit_ = limit_min_;
     std::uint32_t count_ = 0;
     Ring<SuspendedPtr> holders_;
     Ring<SuspendedPtr> others_;

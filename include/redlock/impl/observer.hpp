@@ -90,7 +90,7 @@ class LogObserver final : public Observer {
                                          : "it was renewed up to its renew_limit";
         write(event.reason == Reason::renew_limit ? Level::info : Level::error,
               {"lost ", in_quotes(event.resources), " after ", in_ms(event.held_for), ": ", why,
-               event.nodes.empty() ? "" : "; its last extension failed", votes_in_words(event.nodes)});
+               event.nodes.empty() ? "" : "; the nodes last answered", votes_in_words(event.nodes)});
     }
     void on_released(const ReleasedEvent& event) override {
         using Way = ReleasedEvent::Way;

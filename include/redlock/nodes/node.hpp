@@ -319,6 +319,7 @@ class Node {
     void expect_reply(const RoundPtr& round) {
         if (round->keys && round->key_lifetime.count() > 0)
             round->keys->on_sent(index_, link, round->key_lifetime);
+        if (round->is_first_of_token) round->keys->presence.on_asked(index_, link.number);
         if (round->may_need_resend()) ++resendable_in_flight;
         in_flight.push(round);
         if (checks_role(*round)) transport().send(index_, role_request);
@@ -425,7 +426,9 @@ class Node {
             pending_releases.on_confirmed();
         }
         if (round.key_lifetime.count() == 0) return;
-        const bool may_have_run = answer.vote == Vote::granted || (answer.vote == Vote::refused && !is_error);
+        const bool may_be_partial = round.command.kind() == Command::Kind::put_back;
+        const bool may_have_run =
+            answer.vote == Vote::granted || (!is_error && (answer.vote == Vote::refused || may_be_partial));
         std::optional<TimePoint> until;
         if (may_have_run && !arrived_by_) arrived_by_ = engine_.now();
         if (may_have_run) until = *arrived_by_ + round.key_lifetime_after(answer, options());

@@ -75,6 +75,9 @@ class Nodes {
 
     [[nodiscard]] std::uint64_t successful_rounds() const noexcept { return successful_rounds_; }
 
+    /// Returns when a node last deleted the key of a try that a holder had denied, if ever.
+    [[nodiscard]] const std::optional<TimePoint>& undone_at() const noexcept { return undone_at_; }
+
     /// Returns the ballots in the form that users see.
     [[nodiscard]] std::vector<NodeReport> reports(const Ballots& ballots) const {
         std::vector<NodeReport> list(nodes_.size());
@@ -231,6 +234,7 @@ class Nodes {
         const bool is_first = before == Vote::pending;  // a release may be sent, and answered, again
         if (ballot.text != text) ballot.text = text;    // both are usually empty
         if (round->decided && nodes_[i].reporter) nodes_[i].reporter->on_late_vote(*round, before);
+        if (round->undoes_try && vote == Vote::granted) undone_at_ = awake_at_;
         if (round->extended && vote != Vote::granted) engine_.upcalls().on_lease_confirmed(round->extended);
         if (round->decided || !is_first) return;
         round->tally.count(vote);
@@ -278,6 +282,7 @@ class Nodes {
     std::vector<Node<Engine>> nodes_;
     ListWatch<Engine> lists_;
     std::uint64_t successful_rounds_ = 0;
+    std::optional<TimePoint> undone_at_;
     TimePoint awake_at_{};  ///< only for latencies; deadlines and leases read the clock themselves
 };
 

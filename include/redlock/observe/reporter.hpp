@@ -2,6 +2,7 @@
 // Turns what happens to calls and leases into the observer's events.
 #pragma once
 
+#include <algorithm>
 #include <chrono>
 #include <exception>
 #include <optional>
@@ -92,7 +93,7 @@ class Reporter {
             }
             event.is_renewal = !extension.requested_ttl;
             event.took = in_us(ended - extension.requested_at);
-            event.remaining = in_us(lease.remaining(engine_.now()));
+            event.remaining = in_us(std::max(lease.remaining(engine_.now()), std::chrono::nanoseconds{0}));
         });
     }
 

@@ -249,30 +249,38 @@ class ModelReaders {
         const bool is_raise =
             fences_ != 0 && arguments_.size() > 4 + k_ + (restores || how == "exactly" ? 1 : 0);
         const std::int64_t raised = is_raise ? number(4 + k_) : 0;
-        bool is_absent = false;
-        std::int64_t above = 0;
+        ModelReply reply = ModelReply::number(1);
+        std::vector<std::size_t> open;
         for (std::size_t i = 0; i < k_; ++i) {
-            if (!is_open(i) && !store_.has(keys_[i], token()))
-                return restores ? not_ours(i) : ModelReply::number(0);
-            if (fences_ != 0) {
-                if (!store_.counter_at(counter_key(i)) || number(4 + i) > ModelStore::largest_counter)
-                    return ModelReply::foreign();
-                if (bar(i) > number(4 + i) && (reads(i) || bar(i) != raised)) above = std::max(above, bar(i));
-            }
-            if (has_foreign_set(i)) return ModelReply::foreign();
-            is_absent = is_absent || !holds(i);
+            const auto refused = refusal(i, raised);
+            if (refused && refused->kind == ModelReply::Kind::error) return *refused;
+            refused ? reply.add_obstacle(*refused) : open.push_back(i);
         }
-        if (above > 0) return restores ? ModelReply::numbers({-1, above}) : ModelReply::number(0);
-        if (is_absent && !restores) return ModelReply::number(-1);
-        const std::int64_t longest = hold(raised, how == "exactly");
-        return longest > 0 && !restores ? ModelReply::numbers({1, longest}) : ModelReply::number(1);
+        if (!restores && open.size() < k_) return ModelReply::number(0);
+        if (!restores && !std::all_of(open.begin(), open.end(), [&](std::size_t i) { return holds(i); }))
+            return ModelReply::number(-1);
+        const std::int64_t longest = hold(open, raised, how == "exactly");
+        return longest > 0 && !restores ? ModelReply::numbers({1, longest}) : reply;
+    }
+
+    /// Returns why a resource cannot be extended or put back, in the form that a put-back gives it.
+    [[nodiscard]] std::optional<ModelReply> refusal(std::size_t i, std::int64_t raised) {
+        if (!is_open(i) && !store_.has(keys_[i], token())) return not_ours(i);
+        if (fences_ != 0) {
+            if (!store_.counter_at(counter_key(i)) || number(4 + i) > ModelStore::largest_counter)
+                return ModelReply::foreign();
+            if (bar(i) > number(4 + i) && (reads(i) || bar(i) != raised))
+                return ModelReply::numbers({-1, bar(i)});
+        }
+        if (has_foreign_set(i)) return ModelReply::foreign();
+        return std::nullopt;
     }
 
     /// Writes what an extension or a put-back asks for. Returns the longest ttl that needed no change, or 0.
-    std::int64_t hold(std::int64_t raised, bool is_exact) {
-        store_.before_write();
+    std::int64_t hold(const std::vector<std::size_t>& resources, std::int64_t raised, bool is_exact) {
+        if (!resources.empty()) store_.before_write();
         std::int64_t longest = 0;
-        for (std::size_t i = 0; i < k_; ++i) {
+        for (const std::size_t i : resources) {
             const std::int64_t before = counter(i);
             if (fences_ != 0) raise_counter(i, raised != 0 ? raised : number(4 + i), 3);
             const std::int64_t left = reads(i) ? time_left(i).value_or(0) : store_.pttl(keys_[i]);

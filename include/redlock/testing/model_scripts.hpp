@@ -51,8 +51,7 @@ class ModelScripts {
         }
 
         // For an extend or a put-back, the number of arguments shows whether there are counters.
-        scope.is_put_back = &script == &put_back_script;
-        const bool holds = is_extend || scope.is_put_back;
+        const bool holds = is_extend || &script == &put_back_script;
         const bool is_adopt = &script == &adopt_script;
         if (&script == &fenced_acquire_script || &script == &commit_script || is_adopt ||
             &script == &peek_script || (holds && scope.arguments.size() > 2)) {
@@ -64,7 +63,7 @@ class ModelScripts {
         if (is_adopt) return adopt(scope);
         if (&script == &commit_script) return commit(scope);
         if (is_extend) return extend(scope);
-        if (scope.is_put_back) return put_back(scope);
+        if (&script == &put_back_script) return put_back(scope);
         return &script == &release_script ? release(scope) : acquire(scope);
     }
 
@@ -79,7 +78,6 @@ class ModelScripts {
         Words arguments;
         bool is_exact = false;  ///< the extension may shorten the ttl
         bool is_above = false;  ///< the commit must exceed the counters
-        bool is_put_back = false;
     };
 
     /// Returns true if the script has all the keys and arguments that it reads.
@@ -172,42 +170,36 @@ class ModelScripts {
     /// Returns the number that an extension raises the ceiling to, or 0.
     [[nodiscard]] static std::int64_t raised_to(const Scope& scope) noexcept {
         const std::size_t at = 3 + scope.companions.size();
-        return !scope.is_put_back && !scope.companions.empty() && at < scope.arguments.size()
+        return !scope.companions.empty() && at < scope.arguments.size()
                    ? ModelStore::number(scope.arguments[at])
                    : 0;
     }
 
-    /// Returns the refusal if a key belongs to another client or a counter is above the ceiling.
-    [[nodiscard]] std::optional<ModelReply> refusal(const Scope& scope) {
-        std::int64_t above = 0;
-        for (std::size_t i = 0; i < scope.resources.size(); ++i) {
-            const bool is_ours = store_.has(scope.resources[i], scope.arguments[0]);
-            if (!is_ours && store_.exists(scope.resources[i])) {
-                if (!scope.is_put_back) return ModelReply::number(0);
-                return ModelReply::numbers(
-                    {0, static_cast<std::int64_t>(i) + 1, store_.pttl(scope.resources[i])});
-            }
-            if (scope.companions.empty()) continue;
-            const auto counter = store_.counter_at(scope.companions[i]);
-            const std::int64_t fence = ModelStore::number(scope.arguments[3 + i]);
-            if (!counter || fence > ModelStore::largest_counter) return ModelReply::foreign();
-            if (*counter <= fence || *counter == raised_to(scope)) continue;
-            if (!scope.is_put_back) return ModelReply::number(0);
-            above = std::max(above, *counter);
-        }
-        if (above > 0) return ModelReply::numbers({-1, above});
-        return std::nullopt;
+    /// Returns the refusal if the key belongs to another client or its counter is above the ceiling, in the
+    /// form that a put-back gives it.
+    [[nodiscard]] std::optional<ModelReply> refusal(const Scope& scope, std::size_t i) {
+        const std::string_view key = scope.resources[i];
+        if (!store_.has(key, scope.arguments[0]) && store_.exists(key))
+            return ModelReply::numbers({0, static_cast<std::int64_t>(i) + 1, store_.pttl(key)});
+        if (scope.companions.empty()) return std::nullopt;
+        const auto counter = store_.counter_at(scope.companions[i]);
+        const std::int64_t fence = ModelStore::number(scope.arguments[3 + i]);
+        if (!counter || fence > ModelStore::largest_counter) return ModelReply::foreign();
+        if (*counter <= fence || *counter == raised_to(scope)) return std::nullopt;
+        return ModelReply::numbers({-1, *counter});
     }
 
-    void raise_counters(const Scope& scope) {
-        for (std::size_t i = 0; i < scope.companions.size(); ++i) {
-            const std::size_t at = 3 + (raised_to(scope) != 0 ? scope.companions.size() : i);
-            store_.put_counter(scope.companions[i], scope.arguments[at], store_.in_ms(scope.arguments[2]));
-        }
+    void raise_counter(const Scope& scope, std::size_t i) {
+        if (scope.companions.empty()) return;
+        const std::size_t at = 3 + (raised_to(scope) != 0 ? scope.companions.size() : i);
+        store_.put_counter(scope.companions[i], scope.arguments[at], store_.in_ms(scope.arguments[2]));
     }
 
     ModelReply extend(const Scope& scope) {
-        if (auto refused = refusal(scope)) return *std::move(refused);
+        for (std::size_t i = 0; i < scope.resources.size(); ++i) {
+            const auto refused = refusal(scope, i);
+            if (refused) return refused->kind == ModelReply::Kind::error ? *refused : ModelReply::number(0);
+        }
         for (const std::string_view resource : scope.resources) {
             if (!store_.exists(resource)) return ModelReply::number(-1);
         }
@@ -221,20 +213,26 @@ class ModelScripts {
                 longest = std::max(longest, left);
             }
         }
-        raise_counters(scope);
+        for (std::size_t i = 0; i < scope.resources.size(); ++i) raise_counter(scope, i);
         if (longest > 0) return {ModelReply::Kind::array, 0, {}, {1, longest}};
         return ModelReply::number(1);
     }
 
     ModelReply put_back(const Scope& scope) {
-        if (auto refused = refusal(scope)) return *std::move(refused);
-        store_.before_write();
-        raise_counters(scope);
-        for (const std::string_view resource : scope.resources) {
-            if (store_.pttl(resource) >= ModelStore::number(scope.arguments[1])) continue;
-            store_.put(resource, scope.arguments[0], store_.in_ms(scope.arguments[1]));
+        ModelReply reply = ModelReply::number(1);
+        std::vector<std::size_t> open;
+        for (std::size_t i = 0; i < scope.resources.size(); ++i) {
+            const auto refused = refusal(scope, i);
+            if (refused && refused->kind == ModelReply::Kind::error) return *refused;
+            refused ? reply.add_obstacle(*refused) : open.push_back(i);
         }
-        return ModelReply::number(1);
+        if (!open.empty()) store_.before_write();
+        for (const std::size_t i : open) {
+            raise_counter(scope, i);
+            if (store_.pttl(scope.resources[i]) >= ModelStore::number(scope.arguments[1])) continue;
+            store_.put(scope.resources[i], scope.arguments[0], store_.in_ms(scope.arguments[1]));
+        }
+        return reply;
     }
 
     ModelReply release(const Scope& scope) {

@@ -43,6 +43,14 @@ struct ModelReply {
     [[nodiscard]] static ModelReply unsupported(std::string_view what) {
         return error(std::string{"ERR a redlock::testing node does not support "}.append(what));
     }
+
+    /// Adds one resource's obstacle to the reply of a put-back: the largest counter wins, and then the first
+    /// rival.
+    void add_obstacle(const ModelReply& other) {
+        const bool is_counter = other.elements[0] == -1;
+        if (kind != Kind::array || (is_counter && (elements[0] != -1 || elements[1] < other.elements[1])))
+            *this = other;
+    }
 };
 
 [[nodiscard]] inline std::string resp_of_bulk(std::string_view text) {
