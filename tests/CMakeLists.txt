@@ -17,6 +17,16 @@ include(GoogleTest)
 # Builds the programs of the suites below, and nothing else under tests/.
 add_custom_target(redlock_suites)
 
+# In the gate's builds, optimising these takes longer than running their tests. The other builds optimise them.
+if(REDLOCK_UNITY AND CMAKE_BUILD_TYPE STREQUAL "Debug")
+  if(TARGET redlock_command)
+    target_compile_options(redlock_command PRIVATE -O0)
+  endif()
+  if(TARGET redlock_compiled AND REDLOCK_SANITIZE STREQUAL "address")
+    target_compile_options(redlock_compiled PRIVATE -O0)
+  endif()
+endif()
+
 # redlock_test_parts(<name> <source>...): compiles code that several suites and programs share, once.
 function(redlock_test_parts name)
   add_library(${name} OBJECT ${ARGN})

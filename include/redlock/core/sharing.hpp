@@ -71,14 +71,14 @@ class Sharing {
             round = rounds_.commit(*as_reader->claim, lease->token, *round, fences);
             verdict = co_await engine_.verdict_of(round, nullptr);
         }
-        guard.was_sent = true;
-        rounds_.note_fences(fences);
-        auto* const reporter = engine_.reporter();
         const auto failure = [&] {
             return Failure{errc::lost, joined({describe(claim), " could not be shared"}),
                            engine_.nodes().reports(round->ballots)};
         };
         if (verdict != Verdict::success) lease->note_failure(std::make_shared<const Failure>(failure()));
+        guard.was_sent = true;
+        rounds_.note_fences(fences);
+        auto* const reporter = engine_.reporter();
         const bool is_shared =
             lease->end_share(verdict == Verdict::success, std::move(fences), engine_.now());
         engine_.upcalls().on_lease_cut_short(*lease);
@@ -134,9 +134,9 @@ class Sharing {
     /// If some nodes are out, one more fault may leave too few. So a quorum of the others must first confirm
     /// the lease, by `deadline`. That also completes a pending raise.
     Task<std::optional<Result<void>>> prepare(LeasePtr lease, TimePoint deadline) {
-        if (lease->current_claim().only_reads()) co_return Result<void>{};
         const TimePoint began = engine_.now();
         co_await engine_.after_io();  // an unread reply would hide the end of a connection
+        if (lease->current_claim().only_reads()) co_return Result<void>{};
         co_await engine_.connections_until(began + engine_.options().connect_timeout, nullptr);
         const RoundPtr round = rounds_.confirm(*lease);
         round->deadline = first_of(round->deadline, deadline + (engine_.now() - began));
