@@ -171,6 +171,12 @@ INSTANTIATE_TEST_SUITE_P(Slow, KeepSchedules,
                          testing::Values(Part{Depth::messages, 300, 2700}, Part{Depth::streams, 60, 540}),
                          name_of_part);
 
+// A node grants one of two resources with a value above its fencing token, but below that of the other.
+TEST(KeepSchedule, R52_a_node_that_is_ahead_for_only_one_resource_is_refilled) {
+    const Totals totals = run_many({Plan::first_keep_seed + 100'050'685, 1}, Broken::none);
+    EXPECT_FALSE(totals.violation) << story_of(totals, Broken::none);
+}
+
 // Runs one part of the 2 million schedules and reports progress. The seeds differ in every run. To repeat a
 // run, set REDLOCK_SIM_SEED to its first seed.
 void run_long(std::uint64_t part, std::uint64_t count, Depth depth, std::uint64_t base = 0) {

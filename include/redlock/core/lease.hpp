@@ -142,11 +142,13 @@ class Lease : public Timer<TimePoint> {
     /// Returns the largest counter that the nodes may have for each resource (R52).
     [[nodiscard]] Numbers ceilings() const { return keys->ceiling.over(current_fences()); }
 
-    /// Returns the largest of them, or 0 without fencing.
-    [[nodiscard]] std::int64_t highest_ceiling() const noexcept {
-        std::int64_t highest = keys->ceiling.confirmed();
-        for (const std::int64_t fence : current_fences()) highest = std::max(highest, fence);
-        return highest;
+    /// Returns the smallest and the largest of them, or zeros without fencing.
+    [[nodiscard]] std::pair<std::int64_t, std::int64_t> ceiling_range() const noexcept {
+        const Numbers& values = current_fences();
+        if (values.empty()) return {};
+        const auto [lowest, highest] = std::minmax_element(values.begin(), values.end());
+        const std::int64_t raised = keys->ceiling.confirmed();
+        return {std::max(*lowest, raised), std::max(*highest, raised)};
     }
 
     /// Returns the claim with the modes that the nodes may have. They change when a share() begins.

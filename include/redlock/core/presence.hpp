@@ -6,6 +6,7 @@
 #include <atomic>
 #include <cstddef>
 #include <cstdint>
+#include <span>
 #include <utility>
 
 #include "redlock/core/quorum.hpp"
@@ -22,16 +23,21 @@ class Presence {
     /// Records the request for the lease. A node that is only slow is expected to grant it.
     void on_asked(std::size_t node, std::uint32_t link) noexcept { nodes_[node].granted_on = link; }
 
-    /// Records an answer that came on connection number `link`. `drawn` is the largest fencing value that it
-    /// gives, which only the grant of an acquire does.
-    void on_answer(std::size_t node, std::uint32_t link, bool is_granted, std::int64_t drawn = 0) noexcept {
+    /// Records an answer that came on connection number `link`. `drawn` has the fencing values in the grant
+    /// of an acquire.
+    void on_answer(std::size_t node, std::uint32_t link, bool is_granted,
+                   std::span<const std::int64_t> drawn = {}) noexcept {
         Record& record = nodes_[node];
         record.granted_on = is_granted ? link : 0;
         record.has_said_no = !is_granted;
         if (!is_granted) return;
-        record.drawn = drawn;
+        record.drawn = drawn.empty() ? 0 : *std::max_element(drawn.begin(), drawn.end());
         if (std::exchange(record.has_granted, true)) return;
-        const auto agrees = [&](const Record& other) { return other.has_granted && other.drawn == drawn; };
+        for (const std::int64_t value : drawn)
+            record.digest = record.digest * 31 + static_cast<std::uint64_t>(value);
+        const auto agrees = [&](const Record& other) {
+            return other.has_granted && other.digest == record.digest;
+        };
         if (std::all_of(nodes_.begin(), nodes_.end(), agrees))
             is_granted_by_all_.store(true, std::memory_order_relaxed);
     }
@@ -43,10 +49,11 @@ class Presence {
 
     [[nodiscard]] bool has_said_no(std::size_t node) const noexcept { return nodes_[node].has_said_no; }
 
-    /// Returns false if the node's last answer was a yes within the ceiling, on the connection that it still
-    /// has. A restart ends the connection.
-    [[nodiscard]] bool may_lack(std::size_t node, std::uint32_t link, std::int64_t ceiling) const noexcept {
-        return nodes_[node].granted_on != link || nodes_[node].drawn > ceiling;
+    /// Returns false if the node's last answer was a yes within the lowest ceiling, on the connection that it
+    /// still has. A restart ends the connection.
+    [[nodiscard]] bool may_lack(std::size_t node, std::uint32_t link,
+                                std::int64_t lowest_ceiling) const noexcept {
+        return nodes_[node].granted_on != link || nodes_[node].drawn > lowest_ceiling;
     }
 
     /// Call it to pick the number of a raise, which must be above the result: our own acquire may have left
@@ -67,7 +74,8 @@ class Presence {
 
    private:
     struct Record {
-        std::int64_t drawn = 0;        ///< by the acquire, until the node has accepted the ceiling
+        std::int64_t drawn = 0;    ///< the acquire's largest value, until the node has accepted the ceiling
+        std::uint64_t digest = 0;  ///< of all those values
         std::uint32_t granted_on = 0;  ///< the connection of the last answer, if that was or should be a yes
         bool has_said_no = false;      ///< in its last answer
         bool has_granted = false;      ///< at any time

@@ -123,7 +123,7 @@ class Refiller {
         const Ceiling& ceiling = lease.keys->ceiling;
         if (ceiling.pending() != 0) return ceiling.pending();
         const std::int64_t largest =
-            std::max({counter, lease.highest_ceiling(), lease.keys->presence.prepare_raise()});
+            std::max({counter, lease.ceiling_range().second, lease.keys->presence.prepare_raise()});
         const auto margin = std::chrono::ceil<std::chrono::microseconds>(
             shortest_pause + 2 * std::min<std::chrono::nanoseconds>(elapsed, engine_.options().node_timeout));
         constexpr auto room = static_cast<std::int64_t>(fencing_token_max - (std::uint64_t{1} << 32U));
@@ -143,7 +143,7 @@ class Refiller {
         if (!node.is_up) node.ensure_connected();
         const bool is_first_connect = node.link.number == 0;  // the acquire is still to be sent
         if ((node.is_up || is_first_connect) &&
-            !lease.keys->presence.may_lack(i, node.link.number, lease.highest_ceiling()))
+            !lease.keys->presence.may_lack(i, node.link.number, lease.ceiling_range().first))
             return false;
         return !node.was_hung_at(engine_.now());
     }

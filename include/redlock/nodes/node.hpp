@@ -12,6 +12,7 @@
 #include <memory>
 #include <new>
 #include <optional>
+#include <span>
 #include <string>
 #include <utility>
 
@@ -433,12 +434,9 @@ class Node {
         if (may_have_run && !arrived_by_) arrived_by_ = engine_.now();
         if (may_have_run) until = *arrived_by_ + round.key_lifetime_after(answer, options());
         round.keys->on_answered(index_, until);
-        const bool is_granted = answer.vote == Vote::granted;
-        const bool has_drawn =
-            is_granted && round.command.kind() == Command::Kind::acquire && !answer.values.empty();
-        round.keys->presence.on_answer(
-            index_, link.number, is_granted,
-            has_drawn ? *std::max_element(answer.values.begin(), answer.values.end()) : 0);
+        std::span<const std::int64_t> drawn;
+        if (round.command.kind() == Command::Kind::acquire) drawn = answer.values;
+        round.keys->presence.on_answer(index_, link.number, answer.vote == Vote::granted, drawn);
     }
 
     void note_time(const Round<TimePoint>& round, const Ballot& answer, const Reply& reply) {
