@@ -19,8 +19,7 @@ namespace redlock::test {
 namespace {
 
 // Readers that have joined one lease, and renew it.
-class JoinedRenewal : public testing::Test {
-   protected:
+struct JoinedRenewal : testing::Test {
     static Options for_joining(std::shared_ptr<Observer> observer) {
         Options options = holding_options();
         options.pass_limit = 10s;

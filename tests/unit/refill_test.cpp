@@ -15,8 +15,7 @@ namespace {
 
 // A client with fencing, and the lock that it holds.
 template <std::size_t NodeCount>
-class Refilling : public testing::Test {
-   protected:
+struct Refilling : testing::Test {
     static Options with_fencing() {
         Options options = plain_options();
         options.fencing = true;
