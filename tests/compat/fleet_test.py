@@ -155,6 +155,21 @@ class Fleet(FleetCase):
             self.assertEqual(ask(holder, "extend"), "")
             self.assertEqual(ask(holder, "unlock"), "")
 
+    def test_a_holder_gets_its_key_back_after_an_old_rival_and_hands_over_to_it(self):
+        self.start_nodes(3)
+        holder, rival = self.new_client(), self.old_client()
+        token = int(ask(holder, "wait"))
+        wait_until(lambda: all(query(node, "EXISTS", NAME) == ":1" for node in self.nodes))
+        counter = QUEUE.replace("queue", "fence")
+        for node, other in zip(self.nodes, self.nodes[1:] + self.nodes[:1]):
+            before = int(query(node, "GET", counter))
+            query(node, "DEL", NAME)
+            wait_until(lambda: ask(rival, "try").startswith("contended") and int(query(node, "GET", counter)) > before)
+            wait_until(lambda: ask(holder, "extend") == "" and query(node, "GET", NAME) == query(other, "GET", NAME))
+        self.assertGreater(int(ask(rival, "adopt", ask(holder, "detach"))), token)
+        self.assertEqual(ask(rival, "extend"), "")
+        self.assertEqual(ask(rival, "unlock"), "")
+
     def test_contenders_all_finish_with_tokens_in_order(self):
         tokens = []
 
