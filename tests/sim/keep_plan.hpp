@@ -37,6 +37,9 @@ class KeepPlanner {
    private:
     using Kind = Fault::Kind;
 
+    /// In these, the reconnect delay grows far beyond the ttl.
+    [[nodiscard]] bool has_long_outages() const noexcept { return plan_.seed % 64 == 7; }
+
     void draw_world() {
         constexpr std::array<std::uint32_t, 8> node_counts{3, 3, 3, 3, 3, 3, 4, 5};
         plan_.node_count = random_.one_in(32) ? 7 : node_counts[random_.below(node_counts.size())];
@@ -58,6 +61,7 @@ class KeepPlanner {
         options.node_timeout = random_.spread(milliseconds{10}, plan_.ttl / 60);
         options.connect_timeout = random_.spread(4 * options.node_timeout, milliseconds{2000});
         options.reconnect_max = random_.spread(milliseconds{10}, milliseconds{2000});
+        if (has_long_outages()) options.reconnect_max = 20 * plan_.ttl;
         options.pass_limit = options.node_timeout;
         options.retry.base = plan_.ttl / random_.spread(2, 32);
         options.retry.cap = plan_.ttl / random_.between(1, 2);
@@ -91,6 +95,7 @@ class KeepPlanner {
                               ? random_.spread(Instant{milliseconds{1}}, Instant{plan_.ttl})
                               : random_.between(Instant{plan_.ttl} / 2, Instant{plan_.ttl} * 3 / 2);
             fault.client = static_cast<std::uint32_t>(random_.below(plan_.client_count));
+            if (has_long_outages()) fault.lasts *= 8;
             add_details(fault);
             plan_.faults.push_back(fault);
             end = std::max(end, at + fault.lasts + aftermath_of(fault));
