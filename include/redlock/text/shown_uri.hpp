@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
 #include <string>
 #include <string_view>
 
@@ -23,9 +24,15 @@ class ShownUri {
    public:
     explicit ShownUri(std::string_view uri) : rest_{uri} {}
 
-    /// Suggests a URI for text without a scheme: the text's own host if it is certainly one, or an example.
+    /// Suggests a URI for text without a scheme: the text itself if it is an address or has the form
+    /// host:port, or else an example.
     [[nodiscard]] std::string with_scheme() const {
         const std::string_view host = host_of(rest_);
+        const std::string_view after = rest_.substr(host.size());
+        std::uint64_t port = 0;
+        const bool has_port = after.starts_with(':') && read_number(after.substr(1), port) && port <= 65'535;
+        const bool is_name = !host.empty() && shown(host) == host && port >= 1'024;
+        if (has_port && (is_address(host) || is_name)) return joined({"redis://", rest_});
         if (is_address(host) && rest_.find('@') == std::string_view::npos) return joined({"redis://", host});
         return "redis://host:6379 or unix:///run/redis.sock";
     }
