@@ -90,10 +90,10 @@ struct RetryPolicy {
     double multiplier = 2.0;
     /// Maximum number of attempts per call. 0: as many as fit into LockOptions::wait.
     std::uint32_t max_attempts = 0;
-    /// If set, replaces the fields above. Receives the number of attempts so far and the last failure.
-    /// Returns the delay before the next attempt (0 or less: retry at once), or nothing to give up. It is
-    /// called even if the waiter expects a notice; a notice or the end of the holder's lease cuts the delay
-    /// short.
+    /// If set, replaces `base`, `cap` and `multiplier` as the source of the delays. `max_attempts` still ends
+    /// the call, without asking it. Receives the number of attempts so far and the last failure. Returns the
+    /// delay before the next attempt (0 or less: retry at once), or nothing to give up. It is called even if
+    /// the waiter expects a notice; a notice or the end of the holder's lease cuts the delay short.
     ///
     /// Runs on the thread that called lock(), or wherever the coroutine that awaits async_lock() resumes,
     /// with no mutex held. It may block, and may call the same Redlock, even for the same resource. While it
@@ -108,8 +108,9 @@ struct RetryPolicy {
 
 /// The options of one Redlock and all its locks.
 struct Options {
-    /// How long a round waits for a node's vote. Should be much shorter than the ttl and much longer than a
-    /// round trip. 1 ms to 1 min.
+    /// How long a round waits at least for a node's vote; `quorum_timeout` says when it waits longer. Keep
+    /// the default, which adapts to far nodes. Any other value should be much shorter than the ttl, and at
+    /// least 12 round trips. 1 ms to 1 min.
     std::chrono::milliseconds node_timeout{50};
     /// Fraction of the ttl subtracted from the validity to allow for clock drift. 0.01 covers about 5,000 ppm
     /// on each side (ntpd slews at 500 ppm; chrony's default maxslewrate of 83,333 ppm exceeds it). 0 to 0.5.
@@ -209,6 +210,13 @@ struct Options {
     /// cluster.
     std::string meta_prefix = "redlock-";
 
+    /// A round's *patience*: how long it waits for a quorum to answer. It is never less than `node_timeout`,
+    /// and beyond that never more than a tenth of the ttl. 1 ms to 1 min. If it is not set, the patience is:
+    /// - 1 s for a renewal, and for lock() within its `wait`.
+    /// - For other calls, 12 round trips to the nodes and at most 1 s, if `node_timeout` has its default.
+    /// - Otherwise `node_timeout`.
+    std::optional<std::chrono::milliseconds> quorum_timeout{};
+
     /// Returns the default options. They are shared because a temporary makes g++ 12 warn at -O3.
     [[nodiscard]] static const Options& defaults();
 
@@ -231,8 +239,8 @@ struct LockOptions {
     /// Ends the wait at once when a stop is requested.
     detail::Member<std::stop_token> stop{};
     /// Gives up early if no quorum has answered for this long, counted from the start of the first unanswered
-    /// attempt. That attempt is never cut short. 0: give up after it. Up to 10 years; `forever`: use all of
-    /// `wait`.
+    /// attempt. That attempt gets at least Options::node_timeout. 0: give up after it. Up to 10 years;
+    /// `forever`: use all of `wait`.
     std::chrono::milliseconds wait_unreachable = forever;
     /// The minimum time of holding, counted from acquisition. If you unlock earlier, the keys stay for the
     /// rest of it, so that a short job does not run again on a machine whose clock is behind. 0 to `ttl`. An

@@ -123,8 +123,9 @@ class Failure {
     [[nodiscard]] std::uint32_t attempts() const noexcept { return attempts_; }
     void set_attempts(std::uint32_t attempts) noexcept { attempts_ = attempts; }
 
-    /// Returns the longest remaining ttl that a denying node reported. Empty if no node reported one, as
-    /// after a wait with fencing off, or if the key on some node has no ttl; that node's report then says so.
+    /// For errc::contended: returns how much longer the holder's lease lasts, unless it is extended or
+    /// released. Round it up to seconds for a Retry-After header. Empty if no node reported it, as after a
+    /// wait with fencing off, or if the key on some node has no ttl; that node's report then says so.
     [[nodiscard]] std::optional<std::chrono::milliseconds> holder_remaining() const noexcept {
         return holder_remaining_;
     }
@@ -137,10 +138,13 @@ class Failure {
     [[nodiscard]] bool is_split() const noexcept { return is_split_; }
     void set_split(bool is_split) noexcept { is_split_ = is_split; }
 
+    /// Sets the part of the message that says what to do.
+    void set_advice(std::string advice) noexcept { advice_ = std::move(advice); }
+
     /// Sets the detail of each node report that has none yet.
     void add_details(const std::vector<std::string>& words);
 
-    /// Returns one printable line: the code, the context, and what each node said.
+    /// Returns one printable line: the code, the context, what to do, and what each node said.
     [[nodiscard]] std::string message() const;
 
     /// Converts to the bare code, in error_category().
@@ -156,6 +160,7 @@ class Failure {
     std::uint32_t attempts_ = 0;
     std::optional<std::chrono::milliseconds> holder_remaining_;
     std::string what_;
+    std::string advice_;
     std::vector<NodeReport> nodes_;
 };
 

@@ -26,6 +26,9 @@ int main(int argc, char** argv) {
         // Every fourth is followed by one in which locks must be kept.
         if (!totals.violation && seed % 4 == 0)
             totals = run_many({Plan::first_keep_seed + seed / 4, 1}, Broken::none, depth);
+        // Every sixth is followed by one in which free locks must be granted.
+        if (!totals.violation && seed % 6 == 0)
+            totals = run_many({Plan::first_grant_seed + seed / 6, 1}, Broken::none, depth);
         // Every fifth deep one is followed by one with clusters.
         if (!totals.violation && depth == Depth::streams && seed % 5 == 0)
             totals = run_many({Plan::first_cluster_seed + seed / 5, 1}, Broken::none, depth);

@@ -177,6 +177,8 @@ class SimClient final {
    private:
     template <class Client>
     friend class Keeper;
+    template <class Client>
+    friend class Caller;
 
     /// As long as a call blocks its thread.
     class Blocked {
@@ -435,7 +437,7 @@ class SimClient final {
         calls_.push_back({&call, cancel_at, {}});
         const TimePoint began = engine_.now();
         const auto delayed_before = delayed();
-        const milliseconds attempt_time = claim->timeouts_per_attempt() * plan_.options.node_timeout;
+        const milliseconds attempt_time = claim->rounds_per_attempt() * plan_.patience();
         note("wants ", claim->only_reads() ? "to read " : "", claim->resources.front(),
              claim->resources.size() > 1 ? " and more" : "", " for ", how.ttl);
         std::optional<Result<SimLeasePtr>> awaited;
@@ -460,6 +462,7 @@ class SimClient final {
             check_bound("acquire", began, bound + delayed() - delayed_before);
         }
         if (!result) {
+            last_failure_ = result.error().code();
             if (timeline().is_on() || plan_.has_secrets()) check_text(result.error().message());
             co_return nullptr;
         }
@@ -508,8 +511,7 @@ class SimClient final {
         if (is_over_) co_return nullptr;
         Result<SimLeasePtr>& result = *awaited;
         const std::string token = handed.token.str().substr(0, 6);
-        check_bound("adopt", began,
-                    connected_timeout() + plan_.options.node_timeout + delayed() - delayed_before);
+        check_bound("adopt", began, connected_timeout() + plan_.patience() + delayed() - delayed_before);
         if (!result) {
             note("does not adopt ", token, ": ", to_string(result.error().code()));
             co_return nullptr;
@@ -562,8 +564,7 @@ class SimClient final {
         if (is_over_) co_return false;
         note("shared ", lease->token.str().substr(0, 6), ": ",
              result ? "yes" : to_string(result.error().code()));
-        check_bound("share", began,
-                    connected_timeout() + plan_.options.node_timeout + delayed() - delayed_before);
+        check_bound("share", began, connected_timeout() + plan_.patience() + delayed() - delayed_before);
         if (result) history_.shared(*lease, began_true);
         co_return result.has_value();
     }
@@ -607,7 +608,7 @@ class SimClient final {
 
     /// The bound of a call that finds no connections and waits for them first.
     [[nodiscard]] std::chrono::nanoseconds connected_timeout() const {
-        return plan_.options.connect_timeout + plan_.options.node_timeout;
+        return plan_.options.connect_timeout + plan_.patience();
     }
 
     void check_bound(const char* what, TimePoint began, std::chrono::nanoseconds bound) {
@@ -693,6 +694,7 @@ class SimClient final {
     bool is_crashed_ = false;
     bool is_over_ = false;
     bool has_progressed_ = false;
+    errc last_failure_ = errc::unknown;  ///< of acquire()
 };
 
 }  // namespace redlock::sim

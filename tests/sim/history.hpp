@@ -153,9 +153,11 @@ class History {
         const auto held = std::count_if(tenures_.begin(), tenures_.end(), [](const Tenure& tenure) {
             return tenure.lease->claim->pool && tenure.is_valid();
         });
-        if (static_cast<std::size_t>(held) <= pool.permits || !plan_.is_sound() || is_shortened_late_) return;
+        std::size_t most = pool.permits;  // while clients disagree, the largest number is the limit
+        for (const Plan::Call& call : plan_.calls) most = std::max<std::size_t>(most, call.permits);
+        if (static_cast<std::size_t>(held) <= most || !plan_.is_sound() || is_shortened_late_) return;
         report(Property::few_permits,
-               std::to_string(held) + " of " + std::to_string(pool.permits) + " permits are held");
+               std::to_string(held) + " of " + std::to_string(most) + " permits are held");
     }
 
     void check_exclusion(const Tenure& tenure) {

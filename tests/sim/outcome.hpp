@@ -33,6 +33,11 @@ enum class Property : char {
     few_permits = 'p',      ///< no more permits are held than exist
     kept = 'q',             ///< a renewed lock outlasts the faults of one minority after another
     refilled = 's',         ///< two renewals after such faults, every node has its key
+    granted = 't',          ///< what is free stays idle for only a few round trips while a call waits for it
+    true_reason = 'u',      ///< no call blames healthy nodes
+    whole_wait = 'v',       ///< a call gives up only near the end of its wait
+    never_worse = 'w',      ///< a call with a wait succeeds where a try would
+    order = 'x',            ///< the readers and writers of a process are served in order
     running = 'r',          ///< the simulation terminates
 };
 

@@ -187,15 +187,27 @@ struct Plan {
     static constexpr std::uint64_t first_reader_seed = 3 * first_native_seed;
     /// The range after that has the schedules in which renewed locks must be kept; see KeepPlanner.
     static constexpr std::uint64_t first_keep_seed = 4 * first_native_seed;
+    /// The next has those in which free locks must be granted; see GrantPlanner.
+    static constexpr std::uint64_t first_grant_seed = 5 * first_native_seed;
+    static constexpr Instant warm_up_at = std::chrono::seconds{1};
     static constexpr std::uint32_t nodes_max = 7;
     static constexpr std::uint32_t clients_max = 7;
     static constexpr std::uint32_t working_clients_max = 4;  ///< only a race has more
     static constexpr milliseconds hoard_ttl = std::chrono::minutes{5};
 
-    /// A time in which a minority of the nodes is faulty.
+    /// A time in which nodes are faulty: a minority if locks must be kept, and all if they must be granted.
     struct Outage {
         Instant start;
         Instant end;
+    };
+    /// A call that arrives at its time, whatever became of the earlier ones.
+    struct Call {
+        std::uint32_t client = 0;
+        Instant at{0};
+        milliseconds wait{0};
+        Instant hold{0};
+        bool reads = false;
+        std::uint32_t permits = 0;
     };
     /// What the workers ask for if locks must be kept.
     enum class Kept : std::uint8_t { writers, readers, permits, pairs };
@@ -234,7 +246,8 @@ struct Plan {
     std::uint32_t race_readers = 0;  ///< this many of its clients only read
     std::array<Instant, std::size_t{clients_max} * nodes_max> distances{};  ///< per link; added to `delay`
     std::array<NativeDelete, nodes_max> native_deletes{};
-    std::vector<Outage> outages;  ///< if there are any, renewed locks must be kept
+    std::vector<Call> calls;      ///< if there are any, free locks must be granted
+    std::vector<Outage> outages;  ///< if there are any, but no calls, renewed locks must be kept
     Kept kept = Kept::writers;
     Instant poll_pause{0};  ///< the longest pause of a rival between two calls
 
@@ -250,6 +263,15 @@ struct Plan {
 
     /// Returns how long a holder may need to get its key onto a healthy node that lacks it.
     [[nodiscard]] Instant time_to_spread() const noexcept { return 4 * options.node_timeout; }
+    [[nodiscard]] Instant longest_round_trip() const noexcept {
+        return 2 * *std::max_element(distances.begin(), distances.end()) + 3 * delay;
+    }
+    /// Returns how long a round of a call without a wait may take, however far away the nodes seem.
+    [[nodiscard]] milliseconds patience() const noexcept {
+        const bool adapts = options.node_timeout == Options::defaults().node_timeout;
+        return std::max(options.node_timeout,
+                        options.quorum_timeout.value_or(milliseconds{adapts ? 1000 : 0}));
+    }
     [[nodiscard]] bool has_secrets() const noexcept { return !wiring.password.empty(); }
     /// Returns true if there are no faults, every node votes, and every release notifies.
     [[nodiscard]] bool is_calm() const {
@@ -311,6 +333,8 @@ class Planner {
         draw_slews();
         draw_tight_quarantine();
         plan_.is_slewed_first = Random{plan_.seed, 5001}.chance(50);
+        if (Random random{plan_.seed, 5002}; random.one_in(8))
+            plan_.options.quorum_timeout = random.spread(milliseconds{1}, milliseconds{2000});
         if (plan_.seed / Plan::first_native_seed == 1) draw_native_deletes();
         return std::move(plan_);
     }

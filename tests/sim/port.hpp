@@ -18,6 +18,7 @@ struct Port {
 
     Stage stage = Stage::down;
     ConnectionId connection = no_connection;
+    Instant opened_at{0};
     Instant connect_by{0};
     Instant failed_at{0};
     Instant retry_at{0};
@@ -27,6 +28,7 @@ struct Port {
     /// Connects, and subscribes if a channel is given.
     void open(Network& network, std::uint32_t client, std::uint32_t node, std::string_view channel = {}) {
         stage = Stage::connecting;
+        opened_at = network.now();
         connect_by = network.now() + network.plan().options.connect_timeout;
         connection = network.open(client, node, channel);
     }

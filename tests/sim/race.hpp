@@ -15,10 +15,10 @@ namespace redlock::sim {
 /// A race has to be decided within this many round trips to the farthest node.
 inline constexpr int race_round_trips = 12;
 
-/// Draws one-way distances from 0.1 to 30 ms. Returns their upper bound.
-inline Instant draw_distances(Plan& plan, Random& random) {
+/// Draws one-way distances from 0.1 ms to `most`. Returns their upper bound.
+inline Instant draw_distances(Plan& plan, Random& random, Instant most) {
     constexpr Instant nearest = std::chrono::microseconds{100};
-    const Instant farthest = random.spread(nearest, Instant{milliseconds{30}});
+    const Instant farthest = random.spread(nearest, most);
     const std::uint64_t layout = random.below(3);
     for (std::uint32_t c = 0; c < plan.client_count; ++c) {
         for (std::uint32_t n = 0; n < plan.node_count; ++n) {
@@ -40,10 +40,13 @@ inline Instant draw_distances(Plan& plan, Random& random) {
     plan.node_count = static_cast<std::uint32_t>(random.between(2, Plan::nodes_max));
     plan.client_count = static_cast<std::uint32_t>(random.between(2, Plan::clients_max));
     plan.wiring.nodes.resize(plan.node_count);
-    const Instant farthest = draw_distances(plan, random);
+    const bool has_defaults = seed / Plan::first_native_seed == 5;
+    const Instant farthest = draw_distances(plan, random, milliseconds{has_defaults ? 40 : 30});
     plan.delay = farthest / 16;  // the jitter
-    plan.options.node_timeout =
-        std::chrono::ceil<milliseconds>(race_round_trips * 2 * (farthest + plan.delay));
+    if (!has_defaults) {
+        plan.options.node_timeout =
+            std::chrono::ceil<milliseconds>(race_round_trips * 2 * (farthest + plan.delay));
+    }
     plan.options.fencing = random.chance(70);
     plan.ttl = plan.ttl_max = std::chrono::minutes{1};
     plan.loads_scripts = true;

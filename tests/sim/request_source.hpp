@@ -152,7 +152,11 @@ class RequestSource {
             case 2: return bytes(detail::vacancies_command(pool));
             case 3:
                 return bytes(detail::permit_enlist_command(pool, draw_waiter(), draw_since(), draw_ttl()));
-            default: return bytes(detail::permit_delist_command(pool, draw_waiter(), random_.chance(70)));
+            default:
+                if (random_.one_in(3))
+                    return bytes(
+                        detail::pass_notice_command(pool, draw_waiter(), draw_since(), random_.below(3)));
+                return bytes(detail::permit_delist_command(pool, draw_waiter(), random_.chance(70)));
         }
     }
 

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "sim/deep/planner.hpp"
+#include "sim/grant_plan.hpp"
 #include "sim/keep_plan.hpp"
 #include "sim/plan.hpp"
 #include "sim/race.hpp"
@@ -18,6 +19,8 @@ namespace redlock::sim {
 
 Plan plan_of(std::uint64_t seed, Broken broken, Depth depth) {
     if (seed / Plan::first_native_seed == 4 && broken == Broken::none) return KeepPlanner{seed, depth}.draw();
+    if (seed / Plan::first_native_seed == 5 && broken == Broken::none)
+        return GrantPlanner{seed, depth}.draw();
     Plan plan = Planner{seed, broken}.draw();
     return depth == Depth::streams ? deep::Planner{std::move(plan)}.draw() : plan;
 }
@@ -57,12 +60,17 @@ Plan Shrinker::shrink() {
     bool is_smaller = true;
     while (is_smaller) {
         is_smaller = drop_faults();
+        for (std::size_t i = plan_.calls.size(); i-- > 0 && plan_.calls.size() > 1;) {
+            is_smaller |= try_with(
+                [=](Plan& plan) { plan.calls.erase(plan.calls.begin() + static_cast<std::ptrdiff_t>(i)); });
+        }
         for (std::uint32_t c = 0; c < plan_.client_count; ++c) {
             is_smaller |= plan_.worker_count[c] > 0 && try_with([=](Plan& plan) { --plan.worker_count[c]; });
         }
         is_smaller |= plan_.operation_count > 1 && try_with([](Plan& plan) { --plan.operation_count; });
         is_smaller |= plan_.tail_percent > 0 && try_with([](Plan& plan) { plan.tail_percent = 0; });
-        is_smaller |= plan_.options.notify && try_with([](Plan& plan) { plan.options.notify = false; });
+        is_smaller |= plan_.options.notify && plan_.calls.empty() &&
+                      try_with([](Plan& plan) { plan.options.notify = false; });
         is_smaller |= has_drift() && try_with([](Plan& plan) {
                           plan.node_ppm.fill(0);
                           plan.client_ppm.fill(0);

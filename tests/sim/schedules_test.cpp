@@ -177,6 +177,24 @@ TEST(KeepSchedule, R52_a_node_that_is_ahead_for_only_one_resource_is_refilled) {
     EXPECT_FALSE(totals.violation) << story_of(totals, Broken::none);
 }
 
+// Free locks, readings and permits are granted at any distance and under any load (R54 to R56).
+class GrantSchedules : public testing::TestWithParam<Part> {};
+
+TEST_P(GrantSchedules, none_violates_a_property) {
+    const auto [depth, offset, count] = GetParam();
+    const Totals totals = run_many({Plan::first_grant_seed + offset, count}, Broken::none, depth);
+    EXPECT_FALSE(totals.violation) << story_of(totals, Broken::none, depth);
+    EXPECT_GT(totals.acquired, 4 * totals.schedules)
+        << "the schedules acquired too few locks to prove anything";
+}
+
+INSTANTIATE_TEST_SUITE_P(First, GrantSchedules,
+                         testing::Values(Part{Depth::messages, 0, 300}, Part{Depth::streams, 0, 60}),
+                         name_of_part);
+INSTANTIATE_TEST_SUITE_P(Slow, GrantSchedules,
+                         testing::Values(Part{Depth::messages, 300, 2700}, Part{Depth::streams, 60, 540}),
+                         name_of_part);
+
 // Runs one part of the 2 million schedules and reports progress. The seeds differ in every run. To repeat a
 // run, set REDLOCK_SIM_SEED to its first seed.
 void run_long(std::uint64_t part, std::uint64_t count, Depth depth, std::uint64_t base = 0) {
@@ -223,6 +241,15 @@ TEST_P(KeepSchedulesLong, none_of_250000_and_7500_deep_violates_a_property) {
 }
 
 INSTANTIATE_TEST_SUITE_P(Part, KeepSchedulesLong, testing::Range(std::uint64_t{0}, std::uint64_t{4}));
+
+class GrantSchedulesLong : public testing::TestWithParam<std::uint64_t> {};
+
+TEST_P(GrantSchedulesLong, none_of_250000_and_7500_deep_violates_a_property) {
+    run_long(GetParam(), 250'000, Depth::messages, Plan::first_grant_seed);
+    run_long(GetParam(), 7500, Depth::streams, Plan::first_grant_seed);
+}
+
+INSTANTIATE_TEST_SUITE_P(Part, GrantSchedulesLong, testing::Range(std::uint64_t{0}, std::uint64_t{4}));
 
 TEST(ClusterSchedulesLong, none_of_20000_violates_a_property) {
     run_long(0, 20'000, Depth::streams, Plan::first_cluster_seed);

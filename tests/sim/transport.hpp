@@ -201,6 +201,7 @@ class SimTransport {
         switch (message.kind) {
             case Message::Kind::welcome: {
                 port.info = message.info;
+                port.info.round_trip = network_.now() - port.opened_at;
                 const bool must_kill = port.previous != no_connection && !port.info.run_id.empty() &&
                                        port.info.run_id == port.previous_run_id;
                 if (!must_kill) return come_up(node, events);

@@ -12,8 +12,10 @@
 #include <string>
 #include <utility>
 
+#include "sim/caller.hpp"
 #include "sim/client.hpp"
 #include "sim/events.hpp"
+#include "sim/grants.hpp"
 #include "sim/handovers.hpp"
 #include "sim/history.hpp"
 #include "sim/keeper.hpp"
@@ -44,7 +46,7 @@ class World {
     World& operator=(const World&) = delete;
 
     Outcome run() {
-        plan_.race_at ? race() : plan_.outages.empty() ? work() : keep();
+        plan_.race_at ? race() : !plan_.calls.empty() ? grant() : plan_.outages.empty() ? work() : keep();
         outcome_.violation = history_.violation();
         outcome_.acquired = history_.acquired_count();
         outcome_.kept = kept_.count();
@@ -103,6 +105,13 @@ class World {
         live_with_faults();
         if (!history_.violation()) settle();
         if (!history_.violation()) check_orphans();
+    }
+
+    void grant() {
+        plan_faults();
+        for (Client& client : clients_) callers_.emplace_back(client, grants_).start();
+        live_with_faults();
+        if (!history_.violation()) grants_.check();
     }
 
     void race() {
@@ -427,6 +436,8 @@ class World {
     HandOvers handovers_;
     KeptLocks kept_{plan_, now_, history_};
     std::deque<Keeper<Client>> keepers_;
+    Grants grants_{plan_, history_};
+    std::deque<Caller<Client>> callers_;
     std::deque<Client> clients_;
     Outcome outcome_;
 };

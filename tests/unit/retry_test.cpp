@@ -107,9 +107,9 @@ TEST(Retry, R8_a_call_never_goes_on_past_its_wait) {
     world.jitter = 255;
     for (std::size_t i = 0; i < 3; ++i) world.hang(i);
     const auto before = world.clock.now();
-    const auto lock = locks.lock("name", {.ttl = 10s, .wait = 1s});
+    const auto lock = locks.lock("name", {.ttl = 10s, .wait = 2s});
     ASSERT_FALSE(lock);
-    EXPECT_LE(world.clock.now() - before, 1s);
+    EXPECT_LE(world.clock.now() - before, 2s);
     EXPECT_EQ(lock.error().attempts(), 2U) << "the time that is left is used for one more attempt";
 }
 

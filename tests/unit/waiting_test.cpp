@@ -399,7 +399,7 @@ TEST_F(Rivals, R8_get_no_extra_time_if_this_process_stalls) {
     again = client.start_lock("name", {.wait = forever});
     const auto released = world.clock.now();
     while (world.handed_to(0, "enlist").empty()) client.pass(1ms);
-    EXPECT_LE(world.clock.now() - released, plain_options().node_timeout + 5ms);
+    EXPECT_LE(world.clock.now() - released, 12 * (round_trip + 1ms) + 5ms) << "at most a round time";
     client.pass(3ms);
     world.clock.advance(2s);
     client.pass(500ms);

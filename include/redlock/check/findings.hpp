@@ -16,6 +16,7 @@
 #include "redlock/check/missing_rights.hpp"
 #include "redlock/check/questions.hpp"
 #include "redlock/check/remedies.hpp"
+#include "redlock/core/patience.hpp"
 #include "redlock/nodes/clock_watch.hpp"
 #include "redlock/nodes/eligibility.hpp"
 #include "redlock/nodes/transport.hpp"
@@ -383,7 +384,7 @@ class NodeExamination {
     // ---- time --------------------------------------------------------------------------------------
 
     void examine_latency() {
-        const std::chrono::microseconds limit = options_.node_timeout;
+        const std::chrono::nanoseconds limit = Patience{}.round_time(facts_.round_trip, options_);
         if (facts_.latency <= limit / 2) return;
         const bool is_late = facts_.latency >= limit;
         found(is_late ? Severity::error : Severity::warning, Code::slow,

@@ -92,7 +92,7 @@ inline void conclude(Inspection& inspection) {
     return inspection;
 }
 
-/// Asks all nodes about a resource, and waits up to node_timeout for every answer.
+/// Asks all nodes about a resource, and waits for every answer.
 template <class Engine>
 Task<Inspection> gather_inspection(Engine& engine, const RoundFactory<Engine>& rounds, std::string resource) {
     const auto connect_by = engine.now() + engine.options().connect_timeout;

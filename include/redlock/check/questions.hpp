@@ -160,6 +160,7 @@ struct NodeFacts {
     std::string write_refusal{};         ///< why the node refuses writes; empty if it accepts them
     bool is_write_unknown = false;       ///< true if the user may not write to the probed key
     std::chrono::microseconds latency{0};
+    std::chrono::nanoseconds round_trip{0};  ///< its best recent one
     std::optional<std::chrono::microseconds> clock_offset{};
     std::optional<std::chrono::microseconds> jump{};
     std::chrono::nanoseconds jump_age{0};

@@ -69,8 +69,7 @@ class Survey {
             if (answers_.size() % batch == 0) {
                 // A hung node must not use up the time of the others.
                 const RoundPtr end_of_batch = answers_.back();
-                const TimePoint batch_until =
-                    engine_.now() + std::chrono::nanoseconds{options().node_timeout};
+                const TimePoint batch_until = engine_.now() + engine_.deadlines().round_time();
                 if ((until_ - batch_until).count() > 0) end_of_batch->deadline = batch_until;
                 co_await engine_.verdict_of(end_of_batch, nullptr);
                 note_absent(end_of_batch);
@@ -249,6 +248,7 @@ class Survey {
         add_write_refusal(i, facts);
         const Ballot& time = time_->ballots[i];
         facts.latency = std::min({contact_->ballots[i].latency, time.latency, last_->ballots[i].latency});
+        facts.round_trip = engine_.nodes()[i].round_trip.best();
         if (time.vote == Vote::granted && !time.values.empty()) {
             const std::chrono::microseconds ahead{time.values.front() - wall_us_};
             facts.clock_offset = ahead - time.latency / 2;

@@ -96,14 +96,15 @@ class Adoption {
     }
 
     [[nodiscard]] RoundPtr round_for(const Request& request) const {
-        if (request.takes_fences) return rounds_.adopt(request.claim, request.token);
+        if (request.takes_fences) return rounds_.adopt(request.claim, request.token, request.ttl);
         return rounds_.extend_adopted(request.claim, request.token, request.ttl, request.fences);
     }
 
     [[nodiscard]] Failure failure_of(const Request& request, Verdict verdict) const {
         if (verdict == Verdict::cancelled) return Failure{errc::cancelled, describe(request.claim)};
         const Round<TimePoint>& round = *request.round;
-        return unconfirmed(request.claim, round.tally, engine_.nodes().reports(round.ballots));
+        return advised(engine_, round,
+                       unconfirmed(request.claim, round.tally, engine_.nodes().reports(round.ballots)));
     }
 
     /// Returns numbers above all that the nodes gave. Other clients may adopt the same token, so a number

@@ -54,9 +54,9 @@ class Algorithm {
         const Verdict admitted = co_await slot;
         if (admitted != Verdict::success) co_return not_admitted(*claim, admitted);
         const TimePoint now = engine_.now();
-        Timing timing{now + claim->timeouts_per_attempt() * engine_.options().node_timeout,
-                      now + engine_.options().connect_timeout};
         const Attempt attempt{.ttl = ttl, .is_last = true};
+        Timing timing{now + claim->rounds_per_attempt() * engine_.deadlines().limit(attempt.patience()),
+                      now + engine_.options().connect_timeout};
         Result<LeasePtr> result = co_await source.acquire(std::move(claim), attempt, timing, call);
         if (!result && result.error() == errc::contended && is_in_holders_way(now)) {
             slot.free();
@@ -78,8 +78,11 @@ class Algorithm {
         if (verdict == Verdict::deferred) {  // nothing was sent: connect, then restart the clock
             verdict = co_await engine_.connections_until(timing.connect_by, call);
             if (verdict == Verdict::cancelled) co_return failed_attempt(errc::cancelled, *claim, *round);
-            timing.latest = timing.latest + (engine_.now() - round->started);
             timing.connect_by = engine_.now();
+            if (!attempt.has_own_time) timing.latest = timing.latest + (timing.connect_by - round->started);
+            // The logins have measured how far away the nodes are.
+            const auto least = claim->awaited().rounds_per_attempt() * round_time(attempt);
+            timing.latest = last_of(timing.latest, timing.connect_by + least);
             attempt.arbiter.reset();
             round = rounds_.acquire(*claim, token, attempt, timing);
             verdict = co_await engine_.verdict_of(round, call);
@@ -141,7 +144,11 @@ class Algorithm {
         auto slot = engine_.holder_slot(call, lease->valid_until());
         if (co_await slot == Verdict::cancelled) co_return Failure{errc::cancelled, describe(*lease->claim)};
         const TimePoint asked = engine_.now();
-        Extension<TimePoint> extension{ttl, asked, rounds_.end_of(asked)};
+        const Patience patience{ttl ? *ttl : lease->renewal->ttl, /*has_own_time=*/!ttl};
+        Extension<TimePoint> extension{.requested_ttl = ttl,
+                                       .requested_at = asked,
+                                       .deadline = rounds_.end_of(asked, patience),
+                                       .patience = patience};
         ExtensionStart start = lease->begin_extension(extension, asked, options);
         if (start == ExtensionStart::busy) start = co_await wait_for_turn(*lease, extension);
         if (start != ExtensionStart::begun) co_return unsent(start, *lease);
@@ -154,8 +161,7 @@ class Algorithm {
         Verdict verdict = co_await engine_.verdict_of(round, call);
         if (verdict == Verdict::deferred) {
             co_await engine_.connections_until(first_of(connect_by, extension.valid_until), call);
-            const TimePoint latest = extension.deadline + (engine_.now() - round->started);
-            extension.deadline = first_of(latest, rounds_.end_of(connect_by));
+            extension.deadline = rounds_.end_of(first_of(engine_.now(), connect_by), patience);
             if (lease->remaining(engine_.now()).count() > 0) {
                 round = rounds_.extend(*lease, extension);
                 verdict = co_await engine_.verdict_of(round, call);
@@ -180,8 +186,9 @@ class Algorithm {
     /// it.
     Task<bool> raise(LeasePtr lease, std::int64_t number) {
         const TimePoint asked = engine_.now();
-        Extension<TimePoint> turn{
-            .requested_ttl = std::nullopt, .deadline = rounds_.end_of(asked), .only_takes_turn = true};
+        Extension<TimePoint> turn{.requested_ttl = std::nullopt,
+                                  .deadline = rounds_.end_of(asked, rounds_.patience_for(*lease)),
+                                  .only_takes_turn = true};
         ExtensionStart start = lease->begin_extension(turn, asked, engine_.options());
         if (start == ExtensionStart::busy) start = co_await wait_for_turn(*lease, turn);
         if (start != ExtensionStart::begun) co_return false;
@@ -239,6 +246,9 @@ class Algorithm {
 
         const RoundPtr round = rounds_.release(*lease);
         round->if_unconnected = if_unconnected;
+        // A destructor waits neither for connections, nor for longer than node_timeout.
+        if (if_unconnected == IfUnconnected::send)
+            round->deadline = round->started + engine_.options().node_timeout;
         round->waits_for_denial = true;
         // A named variable, because g++ 12 destroys some temporaries of a co_await twice.
         const auto then = [this, lease] { engine_.upcalls().on_lease_ended(*lease); };
@@ -259,7 +269,7 @@ class Algorithm {
                 if (ballot.vote == Vote::granted && !ballot.values.empty()) has_notified = true;
             }
             if (verdict != Verdict::success)
-                result = unconfirmed(*lease->claim, round->tally, reports(*round));
+                result = advised(engine_, *round, unconfirmed(*lease->claim, round->tally, reports(*round)));
         }
         if (reporter()) reporter()->on_unlocked(*lease, began, result);
         if (has_notified || result) engine_.upcalls().on_release_answered(*lease, has_notified);
@@ -314,6 +324,10 @@ class Algorithm {
 
     // ---- helpers of acquire() ----------------------------------------------------------------------
 
+    [[nodiscard]] std::chrono::nanoseconds round_time(const Attempt& attempt) const noexcept {
+        return engine_.deadlines().round_time(attempt.patience());
+    }
+
     /// Continues after a denied round that named no holder, until we have the lock, a quorum names one
     /// holder, or that round's deadline has passed (R39).
     Task<Result<LeasePtr>> break_tie(ClaimPtr claim, Attempt attempt, RoundPtr round, Call* call) {
@@ -324,7 +338,10 @@ class Algorithm {
         if (round->tally.granted() > 0) failure.set_split(true);  // a plain SET names no holder
         TieBreak tie{engine_.size()};
         attempt.is_tie_break = true;
+        const auto known_time = round_time(attempt);
         while (!names_holder(round->ballots)) {
+            if (!attempt.has_own_time && round_time(attempt) > known_time)  // a far node has logged in
+                timing.latest = last_of(timing.latest, began + round_time(attempt));
             tie.note(round->ballots);
             // All resources have the same arbiter here, because lists of resources may overlap.
             const auto arbiter = engine_.nodes().arbiter_for({}, tie.blocked());
@@ -364,7 +381,7 @@ class Algorithm {
     /// never gets it back. If an earlier try has just had such a key, a failed one ends with a pause (R12).
     [[nodiscard]] bool is_in_holders_way(TimePoint began) const {
         const std::optional<TimePoint>& undone_at = engine_.nodes().undone_at();
-        return undone_at && !has_passed(*undone_at + engine_.options().node_timeout, began);
+        return undone_at && !has_passed(*undone_at + engine_.deadlines().round_time(), began);
     }
 
     /// Returns why an attempt failed.
@@ -375,7 +392,7 @@ class Algorithm {
 
     [[nodiscard]] Failure failed_attempt(errc reason, const Claim& claim,
                                          const Round<TimePoint>& round) const {
-        return attempt_failure(reason, claim, round.ballots, reports(round));
+        return advised(engine_, round, attempt_failure(reason, claim, round.ballots, reports(round)));
     }
 
     // ---- helpers of extend() -----------------------------------------------------------------------
@@ -419,7 +436,8 @@ class Algorithm {
 
     [[nodiscard]] Failure failure_of(errc reason, const Lease<TimePoint>& lease,
                                      const Round<TimePoint>& round, const char* what = "") const {
-        return Failure{reason, joined({describe(*lease.claim), what}), reports(round)};
+        return advised(engine_, round,
+                       Failure{reason, joined({describe(*lease.claim), what}), reports(round)});
     }
 
     // ---- helpers of release() ----------------------------------------------------------------------

@@ -51,6 +51,24 @@ inline constexpr std::string_view readers_suffix = "redlock-readers";
     return joined({name, "/", number});
 }
 
+/// Says which claims ask for the same thing. Readers, writers and each number of permits differ.
+struct ClaimName {
+    std::vector<std::string> resources;
+    std::string modes;
+    std::size_t permits = 0;
+};
+
+/// Orders such names, claims, and anything else with the same fields.
+struct ByClaimName {
+    using is_transparent = void;  // NOLINT(readability-identifier-naming)
+
+    template <class A, class B>
+    bool operator()(const A& a, const B& b) const noexcept {
+        if (a.permits != b.permits) return a.permits < b.permits;
+        return a.modes != b.modes ? a.modes < b.modes : a.resources < b.resources;
+    }
+};
+
 /// The resources that one call locks, and the suffixes of their fencing counters and queues. The suffixes
 /// are views of the Options.
 struct Claim final : Counted {
@@ -71,6 +89,7 @@ struct Claim final : Counted {
     Ref<const Claim> pool{};  ///< set if the resource is a permit
     std::size_t permit = 0;   ///< its number
 
+    [[nodiscard]] ClaimName name() const { return {resources, modes, permits}; }
     [[nodiscard]] bool has_readers() const noexcept { return !modes.empty(); }
     [[nodiscard]] bool only_reads() const noexcept {
         return has_readers() && modes.find('0') == std::string::npos;
@@ -79,9 +98,9 @@ struct Claim final : Counted {
     [[nodiscard]] bool is_joinable() const noexcept { return only_reads() && at_least.count() == 0; }
     /// Returns true if the next call of this process may take the lease over (R38).
     [[nodiscard]] bool is_passable() const noexcept { return !has_readers() && !pool; }
-    /// Returns how many node_timeouts an attempt may take. One for a permit asks, looks for another and asks
-    /// again.
-    [[nodiscard]] int timeouts_per_attempt() const noexcept { return permits > 1 ? 3 : 1; }
+    /// Returns the time for how many rounds an attempt gets. One for a permit asks, looks for another and
+    /// asks again.
+    [[nodiscard]] int rounds_per_attempt() const noexcept { return permits > 1 ? 3 : 1; }
     /// Returns the claim that its waiters queue for.
     [[nodiscard]] const Claim& awaited() const noexcept { return pool ? *pool : *this; }
     [[nodiscard]] bool is_fenced() const noexcept { return !fence_suffix.empty(); }

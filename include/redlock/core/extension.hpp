@@ -50,6 +50,7 @@ struct Extension {
     TimePoint deadline{};
     Ref<Suspended<TimePoint>> in_queue{};  ///< null unless it had to wait for its turn
     bool only_takes_turn = false;          ///< for a share() or a raise, which leave the validity as it is
+    Patience patience{};
 
     // begin_extension() sets the rest.
     std::chrono::milliseconds ttl{};

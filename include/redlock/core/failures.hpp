@@ -71,10 +71,19 @@ namespace redlock { inline namespace v0_3 { namespace detail {
     return failure;
 }
 
-/// Reports an asynchronous call that was never sent; see Admission.
-[[nodiscard]] inline Failure not_admitted(const Claim& claim, Verdict verdict) {
+/// Adds what to do if the nodes were too slow for the round.
+template <class Engine>
+[[nodiscard]] Failure advised(Engine& engine, const Round<typename Engine::TimePoint>& round,
+                              Failure failure) {
+    failure.set_advice(engine.deadlines().advice_on(round));
+    return failure;
+}
+
+/// Reports an asynchronous call that was never sent; see Admission. If the nodes answer the calls ahead of
+/// it, they are not to blame.
+[[nodiscard]] inline Failure not_admitted(const Claim& claim, Verdict verdict, bool nodes_answer = false) {
     if (verdict == Verdict::cancelled) return Failure{errc::cancelled, describe(claim)};
-    return Failure{errc::unreachable,
+    return Failure{nodes_answer ? errc::too_slow : errc::unreachable,
                    joined({"too many concurrent calls; no request was sent for ", describe(claim)})};
 }
 

@@ -23,6 +23,7 @@ struct RoundSummary final : Counted {
     explicit RoundSummary(std::size_t node_count) : ballots(node_count) {}
 
     Ballots ballots;
+    std::chrono::milliseconds ttl{0};   ///< what the round asked for
     std::chrono::nanoseconds drift{0};  ///< how far the clocks may differ by the end of the lease
     std::chrono::nanoseconds took{0};   ///< how long the acquisition took
 };

@@ -123,12 +123,12 @@ end)";
 /// "number resource" on that channel. If that is a reader, so are all readers before the first writer. If the
 /// resource `is_read`, only those are. It skips waiters whose channel has no subscriber. A client that lacks
 /// the permissions notifies nobody. Returns 1 if it notified anyone, then a notified writer and the queue's
-/// PTTL.
+/// PTTL. With `skipped`, that many waiters at the front do not count.
 inline constexpr std::string_view notify_next = R"(
-local function notify_next(queue, resource, is_read)
+local function notify_next(queue, resource, is_read, skipped)
   local left = redis.pcall('PTTL', queue)
   if type(left) ~= 'number' or left < 0 then return end
-  local at, notified = 0, nil
+  local at, notified = skipped or 0, nil
   for _ = 1, 100 do
     local first = redis.pcall('ZRANGE', queue, at, at)
     if first.err or not first[1] then break end

@@ -4,23 +4,24 @@
 #pragma once
 
 #include <algorithm>
-#include <array>
-#include <atomic>
 #include <chrono>
 #include <cstddef>
+#include <map>
 #include <optional>
 #include <utility>
 #include <vector>
 
 #include "redlock/core/algorithm.hpp"
 #include "redlock/core/failures.hpp"
+#include "redlock/core/pools.hpp"
 #include "redlock/core/round.hpp"
+#include "redlock/core/round_factory.hpp"
 #include "redlock/core/tie_break.hpp"
 #include "redlock/core/vacancies.hpp"
 #include "redlock/result.hpp"
 #include "redlock/support/ref.hpp"
+#include "redlock/support/scope_exit.hpp"
 #include "redlock/task.hpp"
-#include "redlock/text/hash.hpp"
 
 namespace redlock { inline namespace v0_3 { namespace detail {
 
@@ -39,25 +40,30 @@ template <class Engine>
 class Permits {
    public:
     using TimePoint = typename Engine::TimePoint;
+    using RoundPtr = Ref<Round<TimePoint>>;
     using LeasePtr = Ref<Lease<TimePoint>>;
 
-    Permits(Engine& engine, Algorithm<Engine>& algorithm) : engine_{engine}, algorithm_{algorithm} {}
+    Permits(Engine& engine, RoundFactory<Engine>& rounds, Algorithm<Engine>& algorithm, Pools& pools)
+        : engine_{engine}, rounds_{rounds}, algorithm_{algorithm}, pools_{pools} {}
 
     /// Makes one attempt, like Algorithm::acquire(). If the first permit is held, it asks which are free, and
     /// tries those.
     Task<Result<LeasePtr>> acquire(Ref<const Claim> pool, Attempt attempt, AttemptTiming<TimePoint>& timing,
-                                   Call* call) {
+                                   Call* call, RoundPtr* failed_round = nullptr) {
+        const Pools::Visit visit{pools_, *pool};
         const bool is_last = std::exchange(attempt.is_last, attempt.is_last && pool->permits == 1);
-        std::size_t permit = first_choice(*pool, attempt);
-        Ref<Round<TimePoint>> failed;
-        Result<LeasePtr> result =
-            co_await algorithm_.acquire(permit_claim(pool, permit), attempt, timing, call, &failed);
+        const Pools::Choice first =
+            pools_.choose(*pool, attempt.permit, random_fraction(engine_.transport()));
+        std::size_t permit = first.permit;
+        RoundPtr failed;
+        Result<LeasePtr> result = co_await ask_for(pool, permit, attempt, timing, call, failed);
+        if (result && first.is_blind) pools_.note_vacancies(*pool, Ballots{});  // others may be free too
+        if (failed_round != nullptr) *failed_round = failed;
         if (result || result.error() != errc::contended || pool->permits == 1) co_return result;
 
         const TimePoint now = engine_.now();
-        const auto node_timeout = engine_.options().node_timeout;
-        AttemptTiming<TimePoint> rest{
-            first_of(timing.latest, now + (pool->timeouts_per_attempt() * node_timeout - timing.took)), now};
+        const auto whole = pool->rounds_per_attempt() * engine_.deadlines().limit(attempt.patience());
+        AttemptTiming<TimePoint> rest{first_of(timing.latest, now + (whole - timing.took)), now};
         Failure failure = all_held(*pool, result.error());
         std::vector<bool> taken(pool->permits);
         std::vector<std::size_t> split;  // the permits that all contenders may have given up
@@ -68,22 +74,22 @@ class Permits {
             if (is_last && !taken[permit]) split.push_back(permit);
             std::erase_if(split, [&](std::size_t each) { return taken[each]; });
 
-            const auto round = engine_.make_round(vacancies_command(*pool), engine_.now(),
-                                                  first_of(rest.latest, engine_.now() + node_timeout));
-            const Verdict verdict = co_await engine_.verdict_of(round, call);
-            if (verdict == Verdict::cancelled) co_return failure_of(errc::cancelled, *pool, *round);
-            if (has_passed(rest.latest, engine_.now())) break;
-            if (verdict != Verdict::success) co_return failure_of(errc::unreachable, *pool, *round);
-            const auto left = time_to_vacancy(round->ballots, pool->permits, longest_ttl);
-            if (left < longest_ttl) failure.set_holder_remaining(left);
-            Candidates found = candidates_of(round->ballots, taken);
+            const auto answered = make_ref<Suspended<TimePoint>>(rest.latest);
+            const Ref<const Look> look = join_look(pool, attempt.patience(), answered);
+            const Verdict verdict = co_await engine_.suspend(answered, call);
+            const Round<TimePoint>& round = *look->round;
+            if (verdict == Verdict::cancelled) co_return failure_of(errc::cancelled, *pool, round);
+            if (verdict != Verdict::success || has_passed(rest.latest, engine_.now())) break;
+            if (round.verdict != Verdict::success) co_return failure_of(errc::unreachable, *pool, round);
+            if (look->free_in < longest_ttl) failure.set_holder_remaining(look->free_in);
+            Candidates found = candidates_of(round.ballots, taken);
             if (found.permits.empty() || (found.are_doubtful && ++doubts > tries_max)) found = {split, true};
             if (found.permits.empty()) break;
 
             // Contenders first spread over the free permits. If they keep meeting, a tie-break decides.
-            permit = found.permits[random_below(found.permits.size())];
+            permit = pools_.choose_among(*pool, found.permits, random_fraction(engine_.transport()));
             attempt.is_last = is_last && (found.permits.size() == 1 || found.are_doubtful || tries > 0);
-            result = co_await algorithm_.acquire(permit_claim(pool, permit), attempt, rest, call, &failed);
+            result = co_await ask_for(pool, permit, attempt, rest, call, failed);
             if (result || result.error() == errc::cancelled) co_return result;
             // A round that was cut short says nothing about the nodes.
             if (result.error() != errc::contended && !has_passed(rest.latest, engine_.now()))
@@ -92,31 +98,60 @@ class Permits {
         co_return failure;
     }
 
-    /// The next attempt for this permit's pool asks for it first.
-    void on_released(const Claim& permit) noexcept { hint_of(*permit.pool) = permit.permit + 1; }
-
    private:
+    /// Asks the nodes which permits are free. That costs them a command per permit, so all calls that need
+    /// the answer meanwhile share it.
+    struct Look final : Counted {
+        RoundPtr round;
+        std::chrono::milliseconds free_in{0};
+        std::vector<Ref<Suspended<TimePoint>>> calls;
+    };
+
     /// Limits the doubtful permits that an attempt tries, and all its tries if it can wait in the queue
     /// instead.
     static constexpr unsigned tries_max = 3;
 
-    [[nodiscard]] std::size_t first_choice(const Claim& pool, const Attempt& attempt) {
-        if (attempt.permit && *attempt.permit < pool.permits) return *attempt.permit;
-        const std::size_t hint = hint_of(pool).exchange(0);
-        return hint != 0 && hint <= pool.permits ? hint - 1 : random_below(pool.permits);
+    /// Asks for a permit that Pools has chosen. It stays in use only if it is granted.
+    Task<Result<LeasePtr>> ask_for(const Ref<const Claim>& pool, std::size_t permit, const Attempt& attempt,
+                                   AttemptTiming<TimePoint>& timing, Call* call, RoundPtr& failed) {
+        std::optional<errc> reason = errc::unknown;  // stays if memory runs out
+        const ScopeExit give_back{[&] {
+            if (reason) pools_.give_back(*pool, permit, reason == errc::contended);
+        }};
+        Result<LeasePtr> result =
+            co_await algorithm_.acquire(permit_claim(pool, permit), attempt, timing, call, &failed);
+        reason = result ? std::nullopt : std::optional{result.error().code()};
+        co_return result;
     }
 
-    [[nodiscard]] std::size_t random_below(std::size_t count) const {
-        return static_cast<std::size_t>(random_fraction(engine_.transport()) * static_cast<double>(count));
+    /// Returns the look that is in progress, or else a new one. It resumes `answered` when it ends.
+    [[nodiscard]] Ref<Look> join_look(const Ref<const Claim>& pool, Patience patience,
+                                      const Ref<Suspended<TimePoint>>& answered) {
+        auto entry = looks_.find(*pool);
+        if (entry == looks_.end() || !entry->second->round->continuation) {  // the latter: memory ran out
+            const auto look = make_ref<Look>();
+            look->round = rounds_.patient_round(vacancies_command(*pool), patience);
+            start_detached(finish_look(pool, look), [](const Task<>& /*ended*/) {});
+            entry = looks_.insert_or_assign(pool->name(), look).first;
+        }
+        entry->second->calls.push_back(answered);
+        return entry->second;
     }
 
-    /// Pools may share a hint, which then costs them a round trip.
-    [[nodiscard]] std::atomic<std::size_t>& hint_of(const Claim& pool) noexcept {
-        return hints_[hash_of(pool.resources.front()) % hints_.size()];
+    Task<> finish_look(Ref<const Claim> pool, Ref<Look> look) {
+        const Verdict verdict = co_await engine_.verdict_of(look->round, nullptr);
+        const auto entry = looks_.find(*pool);
+        if (entry != looks_.end() && entry->second == look) looks_.erase(entry);
+        if (verdict == Verdict::success) {
+            pools_.note_vacancies(*pool, look->round->ballots);
+            look->free_in = time_to_vacancy(look->round->ballots, pool->permits, longest_ttl);
+        }
+        for (const auto& call : look->calls) engine_.resume(*call);
     }
 
     [[nodiscard]] Failure failure_of(errc reason, const Claim& pool, const Round<TimePoint>& round) const {
-        return attempt_failure(reason, pool, round.ballots, engine_.nodes().reports(round.ballots));
+        return advised(engine_, round,
+                       attempt_failure(reason, pool, round.ballots, engine_.nodes().reports(round.ballots)));
     }
 
     [[nodiscard]] static Failure all_held(const Claim& pool, const Failure& first) {
@@ -126,8 +161,10 @@ class Permits {
     }
 
     Engine& engine_;
+    RoundFactory<Engine>& rounds_;
     Algorithm<Engine>& algorithm_;
-    std::array<std::atomic<std::size_t>, 61> hints_{};  ///< the last released permit plus one, or 0
+    Pools& pools_;
+    std::map<ClaimName, Ref<Look>, ByClaimName> looks_;  ///< driver only: those in progress
 };
 
 }}}  // namespace redlock::detail

@@ -96,13 +96,16 @@ inline constexpr Script vacancies_script{10,
                                          Joined<lua::ask, lua::waiters, lua::queues, vacancies_text>::text};
 
 /// KEYS: any number of permits, then their queue. ARGV as for delist. If the waiter was notified and one of
-/// these permits is free, the next waiter is notified.
+/// these permits is free, the next waiter is notified. If ARGV[2] says when the waiter began to wait, that is
+/// the next one that began later.
 inline constexpr std::string_view permit_delist_text = R"(
 local queue = KEYS[#KEYS]
 if (left_of(queue) or -2) < 0 or redis.call('ZREM', queue, ARGV[1]) == 1 then return 1 end
+local skipped, list = 0, ARGV[2] and redis.call('ZRANGE', queue, 0, 1023, 'WITHSCORES') or {}
+while (tonumber(list[2 * skipped + 2]) or math.huge) <= (tonumber(ARGV[2]) or 0) do skipped = skipped + 1 end
 for i = 1, #KEYS - 1 do
   if redis.call('EXISTS', KEYS[i]) == 0 then
-    notify_next(queue, KEYS[i])
+    notify_next(queue, KEYS[i], false, skipped)
     break
   end
 end

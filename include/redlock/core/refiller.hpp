@@ -72,7 +72,7 @@ class Refiller {
     static constexpr std::chrono::nanoseconds shortest_pause = std::chrono::milliseconds{1};
 
     /// Puts the keys back until no node has an obstacle that may pass. A raise overcomes a counter. A rival's
-    /// attempt ends within its node_timeout; a key that stays longer is left to the next extension.
+    /// attempt ends within a round time; a key that stays longer is left to the next extension.
     Task<> refill(LeasePtr lease) {
         lease->keys->is_refilling = true;
         ++engine_.chores;
@@ -89,7 +89,7 @@ class Refiller {
             if (!found.rival_ms) co_return;
             if (has_new_rival) rival_since = engine_.now();
             const std::chrono::nanoseconds waited = engine_.now() - rival_since;
-            if (waited > engine_.options().node_timeout) co_return;
+            if (waited > engine_.deadlines().round_time()) co_return;
             co_await engine_.sleep_until(engine_.now() + pause_after(waited), nullptr);
         }
     }
@@ -125,7 +125,7 @@ class Refiller {
         const std::int64_t largest =
             std::max({counter, lease.ceiling_range().second, lease.keys->presence.prepare_raise()});
         const auto margin = std::chrono::ceil<std::chrono::microseconds>(
-            shortest_pause + 2 * std::min<std::chrono::nanoseconds>(elapsed, engine_.options().node_timeout));
+            shortest_pause + 2 * std::min(elapsed, engine_.deadlines().round_time()));
         constexpr auto room = static_cast<std::int64_t>(fencing_token_max - (std::uint64_t{1} << 32U));
         return largest < room - margin.count() ? largest + margin.count() : 0;
     }

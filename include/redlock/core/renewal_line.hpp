@@ -70,7 +70,7 @@ class RenewalLine {
     /// queue, and that may use up only a small part of the time that its round has.
     void adapt(std::chrono::nanoseconds took) noexcept {
         if (took < round_trip_ || (load_ == 0 && waiting_.empty())) round_trip_ = took;
-        const bool is_queueing = took - round_trip_ > (node_timeout_ - round_trip_) / 8;
+        const bool is_queueing = took - round_trip_ > std::max(node_timeout_ - round_trip_, round_trip_) / 8;
         if (is_queueing) {
             set_width(width_ - 1);
         } else if (!waiting_.empty()) {
@@ -83,9 +83,10 @@ class RenewalLine {
     const std::chrono::nanoseconds node_timeout_;
     const std::size_t widest_;
     const std::size_t narrowest_;
-    std::size_t width_ = narrowest_;                       ///< the load at which renewals begin to wait
-    std::chrono::nanoseconds round_trip_ = node_timeout_;  ///< the shortest since the line was last idle
-    std::size_t load_ = 0;                                 ///< of the renewals in progress
+    std::size_t width_ = narrowest_;  ///< the load at which renewals begin to wait
+    std::chrono::nanoseconds round_trip_ =
+        std::chrono::hours{1};  ///< the shortest since the line was last idle
+    std::size_t load_ = 0;      ///< of the renewals in progress
     Timers<Place> waiting_;
 };
 

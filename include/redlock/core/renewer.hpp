@@ -44,8 +44,8 @@ class Renewer {
         const std::lock_guard lock{mutex_};
         if (leases_.has(*lease)) return false;
         if (lease->renewal && !lease->keys->presence.is_granted_by_all()) {
-            const auto wait =
-                std::min<std::chrono::nanoseconds>(engine_.options().node_timeout, lease->renewal->ttl / 16);
+            const auto wait = std::min<std::chrono::nanoseconds>(engine_.deadlines().round_time(),
+                                                                 lease->renewal->ttl / 16);
             lease->look_at = lease->granted_at + wait;
         }
         lease->watched_since = engine_.now();

@@ -12,6 +12,7 @@
 
 #include "redlock/core/command.hpp"
 #include "redlock/core/key_records.hpp"
+#include "redlock/core/patience.hpp"
 #include "redlock/core/quorum.hpp"
 #include "redlock/core/reply.hpp"
 #include "redlock/options.hpp"
@@ -105,6 +106,9 @@ struct Round final : Suspended<TimePoint> {
           command{std::move(what)} {}
 
     TimePoint started;
+    /// If this is set, Deadlines may shorten the wait. `limit` keeps the deadline that the call has set.
+    std::optional<Patience> patience;
+    TimePoint limit{};
     Tally tally;
     const Ref<RoundSummary> summary;
     Ballots& ballots = summary->ballots;

@@ -16,6 +16,7 @@
 #include "redlock/core/command.hpp"
 #include "redlock/core/fences.hpp"
 #include "redlock/core/lease.hpp"
+#include "redlock/core/patience.hpp"
 #include "redlock/core/quorum.hpp"
 #include "redlock/core/round.hpp"
 #include "redlock/text/printable.hpp"
@@ -55,12 +56,15 @@ struct Attempt {
         false;  ///< it follows a split vote, and uses a script so that a denial names the holder
     std::int64_t since_us = never_waited;  ///< only writers that have waited longer keep a reader out
     std::optional<std::size_t> permit{};   ///< the permit to ask for first
+    bool has_own_time = false;             ///< see Patience
+
+    [[nodiscard]] Patience patience() const noexcept { return {ttl, has_own_time}; }
 };
 
 /// An attempt's deadlines, and how long it took.
 template <class TimePoint>
 struct AttemptTiming {
-    TimePoint latest;      ///< the deadline; time spent waiting for connections postpones it
+    TimePoint latest;      ///< the deadline; waiting for connections may postpone it
     TimePoint connect_by;  ///< the attempt waits for connections until this time
     std::chrono::nanoseconds took{0};
 };
@@ -76,8 +80,21 @@ class RoundFactory {
 
     explicit RoundFactory(Engine& engine) : engine_{engine} {}
 
-    [[nodiscard]] TimePoint end_of(TimePoint started) const {
-        return started + engine_.options().node_timeout;
+    /// Returns the latest end of a round.
+    [[nodiscard]] TimePoint end_of(TimePoint started, Patience patience) const {
+        return started + engine_.deadlines().limit(patience);
+    }
+
+    [[nodiscard]] static Patience patience_for(const LeaseType& lease) noexcept {
+        return {lease.summary ? lease.summary->ttl : forever};
+    }
+
+    /// Returns a round that starts now, and waits for as long as its patience allows.
+    [[nodiscard]] RoundPtr patient_round(Command&& command, Patience patience) const {
+        const TimePoint started = engine_.now();
+        RoundPtr round = engine_.make_round(std::move(command), started, end_of(started, patience));
+        round->patience = patience;
+        return round;
     }
 
     /// Returns a new token. Each attempt needs its own, so that a late release cannot free a later attempt's
@@ -101,12 +118,15 @@ class RoundFactory {
         const Fences proposals(claim.counter_count(), proposal);
         const FenceRequest fence{counter_ttl(), proposals, attempt.tokens_to_reserve,
                                  proposal == wall_us ? renewed_since(wall_us) : FenceRequest::never};
-        const auto limit =
-            std::min<std::chrono::nanoseconds>(options.node_timeout, validity_of(ttl, {}, options));
+        // If the arbiter stalls, the next attempt asks another node.
+        const auto limit = std::min(attempt.arbiter ? engine_.deadlines().round_time(attempt.patience())
+                                                    : engine_.deadlines().limit(attempt.patience()),
+                                    validity_of(ttl, {}, options));
         RoundPtr round = engine_.make_round(
             claim.has_readers() ? read_command(claim, token.str(), ttl, fence, attempt.since_us)
                                 : acquire_command(claim, token, ttl, fence, attempt.is_tie_break),
             started, first_of(started + limit, timing.latest));
+        round->patience = attempt.patience();
         round->arbiter = attempt.arbiter;
         round->waits_for_holder = attempt.is_last;
         set_key_lifetime(*round, ttl);
@@ -127,12 +147,13 @@ class RoundFactory {
     }
 
     /// Writes the largest fencing values back to the nodes that granted smaller ones. The round is part of
-    /// the attempt, and shares its deadline.
+    /// the attempt, and shares its limit.
     [[nodiscard]] RoundPtr commit(const Claim& claim, const Token& token, const Round<TimePoint>& granted,
                                   const Fences& fences, bool above = false) const {
         const auto build = claim.has_readers() ? reader_commit_command : commit_command;
         Command command = build(claim, token, counter_ttl(), fences, above);
-        RoundPtr commit = engine_.make_round(std::move(command), granted.started, granted.deadline);
+        RoundPtr commit = engine_.make_round(std::move(command), granted.started, granted.limit);
+        commit->patience = granted.patience;
         for (std::size_t i = 0; i < granted.ballots.size(); ++i) {
             Ballot known = known_commit_vote(granted.ballots[i], fences);
             if (known.vote == Vote::pending) continue;
@@ -145,6 +166,7 @@ class RoundFactory {
     /// A node that is back must be connected by the next renewal, however long it was down.
     [[nodiscard]] RoundPtr extend(const LeaseType& lease, const Extension<TimePoint>& extension) const {
         RoundPtr round = extension_round(lease, extension.ttl, extension.may_shorten);
+        round->patience = extension.patience;
         round->deadline = first_of(extension.deadline, extension.valid_until);
         round->reconnect_within = std::max(extension.ttl / 4, std::chrono::milliseconds{100});
         return round;
@@ -161,9 +183,11 @@ class RoundFactory {
     /// Removes what a failed attempt was granted. Waiters for permits are in the queue of every node, so a
     /// notice would make them wake each other over a permit that a bare quorum holds.
     [[nodiscard]] RoundPtr release(const Claim& claim, const Token& token, KeyRecordsPtr keys) const {
-        return release_round(
+        RoundPtr round = patient_round(
             claim.has_readers() ? leave_command(claim, token) : release_command(claim, token, !claim.pool),
-            std::move(keys));
+            {});
+        round->keys = std::move(keys);
+        return round;
     }
 
     /// If the lease must still last, the nodes keep it for that long (R49).
@@ -172,17 +196,19 @@ class RoundFactory {
         std::chrono::milliseconds rest{0};
         if (lease.keep_until) rest = ttl_until(*lease.keep_until);
         const bool is_plain = !claim.has_readers() && rest.count() == 0;
-        return release_round(
+        RoundPtr round = patient_round(
             is_plain ? release_command(claim, lease.token) : leave_command(claim, lease.token, rest),
-            lease.keys);
+            patience_for(lease));
+        round->keys = lease.keys;
+        return round;
     }
 
     /// Turns a writer into a reader.
-    [[nodiscard]] RoundPtr share(const LeaseType& lease, TimePoint deadline) const {
+    [[nodiscard]] RoundPtr share(const LeaseType& lease) const {
         const std::int64_t proposal = highest_fence_.proposal(engine_.clock().wall_us(), 1);
-        RoundPtr round = engine_.make_round(
-            share_command(*lease.claim, lease.token, counter_ttl(), proposal, lease.ceilings()),
-            engine_.now(), deadline);
+        RoundPtr round =
+            patient_round(share_command(*lease.claim, lease.token, counter_ttl(), proposal, lease.ceilings()),
+                          patience_for(lease));
         round->keys = lease.keys;
         round->granted_by = lease.summary;
         return round;
@@ -202,21 +228,19 @@ class RoundFactory {
     }
 
     /// Takes new fencing tokens for a token that another client held.
-    [[nodiscard]] RoundPtr adopt(const Claim& claim, const Token& token) const {
-        const TimePoint started = engine_.now();
+    [[nodiscard]] RoundPtr adopt(const Claim& claim, const Token& token,
+                                 std::chrono::milliseconds ttl) const {
         const Fences proposals(claim.counter_count(), highest_fence_.proposal(engine_.clock().wall_us(), 1));
         const auto build = claim.has_readers() ? reader_adopt_command : adopt_command;
-        return engine_.make_round(build(claim, token, counter_ttl(), proposals), started, end_of(started));
+        return patient_round(build(claim, token, counter_ttl(), proposals), {ttl});
     }
 
     /// Builds the first extension of an adopted token.
     [[nodiscard]] RoundPtr extend_adopted(const Claim& claim, const Token& token,
                                           std::chrono::milliseconds ttl, const Fences& fences) const {
-        const TimePoint started = engine_.now();
         const auto build = claim.has_readers() ? reader_hold_command : hold_command;
-        RoundPtr round = engine_.make_round(
-            build(Command::Kind::extend, claim, token, ttl, counter_ttl(), fences, false, 0), started,
-            end_of(started));
+        RoundPtr round = patient_round(
+            build(Command::Kind::extend, claim, token, ttl, counter_ttl(), fences, false, 0), {ttl});
         round->waits_for_denial = true;
         round->is_first_of_token = true;
         set_key_lifetime(*round, ttl);
@@ -226,8 +250,7 @@ class RoundFactory {
 
     [[nodiscard]] RoundPtr peek(const std::string& resource) const {
         const Claim claim{{resource}, engine_.options().fence_suffix};
-        const TimePoint started = engine_.now();
-        RoundPtr round = engine_.make_round(peek_command(claim), started, end_of(started));
+        RoundPtr round = patient_round(peek_command(claim), {});
         round->waits_for_all = true;
         return round;
     }
@@ -251,8 +274,7 @@ class RoundFactory {
         const Claim& claim = lease.current_claim();
         const auto build = claim.has_readers() ? reader_hold_command : hold_command;
         Command command = build(kind, claim, token, ttl, counter_ttl(), lease.ceilings(), exactly, raise_to);
-        const TimePoint started = engine_.now();
-        RoundPtr round = engine_.make_round(std::move(command), started, end_of(started));
+        RoundPtr round = patient_round(std::move(command), patience_for(lease));
         set_key_lifetime(*round, ttl);
         return round;
     }
@@ -273,13 +295,6 @@ class RoundFactory {
         return std::max(ttl_until(lease.valid_until()), std::chrono::milliseconds{1});
     }
 
-    [[nodiscard]] RoundPtr release_round(Command&& command, KeyRecordsPtr keys) const {
-        const TimePoint started = engine_.now();
-        RoundPtr round = engine_.make_round(std::move(command), started, end_of(started));
-        round->keys = std::move(keys);
-        return round;
-    }
-
     /// Returns the ttl that keeps a key until `end` even on a fast clock, or 0 if `end` has passed.
     [[nodiscard]] std::chrono::milliseconds ttl_until(TimePoint end) const {
         const auto left = std::chrono::ceil<std::chrono::milliseconds>(end - engine_.now());
@@ -288,6 +303,7 @@ class RoundFactory {
     }
 
     void set_key_lifetime(Round<TimePoint>& round, std::chrono::milliseconds ttl) const {
+        round.summary->ttl = ttl;
         round.summary->drift = drift_of(ttl, engine_.options());
         round.key_lifetime = ttl + round.summary->drift;
     }

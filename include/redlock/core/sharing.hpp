@@ -45,8 +45,9 @@ class Sharing {
         auto slot = engine_.holder_slot(call, lease->valid_until());
         if (co_await slot == Verdict::cancelled) co_return Failure{errc::cancelled, describe(claim)};
         const TimePoint asked = engine_.now();
-        Extension<TimePoint> turn{
-            .requested_ttl = std::nullopt, .deadline = rounds_.end_of(asked), .only_takes_turn = true};
+        Extension<TimePoint> turn{.requested_ttl = std::nullopt,
+                                  .deadline = rounds_.end_of(asked, rounds_.patience_for(*lease)),
+                                  .only_takes_turn = true};
         ExtensionStart start = lease->begin_extension(turn, asked, engine_.options());
         if (start == ExtensionStart::busy) start = co_await algorithm_.wait_for_turn(*lease, turn);
         if (start != ExtensionStart::begun) co_return algorithm_.unsent(start, *lease);
@@ -62,7 +63,7 @@ class Sharing {
             lease->end_turn();
             co_return *std::move(unsent);
         }
-        RoundPtr round = rounds_.share(*lease, rounds_.end_of(engine_.now()));
+        RoundPtr round = rounds_.share(*lease);
         const RoundPtr first = round;
         Verdict verdict = co_await engine_.verdict_of(round, nullptr);
         Fences fences = agreed_fences(round->ballots, claim.counter_count());

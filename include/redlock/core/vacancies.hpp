@@ -50,6 +50,17 @@ namespace redlock { inline namespace v0_3 { namespace detail {
     return {Command::Kind::delist, std::move(writer), &permit_delist_script};
 }
 
+/// Passes the notice for a permit that the waiter does not know to the waiters behind it. If it went back to
+/// the front, two such waiters would pass it to each other for ever.
+[[nodiscard]] inline Command pass_notice_command(const Claim& pool, std::string_view waiter,
+                                                 std::int64_t since, std::size_t permit) {
+    RequestWriter writer{7};
+    writer.arg("EVALSHA").arg(sha1_of(permit_delist_script)).arg(std::int64_t{2});
+    writer.arg(permit_name(pool.resources.front(), permit)).companion_keys(pool, pool.queue_suffix);
+    writer.arg(waiter).arg(since);
+    return {Command::Kind::delist, std::move(writer), &permit_delist_script};
+}
+
 [[nodiscard]] inline bool lists_permits(const Ballot& ballot, std::size_t permits) noexcept {
     return ballot.vote == Vote::granted && ballot.values.size() == 1 + permits;
 }

@@ -25,9 +25,7 @@ class Admission {
     using SuspendedPtr = Ref<Suspended<TimePoint>>;
 
     explicit Admission(const Options& options)
-        : fastest_{options.node_timeout},
-          limit_max_{options.backlog / 4},
-          limit_min_{std::min<std::uint32_t>(limit_max_, 128)} {}
+        : limit_max_{options.backlog / 4}, limit_min_{std::min<std::uint32_t>(limit_max_, 128)} {}
 
     TimePoint admitted_at{};  ///< when the calls that are being resumed were admitted
 
@@ -72,7 +70,7 @@ class Admission {
         return waiting.pop_front();
     }
 
-    std::chrono::nanoseconds fastest_;
+    std::chrono::nanoseconds fastest_ = std::chrono::hours{1};
     const std::uint32_t limit_max_;
     const std::uint32_t limit_min_;
     std::uint32_t limit_ = limit_min_;

@@ -242,6 +242,7 @@ class Engine final : public Scheduler<Transport, Clock> {
     /// has taken over. If the driver's own call is finished it does not block, but it still reads: otherwise
     /// a loop of calls that end at once would starve all other threads.
     [[nodiscard]] bool turn(Lock& lock, const Call* own, const std::optional<TimePoint>& until) {
+        if (!inbox_.empty() && nodes().may_have_unread() && !catch_up(lock)) return false;
         take_inbox(lock);
         const bool is_finished = own != nullptr && own->is_finished;
         if (is_finished && !nodes().have_unanswered() && !transport().unfinished()) return true;
@@ -264,6 +265,16 @@ class Engine final : public Scheduler<Transport, Clock> {
 
         lock.lock();
         if (drives) must_wake_driver_ = false;
+        return drives;
+    }
+
+    /// Reads what has arrived before new requests trust the connections (R57). The second poll finds the end
+    /// of a connection behind its replies. Returns false if another thread has taken over.
+    [[nodiscard]] bool catch_up(Lock& lock) {
+        lock.unlock();
+        bool drives = true;
+        for (int i = 0; i < 2 && drives; ++i) drives = transport().poll(*this, std::chrono::nanoseconds{0});
+        lock.lock();
         return drives;
     }
 
@@ -369,7 +380,7 @@ class Engine final : public Scheduler<Transport, Clock> {
         if (call.current != nullptr) {
             const auto& suspended = static_cast<const Suspended<TimePoint>&>(*call.current);
             const std::chrono::nanoseconds left = time_until(suspended.deadline, now());
-            if (left > options().node_timeout) {
+            if (suspended.kind != Base::Kind::round && left > options().node_timeout) {
                 check_after = left - options().node_timeout;
                 return false;
             }

@@ -20,6 +20,7 @@
 #include "redlock/engine/admission.hpp"
 #include "redlock/engine/call.hpp"
 #include "redlock/engine/upcalls.hpp"
+#include "redlock/nodes/deadlines.hpp"
 #include "redlock/nodes/nodes.hpp"
 #include "redlock/nodes/transport.hpp"
 #include "redlock/observe/reporter.hpp"
@@ -58,6 +59,7 @@ class Scheduler : protected TransportEvents {
         return {};
     }
     [[nodiscard]] Upcalls<TimePoint>& upcalls() const noexcept { return upcalls_; }
+    [[nodiscard]] Deadlines<Scheduler>& deadlines() noexcept { return deadlines_; }
     /// Returns null without an observer.
     [[nodiscard]] Reporter<Scheduler>* reporter() const noexcept { return reporter_.get(); }
 
@@ -156,12 +158,17 @@ class Scheduler : protected TransportEvents {
 
     /// Moves the deadline to an earlier time.
     void resume_by(Suspended<TimePoint>& suspended, TimePoint deadline) {
-        if (is_no_later(suspended.deadline, deadline)) return;
-        suspended.deadline = first_of(suspended.deadline, deadline);
+        if (!is_no_later(suspended.deadline, deadline))
+            move_deadline(suspended, first_of(suspended.deadline, deadline));
+    }
+
+    void move_deadline(Suspended<TimePoint>& suspended, TimePoint deadline) {
+        suspended.deadline = deadline;
         timers_.update(suspended);
     }
 
     void on_connection_changed() {
+        deadlines_.on_distance_changed();
         nodes_.lists().on_connection_changed();
         if (awaiting_connections_.empty() || nodes_.lacks_connections()) return;
         for (const SuspendedPtr& suspended : std::exchange(awaiting_connections_, {})) resume(*suspended);
@@ -214,8 +221,8 @@ class Scheduler : protected TransportEvents {
         if (round->traits().is_release && round->keys) round->keys->is_unwanted = true;
         if (round->if_unconnected != IfUnconnected::send && nodes_.lacks_connections()) {
             if (round->if_unconnected == IfUnconnected::defer) return resume(*round, Verdict::deferred);
-            round->deadline = round->deadline + options_.connect_timeout;
-            timers_.update(*round);
+            round->patience.reset();
+            move_deadline(*round, round->deadline + options_.connect_timeout);
         }
         nodes_.send(round);
     }
@@ -258,6 +265,7 @@ class Scheduler : protected TransportEvents {
     Options options_;
     Upcalls<TimePoint>& upcalls_;
     const std::unique_ptr<Reporter<Scheduler>> reporter_;
+    Deadlines<Scheduler> deadlines_{*this};
 
     // These belong to the driver.
     Admission<TimePoint> admission_{options_};

@@ -64,6 +64,7 @@ class ConnectAttempt {
     [[nodiscard]] detail::NodeInfo info() const {
         detail::NodeInfo info = login_->info();
         info.certificate = stream_->peer_certificate();
+        info.round_trip = round_trip_;
         if (!route_.discovery) {
             info.history.reset();
             return info;
@@ -266,6 +267,8 @@ class ConnectAttempt {
         login_.emplace(route_.endpoint, route_.credentials, route_.options, route_.channel, route_.former,
                        route_.memory->refusals, now());
         stage_ = Stage::logging_in;
+        asked_at_ = now();
+        round_trip_ = asked_at_ - opened_;  // in case the login asks nothing
         if (is_connected) {
             if (has_hung_up_at_scripts_) login_->leave_out_scripts();
             login_->begin(stream_->out());
@@ -288,9 +291,12 @@ class ConnectAttempt {
 
     void receive() {
         do {
+            const bool was_in_handshake = stream_->is_in_handshake();
             const Received::Kind received = stream_->receive();
+            if (was_in_handshake) asked_at_ = now();
             if (received == Received::Kind::nothing) break;
             if (received == Received::Kind::end) return on_end();
+            if (!login_->was_answered()) round_trip_ = now() - asked_at_;
             if (!take_replies()) return;
         } while (stream_->may_hold_more());
         if (stream_->is_broken()) return hang_up(last_error_or({Vote::unreachable, closed_by_node}));
@@ -390,6 +396,8 @@ class ConnectAttempt {
     typename System::CredentialsPtr credentials_call_;  ///< null unless it is awaited
     SteadyTime opened_{};
     SteadyTime address_until_{};
+    SteadyTime asked_at_{};  ///< when the login's first commands went out
+    std::chrono::nanoseconds round_trip_{0};
     Stage stage_ = Stage::looking_up;
     HostPort server_;              ///< the address being tried
     std::vector<HostPort> tried_;  ///< the masters tried so far

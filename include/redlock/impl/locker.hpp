@@ -15,6 +15,7 @@
 #include "redlock/core/algorithm.hpp"
 #include "redlock/core/lease.hpp"
 #include "redlock/core/permits.hpp"
+#include "redlock/core/pools.hpp"
 #include "redlock/core/refiller.hpp"
 #include "redlock/core/renewer.hpp"
 #include "redlock/core/round_factory.hpp"
@@ -157,7 +158,7 @@ class Locker : public Upcalls<TimePointOf<Clock>> {
         if (uses_queues_) queues_.on_lease_cut_short(lease);
     }
     void on_lease_ended(const Lease<TimePoint>& lease) noexcept final {
-        if (lease.claim->pool) permits_.on_released(*lease.claim);
+        if (lease.claim->pool) pools_.on_released(*lease.claim);
         if (uses_queues_) queues_.on_lease_ended(lease);
     }
     void on_lease_unclaimed(const LeasePtr& lease) noexcept final { release_in_background(lease); }
@@ -194,8 +195,9 @@ class Locker : public Upcalls<TimePointOf<Clock>> {
     Algorithm<EngineType> algorithm_{engine_, rounds_};
     Adoption<EngineType> adoption_{engine_, rounds_};
     Sharing<EngineType> sharing_{engine_, rounds_, algorithm_};
-    Permits<EngineType> permits_{engine_, algorithm_};
-    LocalQueues<EngineType> queues_{engine_};
+    Pools pools_;
+    Permits<EngineType> permits_{engine_, rounds_, algorithm_, pools_};
+    LocalQueues<EngineType> queues_{engine_, pools_};
     Waiting<EngineType> waiting_{engine_, algorithm_, permits_, queues_};
     Refiller<EngineType> refiller_{engine_, rounds_, algorithm_};
     Renewer<EngineType> renewer_{engine_, algorithm_, refiller_};

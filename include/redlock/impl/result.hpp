@@ -2,7 +2,9 @@
 // Formats a Failure. Included at the end of result.hpp.
 #pragma once
 
+#include <chrono>
 #include <cstddef>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <system_error>
@@ -11,6 +13,7 @@
 
 #include "redlock/support/inline.hpp"
 #include "redlock/text/printable.hpp"
+#include "redlock/text/times.hpp"
 
 namespace redlock { inline namespace v0_3 {
 
@@ -24,6 +27,12 @@ namespace detail {
         if (!node.detail.empty()) text.append(joined({" (", node.detail, ")"}));
     }
     return nodes.empty() ? text : text + "]";
+}
+
+[[nodiscard]] inline std::string held_in_words(std::optional<std::chrono::milliseconds> left) {
+    constexpr std::chrono::hours century{876'000};  // only a key without a ttl is held for longer
+    if (!left || left->count() <= 0 || *left > century) return {};
+    return joined({", held for another ", in_seconds(*left)});
 }
 
 }  // namespace detail
@@ -44,7 +53,9 @@ REDLOCK_INLINE std::string Failure::message() const {
     std::string text{to_string(code_)};
     if (!what_.empty()) text.append(": ").append(what_);
     if (is_split_) text.append(", split vote: no holder has a quorum");
+    if (code_ == errc::contended && !is_split_) text.append(detail::held_in_words(holder_remaining_));
     if (attempts_ > 1) text.append(detail::joined({", after ", attempts_, " attempts"}));
+    if (!advice_.empty()) text.append("; ").append(advice_);
     return detail::printable(text + detail::votes_in_words(nodes_));
 }
 

@@ -25,6 +25,7 @@
 #include "redlock/nodes/pending_releases.hpp"
 #include "redlock/nodes/request_forms.hpp"
 #include "redlock/nodes/request_queue.hpp"
+#include "redlock/nodes/round_trip.hpp"
 #include "redlock/nodes/transport.hpp"
 #include "redlock/observe/node_reporter.hpp"
 #include "redlock/text/info.hpp"
@@ -53,6 +54,7 @@ class Node {
     PendingReleases<TimePoint> pending_releases;
     Eligibility<TimePoint> eligibility;
     ClockWatch<TimePoint> clock_watch;
+    RoundTrip<TimePoint> round_trip;
     /// Another node leads to the same server. This one gets no more requests and disconnects when idle (R24).
     bool is_duplicate = false;
 
@@ -72,7 +74,7 @@ class Node {
     /// the end of an idle connection, so this is where it shows.
     Sent ensure_connected() {
         const bool is_in_use = is_up && !in_flight.empty();
-        // A connection in use has not ended. With seeds, though, its server may need to be confirmed.
+        // The driver has just read a connection in use (R57). With seeds, its server may need confirming.
         if (is_in_use && !eligibility.is_replaceable()) return Sent::accepted;
         const Sent state = transport().connect(index_);
         if (state != Sent::accepted && !is_in_use) is_up = false;
@@ -103,10 +105,14 @@ class Node {
         return true;
     }
 
+    /// Returns how long this node may take to answer while it is healthy.
+    [[nodiscard]] std::chrono::nanoseconds round_time() const noexcept {
+        return Patience{}.round_time(round_trip.best(), options());
+    }
+
     /// Returns true if an answer was already overdue at `time`, or no connection can be expected.
     [[nodiscard]] bool was_hung_at(TimePoint time) const {
-        const Round<TimePoint>* oldest = (is_up ? in_flight : unsent).oldest_for_lease();
-        const bool is_overdue = oldest != nullptr && time - oldest->started >= options().node_timeout;
+        const bool is_overdue = (is_up ? in_flight : unsent).has_waited(round_time(), time);
         return is_overdue || (!is_up && !transport().is_promising(index_));
     }
 
@@ -220,6 +226,7 @@ class Node {
         link = {link.number + 1, engine_.now()};
         certificate = info.certificate;
         placement = info.placement;
+        round_trip = RoundTrip<TimePoint>{info.round_trip};
         forms_.on_up(info);
         pending_releases.on_connection_changed();
         pending_releases.on_link(index_, link, engine_.now());
@@ -293,7 +300,8 @@ class Node {
         bool by_text = false;
         Sent sent = confirm_master(traits);
         if (sent == Sent::accepted) {
-            if (options().ask_nodes && clock_watch.is_due(round->started)) ask_time();
+            // TIME goes in the same write, so it costs no round trip, and is answered before the vote.
+            if (options().ask_nodes && clock_watch.is_due(round->started)) send_own(time_command());
             if (forms_.needs_load_first(round->command)) send_own(load_command(*round->command.script()));
             by_text = forms_.needs_text(round->command);
             sent = forms_.write(round->command, by_text,
@@ -308,10 +316,6 @@ class Node {
         if (native.begin_trial(round->command)) send_own(native.replacement_of(round->command));
         engine_.nodes().lists().on_sent(index_, *round);
     }
-
-    /// TIME goes ahead of a request, in the same write. It costs no round trip, and is answered before the
-    /// vote.
-    void ask_time() { send_own(time_command()); }
 
     [[nodiscard]] bool checks_role(const Round<TimePoint>& round) const noexcept {
         return eligibility.reports_promotions() && round.traits().checks_role;

@@ -41,8 +41,11 @@ class Nodes {
     // ---- rounds ------------------------------------------------------------------------------------
 
     void send(const RoundPtr& round) {
+        round->limit = round->deadline;
         if (round->arbiter) return nodes_[*round->arbiter].offer(round);
         offer_to_all(round);
+        if (round->tally.granted() + round->tally.denied() < round->tally.quorum())
+            engine_.deadlines().on_sent(*round);
     }
 
     /// Records the answer of node `i`.
@@ -50,6 +53,10 @@ class Nodes {
         Ballot& ballot = round->ballots[i];
         const auto latency = std::max(std::chrono::nanoseconds{0}, awake_at_ - round->started);
         ballot.latency = std::chrono::duration_cast<std::chrono::microseconds>(latency);
+        const bool was_awaited =
+            round->decided ? round->verdict == Verdict::timed_out : round->continuation != nullptr;
+        if (nodes_[i].round_trip.note(round->started, awake_at_, was_awaited))
+            engine_.deadlines().on_distance_changed();
         if (!round->decided) ballot.values = answer.values;  // nobody reads late values
         record(i, round, answer.vote, answer.text);
     }
@@ -110,20 +117,33 @@ class Nodes {
         if (needs_run_id(engine_.options())) settle_marks(i);
     }
 
+    /// Returns true if a quorum is connected, and has no overdue answer.
+    [[nodiscard]] bool has_healthy_quorum() const {
+        const TimePoint now = engine_.now();
+        return has_quorum([&](const Node<Engine>& node) { return node.is_up && !node.was_hung_at(now); });
+    }
+
+    /// Returns true if so many nodes have left a request unanswered for this long that the rest is no quorum.
+    [[nodiscard]] bool have_been_silent(std::chrono::nanoseconds time) const {
+        const TimePoint now = engine_.now();
+        return !has_quorum([&](const Node<Engine>& node) { return !node.in_flight.has_waited(time, now); });
+    }
+
     /// Returns true if a quorum of nodes has logged in at some time, see settle_marks().
     [[nodiscard]] bool knows_quorum() const {
         return has_quorum([](const Node<Engine>& node) { return !node.eligibility.run_id().empty(); });
     }
 
     /// Returns the node that all contenders for `resource` ask first. A hash of resource and server picks it
-    /// from the nodes that are connected, may vote, and are not to be avoided.
+    /// from the nodes that are connected, answer, may vote, and are not to be avoided.
     [[nodiscard]] std::optional<std::size_t> arbiter_for(std::string_view resource,
                                                          const std::vector<bool>& avoid) {
         std::optional<std::size_t> arbiter;
         std::uint64_t highest = 0;
+        const TimePoint now = engine_.now();
         for (std::size_t i = 0; i < nodes_.size(); ++i) {
-            if (avoid[i] || nodes_[i].ensure_connected() != Sent::accepted || nodes_[i].quarantine())
-                continue;
+            if (avoid[i] || nodes_[i].ensure_connected() != Sent::accepted) continue;
+            if (nodes_[i].quarantine() || nodes_[i].was_hung_at(now)) continue;
             const std::string_view run_id = nodes_[i].eligibility.run_id();
             const std::uint64_t rank =
                 hash_of(run_id.empty() ? engine_.transport().endpoint(i) : run_id, hash_of(resource));
@@ -177,6 +197,13 @@ class Nodes {
             if (!node.in_flight.empty()) return true;
         }
         return false;
+    }
+
+    /// Returns true if replies may have arrived while no thread was reading. The end of a connection would
+    /// come after them.
+    [[nodiscard]] bool may_have_unread() const {
+        constexpr std::chrono::milliseconds recently{5};
+        return have_unanswered() && engine_.now() - awake_at_ >= recently;
     }
 
     /// Returns when repeat_releases() or expire_releases() has work to do.
@@ -238,6 +265,10 @@ class Nodes {
         if (round->extended && vote != Vote::granted) engine_.upcalls().on_lease_confirmed(round->extended);
         if (round->decided || !is_first) return;
         round->tally.count(vote);
+        const Tally& tally = round->tally;
+        const bool is_answer = vote == Vote::granted || vote == Vote::denied || vote == Vote::absent;
+        if (is_answer && tally.granted() + tally.denied() == tally.quorum())
+            engine_.deadlines().on_quorum_answered(*round, awake_at_);
         if (round->arbiter) return follow_arbiter(round, vote);
         conclude(*round);
     }
@@ -257,8 +288,11 @@ class Nodes {
             return;
         }
         if (round.tally.has_quorum()) return engine_.resume(round, Verdict::success);
-        if (round.tally.may_reach_quorum()) return;
-        if (round.waits_for_denial && round.tally.may_be_denied()) return;
+        if (round.waits_for_denial && (round.tally.may_reach_quorum() || round.tally.may_be_denied())) return;
+        if (round.tally.may_reach_quorum()) {
+            if (awaits_only_hung_nodes(round)) engine_.resume(round, Verdict::timed_out);
+            return;
+        }
         engine_.resume(round, Verdict::no_quorum);
     }
 
@@ -269,11 +303,14 @@ class Nodes {
     }
 
     /// Returns true if a quorum has voted, and the other nodes were already hung when the round started.
-    /// Waiting for them would leave no time for a tie-break.
+    /// Waiting for them would stall the call. A tie-break does not wait for a node that still connects
+    /// either, because nobody knows how far away that is.
     [[nodiscard]] bool awaits_only_hung_nodes(const Round<TimePoint>& round) const {
         if (round.tally.granted() + round.tally.denied() < round.tally.quorum()) return false;
         for (std::size_t i = 0; i < nodes_.size(); ++i) {
-            if (round.ballots[i].vote == Vote::pending && !nodes_[i].was_hung_at(round.started)) return false;
+            if (round.ballots[i].vote != Vote::pending || (round.waits_for_holder && !nodes_[i].is_up))
+                continue;
+            if (!nodes_[i].was_hung_at(round.started)) return false;
         }
         return true;
     }

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <array>
+#include <chrono>
 #include <cstddef>
 #include <utility>
 
@@ -32,14 +33,13 @@ class RequestQueue {
     [[nodiscard]] const Load& releases() const noexcept { return loads_[1]; }
     [[nodiscard]] const Load& others() const noexcept { return loads_[0]; }
 
-    /// Returns the oldest acquire or extension, or null.
-    [[nodiscard]] const Round<TimePoint>* oldest_for_lease() const noexcept {
-        if (others().count == 0) return nullptr;
+    /// Returns true if the oldest acquire or extension has waited for this long by `now`.
+    [[nodiscard]] bool has_waited(std::chrono::nanoseconds time, TimePoint now) const {
+        if (others().count == 0) return false;
         for (std::size_t i = 0; i < rounds_.size(); ++i) {
-            const RoundPtr& round = rounds_[i];
-            if (asks_for_lease(round->command)) return round.get();
+            if (asks_for_lease(rounds_[i]->command)) return now - rounds_[i]->started >= time;
         }
-        return nullptr;
+        return false;
     }
 
     void push(RoundPtr round) {

@@ -54,6 +54,7 @@ struct NodeInfo {
     std::optional<std::chrono::seconds> marked_for{};
     std::string lists_key{};  ///< where clients announce their lists (R44); empty if they do not
     Placement placement{};
+    std::chrono::nanoseconds round_trip{0};  ///< as the login measured it; 0 if unknown
 };
 
 /// The result of send() or connect().

@@ -85,11 +85,10 @@ class NodeReporter {
     /// A connected node also counts as down if an answer is overdue, even in a round that the others have
     /// decided. All replies that arrived before `now` must have been read.
     void check_silence(TimePoint now) {
-        const std::chrono::milliseconds timeout = engine_.options().node_timeout;
+        const std::chrono::nanoseconds timeout = node().round_time();
         if (!server_ || now - node().link.since < timeout) return;
-        const Round<TimePoint>* oldest = node().in_flight.oldest_for_lease();
-        if (oldest == nullptr || now - oldest->started < timeout) return;
-        on_failing(now, "it does not answer within node_timeout");
+        if (node().in_flight.has_waited(timeout, now))
+            on_failing(now, "it does not answer within node_timeout");
     }
 
     /// The node has voted in a round that is already decided. `before` is what its ballot said until now.

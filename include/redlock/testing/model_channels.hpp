@@ -40,12 +40,12 @@ class ModelChannels {
     /// Does what lua::notify_next does, and with `calls` what lua::wake does to a writer. Returns true if it
     /// notified anyone.
     bool notify_next(ModelStore& store, std::string_view queue, std::string_view resource,
-                     bool is_read = false, bool calls = false) {
+                     bool is_read = false, bool calls = false, std::size_t skipped = 0) {
         const std::int64_t life = store.pttl(queue);
         if (life < 0) return false;
         bool has_notified = false;
         const auto waiters = store.members_of(queue);
-        for (std::size_t i = 0; i < std::min(waiters.size(), calls_max); ++i) {
+        for (std::size_t i = skipped; i < std::min(waiters.size(), skipped + calls_max); ++i) {
             const std::string& waiter = waiters[i].name;
             if (!ModelStore::is_waiter(waiter)) break;
             const std::size_t zeros = zeros_of(waiter);

@@ -123,9 +123,13 @@ class ModelQueues {
         if (store_.queue_left(queue).value_or(-2) < 0) return ModelReply::number(1);
         store_.before_write();
         if (store_.erase_member(queue, waiter())) return ModelReply::number(1);
+        std::size_t skipped = 0;
+        for (const ModelStore::Member& member : store_.members_of(queue)) {
+            if (arguments_.size() > 1 && member.score <= ModelStore::number(arguments_[1])) ++skipped;
+        }
         for (const std::string_view permit : keys_.first(keys_.size() - 1)) {
             if (store_.exists(permit)) continue;
-            channels_.notify_next(store_, queue, permit);
+            channels_.notify_next(store_, queue, permit, false, false, std::min<std::size_t>(skipped, 1024));
             break;
         }
         return ModelReply::number(1);

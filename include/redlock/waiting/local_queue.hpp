@@ -8,10 +8,7 @@
 #include <cstdint>
 #include <new>
 #include <optional>
-#include <string>
-#include <string_view>
 #include <utility>
-#include <vector>
 
 #include "redlock/clock.hpp"
 #include "redlock/core/lease.hpp"
@@ -22,43 +19,28 @@
 
 namespace redlock { inline namespace v0_3 { namespace detail {
 
-/// Identifies a queue. Readers, writers and waiters for permits have queues of their own.
-struct QueueName {
-    std::vector<std::string> resources;
-    std::string modes;
-    std::size_t permits = 0;
-};
-
-/// Orders names of queues, and anything with the same fields.
-struct ByQueueName {
-    using is_transparent = void;  // NOLINT(readability-identifier-naming)
-
-    template <class A, class B>
-    bool operator()(const A& a, const B& b) const noexcept {
-        if (a.permits != b.permits) return a.permits < b.permits;
-        return a.modes != b.modes ? a.modes < b.modes : a.resources < b.resources;
-    }
-};
-
-/// Names the queue of the writers that want a reader's resources.
-struct WritersOf {
-    const std::vector<std::string>& resources;
-    std::string_view modes{};
-    std::size_t permits = 0;
-};
-
 /// The mutex of LocalQueues guards it. A *rival* is a waiter in another process.
 template <class TimePoint>
 struct LocalQueue {
-    const QueueName* name = nullptr;
+    const ClaimName* name = nullptr;
+    /// Links the queue of the readers with that of the writers of the same resources.
+    LocalQueue* twin = nullptr;
     List<Waiter<TimePoint>> waiters{};
-    std::int64_t count = 0;    ///< the length of `waiters`
-    std::size_t deciding = 0;  ///< counts the waiters that have stepped out to run RetryPolicy::decide
+    std::int64_t count = 0;  ///< the length of `waiters`
+    std::size_t away = 0;    ///< counts the waiters with Waiter::is_away
+    std::size_t called = 0;  ///< counts those with Waiter::is_called
+    bool is_open = true;  ///< no attempt has failed since the last grant, so others may ask beside the first
     Ref<Lease<TimePoint>>
         held{};  ///< the lease that a waiter got, until it is released; never a reader's or a permit
     Ref<Lease<TimePoint>> joinable{};  ///< a lease of the latest reading, until that is released
     /// When the nodes stopped answering. It is empty while a quorum answers.
     std::optional<TimePoint> silent_since{};
+    std::optional<TimePoint>
+        taken_until{};  ///< the end of the holder's lease, as the last denial reported it
+    std::chrono::nanoseconds attempt_took{0};  ///< a cautious estimate, from the recent attempts
+    bool is_overloaded = false;  ///< a wait has run out in the list since rivals last went first
+
+    bool has_local_rivals = false;  ///< a call has had to queue since an unlock last waited for one in vain
 
     // Fairness towards other processes.
     std::int64_t passes = 0;                 ///< how often the held lease was passed on
@@ -66,10 +48,10 @@ struct LocalQueue {
     bool has_rivals = false;                 ///< as far as the last attempt or release showed
     std::chrono::nanoseconds round_trip{0};  ///< how long the nodes took to answer then; 0 without rivals
     bool must_yield = false;                 ///< rivals go before the next attempt
-    unsigned releases = 0;                   ///< counts the releases that a local waiter followed
+    std::size_t releases = 0;                ///< counts the releases that a local waiter followed
     std::chrono::nanoseconds busy{0};  ///< how long this process has held the resources since the last gap
 
-    // These two keep the queue alive without waiters; see LocalQueues::remember().
+    // These two keep the queue alive without waiters; see QueueTable::remember().
     std::optional<TimePoint> yield_until{};   ///< a rival was notified, and goes first until then
     std::optional<TimePoint> polled_until{};  ///< a holder notified nobody, so waiters poll until then
     bool is_remembered = false;
@@ -77,7 +59,7 @@ struct LocalQueue {
     LocalQueue* next = nullptr;
 
     [[nodiscard]] bool is_unused() const noexcept {
-        return waiters.empty() && deciding == 0 && !held && !joinable && !is_remembered;
+        return waiters.empty() && away == 0 && !held && !joinable && !is_remembered;
     }
 
     [[nodiscard]] bool is_held(TimePoint now) const { return held && held->remaining(now).count() > 0; }
@@ -92,6 +74,68 @@ struct LocalQueue {
         --count;
     }
 
+    /// Takes the waiter out of the list, unless it is away already.
+    void step_out(Waiter<TimePoint>& waiter) noexcept {
+        if (waiter.is_away.exchange(true)) return;
+        remove(waiter);
+        ++away;
+    }
+
+    /// Lets the waiter ask beside the first.
+    void call(Waiter<TimePoint>& waiter) noexcept {
+        step_out(waiter);
+        waiter.is_called = true;
+        ++called;
+    }
+
+    void end_call(Waiter<TimePoint>& waiter) noexcept {
+        if (std::exchange(waiter.is_called, false)) --called;
+    }
+
+    /// Returns a waiter that is away to its old place, but not ahead of a first waiter that talks to the
+    /// nodes.
+    void rejoin(Waiter<TimePoint>& waiter) noexcept {
+        if (!waiter.is_away.exchange(false)) return;
+        end_call(waiter);
+        --away;
+        Waiter<TimePoint>* before = waiters.first();
+        if (before != nullptr && before->state == WaiterState::queued && before->ticket > waiter.ticket)
+            before = nullptr;
+        while (before != nullptr && before->next != nullptr && before->next->ticket < waiter.ticket)
+            before = before->next;
+        insert_after(before, waiter);
+    }
+
+    /// Returns true if a waiter of the other kind, reader or writer, has waited longer than this ticket.
+    [[nodiscard]] bool has_older_twin(std::uint64_t ticket) const noexcept {
+        const Waiter<TimePoint>* const first = twin != nullptr ? twin->waiters.first() : nullptr;
+        return first != nullptr && first->ticket < ticket;
+    }
+
+    /// Returns true if the waiter must let a waiter of the other kind go first. The order is that of the
+    /// queues on the nodes (R47), which see only the first waiter of each local queue.
+    [[nodiscard]] bool is_behind_twin(const Waiter<TimePoint>& waiter) const noexcept {
+        if (twin == nullptr || !waiter.claim->has_queues() || name->resources.size() > 1) return false;
+        return has_older_twin(waiter.ticket) || (!waiter.claim->has_readers() && twin->away > 0);
+    }
+
+    /// Learns how long an attempt takes. One stall adds little, but a slowdown that lasts is soon known.
+    void note_attempt(std::chrono::nanoseconds took, std::chrono::nanoseconds best) noexcept {
+        const auto most = 2 * std::max(attempt_took, best) + std::chrono::milliseconds{1};
+        attempt_took = std::max(std::min(took, most), attempt_took - attempt_took / 8);
+    }
+
+    /// Gives a queued waiter a lease in the latest reading, if it can have one.
+    template <class Engine>
+    [[nodiscard]] bool lets_join(Waiter<TimePoint>& waiter, Engine& engine) const noexcept try {
+        if (!joinable || waiter.state != WaiterState::queued || waiter.is_cancelled) return false;
+        if (has_passed(waiter.end(), engine.now())) return false;
+        waiter.lease = join_reading(waiter.claim, waiter.how.ttl, waiter.ticket, engine);
+        return static_cast<bool>(waiter.lease);
+    } catch (const std::bad_alloc&) {  // it asks the nodes
+        return false;
+    }
+
     /// Ends the wait of a queued waiter whose `lease` is set. The waiter may be gone when this returns.
     [[nodiscard]] Wakeup<TimePoint> dismiss(Waiter<TimePoint>& waiter) noexcept {
         remove(waiter);
@@ -101,27 +145,22 @@ struct LocalQueue {
         return wakeup;
     }
 
-    /// Returns a new lease in the latest reading, or null (R48).
+    /// Returns a new lease in the latest reading, or null. No reader joins ahead of a local writer (R48).
     template <class Engine>
     [[nodiscard]] Ref<Lease<TimePoint>> join_reading(const Ref<const Claim>& claim,
-                                                     std::chrono::milliseconds ttl, Engine& engine) const {
-        if (!joinable || !claim->is_joinable()) return nullptr;
+                                                     std::chrono::milliseconds ttl, std::uint64_t ticket,
+                                                     Engine& engine) const {
+        if (!joinable || !claim->is_joinable() || has_older_twin(ticket)) return nullptr;
         auto lease = joinable->join(claim, ttl, engine.now(), engine.options());
         if (lease && engine.reporter()) engine.reporter()->count_as_held(*lease);
         return lease;
     }
 
-    /// Lets later calls join the lease's reading, and lets the queued ones join it now.
-    template <class Engine>
-    void open_reading(const Ref<Lease<TimePoint>>& lease, Engine& engine) noexcept try {
-        joinable = lease;
-        for (Waiter<TimePoint>* each = next_at(engine.now()); each != nullptr;) {
-            Waiter<TimePoint>& waiter = *std::exchange(each, each->next);
-            if (waiter.state != WaiterState::queued || waiter.is_cancelled) continue;
-            waiter.lease = join_reading(waiter.claim, waiter.how.ttl, engine);
-            if (waiter.lease) dismiss(waiter).notify(engine);
-        }
-    } catch (const std::bad_alloc&) {  // the others ask the nodes
+    /// Returns the first waiter that would ask the nodes if it were let, or null.
+    [[nodiscard]] Waiter<TimePoint>* first_idle() const noexcept {
+        Waiter<TimePoint>* waiter = waiters.first();
+        while (waiter != nullptr && !waiter->is_idle()) waiter = waiter->next;
+        return waiter;
     }
 
     /// Returns the first waiter that still wants the lock, or null.
@@ -158,6 +197,17 @@ struct LocalQueue {
         return since_grant < options.pass_limit && (!has_rivals || passes < passes_per_waiter * count);
     }
 
+    /// Counts a release that a local waiter may follow. Returns true if rivals go first this time: after the
+    /// lease was passed on, and otherwise after 16 releases, or one for each permit.
+    [[nodiscard]] bool note_release(const Lease<TimePoint>& lease, TimePoint now) noexcept {
+        constexpr std::size_t releases_per_yield = 16;
+        busy += (now - lease.granted_at) / static_cast<std::int64_t>(std::max<std::size_t>(name->permits, 1));
+        const bool yields =
+            lease.was_passed_on() || ++releases % std::max(releases_per_yield, name->permits) == 0;
+        must_yield = must_yield || yields;
+        return yields;
+    }
+
     /// Returns how long to leave the resources free now, for clients that poll (R40).
     [[nodiscard]] std::chrono::nanoseconds take_gap(const Options& options) noexcept {
         constexpr std::chrono::nanoseconds shortest = std::chrono::milliseconds{1};  // timers are no finer
@@ -178,10 +228,9 @@ struct LocalQueue {
         tokens_to_reserve = std::min(2 * (std::exchange(passes, 0) + 1), most);
     }
 
-    /// Takes the round time from the lease's acquisition. Replies to a release may be read late, so their
+    /// Takes the round trip from the lease's acquisition. Replies to a release may be read late, so their
     /// latency is unreliable.
-    void note_round_trip(const Lease<TimePoint>& lease, const Options& options) noexcept {
-        const std::chrono::nanoseconds longest = options.node_timeout;
+    void note_round_trip(const Lease<TimePoint>& lease, std::chrono::nanoseconds longest) noexcept {
         round_trip = has_rivals && lease.summary ? std::min(lease.summary->took, longest)
                                                  : std::chrono::nanoseconds{0};
     }

@@ -2,7 +2,8 @@
 // The queues of this process, one for each list of resources.
 //
 // Only the first waiter of a queue asks the nodes. While this process holds the resources none does, because
-// unlock() passes the lease on to the next waiter. Readers do not wait for that: they join the first.
+// unlock() passes the lease on to the next waiter. Readers and waiters for permits do not exclude each other,
+// so they ask beside the first until an attempt fails (R56).
 #pragma once
 
 #include <algorithm>
@@ -11,23 +12,21 @@
 #include <condition_variable>
 #include <cstddef>
 #include <cstdint>
-#include <map>
 #include <mutex>
 #include <new>
 #include <optional>
-#include <string>
 #include <utility>
-#include <vector>
 
 #include "redlock/clock.hpp"
 #include "redlock/core/claim.hpp"
 #include "redlock/core/lease.hpp"
+#include "redlock/core/pools.hpp"
 #include "redlock/core/round.hpp"
-#include "redlock/support/list.hpp"
 #include "redlock/support/parking.hpp"
 #include "redlock/support/ref.hpp"
 #include "redlock/task.hpp"
 #include "redlock/waiting/local_queue.hpp"
+#include "redlock/waiting/queue_table.hpp"
 #include "redlock/waiting/waiter.hpp"
 
 namespace redlock { inline namespace v0_3 { namespace detail {
@@ -41,7 +40,9 @@ class LocalQueues {
     using WaiterType = Waiter<TimePoint>;
     using SuspendedPtr = Ref<Suspended<TimePoint>>;
 
-    explicit LocalQueues(Engine& engine) : engine_{engine} {}
+    LocalQueues(Engine& engine, Pools& pools) : engine_{engine}, pools_{pools} {}
+
+    [[nodiscard]] Pools& pools() const noexcept { return pools_; }
 
     /// A waiter's queue, with the mutex held. Use it as a temporary.
     struct Locked {
@@ -55,10 +56,12 @@ class LocalQueues {
 
     void join(WaiterType& waiter) {
         const Lock lock{mutex_};
-        QueueType& queue = queue_of(*waiter.claim);
+        QueueType& queue = table_.queue_of(*waiter.claim);
         queue.insert_after(queue.waiters.last(), waiter);
         waiter.queue = &queue;
+        waiter.ticket = ++last_ticket_;
         if (queue.waiters.first() != &waiter) return;
+        queue.is_open = true;
         if (queue.busy.count() > 0 && !queue.is_held(engine_.now())) queue.busy = {};
         if (!queue.yield_until) return;
         queue.must_yield = !has_passed(*queue.yield_until, engine_.now());
@@ -71,16 +74,22 @@ class LocalQueues {
         Lock lock{mutex_};
         if (waiter.queue == nullptr) return;
         QueueType& queue = *std::exchange(waiter.queue, nullptr);
-        queue.remove(waiter);
+        queue.step_out(waiter);
+        queue.end_call(waiter);
+        --queue.away;
         if (waiter.lease && waiter.lease->reading) {
-            queue.open_reading(waiter.lease, engine_);
+            queue.joinable = waiter.lease;
         } else if (waiter.lease && !waiter.claim->only_reads() && waiter.claim->permits == 0) {
             queue.held = waiter.lease;
             queue.passes = 0;
         }
-        const bool is_answered = static_cast<bool>(waiter.lease);
-        if (is_answered || (queue.waiters.empty() && queue.deciding == 0)) queue.silent_since.reset();
-        if (!erase_if_unused(queue)) wake_first(queue, lock);
+        if (waiter.lease || (queue.waiters.empty() && queue.away == 0)) queue.silent_since.reset();
+        if (waiter.lease) {
+            queue.is_open = true;
+            queue.taken_until.reset();
+        }
+        const bool makes_room = waiter.lease || waiter.claim->permits != 0;
+        makes_room ? let_ask(&queue, *waiter.claim, lock) : wake_first(queue, lock);
     }
 
     /// Blocks the calling thread outside the engine, so that passing it a lease costs about as much as a
@@ -122,7 +131,7 @@ class LocalQueues {
     void end_blocking() {
         if (has_no_blocking_.exchange(true)) return;
         const Lock lock{mutex_};
-        for (const auto& entry : queues_) {
+        for (const auto& entry : table_.all()) {
             for (WaiterType* each = entry.second.waiters.first(); each != nullptr; each = each->next) {
                 if (each->wakeup.spot != nullptr) each->wakeup.notify(engine_);
             }
@@ -152,29 +161,67 @@ class LocalQueues {
         co_return verdict;
     }
 
-    /// Prepares an attempt. Returns true if rivals go first.
-    [[nodiscard]] bool prepare_attempt(WaiterType& waiter) {
+    /// What a waiter does when it would make an attempt.
+    enum class Turn : std::uint8_t {
+        attempt,
+        yield,    ///< rivals or older readers go first
+        give_up,  ///< rivals go first, and it has no time for that, but the next waiter may have
+    };
+
+    [[nodiscard]] Turn prepare_attempt(WaiterType& waiter) {
         const Lock lock{mutex_};
+        QueueType& queue = *waiter.queue;
         take_woken(waiter);
-        if (waiter.round_trip.count() == 0) waiter.round_trip = waiter.queue->round_trip;
-        return std::exchange(waiter.queue->must_yield, false);
+        waiter.is_between_attempts = false;
+        if (waiter.round_trip.count() == 0) waiter.round_trip = queue.round_trip;
+        if (waiter.is_away) return Turn::attempt;
+        const auto round_trip = std::max(waiter.round_trip, waiter.expected);
+        const std::chrono::nanoseconds spare = time_until(waiter.last_start(), engine_.now());
+        if (!waiter.claim->has_readers() && spare.count() > 0 && queue.is_behind_twin(waiter)) {
+            waiter.round_trip = round_trip;
+        } else if (!queue.must_yield) {
+            return Turn::attempt;
+        } else if (queue.is_overloaded && waiter.next != nullptr && spare < head_start(round_trip)) {
+            return Turn::give_up;
+        }
+        queue.must_yield = queue.is_overloaded = false;
+        return Turn::yield;
     }
 
-    /// Leaves the queue while RetryPolicy::decide runs, which may take long or lock the same resources.
+    void begin_attempt(WaiterType& waiter) {
+        const Lock lock{mutex_};
+        waiter.queue->end_call(waiter);
+        waiter.is_between_attempts = false;
+    }
+
+    /// After a failure, only the first waiter asks.
+    void end_attempt(WaiterType& waiter, bool has_failed, std::chrono::nanoseconds took) {
+        const Lock lock{mutex_};
+        QueueType& queue = *waiter.queue;
+        queue.note_attempt(took, engine_.deadlines().round_trip());
+        if (!has_failed) return;
+        queue.is_open = false;
+        queue.rejoin(waiter);
+        waiter.is_between_attempts = true;
+    }
+
+    /// From now until its next attempt, the waiter may be called to ask.
+    void rest(WaiterType& waiter) {
+        const Lock lock{mutex_};
+        waiter.is_between_attempts = true;
+    }
+
+    /// Leaves the list while RetryPolicy::decide runs, which may take long or lock the same resources.
     void step_out(WaiterType& waiter) {
         Lock lock{mutex_};
-        QueueType& queue = *waiter.queue;
-        queue.remove(waiter);
-        ++queue.deciding;
-        wake_first(queue, lock);
+        waiter.queue->step_out(waiter);
+        waiter.queue->end_call(waiter);
+        wake_first(*waiter.queue, lock);
     }
 
-    /// Rejoins the queue in second place, since the first waiter may be in an attempt.
     void rejoin(WaiterType& waiter) {
         const Lock lock{mutex_};
-        QueueType& queue = *waiter.queue;
-        --queue.deciding;
-        queue.insert_after(queue.waiters.first(), waiter);
+        waiter.queue->rejoin(waiter);
     }
 
     /// Notes that no quorum has answered since `since`, and wakes all waiters, whose deadlines depend on
@@ -192,41 +239,55 @@ class LocalQueues {
     void note_polled(WaiterType& waiter, TimePoint until) {
         const Lock lock{mutex_};
         waiter.queue->polled_until = last_of(until, waiter.queue->polled_until.value_or(until));
-        remember(*waiter.queue, until);
+        table_.remember(*waiter.queue, until);
     }
 
     // ---- readers -----------------------------------------------------------------------------------
 
-    /// Returns a lease in a reading of this process, or null. No reader joins while a local writer waits.
+    /// Returns a lease in a reading of this process, or null. A call that has not queued has no ticket.
     [[nodiscard]] Ref<Lease<TimePoint>> join_reading(const Ref<const Claim>& claim,
-                                                     std::chrono::milliseconds ttl) {
-        if (!claim->is_joinable() || are_empty()) return nullptr;
+                                                     std::chrono::milliseconds ttl,
+                                                     std::uint64_t ticket = UINT64_MAX) {
+        if (!claim->is_joinable() || table_.empty()) return nullptr;
         const Lock lock{mutex_};
-        const QueueType* const queue = find(*claim);
-        const auto writers = queues_.find(WritersOf{claim->resources});
-        if (queue == nullptr || (writers != queues_.end() && writers->second.count > 0)) return nullptr;
-        return queue->join_reading(claim, ttl, engine_);
+        const QueueType* const queue = table_.find(*claim);
+        return queue != nullptr ? queue->join_reading(claim, ttl, ticket, engine_) : nullptr;
     }
 
     /// Lets other readers join a lease that was acquired without waiting.
     void open_reading(const Ref<Lease<TimePoint>>& lease) noexcept try {
         Lock lock{mutex_};
-        QueueType& queue = queue_of(*lease->claim);
-        queue.open_reading(lease, engine_);
-        wake_first(queue, lock);       // the one that was first may have joined
+        QueueType& queue = table_.queue_of(*lease->claim);
+        queue.joinable = lease;
+        queue.is_open = true;
+        let_ask(&queue, *lease->claim, lock);
     } catch (const std::bad_alloc&) {  // they ask the nodes
     }
 
     // ---- the end of a lease ------------------------------------------------------------------------
 
     /// Passes the lease on to the next local waiter, without a message. Returns false if it must be released.
+    ///
+    /// Of two threads that take turns, one unlocks while the other is still on its way back into the queue. A
+    /// few microseconds of waiting for it save a round trip.
     [[nodiscard]] bool pass_on(Lease<TimePoint>& lease) {
-        if (are_empty() || !lease.claim->is_passable()) return false;
+        if (table_.empty() || !lease.claim->is_passable()) return false;
         Lock lock{mutex_};
+        QueueType* queue = table_.find(*lease.claim);
+        const bool may_spin = Engine::has_real_time && !lease.is_asynchronous && lease.passes_left > 0;
+        if (may_spin && queue != nullptr && queue->has_local_rivals && queue->first_idle() == nullptr) {
+            queue->has_local_rivals = false;
+            const std::uint64_t before = arrivals_.load(std::memory_order_relaxed);
+            lock.unlock();
+            static_cast<void>(
+                spinner_.spin_until([&] { return arrivals_.load(std::memory_order_relaxed) != before; }));
+            lock.lock();
+            queue = table_.find(*lease.claim);
+        }
         const TimePoint now = engine_.now();
-        QueueType* const queue = find(*lease.claim);
         WaiterType* const next = queue != nullptr ? queue->next_at(now) : nullptr;
-        if (next == nullptr || next->state != WaiterState::queued) return false;
+        if (next == nullptr || next->state != WaiterState::queued || queue->is_behind_twin(*next))
+            return false;
         if (next->how.at_least.count() > 0) return false;  // the keys may not last that long
         if (!queue->may_pass_on(now - lease.granted_at, engine_.options())) return false;
         next->lease = lease.pass_on(next->claim, next->how.ttl, now, engine_.options());
@@ -239,93 +300,74 @@ class LocalQueues {
         queue->held = next->lease;
         const Wakeup<TimePoint> wakeup = queue->dismiss(*next);
         wake_first(*queue, lock);  // the new first waiter may not know when this lease ends
-        if (lock.owns_lock()) lock.unlock();
         wakeup.notify(engine_);
         return true;
     }
 
     /// Lets the first waiter make an attempt, which follows the lease's release on the same connections.
     void on_lease_ended(const Lease<TimePoint>& lease) noexcept {
-        if (are_empty()) return;
+        if (table_.empty()) return;
         Lock lock{mutex_};
-        QueueType* const queue = find(*lease.claim);
+        QueueType* const queue = table_.find(*lease.claim);
         if (queue == nullptr) return;
         if (lease.claim->only_reads()) {  // the nodes keep readers fair, and none waits for another
             if (queue->joinable && queue->joinable->reading == lease.reading) queue->joinable.reset();
-            return static_cast<void>(erase_if_unused(*queue));
+            return static_cast<void>(table_.erase_if_unused(*queue));
         }
         if (queue->held.get() == &lease) queue->forget_held();
-        queue->note_round_trip(lease, engine_.options());
+        queue->note_round_trip(lease, engine_.deadlines().round_time());
         WaiterType* const first = queue->waiters.first();
         // Only the reply will show if the release notified a rival. Until then, assume that it did.
         if (first == nullptr && queue->has_rivals) put_rivals_first(*queue);
-        if (erase_if_unused(*queue) || first == nullptr) return;
-        const auto holders = static_cast<std::int64_t>(std::max<std::size_t>(queue->name->permits, 1));
-        queue->busy += (engine_.now() - lease.granted_at) / holders;
-        queue->must_yield = lease.was_passed_on() || ++queue->releases % releases_per_yield == 0;
+        if (table_.erase_if_unused(*queue) || first == nullptr) return;
+        const bool yields = queue->note_release(lease, engine_.now());
+        if (yields && lease.claim->pool) pools_.leave_to_rivals(*lease.claim);
+        queue->is_open = true;
+        const WaiterType* const idle = queue->first_idle();
+        if (!yields && idle != nullptr && has_room(*queue, *idle)) return let_ask(queue, *lease.claim, lock);
         wake(*first, lock);
     }
 
     /// If the release notified a rival, a local call that comes right afterwards lets the rival try first.
     void on_release_answered(const Lease<TimePoint>& lease, bool has_notified) {
-        if (lease.claim->only_reads() || (!has_notified && are_empty())) return;
+        if (lease.claim->only_reads() || (!has_notified && table_.empty())) return;
         const Lock lock{mutex_};
         if (!has_notified) {
-            QueueType* const queue = find(*lease.claim);
+            QueueType* const queue = table_.find(*lease.claim);
             if (queue == nullptr) return;
             queue->has_rivals = false;
             return queue->yield_until.reset();
         }
-        QueueType& queue = queue_of(*lease.claim);
+        QueueType& queue = table_.queue_of(*lease.claim);
         queue.has_rivals = true;
-        queue.note_round_trip(lease, engine_.options());
+        queue.note_round_trip(lease, engine_.deadlines().round_time());
         put_rivals_first(queue);
     }
 
     /// The lease may end sooner than the first waiter expects. If it has become a reader's, that waiter must
     /// enlist, to keep new readers out.
     void on_lease_cut_short(const Lease<TimePoint>& lease) {
-        if (are_empty()) return;
+        if (table_.empty()) return;
         Lock lock{mutex_};
-        QueueType* const queue = find(*lease.claim);
+        QueueType* const queue = table_.find(*lease.claim);
         if (queue == nullptr || queue->held.get() != &lease) return;
         if (lease.current_claim().only_reads()) queue->forget_held();
-        if (!erase_if_unused(*queue)) wake_first(*queue, lock);
+        wake_first(*queue, lock);
     }
 
-    /// Drops what remember() has kept, once it has expired. The driver calls it in every turn.
+    /// Drops what QueueTable::remember() has kept, once it has expired. The driver calls it in every turn.
     void forget_expired() {
-        if (!has_remembered_.load(std::memory_order_relaxed)) return;
+        if (!table_.has_remembered()) return;
         const Lock lock{mutex_};
-        const TimePoint now = engine_.now();
-        if (!has_passed(first_expiry_, now)) return;
-        first_expiry_ = now + std::chrono::hours{1};
-        for (QueueType* next = remembered_.first(); next != nullptr;) {
-            QueueType& queue = *std::exchange(next, next->next);
-            for (std::optional<TimePoint>* until : {&queue.yield_until, &queue.polled_until}) {
-                if (*until && has_passed(**until, now)) until->reset();
-                if (*until) first_expiry_ = first_of(first_expiry_, **until);
-            }
-            if (queue.yield_until || queue.polled_until) continue;
-            remembered_.remove(queue);
-            queue.is_remembered = false;
-            erase_if_unused(queue);
-        }
-        has_remembered_ = !remembered_.empty();
+        table_.forget_expired(engine_.now());
     }
 
    private:
     using Lock = std::unique_lock<std::mutex>;
 
-    static constexpr std::int64_t spinning_max = 16;    // in a longer queue a thread parks at once
-    static constexpr unsigned releases_per_yield = 16;  // after this many in a row, rivals go first
+    static constexpr std::int64_t spinning_max = 16;  // in a longer queue a thread parks at once
     /// A sleep does not count the time in which the machine is suspended, but a lease does.
     static constexpr std::chrono::nanoseconds longest_sleep = std::chrono::seconds{1};
-
-    /// Lets a process without waiters skip the mutex.
-    [[nodiscard]] bool are_empty() const noexcept {
-        return queue_count_.load(std::memory_order_relaxed) == 0;
-    }
 
     // The rest requires the mutex.
 
@@ -333,6 +375,10 @@ class LocalQueues {
     [[nodiscard]] bool may_proceed(WaiterType& waiter) {
         if (waiter.lease) return true;
         QueueType& queue = *waiter.queue;
+        auto& deadlines = engine_.deadlines();
+        waiter.budget.attempt_time =
+            waiter.claim->rounds_per_attempt() * deadlines.round_time({waiter.how.ttl});
+        waiter.expected = std::max(queue.attempt_took, deadlines.round_trip());
         waiter.wakes_at = first_of(waiter.end(), queue.unreachable_deadline(waiter).value_or(waiter.end()));
         if (queue.held) {
             const TimePoint now = engine_.now();
@@ -340,13 +386,61 @@ class LocalQueues {
             if (left.count() > 0) waiter.wakes_at = first_of(waiter.wakes_at, now + left);
             if (left.count() <= 0) queue.forget_held();
         }
-        const bool is_queued = queue.held || queue.waiters.first() != &waiter;
-        if (is_queued) waiter.was_queued = true;
+        if (asks_on_arrival(queue, waiter)) queue.call(waiter);
+        const bool is_behind_writer = waiter.claim->has_readers() && queue.is_behind_twin(waiter);
+        const bool is_queued =
+            !waiter.is_away && (queue.held || queue.waiters.first() != &waiter || is_behind_writer);
+        if (is_queued) {
+            waiter.was_queued = waiter.was_held_back = queue.has_local_rivals = true;
+            arrivals_.store(arrivals_.load(std::memory_order_relaxed) + 1, std::memory_order_relaxed);
+            // The first waiter may wait for the nodes for longer than this one accepts.
+            if (!queue.held && waiter.how.wait_unreachable < std::chrono::ceil<std::chrono::milliseconds>(
+                                                                 deadlines.limit({forever, true})))
+                waiter.wakes_at = first_of(waiter.wakes_at, engine_.now() + waiter.silence_limit() / 2);
+        }
         if (is_queued || waiter.state == WaiterState::queued) {
             waiter.state.store(is_queued ? WaiterState::queued : WaiterState::contending,
                                std::memory_order_relaxed);
         }
         return !is_queued;
+    }
+
+    /// Returns true if the waiter may ask beside the first.
+    [[nodiscard]] bool has_room(const QueueType& queue, const WaiterType& waiter) const noexcept {
+        if (!queue.is_open || queue.is_behind_twin(waiter)) return false;
+        if (waiter.claim->permits != 0) return queue.called < pools_.free_count(*waiter.claim);
+        return waiter.claim->only_reads() && queue.away < engine_.options().backlog / 4;
+    }
+
+    /// A new waiter for a permit overtakes none that is idle. If the nodes are near, a new reader rather
+    /// waits to join the first. A call that is little more than a try has no time to find out.
+    [[nodiscard]] bool asks_on_arrival(const QueueType& queue, const WaiterType& waiter) const noexcept {
+        if (!waiter.is_like_try() || waiter.is_away || waiter.previous == nullptr || !queue.is_open)
+            return false;
+        if (waiter.claim->permits != 0)
+            return !waiter.previous->is_idle() && (waiter.budget.is_short() || has_room(queue, waiter));
+        const bool may_join =
+            waiter.claim->is_joinable() && 4 * waiter.expected < engine_.options().pass_limit;
+        return has_room(queue, waiter) && (!may_join || waiter.budget.is_short());
+    }
+
+    /// Lets the idle waiters join a reading or ask beside the first, in order and while there is room. Then
+    /// wakes the first. Unlocks.
+    void let_ask(QueueType* queue, const Claim& claim, Lock& lock) noexcept {
+        for (; queue != nullptr; queue = table_.find(claim)) {
+            WaiterType* const next = queue->first_idle();
+            if (next != nullptr && queue->lets_join(*next, engine_)) {
+                const Wakeup<TimePoint> wakeup = queue->dismiss(*next);
+                lock.unlock();
+                wakeup.notify(engine_);
+            } else if (next != nullptr && has_room(*queue, *next)) {
+                queue->call(*next);
+                wake(*next, lock);
+            } else {
+                return wake_first(*queue, lock);
+            }
+            lock.lock();
+        }
     }
 
     static bool take_woken(WaiterType& waiter) noexcept {
@@ -355,13 +449,25 @@ class LocalQueues {
         return true;
     }
 
-    /// Wakes the first waiter if it is queued, unless it will wake in time by itself. May unlock.
-    void wake_first(QueueType& queue, Lock& lock) {
-        WaiterType* const first = queue.waiters.first();
-        if (first == nullptr || first->state != WaiterState::queued) return;
-        if (queue.is_held(engine_.now()) && (first->wakes_at - queue.held->valid_until()).count() <= 0)
-            return;
-        wake(*first, lock);
+    /// Returns how to wake the first waiter if it is queued, unless it will wake in time by itself.
+    [[nodiscard]] Wakeup<TimePoint> wakeup_of_first(const QueueType* queue) const noexcept {
+        const WaiterType* const first = queue != nullptr ? queue->waiters.first() : nullptr;
+        if (first == nullptr || first->state != WaiterState::queued) return {};
+        if (first->claim->has_readers() && queue->is_behind_twin(*first)) return {};
+        const bool is_held = queue->is_held(engine_.now());
+        return is_held && is_no_later(first->wakes_at, queue->held->valid_until()) ? Wakeup<TimePoint>{}
+                                                                                   : first->wakeup;
+    }
+
+    /// Call it when the list has changed. It also wakes a reader that was behind a writer, and erases a queue
+    /// that is unused. Unlocks.
+    void wake_first(QueueType& queue, Lock& lock) noexcept {
+        const Wakeup<TimePoint> own = wakeup_of_first(&queue);
+        const Wakeup<TimePoint> reader = wakeup_of_first(queue.name->modes.empty() ? queue.twin : nullptr);
+        table_.erase_if_unused(queue);
+        lock.unlock();
+        own.notify(engine_);
+        reader.notify(engine_);
     }
 
     /// Unlocks.
@@ -372,50 +478,20 @@ class LocalQueues {
         wakeup.notify(engine_);
     }
 
-    [[nodiscard]] QueueType* find(const Claim& claim) noexcept {
-        const auto entry = queues_.find(claim.awaited());
-        return entry != queues_.end() ? &entry->second : nullptr;
-    }
-
-    [[nodiscard]] QueueType& queue_of(const Claim& claim) {
-        if (QueueType* const queue = find(claim)) return *queue;
-        const Claim& name = claim.awaited();
-        const auto entry = queues_.try_emplace({name.resources, name.modes, name.permits}).first;
-        entry->second.name = &entry->first;
-        queue_count_ = queues_.size();
-        return entry->second;
-    }
-
-    bool erase_if_unused(QueueType& queue) {
-        if (!queue.is_unused()) return false;
-        queues_.erase(queues_.find(*queue.name));
-        queue_count_ = queues_.size();
-        return true;
-    }
-
     void put_rivals_first(QueueType& queue) noexcept {
         queue.yield_until = engine_.now() + head_start(queue.round_trip);
-        remember(queue, *queue.yield_until);
-    }
-
-    /// Keeps the queue until `until`, even without waiters.
-    void remember(QueueType& queue, TimePoint until) noexcept {
-        first_expiry_ = remembered_.empty() ? until : first_of(first_expiry_, until);
-        if (std::exchange(queue.is_remembered, true)) return;
-        remembered_.push_back(queue);
-        has_remembered_ = true;
+        table_.remember(queue, *queue.yield_until);
     }
 
     Engine& engine_;
+    Pools& pools_;
     mutable std::mutex mutex_;
-    std::map<QueueName, QueueType, ByQueueName> queues_;
+    QueueTable<TimePoint> table_;
+    std::uint64_t last_ticket_ = 0;
     ParkingLot parking_lot_;
     Spinner spinner_;
-    List<QueueType> remembered_;
-    TimePoint first_expiry_{};  ///< of the remembered queues
     std::atomic<bool> has_no_blocking_{false};
-    std::atomic<bool> has_remembered_{false};
-    std::atomic<std::size_t> queue_count_{0};
+    std::atomic<std::uint64_t> arrivals_{0};  ///< changes whenever a waiter queues
 };
 
 }}}  // namespace redlock::detail

@@ -45,7 +45,8 @@ class NodeQueue {
         if (!waiter.claim->has_queues()) co_return false;
         // Wait until a quorum can notify us. If that takes too long, the waiter joins on a later try.
         listen();
-        const TimePoint limit = first_of(waiter.next_attempt, engine_.now() + engine_.options().node_timeout);
+        const TimePoint limit =
+            first_of(waiter.next_attempt, engine_.now() + engine_.deadlines().round_time());
         std::chrono::nanoseconds pause = timer_lateness;
         while (engine_.transport().listening() < quorum_of(engine_.size())) {
             const TimePoint now = engine_.now();
@@ -61,6 +62,7 @@ class NodeQueue {
         note_refusals(waiter, round->ballots);
         if (verdict == Verdict::success) {
             const std::size_t permits = waiter.claim->permits;
+            if (permits != 0) local_queues_.pools().note_vacancies(*waiter.claim, round->ballots);
             QueueReport report =
                 permits == 0 ? queue_report_of(round->ballots, round->tally.quorum(), longest_interval())
                              : permit_report_of(round->ballots, permits, longest_interval());
@@ -106,9 +108,10 @@ class NodeQueue {
         const auto enlisted = enlisted_.find(number_in_notice(payload));
         if (enlisted == enlisted_.end()) return;  // the waiter has left the queue
         WaiterType& waiter = *enlisted->second;
+        if (waiter.claim->permits != 0) waiter.permit = permit_in_notice(payload);
+        if (waiter.permit >= waiter.claim->permits) pass_notice(waiter, node);
         if (waiter.notified_by[node]) return;
         waiter.notified_by[node] = true;
-        if (waiter.claim->permits != 0) waiter.permit = permit_in_notice(payload);
         if (++waiter.notices == 1 && waiter.is_reported) engine_.reporter()->on_notified(waiter.claim);
         const auto suspended = waiter.wakeup.suspended;
         if (!suspended || suspended->decided) return;
@@ -143,7 +146,7 @@ class NodeQueue {
             waiter.number = number;
         }
         const TimePoint started = engine_.now();
-        const TimePoint deadline = first_of(started + engine_.options().node_timeout, waiter.last_start());
+        const TimePoint deadline = first_of(started + engine_.deadlines().round_time(), waiter.last_start());
         const auto build = waiter.claim->permits == 0 ? enlist_command : permit_enlist_command;
         auto round = engine_.make_round(build(*waiter.claim, name_of(*waiter.claim, waiter.number),
                                               waiter.since_us, 2 * longest_interval()),
@@ -151,6 +154,19 @@ class NodeQueue {
         waiter.notices = 0;
         waiter.notified_by.assign(waiter.notified_by.size(), false);
         return round;
+    }
+
+    /// The notice is from a client that counts more permits, and so may a waiter behind this one.
+    void pass_notice(const WaiterType& waiter, std::size_t node) {
+        const Claim& claim = *waiter.claim;
+        const TimePoint now = engine_.now();
+        const auto round = engine_.make_round(
+            pass_notice_command(claim, name_of(claim, waiter.number), waiter.since_us, *waiter.permit), now,
+            now);
+        for (std::size_t i = 0; i < engine_.size(); ++i) {
+            if (i != node) round->set_vote(i, Vote::unreachable);
+        }
+        engine_.submit(round);
     }
 
     /// Records why nodes refused. A node's last answer stands until it answers again, because the wait may

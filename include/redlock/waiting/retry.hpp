@@ -19,7 +19,7 @@ template <class TimePoint>
 struct TimeBudget {
     TimePoint began;
     std::chrono::nanoseconds wait;
-    std::chrono::nanoseconds attempt_time;  ///< node_timeout, or three of them for a permit
+    std::chrono::nanoseconds attempt_time;  ///< the round time, or three of them for a permit
     std::chrono::nanoseconds connect_timeout;
 
     /// Attempts wait for connections until this time.
@@ -27,6 +27,9 @@ struct TimeBudget {
 
     /// Attempts end by this time. The first always gets the full attempt_time.
     [[nodiscard]] TimePoint end() const { return began + std::max(wait, attempt_time); }
+
+    /// Returns true if the call is no more than a try that may wait for its turn.
+    [[nodiscard]] bool is_short() const noexcept { return wait <= attempt_time; }
 
     /// Returns true if no further attempt may start.
     [[nodiscard]] bool is_over(TimePoint now) const { return has_passed(began + wait, now); }

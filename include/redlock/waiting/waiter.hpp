@@ -38,7 +38,7 @@ struct LocalQueue;
 
 /// Where a waiter stands among the waiters of this process.
 enum class WaiterState : std::uint8_t {
-    contending,  ///< it is the one that asks the nodes, or has not checked yet
+    contending,  ///< it asks the nodes, or has not checked yet
     woken,       ///< the same, and a local release came while it was awake, so it skips its next pause
     queued,      ///< it waits for another local call, which may pass it the lease
     passed,      ///< it was passed the lease, and no other thread uses the waiter any more
@@ -70,7 +70,7 @@ struct Waiter {
 
     const Ref<const Claim> claim;
     const LockOptions& how;
-    const TimeBudget<TimePoint> budget;
+    TimeBudget<TimePoint> budget;
     Call* const call;
     Ref<Lease<TimePoint>> lease{};  ///< set once it has the lock
     bool is_reported = false;       ///< the observer counts it as waiting
@@ -84,8 +84,16 @@ struct Waiter {
     Waiter* next = nullptr;
     bool is_cancelled = false;  ///< a stop was requested while its thread could park
     bool was_queued = false;    ///< since its last attempt
+    std::uint64_t ticket = 0;   ///< orders the waiters of this process, in all queues
+    /// It is not in the list, because it asks beside the first waiter or runs RetryPolicy::decide.
+    std::atomic<bool> is_away{false};
+    bool is_called = false;            ///< it is away to ask, and has not begun
+    bool is_between_attempts = false;  ///< it is first, and waits for its next attempt
+    std::chrono::nanoseconds expected{
+        0};  ///< how long an attempt takes, as the queue knew when it last looked
 
     // Its attempts.
+    bool was_held_back = false;              ///< it has queued, or let rivals go first
     std::uint32_t attempts = 0;              ///< counts the failed ones
     std::optional<Failure> failure{};        ///< why it does not have the lock yet
     std::chrono::nanoseconds round_trip{0};  ///< how long a quorum last took to answer
@@ -115,7 +123,21 @@ struct Waiter {
     void note_round_trip(std::chrono::nanoseconds took) { round_trip = std::min(took, budget.attempt_time); }
 
     /// Returns the latest start of its last attempt.
-    [[nodiscard]] TimePoint last_start() const { return budget.last_start(round_trip); }
+    [[nodiscard]] TimePoint last_start() const { return budget.last_start(std::max(round_trip, expected)); }
+
+    /// Returns true if it would ask the nodes now if it were let. Requires the mutex of LocalQueues.
+    [[nodiscard]] bool is_idle() const noexcept {
+        return state == WaiterState::queued || is_between_attempts;
+    }
+
+    /// Returns true if this is its first attempt, and nothing has held it back. That gets what a try gets.
+    [[nodiscard]] bool is_like_try() const noexcept { return attempts == 0 && !was_held_back; }
+
+    /// Returns for how long the nodes may be silent before it gives up.
+    [[nodiscard]] std::chrono::nanoseconds silence_limit() const noexcept {
+        return std::max<std::chrono::nanoseconds>(std::min(how.wait_unreachable, max_duration),
+                                                  budget.attempt_time);
+    }
 
     /// Returns the end of its wait. It may be passed a lease until then.
     [[nodiscard]] TimePoint end() const { return budget.began + budget.wait; }

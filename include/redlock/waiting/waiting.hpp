@@ -18,12 +18,13 @@
 #include "redlock/core/failures.hpp"
 #include "redlock/core/lease.hpp"
 #include "redlock/core/permits.hpp"
+#include "redlock/core/pools.hpp"
 #include "redlock/engine/call.hpp"
 #include "redlock/options.hpp"
 #include "redlock/result.hpp"
 #include "redlock/support/scope_exit.hpp"
 #include "redlock/task.hpp"
-#include "redlock/text/printable.hpp"
+#include "redlock/waiting/giving_up.hpp"
 #include "redlock/waiting/local_queues.hpp"
 #include "redlock/waiting/node_queue.hpp"
 #include "redlock/waiting/retry.hpp"
@@ -44,7 +45,8 @@ class Waiting {
           algorithm_{algorithm},
           permits_{permits},
           queues_{queues},
-          node_queue_{engine, queues} {}
+          node_queue_{engine, queues},
+          giving_up_{engine, queues} {}
 
     [[nodiscard]] NodeQueue<Engine>& node_queue() noexcept { return node_queue_; }
 
@@ -56,12 +58,12 @@ class Waiting {
             if (co_await engine_.next_turn(call) == Verdict::cancelled) co_return cancelled(*claim, 0);
         }
         const Options& options = engine_.options();
-        const auto attempt_time = claim->timeouts_per_attempt() * options.node_timeout;
         WaiterType waiter{
             std::move(claim),
             how,
-            {engine_.now(), std::min(how.wait, max_duration), attempt_time, options.connect_timeout},
+            {engine_.now(), std::min(how.wait, max_duration), options.node_timeout, options.connect_timeout},
             call};
+        const Pools::Visit visit{queues_.pools(), *waiter.claim};
         queues_.join(waiter);
         const ScopeExit at_end{[this, &waiter] { end_wait(waiter); }};
         waiter.since_us = engine_.clock().wall_us();
@@ -79,6 +81,8 @@ class Waiting {
 
    private:
     using WaiterType = Waiter<TimePoint>;
+    using RoundPtr = Ref<Round<TimePoint>>;
+    using Turn = typename LocalQueues<Engine>::Turn;
 
     /// Blocks the caller's thread, on which the coroutine is still running. See
     /// LocalQueues::block_until_passed().
@@ -96,21 +100,24 @@ class Waiting {
         if (waiter.is_reported) engine_.reporter()->on_wait_ended();
     }
 
-    /// Makes an attempt whenever the waiter is first in this process. Ends with its lease or its failure set.
+    /// Makes an attempt whenever it is the waiter's turn in this process. Ends with its lease or its failure
+    /// set.
     Task<> make_attempts(WaiterType& waiter) {
-        const TimeBudget<TimePoint>& budget = waiter.budget;
         waiter.silent_arbiters.resize(engine_.size());
         waiter.notified_by.resize(engine_.size());
         const ScopeExit delist{[this, &waiter] { node_queue_.delist(waiter); }};
         for (;;) {
-            if (!co_await wait_until_first(waiter)) co_return;
+            if (!co_await wait_for_turn(waiter)) co_return;
             if (waiter.lease) co_return;
-            if (waiter.failure && !co_await enlist_and_pause(waiter)) co_return;
+            if (waiter.failure && !waiter.is_away && !co_await enlist_and_pause(waiter)) co_return;
 
             Verdict verdict =
                 co_await engine_.next_turn(waiter.call);  // follow a release that was just submitted
-            if (verdict != Verdict::cancelled && queues_.prepare_attempt(waiter)) {
-                co_await yield_to_rivals(waiter);
+            for (bool may_yield = true; may_yield && verdict != Verdict::cancelled;) {
+                const Turn turn = queues_.prepare_attempt(waiter);
+                if (turn == Turn::give_up) co_return giving_up_.give_up(waiter);
+                if (turn == Turn::attempt) break;
+                may_yield = co_await yield_to_rivals(waiter);
                 co_await leave_gap(waiter);
                 verdict = co_await engine_.next_turn(waiter.call);
             }
@@ -118,92 +125,131 @@ class Waiting {
                 waiter.failure = cancelled(*waiter.claim, waiter.attempts);
                 co_return;
             }
-            waiter.lease = queues_.join_reading(waiter.claim, waiter.how.ttl);
-            if (waiter.lease) co_return;
-            auto slot = engine_.slot(waiter.call, waiter.last_start());
+            if (joins_reading(waiter)) co_return;
+            auto slot = engine_.slot(waiter.call, latest_admission(waiter));
             verdict = co_await slot;
             if (verdict != Verdict::success) {
                 if (!waiter.failure || verdict == Verdict::cancelled)
-                    waiter.failure = not_admitted(*waiter.claim, verdict);
+                    waiter.failure =
+                        not_admitted(*waiter.claim, verdict, engine_.nodes().has_healthy_quorum());
                 co_return;
             }
+            if (joins_reading(waiter)) co_return;  // another reader may have been granted meanwhile
 
             const TimePoint started = engine_.now();
-            if (waiter.failure && budget.is_over(started)) co_return;
-            AttemptTiming<TimePoint> timing{budget.end(), budget.connect_by()};
-            Ref<Round<TimePoint>> failed;
+            if (waiter.failure && waiter.budget.is_over(started)) co_return;
+            AttemptTiming<TimePoint> timing{latest_end(waiter, started), waiter.budget.connect_by()};
+            RoundPtr failed;
             Task<Result<LeasePtr>> attempt = next_attempt(waiter, timing, failed);
+            queues_.begin_attempt(waiter);
             Result<LeasePtr> result = co_await attempt;
             slot.free();
+            queues_.end_attempt(waiter, /*has_failed=*/!result, timing.took);
             if (!is_writer_behind_readers(*waiter.claim, failed.get()))
                 node_queue_.delist(waiter, /*found_no_permit=*/!result);
             if (result) {
                 waiter.lease = *std::move(result);
                 co_return;
             }
-            if (!note_failure(waiter, std::move(result).error(), started, timing.took)) co_return;
+            const bool has_asked_only_arbiter = failed && failed->arbiter;
+            choose_arbiter(waiter, result.error().nodes());
+            if (!giving_up_.note_failure(waiter, std::move(result).error(),
+                                         {started, timing.took, has_asked_only_arbiter}))
+                co_return;
             if (!co_await plan_next_attempt(waiter)) co_return;
             waiter.begin_wait(engine_.reporter());
         }
     }
 
+    [[nodiscard]] bool joins_reading(WaiterType& waiter) {
+        waiter.lease = queues_.join_reading(waiter.claim, waiter.how.ttl, waiter.ticket);
+        return static_cast<bool>(waiter.lease);
+    }
+
+    /// An asynchronous call waits for its slot until then.
+    [[nodiscard]] static TimePoint latest_admission(const WaiterType& waiter) {
+        return waiter.is_like_try() ? waiter.budget.end() : waiter.last_start();
+    }
+
+    /// Returns the deadline of an attempt: the end of the wait, or of the silence that the waiter accepts.
+    [[nodiscard]] TimePoint latest_end(const WaiterType& waiter, TimePoint started) const {
+        const TimePoint full = started + waiter.budget.attempt_time;
+        const TimePoint end = waiter.is_like_try() ? last_of(waiter.budget.end(), full) : waiter.budget.end();
+        if (waiter.how.wait_unreachable == forever) return end;
+        const TimePoint silence_end =
+            giving_up_.unreachable_deadline(waiter).value_or(started + waiter.silence_limit());
+        return first_of(end, last_of(silence_end, full));
+    }
+
     [[nodiscard]] Task<Result<LeasePtr>> next_attempt(WaiterType& waiter, AttemptTiming<TimePoint>& timing,
-                                                      Ref<Round<TimePoint>>& failed) {
+                                                      RoundPtr& failed) {
         const Attempt attempt{.ttl = waiter.how.ttl,
                               .arbiter = waiter.arbiter,
                               .tokens_to_reserve = queues_.of(waiter)->tokens_to_reserve,
                               .is_last = is_last_attempt(waiter),
                               .is_tie_break = false,
                               .since_us = waiter.since_us,
-                              .permit = std::exchange(waiter.permit, std::nullopt)};
-        if (waiter.claim->permits != 0) return permits_.acquire(waiter.claim, attempt, timing, waiter.call);
+                              .permit = std::exchange(waiter.permit, std::nullopt),
+                              .has_own_time = !waiter.budget.is_short()};
+        if (waiter.claim->permits != 0)
+            return permits_.acquire(waiter.claim, attempt, timing, waiter.call, &failed);
         return algorithm_.acquire(waiter.claim, attempt, timing, waiter.call, &failed);
     }
 
     /// Such a writer stays in the queues between its attempts, or new readers would get in (R47).
     [[nodiscard]] static bool is_writer_behind_readers(const Claim& claim,
                                                        const Round<TimePoint>* failed) noexcept {
-        return failed != nullptr && !claim.has_readers() &&
+        return failed != nullptr && !claim.has_readers() && claim.permits == 0 &&
                std::any_of(failed->ballots.begin(), failed->ballots.end(),
                            [](const Ballot& ballot) { return ballot.holder() == held_by_readers; });
     }
 
-    /// Waits until the waiter is passed a lease, or is first while this process does not hold the resources.
-    /// Returns false, with the failure set, if the wait ends first.
-    Task<bool> wait_until_first(WaiterType& waiter) {
+    /// Waits until the waiter is passed a lease, or may ask the nodes. Returns false, with the failure set,
+    /// if the wait ends first, or leaves no time for an attempt (R55).
+    Task<bool> wait_for_turn(WaiterType& waiter) {
         while (const auto suspended = queues_.while_queued(waiter)) {
             const Verdict verdict = co_await engine_.suspend(suspended, waiter.call);
             if (verdict == Verdict::cancelled) {
                 waiter.failure = cancelled(*waiter.claim, waiter.attempts);
                 co_return false;
             }
-            if (verdict != Verdict::success && gives_up(waiter, waiter.end())) co_return false;
+            if (verdict != Verdict::success && giving_up_.gives_up_in_queue(waiter)) co_return false;
         }
         const bool was_queued = std::exchange(waiter.was_queued, false);
-        co_return waiter.lease || !was_queued || !gives_up(waiter, waiter.last_start());
+        co_return waiter.lease || !was_queued || !giving_up_.gives_up(waiter, waiter.last_start());
     }
 
-    /// Lets waiters of other processes try first, and enlists after them. On a busy machine a notified rival
-    /// may be slow, so this waits up to head_start() for it.
-    Task<> yield_to_rivals(WaiterType& waiter) {
+    /// Lets waiters of other processes and older readers try first, and enlists after them. On a busy machine
+    /// a notified rival may be slow, so this waits up to head_start() for it. A local reader may have to
+    /// enlist first. Returns true if a notice or a local release ends this, and not the time.
+    Task<bool> yield_to_rivals(WaiterType& waiter) {
         constexpr std::chrono::nanoseconds grace = std::chrono::microseconds{100};
         const TimePoint began = engine_.now();
+        waiter.was_held_back = true;
+        bool has_readers_ahead = queues_.of(waiter)->is_behind_twin(waiter);
+        if (has_readers_ahead && waiter.notices > 0) node_queue_.delist(waiter);  // passes the notice on
         // A function, because each enlist measures the round again.
         const auto latest = [&] {
-            return first_of(began + head_start(waiter.round_trip), waiter.last_start());
+            return first_of(began + (has_readers_ahead ? 3 : 1) * head_start(waiter.round_trip),
+                            waiter.last_start());
         };
+        bool is_enlisted = false;
         for (bool is_over = false; !is_over;) {
             const TimePoint until = first_of(latest(), engine_.now() + waiter.round_trip + grace);
             const Verdict verdict = co_await queues_.pause(waiter, until);
             waiter.next_attempt = engine_.now();
-            if (verdict == Verdict::cancelled || waiter.notices > 0) co_return;
+            if (verdict == Verdict::cancelled || waiter.notices > 0) co_return true;
             const unsigned attempts_at_once = waiter.attempts_at_once;
-            const bool is_enlisted = co_await node_queue_.enlist(waiter);
+            is_enlisted = co_await node_queue_.enlist(waiter);
             if (!is_enlisted) waiter.attempts_at_once = attempts_at_once;  // this check does not count as one
-            if (waiter.notices > 0) co_return;
-            is_over = is_enlisted || !has_rivals(waiter) || has_passed(latest(), engine_.now());
+            if (waiter.notices > 0) co_return true;
+            has_readers_ahead = queues_.of(waiter)->is_behind_twin(waiter);
+            is_over = is_enlisted || !(has_readers_ahead || has_rivals(waiter)) ||
+                      has_passed(latest(), engine_.now());
         }
-        co_await queues_.pause(waiter, waiter.next_attempt);
+        queues_.rest(waiter);
+        const Verdict verdict = co_await queues_.pause(waiter, waiter.next_attempt);
+        co_return waiter.notices > 0 || (is_enlisted && verdict == Verdict::success);
     }
 
     /// Leaves the resources free for a while, because clients that poll are in no queue (R40).
@@ -245,7 +291,7 @@ class Waiting {
         TimePoint& next = waiter.next_attempt;
         if (*waiter.failure == errc::contended) co_await node_queue_.enlist(waiter);
         if (waiter.notices > 0) next = first_of(next, engine_.now() + waiter.round_trip);
-        next = first_of(next, unreachable_deadline(waiter).value_or(next));
+        next = first_of(next, giving_up_.unreachable_deadline(waiter).value_or(next));
         if (waiter.notices >= quorum_of(engine_.size())) co_return true;
         // [15] A random delay desynchronises clients that try at the same time.
         if (co_await queues_.pause(waiter, next) != Verdict::cancelled) co_return true;
@@ -257,38 +303,11 @@ class Waiting {
     [[nodiscard]] bool is_last_attempt(const WaiterType& waiter) const {
         const RetryPolicy& retry = engine_.options().retry;
         if (waiter.attempts + 1 == retry.max_attempts) return true;
-        return waiter.attempts == 0 && (retry.decide || waiter.budget.wait <= waiter.budget.attempt_time);
-    }
-
-    /// Records a failed attempt. Returns false if no other may follow.
-    [[nodiscard]] bool note_failure(WaiterType& waiter, Failure&& failure, TimePoint started,
-                                    std::chrono::nanoseconds took) {
-        ++waiter.attempts;
-        const bool was_cut_short = waiter.budget.end() - started < waiter.budget.attempt_time;
-        if (waiter.failure && failure == errc::unreachable && was_cut_short) {
-            waiter.failure->set_attempts(waiter.attempts);  // this failure says nothing about the nodes
-            return false;
-        }
-        waiter.failure = std::move(failure);
-        waiter.failure->set_attempts(waiter.attempts);
-        choose_arbiter(waiter);
-        if (*waiter.failure == errc::unreachable) {
-            queues_.note_silence(waiter, started);
-        } else if (*waiter.failure != errc::cancelled) {
-            waiter.note_round_trip(took);
-            const auto queue = queues_.of(waiter);
-            queue->silent_since.reset();
-            if (*waiter.failure == errc::contended) {
-                queue->has_rivals = true;
-                queue->round_trip = waiter.round_trip;
-            }
-        }
-        return !is_unreachable_too_long(waiter);
+        return waiter.attempts == 0 && (retry.decide || waiter.budget.is_short());
     }
 
     /// After a split vote all clients ask the same node first, so that only one of them gets further.
-    void choose_arbiter(WaiterType& waiter) {
-        const std::vector<NodeReport>& nodes = waiter.failure->nodes();
+    void choose_arbiter(WaiterType& waiter, const std::vector<NodeReport>& nodes) {
         const std::optional<std::size_t> last = std::exchange(waiter.arbiter, std::nullopt);
         if (last && nodes[*last].vote == Vote::timeout) waiter.silent_arbiters[*last] = true;
         const bool was_silent = last && waiter.silent_arbiters[*last];
@@ -296,41 +315,7 @@ class Waiting {
         waiter.arbiter = engine_.nodes().arbiter_for(waiter.claim->resources.front(), waiter.silent_arbiters);
     }
 
-    /// Returns true, and sets the failure, if the wait of a queued waiter is over.
-    [[nodiscard]] bool gives_up(WaiterType& waiter, TimePoint end) {
-        bool is_silent = is_unreachable_too_long(waiter);
-        if (!is_silent && !has_passed(end, engine_.now())) return false;
-        bool is_ours = false;
-        if (const auto locked = queues_.of(waiter); locked.queue != nullptr) {
-            is_silent = is_silent || locked->silent_since;
-            is_ours = static_cast<bool>(locked->held);
-        }
-        if (is_silent) {
-            if (waiter.failure) return true;
-            waiter.failure = Failure{
-                errc::unreachable,
-                joined({"no quorum answered this process's other waiters for ", describe(*waiter.claim)})};
-        } else if (is_ours || !waiter.failure) {
-            waiter.failure =
-                Failure{errc::contended, joined({is_ours ? "this process itself holds "
-                                                         : "other callers in this process are waiting for ",
-                                                 describe(*waiter.claim)})};
-            waiter.failure->set_attempts(waiter.attempts);
-        }
-        return true;
-    }
-
     [[nodiscard]] bool has_rivals(const WaiterType& waiter) const { return queues_.of(waiter)->has_rivals; }
-
-    [[nodiscard]] std::optional<TimePoint> unreachable_deadline(const WaiterType& waiter) const {
-        const auto locked = queues_.of(waiter);
-        return locked.queue != nullptr ? locked->unreachable_deadline(waiter) : std::nullopt;
-    }
-
-    [[nodiscard]] bool is_unreachable_too_long(const WaiterType& waiter) const {
-        const auto end = unreachable_deadline(waiter);
-        return end && has_passed(*end, engine_.now());
-    }
 
     [[nodiscard]] static Failure cancelled(const Claim& claim, std::uint32_t attempts,
                                            std::vector<NodeReport> nodes = {}) {
@@ -344,6 +329,7 @@ class Waiting {
     Permits<Engine>& permits_;
     LocalQueues<Engine>& queues_;
     NodeQueue<Engine> node_queue_;
+    GivingUp<Engine> giving_up_;
 };
 
 }}}  // namespace redlock::detail

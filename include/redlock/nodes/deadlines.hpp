@@ -1,0 +1,127 @@
+// SPDX-License-Identifier: Apache-2.0
+// Fits the deadline of a round to the distance and the health of the nodes (R54).
+#pragma once
+
+#include <algorithm>
+#include <atomic>
+#include <chrono>
+#include <cstddef>
+#include <string>
+
+#include "redlock/clock.hpp"
+#include "redlock/core/patience.hpp"
+#include "redlock/core/quorum.hpp"
+#include "redlock/core/round.hpp"
+#include "redlock/text/printable.hpp"
+#include "redlock/text/times.hpp"
+
+namespace redlock { inline namespace v0_3 { namespace detail {
+
+/// A call gives its round a limit, which allows for the farthest node. The round then waits only as long as
+/// the nearest quorum may need. Once a quorum has answered, the others get what healthy nodes need.
+template <class Engine>
+class Deadlines {
+   public:
+    using TimePoint = typename Engine::TimePoint;
+    using RoundType = Round<TimePoint>;
+
+    explicit Deadlines(Engine& engine) : engine_{engine} {}
+
+    // ---- for any thread ----------------------------------------------------------------------------
+
+    /// Returns the best recent round trip to a quorum, or 0 if it is unknown.
+    [[nodiscard]] std::chrono::nanoseconds round_trip() const noexcept {
+        return to_quorum_.load(std::memory_order_relaxed);
+    }
+
+    /// Returns the longest time that a round may wait.
+    [[nodiscard]] std::chrono::nanoseconds limit(Patience patience) const noexcept {
+        return patience.for_quorum(to_farthest_.load(std::memory_order_relaxed), options());
+    }
+
+    /// Returns the time that a round may need on healthy nodes.
+    [[nodiscard]] std::chrono::nanoseconds round_time(Patience patience = {}) const noexcept {
+        return patience.round_time(to_farthest_.load(std::memory_order_relaxed), options());
+    }
+
+    // ---- for the driver ----------------------------------------------------------------------------
+
+    /// Call it when a node's round trip or connection has changed.
+    void on_distance_changed() {
+        const Trips trips = round_trips_of([](const auto& /*node*/) { return true; });
+        if (trips.empty()) return;
+        to_quorum_.store(trips[std::min(quorum(), trips.size()) - 1], std::memory_order_relaxed);
+        to_farthest_.store(trips[trips.size() - 1], std::memory_order_relaxed);
+    }
+
+    /// The round has gone to all nodes. If no quorum can be expected to answer, it gets only node_timeout. So
+    /// only the first calls of an outage wait long.
+    void on_sent(RoundType& round) {
+        if (!may_be_shortened(round)) return;
+        const TimePoint now = engine_.now();
+        const Trips trips = round_trips_of([&](const auto& node) {
+            const auto patience = round.patience->for_quorum(node.round_trip.best(), options());
+            return !node.in_flight.has_waited(patience, now) && !node.quarantine();
+        });
+        std::chrono::nanoseconds patience = options().node_timeout;
+        if (trips.size() >= quorum()) patience = round.patience->for_quorum(trips[quorum() - 1], options());
+        engine_.move_deadline(round, first_of(round.limit, now + patience));
+    }
+
+    /// A quorum has said yes or no, but that may not decide the round.
+    void on_quorum_answered(RoundType& round, TimePoint now) {
+        if (!may_be_shortened(round)) return;
+        const auto enough = std::max<std::chrono::nanoseconds>(round_time(*round.patience),
+                                                               round_trips_per_round * (now - round.started));
+        engine_.move_deadline(round, first_of(round.limit, round.started + enough));
+    }
+
+    /// Says what to do if connected nodes were too slow for the round. Returns an empty string otherwise.
+    [[nodiscard]] std::string advice_on(const RoundType& round) const {
+        std::size_t answered = round.tally.granted() + round.tally.denied();
+        if (round.verdict != Verdict::timed_out || !round.patience || answered >= quorum()) return {};
+        for (std::size_t i = 0; i < engine_.size(); ++i) {
+            if (round.ballots[i].vote == Vote::timeout && engine_.nodes()[i].is_up) ++answered;
+        }
+        if (answered < quorum()) return {};
+        const std::chrono::nanoseconds waited = round.deadline - round.started;
+        const bool had_its_patience = waited >= round.patience->for_quorum(round_trip(), options());
+        const bool is_capped =
+            round.patience->ttl / 10 <= std::chrono::ceil<std::chrono::milliseconds>(waited);
+        const bool is_chosen = !options().quorum_timeout && options().node_timeout != default_node_timeout;
+        const bool helps = had_its_patience && !is_capped && (!is_chosen || round.patience->has_own_time);
+        return joined({"no quorum answered within ",
+                       std::chrono::round<std::chrono::milliseconds>(waited).count(),
+                       " ms, and the best recent round trip is ",
+                       in_ms(std::chrono::ceil<std::chrono::microseconds>(round_trip())),
+                       ": check the nodes, or raise Options::", helps ? "quorum_timeout" : "node_timeout"});
+    }
+
+   private:
+    using Trips = PerNode<std::chrono::nanoseconds>;
+
+    [[nodiscard]] const Options& options() const noexcept { return engine_.options(); }
+    [[nodiscard]] std::size_t quorum() const noexcept { return quorum_of(engine_.size()); }
+
+    [[nodiscard]] bool may_be_shortened(const RoundType& round) const {
+        return round.patience && !round.decided && round.limit - round.started > options().node_timeout;
+    }
+
+    /// Returns the round trips of the connected nodes that `counts` accepts, the shortest first.
+    template <class Predicate>
+    [[nodiscard]] Trips round_trips_of(const Predicate& counts) const {
+        Trips trips;
+        for (std::size_t i = 0; i < engine_.size(); ++i) {
+            const auto& node = engine_.nodes()[i];
+            if (node.is_up && counts(node)) trips.push_back(node.round_trip.best());
+        }
+        std::sort(trips.begin(), trips.end());
+        return trips;
+    }
+
+    Engine& engine_;
+    std::atomic<std::chrono::nanoseconds> to_quorum_{};
+    std::atomic<std::chrono::nanoseconds> to_farthest_{};
+};
+
+}}}  // namespace redlock::detail
