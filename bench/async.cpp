@@ -21,6 +21,7 @@
 #include "benchmarks.hpp"
 #include "environment.hpp"
 #include "latency.hpp"
+#include "patient.hpp"
 #include "raw_sockets.hpp"
 #include "support/cluster.hpp"
 
@@ -49,9 +50,8 @@ struct Setting {
     std::size_t coroutines;
 
     [[nodiscard]] Options options() const {
-        Options options;
+        Options options = patient_options();
         options.fencing = mode == Mode::fenced;
-        options.node_timeout = 1s;
         return options;
     }
 };
@@ -236,7 +236,7 @@ void measure_pending(benchmark::State& state) {
     constexpr std::size_t count = 100'000;
     while (state.KeepRunning()) {
         const Nodes nodes{Path::unix_socket};
-        Redlock holder{nodes.uris()};
+        Redlock holder{nodes.uris(), patient_options()};
         const auto held = holder.try_lock("held", 1h);
         if (!held) throw std::runtime_error{held.error().message()};
         Redlock locks{nodes.uris()};

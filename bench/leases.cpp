@@ -27,6 +27,7 @@
 #include "benchmarks.hpp"
 #include "environment.hpp"
 #include "latency.hpp"
+#include "patient.hpp"
 
 namespace redlock::bench {
 namespace {
@@ -69,10 +70,11 @@ std::uint64_t commands() {
     return calls;
 }
 
-Redlock connect(Path path) {
-    Options options;
+// Renewals are paced by node_timeout, so it is part of what is measured.
+Redlock connect_for_renewals() {
+    Options options = patient_options();
     options.node_timeout = 500ms;  // the nodes run on the same processors
-    return Redlock{Environment::instance().uris(path, node_count), options};
+    return Redlock{Environment::instance().uris(Path::unix_socket, node_count), options};
 }
 
 std::chrono::nanoseconds validity_of(std::chrono::milliseconds ttl) {
@@ -83,7 +85,8 @@ std::chrono::nanoseconds validity_of(std::chrono::milliseconds ttl) {
 // Many locks, which several threads acquire and release.
 class Held {
    public:
-    Held(Redlock& locks, std::size_t count, const LockOptions& how) : locks_(count) {
+    Held(Redlock& locks, std::size_t count, LockOptions how) : locks_(count) {
+        how.wait = 1min;  // rides out a stall
         const auto prefix = Environment::fresh_resource() + "/";
         share([&](std::size_t i) { locks_[i] = locks.lock(prefix + std::to_string(i), how).value(); });
     }
@@ -155,7 +158,7 @@ class Follower {
 void renewing(benchmark::State& state) {
     const auto count = lease_count();
     const std::chrono::milliseconds ttl = count < usual_leases ? 6s : 30s;
-    auto locks = connect(Path::unix_socket);
+    auto locks = connect_for_renewals();
     { const Held warm_up{locks, 100, {.ttl = ttl, .renew = true}}; }
     const auto heap = heap_bytes();
     const Held held{locks, count, {.ttl = ttl, .renew = true, .renew_limit = forever}};
@@ -223,7 +226,7 @@ Cost one_by_one(Redlock& locks, std::size_t count) {
 
 void batch(benchmark::State& state, Path path) {
     constexpr std::size_t count = 1000;
-    auto locks = connect(path);
+    Redlock locks{Environment::instance().uris(path, node_count), patient_options()};
     Cost together;
     Cost alone;
     while (state.KeepRunning()) {
@@ -242,7 +245,7 @@ void batch(benchmark::State& state, Path path) {
 void lost(benchmark::State& state) {
     using OnLost = std::stop_callback<std::function<void()>>;
     const auto count = std::min<std::size_t>(lease_count(), 2000);
-    auto locks = connect(Path::unix_socket);
+    auto locks = connect_for_renewals();
     std::vector<Latencies> late(1, Latencies{count});
     double early = 0;
     while (state.KeepRunning()) {

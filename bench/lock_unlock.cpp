@@ -16,6 +16,7 @@
 #include "benchmarks.hpp"
 #include "environment.hpp"
 #include "latency.hpp"
+#include "patient.hpp"
 #include "raw_sockets.hpp"
 
 namespace redlock::bench {
@@ -67,7 +68,7 @@ class LibraryContender {
 
    private:
     static Options options(const Setting& setting, std::shared_ptr<Observer> observer) {
-        Options options;
+        Options options = patient_options();
         options.observer = std::move(observer);
         options.fencing = setting.mode == Mode::fenced;
         return options;

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Measures readers: a read against a lock, threads that share a lease against one thread, and a writer's wait
-// among busy readers against its round trip. All use five nodes and the default options, so fencing is on.
+// among busy readers against its round trip. All use five nodes, and fencing is on.
 #include <benchmark/benchmark.h>
 
 #include <atomic>
@@ -17,6 +17,7 @@
 #include "benchmarks.hpp"
 #include "environment.hpp"
 #include "latency.hpp"
+#include "patient.hpp"
 #include "race.hpp"
 #include "support/eventually.hpp"
 
@@ -25,7 +26,9 @@ namespace {
 
 using namespace std::chrono_literals;
 
-Redlock connect(Path path) { return Redlock{Environment::instance().uris(path, 5)}; }
+Redlock connect(Path path, const Options& options = Options::defaults()) {
+    return Redlock{Environment::instance().uris(path, 5), options};
+}
 
 Lock wait_for(Redlock& locks, const Resources& resources) {
     return locks.lock(resources, {.ttl = 10s, .wait = 1min}).value();
@@ -37,7 +40,7 @@ double median_us(const Latencies& latencies) { return quantile(Latencies::sorted
 // so it goes to the nodes.
 void measure_uncontended(benchmark::State& state, Path path) {
     const int turn = path == Path::delayed ? 4 : 32;
-    Redlock locks = connect(path);
+    Redlock locks = connect(path, patient_options());
     const Resources to_write = Environment::fresh_resource();
     const Resources to_read = shared(Environment::fresh_resource());
     const auto cycle = [&](const Resources& resources) {

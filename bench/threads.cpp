@@ -27,6 +27,7 @@
 #include "benchmarks.hpp"
 #include "environment.hpp"
 #include "latency.hpp"
+#include "patient.hpp"
 #include "raw_sockets.hpp"
 #include "support/cluster.hpp"
 
@@ -169,7 +170,7 @@ struct Contest {
     };
 
     [[nodiscard]] Options options() const {
-        Options options;
+        Options options = patient_options();
         options.fencing = mode == Mode::fenced;
         return options;
     }

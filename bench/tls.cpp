@@ -19,6 +19,7 @@
 
 #include "environment.hpp"
 #include "latency.hpp"
+#include "patient.hpp"
 #include "support/certificates.hpp"
 
 namespace redlock::bench {
@@ -99,7 +100,7 @@ class Contender {
 
    private:
     static Options options(bool fencing) {
-        Options options;
+        Options options = patient_options();
         options.fencing = fencing;
         options.tls = TlsNodes::instance().tls();
         return options;
