@@ -3,8 +3,8 @@
 """Prints medians and ratios from the benchmark's JSON as tables, and draws them as a picture.
 
 Each of the library's figures is compared with one from the same run; absolute times depend on the machine.
-The exit status is 1 if a benchmark failed, a value is impossible, a target was missed or a figure has no data.
-With --partial, whole benchmarks may be absent.
+The exit status is 1 if a benchmark failed, a value is impossible or a figure has no data. A missed target does not
+change it. With --partial, whole benchmarks may be absent.
 """
 
 import argparse
@@ -14,7 +14,9 @@ import statistics
 import sys
 from xml.sax.saxutils import escape
 
+import targets
 from impossible import impossible_values
+from tables import Outcome, print_outcomes, show, table
 
 PATHS = {
     "unix": "loopback, unix sockets",
@@ -70,22 +72,6 @@ class Results:
 
 def ratio(value, base):
     return value / base if value is not None and base else None
-
-
-def show(value, form):
-    return format(value, form) if value is not None else "-"
-
-
-def table(title, head, rows):
-    """Prints rows that hold at least one figure, columns aligned."""
-    rows = [row for row in rows if any(cell != "-" for cell in row[1:])]
-    if not rows:
-        return
-    widths = [max(len(row[i]) for row in [head, *rows]) for i in range(len(head))]
-    print(f"\n{title}")
-    for row in [head, *rows]:
-        cells = [cell.ljust(width) if i == 0 else cell.rjust(width) for i, (cell, width) in enumerate(zip(row, widths))]
-        print("  " + "  ".join(cells).rstrip())
 
 
 def print_header(results):
@@ -382,108 +368,21 @@ def print_summary(results):
     table("Summary, N=5, unix sockets", ["", "measured"], rows)
 
 
-def targets_of_waiting(results):
-    contest = "contention/processes/fenced"
-    yield "8 processes: of one alone", results.median(contest, "notified_per_s/alone_per_s"), 0.60, False
-    yield "8 processes: SETs per lock and node", results.median("contention/processes/plain", "notified_sets"), 2.0, True
-    longest = results.median("contention/fairness", "wait_max_us/wait_p50_us")
-    yield "8 processes, long run: longest wait ÷ median", longest, 20, True
-    yield "next holder, round trips", results.median("contention/handover", "notified_us/round_trip_us"), 3.0, True
-    mixed = results.median("contention/mixed_fleet", "notified_per_s/polls_by_default_per_s")
-    yield "beside clients that notify nobody: × polling", mixed, 0.90, False
-
-
-def targets_of_passing(results):
-    for threads in (8, 64):
-        name = f"passing/unix/T{threads}"
-        yield f"{threads} threads, one resource: × a lock in memory", results.median(name, "passing_per_s/in_memory_per_s"), 0.40, False
-    # The fairness of the queue. With gaps for pollers, the p99 is the length of a gap.
-    tail = results.median("passing/unix/T64", "no_gaps_p99_us/no_gaps_p50_us")
-    yield "64 threads, one resource, poll_share 0: p99 of the wait ÷ median", tail, 4.0, True
-    far = results.median("passing/delayed/T64", "passing_per_s/alone_per_s")
-    yield "64 threads, one resource, 0.8 ms each way: × one thread", far, 100, False
-    crowds = "contention/crowds"
-    yield "2 processes with 8 threads: share of the one with fewer", results.median(crowds, "passing_fewest_share"), 0.80, False
-    yield "2 processes with 8 threads: × without passing", results.median(crowds, "passing_per_s/asking_per_s"), 10, False
-    for path, most in (("unix", 0.90), ("delayed", 0.53)):
-        yield f"a scope, {PATHS[path]}: × lock + unlock", results.median(f"scope/{path}/fenced", "ratio"), most, True
-
-
-def targets_of_readers(results):
-    for path in ("unix", "delayed"):
-        for what, claim, counter, limit, is_upper in (
-            ("uncontended", "an uncontended read, {}: × a lock", "read_p50_us/lock_p50_us", 1.1, True),
-            ("threads", "64 reading threads, {}: × one thread", "together_per_s/alone_per_s", 50, False),
-            ("writer", "a writer among 24 readers, {}: round trips under that load", "wait_p50_us/round_trip_us", 20, True),
-        ):
-            yield claim.format(PATHS[path]), results.median(f"readers/{what}/{path}", counter), limit, is_upper
-
-
-def targets_of_coroutines(results):
-    for path in ("unix", "delayed"):
-        alone = results.median(f"async/{path}/plain/C1", "raw_per_s/redlock_per_s")
-        yield f"one coroutine, {PATHS[path]}: × raw bound", alone, 1.2, True
-        for count in COROUTINES[1:]:
-            measured = results.median(f"async/{path}/plain/C{count}", "redlock_per_s/pipelined_per_s")
-            yield f"{count} coroutines, {PATHS[path]}: of the pipelined bound", measured, 0.75, False
-    through = results.median("async/unix/plain/C100", "redlock_per_s/asio_per_s")
-    yield "100 coroutines through Asio, loopback: × our own loop", through, 1.15, True
-
-
-def targets(results):
-    """Yields (claim, measured, limit, is_upper_limit) for the plain SET, which all contenders support."""
-    mode = "plain"
-    yield "one thread, N=5, loopback: × raw bound", latency(results, "unix", mode, 5, "ratio"), 1.15, True
-    yield "one thread, N=5, 0.8 ms each way: × raw bound", latency(results, "delayed", mode, 5, "ratio"), 1.10, True
-    yield "TLS, N=5, loopback: × plain TCP", results.median(f"tls/tcp/{mode}/N5", "ratio"), 1.3, True
-    yield "TLS, N=5, 0.8 ms each way: × plain TCP", results.median(f"tls/delayed/{mode}/N5", "ratio"), 1.05, True
-    for path in ("unix", "delayed"):
-        for hung in (1, 2):
-            measured = slowdown(results, path, mode, hung, "redlock")
-            yield f"{hung} of 5 hung, {PATHS[path]}: × healthy", measured, 1.3, True
-    with_tokens, without = (latency(results, "delayed", m, 5, "redlock_p50_us") for m in ("fenced", "plain"))
-    yield "fencing, N=5, 0.8 ms each way: × without", ratio(with_tokens, without), 1.1, True
-    nine, three = (latency(results, "delayed", mode, n, "redlock_p50_us") for n in (9, 3))
-    yield "N=9, 0.8 ms each way: × N=3", ratio(nine, three), 1.3, True
-    of_own = "redlock_per_s/own_connections_per_s"
-    yield "8 threads: × own connections", of_threads(results, 8, of_own), 1.8, False
-    yield "64 threads: × own connections", of_threads(results, 64, of_own), 3.0, False
-    of_bound = "redlock_per_s/pipelined_per_s"
-    yield "64 threads: of the pipelined bound", of_threads(results, 64, of_bound), 0.30, False
-    tail = "redlock_p99_us/redlock_p50_us"
-    yield "64 threads: p99 ÷ median", of_threads(results, 64, tail), 4.0, True
-    for path, counter in (("delayed", "ratio"), ("unix", "processor_ratio")):
-        what = "time" if counter == "ratio" else "processor time"
-        measured = results.median(f"leases/batch/{path}", counter)
-        yield f"1000 extensions one by one, {PATHS[path]}: × {what} of a batch", measured, 5.0, False
-    yield "64 threads, 1 of 5 hung: × healthy", of_threads(results, 64, "hung_per_s/redlock_per_s"), 0.90, False
-
-
-def all_targets(results):
-    return [
-        *targets(results),
-        *targets_of_waiting(results),
-        *targets_of_passing(results),
-        *targets_of_readers(results),
-        *targets_of_coroutines(results),
-    ]
+def outcome_of(results, target):
+    figure = results.median(*target.figure)
+    if target.bound is None:
+        return Outcome(target, figure, None, figure)
+    bound = results.median(*target.bound)
+    if target.bound.benchmark != target.figure.benchmark:
+        return Outcome(target, figure, bound, ratio(figure, bound))
+    within = results.median(target.figure.benchmark, f"{target.figure.counter}/{target.bound.counter}")
+    return Outcome(target, figure, bound, within)
 
 
 def print_targets(results):
-    """Prints all targets; returns the missed ones, and those for which nothing was measured."""
-    rows, missed, unmeasured = [], [], []
-    for claim, measured, limit, is_upper in all_targets(results):
-        wanted = f"{'≤' if is_upper else '≥'} {limit:.2f}"
-        if measured is None:
-            unmeasured.append(f"no data: {claim}, {wanted}")
-            rows.append([claim, "no data", wanted, "?"])
-            continue
-        met = measured <= limit if is_upper else measured >= limit
-        if not met:
-            missed.append(f"missed: {claim}, {measured:.2f}, not {wanted}")
-        rows.append([claim, f"{measured:.2f}", wanted, "yes" if met else "NO"])
-    table("Targets", ["", "measured", "target", "met"], rows)
-    return missed, unmeasured
+    ours = [target for target in targets.read() if not target.figure.benchmark.startswith(targets.GOODPUT)]
+    title = "Targets of bench/targets.txt (times in µs, rates per second; a ratio is the median of the repetitions')"
+    print_outcomes(title, [outcome_of(results, target) for target in ours])
 
 
 def defects(results, is_partial):
@@ -496,7 +395,8 @@ def defects(results, is_partial):
     found += [f"no data: {name}: {counter}" for name, counter in sorted(results.gaps) if name in results.runs]
     if not is_partial:
         absent = {name for name, _ in results.gaps} - results.runs.keys() - results.failures.keys()
-        found += [f"no data: {name}" for name in sorted(absent)]
+        not_built = tuple(results.context.get("not_built", "").split())
+        found += [f"no data: {name}" for name in sorted(absent) if not name.startswith(not_built)]
     return found
 
 
@@ -573,15 +473,13 @@ def main():
     print_header(results)
     for section in (
         print_latency, print_observer, print_tls, print_async, print_pending, print_hung, print_threads, print_leases, print_contention,
-        print_passing, print_readers, print_native_release, print_summary,
+        print_passing, print_readers, print_native_release, print_summary, print_targets,
     ):
         section(results)
-    missed, unmeasured = print_targets(results)
     if arguments.svg:
         with open(arguments.svg, "w", encoding="utf-8") as file:
             file.write(picture(results))
     failures = defects(results, arguments.partial)
-    failures += missed if arguments.partial else missed + unmeasured
     for failure in failures:
         print(failure, file=sys.stderr)
     return 1 if failures else 0

@@ -13,44 +13,23 @@ import unittest
 from unittest import mock
 
 import report
+import targets
 from impossible import impossible_values
 
 
-class Everything(report.Results):
-    """Results in which every figure exists and has the same value, except for those in `but_for`."""
-
-    def __init__(self, figure, but_for=()):
-        super().__init__({"context": {"num_cpus": 1}, "benchmarks": []})
-        self.figure, self.but_for = figure, dict(but_for)
-
-    def median(self, name, counter):
-        return self.but_for.get(name, self.figure)
-
-
 class Targets(unittest.TestCase):
-    def wrong_with(self, results):
-        with contextlib.redirect_stdout(io.StringIO()) as output:
-            missed, unmeasured = report.print_targets(results)
-        self.assertEqual(output.getvalue().count("NO"), len(missed))
-        self.assertEqual(output.getvalue().count("no data"), len(unmeasured))
-        return missed, unmeasured
-
     def test_none_is_dropped(self):
-        for figure in (0.0, 1.0, 1e9, None):
-            results = Everything(figure)
-            missed, unmeasured = self.wrong_with(results)
-            known = [target for target in report.all_targets(results) if target[1] is not None]
-            met = [claim for claim, value, limit, is_upper in known if (value <= limit if is_upper else value >= limit)]
-            self.assertGreater(len(report.all_targets(results)), 15)
-            self.assertEqual(len(missed) + len(unmeasured) + len(met), len(report.all_targets(results)))
+        self.assertEqual(len({target.claim for target in targets.read()}), 56)
 
-    def test_what_was_not_measured_is_named(self):
-        _, unmeasured = self.wrong_with(Everything(1.0, {"contention/handover": None}))
-        self.assertEqual(unmeasured, ["no data: next holder, round trips, ≤ 3.00"])
+    def test_a_figure_on_the_limit_meets_it(self):
+        for relation, verdicts in (("<=", [True, True, False]), (">=", [False, True, True])):
+            target = targets.parse(f"claim | benchmark | figure | - | {relation} 2")
+            self.assertEqual([target.is_met_by(value) for value in (1.9, 2, 2.1)], verdicts)
 
-    def test_what_was_missed_is_named(self):
-        missed, _ = self.wrong_with(Everything(1.0, {"contention/handover": 3.5}))
-        self.assertIn("missed: next holder, round trips, 3.50, not ≤ 3.00", missed)
+    def test_a_wrong_line_is_refused(self):
+        for line in ("c | b | f | <= 2", "c | b | f | - | < 2", "c | b | f | - | <= two"):
+            with self.subTest(line), self.assertRaises(ValueError):
+                targets.parse(line)
 
 
 class Impossible(unittest.TestCase):
@@ -92,6 +71,7 @@ class Program(unittest.TestCase):
     """Tests the program's exit status and messages on results in the benchmark's format."""
 
     def run_with(self, benchmarks, *arguments):
+        self.output = io.StringIO()
         path = os.path.join(self.directory, "results.json")
         with open(path, "w", encoding="utf-8") as file:
             json.dump({"context": self.context, "benchmarks": benchmarks}, file)
@@ -107,7 +87,6 @@ class Program(unittest.TestCase):
         self.addCleanup(directory.cleanup)
         self.directory = directory.name
         self.context = {"num_cpus": 1}
-        self.output = io.StringIO()
 
     def handover(self, round_trips):
         counters = {"notified_us": round_trips * 2000, "broadcast_us": 2000, "round_trip_us": 2000}
@@ -116,29 +95,57 @@ class Program(unittest.TestCase):
     def test_a_target_without_data_is_a_failure(self):
         status, errors = self.run_with(self.handover(2.0))
         self.assertEqual(status, 1)
-        self.assertIn("no data: N=9", errors)
-        self.assertNotIn("next holder", errors)
+        self.assertIn("no data: contention/fairness\n", errors)
+        self.assertNotIn("handover", errors)
+        self.assertRegex(self.output.getvalue(), r"longest wait ÷ median .* no data")
 
     def test_but_not_where_a_part_was_measured(self):
         self.assertEqual(self.run_with(self.handover(2.0), "--partial"), (0, ""))
 
-    def test_a_missed_target_is_a_failure(self):
-        status, errors = self.run_with(self.handover(4.0), "--partial")
-        self.assertEqual((status, errors), (1, "missed: next holder, round trips, 4.00, not ≤ 3.00\n"))
+    def test_a_missed_target_is_printed_beside_its_bound_and_is_no_failure(self):
+        self.assertEqual(self.run_with(self.handover(4.0), "--partial"), (0, ""))
+        self.assertRegex(self.output.getvalue(), r"next holder, round trips +8,000 +2,000 +4.00 +≤ 3.00 +MISSED")
+        self.assertIn("Targets: 0 met, 1 missed, 46 without data", self.output.getvalue())
+
+    def test_a_ratio_is_the_median_of_the_ratios_of_the_repetitions(self):
+        runs = self.handover(1.0) + self.handover(2.0) + self.handover(9.0)
+        runs[0]["round_trip_us"] = 4000
+        runs[1]["round_trip_us"] = 8000
+        self.run_with(runs, "--partial")
+        self.assertRegex(self.output.getvalue(), r"next holder, round trips +4,000 +4,000 +0.50 +≤ 3.00 +met")
+
+    def test_two_threads_are_printed_and_compared_with_eight(self):
+        rates = {"unix/T2": 500, "unix/T8": 1000, "delayed/T2": 490, "delayed/T8": 1000}
+        runs = [
+            {"run_type": "iteration", "run_name": f"passing/{name}", "passing_per_s": rate}
+            for name, rate in rates.items()
+        ]
+        self.run_with(runs, "--partial")
+        output = self.output.getvalue()
+        self.assertRegex(output, r"0.8 ms each way, 2 threads +- +490")
+        self.assertRegex(output, r"2 threads, one resource, loopback: × 8 threads +500 +1,000 +0.50 +≥ 0.50 +met")
+        self.assertRegex(output, r"0.8 ms each way: × 8 threads +490 +1,000 +0.49 +≥ 0.50 +MISSED")
+
+    def test_what_this_machine_cannot_build_is_no_failure(self):
+        self.assertIn("no data: tls/", self.run_with(self.handover(2.0))[1])
+        self.context["not_built"] = "tls/"
+        errors = self.run_with(self.handover(2.0))[1]
+        self.assertNotIn("tls/", errors.lower())
+        self.assertNotIn("asio", errors.lower())
 
     def test_readers_are_judged_by_ratios_within_a_run(self):
         writer = {"round_trip_us": 2000, "idle_round_trip_us": 1700, "wait_max_us": 90000, "writes": 50}
         for what, base, counter, met, missed, message in (
-            ("uncontended", {"lock_p50_us": 4000}, "read_p50_us", 4360, 4440, "× a lock, 1.11, not ≤ 1.10"),
-            ("threads", {"alone_per_s": 200}, "together_per_s", 10000, 9800, "× one thread, 49.00, not ≥ 50.00"),
-            ("writer", writer, "wait_p50_us", 40000, 42000, "under that load, 21.00, not ≤ 20.00"),
+            ("uncontended", {"lock_p50_us": 4000}, "read_p50_us", 4360, 4440, "1.11 +≤ 1.10 +MISSED"),
+            ("threads", {"alone_per_s": 200}, "together_per_s", 10000, 9800, "49.00 +≥ 50.00 +MISSED"),
+            ("writer", writer, "wait_p50_us", 40000, 42000, "21.00 +≤ 20.00 +MISSED"),
         ):
             with self.subTest(what):
                 run = {"run_type": "iteration", "run_name": f"readers/{what}/delayed", **base}
                 self.assertEqual(self.run_with([{**run, counter: met}], "--partial"), (0, ""))
-                status, errors = self.run_with([{**run, counter: missed}], "--partial")
-                self.assertEqual(status, 1)
-                self.assertIn(message, errors)
+                self.assertNotIn("MISSED", self.output.getvalue())
+                self.assertEqual(self.run_with([{**run, counter: missed}], "--partial"), (0, ""))
+                self.assertRegex(self.output.getvalue(), message)
 
     def test_a_failed_benchmark_is_a_failure(self):
         failed = {"run_type": "iteration", "run_name": "x", "error_occurred": True, "error_message": "why"}

@@ -153,7 +153,7 @@ void register_tls() {
 namespace redlock::bench {
 
 // Without OpenSSL there is nothing to measure.
-void register_tls() {}
+void register_tls() { benchmark::AddCustomContext("not_built", "tls/"); }
 
 }  // namespace redlock::bench
 
