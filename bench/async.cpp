@@ -8,7 +8,6 @@
 #include <algorithm>
 #include <chrono>
 #include <cstddef>
-#include <cstdlib>
 #include <functional>
 #include <memory>
 #include <optional>
@@ -21,6 +20,7 @@
 #include "benchmarks.hpp"
 #include "environment.hpp"
 #include "latency.hpp"
+#include "length.hpp"
 #include "patient.hpp"
 #include "raw_sockets.hpp"
 #include "support/cluster.hpp"
@@ -37,12 +37,6 @@ using namespace std::chrono_literals;
 
 constexpr std::size_t node_count = 5;
 constexpr std::size_t batch = 64;  // cycles that the pipelined bound writes at once
-
-std::chrono::milliseconds window() {
-    constexpr long usual_ms = 300;
-    const char* chosen = std::getenv("REDLOCK_BENCH_WINDOW_MS");
-    return std::chrono::milliseconds{chosen != nullptr ? std::atol(chosen) : usual_ms};
-}
 
 struct Setting {
     Path path;
@@ -145,7 +139,10 @@ Outcome measure(Tally& tally, const std::function<void(std::chrono::nanoseconds)
     const std::size_t cycles_before = tally.cycles;
     const std::size_t allocations_before = Allocations::now().count;
     const auto start = SteadyClock::now();
-    run_for(window());
+    // A stall may take a whole window.
+    do {
+        run_for(window());
+    } while (tally.cycles == cycles_before && SteadyClock::now() - start < 5s);
     const double elapsed = std::chrono::duration<double>(SteadyClock::now() - start).count();
     const auto cycles = static_cast<double>(tally.cycles - cycles_before);
     const auto allocated = static_cast<double>(Allocations::now().count - allocations_before);

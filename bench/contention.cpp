@@ -33,6 +33,7 @@
 #include "broadcast.hpp"
 #include "environment.hpp"
 #include "latency.hpp"
+#include "length.hpp"
 #include "support/child_process.hpp"
 
 namespace redlock::bench {
@@ -250,13 +251,6 @@ struct Outcome {
     double peers_share = 0;      // the peers' share of the locks, in a mixed fleet
 };
 
-// Returns `count` times REDLOCK_BENCH_WINDOW_MS. The default is 300 ms; a quick run sets less.
-std::chrono::milliseconds windows(int count) {
-    constexpr long usual_ms = 300;
-    const char* chosen = std::getenv("REDLOCK_BENCH_WINDOW_MS");
-    return count * std::chrono::milliseconds{chosen != nullptr ? std::atol(chosen) : usual_ms};
-}
-
 // Requests at the nodes. Of the commands within scripts, `all` counts only `set`.
 struct Requests {
     std::uint64_t all = 0;
@@ -443,7 +437,7 @@ class Contest {
 // the resource is free. Another process then takes it again and again, which is fast, while the rest starve.
 // So the number of hand-overs says more than the number of locks.
 void eight_processes(benchmark::State& state, bool fencing) {
-    Setting setting{.fencing = fencing, .window = windows(10)};
+    Setting setting{.fencing = fencing, .window = 10 * window()};
     setting.processes = 1;
     const auto alone = Contest::run(setting);
     state.counters["alone_per_s"] = alone.locks_per_s;
@@ -451,7 +445,7 @@ void eight_processes(benchmark::State& state, bool fencing) {
     if (fencing) {
         // A control: these locks need second round trips, so a share of zero means that the count is broken.
         const Setting skewed{
-            .processes = 1, .fencing = true, .are_counters_skewed = true, .window = windows(1)};
+            .processes = 1, .fencing = true, .are_counters_skewed = true, .window = 3 * window()};
         state.counters["skewed_second_trips"] = Contest::run(skewed).second_trips;
     }
     setting.processes = 8;
@@ -468,9 +462,10 @@ void eight_processes(benchmark::State& state, bool fencing) {
     }
 }
 
-// A long run of eight processes: does one wait much longer than the others?
+// A long run of eight processes: does one wait much longer than the others? A shorter run would flatter the
+// longest wait, so every run takes the same time.
 void fairness(benchmark::State& state) {
-    const auto outcome = Contest::run({.fencing = true, .window = windows(100)});
+    const auto outcome = Contest::run({.fencing = true, .window = 30s});
     state.counters["wait_p50_us"] = outcome.wait_p50_us;
     state.counters["wait_max_us"] = outcome.wait_max_us;
     state.counters["fewest_share"] = outcome.fewest_share;
@@ -482,7 +477,7 @@ void fairness(benchmark::State& state) {
 void handover(benchmark::State& state) {
     Setting setting{.processes = 1, .fencing = true, .path = Path::delayed, .hold = 200ms, .rest = 150ms};
     setting.spread = 100ms;
-    setting.window = windows(20);
+    setting.window = 20 * window();
     state.counters["round_trip_us"] = Contest::run(setting).wait_p50_us;
     setting.processes = 2;
     for (const auto manner : manners) {
@@ -496,7 +491,7 @@ void handover(benchmark::State& state) {
 // Of eight processes, half are foreign clients, which poll and notify no waiter. The other half waits as the
 // library does by default, or polls.
 void mixed_fleet(benchmark::State& state) {
-    Setting setting{.hold = 20ms, .spread = 20ms, .rest = 100ms, .is_mixed = true, .window = windows(30)};
+    Setting setting{.hold = 20ms, .spread = 20ms, .rest = 100ms, .is_mixed = true, .window = 30 * window()};
     for (const auto manner : {Manner::notified, Manner::polls_by_default}) {
         setting.manner = manner;
         const auto outcome = Contest::run(setting);
@@ -519,14 +514,14 @@ void idle(benchmark::State& state) {
                                            .fencing = true,
                                            .is_resource_of_each = true,
                                            .warm_up = 2s,
-                                           .window = windows(20)});
+                                           .window = std::max<std::chrono::milliseconds>(20 * window(), 3s)});
         state.counters[name_of(manner) + "_requests_per_s"] = outcome.requests_per_s;
     }
 }
 
 // Two processes with eight threads each, with and without passing the lock on between threads.
 void crowds(benchmark::State& state) {
-    Setting setting{.processes = 2, .threads = 8, .fencing = true, .hold = 0us, .window = windows(4)};
+    Setting setting{.processes = 2, .threads = 8, .fencing = true, .hold = 0us, .window = 4 * window()};
     for (const auto limit : {Options{}.pass_limit, 0ms}) {
         setting.pass_limit = limit;
         const auto outcome = Contest::run(setting);
@@ -539,11 +534,14 @@ void crowds(benchmark::State& state) {
 }
 
 template <class Measure>
-void add(const std::string& name, int repetitions, Measure measure) {
+void add(const std::string& name, int in_full_run, Measure measure) {
     const auto run = [measure](benchmark::State& state) {
         while (state.KeepRunning()) measure(state);
     };
-    add_benchmark(name, run)->Iterations(1)->Repetitions(repetitions)->Unit(benchmark::kMillisecond);
+    add_benchmark(name, run)
+        ->Iterations(1)
+        ->Repetitions(repetitions(in_full_run))
+        ->Unit(benchmark::kMillisecond);
 }
 
 }  // namespace

@@ -27,6 +27,7 @@
 #include "benchmarks.hpp"
 #include "environment.hpp"
 #include "latency.hpp"
+#include "length.hpp"
 #include "patient.hpp"
 
 namespace redlock::bench {
@@ -274,8 +275,11 @@ void lost(benchmark::State& state) {
     counters["max_us"] = quantile(sorted, 1.0);
 }
 
-void add(const char* name, void (*run)(benchmark::State&), int repetitions) {
-    add_benchmark(name, run)->Iterations(1)->Repetitions(repetitions)->Unit(benchmark::kMillisecond);
+void add(const char* name, void (*run)(benchmark::State&), int in_full_run) {
+    add_benchmark(name, run)
+        ->Iterations(1)
+        ->Repetitions(repetitions(in_full_run))
+        ->Unit(benchmark::kMillisecond);
 }
 
 }  // namespace

@@ -18,6 +18,7 @@
 
 #include "benchmarks.hpp"
 #include "environment.hpp"
+#include "length.hpp"
 #include "race.hpp"
 
 namespace redlock::bench {
@@ -146,14 +147,14 @@ void measure_poll_share(benchmark::State& state) {
 void register_passing() {
     add_benchmark("passing/poller", measure_poll_share)
         ->Iterations(1)
-        ->Repetitions(5)
+        ->Repetitions(repetitions(5))
         ->Unit(benchmark::kMillisecond);
     for (const auto path : {Path::unix_socket, Path::delayed}) {
         for (const std::size_t threads : {2U, 8U, 64U}) {
             const auto name = std::string{"passing/"} + name_of(path) + "/T" + std::to_string(threads);
             add_benchmark(name, [=](benchmark::State& state) { measure(state, threads, path); })
                 ->Iterations(1)
-                ->Repetitions(5)
+                ->Repetitions(repetitions(5))
                 ->Unit(benchmark::kMillisecond);
         }
     }

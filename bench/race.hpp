@@ -5,19 +5,13 @@
 #include <atomic>
 #include <chrono>
 #include <cstddef>
-#include <cstdlib>
 #include <thread>
 #include <vector>
 
 #include "latency.hpp"
+#include "length.hpp"
 
 namespace redlock::bench {
-
-// How long a race is measured.
-inline std::chrono::milliseconds race_window() {
-    const char* chosen = std::getenv("REDLOCK_BENCH_WINDOW_MS");
-    return std::chrono::milliseconds{chosen != nullptr ? std::atol(chosen) : 300};
-}
 
 struct RaceOutcome {
     double per_s = 0;
@@ -29,6 +23,7 @@ struct RaceOutcome {
 template <class Lock, class Unlock>
 RaceOutcome race(std::size_t threads, Lock lock, Unlock unlock) {
     std::atomic<int> phase{0};  // 1: measuring, 2: over
+    std::atomic<bool> has_counted{false};
     std::vector<Latencies> waits(threads);
     std::vector<std::thread> running;
     for (std::size_t i = 0; i < threads; ++i) {
@@ -36,15 +31,18 @@ RaceOutcome race(std::size_t threads, Lock lock, Unlock unlock) {
             while (phase < 2) {
                 const auto wanted = SteadyClock::now();
                 auto held = lock();
-                if (phase == 1) waits[i].add(SteadyClock::now() - wanted);
+                if (phase == 1) {
+                    waits[i].add(SteadyClock::now() - wanted);
+                    if (waits[i].count() == 1) has_counted = true;
+                }
                 unlock(held);
             }
         });
     }
-    std::this_thread::sleep_for(std::chrono::milliseconds{200});
+    std::this_thread::sleep_for(window() * 2 / 3);  // warms up
     const auto start = SteadyClock::now();
     phase = 1;
-    std::this_thread::sleep_for(race_window());
+    pass_window([&] { return has_counted.load(); });
     phase = 2;
     const std::chrono::duration<double> elapsed = SteadyClock::now() - start;
     for (auto& thread : running) thread.join();

@@ -17,6 +17,7 @@
 #include "benchmarks.hpp"
 #include "environment.hpp"
 #include "latency.hpp"
+#include "length.hpp"
 #include "patient.hpp"
 #include "race.hpp"
 #include "support/eventually.hpp"
@@ -125,7 +126,7 @@ void measure_writer(benchmark::State& state, Path path) {
         readers.await_rounds(10);
         Latencies round_trips;
         Latencies waits;
-        const auto end = SteadyClock::now() + 10 * race_window();
+        const auto end = SteadyClock::now() + 10 * window();
         do {
             readers.await_rounds(2);  // they are all back after the last write
             write(free_name, round_trips);
@@ -149,8 +150,8 @@ void register_readers() {
                 ->Unit(benchmark::kMillisecond);
         };
         add("uncontended", measure_uncontended);
-        add("threads", measure_threads)->Iterations(1)->Repetitions(5);
-        add("writer", measure_writer)->Iterations(1)->Repetitions(5);
+        add("threads", measure_threads)->Iterations(1)->Repetitions(repetitions(5));
+        add("writer", measure_writer)->Iterations(1)->Repetitions(repetitions(5));
     }
 }
 

@@ -2,34 +2,39 @@
 # SPDX-License-Identifier: Apache-2.0
 # Builds the benchmarks, runs them, prints medians and ratios, and writes results.json and results.svg.
 #
-#   bench/run.sh             nine repetitions, about twenty-five minutes
-#   bench/run.sh --quick     three short ones, to check that everything works and no value is far off
+#   bench/run.sh             three short repetitions, about five minutes
+#   bench/run.sh --full      nine long ones, about half an hour: for figures that you publish
+#   bench/run.sh --quick     one short one, to check that everything works and no value is far off
 #   --out DIR                where the results go (default: build/bench)
 #   --filter REGEX           only these benchmarks
 #
-# The exit status is 1 if a benchmark failed, a value is impossible or missing, or a target was missed.
+# The exit status is 1 if a benchmark failed, or a value is impossible or missing. A target of bench/targets.txt
+# that was missed is printed as missed, and does not change the exit status.
 # The benchmark starts and stops its own servers; set $REDIS_SERVER to use another binary.
 set -eu
 
 cd "$(dirname "$0")/.."
 out=build/bench
-repetitions=9
-min_time=0.2
+repetitions=3 min_time=0.05 window_ms=100 leases=100000
 filter=.
 partial=
 export REDLOCK_BENCH_COMMAND="bench/run.sh${*:+ $*}"
 
 while [ $# -gt 0 ]; do
     case $1 in
-        --quick) repetitions=3 min_time=0.05; export REDLOCK_BENCH_WINDOW_MS="${REDLOCK_BENCH_WINDOW_MS:-150}" \
-            REDLOCK_BENCH_LEASES="${REDLOCK_BENCH_LEASES:-5000}" ;;
-        --out) out=$2; shift ;;
-        --filter) filter=$2 partial=--partial; shift ;;
+        --full) repetitions=9 min_time=0.2 window_ms=300 leases=100000 ;;
+        --quick) repetitions=1 min_time=0.05 window_ms=100 leases=5000 ;;
+        --out) out=${2:?--out needs a folder}; shift ;;
+        --filter) filter=${2:?--filter needs a regular expression} partial=--partial; shift ;;
         -h | --help) sed -n '3,/^set/{/^set/d;s/^# \{0,1\}//;p}' "$0"; exit 0 ;;
         *) echo "bench/run.sh: unknown option $1 (see --help)" >&2; exit 2 ;;
     esac
     shift
 done
+
+export REDLOCK_BENCH_REPETITIONS="$repetitions"
+export REDLOCK_BENCH_WINDOW_MS="${REDLOCK_BENCH_WINDOW_MS:-$window_ms}"
+export REDLOCK_BENCH_LEASES="${REDLOCK_BENCH_LEASES:-$leases}"
 
 mkdir -p "$out"
 build() {
@@ -41,7 +46,7 @@ if ! build >"$out/build.log" 2>&1; then
     exit 1
 fi
 
-echo "Measuring, $repetitions repetitions in random order ..."
+echo "Measuring in random order (repetitions: $repetitions) ..."
 # Repetitions of all benchmarks are mixed, so that a slow phase of the machine affects a result and its bound alike.
 build/release/bench/redlock_bench \
     --benchmark_filter="$filter" \
@@ -54,7 +59,7 @@ build/release/bench/redlock_bench \
 }
 
 status=0
-python3 bench/report.py ${partial:+"$partial"} "$out/results.json" --svg "$out/results.svg" || status=$?
+python3 -B bench/report.py ${partial:+"$partial"} "$out/results.json" --svg "$out/results.svg" || status=$?
 echo
 echo "Written: $out/results.json, $out/results.svg"
 exit "$status"

@@ -27,6 +27,7 @@
 #include "benchmarks.hpp"
 #include "environment.hpp"
 #include "latency.hpp"
+#include "length.hpp"
 #include "patient.hpp"
 #include "raw_sockets.hpp"
 #include "support/cluster.hpp"
@@ -36,14 +37,6 @@ namespace {
 
 constexpr std::size_t node_count = 5;
 constexpr std::size_t batch = 64;  // cycles that the pipelined bound writes at once
-constexpr std::chrono::milliseconds settling{500};
-
-// How long each contender of a repetition is measured. REDLOCK_BENCH_WINDOW_MS sets another time.
-std::chrono::milliseconds window() {
-    constexpr long usual_ms = 300;
-    const char* chosen = std::getenv("REDLOCK_BENCH_WINDOW_MS");
-    return std::chrono::milliseconds{chosen != nullptr ? std::atol(chosen) : usual_ms};
-}
 
 // The processor time of this process, without the nodes.
 double processor_us() {
@@ -87,7 +80,7 @@ class Race {
         }
         while (race.warm_ < threads) std::this_thread::sleep_for(std::chrono::milliseconds{1});
         nodes.pause_first(hung);
-        std::this_thread::sleep_for(settling);
+        std::this_thread::sleep_for(window() * 5 / 3);  // settles
         const auto outcome = race.measure(running);
         nodes.heal();
         if (race.failure_) std::rethrow_exception(race.failure_);
@@ -108,7 +101,9 @@ class Race {
                 const auto start = SteadyClock::now();
                 cycle();
                 const auto end = SteadyClock::now();
-                if (phase == Phase::measuring) latencies_[index].add(end - start);
+                if (phase != Phase::measuring) continue;
+                latencies_[index].add(end - start);
+                if (latencies_[index].count() == 1) has_counted_ = true;
             }
         } catch (...) {
             ++warm_;
@@ -122,7 +117,7 @@ class Race {
         const auto processor_before = processor_us();
         const auto start = SteadyClock::now();
         phase_ = Phase::measuring;
-        std::this_thread::sleep_for(window());
+        pass_window([this] { return has_counted_.load(); });
         const auto resident_after = resident_kib();
         const auto processor_after = processor_us();
         phase_ = Phase::over;
@@ -138,6 +133,7 @@ class Race {
 
     std::atomic<Phase> phase_{Phase::warming_up};
     std::atomic<std::size_t> warm_{0};
+    std::atomic<bool> has_counted_{false};
     std::vector<Latencies> latencies_;  // one per thread
     std::mutex mutex_;
     std::exception_ptr failure_;  // guarded by mutex_
