@@ -6,14 +6,20 @@ if(REDLOCK_BUILD_TESTS AND REDLOCK_PYTHON)
   add_test(NAME bench.compile_cost COMMAND "${REDLOCK_PYTHON}" -B
                                            "${CMAKE_CURRENT_SOURCE_DIR}/compile_cost/table_test.py")
   add_test(NAME bench.compare COMMAND "${REDLOCK_PYTHON}" -B "${CMAKE_CURRENT_SOURCE_DIR}/compare/compare_test.py")
-  set_tests_properties(bench.report bench.compare bench.compile_cost PROPERTIES LABELS bench TIMEOUT 60)
+  add_test(NAME bench.goodput COMMAND "${REDLOCK_PYTHON}" -B "${CMAKE_CURRENT_SOURCE_DIR}/goodput_test.py")
+  set_tests_properties(bench.report bench.compare bench.compile_cost bench.goodput PROPERTIES LABELS bench TIMEOUT 60)
 endif()
 if(REDLOCK_BUILD_TESTS)
   add_test(NAME bench.configure COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/configure_test.sh")
   set_tests_properties(bench.configure PROPERTIES LABELS bench TIMEOUT 60 SKIP_RETURN_CODE 77)
 endif()
 
-# All benchmarks form one program. It uses the library header-only, because that is what they measure.
+# For goodput.sh, which does not need Google Benchmark.
+add_executable(redlock_bench_goodput EXCLUDE_FROM_ALL goodput/main.cpp)
+redlock_use(redlock_bench_goodput)
+target_link_libraries(redlock_bench_goodput PRIVATE redlock_test_support)
+
+# All other benchmarks form one program. It uses the library header-only, because that is what they measure.
 file(GLOB sources CONFIGURE_DEPENDS "*.cpp")
 if(NOT sources)
   return()

@@ -247,7 +247,7 @@ fuzz() {
 leg_long() {
     # Build file by file, because a unity build can hide a missing include.
     build dev redlock_suites redlock_internal_headers
-    build release redlock_bench  # as in bench/run.sh: g++ gives more warnings at -O3
+    build release redlock_bench redlock_bench_goodput  # as in bench/run.sh: g++ gives more warnings at -O3
     build release-clang all
     run_tests release-clang -L '^(unit|sim|sim-slow|memory|fuzz)$'
     ctest --test-dir build/release-clang -j "$test_slots" -L '^long$' --output-on-failure
