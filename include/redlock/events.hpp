@@ -204,7 +204,7 @@ class Observer {
     /// A connection to a node has logged in, or a node that hung or refused is voting again.
     virtual void on_node_up(const NodeEvent& /*event*/) {}
     /// The node has no connection (repeated if the reason changes), or it refused an attempt or an extension,
-    /// or left one unanswered for node_timeout.
+    /// or left one unanswered for longer than node_timeout and its distance allow.
     virtual void on_node_down(const NodeEvent& /*event*/) {}
     virtual void on_node_quarantined(const QuarantinedEvent& /*event*/) {}
     virtual void on_clock_jumped(const ClockJumpedEvent& /*event*/) {}

@@ -94,7 +94,7 @@ class BasicLeaderElection {
 
     /// Returns the leader according to a quorum: the Options::owner of its Redlock, or a digest of its token
     /// if it has no owner. The string is empty if nobody leads. Fails with errc::unreachable if no quorum
-    /// agrees. Blocks at most node_timeout, like Redlock::inspect().
+    /// agrees. Blocks for as long as Redlock::inspect().
     [[nodiscard]] Result<std::string> leader() const {
         auto seen = locks_.inspect(resource_);
         if (!seen) return std::move(seen).error();

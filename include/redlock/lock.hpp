@@ -117,7 +117,7 @@ class BasicLock {
     [[nodiscard]] std::stop_token lost() const;
 
     /// Extends the lock to `ttl` from now, provided that a quorum still has it. Takes one round trip and
-    /// blocks at most node_timeout, plus connect_timeout if it has to connect. Extensions of one lease,
+    /// blocks at most for its patience, plus connect_timeout if it has to connect. Extensions of one lease,
     /// including renewals, run one at a time, and the last one sets the deadline.
     /// - errc::lost: a quorum no longer has the lock, or the validity had already ended.
     /// - errc::unknown: the extension may or may not have happened, or was never sent because another one was
@@ -136,11 +136,11 @@ class BasicLock {
     /// - errc::invalid_argument: the lock is a permit.
     [[nodiscard]] Result<void> share();
 
-    /// Releases the lock on all nodes and returns once a quorum has answered. Blocks at most node_timeout,
-    /// plus connect_timeout if it has to connect. If a lock() of the same Redlock is waiting for the same
-    /// resources, the lock may be passed on instead, which succeeds at once and sends nothing. So does
-    /// a reader that leaves while others of this Redlock share its lease. Afterwards
-    /// this Lock owns nothing, whatever the result.
+    /// Releases the lock on all nodes and returns once a quorum has answered. Blocks at most for its
+    /// patience, plus connect_timeout if it has to connect. If a lock() of the same Redlock is waiting for
+    /// the same resources, the lock may be passed on instead, which succeeds at once and sends nothing. So
+    /// does a reader that leaves while others of this Redlock share its lease. Afterwards this Lock owns
+    /// nothing, whatever the result.
     /// - errc::lost: the lock had already been lost.
     /// - errc::unknown: no quorum confirmed the release, or memory ran out before it was sent. Any remaining
     ///   keys expire with their ttl.

@@ -43,15 +43,17 @@ template <class Transport, class Clock>
 ///
 ///   | call       | blocks at most                      | errors besides invalid_argument |
 ///   |------------|-------------------------------------|---------------------------------|
-///   | try_lock() | node_timeout                        | contended, unreachable, too_slow |
-///   | lock()     | the larger of wait and node_timeout | the same, and cancelled         |
-///   | adopt()    | node_timeout; twice that by token   | lost, unknown, too_slow         |
-///   | inspect()  | node_timeout                        | –                               |
-///   | nodes()    | node_timeout                        | –                               |
+///   | try_lock() | the patience                        | contended, unreachable, too_slow |
+///   | lock()     | the larger of wait and a round time | the same, and cancelled         |
+///   | adopt()    | the patience; twice that by token   | lost, unknown, too_slow         |
+///   | inspect()  | the patience                        | –                               |
+///   | nodes()    | the patience                        | –                               |
 ///   | check()    | connect_timeout + node_timeout      | –                               |
 ///   | destructor | node_timeout; twice that with an observer; see ~BasicRedlock() | –    |
 ///
-/// For one_of(), read three node_timeouts in place of one.
+/// Options::quorum_timeout defines the patience. The round time is the part of it that healthy nodes may
+/// need. With near nodes and no quorum_timeout, both are node_timeout. For one_of(), read three in place of
+/// one.
 ///
 /// The async_…() calls never block. They fail in the same ways and take as long, or longer if thousands are
 /// queued (see docs/async.md).
@@ -119,7 +121,7 @@ class BasicRedlock {
 
     /// Tries once to acquire the lock. Takes one round trip, however many nodes there are; none for a reader
     /// that joins another of this Redlock; three for a permit if its first choice is held. If simultaneous
-    /// clients split the vote, the call continues within node_timeout and one of them wins.
+    /// clients split the vote, the call continues within a round time and one of them wins.
     [[nodiscard]] Result<lock_type> try_lock(const Resources& resources, std::chrono::milliseconds ttl);
 
     /// Acquires the lock, retrying until `wait` has elapsed or a stop is requested. Between attempts it waits
@@ -131,7 +133,7 @@ class BasicRedlock {
 
     /// Takes over a lock that was given up with Lock::detach(), in this process or another. Verifies that a
     /// quorum still has the token, and extends the lease to `ttl` from now. Takes one round trip and blocks
-    /// at most node_timeout.
+    /// at most for its patience.
     /// - errc::lost: a quorum says that this token does not hold the lock.
     /// - errc::unknown: too few nodes answered.
     [[nodiscard]] Result<lock_type> adopt(const Handoff& handoff, std::chrono::milliseconds ttl);
@@ -142,18 +144,18 @@ class BasicRedlock {
 
     /// Takes over a lock by its token alone, for example from another Redlock library. If fencing is on, the
     /// lock gets a new fencing token. Name a permit by its resource. Takes at most three round trips and
-    /// blocks at most two node_timeouts.
+    /// blocks at most for twice its patience.
     [[nodiscard]] Result<lock_type> adopt(const Resources& resources, const Token& token,
                                           std::chrono::milliseconds ttl);
     [[nodiscard]] Result<lock_type> adopt(const Resources& resources, const Token& token,
                                           const LockOptions& how);
 
     /// Returns the current state of a resource on the nodes. Takes no lock and changes nothing. Waits for
-    /// every connected node, at most node_timeout.
+    /// every connected node, at most for its patience.
     [[nodiscard]] Result<Inspection> inspect(std::string_view resource);
 
     /// Returns the current health of each node, in configuration order. Sends TIME to every connected node
-    /// and waits at most node_timeout. Unlike check(), it does not query their roles again. To see what
+    /// and waits at most for its patience. Unlike check(), it does not query their roles again. To see what
     /// happens between calls, use Options::observer. The result is empty if moved-from or in a forked child.
     [[nodiscard]] std::vector<NodeStatus> nodes();
 
@@ -177,7 +179,8 @@ class BasicRedlock {
     /// the names. The destructor of a Lock that they return never blocks. An abandoned adoption leaves the
     /// keys in place, so you can retry it. Additional errors:
     /// - errc::unreachable: too many calls are in progress (Options::async_calls).
-    /// - errc::too_slow: the validity ran out before the coroutine resumed.
+    /// - errc::too_slow: the validity ran out before the coroutine resumed, or the wait before the call's
+    /// turn.
     [[nodiscard]] Async<Result<lock_type>> async_try_lock(const Resources& resources,
                                                           std::chrono::milliseconds ttl,
                                                           AsyncOptions options = {});

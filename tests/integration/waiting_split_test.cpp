@@ -119,7 +119,8 @@ TEST(WaitingSplit, the_next_node_takes_over_if_the_arbiter_hangs_or_is_dead) {
 int races_with_one_winner(std::size_t count, std::chrono::microseconds distance, bool fencing, int races) {
     Cluster cluster{count};
     const DelayProxy far{cluster.uris(), distance};
-    Options options = patient();
+    // With near nodes, a stall of the machine would use up the default node_timeout.
+    Options options = distance < 20ms ? patient() : Options{};
     options.fencing = fencing;
     std::vector<Redlock> clients;
     for (std::size_t i = 0; i < count; ++i) {
@@ -161,10 +162,14 @@ TEST(Race, R39_exactly_one_of_simultaneous_attempts_wins) {
     }
 }
 
+TEST(Race, R54_one_wins_among_far_nodes_with_default_options) {
+    EXPECT_EQ(races_with_one_winner(3, 30ms, true, 3), 3);
+}
+
 class RaceLong : public testing::TestWithParam<std::size_t> {};
 
 TEST_P(RaceLong, R39_exactly_one_wins_in_1000_of_1000) {
-    for (const auto distance : {100us, 1000us, 30'000us}) {
+    for (const auto distance : {100us, 1000us, 40'000us}) {
         const int fenced = races_with_one_winner(GetParam(), distance, true, 500);
         EXPECT_EQ(fenced + races_with_one_winner(GetParam(), distance, false, 500), 1000) << distance.count();
     }

@@ -45,6 +45,11 @@ inline constexpr std::chrono::milliseconds longest_ttl = std::chrono::hours{8'76
     return 3 * (full / 4) <= left && left <= full;
 }
 
+/// Returns true for a yes or a no.
+[[nodiscard]] constexpr bool is_answer(Vote vote) noexcept {
+    return vote == Vote::granted || vote == Vote::denied || vote == Vote::absent;
+}
+
 /// Counts the votes of one round as they arrive.
 class Tally {
    public:
@@ -67,6 +72,7 @@ class Tally {
 
     [[nodiscard]] constexpr std::size_t granted() const noexcept { return granted_; }
     [[nodiscard]] constexpr std::size_t denied() const noexcept { return denied_; }
+    [[nodiscard]] constexpr std::size_t answered() const noexcept { return granted_ + denied_; }
     [[nodiscard]] constexpr std::size_t pending() const noexcept { return pending_; }
     [[nodiscard]] constexpr std::size_t quorum() const noexcept { return quorum_; }
 

@@ -48,28 +48,30 @@ class Deadlines {
 
     /// Call it when a node's round trip or connection has changed.
     void on_distance_changed() {
-        const Trips trips = round_trips_of([](const auto& /*node*/) { return true; });
+        const Trips trips = round_trips_of([](std::size_t /*i*/) { return true; });
         if (trips.empty()) return;
         to_quorum_.store(trips[std::min(quorum(), trips.size()) - 1], std::memory_order_relaxed);
         to_farthest_.store(trips[trips.size() - 1], std::memory_order_relaxed);
     }
 
-    /// The round has gone to all nodes. If no quorum can be expected to answer, it gets only node_timeout. So
-    /// only the first calls of an outage wait long.
-    void on_sent(RoundType& round) {
-        if (!may_be_shortened(round)) return;
-        const TimePoint now = engine_.now();
-        const Trips trips = round_trips_of([&](const auto& node) {
+    /// Call it when the round has gone to all nodes, and when one of them has failed. If no quorum can be
+    /// expected to answer, the round gets only node_timeout. So only the first calls of an outage wait long.
+    void wait_for_quorum(RoundType& round) {
+        const bool follows_quorum = round.command.kind() == Command::Kind::commit;
+        if (!may_be_shortened(round) || follows_quorum || round.tally.answered() >= quorum()) return;
+        const Trips trips = round_trips_of([&](std::size_t i) {
+            const auto& node = engine_.nodes()[i];
             const auto patience = round.patience->for_quorum(node.round_trip.best(), options());
-            return !node.in_flight.has_waited(patience, now) && !node.quarantine();
+            if (round.ballots[i].vote != Vote::pending) return is_answer(round.ballots[i].vote);
+            return !node.in_flight.has_waited(patience, round.started);
         });
         std::chrono::nanoseconds patience = options().node_timeout;
         if (trips.size() >= quorum()) patience = round.patience->for_quorum(trips[quorum() - 1], options());
-        engine_.move_deadline(round, first_of(round.limit, now + patience));
+        engine_.move_deadline(round, first_of(round.limit, round.started + patience));
     }
 
     /// A quorum has said yes or no, but that may not decide the round.
-    void on_quorum_answered(RoundType& round, TimePoint now) {
+    void wait_for_others(RoundType& round, TimePoint now) {
         if (!may_be_shortened(round)) return;
         const auto enough = std::max<std::chrono::nanoseconds>(round_time(*round.patience),
                                                                round_trips_per_round * (now - round.started));
@@ -78,7 +80,7 @@ class Deadlines {
 
     /// Says what to do if connected nodes were too slow for the round. Returns an empty string otherwise.
     [[nodiscard]] std::string advice_on(const RoundType& round) const {
-        std::size_t answered = round.tally.granted() + round.tally.denied();
+        std::size_t answered = round.tally.answered();
         if (round.verdict != Verdict::timed_out || !round.patience || answered >= quorum()) return {};
         for (std::size_t i = 0; i < engine_.size(); ++i) {
             if (round.ballots[i].vote == Vote::timeout && engine_.nodes()[i].is_up) ++answered;
@@ -113,7 +115,7 @@ class Deadlines {
         Trips trips;
         for (std::size_t i = 0; i < engine_.size(); ++i) {
             const auto& node = engine_.nodes()[i];
-            if (node.is_up && counts(node)) trips.push_back(node.round_trip.best());
+            if (node.is_up && counts(i)) trips.push_back(node.round_trip.best());
         }
         std::sort(trips.begin(), trips.end());
         return trips;

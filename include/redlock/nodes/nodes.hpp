@@ -44,8 +44,7 @@ class Nodes {
         round->limit = round->deadline;
         if (round->arbiter) return nodes_[*round->arbiter].offer(round);
         offer_to_all(round);
-        if (round->tally.granted() + round->tally.denied() < round->tally.quorum())
-            engine_.deadlines().on_sent(*round);
+        engine_.deadlines().wait_for_quorum(*round);
     }
 
     /// Records the answer of node `i`.
@@ -265,11 +264,10 @@ class Nodes {
         if (round->extended && vote != Vote::granted) engine_.upcalls().on_lease_confirmed(round->extended);
         if (round->decided || !is_first) return;
         round->tally.count(vote);
-        const Tally& tally = round->tally;
-        const bool is_answer = vote == Vote::granted || vote == Vote::denied || vote == Vote::absent;
-        if (is_answer && tally.granted() + tally.denied() == tally.quorum())
-            engine_.deadlines().on_quorum_answered(*round, awake_at_);
+        if (is_answer(vote) && round->tally.answered() == round->tally.quorum())
+            engine_.deadlines().wait_for_others(*round, awake_at_);
         if (round->arbiter) return follow_arbiter(round, vote);
+        if (!is_answer(vote)) engine_.deadlines().wait_for_quorum(*round);
         conclude(*round);
     }
 
@@ -306,7 +304,7 @@ class Nodes {
     /// Waiting for them would stall the call. A tie-break does not wait for a node that still connects
     /// either, because nobody knows how far away that is.
     [[nodiscard]] bool awaits_only_hung_nodes(const Round<TimePoint>& round) const {
-        if (round.tally.granted() + round.tally.denied() < round.tally.quorum()) return false;
+        if (round.tally.answered() < round.tally.quorum()) return false;
         for (std::size_t i = 0; i < nodes_.size(); ++i) {
             if (round.ballots[i].vote != Vote::pending || (round.waits_for_holder && !nodes_[i].is_up))
                 continue;

@@ -35,6 +35,7 @@ struct LocalQueue {
     Ref<Lease<TimePoint>> joinable{};  ///< a lease of the latest reading, until that is released
     /// When the nodes stopped answering. It is empty while a quorum answers.
     std::optional<TimePoint> silent_since{};
+    std::chrono::milliseconds wait_unreachable = forever;  ///< the shortest since the list was last empty
     std::optional<TimePoint>
         taken_until{};  ///< the end of the holder's lease, as the last denial reported it
     std::chrono::nanoseconds attempt_took{0};  ///< a cautious estimate, from the recent attempts
@@ -154,6 +155,16 @@ struct LocalQueue {
         auto lease = joinable->join(claim, ttl, engine.now(), engine.options());
         if (lease && engine.reporter()) engine.reporter()->count_as_held(*lease);
         return lease;
+    }
+
+    /// Returns how to wake the first waiter if it is queued, unless it will wake in time by itself.
+    template <class Engine>
+    [[nodiscard]] Wakeup<TimePoint> wakeup_of_first(const Engine& engine) const noexcept {
+        const Waiter<TimePoint>* const first = waiters.first();
+        if (first == nullptr || first->state != WaiterState::queued) return {};
+        if (first->claim->has_readers() && is_behind_twin(*first)) return {};
+        if (is_held(engine.now()) && is_no_later(first->wakes_at, held->valid_until())) return {};
+        return first->wakeup;
     }
 
     /// Returns the first waiter that would ask the nodes if it were let, or null.

@@ -60,7 +60,9 @@ class LocalQueues {
         queue.insert_after(queue.waiters.last(), waiter);
         waiter.queue = &queue;
         waiter.ticket = ++last_ticket_;
+        queue.wait_unreachable = std::min(queue.wait_unreachable, waiter.how.wait_unreachable);
         if (queue.waiters.first() != &waiter) return;
+        queue.wait_unreachable = waiter.how.wait_unreachable;
         queue.is_open = true;
         if (queue.busy.count() > 0 && !queue.is_held(engine_.now())) queue.busy = {};
         if (!queue.yield_until) return;
@@ -393,10 +395,11 @@ class LocalQueues {
         if (is_queued) {
             waiter.was_queued = waiter.was_held_back = queue.has_local_rivals = true;
             arrivals_.store(arrivals_.load(std::memory_order_relaxed) + 1, std::memory_order_relaxed);
-            // The first waiter may wait for the nodes for longer than this one accepts.
-            if (!queue.held && waiter.how.wait_unreachable < std::chrono::ceil<std::chrono::milliseconds>(
-                                                                 deadlines.limit({forever, true})))
-                waiter.wakes_at = first_of(waiter.wakes_at, engine_.now() + waiter.silence_limit() / 2);
+            // An attempt that is in progress may wait for the nodes for longer than this waiter accepts.
+            const TimePoint check = waiter.budget.began + waiter.silence_limit();
+            if (waiter.silence_limit() < deadlines.limit({forever, true}) &&
+                !has_passed(check, engine_.now()))
+                waiter.wakes_at = first_of(waiter.wakes_at, check);
         }
         if (is_queued || waiter.state == WaiterState::queued) {
             waiter.state.store(is_queued ? WaiterState::queued : WaiterState::contending,
@@ -449,21 +452,13 @@ class LocalQueues {
         return true;
     }
 
-    /// Returns how to wake the first waiter if it is queued, unless it will wake in time by itself.
-    [[nodiscard]] Wakeup<TimePoint> wakeup_of_first(const QueueType* queue) const noexcept {
-        const WaiterType* const first = queue != nullptr ? queue->waiters.first() : nullptr;
-        if (first == nullptr || first->state != WaiterState::queued) return {};
-        if (first->claim->has_readers() && queue->is_behind_twin(*first)) return {};
-        const bool is_held = queue->is_held(engine_.now());
-        return is_held && is_no_later(first->wakes_at, queue->held->valid_until()) ? Wakeup<TimePoint>{}
-                                                                                   : first->wakeup;
-    }
-
     /// Call it when the list has changed. It also wakes a reader that was behind a writer, and erases a queue
     /// that is unused. Unlocks.
     void wake_first(QueueType& queue, Lock& lock) noexcept {
-        const Wakeup<TimePoint> own = wakeup_of_first(&queue);
-        const Wakeup<TimePoint> reader = wakeup_of_first(queue.name->modes.empty() ? queue.twin : nullptr);
+        const Wakeup<TimePoint> own = queue.wakeup_of_first(engine_);
+        const bool has_readers = queue.twin != nullptr && queue.name->modes.empty();
+        const Wakeup<TimePoint> reader =
+            has_readers ? queue.twin->wakeup_of_first(engine_) : Wakeup<TimePoint>{};
         table_.erase_if_unused(queue);
         lock.unlock();
         own.notify(engine_);

@@ -171,13 +171,14 @@ class Waiting {
         return waiter.is_like_try() ? waiter.budget.end() : waiter.last_start();
     }
 
-    /// Returns the deadline of an attempt: the end of the wait, or of the silence that the waiter accepts.
+    /// Returns the deadline of an attempt: the end of the wait, or of the silence that its queue accepts.
     [[nodiscard]] TimePoint latest_end(const WaiterType& waiter, TimePoint started) const {
         const TimePoint full = started + waiter.budget.attempt_time;
         const TimePoint end = waiter.is_like_try() ? last_of(waiter.budget.end(), full) : waiter.budget.end();
-        if (waiter.how.wait_unreachable == forever) return end;
+        const auto queue = queues_.of(waiter);
+        const auto accepted = std::min({queue->wait_unreachable, waiter.how.wait_unreachable, max_duration});
         const TimePoint silence_end =
-            giving_up_.unreachable_deadline(waiter).value_or(started + waiter.silence_limit());
+            first_of(started + accepted, queue->unreachable_deadline(waiter).value_or(end));
         return first_of(end, last_of(silence_end, full));
     }
 

@@ -1,0 +1,125 @@
+// SPDX-License-Identifier: Apache-2.0
+// Free locks are granted on real nodes: far away, to many calls at once, and in order.
+#include <gtest/gtest.h>
+
+#include <atomic>
+#include <cstddef>
+#include <future>
+#include <stop_token>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "integration/reader_parts.hpp"
+#include "redlock/async.hpp"
+#include "support/delay_proxy.hpp"
+
+namespace redlock::test {
+namespace {
+
+using Granting = ThreeClients;
+
+/// Asynchronous calls that keep their locks.
+struct Burst {
+    Task<> call(Redlock& locks, Resources resources, LockOptions how) {
+        auto lock = co_await locks.async_lock(resources, how);
+        if (lock) held.push_back(*std::move(lock));
+        ++ended;
+    }
+
+    std::vector<Lock> held;
+    std::size_t ended = 0;
+};
+
+TEST_F(Granting, R54_nodes_that_are_55_ms_away_need_no_setting_and_raise_no_alarm) {
+    const DelayProxy far{cluster.uris(), 55ms};
+    std::atomic<int> warnings{0};
+    Options options;
+    options.connect_timeout = 10s;
+    options.observer = log_to([&](Level, std::string_view) { ++warnings; }, Level::warning);
+    {
+        Redlock locks{far.uris(), options};
+        auto lock = locks.try_lock(one_of("gpu", 2), 60s);
+        ASSERT_TRUE(lock) << lock.error().message();
+        EXPECT_EQ(locks.inspect(lock->resource()).value().state, Inspection::State::held);
+        EXPECT_TRUE(lock->unlock());
+        const CheckReport report = locks.check().value();
+        for (const Finding& finding : report.findings) EXPECT_NE(finding.code, Finding::Code::slow) << report;
+    }
+    EXPECT_EQ(warnings, 0);
+}
+
+// No reply arrives, so every key on the node is that of a call that has not waited for another.
+TEST_F(Granting, R56_readers_and_waiters_for_permits_ask_in_parallel) {
+    constexpr std::size_t count = 20;
+    DelayProxy proxy{cluster.uris(), 0ms};
+    Options options = patient();
+    options.pass_limit = 0ms;
+    Redlock locks{proxy.uris(), options};
+    ASSERT_TRUE(got(locks.try_lock(shared("loads the script"), 60s)));
+    static_cast<void>(locks.check());
+    for (std::size_t i = 0; i < 3; ++i) proxy.hang(i, Direction::to_client);
+    Burst burst;
+    for (std::size_t i = 0; i < count; ++i) {
+        spawn(burst.call(locks, one_of("gpu", count), for_long));
+        spawn(burst.call(locks, shared("catalog"), for_long));
+    }
+    EXPECT_TRUE(on_every_node([&](RedisServer& node) {
+        locks.poll();
+        return node.query({"KEYS", "gpu/*"}).elements.size() == count &&
+               node.query({"ZCARD", "{catalog}:redlock-readers"}).number() == count;
+    }));
+    for (std::size_t i = 0; i < 3; ++i) proxy.resume(i);
+    while (burst.ended < 2 * count) locks.run_for(1ms);
+    EXPECT_EQ(burst.held.size(), 2 * count);
+}
+
+TEST_F(Granting, R51_calls_that_collide_share_their_looks_for_a_free_permit) {
+    constexpr std::size_t permits = 400;
+    Burst burst;
+    for (Redlock* locks : {&a, &b}) {
+        const std::size_t end = burst.ended + permits / 2;
+        for (std::size_t i = 0; i < permits / 2; ++i)
+            spawn(burst.call(*locks, one_of("gpu", permits), {.ttl = 1h}));
+        while (burst.ended < end) locks->run_for(1ms);
+    }
+    EXPECT_EQ(burst.held.size(), permits);
+    EXPECT_LT(cluster[0].command_stat("pttl"), 20 * permits) << "each look takes a PTTL per permit";
+}
+
+TEST_F(Granting, R51_a_waiter_passes_on_the_notice_for_a_permit_that_it_does_not_know) {
+    const auto first = a.try_lock(one_of("gpu", 1), 1h).value();
+    auto second = a.try_lock(one_of("gpu", 2), 1h).value();
+    Redlock d = connect_to(cluster, joining());
+    std::stop_source stop;
+    LockOptions until_stopped = for_long;
+    until_stopped.stop = stop.get_token();
+    auto narrow = wait_in_thread(b, one_of("gpu", 1), until_stopped);
+    auto also_narrow = wait_in_thread(c, one_of("gpu", 1), until_stopped);
+    ASSERT_TRUE(are_queued(cluster, "gpu", 2));
+    auto wide = wait_in_thread(d, one_of("gpu", 2));
+    ASSERT_TRUE(are_queued(cluster, "gpu", 3));
+    EXPECT_TRUE(second.unlock());
+    EXPECT_TRUE(is_soon_over(wide));
+    stop.request_stop();
+    EXPECT_EQ(wide.get().value().permit(), 1U);
+}
+
+TEST_F(Granting, R47_the_readers_and_writers_of_one_process_are_served_in_order) {
+    Redlock locks = connect_to(cluster, counting_waits());
+    Lock held = locks.lock("name", for_long).value();
+    std::vector<std::future<Result<Lock>>> waiting;
+    for (const bool reads : {true, false, false, true, false}) {
+        waiting.push_back(wait_in_thread(locks, reads ? shared("name") : Resources{"name"}));
+        ASSERT_TRUE(have_waited(static_cast<int>(waiting.size())));
+    }
+    for (auto& next : waiting) {
+        EXPECT_TRUE(held.unlock());
+        ASSERT_TRUE(is_soon_over(next));
+        held = next.get().value();
+    }
+}
+
+}  // namespace
+}  // namespace redlock::test
