@@ -195,6 +195,18 @@ INSTANTIATE_TEST_SUITE_P(Slow, GrantSchedules,
                          testing::Values(Part{Depth::messages, 300, 2700}, Part{Depth::streams, 60, 540}),
                          name_of_part);
 
+// An attempt that has waited for a far arbiter must not make a near node seem to hang.
+TEST(GrantSchedule, R54_a_request_is_as_old_as_its_sending) {
+    const Totals totals = run_many({Plan::first_grant_seed + 110'320, 1}, Broken::none);
+    EXPECT_FALSE(totals.violation) << story_of(totals, Broken::none);
+}
+
+// Two waiters each find the key of the other's failed attempt when they enlist.
+TEST(GrantSchedule, R51_waiters_that_have_split_a_permit_soon_check_again) {
+    const Totals totals = run_many({Plan::first_grant_seed + 102'303, 1}, Broken::none);
+    EXPECT_FALSE(totals.violation) << story_of(totals, Broken::none);
+}
+
 // Runs one part of the 2 million schedules and reports progress. The seeds differ in every run. To repeat a
 // run, set REDLOCK_SIM_SEED to its first seed.
 void run_long(std::uint64_t part, std::uint64_t count, Depth depth, std::uint64_t base = 0) {

@@ -101,11 +101,13 @@ struct Round final : Suspended<TimePoint> {
     Round(Command&& what, std::size_t node_count, TimePoint start, TimePoint until)
         : Suspended<TimePoint>{until, Suspended<TimePoint>::Kind::round},
           started{start},
+          asked_at{start},
           tally{node_count},
           summary{make_ref<RoundSummary>(node_count)},
           command{std::move(what)} {}
 
     TimePoint started;
+    TimePoint asked_at;  ///< later than `started` if an arbiter or an earlier round came first
     /// If this is set, Deadlines may shorten the wait. `limit` keeps the deadline that the call has set.
     std::optional<Patience> patience;
     TimePoint limit{};

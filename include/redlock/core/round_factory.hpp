@@ -154,6 +154,7 @@ class RoundFactory {
         Command command = build(claim, token, counter_ttl(), fences, above);
         RoundPtr commit = engine_.make_round(std::move(command), granted.started, granted.limit);
         commit->patience = granted.patience;
+        commit->asked_at = engine_.now();
         for (std::size_t i = 0; i < granted.ballots.size(); ++i) {
             Ballot known = known_commit_vote(granted.ballots[i], fences);
             if (known.vote == Vote::pending) continue;

@@ -54,7 +54,7 @@ class Nodes {
         ballot.latency = std::chrono::duration_cast<std::chrono::microseconds>(latency);
         const bool was_awaited =
             round->decided ? round->verdict == Verdict::timed_out : round->continuation != nullptr;
-        if (nodes_[i].round_trip.note(round->started, awake_at_, was_awaited))
+        if (nodes_[i].round_trip.note(round->asked_at, awake_at_, was_awaited))
             engine_.deadlines().on_distance_changed();
         if (!round->decided) ballot.values = answer.values;  // nobody reads late values
         record(i, round, answer.vote, answer.text);
@@ -275,6 +275,7 @@ class Nodes {
     void follow_arbiter(const RoundPtr& round, Vote vote) {
         round->arbiter.reset();
         if (vote == Vote::denied) return engine_.resume(*round, Verdict::no_quorum);
+        round->asked_at = engine_.now();
         offer_to_all(round);
     }
 

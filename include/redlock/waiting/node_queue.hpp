@@ -12,6 +12,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -20,6 +21,7 @@
 #include "redlock/clock.hpp"
 #include "redlock/core/command.hpp"
 #include "redlock/core/quorum.hpp"
+#include "redlock/core/tie_break.hpp"
 #include "redlock/core/vacancies.hpp"
 #include "redlock/task.hpp"
 #include "redlock/token.hpp"
@@ -69,7 +71,8 @@ class NodeQueue {
             if (permits == 0 || report.free_in.count() > 0) {
                 waiter.attempts_at_once = 0;
                 note_report(waiter, std::move(report));
-                const TimePoint check = next_check(waiter, round->started);
+                TimePoint check = next_check(waiter, round->started);
+                if (permits != 0) check = first_of(check, check_after_split(waiter, *round).value_or(check));
                 waiter.next_attempt = first_of(check, waiter.last_start());
                 co_return true;
             }
@@ -204,6 +207,20 @@ class NodeQueue {
             waiter.interval = std::min<std::chrono::nanoseconds>(2 * waiter.interval, longest_interval());
         }
         return first_of(at_end, before);
+    }
+
+    /// A permit that is free on some nodes may have only the keys of failed attempts on the others, and their
+    /// release notifies nobody. So the waiter soon checks again, but only a few times in a row.
+    [[nodiscard]] std::optional<TimePoint> check_after_split(WaiterType& waiter,
+                                                             const Round<TimePoint>& round) const {
+        constexpr unsigned doubts_max = 4;
+        const bool is_doubtful =
+            candidates_of(round.ballots, std::vector<bool>(waiter.claim->permits)).are_doubtful;
+        waiter.doubts = is_doubtful ? waiter.doubts + 1 : 0;
+        if (!is_doubtful || waiter.doubts > doubts_max || engine_.options().retry.decide) return std::nullopt;
+        const TimePoint now = engine_.now();
+        const double rounds = 1 + 3 * random_fraction(engine_.transport());
+        return now + std::chrono::ceil<std::chrono::nanoseconds>(rounds * (now - round.started));
     }
 
     void listen() {

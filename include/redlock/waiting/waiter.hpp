@@ -103,14 +103,15 @@ struct Waiter {
     std::vector<bool> silent_arbiters{};     ///< the nodes that did not answer as arbiters
 
     // Its place in the queues on the nodes.
-    std::int64_t since_us = 0;                           ///< the wall-clock time that ranks it
-    std::uint64_t number = 0;                            ///< names it in the queues; 0 if it is not enlisted
-    std::vector<bool> notified_by{};                     ///< the nodes whose notices have arrived
-    std::size_t notices = 0;                             ///< counts those nodes
-    std::optional<QueueReport> report{};                 ///< what the nodes said when it last enlisted
-    bool was_notified = false;                           ///< since that report
-    std::vector<std::string> refusals{};                 ///< why it could not enlist, per node
-    unsigned attempts_at_once = 0;                       ///< attempts without a pause since it last enlisted
+    std::int64_t since_us = 0;            ///< the wall-clock time that ranks it
+    std::uint64_t number = 0;             ///< names it in the queues; 0 if it is not enlisted
+    std::vector<bool> notified_by{};      ///< the nodes whose notices have arrived
+    std::size_t notices = 0;              ///< counts those nodes
+    std::optional<QueueReport> report{};  ///< what the nodes said when it last enlisted
+    bool was_notified = false;            ///< since that report
+    std::vector<std::string> refusals{};  ///< why it could not enlist, per node
+    unsigned attempts_at_once = 0;        ///< attempts without a pause since it last enlisted
+    unsigned doubts = 0;  ///< reports in a row that showed a permit as free on only some nodes
     std::chrono::nanoseconds interval = first_interval;  ///< until it checks again without a notice
 
     /// The call does not get the lock at once. `reporter` may be null.
