@@ -239,8 +239,8 @@ struct LockOptions {
     /// Ends the wait at once when a stop is requested.
     detail::Member<std::stop_token> stop{};
     /// Gives up early if no quorum has answered for this long, counted from the start of the first unanswered
-    /// attempt. That attempt gets at least Options::node_timeout. 0: give up after it. Up to 10 years;
-    /// `forever`: use all of `wait`.
+    /// attempt. That attempt gets at least node_timeout or three round trips. 0: give up after it. Up to 10
+    /// years; `forever`: use all of `wait`.
     std::chrono::milliseconds wait_unreachable = forever;
     /// The minimum time of holding, counted from acquisition. If you unlock earlier, the keys stay for the
     /// rest of it, so that a short job does not run again on a machine whose clock is behind. 0 to `ttl`. An

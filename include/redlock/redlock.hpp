@@ -44,16 +44,16 @@ template <class Transport, class Clock>
 ///   | call       | blocks at most                      | errors besides invalid_argument |
 ///   |------------|-------------------------------------|---------------------------------|
 ///   | try_lock() | the patience                        | contended, unreachable, too_slow |
-///   | lock()     | the larger of wait and a round time | the same, and cancelled         |
+///   | lock()     | the larger of wait and node_timeout | the same, and cancelled         |
 ///   | adopt()    | the patience; twice that by token   | lost, unknown, too_slow         |
 ///   | inspect()  | the patience                        | –                               |
 ///   | nodes()    | the patience                        | –                               |
 ///   | check()    | connect_timeout + node_timeout      | –                               |
 ///   | destructor | node_timeout; twice that with an observer; see ~BasicRedlock() | –    |
 ///
-/// Options::quorum_timeout defines the patience. The round time is the part of it that healthy nodes may
-/// need. With near nodes and no quorum_timeout, both are node_timeout. For one_of(), read three in place of
-/// one.
+/// Options::quorum_timeout defines the patience; on near nodes it is node_timeout by default. For one_of(),
+/// read three of each in place of one. However short its wait, lock() gets three round trips, or five for
+/// one_of().
 ///
 /// The async_…() calls never block. They fail in the same ways and take as long, or longer if thousands are
 /// queued (see docs/async.md).
@@ -121,7 +121,7 @@ class BasicRedlock {
 
     /// Tries once to acquire the lock. Takes one round trip, however many nodes there are; none for a reader
     /// that joins another of this Redlock; three for a permit if its first choice is held. If simultaneous
-    /// clients split the vote, the call continues within a round time and one of them wins.
+    /// clients split the vote, the call continues within its patience and one of them wins.
     [[nodiscard]] Result<lock_type> try_lock(const Resources& resources, std::chrono::milliseconds ttl);
 
     /// Acquires the lock, retrying until `wait` has elapsed or a stop is requested. Between attempts it waits

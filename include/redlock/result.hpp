@@ -124,7 +124,7 @@ class Failure {
     void set_attempts(std::uint32_t attempts) noexcept { attempts_ = attempts; }
 
     /// For errc::contended: returns how much longer the holder's lease lasts, unless it is extended or
-    /// released. Round it up to seconds for a Retry-After header. Empty if no node reported it, as after a
+    /// released. That is an upper bound for a Retry-After header. Empty if no node reported it, as after a
     /// wait with fencing off, or if the key on some node has no ttl; that node's report then says so.
     [[nodiscard]] std::optional<std::chrono::milliseconds> holder_remaining() const noexcept {
         return holder_remaining_;

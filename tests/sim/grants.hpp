@@ -61,11 +61,14 @@ class Grants {
         return record.began + record.call.wait - trips(12);
     }
 
-    /// Returns the outage, and the delay of a retry after it.
+    /// Returns the outage, and the delay of a retry after it. A refused release is also repeated after a
+    /// delay.
     [[nodiscard]] Span outage() const {
         if (plan_.outages.empty()) return {Instant{-1}, Instant{-1}};
         const Span& outage = plan_.outages.front();
-        return {outage.start, outage.end + plan_.options.retry.cap + trips(4)};
+        const milliseconds repeat =
+            plan_.has(Fault::Kind::refuse) ? plan_.options.reconnect_max : milliseconds{0};
+        return {outage.start, outage.end + repeat + plan_.options.retry.cap + trips(4)};
     }
 
     [[nodiscard]] bool meets_outage(const Record& record) const {

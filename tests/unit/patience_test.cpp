@@ -246,7 +246,15 @@ TEST_F(Patient, a_timeout_names_the_round_trip_and_the_option_that_helps) {
     auto locks = connect_to(world, options);
     time_to_fail(locks, {.ttl = 800ms});
     EXPECT_THAT(message, HasSubstr("within 80 ms, and the best recent round trip is 110.00 ms"));
-    EXPECT_THAT(message, HasSubstr("raise Options::node_timeout")) << "a tenth of the ttl limits the other";
+    EXPECT_THAT(message, HasSubstr("or raise the ttl, of which a round gets a tenth"));
+    locks.run_for(1s);
+    hang_all();
+    EXPECT_EQ(time_to_fail(locks, {.wait = 400ms}), 400ms) << "a wait bounds its call on far nodes too";
+    EXPECT_THAT(message, HasSubstr("or raise LockOptions::wait"));
+    time_to_fail(locks, {});
+    EXPECT_THAT(message, HasSubstr("or raise Options::quorum_timeout, and the ttl to ten times that"));
+    EXPECT_EQ(time_to_fail(locks, {}), 220ms);
+    EXPECT_THAT(message, HasSubstr("check the nodes, which were silent before this call"));
 }
 
 TEST_F(Patient, contended_says_how_long_the_lease_lasts_also_in_the_local_queue) {

@@ -55,8 +55,7 @@ class Algorithm {
         if (admitted != Verdict::success) co_return not_admitted(*claim, admitted);
         const TimePoint now = engine_.now();
         const Attempt attempt{.ttl = ttl, .is_last = true};
-        Timing timing{now + claim->rounds_per_attempt() * engine_.deadlines().limit(attempt.patience()),
-                      now + engine_.options().connect_timeout};
+        Timing timing{now + least_time(*claim, attempt), now + engine_.options().connect_timeout};
         Result<LeasePtr> result = co_await source.acquire(std::move(claim), attempt, timing, call);
         if (!result && result.error() == errc::contended && is_in_holders_way(now)) {
             slot.free();
@@ -79,10 +78,8 @@ class Algorithm {
             verdict = co_await engine_.connections_until(timing.connect_by, call);
             if (verdict == Verdict::cancelled) co_return failed_attempt(errc::cancelled, *claim, *round);
             timing.connect_by = engine_.now();
-            if (!attempt.has_own_time) timing.latest = timing.latest + (timing.connect_by - round->started);
             // The logins have measured how far away the nodes are.
-            const auto least = claim->awaited().rounds_per_attempt() * round_time(attempt);
-            timing.latest = last_of(timing.latest, timing.connect_by + least);
+            timing.latest = last_of(timing.latest, timing.connect_by + least_time(claim->awaited(), attempt));
             attempt.arbiter.reset();
             round = rounds_.acquire(*claim, token, attempt, timing);
             verdict = co_await engine_.verdict_of(round, call);
@@ -323,6 +320,14 @@ class Algorithm {
     }
 
     // ---- helpers of acquire() ----------------------------------------------------------------------
+
+    /// Returns the time that a try gets, or that an attempt gets however short the call's wait is.
+    [[nodiscard]] std::chrono::nanoseconds least_time(const Claim& claim,
+                                                      const Attempt& attempt) const noexcept {
+        const int rounds = claim.rounds_per_attempt();
+        return attempt.has_own_time ? engine_.deadlines().attempt_time(rounds, attempt.patience())
+                                    : rounds * engine_.deadlines().limit(attempt.patience());
+    }
 
     [[nodiscard]] std::chrono::nanoseconds round_time(const Attempt& attempt) const noexcept {
         return engine_.deadlines().round_time(attempt.patience());

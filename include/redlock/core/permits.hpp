@@ -55,10 +55,10 @@ class Permits {
         const Pools::Choice first =
             pools_.choose(*pool, attempt.permit, random_fraction(engine_.transport()));
         std::size_t permit = first.permit;
-        RoundPtr failed;
+        RoundPtr own;
+        RoundPtr& failed = failed_round != nullptr ? *failed_round : own;
         Result<LeasePtr> result = co_await ask_for(pool, permit, attempt, timing, call, failed);
         if (result && first.is_blind) pools_.note_vacancies(*pool, Ballots{});  // others may be free too
-        if (failed_round != nullptr) *failed_round = failed;
         if (result || result.error() != errc::contended || pool->permits == 1) co_return result;
 
         const TimePoint now = engine_.now();
@@ -67,7 +67,7 @@ class Permits {
         Failure failure = all_held(*pool, result.error());
         std::vector<bool> taken(pool->permits);
         std::vector<std::size_t> split;  // the permits that all contenders may have given up
-        attempt.arbiter.reset();
+        bool has_met_rival = attempt.arbiter.has_value();
         for (unsigned tries = 0, doubts = 0;
              (is_last || tries < tries_max) && !has_passed(rest.latest, engine_.now()); ++tries) {
             taken[permit] = attempt.is_last || names_holder(failed->ballots);
@@ -80,15 +80,21 @@ class Permits {
             const Round<TimePoint>& round = *look->round;
             if (verdict == Verdict::cancelled) co_return failure_of(errc::cancelled, *pool, round);
             if (verdict != Verdict::success || has_passed(rest.latest, engine_.now())) break;
-            if (round.verdict != Verdict::success) co_return failure_of(errc::unreachable, *pool, round);
-            if (look->free_in < longest_ttl) failure.set_holder_remaining(look->free_in);
+            if (round.verdict != Verdict::success) {
+                failed = look->round;
+                co_return failure_of(errc::unreachable, *pool, round);
+            }
+            if (look->free_in.count() > 0 && look->free_in < longest_ttl)
+                failure.set_holder_remaining(look->free_in);
             Candidates found = candidates_of(round.ballots, taken);
             if (found.permits.empty() || (found.are_doubtful && ++doubts > tries_max)) found = {split, true};
             if (found.permits.empty()) break;
 
-            // Contenders first spread over the free permits. If they keep meeting, a tie-break decides.
+            // Contenders first spread over the free permits. If they meet, an arbiter or a tie-break decides.
             permit = pools_.choose_among(*pool, found.permits, random_fraction(engine_.transport()));
             attempt.is_last = is_last && (found.permits.size() == 1 || found.are_doubtful || tries > 0);
+            has_met_rival = has_met_rival || failed->tally.granted() > 0;
+            attempt.arbiter = has_met_rival && !is_last ? arbiter_for(*pool) : std::nullopt;
             result = co_await ask_for(pool, permit, attempt, rest, call, failed);
             if (result || result.error() == errc::cancelled) co_return result;
             // A round that was cut short says nothing about the nodes.
@@ -122,6 +128,10 @@ class Permits {
             co_await algorithm_.acquire(permit_claim(pool, permit), attempt, timing, call, &failed);
         reason = result ? std::nullopt : std::optional{result.error().code()};
         co_return result;
+    }
+
+    [[nodiscard]] std::optional<std::size_t> arbiter_for(const Claim& pool) const {
+        return engine_.nodes().arbiter_for(pool.resources.front(), std::vector<bool>(engine_.size()));
     }
 
     /// Returns the look that is in progress, or else a new one. It resumes `answered` when it ends.

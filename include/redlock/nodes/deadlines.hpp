@@ -7,6 +7,7 @@
 #include <chrono>
 #include <cstddef>
 #include <string>
+#include <string_view>
 
 #include "redlock/clock.hpp"
 #include "redlock/core/patience.hpp"
@@ -44,6 +45,14 @@ class Deadlines {
         return patience.round_time(to_farthest_.load(std::memory_order_relaxed), options());
     }
 
+    /// Returns the least time in which an attempt of this many rounds can succeed, with an arbiter and a
+    /// commit.
+    [[nodiscard]] std::chrono::nanoseconds attempt_time(int rounds, Patience patience) const noexcept {
+        return std::clamp<std::chrono::nanoseconds>(
+            (rounds + 2) * to_farthest_.load(std::memory_order_relaxed), rounds * options().node_timeout,
+            rounds * round_time(patience));
+    }
+
     // ---- for the driver ----------------------------------------------------------------------------
 
     /// Call it when a node's round trip or connection has changed.
@@ -55,7 +64,8 @@ class Deadlines {
     }
 
     /// Call it when the round has gone to all nodes, and when one of them has failed. If no quorum can be
-    /// expected to answer, the round gets only node_timeout. So only the first calls of an outage wait long.
+    /// expected to answer, the round gets just enough to notice a recovery. So only the first calls of an
+    /// outage wait long.
     void wait_for_quorum(RoundType& round) {
         const bool follows_quorum = round.command.kind() == Command::Kind::commit;
         if (!may_be_shortened(round) || follows_quorum || round.tally.answered() >= quorum()) return;
@@ -65,7 +75,7 @@ class Deadlines {
             if (round.ballots[i].vote != Vote::pending) return is_answer(round.ballots[i].vote);
             return !node.in_flight.has_waited(patience, round.started);
         });
-        std::chrono::nanoseconds patience = options().node_timeout;
+        auto patience = std::max<std::chrono::nanoseconds>(options().node_timeout, 2 * round_trip());
         if (trips.size() >= quorum()) patience = round.patience->for_quorum(trips[quorum() - 1], options());
         engine_.move_deadline(round, first_of(round.limit, round.started + patience));
     }
@@ -87,16 +97,11 @@ class Deadlines {
         }
         if (answered < quorum()) return {};
         const std::chrono::nanoseconds waited = round.deadline - round.started;
-        const bool had_its_patience = waited >= round.patience->for_quorum(round_trip(), options());
-        const bool is_capped =
-            round.patience->ttl / 10 <= std::chrono::ceil<std::chrono::milliseconds>(waited);
-        const bool is_chosen = !options().quorum_timeout && options().node_timeout != default_node_timeout;
-        const bool helps = had_its_patience && !is_capped && (!is_chosen || round.patience->has_own_time);
         return joined({"no quorum answered within ",
                        std::chrono::round<std::chrono::milliseconds>(waited).count(),
                        " ms, and the best recent round trip is ",
-                       in_ms(std::chrono::ceil<std::chrono::microseconds>(round_trip())),
-                       ": check the nodes, or raise Options::", helps ? "quorum_timeout" : "node_timeout"});
+                       in_ms(std::chrono::ceil<std::chrono::microseconds>(round_trip())), ": check the nodes",
+                       remedy_for(round, waited)});
     }
 
    private:
@@ -107,6 +112,23 @@ class Deadlines {
 
     [[nodiscard]] bool may_be_shortened(const RoundType& round) const {
         return round.patience && !round.decided && round.limit - round.started > options().node_timeout;
+    }
+
+    /// Names what has limited the wait. A round that did not use up its limit was one of an outage.
+    [[nodiscard]] std::string_view remedy_for(const RoundType& round, std::chrono::nanoseconds waited) const {
+        const auto [ttl, has_own_time] = *round.patience;
+        if (waited < round.patience->for_quorum(round_trip(), options())) {
+            if (!has_passed(round.limit, round.deadline)) return ", which were silent before this call";
+            const bool is_waiter = has_own_time && round.command.kind() != Command::Kind::extend;
+            return is_waiter ? ", or raise LockOptions::wait or wait_unreachable" : "";
+        }
+        const bool is_chosen = !options().quorum_timeout && options().node_timeout != default_node_timeout;
+        if (is_chosen) return ", or raise Options::node_timeout";
+        if (ttl / 10 > std::chrono::ceil<std::chrono::milliseconds>(waited))
+            return ", or raise Options::quorum_timeout";
+        if (waited < Patience{forever, has_own_time}.for_quorum(round_trip(), options()))
+            return ", or raise the ttl, of which a round gets a tenth";
+        return ", or raise Options::quorum_timeout, and the ttl to ten times that";
     }
 
     /// Returns the round trips of the connected nodes that `counts` accepts, the shortest first.

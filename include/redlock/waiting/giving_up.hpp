@@ -37,8 +37,10 @@ class GivingUp {
     [[nodiscard]] bool note_failure(WaiterType& waiter, Failure&& failure, const FailedAttempt& attempt) {
         const TimeBudget<TimePoint>& budget = waiter.budget;
         const bool is_unanswered = failure == errc::unreachable;
+        const auto full_time =
+            waiter.claim->rounds_per_attempt() * engine_.deadlines().round_time({waiter.how.ttl});
         const bool was_cut_short = !waiter.is_like_try() && has_passed(budget.end(), engine_.now()) &&
-                                   budget.end() - attempt.started < budget.attempt_time;
+                                   budget.end() - attempt.started < full_time;
         ++waiter.attempts;
         if (is_unanswered && was_cut_short && (waiter.failure || engine_.nodes().has_healthy_quorum())) {
             if (!waiter.failure) give_up(waiter);
@@ -47,6 +49,7 @@ class GivingUp {
         }
         const bool is_news = !is_unanswered || !attempt.has_asked_only_arbiter;
         if (is_news) waiter.failure = std::move(failure);
+        if (!waiter.failure) waiter.failure = Failure{errc::contended, describe(*waiter.claim)};
         waiter.failure->set_attempts(waiter.attempts);
         if (is_news && is_unanswered) queues_.note_silence(waiter, attempt.started);
         if (!is_unanswered && *waiter.failure != errc::cancelled) note_answer(waiter, attempt.took);

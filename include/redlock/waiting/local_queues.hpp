@@ -379,7 +379,7 @@ class LocalQueues {
         QueueType& queue = *waiter.queue;
         auto& deadlines = engine_.deadlines();
         waiter.budget.attempt_time =
-            waiter.claim->rounds_per_attempt() * deadlines.round_time({waiter.how.ttl});
+            deadlines.attempt_time(waiter.claim->rounds_per_attempt(), {waiter.how.ttl});
         waiter.expected = std::max(queue.attempt_took, deadlines.round_trip());
         waiter.wakes_at = first_of(waiter.end(), queue.unreachable_deadline(waiter).value_or(waiter.end()));
         if (queue.held) {

@@ -19,7 +19,7 @@ template <class TimePoint>
 struct TimeBudget {
     TimePoint began;
     std::chrono::nanoseconds wait;
-    std::chrono::nanoseconds attempt_time;  ///< the round time, or three of them for a permit
+    std::chrono::nanoseconds attempt_time;  ///< see Deadlines::attempt_time()
     std::chrono::nanoseconds connect_timeout;
 
     /// Attempts wait for connections until this time.

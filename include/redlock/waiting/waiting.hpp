@@ -191,7 +191,7 @@ class Waiting {
                               .is_tie_break = false,
                               .since_us = waiter.since_us,
                               .permit = std::exchange(waiter.permit, std::nullopt),
-                              .has_own_time = !waiter.budget.is_short()};
+                              .has_own_time = true};
         if (waiter.claim->permits != 0)
             return permits_.acquire(waiter.claim, attempt, timing, waiter.call, &failed);
         return algorithm_.acquire(waiter.claim, attempt, timing, waiter.call, &failed);
@@ -222,7 +222,7 @@ class Waiting {
 
     /// Lets waiters of other processes and older readers try first, and enlists after them. On a busy machine
     /// a notified rival may be slow, so this waits up to head_start() for it. A local reader may have to
-    /// enlist first. Returns true if a notice or a local release ends this, and not the time.
+    /// enlist first. Returns false if that time is up, or nobody else wants the resources.
     Task<bool> yield_to_rivals(WaiterType& waiter) {
         constexpr std::chrono::nanoseconds grace = std::chrono::microseconds{100};
         const TimePoint began = engine_.now();
@@ -249,8 +249,8 @@ class Waiting {
                       has_passed(latest(), engine_.now());
         }
         queues_.rest(waiter);
-        const Verdict verdict = co_await queues_.pause(waiter, waiter.next_attempt);
-        co_return waiter.notices > 0 || (is_enlisted && verdict == Verdict::success);
+        co_await queues_.pause(waiter, waiter.next_attempt);
+        co_return is_enlisted;
     }
 
     /// Leaves the resources free for a while, because clients that poll are in no queue (R40).

@@ -29,6 +29,7 @@ constexpr auto phrases = std::to_array<std::pair<std::string_view, std::string_v
      "find out why the node is slow, or name fewer locks"},
     {"Options::connect_timeout", "--connect-timeout"},
     {"Options::node_timeout", "--node-timeout"},
+    {"LockOptions::wait or wait_unreachable", "--node-timeout"},
     {"Options::quorum_timeout", "--node-timeout"},
     {"Options::restart_quarantine", "--quarantine"},
     {"Options::fence_suffix", "--fence-suffix"},
