@@ -116,7 +116,7 @@ class BasicRedlock {
     /// Waits until the cancelled coroutines have suspended again or finished, and until no other thread is
     /// inside an executor. Work that an executor does not start within node_timeout stays queued and may run
     /// later. Does not wait for lost() callbacks. If thousands of releases are queued, keeps sending them
-    /// while a quorum confirms them, for up to 20 more node_timeouts.
+    /// while a quorum confirms them, for up to 20 more node_timeouts or 40 round trips.
     ~BasicRedlock();
 
     /// Tries once to acquire the lock. Takes one round trip, however many nodes there are; none for a reader

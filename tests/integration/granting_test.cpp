@@ -5,6 +5,7 @@
 #include <atomic>
 #include <cstddef>
 #include <future>
+#include <memory>
 #include <stop_token>
 #include <string>
 #include <string_view>
@@ -30,6 +31,12 @@ struct Burst {
 
     std::vector<Lock> held;
     std::size_t ended = 0;
+};
+
+struct Releases final : Observer {
+    void on_released(const ReleasedEvent& event) override { confirmed += event.failure ? 0 : 1; }
+
+    std::atomic<int> confirmed{0};
 };
 
 TEST_F(Granting, R54_nodes_that_are_55_ms_away_need_no_setting_and_raise_no_alarm) {
@@ -119,6 +126,50 @@ TEST_F(Granting, R47_the_readers_and_writers_of_one_process_are_served_in_order)
         ASSERT_TRUE(is_soon_over(next));
         held = next.get().value();
     }
+}
+
+// In strict order, the last call would need 160 round trips.
+TEST_F(Granting, R47_readers_and_writers_that_would_run_out_of_time_are_served_in_batches) {
+    const DelayProxy far{cluster.uris(), 10ms};
+    Redlock locks{far.uris(), patient()};
+    warm_up(locks);
+    std::size_t granted = 0;
+    std::size_t ended = 0;
+    const auto call = [&](Resources resources) -> Task<> {
+        const LockOptions how{.ttl = 1h, .wait = 2s};
+        const auto lock = co_await locks.async_lock(resources, how);
+        granted += lock ? 1 : 0;
+        ++ended;
+    };
+    for (int i = 0; i < 80; ++i) spawn(call(i % 2 == 0 ? shared("name") : Resources{"name"}));
+    while (ended < 80) locks.run_for(1ms);
+    EXPECT_EQ(granted, 80U);
+}
+
+TEST_F(Granting, R55_a_reader_behind_a_writer_learns_that_the_nodes_are_unreachable) {
+    Redlock locks = connect_to(cluster, counting_waits());
+    for (RedisServer& node : cluster) node.kill();
+    std::stop_source stop;
+    LockOptions until_stopped = for_long;
+    until_stopped.stop = stop.get_token();
+    auto writer = wait_in_thread(locks, "name", until_stopped);
+    ASSERT_TRUE(have_waited(1));
+    auto reader = wait_in_thread(locks, shared("name"), {.wait = 60s, .wait_unreachable = 10ms});
+    EXPECT_TRUE(is_soon_over(reader));
+    stop.request_stop();
+    EXPECT_EQ(reader.get().error(), errc::unreachable);
+}
+
+TEST_F(Granting, R54_far_nodes_serve_first_readers_and_confirm_their_destructors) {
+    const DelayProxy far{cluster.uris(), 40ms};
+    const auto recorder = std::make_shared<Releases>();
+    Redlock locks{far.uris(), {.connect_timeout = 10s, .observer = recorder}};
+    Burst burst;
+    for (int i = 0; i < 5; ++i) spawn(burst.call(locks, shared("catalog"), {.ttl = 60s, .wait = 300ms}));
+    while (burst.ended < 5) locks.run_for(1ms);
+    ASSERT_EQ(burst.held.size(), 5U);
+    burst.held.clear();
+    EXPECT_TRUE(eventually(patience, [&] { return recorder->confirmed == 5; }));
 }
 
 }  // namespace

@@ -150,6 +150,10 @@ class Grants {
     /// Within a process, no reader overtakes a writer, and no writer a reader. But if a reader of another
     /// process finds the resource free, the nodes call the writer, and that keeps all readers out.
     void check_order(const Record& record) const {
+        const auto reads = [](const Plan::Call& call) { return call.reads; };
+        const auto readers = std::count_if(plan_.calls.begin(), plan_.calls.end(), reads);
+        const auto changes = static_cast<int>(std::min(readers, std::ssize(plan_.calls) - readers));
+        if (trips(4 * changes) > record.call.wait / 2) return;  // they may be served in batches
         if (!plan_.outages.empty() || (!record.call.reads && plan_.client_count > 1)) return;
         for (const Record& older : records_) {
             if (&older == &record) return;

@@ -222,8 +222,10 @@ class Algorithm {
 
     // ---- release -----------------------------------------------------------------------------------
 
-    /// Deletes our keys on all nodes [7] [14] [19], and waits for a quorum to confirm it.
-    Task<Result<void>> release(LeasePtr lease, IfUnconnected if_unconnected, Call* call) {
+    /// Deletes our keys on all nodes [7] [14] [19], and waits for a quorum to confirm it. If it `is_brief`,
+    /// it waits only for node_timeout.
+    Task<Result<void>> release(LeasePtr lease, IfUnconnected if_unconnected, Call* call,
+                               bool is_brief = false) {
         const TimePoint began = engine_.now();
         const LeaseState before = lease->begin_release(began);
         if (reporter() && before == LeaseState::lost) reporter()->on_lost(*lease, began);
@@ -243,9 +245,7 @@ class Algorithm {
 
         const RoundPtr round = rounds_.release(*lease);
         round->if_unconnected = if_unconnected;
-        // A destructor waits neither for connections, nor for longer than node_timeout.
-        if (if_unconnected == IfUnconnected::send)
-            round->deadline = round->started + engine_.options().node_timeout;
+        if (is_brief) round->deadline = round->started + engine_.options().node_timeout;
         round->waits_for_denial = true;
         // A named variable, because g++ 12 destroys some temporaries of a co_await twice.
         const auto then = [this, lease] { engine_.upcalls().on_lease_ended(*lease); };

@@ -204,13 +204,16 @@ class Engine final : public Scheduler<Transport, Clock> {
         Lock lock{mutex_};
         election_.become_driver();
         take_inbox(lock);
-        const TimePoint latest = until + 20 * options().node_timeout;
+        const auto step =
+            std::max<std::chrono::nanoseconds>(options().node_timeout, 2 * this->deadlines().round_trip());
+        const TimePoint latest = until + 20 * step;
+        if (admission().has_waiting()) until = until + (step - options().node_timeout);
         while (!is_over(until) &&
                (!inbox_.empty() || transport().unfinished() || nodes().have_unanswered())) {
             const std::uint64_t successes = nodes().successful_rounds();
             static_cast<void>(turn(lock, nullptr, until));
             if (admission().has_waiting() && nodes().successful_rounds() != successes) {
-                until = first_of(latest, now() + options().node_timeout);
+                until = first_of(latest, now() + step);
             }
         }
     }

@@ -107,12 +107,13 @@ class Locker : public Upcalls<TimePointOf<Clock>> {
         return true;
     }
 
-    /// Passes the lease on to a local waiter, or releases it and waits for a quorum.
-    Task<Result<void>> release(LeasePtr lease, Call* call,
-                               IfUnconnected if_unconnected = IfUnconnected::extend_deadline) {
+    /// Passes the lease on to a local waiter, or releases it and waits for a quorum. A destructor waits
+    /// neither for connections, nor for longer than node_timeout.
+    Task<Result<void>> release(LeasePtr lease, Call* call, bool is_destructor = false) {
         renewer_.forget(*lease);
         if (pass_on(*lease)) co_return Result<void>{};
-        co_return co_await algorithm_.release(std::move(lease), if_unconnected, call);
+        const auto if_unconnected = is_destructor ? IfUnconnected::send : IfUnconnected::extend_deadline;
+        co_return co_await algorithm_.release(std::move(lease), if_unconnected, call, is_destructor);
     }
 
     /// Like release(), but waits for nothing. Returns false if another thread has yet to send the release.

@@ -99,7 +99,7 @@ class RedlockImpl final : public Locker<Transport, Clock> {
         const TimePoint until = impl->now() + impl->options().node_timeout;
         try {
             if (impl->algorithm().has_many_background_releases()) {
-                impl->run_alone(impl->release(lease, nullptr, IfUnconnected::send));
+                impl->run_alone(impl->release(lease, nullptr, /*is_destructor=*/true));
             } else if (!impl->release_in_background(lease)) {
                 impl->run_alone(impl->until_sent());  // the process may exit right after this
             }

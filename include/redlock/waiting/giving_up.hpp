@@ -70,7 +70,8 @@ class GivingUp {
         const TimePoint now = engine_.now();
         const bool is_over = has_passed(waiter.end(), now);
         const auto limit = is_over ? waiter.budget.attempt_time : waiter.silence_limit();
-        const bool is_silent = (is_over || now - waiter.budget.began >= limit) &&
+        waiter.has_checked_silence = has_passed(waiter.budget.began + waiter.silence_limit(), now);
+        const bool is_silent = (is_over || waiter.has_checked_silence) &&
                                engine_.nodes().have_been_silent(limit) && !is_ours(waiter);
         if (is_silent) give_up(waiter, true);
         return is_silent || gives_up(waiter, waiter.end());
@@ -83,9 +84,9 @@ class GivingUp {
         std::optional<TimePoint> taken_until;
         if (const auto locked = queues_.of(waiter); locked.queue != nullptr) {
             locked->is_overloaded = true;
-            is_silent = is_silent || locked->silent_since;
+            is_silent = is_silent || locked->silence();
             holds = static_cast<bool>(locked->held);
-            taken_until = holds ? locked->held->valid_until() : locked->taken_until;
+            taken_until = locked->end_of_holder();
         }
         if (is_silent) {
             if (waiter.failure) return;
@@ -116,7 +117,7 @@ class GivingUp {
     void note_answer(WaiterType& waiter, std::chrono::nanoseconds took) {
         waiter.note_round_trip(took);
         const auto queue = queues_.of(waiter);
-        queue->silent_since.reset();
+        queue->end_silence();
         if (*waiter.failure != errc::contended) return;
         queue->has_rivals = true;
         queue->round_trip = waiter.round_trip;

@@ -6,6 +6,7 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
+#include <initializer_list>
 #include <new>
 #include <optional>
 #include <utility>
@@ -19,12 +20,24 @@
 
 namespace redlock { inline namespace v0_3 { namespace detail {
 
+/// Waiters that all count as having arrived with the first of them.
+struct Batch {
+    std::uint64_t first = 0;  ///< this and the next are tickets
+    std::uint64_t last = 0;
+    std::int64_t since_us = 0;  ///< of the first
+
+    [[nodiscard]] std::uint64_t rank_of(std::uint64_t ticket) const noexcept {
+        return ticket <= last ? std::min(ticket, first) : ticket;
+    }
+};
+
 /// The mutex of LocalQueues guards it. A *rival* is a waiter in another process.
 template <class TimePoint>
 struct LocalQueue {
     const ClaimName* name = nullptr;
     /// Links the queue of the readers with that of the writers of the same resources.
     LocalQueue* twin = nullptr;
+    Batch batch{};
     List<Waiter<TimePoint>> waiters{};
     std::int64_t count = 0;  ///< the length of `waiters`
     std::size_t away = 0;    ///< counts the waiters with Waiter::is_away
@@ -110,7 +123,15 @@ struct LocalQueue {
     /// Returns true if a waiter of the other kind, reader or writer, has waited longer than this ticket.
     [[nodiscard]] bool has_older_twin(std::uint64_t ticket) const noexcept {
         const Waiter<TimePoint>* const first = twin != nullptr ? twin->waiters.first() : nullptr;
-        return first != nullptr && first->ticket < ticket;
+        return first != nullptr && twin->batch.rank_of(first->ticket) < batch.rank_of(ticket);
+    }
+
+    /// Each change between reading and writing takes about four round trips. If there are so many ahead that
+    /// waits would run out, the grant to this waiter begins a batch: all that wait in this queue go next.
+    void begin_batch_if_due(const Waiter<TimePoint>& granted, std::chrono::nanoseconds trip) noexcept {
+        if (twin == nullptr || waiters.empty() || granted.ticket <= batch.last) return;
+        if (4 * std::min(count, twin->count) * trip > granted.budget.wait / 2)
+            batch = {granted.ticket, waiters.last()->ticket, granted.since_us};
     }
 
     /// Returns true if the waiter must let a waiter of the other kind go first. The order is that of the
@@ -157,6 +178,13 @@ struct LocalQueue {
         return lease;
     }
 
+    /// Driver only, because the mutex is held.
+    template <class Engine>
+    void wake_all(Engine& engine) const {
+        for (const Waiter<TimePoint>* each = waiters.first(); each != nullptr; each = each->next)
+            each->wakeup.notify(engine);
+    }
+
     /// Returns how to wake the first waiter if it is queued, unless it will wake in time by itself.
     template <class Engine>
     [[nodiscard]] Wakeup<TimePoint> wakeup_of_first(const Engine& engine) const noexcept {
@@ -193,11 +221,29 @@ struct LocalQueue {
         return end;
     }
 
+    /// A reader behind a writer asks no node, so it relies on what the twin knows.
+    [[nodiscard]] const std::optional<TimePoint>& silence() const noexcept {
+        return silent_since || twin == nullptr ? silent_since : twin->silent_since;
+    }
+
+    void end_silence() noexcept {
+        silent_since.reset();
+        if (twin != nullptr) twin->silent_since.reset();
+    }
+
+    /// Returns the end of the holder's lease, as far as this queue or its twin knows it.
+    [[nodiscard]] std::optional<TimePoint> end_of_holder() const {
+        for (const LocalQueue* queue : {this, static_cast<const LocalQueue*>(twin)}) {
+            if (queue != nullptr && queue->held) return queue->held->valid_until();
+            if (queue != nullptr && queue->taken_until) return queue->taken_until;
+        }
+        return std::nullopt;
+    }
+
     /// Returns when the nodes will have been silent for longer than the waiter accepts, if ever.
     [[nodiscard]] std::optional<TimePoint> unreachable_deadline(const Waiter<TimePoint>& waiter) const {
-        if (!silent_since || waiter.how.wait_unreachable == forever) return std::nullopt;
-        return last_of(*silent_since, waiter.budget.began) +
-               std::min(waiter.how.wait_unreachable, max_duration);
+        if (!silence() || waiter.how.wait_unreachable == forever) return std::nullopt;
+        return last_of(*silence(), waiter.budget.began) + std::min(waiter.how.wait_unreachable, max_duration);
     }
 
     /// Returns true if the lease may stay in this process. If there are rivals, each local waiter gets only a

@@ -85,8 +85,10 @@ class LocalQueues {
             queue.held = waiter.lease;
             queue.passes = 0;
         }
-        if (waiter.lease || (queue.waiters.empty() && queue.away == 0)) queue.silent_since.reset();
+        if (queue.waiters.empty() && queue.away == 0) queue.silent_since.reset();
         if (waiter.lease) {
+            queue.end_silence();
+            queue.begin_batch_if_due(waiter, engine_.deadlines().round_trip());
             queue.is_open = true;
             queue.taken_until.reset();
         }
@@ -176,6 +178,8 @@ class LocalQueues {
         take_woken(waiter);
         waiter.is_between_attempts = false;
         if (waiter.round_trip.count() == 0) waiter.round_trip = queue.round_trip;
+        if (waiter.ticket <= queue.batch.last)
+            waiter.since_us = std::min(waiter.since_us, queue.batch.since_us);
         if (waiter.is_away) return Turn::attempt;
         const auto round_trip = std::max(waiter.round_trip, waiter.expected);
         const std::chrono::nanoseconds spare = time_until(waiter.last_start(), engine_.now());
@@ -233,8 +237,8 @@ class LocalQueues {
         QueueType& queue = *waiter.queue;
         if (queue.silent_since) return;
         queue.silent_since = since;
-        for (WaiterType* each = queue.waiters.first(); each != nullptr; each = each->next)
-            each->wakeup.notify(engine_);
+        queue.wake_all(engine_);
+        if (queue.twin != nullptr) queue.twin->wake_all(engine_);
     }
 
     /// Makes the waiters poll until `until`, instead of relying on notices.
@@ -396,10 +400,8 @@ class LocalQueues {
             waiter.was_queued = waiter.was_held_back = queue.has_local_rivals = true;
             arrivals_.store(arrivals_.load(std::memory_order_relaxed) + 1, std::memory_order_relaxed);
             // An attempt that is in progress may wait for the nodes for longer than this waiter accepts.
-            const TimePoint check = waiter.budget.began + waiter.silence_limit();
-            if (waiter.silence_limit() < deadlines.limit({forever, true}) &&
-                !has_passed(check, engine_.now()))
-                waiter.wakes_at = first_of(waiter.wakes_at, check);
+            if (!waiter.has_checked_silence && waiter.silence_limit() < deadlines.limit({forever, true}))
+                waiter.wakes_at = first_of(waiter.wakes_at, waiter.budget.began + waiter.silence_limit());
         }
         if (is_queued || waiter.state == WaiterState::queued) {
             waiter.state.store(is_queued ? WaiterState::queued : WaiterState::contending,
@@ -420,11 +422,14 @@ class LocalQueues {
     [[nodiscard]] bool asks_on_arrival(const QueueType& queue, const WaiterType& waiter) const noexcept {
         if (!waiter.is_like_try() || waiter.is_away || waiter.previous == nullptr || !queue.is_open)
             return false;
-        if (waiter.claim->permits != 0)
-            return !waiter.previous->is_idle() && (waiter.budget.is_short() || has_room(queue, waiter));
-        const bool may_join =
-            waiter.claim->is_joinable() && 4 * waiter.expected < engine_.options().pass_limit;
-        return has_room(queue, waiter) && (!may_join || waiter.budget.is_short());
+        if (waiter.claim->permits != 0) {
+            const bool is_urgent = waiter.budget.is_short() && queue.away < waiter.claim->permits;
+            return !waiter.previous->is_idle() && (is_urgent || has_room(queue, waiter));
+        }
+        const bool is_near =
+            waiter.expected.count() > 0 && 4 * waiter.expected < engine_.options().pass_limit;
+        return has_room(queue, waiter) &&
+               (!is_near || !waiter.claim->is_joinable() || waiter.budget.is_short());
     }
 
     /// Lets the idle waiters join a reading or ask beside the first, in order and while there is room. Then

@@ -94,6 +94,7 @@ struct Waiter {
 
     // Its attempts.
     bool was_held_back = false;              ///< it has queued, or let rivals go first
+    bool has_checked_silence = false;        ///< see GivingUp::gives_up_in_queue()
     std::uint32_t attempts = 0;              ///< counts the failed ones
     std::optional<Failure> failure{};        ///< why it does not have the lock yet
     std::chrono::nanoseconds round_trip{0};  ///< how long a quorum last took to answer

@@ -176,7 +176,9 @@ class Waiting {
         const TimePoint full = started + waiter.budget.attempt_time;
         const TimePoint end = waiter.is_like_try() ? last_of(waiter.budget.end(), full) : waiter.budget.end();
         const auto queue = queues_.of(waiter);
-        const auto accepted = std::min({queue->wait_unreachable, waiter.how.wait_unreachable, max_duration});
+        const auto of_twin = queue->twin != nullptr ? queue->twin->wait_unreachable : forever;
+        const auto accepted =
+            std::min({queue->wait_unreachable, of_twin, waiter.how.wait_unreachable, max_duration});
         const TimePoint silence_end =
             first_of(started + accepted, queue->unreachable_deadline(waiter).value_or(end));
         return first_of(end, last_of(silence_end, full));
