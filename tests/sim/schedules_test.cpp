@@ -153,6 +153,12 @@ TEST(ReaderSchedule, a_request_that_exceeds_the_socket_buffer_is_sent_without_a_
     EXPECT_FALSE(totals.violation) << story_of(totals, Broken::none, Depth::streams);
 }
 
+// RetryPolicy::decide sets the pace, and a writer lets an older reader of its process go first.
+TEST(ReaderSchedule, R47_a_writer_behind_a_local_reader_does_not_enlist_without_a_pause) {
+    const Totals totals = run_many({Plan::first_reader_seed + 1'009'183, 1}, Broken::none);
+    EXPECT_FALSE(totals.violation) << story_of(totals, Broken::none);
+}
+
 // Renewed locks of every kind outlast the faults of one minority after another, among rivals (R12, R52).
 class KeepSchedules : public testing::TestWithParam<Part> {};
 

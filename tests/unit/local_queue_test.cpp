@@ -81,6 +81,7 @@ TEST(LocalQueue, R48_the_waiter_behind_one_that_joins_takes_its_turn) {
     Waiter<TimePoint> behind{claim, longer, budget, nullptr};
     for (auto* waiter : {&leaving, &joining, &behind}) {
         locker.queues().join(*waiter);
+        locker.queues().of(*waiter)->attempt_took = 1ms;  // near nodes, so that readers wait to join
         static_cast<void>(locker.queues().while_queued(*waiter));
     }
     locker.queues().leave(leaving);

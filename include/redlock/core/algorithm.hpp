@@ -79,7 +79,8 @@ class Algorithm {
             if (verdict == Verdict::cancelled) co_return failed_attempt(errc::cancelled, *claim, *round);
             timing.connect_by = engine_.now();
             // The logins have measured how far away the nodes are.
-            timing.latest = last_of(timing.latest, timing.connect_by + least_time(claim->awaited(), attempt));
+            const TimePoint full = timing.connect_by + least_time(claim->awaited(), attempt);
+            if (has_passed(timing.latest, full)) timing.latest = full;
             attempt.arbiter.reset();
             round = rounds_.acquire(*claim, token, attempt, timing);
             verdict = co_await engine_.verdict_of(round, call);

@@ -174,7 +174,8 @@ class Waiting {
     /// Returns the deadline of an attempt: the end of the wait, or of the silence that its queue accepts.
     [[nodiscard]] TimePoint latest_end(const WaiterType& waiter, TimePoint started) const {
         const TimePoint full = started + waiter.budget.attempt_time;
-        const TimePoint end = waiter.is_like_try() ? last_of(waiter.budget.end(), full) : waiter.budget.end();
+        const TimePoint end =
+            waiter.is_like_try() && has_passed(waiter.budget.end(), full) ? full : waiter.budget.end();
         const auto queue = queues_.of(waiter);
         const auto of_twin = queue->twin != nullptr ? queue->twin->wait_unreachable : forever;
         const auto accepted =
@@ -250,6 +251,8 @@ class Waiting {
             is_over = is_enlisted || !(has_readers_ahead || has_rivals(waiter)) ||
                       has_passed(latest(), engine_.now());
         }
+        // If the retry policy sets the pace, only a failed attempt gives the next pause.
+        if (has_passed(waiter.next_attempt, engine_.now())) co_return false;
         queues_.rest(waiter);
         co_await queues_.pause(waiter, waiter.next_attempt);
         co_return is_enlisted;
