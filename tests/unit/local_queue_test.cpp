@@ -70,6 +70,11 @@ TEST(LocalQueue, R48_the_waiter_behind_one_that_joins_takes_its_turn) {
     World world{3};
     const Options options;
     HandDriven::Locker locker{std::make_unique<ScriptedTransport>(world), world.clock, options};
+    for (std::size_t i = 0; i < 3; ++i) {  // near nodes, so that readers wait to join
+        world[i]->info.round_trip = 1ms;
+        locker.engine().nodes()[i].ensure_connected();
+    }
+    locker.engine().take_turn();
     const auto claim = make_ref<Claim>(std::vector<std::string>{"name"});
     claim->modes = "1";
     const TimePoint now = locker.now();
@@ -81,7 +86,6 @@ TEST(LocalQueue, R48_the_waiter_behind_one_that_joins_takes_its_turn) {
     Waiter<TimePoint> behind{claim, longer, budget, nullptr};
     for (auto* waiter : {&leaving, &joining, &behind}) {
         locker.queues().join(*waiter);
-        locker.queues().of(*waiter)->attempt_took = 1ms;  // near nodes, so that readers wait to join
         static_cast<void>(locker.queues().while_queued(*waiter));
     }
     locker.queues().leave(leaving);

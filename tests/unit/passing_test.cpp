@@ -299,7 +299,7 @@ TEST(PassLimit, R38_passing_stops_once_pass_limit_has_elapsed_since_the_grant) {
         HandDriven client{world, options};
         LeasePtr held = client.lock("name", patient());
         ASSERT_TRUE(held);
-        const auto granted = held->granted_at;
+        const auto granted = held->granted_at + held->summary->took;
         for (int i = 0; i < 100; ++i) {
             const auto next = client.start_lock("name", patient());
             client.pass(1ms);

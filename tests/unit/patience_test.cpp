@@ -208,7 +208,8 @@ TEST_F(Patient, R55_nodes_that_refuse_do_not_end_a_wait_early) {
 }
 
 TEST_F(Patient, R55_a_waiter_without_time_for_an_attempt_starts_none) {
-    HandDriven client{world};
+    options.pass_limit = 0ms;
+    HandDriven client{world, options};
     const auto held = client.lock("name", {});
     for (std::size_t i = 0; i < 3; ++i) world[i]->round_trip = 30ms;
     for (int i = 0; i < 4; ++i) {  // so that the client knows the distance
@@ -226,6 +227,18 @@ TEST_F(Patient, R55_a_waiter_without_time_for_an_attempt_starts_none) {
     EXPECT_EQ(late->task.take().error(), errc::contended);
     EXPECT_TRUE(next->task.take());
     EXPECT_EQ(world.handed_to(0, "acquire").size(), 1U);
+}
+
+TEST_F(Patient, R38_a_lock_from_far_nodes_is_passed_on_too) {
+    HandDriven client{world};
+    for (std::size_t i = 0; i < 3; ++i) world[i]->round_trip = 80ms;
+    const auto first = client.start_lock("name", {.wait = 1s});
+    const auto second = client.start_lock("name", {.wait = 1s});
+    client.pass(100ms);
+    const auto unlock = client.start_unlock(first->task.take().value());
+    client.pass(1ms);
+    EXPECT_TRUE(second->is_done);
+    client.pass(1s);
 }
 
 TEST_F(Patient, R57_an_unread_reply_hides_no_restart) {

@@ -20,12 +20,12 @@
 #include "redlock/core/extension.hpp"
 #include "redlock/core/quorum.hpp"
 #include "redlock/core/reading.hpp"
+#include "redlock/core/renewal_state.hpp"
 #include "redlock/core/reply.hpp"
 #include "redlock/core/round.hpp"
 #include "redlock/options.hpp"
 #include "redlock/result.hpp"
 #include "redlock/support/ref.hpp"
-#include "redlock/support/timers.hpp"
 #include "redlock/token.hpp"
 
 namespace redlock { inline namespace v0_3 { namespace detail {
@@ -40,17 +40,11 @@ enum class LeaseState : std::uint8_t { held, lost, released };
 /// could promise its ttl. If an extension is in progress, the next one waits in a queue. Only the driver uses
 /// that queue, and only the driver ends an extension.
 template <class TimePoint>
-class Lease : public Timer<TimePoint> {
+class Lease : public RenewalState<TimePoint> {
    public:
     using RoundPtr = Ref<Round<TimePoint>>;
     using SummaryPtr = Ref<const RoundSummary>;
     using SuspendedPtr = Ref<Suspended<TimePoint>>;
-
-    /// The ttl that the renewer asks for, and the time that the validity must not pass.
-    struct Renewal {
-        std::chrono::milliseconds ttl;
-        TimePoint limit;
-    };
 
     static constexpr std::int64_t passes_unlimited = std::numeric_limits<std::int64_t>::max();
 
@@ -107,6 +101,10 @@ class Lease : public Timer<TimePoint> {
     const Ref<KeyRecords<TimePoint>> keys;
     const TimePoint granted_at;   ///< when the granting round started, before its first byte was sent
     const TimePoint acquired_at;  ///< when this holder got the lease
+    /// Returns the time since the grant arrived, so that far nodes use up nothing of Options::pass_limit.
+    [[nodiscard]] std::chrono::nanoseconds since_grant(TimePoint now) const {
+        return now - granted_at - (summary ? summary->took : std::chrono::nanoseconds{0});
+    }
     /// Returns true if the lease came from another holder in this process.
     [[nodiscard]] bool was_passed_on() const { return (acquired_at - granted_at).count() != 0; }
 
@@ -115,17 +113,8 @@ class Lease : public Timer<TimePoint> {
     Ref<Reading<TimePoint>> reading;      ///< set if other calls may join; set it before the lease is shared
     std::optional<TimePoint> keep_until;  ///< the end of at_least; set once the caller has the lease
 
-    std::optional<Renewal> renewal;  ///< set before the renewer has the lease
-    bool is_asynchronous = false;    ///< its Lock's destructor does not wait; set once
-
-    // The renewer's mutex guards these and the Timer base, which says when the lease is due.
-    bool is_renewing = false;
-    bool has_failed_renewal = false;       ///< the last renewal failed
-    bool has_followed_revocation = false;  ///< another holder's renewal has found the token gone
-    bool is_late = false;                  ///< the observer was notified that the renewal is late
-    TimePoint watched_since{};
-    std::optional<TimePoint> look_at;  ///< when to look whether all nodes have granted the lease
-    std::uint32_t renewals_seen = 0;   ///< see Reading::Renewals::count
+    std::optional<Renewal<TimePoint>> renewal;  ///< set before the renewer has the lease
+    bool is_asynchronous = false;               ///< its Lock's destructor does not wait; set once
 
     /// Returns this holder's fencing token for a resource.
     [[nodiscard]] std::uint64_t fencing_token(std::size_t resource) const noexcept {
@@ -332,7 +321,7 @@ class Lease : public Timer<TimePoint> {
     /// lease may have ended.
     [[nodiscard]] Ref<Lease> join(const Ref<const Claim>& own_claim, std::chrono::milliseconds asked_for,
                                   TimePoint now, const Options& options) const {
-        const bool is_recent = now - granted_at < options.pass_limit;
+        const bool is_recent = since_grant(now) < options.pass_limit;
         if (!is_recent || reading->is_revoked) return nullptr;
         if (!suits(time_until(reading->valid_until, now), asked_for, options)) return nullptr;
         auto joined = make_ref<Lease>(*this, own_claim, now, reading->valid_until);

@@ -111,7 +111,7 @@ class Locker : public Upcalls<TimePointOf<Clock>> {
     /// neither for connections, nor for longer than node_timeout.
     Task<Result<void>> release(LeasePtr lease, Call* call, bool is_destructor = false) {
         renewer_.forget(*lease);
-        if (pass_on(*lease)) co_return Result<void>{};
+        if (pass_on(*lease, /*may_sleep=*/call == nullptr && !is_destructor)) co_return Result<void>{};
         const auto if_unconnected = is_destructor ? IfUnconnected::send : IfUnconnected::extend_deadline;
         co_return co_await algorithm_.release(std::move(lease), if_unconnected, call, is_destructor);
     }
@@ -121,7 +121,7 @@ class Locker : public Upcalls<TimePointOf<Clock>> {
         try {
             if (lease->state() == LeaseState::released) return true;
             renewer_.forget(*lease);
-            if (pass_on(*lease)) return true;
+            if (pass_on(*lease, /*may_sleep=*/false)) return true;
             algorithm_.release_in_background(lease);
             return engine_.flush_inbox();
         } catch (const std::bad_alloc&) {
@@ -184,7 +184,9 @@ class Locker : public Upcalls<TimePointOf<Clock>> {
         co_return lease;
     }
 
-    [[nodiscard]] bool pass_on(Lease<TimePoint>& lease) { return uses_queues_ && queues_.pass_on(lease); }
+    [[nodiscard]] bool pass_on(Lease<TimePoint>& lease, bool may_sleep) {
+        return uses_queues_ && queues_.pass_on(lease, may_sleep);
+    }
 
     [[nodiscard]] Acquiring observed(const Ref<const Claim>& claim, AcquiredEvent::Way way, Acquiring task) {
         if (engine_.reporter() == nullptr) return task;

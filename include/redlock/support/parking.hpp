@@ -5,7 +5,9 @@
 #include <atomic>
 #include <chrono>
 #include <condition_variable>
+#include <cstdint>
 #include <list>
+#include <mutex>
 #include <thread>
 #include <vector>
 
@@ -64,6 +66,32 @@ class Spinner {
     static constexpr Clock::duration pause = std::chrono::milliseconds{50};
 
     std::atomic<Clock::duration> busy_until_{Clock::duration{0}};
+};
+
+/// Lets a thread wait briefly for the next of some event. The owner's mutex guards it.
+class NextEvent {
+   public:
+    void signal() noexcept {
+        count_.store(count_.load(std::memory_order_relaxed) + 1, std::memory_order_relaxed);
+        if (sleepers_ > 0) signalled_.notify_all();
+    }
+
+    /// Spins, and then sleeps for at most `longest`. Unlocks meanwhile.
+    void wait(std::unique_lock<std::mutex>& lock, Spinner& spinner, std::chrono::nanoseconds longest) {
+        const auto has_come = [this, before = count_.load()] { return count_.load() != before; };
+        lock.unlock();
+        const bool is_done = spinner.spin_until(has_come) || longest.count() == 0;
+        lock.lock();
+        if (is_done) return;
+        ++sleepers_;
+        signalled_.wait_for(lock, longest, has_come);
+        --sleepers_;
+    }
+
+   private:
+    std::atomic<std::uint64_t> count_{0};
+    std::condition_variable signalled_;
+    int sleepers_ = 0;
 };
 
 }}}  // namespace redlock::detail

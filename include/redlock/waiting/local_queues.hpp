@@ -275,19 +275,16 @@ class LocalQueues {
     /// Passes the lease on to the next local waiter, without a message. Returns false if it must be released.
     ///
     /// Of two threads that take turns, one unlocks while the other is still on its way back into the queue. A
-    /// few microseconds of waiting for it save a round trip.
-    [[nodiscard]] bool pass_on(Lease<TimePoint>& lease) {
+    /// short wait for it saves a round trip or two.
+    [[nodiscard]] bool pass_on(Lease<TimePoint>& lease, bool may_sleep) {
         if (table_.empty() || !lease.claim->is_passable()) return false;
         Lock lock{mutex_};
         QueueType* queue = table_.find(*lease.claim);
         const bool may_spin = Engine::has_real_time && !lease.is_asynchronous && lease.passes_left > 0;
         if (may_spin && queue != nullptr && queue->has_local_rivals && queue->first_idle() == nullptr) {
             queue->has_local_rivals = false;
-            const std::uint64_t before = arrivals_.load(std::memory_order_relaxed);
-            lock.unlock();
-            static_cast<void>(
-                spinner_.spin_until([&] { return arrivals_.load(std::memory_order_relaxed) != before; }));
-            lock.lock();
+            const auto longest = std::min(engine_.deadlines().round_trip() / 2, longest_linger);
+            arrival_.wait(lock, spinner_, may_sleep && lease.was_passed_on() ? longest : 0 * longest);
             queue = table_.find(*lease.claim);
         }
         const TimePoint now = engine_.now();
@@ -295,7 +292,7 @@ class LocalQueues {
         if (next == nullptr || next->state != WaiterState::queued || queue->is_behind_twin(*next))
             return false;
         if (next->how.at_least.count() > 0) return false;  // the keys may not last that long
-        if (!queue->may_pass_on(now - lease.granted_at, engine_.options())) return false;
+        if (!queue->may_pass_on(lease.since_grant(now), engine_.options())) return false;
         next->lease = lease.pass_on(next->claim, next->how.ttl, now, engine_.options());
         if (!next->lease) return false;
         if (auto* reporter = engine_.reporter()) {
@@ -372,6 +369,7 @@ class LocalQueues {
     using Lock = std::unique_lock<std::mutex>;
 
     static constexpr std::int64_t spinning_max = 16;  // in a longer queue a thread parks at once
+    static constexpr std::chrono::nanoseconds longest_linger = std::chrono::milliseconds{1};
     /// A sleep does not count the time in which the machine is suspended, but a lease does.
     static constexpr std::chrono::nanoseconds longest_sleep = std::chrono::seconds{1};
 
@@ -398,7 +396,7 @@ class LocalQueues {
             !waiter.is_away && (queue.held || queue.waiters.first() != &waiter || is_behind_writer);
         if (is_queued) {
             waiter.was_queued = waiter.was_held_back = queue.has_local_rivals = true;
-            arrivals_.store(arrivals_.load(std::memory_order_relaxed) + 1, std::memory_order_relaxed);
+            arrival_.signal();
             // An attempt that is in progress may wait for the nodes for longer than this waiter accepts.
             if (!waiter.has_checked_silence && waiter.silence_limit() < deadlines.limit({forever, true}))
                 waiter.wakes_at = first_of(waiter.wakes_at, waiter.budget.began + waiter.silence_limit());
@@ -426,8 +424,8 @@ class LocalQueues {
             const bool is_urgent = waiter.budget.is_short() && queue.away < waiter.claim->permits;
             return !waiter.previous->is_idle() && (is_urgent || has_room(queue, waiter));
         }
-        const bool is_near =
-            waiter.expected.count() > 0 && 4 * waiter.expected < engine_.options().pass_limit;
+        const std::chrono::nanoseconds trip = engine_.deadlines().round_trip();
+        const bool is_near = trip.count() > 0 && 4 * trip < engine_.options().pass_limit;
         return has_room(queue, waiter) &&
                (!is_near || !waiter.claim->is_joinable() || waiter.budget.is_short());
     }
@@ -491,7 +489,7 @@ class LocalQueues {
     ParkingLot parking_lot_;
     Spinner spinner_;
     std::atomic<bool> has_no_blocking_{false};
-    std::atomic<std::uint64_t> arrivals_{0};  ///< changes whenever a waiter queues
+    NextEvent arrival_;  ///< of a waiter in any queue
 };
 
 }}}  // namespace redlock::detail
