@@ -105,7 +105,7 @@ TEST_F(Granting, R51_a_waiter_passes_on_the_notice_for_a_permit_that_it_does_not
     auto narrow = wait_in_thread(b, one_of("gpu", 1), until_stopped);
     auto also_narrow = wait_in_thread(c, one_of("gpu", 1), until_stopped);
     ASSERT_TRUE(are_queued(cluster, "gpu", 2));
-    auto wide = wait_in_thread(d, one_of("gpu", 2));
+    auto wide = wait_in_thread(d, one_of("gpu", 2), until_stopped);
     ASSERT_TRUE(are_queued(cluster, "gpu", 3));
     EXPECT_TRUE(second.unlock());
     EXPECT_TRUE(is_soon_over(wide));

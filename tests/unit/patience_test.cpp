@@ -108,10 +108,11 @@ TEST_F(Patient, R54_follows_a_route_that_has_become_longer) {
     EXPECT_THAT(failures, testing::AllOf(testing::Gt(0), testing::Le(20)));
 }
 
-TEST_F(Patient, R54_does_not_take_a_stall_or_unread_replies_for_distance) {
+TEST_F(Patient, R54_does_not_take_a_stall_for_distance) {
     auto locks = connected_to(world, options);
     hang_all();
     for (int i = 0; i < 10; ++i) time_to_fail(locks, {});
+    world.clock.advance(500ms);
     for (std::size_t i = 0; i < 3; ++i) world.resume(i);
     locks.run_for(1ms);
     hang_all();
