@@ -49,9 +49,8 @@ struct LocalQueue {
     /// When the nodes stopped answering. It is empty while a quorum answers.
     std::optional<TimePoint> silent_since{};
     std::chrono::milliseconds wait_unreachable = forever;  ///< the shortest since the list was last empty
-    std::optional<TimePoint>
-        taken_until{};  ///< the end of the holder's lease, as the last denial reported it
-    std::chrono::nanoseconds attempt_took{0};  ///< a cautious estimate, from the recent attempts
+    std::optional<TimePoint> taken_until{};                ///< the holder's end, by the last denial
+    std::chrono::nanoseconds attempt_took{0};              ///< a cautious estimate, from the recent attempts
     bool is_overloaded = false;  ///< a wait has run out in the list since rivals last went first
 
     bool has_local_rivals = false;  ///< a call has had to queue since an unlock last waited for one in vain

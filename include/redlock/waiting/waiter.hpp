@@ -87,10 +87,9 @@ struct Waiter {
     std::uint64_t ticket = 0;   ///< orders the waiters of this process, in all queues
     /// It is not in the list, because it asks beside the first waiter or runs RetryPolicy::decide.
     std::atomic<bool> is_away{false};
-    bool is_called = false;            ///< it is away to ask, and has not begun
-    bool is_between_attempts = false;  ///< it is first, and waits for its next attempt
-    std::chrono::nanoseconds expected{
-        0};  ///< how long an attempt takes, as the queue knew when it last looked
+    bool is_called = false;                ///< it is away to ask, and has not begun
+    bool is_between_attempts = false;      ///< it is first, and waits for its next attempt
+    std::chrono::nanoseconds expected{0};  ///< how long an attempt takes, as its queue estimates
 
     // Its attempts.
     bool was_held_back = false;              ///< it has queued, or let rivals go first
