@@ -3,9 +3,12 @@
 #include <gtest/gtest.h>
 
 #include <atomic>
+#include <chrono>
 #include <cstddef>
+#include <cstdint>
 #include <future>
 #include <memory>
+#include <optional>
 #include <stop_token>
 #include <string>
 #include <string_view>
@@ -126,6 +129,37 @@ TEST_F(Granting, R47_the_readers_and_writers_of_one_process_are_served_in_order)
         ASSERT_TRUE(is_soon_over(next));
         held = next.get().value();
     }
+}
+
+// The holder notifies nobody, so the reader sleeps on while the writer finds the resource free.
+TEST_F(Granting, R47_a_writer_does_not_overtake_an_older_reader_that_sleeps) {
+    Redlock locks = connect_to(cluster, joining());
+    for (RedisServer& node : cluster) node.query({"SET", "name", "a stranger", "EX", "3600"});
+    auto reader = wait_in_thread(locks, shared("name"));
+    ASSERT_TRUE(on_every_node([](RedisServer& node) {
+        return node.query({"ZCARD", redlock::detail::queue_key("name")}).number() == 1;
+    }));
+    for (RedisServer& node : cluster) node.query({"DEL", "name"});
+    auto writer = wait_in_thread(locks, "name");
+    ASSERT_TRUE(is_soon_over(reader));
+    EXPECT_TRUE(reader.get().value().unlock());
+    EXPECT_TRUE(is_soon_over(writer));
+}
+
+TEST_F(Granting, R47_a_writer_does_not_wait_for_the_reader_in_whose_retry_policy_it_runs) {
+    Options options = patient();
+    Redlock* self = nullptr;
+    bool has_written = false;
+    options.retry.decide = [&](std::uint32_t, const Failure&) -> std::optional<std::chrono::milliseconds> {
+        for (RedisServer& node : cluster) node.query({"DEL", "name"});
+        has_written = got(self->lock("name", {.ttl = 1h, .wait = patience}));
+        return std::nullopt;
+    };
+    Redlock locks = connect_to(cluster, options);
+    self = &locks;
+    for (RedisServer& node : cluster) node.query({"SET", "name", "a stranger"});
+    EXPECT_FALSE(got(locks.lock(shared("name"), for_long)));
+    EXPECT_TRUE(has_written);
 }
 
 // In strict order, the last call would need 160 round trips.

@@ -213,6 +213,12 @@ TEST(GrantSchedule, R51_waiters_that_have_split_a_permit_soon_check_again) {
     EXPECT_FALSE(totals.violation) << story_of(totals, Broken::none);
 }
 
+// The node that decides the race logs in during a round of the tie-break.
+TEST(GrantSchedule, R39_a_tie_break_has_time_for_a_far_node_that_logs_in_late) {
+    const Totals totals = run_many({Plan::first_grant_seed + 7'190'136, 1}, Broken::none);
+    EXPECT_FALSE(totals.violation) << story_of(totals, Broken::none);
+}
+
 // Runs one part of the 2 million schedules and reports progress. The seeds differ in every run. To repeat a
 // run, set REDLOCK_SIM_SEED to its first seed.
 void run_long(std::uint64_t part, std::uint64_t count, Depth depth, std::uint64_t base = 0) {

@@ -78,6 +78,15 @@ TEST_F(Patient, R54_far_nodes_serve_every_call_without_a_setting) {
     EXPECT_TRUE(got(locks.lock("name", {.wait = 1ms}))) << "a short wait is no worse than none";
 }
 
+TEST_F(Patient, R54_grows_with_an_extension) {
+    place_all(110ms);
+    auto locks = connect_to(world, options);
+    auto lock = locks.try_lock("name", 1200ms).value();
+    ASSERT_TRUE(lock.extend(1min));
+    place_all(130ms);
+    EXPECT_TRUE(lock.unlock());
+}
+
 TEST_F(Patient, R54_a_near_quorum_keeps_node_timeout_even_beside_a_far_node) {
     place_all(200us);
     place(2, 110ms);

@@ -345,9 +345,12 @@ class Algorithm {
         TieBreak tie{engine_.size()};
         attempt.is_tie_break = true;
         const auto known_time = round_time(attempt);
-        while (!names_holder(round->ballots)) {
+        const auto is_over = [&] {
             if (!attempt.has_own_time && round_time(attempt) > known_time)  // a far node has logged in
                 timing.latest = last_of(timing.latest, began + round_time(attempt));
+            return has_passed(timing.latest, engine_.now());
+        };
+        while (!names_holder(round->ballots)) {
             tie.note(round->ballots);
             // All resources have the same arbiter here, because lists of resources may overlap.
             const auto arbiter = engine_.nodes().arbiter_for({}, tie.blocked());
@@ -360,7 +363,7 @@ class Algorithm {
                 const Verdict verdict = co_await engine_.sleep_until(until, call);
                 if (verdict == Verdict::cancelled) co_return failed_attempt(errc::cancelled, *claim, *round);
             }
-            if (has_passed(timing.latest, engine_.now())) break;
+            if (is_over()) break;
             if (step == Step::probe || step == Step::back_off) {
                 round = rounds_.probe(*claim, attempt, timing.latest);
                 co_await engine_.verdict_of(round, call);
@@ -372,7 +375,7 @@ class Algorithm {
             const errc reason = reason_of(*round, round->verdict);
             if (reason == errc::cancelled) co_return failed_attempt(reason, *claim, *round);
             // A round that was cut short says less than the previous one, so that failure stands.
-            if (reason == errc::unreachable || has_passed(timing.latest, engine_.now())) break;
+            if (reason == errc::unreachable || is_over()) break;
             if (round->verdict == Verdict::success) {  // a quorum is free
                 failure.set_split(true);
             } else if (round->tally.pending() == 0 || names_holder(round->ballots)) {

@@ -85,8 +85,11 @@ class RoundFactory {
         return started + engine_.deadlines().limit(patience);
     }
 
-    [[nodiscard]] static Patience patience_for(const LeaseType& lease) noexcept {
-        return {lease.summary ? lease.summary->ttl : forever};
+    /// A lease that was extended beyond the ttl of its acquire has more patience.
+    [[nodiscard]] Patience patience_for(const LeaseType& lease) const {
+        if (!lease.summary) return {};
+        const auto left = time_until(lease.valid_until(), engine_.now());
+        return {std::max(lease.summary->ttl, std::chrono::floor<std::chrono::milliseconds>(left))};
     }
 
     /// Returns a round that starts now, and waits for as long as its patience allows.

@@ -39,9 +39,10 @@ struct LocalQueue {
     LocalQueue* twin = nullptr;
     Batch batch{};
     List<Waiter<TimePoint>> waiters{};
-    std::int64_t count = 0;  ///< the length of `waiters`
-    std::size_t away = 0;    ///< counts the waiters with Waiter::is_away
-    std::size_t called = 0;  ///< counts those with Waiter::is_called
+    std::int64_t count = 0;    ///< the length of `waiters`
+    std::size_t away = 0;      ///< counts the waiters with Waiter::is_away
+    std::size_t called = 0;    ///< counts those with Waiter::is_called
+    std::size_t deciding = 0;  ///< counts those that run RetryPolicy::decide
     bool is_open = true;  ///< no attempt has failed since the last grant, so others may ask beside the first
     Ref<Lease<TimePoint>>
         held{};  ///< the lease that a waiter got, until it is released; never a reader's or a permit
@@ -137,7 +138,24 @@ struct LocalQueue {
     /// queues on the nodes (R47), which see only the first waiter of each local queue.
     [[nodiscard]] bool is_behind_twin(const Waiter<TimePoint>& waiter) const noexcept {
         if (twin == nullptr || !waiter.claim->has_queues() || name->resources.size() > 1) return false;
-        return has_older_twin(waiter.ticket) || (!waiter.claim->has_readers() && twin->away > 0);
+        return has_older_twin(waiter.ticket) || (!waiter.claim->has_readers() && twin->away > twin->deciding);
+    }
+
+    [[nodiscard]] bool is_queued_behind_twin(const Waiter<TimePoint>& waiter) const noexcept {
+        return waiter.queues_behind_twin && is_behind_twin(waiter);
+    }
+
+    /// Appends a new waiter. If it is the only one, it starts afresh.
+    void append(Waiter<TimePoint>& waiter) noexcept {
+        insert_after(waiters.last(), waiter);
+        waiter.queue = this;
+        wait_unreachable = std::min(wait_unreachable, waiter.how.wait_unreachable);
+        if (waiters.first() != &waiter) return;
+        wait_unreachable = waiter.how.wait_unreachable;
+        is_open = true;
+        if (!is_held(waiter.budget.began)) busy = {};
+        if (yield_until) must_yield = !has_passed(*yield_until, waiter.budget.began);
+        yield_until.reset();
     }
 
     /// Learns how long an attempt takes. One stall adds little, but a slowdown that lasts is soon known.
@@ -189,7 +207,7 @@ struct LocalQueue {
     [[nodiscard]] Wakeup<TimePoint> wakeup_of_first(const Engine& engine) const noexcept {
         const Waiter<TimePoint>* const first = waiters.first();
         if (first == nullptr || first->state != WaiterState::queued) return {};
-        if (first->claim->has_readers() && is_behind_twin(*first)) return {};
+        if (is_queued_behind_twin(*first)) return {};
         if (is_held(engine.now()) && is_no_later(first->wakes_at, held->valid_until())) return {};
         return first->wakeup;
     }

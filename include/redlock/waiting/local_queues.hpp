@@ -56,18 +56,8 @@ class LocalQueues {
 
     void join(WaiterType& waiter) {
         const Lock lock{mutex_};
-        QueueType& queue = table_.queue_of(*waiter.claim);
-        queue.insert_after(queue.waiters.last(), waiter);
-        waiter.queue = &queue;
+        table_.queue_of(*waiter.claim).append(waiter);
         waiter.ticket = ++last_ticket_;
-        queue.wait_unreachable = std::min(queue.wait_unreachable, waiter.how.wait_unreachable);
-        if (queue.waiters.first() != &waiter) return;
-        queue.wait_unreachable = waiter.how.wait_unreachable;
-        queue.is_open = true;
-        if (queue.busy.count() > 0 && !queue.is_held(engine_.now())) queue.busy = {};
-        if (!queue.yield_until) return;
-        queue.must_yield = !has_passed(*queue.yield_until, engine_.now());
-        queue.yield_until.reset();
     }
 
     /// After this the waiter cannot be passed a lease. If it has acquired one, the queue notes that it is
@@ -194,6 +184,16 @@ class LocalQueues {
         return Turn::yield;
     }
 
+    /// Returns true if the waiter is a writer that must queue behind older readers. The first of them asks at
+    /// once, because it may not know that the resources are free.
+    [[nodiscard]] bool queue_behind_readers(WaiterType& waiter) {
+        Lock lock{mutex_};
+        if (waiter.claim->has_readers() || !waiter.queue->is_behind_twin(waiter)) return false;
+        waiter.queues_behind_twin = true;
+        if (WaiterType* const reader = waiter.queue->twin->waiters.first()) wake(*reader, lock);
+        return true;
+    }
+
     void begin_attempt(WaiterType& waiter) {
         const Lock lock{mutex_};
         waiter.queue->end_call(waiter);
@@ -202,13 +202,14 @@ class LocalQueues {
 
     /// After a failure, only the first waiter asks.
     void end_attempt(WaiterType& waiter, bool has_failed, std::chrono::nanoseconds took) {
-        const Lock lock{mutex_};
+        Lock lock{mutex_};
         QueueType& queue = *waiter.queue;
         queue.note_attempt(took, engine_.deadlines().round_trip());
         if (!has_failed) return;
         queue.is_open = false;
         queue.rejoin(waiter);
         waiter.is_between_attempts = true;
+        wake_first(queue, lock);
     }
 
     /// From now until its next attempt, the waiter may be called to ask.
@@ -222,11 +223,13 @@ class LocalQueues {
         Lock lock{mutex_};
         waiter.queue->step_out(waiter);
         waiter.queue->end_call(waiter);
+        ++waiter.queue->deciding;
         wake_first(*waiter.queue, lock);
     }
 
     void rejoin(WaiterType& waiter) {
         const Lock lock{mutex_};
+        --waiter.queue->deciding;
         waiter.queue->rejoin(waiter);
     }
 
@@ -315,7 +318,7 @@ class LocalQueues {
         if (queue == nullptr) return;
         if (lease.claim->only_reads()) {  // the nodes keep readers fair, and none waits for another
             if (queue->joinable && queue->joinable->reading == lease.reading) queue->joinable.reset();
-            return static_cast<void>(table_.erase_if_unused(*queue));
+            return wake_first(*queue, lock);
         }
         if (queue->held.get() == &lease) queue->forget_held();
         queue->note_round_trip(lease, engine_.deadlines().round_time());
@@ -391,9 +394,8 @@ class LocalQueues {
             if (left.count() <= 0) queue.forget_held();
         }
         if (asks_on_arrival(queue, waiter)) queue.call(waiter);
-        const bool is_behind_writer = waiter.claim->has_readers() && queue.is_behind_twin(waiter);
-        const bool is_queued =
-            !waiter.is_away && (queue.held || queue.waiters.first() != &waiter || is_behind_writer);
+        const bool is_queued = !waiter.is_away && (queue.held || queue.waiters.first() != &waiter ||
+                                                   queue.is_queued_behind_twin(waiter));
         if (is_queued) {
             waiter.was_queued = waiter.was_held_back = queue.has_local_rivals = true;
             arrival_.signal();
@@ -455,17 +457,16 @@ class LocalQueues {
         return true;
     }
 
-    /// Call it when the list has changed. It also wakes a reader that was behind a writer, and erases a queue
-    /// that is unused. Unlocks.
+    /// Call it when the list has changed. It also wakes the first of the twin queue, and erases a queue that
+    /// is unused. Unlocks.
     void wake_first(QueueType& queue, Lock& lock) noexcept {
         const Wakeup<TimePoint> own = queue.wakeup_of_first(engine_);
-        const bool has_readers = queue.twin != nullptr && queue.name->modes.empty();
-        const Wakeup<TimePoint> reader =
-            has_readers ? queue.twin->wakeup_of_first(engine_) : Wakeup<TimePoint>{};
+        const Wakeup<TimePoint> other =
+            queue.twin != nullptr ? queue.twin->wakeup_of_first(engine_) : Wakeup<TimePoint>{};
         table_.erase_if_unused(queue);
         lock.unlock();
         own.notify(engine_);
-        reader.notify(engine_);
+        other.notify(engine_);
     }
 
     /// Unlocks.

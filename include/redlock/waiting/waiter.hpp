@@ -85,6 +85,9 @@ struct Waiter {
     bool is_cancelled = false;  ///< a stop was requested while its thread could park
     bool was_queued = false;    ///< since its last attempt
     std::uint64_t ticket = 0;   ///< orders the waiters of this process, in all queues
+    /// It is queued while it is behind the twin queue. A writer first tries to enlist instead, which keeps
+    /// newer readers of other processes out.
+    bool queues_behind_twin = claim->has_readers();
     /// It is not in the list, because it asks beside the first waiter or runs RetryPolicy::decide.
     std::atomic<bool> is_away{false};
     bool is_called = false;                ///< it is away to ask, and has not begun

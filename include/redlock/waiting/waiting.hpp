@@ -118,6 +118,7 @@ class Waiting {
                 if (turn == Turn::give_up) co_return giving_up_.give_up(waiter);
                 if (turn == Turn::attempt) break;
                 may_yield = co_await yield_to_rivals(waiter);
+                if (!may_yield && !co_await wait_for_readers(waiter)) co_return;
                 co_await leave_gap(waiter);
                 verdict = co_await engine_.next_turn(waiter.call);
             }
@@ -256,6 +257,16 @@ class Waiting {
         queues_.rest(waiter);
         co_await queues_.pause(waiter, waiter.next_attempt);
         co_return is_enlisted;
+    }
+
+    /// Queues a writer that could not enlist behind the older readers of this process, however slow they are.
+    /// Returns false if the call has ended.
+    Task<bool> wait_for_readers(WaiterType& waiter) {
+        if (has_passed(waiter.last_start(), engine_.now()) || !queues_.queue_behind_readers(waiter))
+            co_return true;
+        node_queue_.delist(waiter);
+        const bool has_turn = co_await wait_for_turn(waiter);
+        co_return has_turn && !waiter.lease;
     }
 
     /// Leaves the resources free for a while, because clients that poll are in no queue (R40).
