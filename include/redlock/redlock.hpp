@@ -52,7 +52,7 @@ template <class Transport, class Clock>
 ///   | destructor | node_timeout; twice that with an observer; see ~BasicRedlock() | –    |
 ///
 /// Options::quorum_timeout defines the patience; on near nodes it is node_timeout by default. For one_of(),
-/// read three of each in place of one. However short its wait, lock() gets three round trips, or five for
+/// read three of each in place of one. However short its wait, lock() gets three round trips, or seven for
 /// one_of().
 ///
 /// The async_…() calls never block. They fail in the same ways and take as long, or longer if thousands are

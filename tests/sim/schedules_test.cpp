@@ -219,6 +219,30 @@ TEST(GrantSchedule, R39_a_tie_break_has_time_for_a_far_node_that_logs_in_late) {
     EXPECT_FALSE(totals.violation) << story_of(totals, Broken::none);
 }
 
+// By chance alone, the two would choose the same permit until their waits are over.
+TEST(GrantSchedule, R51_contenders_that_have_split_a_permit_part) {
+    const Totals totals = run_many({Plan::first_grant_seed + 9'185'256, 1}, Broken::none);
+    EXPECT_FALSE(totals.violation) << story_of(totals, Broken::none);
+}
+
+// The call meets a rival twice, and its third permit is granted just after five round trips.
+TEST(GrantSchedule, R51_a_short_wait_has_time_for_a_third_permit) {
+    const Totals totals = run_many({Plan::first_grant_seed + 13'614'004, 1}, Broken::none);
+    EXPECT_FALSE(totals.violation) << story_of(totals, Broken::none);
+}
+
+// The writer that denied the first reader has left.
+TEST(GrantSchedule, R56_a_reader_with_a_short_wait_asks_although_another_has_failed) {
+    const Totals totals = run_many({Plan::first_grant_seed + 13'051'221, 1}, Broken::none);
+    EXPECT_FALSE(totals.violation) << story_of(totals, Broken::none);
+}
+
+// The call has been queued since before the far nodes logged in.
+TEST(GrantSchedule, R55_far_nodes_do_not_seem_silent_to_an_early_waiter) {
+    const Totals totals = run_many({Plan::first_grant_seed + 13'862'702, 1}, Broken::none);
+    EXPECT_FALSE(totals.violation) << story_of(totals, Broken::none);
+}
+
 // Runs one part of the 2 million schedules and reports progress. The seeds differ in every run. To repeat a
 // run, set REDLOCK_SIM_SEED to its first seed.
 void run_long(std::uint64_t part, std::uint64_t count, Depth depth, std::uint64_t base = 0) {

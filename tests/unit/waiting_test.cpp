@@ -146,6 +146,26 @@ TEST(Waiting, R8_a_lock_that_seems_free_but_cannot_be_acquired_follows_the_retry
     EXPECT_GT(lock.error().attempts(), 8U);
 }
 
+// Each attempt meets a holder that has left when the waiter enlists. Found by the simulator.
+TEST(Waiting, R8_a_waiter_that_loses_to_quick_holders_does_not_back_off) {
+    Options options = with_calls();
+    options.retry = {.base = 1s, .cap = 1s};
+    World world{3};
+    world.hears = true;
+    world.jitter = 255;
+    auto locks = connected_to(world, options);
+    for (std::size_t i = 0; i < 3; ++i) {
+        world.put(i, "name", "another", 1h);
+        world[i]->says = [](const Request& request) -> Answer {
+            if (kind_of(request) == "enlist") return ScriptedReply::number(0);
+            return std::nullopt;
+        };
+    }
+    const auto lock = locks.lock("name", {.ttl = 10s, .wait = 200ms});
+    ASSERT_FALSE(lock);
+    EXPECT_GT(lock.error().attempts(), 20U);
+}
+
 // If the node did not know the script, a delist is resent and may arrive after the next enlist. Found by the
 // simulator.
 TEST(Waiting, a_waiter_that_rejoins_a_queue_has_a_new_name_there) {

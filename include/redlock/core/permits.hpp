@@ -91,8 +91,8 @@ class Permits {
             if (found.permits.empty()) break;
 
             // Contenders first spread over the free permits. If they meet, an arbiter or a tie-break decides.
-            permit = pools_.choose_among(*pool, found.permits, random_fraction(engine_.transport()));
             attempt.is_last = is_last && (found.permits.size() == 1 || found.are_doubtful || tries > 0);
+            permit = choose_next(*pool, std::move(found.permits), permit, *failed);
             has_met_rival = has_met_rival || failed->tally.granted() > 0;
             attempt.arbiter = has_met_rival && !is_last ? arbiter_for(*pool) : std::nullopt;
             result = co_await ask_for(pool, permit, attempt, rest, call, failed);
@@ -128,6 +128,21 @@ class Permits {
             co_await algorithm_.acquire(permit_claim(pool, permit), attempt, timing, call, &failed);
         reason = result ? std::nullopt : std::optional{result.error().code()};
         co_return result;
+    }
+
+    /// Chooses among the `free` permits, after the round for `last` has failed. Of the contenders that have
+    /// split it, the one with the first node asks for it again and the others do not, so two do not meet
+    /// twice.
+    [[nodiscard]] std::size_t choose_next(const Claim& pool, std::vector<std::size_t> free, std::size_t last,
+                                          const Round<TimePoint>& failed) {
+        const double fraction = random_fraction(engine_.transport());
+        if (failed.tally.granted() > 0 && std::erase(free, last) > 0) {
+            const auto first = std::find_if(failed.ballots.begin(), failed.ballots.end(),
+                                            [](const Ballot& ballot) { return is_answer(ballot.vote); });
+            if (free.empty()) free.push_back(last);
+            if (first->vote == Vote::granted) return pools_.choose(pool, last, fraction).permit;
+        }
+        return pools_.choose_among(pool, free, fraction);
     }
 
     [[nodiscard]] std::optional<std::size_t> arbiter_for(const Claim& pool) const {

@@ -45,11 +45,11 @@ class Deadlines {
         return patience.round_time(to_farthest_.load(std::memory_order_relaxed), options());
     }
 
-    /// Returns the least time in which an attempt of this many rounds can succeed, with an arbiter and a
-    /// commit.
+    /// Returns the least time in which an attempt of this many rounds can succeed: with an arbiter and a
+    /// commit, or for a permit, after it has met rivals twice.
     [[nodiscard]] std::chrono::nanoseconds attempt_time(int rounds, Patience patience) const noexcept {
         return std::clamp<std::chrono::nanoseconds>(
-            (rounds + 2) * to_farthest_.load(std::memory_order_relaxed), rounds * options().node_timeout,
+            (2 * rounds + 1) * to_farthest_.load(std::memory_order_relaxed), rounds * options().node_timeout,
             rounds * round_time(patience));
     }
 

@@ -69,7 +69,9 @@ class GivingUp {
     [[nodiscard]] bool gives_up_in_queue(WaiterType& waiter) {
         const TimePoint now = engine_.now();
         const bool is_over = has_passed(waiter.end(), now);
-        const auto limit = is_over ? waiter.budget.attempt_time : waiter.silence_limit();
+        // The waiter's budget may date from before a far node had logged in.
+        auto limit = engine_.deadlines().attempt_time(waiter.claim->rounds_per_attempt(), {waiter.how.ttl});
+        if (!is_over) limit = std::max(limit, waiter.silence_limit());
         waiter.has_checked_silence = has_passed(waiter.budget.began + waiter.silence_limit(), now);
         const bool is_silent = (is_over || waiter.has_checked_silence) &&
                                engine_.nodes().have_been_silent(limit) && !is_ours(waiter);

@@ -410,9 +410,9 @@ class LocalQueues {
         return !is_queued;
     }
 
-    /// Returns true if the waiter may ask beside the first.
+    /// Returns true if the waiter may ask beside the first, if the queue is open.
     [[nodiscard]] bool has_room(const QueueType& queue, const WaiterType& waiter) const noexcept {
-        if (!queue.is_open || queue.is_behind_twin(waiter)) return false;
+        if (queue.is_behind_twin(waiter)) return false;
         if (waiter.claim->permits != 0) return queue.called < pools_.free_count(*waiter.claim);
         return waiter.claim->only_reads() && queue.away < engine_.options().backlog / 4;
     }
@@ -420,16 +420,16 @@ class LocalQueues {
     /// A new waiter for a permit overtakes none that is idle. If the nodes are near, a new reader rather
     /// waits to join the first. A call that is little more than a try has no time to find out.
     [[nodiscard]] bool asks_on_arrival(const QueueType& queue, const WaiterType& waiter) const noexcept {
-        if (!waiter.is_like_try() || waiter.is_away || waiter.previous == nullptr || !queue.is_open)
-            return false;
+        if (!waiter.is_like_try() || waiter.is_away || waiter.previous == nullptr) return false;
+        if (waiter.claim->only_reads() && waiter.budget.is_short()) return has_room(queue, waiter);
+        if (!queue.is_open) return false;
         if (waiter.claim->permits != 0) {
             const bool is_urgent = waiter.budget.is_short() && queue.away < waiter.claim->permits;
             return !waiter.previous->is_idle() && (is_urgent || has_room(queue, waiter));
         }
         const std::chrono::nanoseconds trip = engine_.deadlines().round_trip();
         const bool is_near = trip.count() > 0 && 4 * trip < engine_.options().pass_limit;
-        return has_room(queue, waiter) &&
-               (!is_near || !waiter.claim->is_joinable() || waiter.budget.is_short());
+        return has_room(queue, waiter) && (!is_near || !waiter.claim->is_joinable());
     }
 
     /// Lets the idle waiters join a reading or ask beside the first, in order and while there is room. Then
@@ -441,7 +441,7 @@ class LocalQueues {
                 const Wakeup<TimePoint> wakeup = queue->dismiss(*next);
                 lock.unlock();
                 wakeup.notify(engine_);
-            } else if (next != nullptr && has_room(*queue, *next)) {
+            } else if (next != nullptr && queue->is_open && has_room(*queue, *next)) {
                 queue->call(*next);
                 wake(*next, lock);
             } else {

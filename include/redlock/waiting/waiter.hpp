@@ -113,7 +113,7 @@ struct Waiter {
     std::optional<QueueReport> report{};  ///< what the nodes said when it last enlisted
     bool was_notified = false;            ///< since that report
     std::vector<std::string> refusals{};  ///< why it could not enlist, per node
-    unsigned attempts_at_once = 0;        ///< attempts without a pause since it last enlisted
+    unsigned attempts_at_once = 0;        ///< attempts without a pause since it last enlisted or met a holder
     unsigned doubts = 0;  ///< reports in a row that showed a permit as free on only some nodes
     std::chrono::nanoseconds interval = first_interval;  ///< until it checks again without a notice
 

@@ -152,6 +152,7 @@ class Waiting {
                 waiter.lease = *std::move(result);
                 co_return;
             }
+            if (has_met_holder(*waiter.claim, failed.get())) waiter.attempts_at_once = 0;
             const bool has_asked_only_arbiter = failed && failed->arbiter;
             choose_arbiter(waiter, result.error().nodes());
             if (!giving_up_.note_failure(waiter, std::move(result).error(),
@@ -199,6 +200,12 @@ class Waiting {
         if (waiter.claim->permits != 0)
             return permits_.acquire(waiter.claim, attempt, timing, waiter.call, &failed);
         return algorithm_.acquire(waiter.claim, attempt, timing, waiter.call, &failed);
+    }
+
+    /// If the resources are free after such a round, their holder has left, so another attempt is worth it.
+    /// A reader may also be denied without a holder.
+    [[nodiscard]] static bool has_met_holder(const Claim& claim, const Round<TimePoint>* failed) noexcept {
+        return failed != nullptr && !claim.has_readers() && failed->tally.denied() >= failed->tally.quorum();
     }
 
     /// Such a writer stays in the queues between its attempts, or new readers would get in (R47).
