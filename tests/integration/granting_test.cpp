@@ -117,7 +117,9 @@ TEST_F(Granting, R51_a_waiter_passes_on_the_notice_for_a_permit_that_it_does_not
 }
 
 TEST_F(Granting, R47_the_readers_and_writers_of_one_process_are_served_in_order) {
-    Redlock locks = connect_to(cluster, counting_waits());
+    Options options = counting_waits();
+    options.retry = {};  // a call gives up its place while it runs RetryPolicy::decide
+    Redlock locks = connect_to(cluster, options);
     Lock held = locks.lock("name", for_long).value();
     std::vector<std::future<Result<Lock>>> waiting;
     for (const bool reads : {true, false, false, true, false}) {
@@ -126,7 +128,7 @@ TEST_F(Granting, R47_the_readers_and_writers_of_one_process_are_served_in_order)
     }
     for (auto& next : waiting) {
         EXPECT_TRUE(held.unlock());
-        ASSERT_TRUE(is_soon_over(next));
+        ASSERT_TRUE(is_soon_over(next)) << "call " << &next - waiting.data();
         held = next.get().value();
     }
 }
