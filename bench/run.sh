@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # Builds the benchmarks, runs them, prints medians and ratios, and writes results.json and results.svg.
 #
-#   bench/run.sh             three short repetitions, about five minutes
+#   bench/run.sh             three short repetitions, about six minutes
 #   bench/run.sh --full      nine long ones, about half an hour: for figures that you publish
 #   bench/run.sh --quick     one short one, to check that everything works and no value is far off
 #   --out DIR                where the results go (default: build/bench)
