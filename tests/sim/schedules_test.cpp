@@ -201,46 +201,45 @@ INSTANTIATE_TEST_SUITE_P(Slow, GrantSchedules,
                          testing::Values(Part{Depth::messages, 300, 2700}, Part{Depth::streams, 60, 540}),
                          name_of_part);
 
+// Returns the story of the schedule if it violates a property, and an empty string otherwise.
+std::string violation_in_grant_schedule(std::uint64_t offset) {
+    const Totals totals = run_many({Plan::first_grant_seed + offset, 1}, Broken::none);
+    return totals.violation ? story_of(totals, Broken::none) : "";
+}
+
 // An attempt that has waited for a far arbiter must not make a near node seem to hang.
 TEST(GrantSchedule, R54_a_request_is_as_old_as_its_sending) {
-    const Totals totals = run_many({Plan::first_grant_seed + 110'320, 1}, Broken::none);
-    EXPECT_FALSE(totals.violation) << story_of(totals, Broken::none);
+    EXPECT_EQ(violation_in_grant_schedule(110'320), "");
 }
 
 // Two waiters each find the key of the other's failed attempt when they enlist.
 TEST(GrantSchedule, R51_waiters_that_have_split_a_permit_soon_check_again) {
-    const Totals totals = run_many({Plan::first_grant_seed + 102'303, 1}, Broken::none);
-    EXPECT_FALSE(totals.violation) << story_of(totals, Broken::none);
+    EXPECT_EQ(violation_in_grant_schedule(102'303), "");
 }
 
 // The node that decides the race logs in during a round of the tie-break.
 TEST(GrantSchedule, R39_a_tie_break_has_time_for_a_far_node_that_logs_in_late) {
-    const Totals totals = run_many({Plan::first_grant_seed + 7'190'136, 1}, Broken::none);
-    EXPECT_FALSE(totals.violation) << story_of(totals, Broken::none);
+    EXPECT_EQ(violation_in_grant_schedule(7'190'136), "");
 }
 
 // By chance alone, the two would choose the same permit until their waits are over.
 TEST(GrantSchedule, R51_contenders_that_have_split_a_permit_part) {
-    const Totals totals = run_many({Plan::first_grant_seed + 9'185'256, 1}, Broken::none);
-    EXPECT_FALSE(totals.violation) << story_of(totals, Broken::none);
+    EXPECT_EQ(violation_in_grant_schedule(9'185'256), "");
 }
 
 // The call meets a rival twice, and its third permit is granted just after five round trips.
 TEST(GrantSchedule, R51_a_short_wait_has_time_for_a_third_permit) {
-    const Totals totals = run_many({Plan::first_grant_seed + 13'614'004, 1}, Broken::none);
-    EXPECT_FALSE(totals.violation) << story_of(totals, Broken::none);
+    EXPECT_EQ(violation_in_grant_schedule(13'614'004), "");
 }
 
 // The writer that denied the first reader has left.
 TEST(GrantSchedule, R56_a_reader_with_a_short_wait_asks_although_another_has_failed) {
-    const Totals totals = run_many({Plan::first_grant_seed + 13'051'221, 1}, Broken::none);
-    EXPECT_FALSE(totals.violation) << story_of(totals, Broken::none);
+    EXPECT_EQ(violation_in_grant_schedule(13'051'221), "");
 }
 
 // The call has been queued since before the far nodes logged in.
 TEST(GrantSchedule, R55_far_nodes_do_not_seem_silent_to_an_early_waiter) {
-    const Totals totals = run_many({Plan::first_grant_seed + 13'862'702, 1}, Broken::none);
-    EXPECT_FALSE(totals.violation) << story_of(totals, Broken::none);
+    EXPECT_EQ(violation_in_grant_schedule(13'862'702), "");
 }
 
 // Runs one part of the 2 million schedules and reports progress. The seeds differ in every run. To repeat a
