@@ -300,8 +300,8 @@ TEST(WaitingLooks, R8_the_silence_ends_when_a_waiter_gets_the_lock) {
     Uncalled nodes;
     for (std::size_t i = 0; i < 3; ++i) nodes.world.hang(i);
     const auto first = nodes.client.start_lock("name", {.ttl = 60s, .wait = 50s});
-    const auto second = nodes.client.start_lock("name", {.wait = 50s, .wait_unreachable = 1s});
-    nodes.client.pass(plain_options().node_timeout + 10ms);
+    const auto second = nodes.client.start_lock("name", {.wait = 50s, .wait_unreachable = 3s});
+    nodes.client.pass(1010ms);  // longer than an attempt waits
     ASSERT_FALSE(first->is_done);
     for (std::size_t i = 0; i < 3; ++i) nodes.world.resume(i);
     nodes.until_done(first, 900ms);
