@@ -101,17 +101,15 @@ class Grants {
         report(record.waits() ? Property::never_worse : Property::granted, record, "failed without need");
     }
 
-    /// A call gives up once the time for two attempts is left. An attempt takes up to three round trips, with
-    /// an arbiter and a commit, or as long as a stall. One for a permit takes six more if it breaks a tie.
-    /// Under overload, a call also gives up if it is the turn of other processes.
+    /// A call gives up once the time for two attempts is left. An attempt takes up to two round trips, or as
+    /// long as a stall. Under overload, a call also gives up if it is the turn of other processes.
     void check_whole_wait(const Record& record) const {
         const bool is_overloaded = std::any_of(records_.begin(), records_.end(), [&](const Record& other) {
             return other.failure && &other != &record && other.ended <= record.ended;
         });
         if (plan_.has(Fault::Kind::hang) && !plan_.outages.empty() && record.ended >= outage().start) return;
-        const int two_attempts = record.call.permits > 1 ? 18 : 6;
         const Instant early = record.began + record.call.wait - record.ended;
-        if (early > trips(std::max(two_attempts, is_overloaded ? 12 : 0)) + milliseconds{1})
+        if (early > trips(is_overloaded ? 12 : 4) + milliseconds{1})
             report(Property::whole_wait, record, "gave up " + in_ms(early) + " early");
     }
 
