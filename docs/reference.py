@@ -68,7 +68,7 @@ def slug(heading):
     return re.sub(r"[^\w -]", "", heading.lower()).replace(" ", "-")
 
 
-def name_of(path, place):
+def name_of(path: pathlib.Path, place: str) -> str:
     return re.sub(r"\W", "_", path.relative_to(ROOT).as_posix()) + "_" + place
 
 

@@ -12,10 +12,11 @@ tools/setup.sh docs
 rm -rf -- "$out"
 mkdir -p -- "$out"
 version=$(sed -n 's/^#define REDLOCK_VERSION "\(.*\)"$/\1/p' include/redlock/version.hpp)
+python3 -B docs/navigation.py >"$out/navigation.dox"
 {
     cat docs/Doxyfile
+    printf 'INPUT += "%s"\n' "$out/navigation.dox" tests/model/RESULTS.md tests/README.md tests/*/README.md tests/*/*/README.md
     printf 'PROJECT_NUMBER = %s\nOUTPUT_DIRECTORY = "%s"\n' "$version" "$out"
 } | doxygen -
-# Doxygen copies the documents' images, except those that only the README uses.
-cp -- docs/*.svg "$out"
+rm -- "$out/navigation.dox"
 printf 'Written: %s/index.html\n' "$out"

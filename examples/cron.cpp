@@ -7,12 +7,10 @@
 // exits at once.
 
 #include <chrono>
-#include <condition_variable>
 #include <cstdint>
 #include <exception>
 #include <functional>
 #include <iostream>
-#include <mutex>
 #include <stdexcept>
 #include <stop_token>
 #include <string>
@@ -23,7 +21,8 @@
 #include <redlock/redlock.hpp>
 
 #include "cron/command.hpp"
-#include "cron/stop_on_signals.hpp"
+#include "support/pause.hpp"
+#include "support/stop_on_signals.hpp"
 
 using namespace std::chrono_literals;
 
@@ -54,19 +53,12 @@ void run(std::string_view name, const Job& job, const redlock::Lock& lock) {
     }
 }
 
-/// Sleeps for `time`, or until a stop is requested.
-void pause(std::chrono::milliseconds time, const std::stop_token& stop) {
-    std::mutex mutex;
-    std::unique_lock lock{mutex};
-    std::condition_variable_any{}.wait_for(lock, stop, time, [] { return false; });
-}
-
 void serve(redlock::Redlock& locks, std::string_view name, const Job& job, const std::stop_token& stop) {
     const auto lead = [&](const redlock::Lock& lock, const std::stop_token& end) {
         say(name, "has the lock");
         while (!end.stop_requested()) {
             run(name, job, lock);
-            pause(1s, end);
+            example::pause(1s, end);
         }
         say(name, lock.owns_lock() ? "gives the lock back" : "has lost the lock");
     };
@@ -78,7 +70,7 @@ void serve(redlock::Redlock& locks, std::string_view name, const Job& job, const
 int main(int argc, char** argv) {
     if (argc != 3 && argc != 4) return std::cerr << "usage: cron URI,URI,... NAME [COMMAND]\n", 2;
     try {
-        const cron::StopOnSignals signals;
+        const example::StopOnSignals signals;
         const std::string name = argv[2];
         redlock::Options options;
         options.owner = name;

@@ -5,13 +5,16 @@
 #   examples/run.sh                     the tour: about 20 seconds, two processes, five nodes, some disasters
 #   examples/run.sh quickstart          the main calls in twenty lines
 #   examples/run.sh cron                a periodic job that one of three instances runs
+#   examples/run.sh leader              a leader with two standbys, and a client that follows its address
+#   examples/run.sh cache               four processes miss a cached value, and one computes it
+#   examples/run.sh prefix              locks as an ACL user that is limited to a prefix
 #   examples/run.sh fencing             a holder that wakes up too late, with and without a fence
 #   examples/run.sh stream              holders append to a Redis Stream, and a reader drops the late entry
 #
 #   --nodes URI,URI,...   use these nodes instead of starting any; the examples lock on them but never kill them
 #   --node-timeout MS     for the tour: how long a node may take to answer (50)
-#   --data-node URI       for fencing and stream: the Redis that stores the data. The default is a server that
-#                         this script starts, or the first node with --nodes or Docker
+#   --data-node URI       for cache, fencing and stream: the Redis that stores the data. The default is a server
+#                         that this script starts, or the first node with --nodes or Docker
 #   --postgres CONNINFO   for fencing: a PostgreSQL that stores data too; the example creates a schema in it, and
 #                         drops it. By default the script starts one if initdb and postgres are installed
 #   --docker, --local     start the nodes with docker compose, or as local processes. The default is
@@ -34,6 +37,8 @@ node_count=5
 source "$root/tools/progress.sh"
 # shellcheck source=examples/run/postgres.sh
 source "$root/examples/run/postgres.sh"
+# shellcheck source=examples/run/plays.sh
+source "$root/examples/run/plays.sh"
 
 say() { printf '%s\n' "$*" >&2; }
 fail() {
@@ -57,7 +62,7 @@ where=
 setup=yes
 while [[ $# -gt 0 ]]; do
     case $1 in
-    tour | quickstart | cron | fencing | stream)
+    tour | quickstart | cron | leader | cache | prefix | fencing | stream)
         [[ -z $example ]] || fail_usage "one example at a time, not $example and $1"
         example=$1
         ;;
@@ -86,7 +91,7 @@ while [[ $# -gt 0 ]]; do
 done
 example=${example:-tour}
 
-stores_data() { [[ $example == fencing || $example == stream ]]; }
+stores_data() { [[ $example == cache || $example == fencing || $example == stream ]]; }
 
 # check_uris <option> <URI,URI,...>: rejects invalid URIs before the build.
 check_uris() {
@@ -103,8 +108,9 @@ check_uris() {
 check_options() {
     local name=${example/#tour/the tour}
     [[ -z $node_timeout || $example == tour ]] || fail_usage "--node-timeout is for the tour, not for $name"
-    [[ -z $data_node ]] || stores_data || fail_usage "--data-node is for fencing and stream, not for $name"
+    [[ -z $data_node ]] || stores_data || fail_usage "--data-node is for cache, fencing and stream, not for $name"
     [[ -z $postgres || $example == fencing ]] || fail_usage "--postgres is for fencing, not for $name"
+    [[ $example != prefix || $where != docker ]] || fail_usage 'the nodes of --docker lack the user that prefix needs'
     [[ -z $nodes || -z $where ]] || fail_usage "--$where starts nodes, but --nodes names existing ones: choose one"
     [[ -z $node_timeout || ($node_timeout =~ ^[1-9][0-9]{0,4}$ && $node_timeout -le 60000) ]] ||
         fail_usage "--node-timeout needs a number of milliseconds up to 60000, not '$node_timeout'"
@@ -297,10 +303,10 @@ make_directory() {
     guard rm -rf -- "$directory"
 }
 
-# start_server <name>: starts a node on a unix socket in the directory; it stores nothing on disk.
+# start_server <name> <option>...: starts a node on a unix socket in the directory; it stores nothing on disk.
 start_server() {
     "${with_us[@]}" KILL "$server" --port 0 --unixsocket "$directory/$1.sock" --unixsocketperm 700 --save '' --appendonly no \
-        --daemonize no --dir "$directory" --logfile "$directory/$1.log" </dev/null >/dev/null 2>&1 &
+        --daemonize no --dir "$directory" --logfile "$directory/$1.log" "${@:2}" </dev/null >/dev/null 2>&1 &
     servers+=("$!")
     disown "$!" # stops the shell from reporting its death
 }
@@ -320,7 +326,7 @@ await_servers() {
 }
 
 start_local_nodes() {
-    local server names=() i
+    local server names=() login='' options=() i
     server=$(find_server)
     if [[ -z $server ]]; then
         install_missing run # only if docker compose has failed
@@ -328,11 +334,15 @@ start_local_nodes() {
     fi
     [[ -n $server ]] || fail 'neither redis-server nor valkey-server is installed'
     make_directory
+    if [[ $example == prefix ]]; then
+        login=app:secret@
+        options=(--aclfile "$root/examples/prefix.acl")
+    fi
     say "starting five nodes, each a separate $(basename -- "$server") ..."
     for ((i = 1; i <= node_count; ++i)); do
         names+=("node$i")
-        nodes+=${nodes:+,}unix://$directory/node$i.sock
-        start_server "node$i"
+        nodes+=${nodes:+,}unix://$login$directory/node$i.sock
+        start_server "node$i" "${options[@]}"
     done
     if stores_data && [[ -z $data_node ]]; then
         names+=(data)
@@ -351,7 +361,7 @@ choose_where() {
         has_docker || fail 'no Docker engine with docker compose answers'
     elif [[ -z $where && -z $nodes ]]; then
         where=local
-        has_docker || return 0
+        [[ $example != prefix ]] && has_docker || return 0
         busy=$(first_busy_port)
         if [[ -n $busy ]]; then
             say "port $busy is in use, so docker compose is not used"
@@ -371,49 +381,6 @@ start_nodes() {
         say 'docker compose could not start the nodes, so they are started without it'
         start_local_nodes
         ;;
-    esac
-}
-
-# --- the examples ---------------------------------------------------------------------------------------
-
-play_cron() {
-    local first i instances=()
-    for i in 1 2 3; do
-        "${with_us[@]}" TERM "$build/examples/cron" "$nodes" "instance-$i" &
-        programs+=("$!")
-        instances+=("$!")
-        run sleep 0.3
-    done
-    run sleep 3.5
-    first=${instances[0]}
-    is_ours "$first" || fail 'instance-1 has ended'
-    say "--- kill -9 $first: instance-1 dies; its lock expires after its ttl"
-    kill -KILL "$first"
-    wait "$first" 2>/dev/null || true
-    run sleep 5
-    say '--- SIGTERM to the others: the holder releases the lock'
-    kill -TERM "${instances[1]}" "${instances[2]}"
-    wait "${instances[1]}" "${instances[2]}"
-}
-
-play_fencing() {
-    local program=$build/examples/fencing why_no_postgres=
-    if [[ -z $postgres ]] && "$program" --has-postgres; then
-        start_postgres
-    fi
-    run "$program" "$nodes" "${data_node:-${nodes%%,*}}" ${postgres:+--postgres "$postgres"} \
-        ${why_no_postgres:+--no-postgres "$why_no_postgres"}
-}
-
-play() {
-    local program=$build/examples/$example
-    case $example in
-    tour) run "$program" --nodes "$nodes" ${node_timeout:+--node-timeout "$node_timeout"} \
-        "${break_options[@]}" ;;
-    quickstart) run "$program" "$nodes" ;;
-    cron) play_cron ;;
-    fencing) play_fencing ;;
-    stream) run "$program" "$nodes" "${data_node:-${nodes%%,*}}" ;;
     esac
 }
 

@@ -4,56 +4,26 @@
 // Each entry has its holder's fencing token. A holder stalls for longer than its lock lasts, and appends
 // after its successor. Redis stores that entry, but its token tells every reader to drop it.
 
-#include <hiredis/hiredis.h>
-#include <sys/time.h>
-
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
 #include <exception>
 #include <iostream>
 #include <map>
-#include <memory>
 #include <random>
 #include <stdexcept>
 #include <string>
 #include <vector>
 
-#include <redlock/hiredis/api.hpp>
 #include <redlock/redlock.hpp>
+
+#include "support/redis.hpp"
 
 using namespace std::chrono_literals;
 
 namespace {
 
-/// A blocking connection to the server that has the stream. It need not be one of the nodes.
-class Redis {
-   public:
-    explicit Redis(const redlock::Endpoint& at) {
-        constexpr timeval patience{5, 0};
-        context_.reset(at.scheme() == redlock::Endpoint::Scheme::unix_socket
-                           ? redisConnectUnixWithTimeout(at.path().c_str(), patience)
-                           : redisConnectWithTimeout(at.host().c_str(), at.port(), patience));
-        if (!context_ || context_->err != 0) throw std::runtime_error{"no connection to " + at.display()};
-        redisSetTimeout(context_.get(), patience);
-        if (!at.user().empty()) run("AUTH %s %s", at.user(), at.password());
-        if (at.user().empty() && !at.password().empty()) run("AUTH %s", at.password());
-        if (at.db() != 0) run("SELECT %s", std::to_string(at.db()));
-    }
-
-    /// Runs a command with a std::string for each %s. Throws if it fails.
-    template <class... Strings>
-    redlock::hiredis::ReplyPtr run(const char* format, const Strings&... words) {
-        redlock::hiredis::ReplyPtr reply{
-            static_cast<redisReply*>(redisCommand(context_.get(), format, words.c_str()...))};
-        if (!reply) throw std::runtime_error{context_->errstr};
-        if (reply->type == REDIS_REPLY_ERROR) throw std::runtime_error{reply->str};
-        return reply;
-    }
-
-   private:
-    std::unique_ptr<redisContext, decltype(&redisFree)> context_{nullptr, &redisFree};
-};
+using example::Redis;
 
 // [append]
 void append(Redis& redis, const std::string& stream, const std::string& resource, std::uint64_t token,

@@ -31,10 +31,9 @@ version_of_header() { sed -n 's/^#define REDLOCK_VERSION "\([0-9.]*\)"$/\1/p' "$
 repeated() {
     cat <<'END'
 README.md|find_package(redlock | REQUIRED
-docs/async.md|find_package(redlock | REQUIRED
-docs/install.md|find_package(redlock | REQUIRED
-docs/tls.md|find_package(redlock | REQUIRED
-docs/traces.md|find_package(redlock | REQUIRED
+docs/reference/builds.md|find_package(redlock | REQUIRED
+docs/start/install.md|find_package(redlock | REQUIRED
+docs/operate/tls.md|find_package(redlock | REQUIRED
 packaging/vcpkg/ports/redlock/vcpkg.json|"version": "|"
 END
 }

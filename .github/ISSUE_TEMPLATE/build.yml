@@ -20,7 +20,7 @@ body:
     id: versions
     attributes:
       label: Versions
-      description: redlock, the compiler and its -std, CMake, hiredis and the operating system. See docs/support.md.
+      description: redlock, the compiler and its -std, CMake, hiredis and the operating system. See docs/reference/support.md.
     validations:
       required: true
   - type: textarea

@@ -46,7 +46,7 @@ class UriParser;
 ///   rediss+cluster://…                              the same with TLS to all servers
 ///
 /// The cluster forms ask the listed servers which master has the slot of the hash tag, and follow that slot.
-/// All names must then have the tag, as in `{tag}orders/42`; see docs/clusters.md.
+/// All names must then have the tag, as in `{tag}orders/42`; see docs/operate/clusters.md.
 ///
 /// The sentinel forms ask the listed sentinels (port 26379 by default) for the named master and follow it
 /// through failovers. `user:password@` is the master's login; the query holds the sentinels' login. Schemes

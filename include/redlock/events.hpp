@@ -144,7 +144,7 @@ struct ClockJumpedEvent : NodeEvent {
     std::chrono::microseconds by{0};  ///< negative if the clock was set back
 };
 
-/// A node shows that a client with another list of nodes takes locks; see docs/operations.md.
+/// A node shows that a client with another list of nodes takes locks; see docs/operate/nodes.md.
 struct OtherListEvent : NodeEvent {
     std::string client{};             ///< its Options::client_name, and its owner after an '@'
     std::size_t node_count = 0;       ///< the length of its list

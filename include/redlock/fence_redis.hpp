@@ -219,7 +219,7 @@ inline constexpr std::size_t unpack_max = 7'997;
 /// - From a magnitude of 2^53, INCR, INCRBY, DECR, DECRBY and HINCRBY reply with their exact digits as a
 ///   string. Any other command that returns such an integer runs, and then fails with "INEXACT".
 /// - A command of more than 7,997 words throws std::invalid_argument, unless it is one of the bulk writes
-///   listed in docs/fencing.md.
+///   listed in docs/internals/fencing.md.
 [[nodiscard]] inline std::vector<std::string> fenced_command(std::string_view fence, std::uint64_t token,
                                                              const std::vector<std::string>& command) {
     LuaScript script =

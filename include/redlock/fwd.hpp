@@ -48,7 +48,7 @@ class BasicSharedMutex;
 using Redlock = BasicRedlock<hiredis::Transport, LeaseClock>;
 using Mutex = BasicMutex<hiredis::Transport, LeaseClock>;
 #else
-/// Programs written for 0.1 spell these `Redlock<>` and `Mutex<>`; see docs/migration.md.
+/// Programs written for 0.1 spell these `Redlock<>` and `Mutex<>`; see docs/reference/upgrading.md.
 template <class Transport = hiredis::Transport, class Clock = LeaseClock>
 class Redlock;
 template <class Transport = hiredis::Transport, class Clock = LeaseClock>

@@ -91,9 +91,10 @@ struct RetryPolicy {
     /// Maximum number of attempts per call. 0: as many as fit into LockOptions::wait.
     std::uint32_t max_attempts = 0;
     /// If set, replaces `base`, `cap` and `multiplier` as the source of the delays. `max_attempts` still ends
-    /// the call, without asking it. Receives the number of attempts so far and the last failure. Returns the
-    /// delay before the next attempt (0 or less: retry at once), or nothing to give up. It is called even if
-    /// the waiter expects a notice; a notice or the end of the holder's lease cuts the delay short.
+    /// the call, without asking it, and `cap` still sets how long a queue lasts. Receives the number of
+    /// attempts so far and the last failure. Returns the delay before the next attempt (0 or less: retry at
+    /// once), or nothing to give up. It is called even if the waiter expects a notice; a notice or the end of
+    /// the holder's lease cuts the delay short.
     ///
     /// Runs on the thread that called lock(), or wherever the coroutine that awaits async_lock() resumes,
     /// with no mutex held. It may block, and may call the same Redlock, even for the same resource. While it
@@ -131,13 +132,13 @@ struct Options {
     std::string queue_suffix = "redlock-queue";
     /// How long a node is barred from voting on acquisitions after it restarted or was a replica, since it
     /// may have forgotten locks. Set it to the longest ttl in use unless the nodes run with `appendfsync
-    /// always`; docs/operations.md lists the limits. 0 or unset: off. Up to 1 year.
+    /// always`; docs/operate/quarantine.md lists the limits. 0 or unset: off. Up to 1 year.
     /// - A node that does not permit INFO never votes while this is on.
     /// - Servers report their uptime in whole seconds, so one second is deducted.
     /// - If this machine's clocks disagree, as after a suspend, the slower one counts.
     /// - A redis+sentinel:// or redis+cluster:// node requires an explicit value, even 0, which also applies
     ///   to each new master. Add a margin to the ttl: 5 s for sentinels, and by default 23.5 s for a cluster;
-    ///   see docs/sentinel.md and docs/clusters.md.
+    ///   see docs/operate/sentinel.md and docs/operate/clusters.md.
     std::optional<std::chrono::milliseconds> restart_quarantine{};
     /// Makes a release notify a waiter, so that waiters need not poll. If off, or if a node does not permit
     /// pub/sub, waiters rely on `retry`. All clients of a resource should agree on this. If off, Redis 8.4
@@ -156,7 +157,8 @@ struct Options {
     /// answers a request again. An extension cuts it down to a quarter of its ttl, or to 100 ms. 1 ms to 1 h.
     std::chrono::milliseconds reconnect_min{10};
     std::chrono::milliseconds reconnect_max{2000};
-    /// Maximum unanswered requests per node; beyond that it is skipped and votes `timeout`. 16 to 1,000,000.
+    /// Maximum unanswered requests per node. From seven eighths of it, the node is skipped in acquires and
+    /// votes `timeout`. Releases have a backlog of their own. 16 to 1,000,000.
     std::uint32_t backlog = 4096;
     /// Maximum concurrent asynchronous calls; more fail at once with errc::unreachable. 1 to 100,000,000.
     std::uint32_t async_calls = 1'000'000;

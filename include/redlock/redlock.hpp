@@ -56,7 +56,7 @@ template <class Transport, class Clock>
 /// one_of().
 ///
 /// The async_…() calls never block. They fail in the same ways and take as long, or longer if thousands are
-/// queued (see docs/async.md).
+/// queued (see docs/guide/async.md).
 ///
 /// If fewer than a quorum of nodes are connected, a call first waits for connects in progress to nodes with
 /// no known problem. That happens on first use and after the nodes have closed idle connections. It takes at

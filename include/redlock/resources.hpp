@@ -26,7 +26,7 @@ struct ResourceAccess {
 };
 
 /// Names a resource that the lock only reads: beside other readers, but never beside a writer. See
-/// docs/readers.md.
+/// docs/guide/readers.md.
 [[nodiscard]] inline ResourceAccess shared(std::string_view name) { return {std::string{name}, true}; }
 
 namespace detail {
@@ -103,7 +103,7 @@ class Resources {
 
 /// Names any one of 1 to 1,024 permits, so that at most that many clients hold `name` at once. The permits
 /// are the ordinary resources `name/0`, `name/1` and so on; Lock::permit() says which one you got. See
-/// docs/readers.md.
+/// docs/guide/permits.md.
 [[nodiscard]] inline Resources one_of(std::string_view name, std::size_t permits) {
     Resources pool = name;
     pool.permits_ = permits;

@@ -18,7 +18,7 @@
 
 namespace redlock { inline namespace v0_3 {
 
-/// The reason why an operation failed. docs/errors.md has the same texts, and says what to do.
+/// The reason why an operation failed. docs/guide/errors.md has the same texts, and says what to do.
 enum class errc : std::uint8_t {
     contended = 1,     ///< another client holds the resource, or the votes were split
     unreachable,       ///< too few nodes could vote: they are down, late or refusing

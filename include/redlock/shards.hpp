@@ -39,11 +39,11 @@ namespace detail {
 /// Sends each call to the one Redlock that its resources belong to. Thread-safe, except for moving and
 /// destroying.
 ///
-///     auto shards = redlock::Shards::over_tags(clusters, 16, {.restart_quarantine = 20s});
+///     auto shards = redlock::Shards::over_tags(clusters, 16, {.restart_quarantine = 35s});
 ///     auto lock = shards.lock("orders/42", {.ttl = 10s, .wait = 2s});
 ///
-/// **All clients must have the same set of shard names**, in any order; docs/scaling.md says how to change
-/// it. The mapping is the same in every release.
+/// **All clients must have the same set of shard names**, in any order; docs/operate/scaling.md says how to
+/// change it. The mapping is the same in every release.
 ///
 /// A resource's hash tag decides on its shard or, if it has none, its whole name. So `{order 7}/items` and
 /// `{order 7}/bill` can be locked together. Several names without a common tag fail with

@@ -108,7 +108,7 @@ if command -v promtool >/dev/null; then
 fi
 
 # The rules and the document name only series that exist.
-used=$(grep -ohE 'redlock_runs?_[a-z_]+(\{outcome="[a-z_]+")?' "$here"/../../{examples/metrics/rules.yml,docs/metrics.md})
+used=$(grep -ohE 'redlock_runs?_[a-z_]+(\{outcome="[a-z_]+")?' "$here"/../../{examples/metrics/rules.yml,docs/reference/metrics.md})
 for series in $used; do
     grep -q "^${series/\{/\{.*}[{}]" job.prom || fail "$series is not exported"
 done

@@ -1,10 +1,10 @@
 # shellcheck shell=bash
 # SPDX-License-Identifier: Apache-2.0
 # Shared setup for the tests of the command: three nodes, and the program $redlock, configured to find them.
-# shellcheck disable=SC2154  # $directory and $pids are those of check_parts.sh
+# shellcheck disable=SC2154  # $directory and $pids are those of script_parts.sh
 
-# shellcheck source=examples/check_parts.sh
-source "$(dirname -- "${BASH_SOURCE[0]}")/../../examples/check_parts.sh"
+# shellcheck source=tests/support/script_parts.sh
+source "$(dirname -- "${BASH_SOURCE[0]}")/../support/script_parts.sh"
 
 redlock=$(realpath -- "$1")
 start_servers node1 node2 node3

@@ -45,6 +45,6 @@ j = json.loads(sys.stdin.buffer.read().decode(), object_hook=lambda members: key
 with open(sys.argv[1], encoding="utf-8") as file:
     missing = keys - set(re.findall(r"\x60(\w+)\x60", file.read()))
 sys.exit(f"not documented: {missing}" if missing else not eval(f"({sys.argv[2]})"))' \
-        "$(dirname -- "${BASH_SOURCE[0]}")/../../docs/operations.md" "$2" <"$directory/stdout" ||
+        "$(dirname -- "${BASH_SOURCE[0]}")/../../docs/reference/command.md" "$2" <"$directory/stdout" ||
         fail "redlock ${*:3}: not $2: $(head -c 3000 "$directory/out")"
 }

@@ -30,7 +30,7 @@ FORMAT = {"60732c6": 1, "69b8ca7": 2, "a76b7b8": 3}[COMMIT[:7]]
 IS_FORMAT_1 = FORMAT == 1
 needs_format_3 = unittest.skipIf(FORMAT < 3, "this release has no readers, permits, marks or lists")
 
-# These are the rights that each release documents, and those that docs/migration.md adds.
+# These are the rights that each release documents, and those that docs/reference/upgrading.md adds.
 RIGHTS = ("on >secret ~orders/* ~{orders/* &redlock:* +set +get +del +exists +pttl +pexpire +time +eval +evalsha "
           "+script|load +zadd +zrem +publish +subscribe +info +client|id +client|setname +client|kill +select "
           + {1: "+zpopmin", 2: "+zrange +zrank", 3: "+zrange +zrank ~redlock-lists ~redlock-since"}[FORMAT])

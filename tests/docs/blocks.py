@@ -13,11 +13,11 @@ A comment on the line before a block changes how the block is compiled:
   <!-- examples/... -->                      skips the block; another test compares it with the example
 """
 
+import collections
 import pathlib
 import re
 import subprocess
 import sys
-import tempfile
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 BLOCK = re.compile(r"(?:^<!-- (?P<marker>.*?) -->\n)?^(?P<indent> *)```cpp\n(?P<code>.*?)^ *```", re.MULTILINE | re.DOTALL)
@@ -36,26 +36,18 @@ def is_program(code):
     return "int main(" in code
 
 
-def precompile_headers(compiler, folder):
-    """Returns the options that include HEADERS. Parsing them takes longer than any block."""
-    header = folder / "given.hpp"
-    header.write_text("".join(f"#include <{name}>\n" for name in HEADERS), encoding="utf-8")
-    subprocess.run([*compiler, "-x", "c++-header", header, "-o", f"{header}.gch"], check=True)
-    return ["-include", header]
-
-
 def unit(path, line, marker, code):
-    """Wraps a block in a source file whose compiler errors point into the document."""
-    if is_program(code):
-        return f"#line {line} \"{path}\"\n{code}"
-    own = "\n".join(re.findall(r"^ *#include.*$", code, re.MULTILINE))
-    code = re.sub(r"^ *#include.*$", "", code, flags=re.MULTILINE)
-    kind, _, given = marker.rpartition("given:")
+    """Returns the headers that a block includes itself, and a definition whose compiler errors point into the document."""
+    include = r"^ *#include *<.*?>"
+    own = tuple(name.strip() for name in re.findall(include, code + "\n" + marker.replace("#", "\n#"), re.MULTILINE))
+    code = re.sub(include, "", code, flags=re.MULTILINE)
+    kind, _, given = re.sub(include[1:], "", marker).rpartition("given:")
     given, _, local = given.partition("local:")
     kind = kind.removeprefix("as ").strip(", ") or "redlock::Task<>"
+    scope = re.sub(r"\W", "_", f"{path}_{line}")
     # The inner braces let the block redeclare the names in GIVEN.
-    return (f"{own}\n{GIVEN}\n{given}\n"
-            f"{kind} block() {{\n{local}\n{{\n#line {line} \"{path}\"\n{code}\n}}\nco_return;\n}}\n")
+    return own, (f"namespace {scope} {{\n{GIVEN}\n{given}\n"
+                 f"{kind} block() {{\n{local}\n{{\n#line {line} \"{path}\"\n{code}\n}}\nco_return;\n}}\n}}\n")
 
 
 def blocks():
@@ -68,28 +60,36 @@ def blocks():
                 yield path.relative_to(ROOT).as_posix(), line, marker, found["code"]
 
 
+def sources():
+    """Yields the places and the text of each source file. Blocks with the same headers share one, because parsing those takes longest."""
+    groups = collections.defaultdict(dict)
+    for path, line, marker, code in blocks():
+        if is_program(code):
+            yield [f"{path}:{line}"], f"#line {line} \"{path}\"\n{code}"
+        else:
+            own, definition = unit(path, line, marker, code)
+            own = tuple(name for name in own if name[name.index("<") + 1:-1] not in HEADERS)
+            groups[own][f"{path}:{line}"] = definition
+    for own, definitions in groups.items():
+        yield list(definitions), "\n".join([*(f"#include <{name}>" for name in HEADERS), *own, *definitions.values()])
+
+
 def main():
-    compiler = [*sys.argv[1:], "-std=c++20", f"-I{ROOT}/include", "-DREDLOCK_COMPILED",
+    compiler = [*sys.argv[1:], "-std=c++20", f"-I{ROOT}/include", "-DREDLOCK_COMPILED", "-fsyntax-only", "-x", "c++", "-",
                 # Asio does not detect that clang++ 14 supports coroutines.
                 "-DASIO_HAS_CO_AWAIT=1", "-DASIO_HAS_STD_COROUTINE=1"]
-    count = failed = 0
-    with tempfile.TemporaryDirectory() as folder:
-        source = pathlib.Path(folder) / "block.cpp"
-        headers = precompile_headers(compiler, source.parent)
-        for path, line, marker, code in blocks():
-            source.write_text(unit(path, line, marker, code), encoding="utf-8")
-            command = [*compiler, "-fsyntax-only", *([] if is_program(code) else headers), source]
-            result = subprocess.run(command, capture_output=True, text=True, check=False)
-            if missing := re.search(r"fatal error: '?([^' :]*)'?(: No such file| file not found)", result.stderr):
-                print(f"{path}:{line}: skipped, because {missing[1]} is not installed")
-                continue
-            count += 1
-            if result.returncode:
-                failed += 1
-                errors = [text for text in result.stderr.splitlines() if "error" in text][:4]
-                print(f"{path}:{line}: the block does not compile\n  " + "\n  ".join(errors))
-    print(f"{count} code blocks checked, {failed} do not compile")
-    sys.exit(1 if failed or not count else 0)
+    count, has_failed = 0, False
+    for places, source in sources():
+        result = subprocess.run(compiler, input=source, capture_output=True, encoding="utf-8", check=False)
+        if missing := re.search(r"fatal error: '?((?!redlock/)[^' :]*)'?(: No such file| file not found)", result.stderr):
+            print(f"{', '.join(places)}: skipped, because {missing[1]} is not installed")
+            continue
+        count += len(places)
+        if result.returncode:
+            has_failed = True
+            print("\n".join([text for text in result.stderr.splitlines() if "error" in text][:20]))
+    print(f"{count} code blocks checked")
+    sys.exit(1 if has_failed or not count else 0)
 
 
 if __name__ == "__main__":

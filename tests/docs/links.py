@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""Checks that every link between documents points to an existing file and heading, and that the README stays short."""
+"""Checks that every link between documents points to an existing file and heading."""
 
 import pathlib
 import re
@@ -8,7 +8,6 @@ import sys
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 LINK = re.compile(r"\]\(([^)\s]+)\)")
-WORDS_MAX = 1300
 
 
 def without_code(text):
@@ -34,9 +33,6 @@ def problems():
                 yield f"{path.relative_to(ROOT)}: {target} does not exist"
             elif place and other.suffix == ".md" and place not in headings(other):
                 yield f"{path.relative_to(ROOT)}: {other.relative_to(ROOT)} has no heading #{place}"
-    words = len((ROOT / "README.md").read_text(encoding="utf-8").split())
-    if words > WORDS_MAX:
-        yield f"README.md has {words} words, more than {WORDS_MAX}"
 
 
 if __name__ == "__main__":

@@ -116,7 +116,8 @@ TEST_F(ClusterChaosLong, R42_locks_stay_exclusive_and_held_for_ten_minutes) {
     });
 }
 
-// The procedure of docs/scaling.md: one cluster after the other gets another master, and a share of the tags.
+// The procedure of docs/operate/scaling.md: one cluster after the other gets another master, and a share of
+// the tags.
 TEST(ClusterGrowth, R42_shards_go_on_locking_while_each_cluster_is_resharded) {
     auto clusters = start_clusters(3, {.masters = 1, .has_replicas = false});
     const auto connect = [&] { return Shards::over_tags(uris_of(clusters, "t"), 4, quarantined_for(2s)); };

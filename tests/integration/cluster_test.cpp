@@ -304,7 +304,7 @@ TEST(RealCluster, needs_the_documented_rights_on_seeds_and_master) {
     const auto change_user = [&](const std::vector<std::string>& words) {
         for (std::size_t i = 0; i < cluster.size(); ++i) ASSERT_EQ(cluster[i].query(words).text, "OK");
     };
-    change_user(documented_rule("clusters.md", "Rights"));
+    change_user(documented_rule("operate/clusters.md", "Rights"));
     const auto password = std::make_shared<std::atomic<const char*>>("secret");
     Options options = quarantined_for(1s);
     options.credentials = [password](const Endpoint&) { return Credentials{"locks", password->load()}; };

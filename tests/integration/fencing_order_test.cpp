@@ -399,7 +399,7 @@ TEST_F(FencingOrder, a_node_that_forgot_a_fast_clients_token_must_not_vote) {
     const auto lock = careless.locks.try_lock("name", 10s);
     ASSERT_TRUE(lock) << lock.error().message();
     EXPECT_LT(token_of(lock), first)
-        << "the token is expected to go back, which is why docs/fencing.md requires a quarantine";
+        << "the token is expected to go back, which is why docs/guide/fencing.md requires a quarantine";
 }
 
 TEST_F(FencingOrder, the_counters_expire_fence_ttl_after_their_last_use) {

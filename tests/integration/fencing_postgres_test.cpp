@@ -123,7 +123,7 @@ TEST_F(FencedPostgres, a_rolled_back_transaction_leaves_no_token) {
     EXPECT_TRUE(admits(session, resource, any_day + 1));
 }
 
-// Such a name is an error (see docs/fencing.md), so no resource is written without a fence.
+// Such a name is an error (see docs/guide/fencing-postgres.md), so no resource is written without a fence.
 TEST_F(FencedPostgres, a_name_that_PostgreSQL_cannot_store_is_an_error) {
     PostgresSession session{*server};
     constexpr const char* not_in_repertoire = "22021";

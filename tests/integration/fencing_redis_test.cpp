@@ -481,7 +481,7 @@ TEST_F(FencedTransaction, a_late_script_within_MULTI_does_not_keep_the_rest_from
     EXPECT_EQ(node->get(key + ":after"), "late");
 }
 
-// This is the method that docs/fencing.md describes for code that needs a transaction.
+// This is the method that docs/guide/fencing-redis.md describes for code that needs a transaction.
 TEST_F(FencedTransaction, a_watched_fence_makes_EXEC_do_all_or_nothing) {
     const auto write = [&](const char* value, const auto& meanwhile) {
         say({"WATCH", fence});

@@ -52,9 +52,9 @@ class History {
     std::vector<Acquisition> all_;
 };
 
-/// Keeps attempts from running while a counter is deleted. The promise about lost counters (docs/fencing.md)
-/// holds only if no attempt is in progress, since only the clients' clocks order that attempt before later
-/// ones.
+/// Keeps attempts from running while a counter is deleted. The promise about lost counters
+/// (docs/guide/fencing.md) holds only if no attempt is in progress, since only the clients' clocks order that
+/// attempt before later ones.
 class Attempts {
    public:
     [[nodiscard]] std::shared_lock<std::shared_mutex> begin() {

@@ -81,7 +81,8 @@ TEST(Managed, a_cluster_that_hides_its_failovers_says_that_no_quarantine_can_wor
         const ManagedService service{cluster[0], {.hidden_fields = {field}}};
         EXPECT_THAT(why_no_lock(service.cluster_uri(), quarantined_for(1ms)),
                     AllOf(HasSubstr("no " + field), HasSubstr("restart_quarantine")));
-        EXPECT_THAT(report_on(service.cluster_uri(), quarantined_for(1ms)), HasSubstr("docs/managed.md"));
+        EXPECT_THAT(report_on(service.cluster_uri(), quarantined_for(1ms)),
+                    HasSubstr("docs/operate/managed.md"));
         expect_locks_to_work(service.cluster_uri(), quarantined_for(0s));
     }
 }

@@ -5,11 +5,10 @@
 #include <array>
 #include <cstdint>
 #include <cstdlib>
-#include <fstream>
 #include <functional>
 #include <iterator>
-#include <sstream>
 
+#include "integration/documented_rule.hpp"
 #include "integration/waiting_parts.hpp"
 #include "redlock/testing/model_redis.hpp"
 #include "support/fake_node.hpp"
@@ -58,13 +57,10 @@ class NativeReleases : public ::testing::Test {
         return !node_.info("errorstats", "errorstat_ERR").empty();
     }
 
-    // Creates the minimal user of docs/permissions.md with more rights, and connects as that user.
+    // Creates the minimal user of docs/operate/access.md with more rights, and connects as that user.
     [[nodiscard]] Redlock connect_with(std::vector<std::string> rights) {
-        std::ifstream file{project_folder() / "docs" / "permissions.md"};
-        const std::string text{std::istreambuf_iterator<char>{file}, {}};
-        const auto begin = text.find("ACL SETUSER ", text.find("## The minimal user"));
-        std::istringstream rule{text.substr(begin, text.find("```", begin) - begin)};
-        rights.insert(rights.begin(), std::istream_iterator<std::string>{rule}, {});
+        const auto rule = documented_rule("operate/access.md", "The minimal user");
+        rights.insert(rights.begin(), rule.begin(), rule.end());
         if (!knows_channel_rights()) std::erase(rights, "resetchannels");
         EXPECT_EQ(node_.query(rights).text, "OK");
         return Redlock{{"unix://locks:secret@" + node_.socket_path()}, without_notices()};

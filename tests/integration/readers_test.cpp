@@ -20,7 +20,7 @@ using testing::HasSubstr;
 
 using Readers = ThreeClients;
 
-// docs/lock.md has this number.
+// docs/reference/measurements.md has this number.
 TEST_F(Readers, the_second_costs_a_node_ten_commands_per_resource) {
     constexpr std::size_t count = 64;
     std::vector<ResourceAccess> reads;

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The table in docs/errors.md matches the library: it lists the word that each message begins with, and
+// The table in docs/guide/errors.md matches the library: it lists the word that each message begins with, and
 // gives the same meaning as the header.
 #include <gtest/gtest.h>
 
@@ -41,7 +41,7 @@ NamesAndMeanings all_in(const std::string& text, const std::string& pattern) {
 }
 
 TEST(ReadmeErrors, The_table_has_the_names_and_the_texts_of_the_header) {
-    const std::string page = text_of_file(project_folder() / "docs" / "errors.md");
+    const std::string page = text_of_file(project_folder() / "docs" / "guide/errors.md");
     const auto shown = all_in(text_between(page, "| `errc` |", "\n\n"), R"(\n\| `(\w+)` \| ([^|\n]+) \|)");
     const std::string header = text_of_file(project_folder() / "include/redlock/result.hpp");
     const std::string codes = text_between(header, "enum class errc", "};");
@@ -56,7 +56,7 @@ TEST(ReadmeErrors, The_table_has_the_names_and_the_texts_of_the_header) {
 }
 
 TEST(ReadmeErrors, Every_vote_is_documented) {
-    const std::string page = text_of_file(project_folder() / "docs" / "errors.md");
+    const std::string page = text_of_file(project_folder() / "docs" / "guide/errors.md");
     const std::string votes = text_between(page, "A node's vote is one of", "\n\n");
     for (int i = 0; i <= static_cast<int>(Vote::quarantined); ++i) {
         const std::string name = "`" + std::string{to_string(static_cast<Vote>(i))} + "`";

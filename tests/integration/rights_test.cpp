@@ -96,10 +96,10 @@ class Rights : public ::testing::Test {
    protected:
     void SetUp() override {
         if (!knows_channel_rights()) GTEST_SKIP() << "this server has no channel permissions";
-        ASSERT_GT(rule.size(), 20U) << "docs/permissions.md has no such rule";
+        ASSERT_GT(rule.size(), 20U) << "docs/operate/access.md has no such rule";
     }
 
-    const Texts rule = documented_rule("permissions.md", "The recommended user");
+    const Texts rule = documented_rule("operate/access.md", "The recommended user");
 };
 
 TEST_F(Rights, of_the_readme_are_enough) {
@@ -139,7 +139,7 @@ class FewestRights : public ::testing::Test {
    protected:
     void SetUp() override {
         if (!knows_channel_rights()) GTEST_SKIP() << "this server has no channel permissions";
-        ASSERT_GT(rule.size(), 10U) << "docs/permissions.md has no such rule";
+        ASSERT_GT(rule.size(), 10U) << "docs/operate/access.md has no such rule";
     }
 
     // Returns true if everything except notices works, with and without fencing.
@@ -160,7 +160,7 @@ class FewestRights : public ::testing::Test {
         return is_clean(user.cluster);
     }
 
-    const Texts rule = documented_rule("permissions.md", "The minimal user");
+    const Texts rule = documented_rule("operate/access.md", "The minimal user");
 };
 
 TEST_F(FewestRights, of_the_document_are_enough_to_lock) {

@@ -193,7 +193,7 @@ TEST_F(ShardedLocks, a_coroutine_that_an_assignment_resumes_sees_the_new_shards)
     EXPECT_EQ(&place.value().value().locks, &shards[0]);
 }
 
-// The middle release of "Changing the set" in docs/scaling.md.
+// The middle release of "Change the set of shards" in docs/operate/scaling.md.
 class BothSets {
    public:
     struct Locks {

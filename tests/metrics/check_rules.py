@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Runs examples/metrics/rules.yml through `promtool test rules`. Exits with 77 if there is no promtool.
 
-Each case lists all alerts that fire, so it also shows that the others stay quiet. examples/check_metrics.py and
+Each case lists all alerts that fire, so it also shows that the others stay quiet. tests/examples/check_metrics.py and
 tests/command/check_textfile.sh check that the product exports the series that the rules use.
 """
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// Tests how PrometheusObserver turns events into metrics. examples/check_metrics.py lets a real Prometheus
-// read them.
+// Tests how PrometheusObserver turns events into metrics. tests/examples/check_metrics.py lets a real
+// Prometheus read them.
 #include "redlock/prometheus.hpp"
 
 #include <gtest/gtest.h>

@@ -90,7 +90,6 @@ untyped_python='./bench/compare/clients.py
 ./docs/internals/architecture.py
 ./docs/reference.py
 ./docs/terminal.py
-./examples/check_metrics.py
 ./packaging/conan/conanfile.py
 ./packaging/conan/test_package/conanfile.py'
 
@@ -294,7 +293,7 @@ test_new_servers() {
 # The sanitizers' builds run the other suites.
 leg_suites() {
     build ci redlock_gate
-    local names='(sim|unsanitized|memory|metrics|command|docs|header)[.].*|readme|mutants.list'
+    local names='(sim|unsanitized|memory|metrics|command|docs|header)[.].*|examples.recipe.*|mutants.list'
     names+='|consumer.find_package|compat.(release_.*|programs_are_unchanged|.*_a76b7b8)'
     run_tests ci -R "^($names)$" -E '^header.each_alone_and_all_linked$'
 }

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Tests how the library responds to bad input. docs/bad_inputs.md is generated from this table, and a test
+// Tests how the library responds to bad input. bad_inputs.md is generated from this table, and a test
 // checks that it is current. To regenerate it, set REDLOCK_UPDATE_DOCS=1. Each row is one line here.
 #include <gtest/gtest.h>
 
@@ -280,7 +280,7 @@ std::string line_at(const std::string& text, std::size_t at) {
     return text.substr(begin, text.find('\n', at) - begin);
 }
 
-std::filesystem::path path_of_document() { return test::project_folder() / "docs" / "bad_inputs.md"; }
+std::filesystem::path path_of_document() { return test::project_folder() / "tests/unit/bad_inputs.md"; }
 
 TEST(BadInputs, match_the_generated_document) {
     const std::string text = document();
@@ -290,7 +290,7 @@ TEST(BadInputs, match_the_generated_document) {
     const auto difference = std::mismatch(written.begin(), written.end(), text.begin(), text.end());
     const auto same = static_cast<std::size_t>(difference.first - written.begin());
     EXPECT_EQ(line_at(written, same), line_at(text, same))
-        << "Run this test with REDLOCK_UPDATE_DOCS=1: it writes docs/bad_inputs.md. Then read the "
+        << "Run this test with REDLOCK_UPDATE_DOCS=1: it writes tests/unit/bad_inputs.md. Then read the "
            "difference.";
     EXPECT_TRUE(written == text);
 }

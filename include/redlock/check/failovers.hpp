@@ -93,7 +93,7 @@ inline void examine_margin(const std::vector<NodeFacts>& all, const Options& opt
                                                        : "5 s";
     finding.remedy =
         joined({"Options::restart_quarantine: at least the longest ttl in use, extensions included, plus ",
-                plus, is_cluster ? "; see docs/clusters.md" : " (docs/sentinel.md)"});
+                plus, is_cluster ? "; see docs/operate/clusters.md" : " (docs/operate/sentinel.md)"});
     findings.push_back(std::move(finding));
 }
 
@@ -104,7 +104,7 @@ inline void examine_only_master(const NodeFacts& facts, std::size_t index, std::
     findings.push_back(
         {Severity::warning, Finding::Code::failover, index, facts.endpoint, "the cluster has only one shard",
          "if its master is cut off and replaced, it never stops granting locks, so no quarantine covers that",
-         "three shards; or min-replicas-to-write 1, with two replicas (docs/clusters.md)"});
+         "three shards; or min-replicas-to-write 1, with two replicas (docs/operate/clusters.md)"});
 }
 
 }}}  // namespace redlock::detail

@@ -177,7 +177,8 @@ class NodeExamination {
         found(Severity::error, Code::cluster_mode, "it is a node of a Redis Cluster",
               "a cluster keeps each key on only some of its servers, and fails over to replicas that may not "
               "have it",
-              "use redis+cluster://HOSTS/TAG, with another cluster for each node (docs/clusters.md); or "
+              "use redis+cluster://HOSTS/TAG, with another cluster for each node (docs/operate/clusters.md); "
+              "or "
               "cluster-enabled no");
     }
     void found_cluster_error(std::string_view error) {
@@ -295,7 +296,7 @@ class NodeExamination {
                 Severity::warning, Code::eviction_unknown, "INFO has neither maxmemory nor maxmemory_policy",
                 "managed services evict keys by default, and may then grant a held lock to a second client",
                 "make sure in the service's console that the eviction policy is noeviction "
-                "(docs/managed.md)");
+                "(docs/operate/managed.md)");
         }
         if (!policy.empty() && policy != "noeviction") {
             return found(
@@ -345,7 +346,7 @@ class NodeExamination {
                   joined({"it has ", replicas, replicas == 1 ? " replica" : " replicas"}),
                   "a promoted replica may lack the newest locks and grant them to other clients",
                   "no automatic failover; or redis+sentinel:// and Options::restart_quarantine "
-                  "(docs/sentinel.md)");
+                  "(docs/operate/sentinel.md)");
         }
     }
 
@@ -359,7 +360,8 @@ class NodeExamination {
                   : "it cannot grant locks meanwhile",
               !is_lasting ? "wait until it is over"
               : facts_.info == Denial::none
-                  ? "another service (docs/managed.md); with restart_quarantine = 0 it would vote, and might "
+                  ? "another service (docs/operate/managed.md); with restart_quarantine = 0 it would vote, "
+                    "and might "
                     "grant a forgotten lock to a second client"
                   : "permit INFO, which is retried every few seconds; without restart_quarantine it "
                     "would vote, and might grant a forgotten lock to a second client");
@@ -395,7 +397,7 @@ class NodeExamination {
         if (facts_.has_time_in_scripts) return;
         found(options_.fencing ? Severity::error : Severity::note, Code::missing_rights,
               "its scripts may not call TIME", "fencing tokens and readers need the node's time",
-              "Options::fencing = false, and no readers; or another service (docs/managed.md)");
+              "Options::fencing = false, and no readers; or another service (docs/operate/managed.md)");
     }
 
     /// Locks work without this key, and users from before it existed lack the right to it.

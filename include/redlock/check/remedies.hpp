@@ -171,7 +171,7 @@ inline constexpr std::string_view silent_end_remedy =
     constexpr std::array seed_remedies{
         Remedy{"cluster support disabled", "redis:// in the URI: the server is not in a cluster"},
         Remedy{no_cluster,
-               "redis:// or rediss:// in the URI: the service hides its cluster (docs/managed.md)"},
+               "redis:// or rediss:// in the URI: the service hides its cluster (docs/operate/managed.md)"},
         Remedy{"not in the same cluster", "list only members of one cluster in the URI"},
         Remedy{"no master of that slot",
                "assign all slots (redis-cli --cluster check), or correct the hosts in the URI"},
@@ -188,7 +188,7 @@ inline constexpr std::string_view silent_end_remedy =
         Remedy{"WRONGPASS", not_as_seeds},
         Remedy{"AUTH", not_as_seeds},
         Remedy{"ACL failure in script", mark_rights},
-        Remedy{no_time_in_scripts, "restart_quarantine = 0, or another service (docs/managed.md)"},
+        Remedy{no_time_in_scripts, "restart_quarantine = 0, or another service (docs/operate/managed.md)"},
         Remedy{"The user executing the script", mark_rights},
         Remedy{"FOREIGN", "rename that key, or set another Options::meta_prefix in all clients"},
     };

@@ -136,7 +136,7 @@ namespace redlock { inline namespace v0_3 { namespace hiredis {
 ///   - the token is 0 or above fencing_token_max;
 ///   - `fence` is the key of the data;
 ///   - the connection is non-blocking; or
-///   - the connection is inside MULTI. EXEC then fails too; see docs/fencing.md for transactions.
+///   - the connection is inside MULTI. EXEC then fails too; see docs/guide/fencing-redis.md for transactions.
 ///
 /// INCR, INCRBY, DECR, DECRBY and HINCRBY return exact 64-bit integers. Any other integer with a magnitude of
 /// 2^53 or more gives errc::unknown ("INEXACT"), although the command ran.

@@ -197,7 +197,8 @@ class Cluster {
         });
     }
 
-    /// A slot never returns to a member that gave it away in a move: docs/clusters.md names that as a limit.
+    /// A slot never returns to a member that gave it away in a move: docs/operate/clusters.md names that as a
+    /// limit.
     [[nodiscard]] std::uint32_t another_member() {
         const std::uint32_t owner = owners_.back().member;
         auto next = static_cast<std::uint32_t>((owner + 1 + random_.below(member_count - 1)) % member_count);

@@ -1,0 +1,29 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: Apache-2.0
+"""Prints the site's navigation as Doxygen pages: the groups of the README's index, and the developers' pages."""
+
+import pathlib
+import re
+
+from reference import ROOT, name_of
+
+
+def groups() -> dict[str, list[pathlib.Path]]:
+    index = (ROOT / "README.md").read_text(encoding="utf-8").partition("## Documentation")[2]
+    parts = re.split(r"^\| \*\*(.*)\*\* \|", index, flags=re.MULTILINE)
+    found = {title: [ROOT / path for path in re.findall(r"\]\(([^)#]+\.md)\)", rows)]
+             for title, rows in zip(parts[1::2], parts[2::2])}
+    found["Internals"] = sorted((ROOT / "docs/internals").glob("*.md"))
+    found["Tests"] = [ROOT / "tests/README.md", *sorted((ROOT / "tests").glob("*/**/README.md")),
+                      ROOT / "tests/model/RESULTS.md"]
+    return found
+
+
+def main() -> None:
+    for number, (title, pages) in enumerate(groups().items()):
+        items = "".join(f"- @subpage {name_of(page, 'top')}\n" for page in pages)
+        print(f"/** @page part_{number} {title}\n\n{items}*/")
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,104 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: Apache-2.0
+"""Checks the manual, which is the README and the pages outside docs/internals.
+
+- The README lists every page, and all of them together stay within a number of words.
+- A page outside the reference is short, starts with an example and ends with its limits.
+- No page names a commit, a seed, a rule or a test.
+- The reference has every option, finding and event of the headers.
+- Every page that the code names by its path exists.
+"""
+
+import pathlib
+import re
+import sys
+
+import check
+
+ROOT = pathlib.Path(__file__).resolve().parents[2]
+README_WORDS_MAX = 1300
+PAGE_WORDS_MAX = 1200
+MANUAL_WORDS_MAX = 26000
+CONTRIBUTING_LINES_MAX = 60
+
+DEVELOPERS_ONLY = re.compile(r"\b(?=\d*[a-f])(?=[a-f]*\d)[0-9a-f]{7}\b|--seed \d|\bR\d+\b|\b[A-Z]\w+\.\w+(?:_\w+){3,}")
+
+# page, header, the start of the declaration, and the pattern of the names in it
+FIELD = r"^    [^/\n]*[\w>] (\w+)(?:\{.*\}| = .*);$"
+LISTS = (
+    ("options.md", "options.hpp", "struct Options {", FIELD),
+    ("options.md", "options.hpp", "struct LockOptions {", FIELD),
+    ("options.md", "leader.hpp", "struct LeaderOptions {", FIELD),
+    ("findings.md", "check.hpp", "enum class Code ", r"^ +(\w+),"),
+    ("events.md", "events.hpp", "class Observer {", r"virtual void (on_\w+)"),
+)
+
+
+def read_tree(root):
+    """Returns the texts of check.py, and those of the tools, the build and the templates for issues."""
+    texts = check.read_tree(root)
+    for folder in ("tools", "cmake", "packaging", ".github"):
+        for path in (root / folder).rglob("*"):
+            if path.suffix in {*check.ENDINGS, ".1", ".yml"}:
+                texts[path.relative_to(root).as_posix()] = path.read_text(encoding="utf-8")
+    return texts
+
+
+def pages_of(texts):
+    return {path: text for path, text in texts.items() if re.fullmatch(r"docs/(?!internals/).*\.md", path)}
+
+
+def too_long(name, text, limit):
+    if len(text.split()) > limit:
+        yield f"{name} has {len(text.split())} words, more than {limit}"
+
+
+def wrong_form(path, text):
+    yield from too_long(path, text, PAGE_WORDS_MAX)
+    before_example, is_found, _ = text.partition("```")
+    if not is_found or len(before_example.split()) > 80:
+        yield f"{path} does not start with an example"
+    if re.findall(r"^## (.*)", text, re.MULTILINE)[-1:] != ["Limits"]:
+        yield f"{path} does not end with its limits"
+
+
+def wrong_pages(texts):
+    readme, pages = texts["README.md"], pages_of(texts)
+    yield from too_long("README.md", readme, README_WORDS_MAX)
+    yield from too_long("the manual", "\n".join([readme, *pages.values()]), MANUAL_WORDS_MAX)
+    if len(texts["CONTRIBUTING.md"].splitlines()) > CONTRIBUTING_LINES_MAX:
+        yield f"CONTRIBUTING.md has more than {CONTRIBUTING_LINES_MAX} lines"
+    for path, text in pages.items():
+        if f"]({path})" not in readme.partition("## Documentation")[2]:
+            yield f"{path} is not in the README's index"
+        if not path.startswith("docs/reference/"):
+            yield from wrong_form(path, text)
+        for name in DEVELOPERS_ONLY.findall(text):
+            yield f"{path}: '{name}' belongs in docs/internals"
+
+
+def missing_names(texts):
+    for page, header, start, pattern in LISTS:
+        declaration = re.split(r"\n *};", texts[check.HEADERS + header].partition(start)[2])[0]
+        names = re.findall(pattern, declaration, re.MULTILINE)
+        if not names:
+            yield f"{header}: no names after '{start}'"
+        first_cells = " ".join(re.findall(r"^\|([^|]*)", texts["docs/reference/" + page], re.MULTILINE))
+        yield from (f"docs/reference/{page} lacks {name}" for name in names if not re.search(f"`{name}[`.]", first_cells))
+
+
+def missing_pages(texts):
+    for path, text in texts.items():
+        if not path.endswith(".md") and not path.startswith(("tests/compat/release_", "tests/docs/manual_test")):
+            named = set(re.findall(r"\bdocs/[\w/-]+\.md", text))
+            yield from (f"{path}: there is no {page}" for page in sorted(named - texts.keys()))
+
+
+def problems_of(texts):
+    return [*wrong_pages(texts), *missing_names(texts), *missing_pages(texts)]
+
+
+if __name__ == "__main__":
+    problems = problems_of(read_tree(ROOT))
+    print("\n".join(problems))
+    sys.exit(1 if problems else 0)

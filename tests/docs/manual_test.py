@@ -1,0 +1,45 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: Apache-2.0
+"""Tests manual.py. Each test breaks one thing in a copy of the project's texts and expects manual.py to report it."""
+
+import unittest
+
+import manual
+
+TEXTS = manual.read_tree(manual.ROOT)
+PAGE = "docs/guide/lock.md"
+
+
+class Notices(unittest.TestCase):
+    def notices(self, problem, path, old, new):
+        self.assertIn(old, TEXTS[path])
+        self.assertIn(problem, "\n".join(manual.problems_of({**TEXTS, path: TEXTS[path].replace(old, new)})))
+
+    def test_too_many_words(self):
+        self.notices("more than 1200", PAGE, "## Limits", "word " * 1200 + "\n## Limits")
+        self.notices("more than 26000", "docs/reference/keys.md", "## Keys", "word " * 26000)
+        self.notices("more than 1300", "README.md", "## Limits", "word " * 1300)
+        self.notices("more than 60 lines", "CONTRIBUTING.md", "\n", "\n\n")
+
+    def test_a_page_without_its_form(self):
+        self.notices("does not start with an example", PAGE, "# Lock\n", "# Lock\n" + "word " * 80)
+        self.notices("does not end with its limits", PAGE, "## Limits", "## Limits\n## More")
+        self.notices("is not in the README's index", "README.md", PAGE, "docs/guide/connect.md")
+
+    def test_names_for_developers(self):
+        for name in ("a76b7b8", "--seed 5", "R12", "Late.a_set_is_undone"):
+            self.notices(f"'{name}' belongs in docs/internals", PAGE, "## Limits", f"`{name}`\n## Limits")
+
+    def test_a_name_that_the_reference_lacks(self):
+        for header, old, new in (("options.hpp", "bool io_thread = false;", "bool novel = false;"),
+                                 ("options.hpp", "at_least{0};", "novel{0};"),
+                                 ("check.hpp", "        evicts, ", "        novel, "),
+                                 ("events.hpp", "void on_lost(", "void on_novel(")):
+            self.notices("novel", "include/redlock/" + header, old, new)
+
+    def test_a_path_that_leads_nowhere(self):
+        self.notices("there is no docs/gone.md", "tools/command/redlock.1", "docs/reference/command.md", "docs/gone.md")
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -1,0 +1,31 @@
+# SPDX-License-Identifier: Apache-2.0
+# Runs the programs of examples/, and the script that builds and starts them.
+
+function(redlock_example_test name script)
+  add_test(NAME ${name} COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/${script}" ${ARGN})
+  set_tests_properties(${name} PROPERTIES LABELS examples TIMEOUT 120 SKIP_RETURN_CODE 77)
+endfunction()
+
+# The gate runs the recipes too.
+foreach(name IN ITEMS cache leader prefix)
+  redlock_example_test(examples.recipe.${name} check_${name}.sh $<TARGET_FILE:example_${name}>)
+  add_dependencies(redlock_gate example_${name})
+endforeach()
+
+foreach(name IN ITEMS cron quickstart stream)
+  redlock_example_test(examples.${name} check_${name}.sh $<TARGET_FILE:example_${name}>)
+endforeach()
+redlock_example_test(examples.run check_run.sh $<TARGET_FILE:example_quickstart> $<TARGET_FILE:example_cron>)
+redlock_example_test(examples.build check_build.sh "${CMAKE_CXX_COMPILER}")
+
+set(loops "")
+foreach(name IN ITEMS example_epoll example_libuv example_accounts)
+  if(TARGET ${name})
+    list(APPEND loops $<TARGET_FILE:${name}>)
+  endif()
+endforeach()
+redlock_example_test(examples.loops check_loops.sh ${loops})
+
+if(TARGET example_metrics)
+  redlock_example_test(examples.metrics check_metrics.py $<TARGET_FILE:example_metrics>)
+endif()

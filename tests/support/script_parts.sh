@@ -1,0 +1,53 @@
+# shellcheck shell=bash
+# SPDX-License-Identifier: Apache-2.0
+# Helpers that the tests in shell source. All files go into $directory, which is removed on exit.
+
+directory=$(mktemp -d /tmp/redlock.XXXXXX)
+pids=()
+server_options=() # for start_servers
+clean_up() {
+    exec 2>/dev/null # silences the shell's report of each killed process
+    [[ ${#pids[@]} -eq 0 ]] || kill -KILL "${pids[@]}" || true
+    wait
+    rm -rf -- "$directory"
+}
+trap clean_up EXIT
+
+fail() {
+    printf 'FAILED: %s\n' "$*" >&2
+    cat -- "$directory"/*.log >&2
+    exit 1
+}
+
+# await <failure> <command>...: waits until the command succeeds, or fails with that text.
+await() {
+    local what=$1 tries
+    shift
+    for ((tries = 0; tries < 400; ++tries)); do
+        if "$@" 2>/dev/null; then return; fi
+        sleep 0.05
+    done
+    fail "$what"
+}
+
+# start_servers <name>...: each listens on $directory/<name>.sock. $REDIS_SERVER overrides the binary.
+start_servers() {
+    local server node
+    server=${REDIS_SERVER:-$(command -v redis-server || command -v valkey-server)}
+    for node in "$@"; do
+        "$server" --port 0 --unixsocket "$directory/$node.sock" --save '' --dir "$directory" "${server_options[@]}" \
+            >"$directory/$node.log" 2>&1 &
+        pids+=("$!")
+    done
+    for node in "$@"; do await 'a server did not start' test -S "$directory/$node.sock"; done
+}
+
+# uris_of <name>...: prints the servers as a list of nodes.
+uris_of() {
+    local node uris=
+    for node in "$@"; do uris+=,unix://$directory/$node.sock; done
+    printf '%s\n' "${uris#,}"
+}
+
+# query <name> <word>...: runs a command on that server.
+query() { "$(command -v redis-cli || command -v valkey-cli)" -s "$directory/$1.sock" "${@:2}"; }
