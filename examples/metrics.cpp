@@ -21,7 +21,7 @@
 #include <redlock/prometheus.hpp>
 #include <redlock/redlock.hpp>
 
-#include "cron/stop_on_signals.hpp"
+#include "support/stop_on_signals.hpp"
 
 using namespace std::chrono_literals;
 
@@ -46,7 +46,7 @@ void work(redlock::Redlock& locks, const std::stop_token& stop) {
 int main(int argc, char** argv) {
     if (argc != 2 && argc != 3) return std::cerr << "usage: metrics URI,URI,... [ADDRESS]\n", 2;
     try {
-        const cron::StopOnSignals signals;
+        const example::StopOnSignals signals;
         const std::string address = argc == 3 ? argv[2] : "127.0.0.1:9469";
         const auto registry = std::make_shared<prometheus::Registry>();
         prometheus::Exposer exposer{address};

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // The fence for data in PostgreSQL, as statements for any client. Users include <redlock/fencing.hpp>.
+// Each statement ends with a NUL, so you can pass its data() to libpq.
 #pragma once
 
 #include <string_view>

@@ -196,7 +196,8 @@ class BasicRedlock {
     /// Runs the I/O and resumes coroutines whose calls have finished, until a stop is requested or the
     /// Redlock is destroyed. Several threads may call it at once. Coroutines need one of run(), run_for(),
     /// poll(), sync_wait() or Options::io_thread. Otherwise they resume only if they have an executor and a
-    /// blocking call runs the I/O; their locks expire, and lost() still fires on time.
+    /// blocking call runs the I/O; their locks expire unless they are renewed, and lost() still fires on
+    /// time.
     void run(const std::stop_token& stop);
     /// Like run(), but returns after `time` at the latest. Accepts any duration, including `forever`.
     void run_for(detail::AnyDuration time);

@@ -107,6 +107,7 @@ class Node {
 
     /// Moves its clock, by at most a year each time. A jump forwards expires keys early. It costs no lock
     /// that is taken afterwards. For that it blocks for up to a second, if a client has just used the node.
+    /// After a jump on a majority, extend() of an older lock fails with errc::unknown, as on real nodes.
     void jump_clock(std::chrono::milliseconds by) {
         constexpr std::chrono::milliseconds year = std::chrono::hours{24 * 365};
         if (by > year || by < -year)
@@ -200,7 +201,8 @@ class Nodes {
         return static_cast<std::uint64_t>(first);
     }
 
-    /// Frees the resources or all permits on all nodes, whoever holds them, and notifies their waiters.
+    /// Frees the resources or all permits on all nodes, whoever holds them, and notifies their waiters. A
+    /// waiter behind a holder in the same Redlock keeps waiting for that holder.
     void release(const Resources& resources) {
         for (const std::string& key : detail::keys_of(resources)) {
             for (Node& node : nodes_) node.server().use([&](Server& server) { server.model().release(key); });
