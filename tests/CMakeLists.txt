@@ -191,7 +191,7 @@ if(TARGET redlock_integration_tests)
 endif()
 
 # These are tests, so they are built even without the other examples.
-add_subdirectory("${PROJECT_SOURCE_DIR}/examples/testing" examples)
+add_subdirectory("${PROJECT_SOURCE_DIR}/examples/testing" testing_examples)
 
 add_subdirectory(sim)
 add_subdirectory(fuzz)
