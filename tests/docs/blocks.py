@@ -13,7 +13,7 @@ A comment on the line before a block changes how the block is compiled:
   <!-- examples/... -->                      skips the block; another test compares it with the example
 """
 
-import collections
+import functools
 import pathlib
 import re
 import subprocess
@@ -60,36 +60,38 @@ def blocks():
                 yield path.relative_to(ROOT).as_posix(), line, marker, found["code"]
 
 
-def sources():
-    """Yields the places and the text of each source file. Blocks with the same headers share one, because parsing those takes longest."""
-    groups = collections.defaultdict(dict)
-    for path, line, marker, code in blocks():
-        if is_program(code):
-            yield [f"{path}:{line}"], f"#line {line} \"{path}\"\n{code}"
-        else:
-            own, definition = unit(path, line, marker, code)
-            own = tuple(name for name in own if name[name.index("<") + 1:-1] not in HEADERS)
-            groups[own][f"{path}:{line}"] = definition
-    for own, definitions in groups.items():
-        yield list(definitions), "\n".join([*(f"#include <{name}>" for name in HEADERS), *own, *definitions.values()])
+def compile_text(compiler, text, *options):
+    return subprocess.run([*compiler, *options, "-x", "c++", "-"], input=text, capture_output=True, encoding="utf-8", check=False)
+
+
+@functools.cache
+def missing_header(compiler, includes):
+    """Returns the header of another library that these lines need and that is not installed, if any."""
+    errors = compile_text(compiler, "\n".join(includes), "-M").stderr
+    found = re.search(r"fatal error: '?((?!redlock/)[^' :]*)'?(: No such file| file not found)", errors)
+    return found and found[1]
 
 
 def main():
-    compiler = [*sys.argv[1:], "-std=c++20", f"-I{ROOT}/include", "-DREDLOCK_COMPILED", "-fsyntax-only", "-x", "c++", "-",
+    compiler = (*sys.argv[1:], "-std=c++20", f"-I{ROOT}/include", "-DREDLOCK_COMPILED",
                 # Asio does not detect that clang++ 14 supports coroutines.
-                "-DASIO_HAS_CO_AWAIT=1", "-DASIO_HAS_STD_COROUTINE=1"]
-    count, has_failed = 0, False
-    for places, source in sources():
-        result = subprocess.run(compiler, input=source, capture_output=True, encoding="utf-8", check=False)
-        if missing := re.search(r"fatal error: '?((?!redlock/)[^' :]*)'?(: No such file| file not found)", result.stderr):
-            print(f"{', '.join(places)}: skipped, because {missing[1]} is not installed")
-            continue
-        count += len(places)
-        if result.returncode:
-            has_failed = True
-            print("\n".join([text for text in result.stderr.splitlines() if "error" in text][:20]))
-    print(f"{count} code blocks checked")
-    sys.exit(1 if has_failed or not count else 0)
+                "-DASIO_HAS_CO_AWAIT=1", "-DASIO_HAS_STD_COROUTINE=1")
+    # All blocks but whole programs share one source file, because parsing the headers takes longer than any block.
+    includes, definitions, programs = [f"#include <{name}>" for name in HEADERS], [], []
+    for path, line, marker, code in blocks():
+        own, definition = unit(path, line, marker, code)
+        if missing := own and missing_header(compiler, own):
+            print(f"{path}:{line}: skipped, because {missing} is not installed")
+        elif is_program(code):
+            programs.append(f"#line {line} \"{path}\"\n{code}")
+        else:
+            includes += own
+            definitions.append(definition)
+    results = [compile_text(compiler, text, "-fsyntax-only") for text in ["\n".join(includes + definitions), *programs]]
+    for result in results:
+        print(*[text for text in result.stderr.splitlines() if "error" in text][:20], sep="\n")
+    print(f"{len(definitions) + len(programs)} code blocks checked")
+    sys.exit(1 if not definitions or any(result.returncode for result in results) else 0)
 
 
 if __name__ == "__main__":
