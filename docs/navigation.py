@@ -20,6 +20,9 @@ def groups() -> dict[str, list[pathlib.Path]]:
 
 
 def main() -> None:
+    # Doxygen lists the functions and enumerations of a namespace only if that has a comment.
+    for namespace in ("redlock", "redlock::hiredis", "redlock::testing", "redlock::asio"):
+        print(f"/** @namespace {namespace}\n@brief Functions, types and constants. */")
     for number, (title, pages) in enumerate(groups().items()):
         items = "".join(f"- @subpage {name_of(page, 'top')}\n" for page in pages)
         print(f"/** @page part_{number} {title}\n\n{items}*/")

@@ -4,7 +4,7 @@
 
 In a header, declarations with no empty line between them share the comment above the first. Boilerplate members (moving,
 assigning, comparing) are hidden. In a document, headings get the anchors that links use, and links to files outside the site
-become plain text. Line numbers are preserved.
+become their path. Line numbers are preserved.
 """
 
 import pathlib
@@ -72,6 +72,13 @@ def name_of(path: pathlib.Path, place: str) -> str:
     return re.sub(r"\W", "_", path.relative_to(ROOT).as_posix()) + "_" + place
 
 
+def code_span(code: str) -> str:
+    """Doxygen drops a percent sign or leading colons in backticks, and ends single backticks at an apostrophe."""
+    if "%" in code or code.startswith("::"):
+        return "<code>" + re.sub(r"%|--|^::|[\\@<>&#$]", r"\\\g<0>", code) + "</code>"
+    return f"``{code}``" if "'" in code else f"`{code}`"
+
+
 def read_document(path, text):
     def link(found):
         words, target = found[1], found[2]
@@ -80,9 +87,10 @@ def read_document(path, text):
         file, _, place = target.partition("#")
         other = (path.parent / file).resolve() if file else path
         if other.suffix != ".md":
-            return words[1:-1]
+            name = other.relative_to(ROOT).as_posix()
+            return words[1:-1] if name in words else f"{words[1:-1]} (`{name}`)"
         name = name_of(other, place or "top")
-        return f"{words}(@ref {name if name != FIRST_PAGE else 'index'})"
+        return f"{words.replace('`', '')}(@ref {name if name != FIRST_PAGE else 'index'})"
 
     lines, is_code, names = [], False, []
     for line in text.splitlines(keepends=True):
@@ -91,9 +99,8 @@ def read_document(path, text):
             # Outside code, escape anything that Doxygen would read as a command.
             parts = line.split("`")
             parts[::2] = [re.sub(r"[\\@](?=\w)", r"\\\g<0>", part) for part in parts[::2]]
-            # Doxygen ends a single-backtick span at an apostrophe, so double the backticks.
             if len(parts) % 2 == 1:
-                parts[1::2] = [f"``{part}``" if "'" in part else f"`{part}`" for part in parts[1::2]]
+                parts[1::2] = map(code_span, parts[1::2])
                 line = "".join(parts)
             else:
                 line = "`".join(parts)
@@ -103,7 +110,7 @@ def read_document(path, text):
                 names.append(name)
                 if names.count(name) > 1:  # number duplicates, as GitHub does
                     name += f"_{names.count(name) - 1}"
-                line = f"{heading[1]} {heading[2]} {{#{name if name != FIRST_PAGE else 'mainpage'}}}\n"
+                line = f"{heading[1]} {heading[2].replace('`', '')} {{#{name if name != FIRST_PAGE else 'mainpage'}}}\n"
         lines.append(line)
     return lines
 

@@ -420,6 +420,7 @@ class BasicRedlock {
 
 // NOLINTEND(readability-identifier-naming)
 
+/// The standard instantiation, as for redlock::Redlock.
 using Redlock = BasicRedlock<>;
 }  // namespace on_boost, or on_standalone
 }}}  // namespace redlock::asio

@@ -103,6 +103,7 @@ struct CheckReport {
     [[nodiscard]] explicit operator bool() const noexcept { return is_fit(); }
 };
 
+/// Returns the enumerator's name.
 [[nodiscard]] constexpr std::string_view to_string(Severity severity) noexcept {
     switch (severity) {
         case Severity::note: return "note";
@@ -156,6 +157,7 @@ struct CheckReport {
 /// tokens.
 [[nodiscard]] std::string to_string(const CheckReport& report);
 
+/// Writes the text of to_string().
 /// Formats the report as a one-line UTF-8 JSON object with the keys "fit", "worst", "nodes" and "findings".
 /// Times are in microseconds, and unknown values are null.
 [[nodiscard]] std::string to_json(const CheckReport& report);

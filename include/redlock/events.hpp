@@ -64,6 +64,7 @@ struct AcquiredEvent : ResourceEvent {
     std::uint64_t fencing_token = 0;  ///< of the first resource; 0 if fencing is off
 };
 
+/// Returns the enumerator's name.
 [[nodiscard]] constexpr std::string_view to_string(AcquiredEvent::Way way) noexcept {
     switch (way) {
         case AcquiredEvent::Way::granted: return "granted";

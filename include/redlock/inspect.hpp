@@ -48,6 +48,7 @@ struct Inspection {
     std::size_t readers = 0;
 };
 
+/// Returns the enumerator's name.
 [[nodiscard]] constexpr std::string_view to_string(Inspection::State state) noexcept {
     switch (state) {
         case Inspection::State::available: return "available";

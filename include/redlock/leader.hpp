@@ -171,6 +171,7 @@ class BasicLeaderElection {
     std::atomic<pid_t> process_{0};          ///< the process that working_ belongs to
 };
 
+/// The election for a Redlock.
 using LeaderElection = BasicLeaderElection<hiredis::Transport, LeaseClock>;
 
 }}  // namespace redlock

@@ -37,6 +37,7 @@ struct NodeStatus {
     std::optional<std::uint16_t> slot{};      ///< the tag's slot, for a connected cluster URI
 };
 
+/// Returns the enumerator's name.
 [[nodiscard]] constexpr std::string_view to_string(NodeStatus::State state) noexcept {
     switch (state) {
         case NodeStatus::State::up: return "up";
@@ -47,6 +48,7 @@ struct NodeStatus {
     return "unspecified";
 }
 
+/// Returns the enumerator's name.
 [[nodiscard]] constexpr std::string_view to_string(NodeStatus::Role role) noexcept {
     switch (role) {
         case NodeStatus::Role::unknown: return "unknown";

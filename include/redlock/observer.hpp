@@ -20,6 +20,7 @@ enum class Level : std::uint8_t {
     error,    ///< a lock was lost, too few nodes were available, or two lists allow two holders
 };
 
+/// Returns the enumerator's name.
 [[nodiscard]] constexpr std::string_view to_string(Level level) noexcept {
     switch (level) {
         case Level::debug: return "debug";

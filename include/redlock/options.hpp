@@ -77,6 +77,7 @@ struct Credentials {
     std::string password{};  ///< empty: do not log in; `user` must then be empty too
 };
 
+/// The type of Options::credentials.
 using CredentialsFunction = std::function<Credentials(const Endpoint& node)>;
 
 /// Sets the delay between attempts: exponential backoff with full jitter, so that contenders spread out. The

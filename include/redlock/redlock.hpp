@@ -223,6 +223,7 @@ class BasicRedlock {
     std::shared_ptr<detail::RedlockImpl<Transport, Clock>> impl_;
 };
 
+/// Deduces the type from a custom transport.
 template <class Transport>
 BasicRedlock(std::unique_ptr<Transport>, const Options& = {}) -> BasicRedlock<Transport, LeaseClock>;
 

@@ -57,6 +57,7 @@ enum class Vote : std::uint8_t {
     return "unspecified";
 }
 
+/// Returns the enumerator's name.
 [[nodiscard]] constexpr std::string_view to_string(Vote vote) noexcept {
     switch (vote) {
         case Vote::pending: return "pending";
@@ -86,6 +87,7 @@ class ErrorCategory final : public std::error_category {
 /// Returns the category of every redlock::errc. Thread-safe.
 [[nodiscard]] const std::error_category& error_category() noexcept;
 
+/// Lets an errc convert to a std::error_code.
 [[nodiscard]] inline std::error_code make_error_code(errc code) noexcept {
     return {static_cast<int>(code), error_category()};
 }
