@@ -43,5 +43,5 @@ int main(int argc, char** argv) try {
     example::Redis cache{redlock::Endpoint{argv[2]}};
     std::cout << cached(locks, cache, "example/cache") + '\n';
 } catch (const std::exception& error) {
-    return std::cerr << error.what() << '\n', 1;
+    return std::cerr << std::string{error.what()} + '\n', 1;
 }

@@ -6,11 +6,14 @@
 
 #include <exception>
 #include <iostream>
+#include <memory>
 #include <stop_token>
 #include <string>
+#include <string_view>
 
 #include <redlock/inspect.hpp>
 #include <redlock/leader.hpp>
+#include <redlock/observer.hpp>
 
 #include "support/pause.hpp"
 #include "support/stop_on_signals.hpp"
@@ -19,9 +22,15 @@ using namespace std::chrono_literals;
 
 namespace {
 
+std::shared_ptr<redlock::Observer> warnings() {
+    const auto print = [](redlock::Level, std::string_view text) { std::cerr << std::string{text} + '\n'; };
+    return redlock::log_to(print, redlock::Level::warning);
+}
+
 // [lead]
 void stand_by(const std::string& nodes, const std::string& address, const std::stop_token& stop) {
-    redlock::Redlock locks{nodes, {.owner = address}};  // every client can read the holder's owner
+    // Every client can read the holder's owner.
+    redlock::Redlock locks{nodes, {.owner = address, .observer = warnings()}};
     const auto lead = [&](const redlock::Lock& lock, const std::stop_token& lost) {
         std::cout << address << " leads, fencing token " << lock.fencing_token() << std::endl;
         while (!lost.stop_requested()) example::pause(1s, lost);  // serve requests here
@@ -33,7 +42,7 @@ void stand_by(const std::string& nodes, const std::string& address, const std::s
 
 // [follow]
 void follow(const std::string& nodes, const std::stop_token& stop) {
-    redlock::Redlock locks{nodes};
+    redlock::Redlock locks{nodes, {.observer = warnings()}};
     for (std::string address; !stop.stop_requested(); example::pause(250ms, stop)) {
         const redlock::Inspection seen = locks.inspect("example/leader").value();
         // If no quorum agrees, keep the last address.
@@ -47,9 +56,10 @@ void follow(const std::string& nodes, const std::stop_token& stop) {
 }  // namespace
 
 int main(int argc, char** argv) try {
-    if (argc != 3) return std::cerr << "usage: leader URI,URI,... ADDRESS|--follow\n", 2;
+    const std::string role = argc == 3 ? argv[2] : "";
+    if (role.empty() || (role.starts_with('-') && role != "--follow"))
+        return std::cerr << "usage: leader URI,URI,... ADDRESS|--follow\n", 2;
     const example::StopOnSignals signals;
-    const std::string role = argv[2];
     role == "--follow" ? follow(argv[1], signals.token()) : stand_by(argv[1], role, signals.token());
 } catch (const std::exception& error) {
     return std::cerr << error.what() << '\n', 1;

@@ -7,7 +7,8 @@
 #   examples/run.sh cron                a periodic job that one of three instances runs
 #   examples/run.sh leader              a leader with two standbys, and a client that follows its address
 #   examples/run.sh cache               four processes miss a cached value, and one computes it
-#   examples/run.sh prefix              locks as an ACL user that is limited to a prefix
+#   examples/run.sh prefix              locks as an ACL user that is limited to a prefix. With --nodes, first create
+#                                       the user of examples/prefix.acl, and put app:secret@ into the URIs
 #   examples/run.sh fencing             a holder that wakes up too late, with and without a fence
 #   examples/run.sh stream              holders append to a Redis Stream, and a reader drops the late entry
 #
@@ -69,7 +70,7 @@ while [[ $# -gt 0 ]]; do
     --nodes | --data-node | --node-timeout | --postgres)
         [[ -n ${2:-} ]] || fail_usage "$1 needs a value"
         case $1 in
-        --nodes) nodes=$2 ;;
+        --nodes) nodes=${2#"${2%%[! ]*}"} ;; # strips leading spaces
         --data-node) data_node=$2 ;;
         --node-timeout) node_timeout=$2 ;;
         --postgres) postgres=$2 ;;

@@ -157,11 +157,11 @@ struct CheckReport {
 /// tokens.
 [[nodiscard]] std::string to_string(const CheckReport& report);
 
-/// Writes the text of to_string().
 /// Formats the report as a one-line UTF-8 JSON object with the keys "fit", "worst", "nodes" and "findings".
 /// Times are in microseconds, and unknown values are null.
 [[nodiscard]] std::string to_json(const CheckReport& report);
 
+/// Writes the text of to_string().
 template <class Traits>
 std::basic_ostream<char, Traits>& operator<<(std::basic_ostream<char, Traits>& out,
                                              const CheckReport& report) {
