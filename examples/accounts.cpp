@@ -37,14 +37,12 @@ using namespace std::chrono_literals;
 /// Stands in for the database that the instances share.
 std::map<std::string, long> balances;
 
-// [book]
 asio::awaitable<std::string> book(redlock::asio::Redlock& locks, std::string account, long amount) {
     auto lock = co_await locks.async_lock("account/" + account, {.ttl = 10s, .wait = 5s}, use_awaitable);
     if (!lock) co_return "busy: " + lock.error().message();
     balances[account] += amount;  // pass lock->fencing_token() if the database checks it
     co_return account + " has " + std::to_string(balances[account]);
 }
-// [book end]
 
 asio::awaitable<void> serve(redlock::asio::Redlock& locks, tcp::socket client) {
     std::string buffer;

@@ -25,12 +25,10 @@ namespace {
 
 using example::Redis;
 
-// [append]
 void append(Redis& redis, const std::string& stream, const std::string& resource, std::uint64_t token,
             const std::string& event) {
     redis.run("XADD %s * resource %s token %s event %s", stream, resource, std::to_string(token), event);
 }
-// [append end]
 
 struct Entry {
     std::string id;

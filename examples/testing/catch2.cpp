@@ -12,7 +12,6 @@
 
 using namespace std::chrono_literals;
 
-// [test]
 TEST_CASE("billing leaves a locked order alone") {
     redlock::testing::Nodes nodes{3};
     redlock::Redlock locks{nodes.uris(), {.node_timeout = 1s}};
@@ -21,4 +20,3 @@ TEST_CASE("billing leaves a locked order alone") {
     CHECK_FALSE(bill(locks, "orders/42"));
     CHECK(bill(locks, "orders/43"));
 }
-// [test end]

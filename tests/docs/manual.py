@@ -83,8 +83,9 @@ def missing_names(texts):
         names = re.findall(pattern, declaration, re.MULTILINE)
         if not names:
             yield f"{header}: no names after '{start}'"
-        first_cells = " ".join(re.findall(r"^\|([^|]*)", texts["docs/reference/" + page], re.MULTILINE))
-        yield from (f"docs/reference/{page} lacks {name}" for name in names if not re.search(f"`{name}[`.]", first_cells))
+        path = "docs/reference/" + page
+        first_cells = " ".join(re.findall(r"^\|([^|]*)", texts[path], re.MULTILINE))
+        yield from (f"{path} lacks {name}" for name in names if not re.search(f"`{name}[`.]", first_cells))
 
 
 def missing_pages(texts):

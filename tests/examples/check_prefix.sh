@@ -15,5 +15,4 @@ grep -qx 'app:{orders/42}: locked' "$directory/prefix.log" || fail 'the name wit
 grep -q '^app:orders/42: unreachable: ' "$directory/prefix.log" || fail 'the name without a hash tag is locked'
 [[ $(query node EXISTS app:redlock-lists) == 1 ]] || fail 'the list of nodes is not announced under the prefix'
 denied=$(query node ACL LOG | sed -n '/^object$/{n;p}' | sort -u)
-[[ $denied == '{app:orders/42}:redlock-'* && $denied != *'app:{'* && $denied != *$'\n'[^{]* ]] ||
-    fail "the node has denied: $denied"
+[[ $denied == '{app:orders/42}:redlock-fence' ]] || fail "the node has denied: $denied"
