@@ -5,7 +5,12 @@
 import pathlib
 import re
 
-from reference import ROOT, name_of
+ROOT = pathlib.Path(__file__).resolve().parents[1]
+
+
+def name_of(path: pathlib.Path, place: str) -> str:
+    """Returns Doxygen's name for a heading of a document, or for its "top"."""
+    return re.sub(r"\W", "_", path.relative_to(ROOT).as_posix()) + "_" + place
 
 
 def groups() -> dict[str, list[pathlib.Path]]:

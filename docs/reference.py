@@ -11,8 +11,9 @@ import pathlib
 import re
 import sys
 
+from navigation import ROOT, name_of
+
 FIRST_PAGE = "README_md_top"
-ROOT = pathlib.Path(__file__).resolve().parents[1]
 
 SCOPE = re.compile(r"^\s*(template\s*<.*>\s*)?(inline\s+)?(class|struct|union|enum|namespace)\b")
 SPECIAL = re.compile(r"operator(=|==|<=>)\(|^\s*~?(\w+)\((const \2&|\2&&)|^\s*~\w+\(\)( noexcept)?( = default)?;|^\s*(friend|using T::)\b.*;")
@@ -66,10 +67,6 @@ def read(lines):
 def slug(heading):
     """Returns the anchor that GitHub gives a heading."""
     return re.sub(r"[^\w -]", "", heading.lower()).replace(" ", "-")
-
-
-def name_of(path: pathlib.Path, place: str) -> str:
-    return re.sub(r"\W", "_", path.relative_to(ROOT).as_posix()) + "_" + place
 
 
 def code_span(code: str) -> str:
