@@ -178,8 +178,7 @@ class NodeExamination {
               "a cluster keeps each key on only some of its servers, and fails over to replicas that may not "
               "have it",
               "use redis+cluster://HOSTS/TAG, with another cluster for each node (docs/operate/clusters.md); "
-              "or "
-              "cluster-enabled no");
+              "or cluster-enabled no");
     }
     void found_cluster_error(std::string_view error) {
         if (!facts_.is_cluster()) return found_cluster();
@@ -361,8 +360,7 @@ class NodeExamination {
               !is_lasting ? "wait until it is over"
               : facts_.info == Denial::none
                   ? "another service (docs/operate/managed.md); with restart_quarantine = 0 it would vote, "
-                    "and might "
-                    "grant a forgotten lock to a second client"
+                    "and might grant a forgotten lock to a second client"
                   : "permit INFO, which is retried every few seconds; without restart_quarantine it "
                     "would vote, and might grant a forgotten lock to a second client");
     }
