@@ -91,7 +91,7 @@ def missing_names(texts):
 def missing_pages(texts):
     for path, text in texts.items():
         if not path.endswith(".md") and not path.startswith(("tests/compat/release_", "tests/docs/manual_test")):
-            named = set(re.findall(r"\bdocs/[\w/-]+\.md", text))
+            named = set(re.findall(r"docs/[\w/-]+\.md", text))
             yield from (f"{path}: there is no {page}" for page in sorted(named - texts.keys()))
 
 

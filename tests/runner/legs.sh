@@ -70,14 +70,14 @@ leg_format() {
         return 0
     fi
     find include tests bench examples tools packaging \( -name '*.hpp' -o -name '*.cpp' \) -print0 |
-        xargs -0 -r clang-format --dry-run -Werror && return
+        xargs -0 -r -n 60 -P "$jobs" clang-format --dry-run -Werror && return
     echo 'clang-format -i FILE fixes it'
     return 1
 }
 
 leg_shell() {
     { find bench docs examples tests tools \( -name '*.sh' -o -name '*.bash' \) -print0 && printf '.ci/run\0'; } |
-        xargs -0 shellcheck
+        xargs -0 -n 8 -P "$jobs" shellcheck --external-sources
 }
 
 # mypy skips these files, which are not fully typed.
