@@ -207,7 +207,7 @@ TEST_F(ModelAgainstRedis, gives_the_same_replies) {
     RequestSource source{7};
     compare(source, client_, 5000);
     // On a busy machine more keys expire before they are released.
-    for (int i = 0; i < 50 && notice_count_ <= 20; ++i) compare(source, client_, 1000);
+    for (int i = 0; i < 250 && notice_count_ <= 20; ++i) compare(source, client_, 1000);
     EXPECT_GT(notice_count_, 20U);
     EXPECT_GT(source.foreign_count(), 200U);
 }
@@ -215,7 +215,7 @@ TEST_F(ModelAgainstRedis, gives_the_same_replies) {
 TEST_F(ModelAgainstRedis, agrees_on_readers_and_permits) {
     RequestSource source{11, /*has_readers=*/true};
     compare(source, client_, 15'000);
-    for (int i = 0; i < 50 && notice_count_ <= 100; ++i) compare(source, client_, 1000);
+    for (int i = 0; i < 250 && notice_count_ <= 100; ++i) compare(source, client_, 1000);
     EXPECT_GT(notice_count_, 100U);
 }
 
