@@ -10,7 +10,6 @@
 #include <concepts>
 #include <cstddef>
 #include <cstdint>
-#include <type_traits>
 
 #include "redlock/version.hpp"
 
@@ -19,7 +18,8 @@ namespace redlock { inline namespace v0_3 {
 /// The requirements on a lease clock. `later - earlier` is the elapsed time, rounded up if the clock is
 /// unsure, and negative if `later` is in fact earlier. So `now - end >= 0` means that `end` may have passed:
 /// use it for things that must stop in time. `end - now <= 0` means that it has certainly passed: use it for
-/// things that must not start early.
+/// things that must not start early. Unless `time_point` is LeaseClock's, the library measures each point
+/// once, against `time_point{}`.
 template <class C>
 concept Clock = std::copyable<C> &&
     requires(const C& clock, typename C::time_point t, std::chrono::nanoseconds d) {
@@ -132,100 +132,6 @@ struct AnyDuration {
 
     std::chrono::nanoseconds value{0};
 };
-
-/// True if the clock advances by itself. With any other clock, only the transport knows how to wait.
-template <class C>
-inline constexpr bool is_real_time = std::derived_from<C, LeaseClock>;
-
-/// The number of readings in a time point. A point has passed once any of its readings has.
-template <class TimePoint>
-inline constexpr std::size_t reading_count = 1;
-template <class TimePoint>
-requires requires { TimePoint::reading_count; }
-inline constexpr std::size_t reading_count<TimePoint> = TimePoint::reading_count;
-
-/// A time point with several readings, as the library uses it. It has no `<`, so std::min and std::max do not
-/// compile either: they would pick one point by one reading, and lose the other (R27). Use the functions
-/// below.
-template <class Point>
-class Moment {
-   public:
-    static constexpr std::size_t reading_count = Point::reading_count;
-
-    constexpr Moment() = default;
-    // NOLINTNEXTLINE(google-explicit-constructor): whatever a clock returns is a moment
-    constexpr Moment(Point point) noexcept : point_{point} {}
-
-    [[nodiscard]] constexpr auto reading(std::size_t i) const noexcept { return point_.reading(i); }
-
-    /// Returns the clock's own type, for users.
-    friend constexpr Point clock_point(Moment moment) noexcept { return moment.point_; }
-
-    friend constexpr Moment earlier(Moment a, Moment b) noexcept { return earlier(a.point_, b.point_); }
-    friend constexpr std::chrono::nanoseconds operator-(Moment a, Moment b) { return a.point_ - b.point_; }
-    friend constexpr Moment operator+(Moment a, std::chrono::nanoseconds d) { return a.point_ + d; }
-    friend constexpr bool operator==(Moment a, Moment b) { return a.point_ == b.point_; }
-
-   private:
-    Point point_{};
-};
-
-template <class TimePoint>
-[[nodiscard]] constexpr TimePoint clock_point(TimePoint point) noexcept {
-    return point;
-}
-
-/// The type in which the library keeps the time points of a clock.
-template <class C, class Point = typename C::time_point>
-using TimePointOf = std::conditional_t<reading_count<Point> == 1, Point, Moment<Point>>;
-
-template <class TimePoint>
-[[nodiscard]] constexpr bool is_before(const TimePoint& a, const TimePoint& b, std::size_t reading) noexcept {
-    if constexpr (reading_count<TimePoint> == 1) {
-        return a < b;
-    } else {
-        return a.reading(reading) < b.reading(reading);
-    }
-}
-
-/// Returns true if `deadline` may have come. Use this and time_until() for deadlines: with several readings a
-/// subtraction rounds up, so `deadline - now` would notice the end too late.
-template <class TimePoint>
-[[nodiscard]] constexpr bool has_passed(const TimePoint& deadline,
-                                        const std::type_identity_t<TimePoint>& now) {
-    return (now - deadline).count() >= 0;
-}
-
-/// Returns true if `a` is no later than `b` by any reading. Use it for things that must not start early.
-template <class TimePoint>
-[[nodiscard]] constexpr bool is_no_later(const TimePoint& a, const std::type_identity_t<TimePoint>& b) {
-    return (a - b).count() <= 0;
-}
-
-/// Returns the time that is certainly left until `deadline`. It is negative once the deadline has passed.
-template <class TimePoint>
-[[nodiscard]] constexpr std::chrono::nanoseconds time_until(const TimePoint& deadline,
-                                                            const std::type_identity_t<TimePoint>& now) {
-    return -(now - deadline);
-}
-
-/// Returns the point that has passed as soon as `a` or `b` has.
-template <class TimePoint>
-[[nodiscard]] constexpr TimePoint first_of(const TimePoint& a,
-                                           const std::type_identity_t<TimePoint>& b) noexcept {
-    if constexpr (reading_count<TimePoint> == 1) {
-        return b < a ? b : a;
-    } else {
-        return earlier(a, b);
-    }
-}
-
-/// Returns a point that is no earlier than `a` or `b` by any reading.
-template <class TimePoint>
-[[nodiscard]] constexpr TimePoint last_of(const TimePoint& a, const std::type_identity_t<TimePoint>& b) {
-    if (is_no_later(b, a)) return a;
-    return is_no_later(a, b) ? b : b + std::chrono::nanoseconds{a - b};
-}
 
 }  // namespace detail
 

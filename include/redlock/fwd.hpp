@@ -64,7 +64,6 @@ using Lock = BasicLock<hiredis::Transport, LeaseClock>;
 namespace detail {
 template <class Transport, class Clock>
 class RedlockImpl;
-template <class TimePoint>
 class Lease;
 }  // namespace detail
 

@@ -52,7 +52,6 @@ inline constexpr bool is_held_by_scope<BasicLock<Transport, Clock>> = true;
 template <class Transport, class Clock>
 class BasicLock {
     using ImplPtr = std::shared_ptr<detail::RedlockImpl<Transport, Clock>>;
-    using LeasePtr = detail::Ref<detail::Lease<detail::TimePointOf<Clock>>>;
 
    public:
     /// A time point on the lease clock.
@@ -60,7 +59,7 @@ class BasicLock {
 
     /// Creates a Lock that owns nothing. The two-argument constructor is internal.
     BasicLock() noexcept;
-    BasicLock(ImplPtr impl, LeasePtr lease) noexcept;
+    BasicLock(ImplPtr impl, detail::Ref<detail::Lease> lease) noexcept;
     BasicLock(BasicLock&&) noexcept;
     BasicLock& operator=(BasicLock&& other) noexcept;
     BasicLock(const BasicLock&) = delete;
@@ -178,7 +177,7 @@ class BasicLock {
                                                        const BasicRedlock<Transport, Clock>&) noexcept;
 
     ImplPtr impl_;
-    LeasePtr lease_;
+    detail::Ref<detail::Lease> lease_;
 };
 
 }}  // namespace redlock

@@ -20,7 +20,7 @@ namespace core = redlock::detail;
 
 using Engine = core::Engine<hiredis::Transport, LeaseClock>;
 using Algorithm = core::Algorithm<Engine>;
-using LeasePtr = Algorithm::LeasePtr;
+using LeasePtr = core::LeasePtr;
 
 // Starts any number of tasks, and drives until all have ended.
 template <class T>
@@ -68,7 +68,7 @@ class Flight : public testing::Test {
     // Acquires `count` resources at once. Sets `bytes_each` to the heap memory that each used meanwhile.
     std::vector<LeasePtr> acquire(std::size_t count, std::size_t& bytes_each) {
         Flock<Result<LeasePtr>> flock{engine};
-        Algorithm::Timing timing{engine.now() + 60s, engine.now()};
+        core::AttemptTiming timing{engine.now() + 60s, engine.now()};
         const auto before = heap_in_use();
         for (std::size_t i = 0; i < count; ++i) {
             auto claim = core::make_ref<core::Claim>();
@@ -97,7 +97,7 @@ class Flight : public testing::Test {
     }
 
     Cluster cluster{5};
-    core::Upcalls<Engine::TimePoint> upcalls;
+    core::Upcalls upcalls;
     Engine engine{std::make_unique<hiredis::Transport>(Endpoints{cluster.uris()}.list(), generous()),
                   {},
                   generous(),
@@ -145,7 +145,7 @@ TEST_F(Flight, rounds_that_a_hung_node_has_not_answered_do_not_delay_others) {
 // An attempt, and then what a waiter does after a split vote: it chooses the arbiter, and connects.
 Task<Result<LeasePtr>> attempt_and_look(Engine& engine, Algorithm& algorithm,
                                         core::Ref<const core::Claim> claim) {
-    Algorithm::Timing timing{engine.now() + 60s, engine.now()};
+    core::AttemptTiming timing{engine.now() + 60s, engine.now()};
     auto result = co_await algorithm.acquire(claim, {60s}, timing, nullptr);
     static_cast<void>(engine.nodes().arbiter_for(claim->resources.front(), std::vector<bool>(engine.size())));
     co_return result;

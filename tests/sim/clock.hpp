@@ -4,11 +4,11 @@
 
 #include <algorithm>
 #include <chrono>
-#include <compare>
 #include <cstddef>
 #include <cstdint>
 
 #include "redlock/clock.hpp"
+#include "redlock/support/time_point.hpp"
 
 namespace redlock::sim {
 
@@ -43,33 +43,7 @@ struct Pace {
 /// is the larger of the two differences.
 class SimClock {
    public:
-    class time_point {
-       public:
-        static constexpr std::size_t reading_count = 2;
-
-        constexpr time_point() = default;
-        constexpr time_point(std::chrono::nanoseconds first, std::chrono::nanoseconds second) noexcept
-            : first_{first}, second_{second} {}
-
-        [[nodiscard]] constexpr std::chrono::nanoseconds reading(std::size_t i) const noexcept {
-            return i == 0 ? first_ : second_;
-        }
-
-        friend constexpr time_point earlier(time_point a, time_point b) noexcept {
-            return {std::min(a.first_, b.first_), std::min(a.second_, b.second_)};
-        }
-        friend constexpr std::chrono::nanoseconds operator-(time_point later, time_point earlier) noexcept {
-            return std::max(later.first_ - earlier.first_, later.second_ - earlier.second_);
-        }
-        friend constexpr time_point operator+(time_point point, std::chrono::nanoseconds d) noexcept {
-            return {point.first_ + d, point.second_ + d};
-        }
-        friend constexpr auto operator<=>(time_point, time_point) noexcept = default;
-
-       private:
-        std::chrono::nanoseconds first_{0};
-        std::chrono::nanoseconds second_{0};
-    };
+    using time_point = LeaseClock::time_point;
 
     /// The state of one client's clocks.
     struct Time {
@@ -87,7 +61,7 @@ class SimClock {
             return time_point{pace(0).at(time), pace(1).at(time)} + skipped;
         }
         /// Returns the first instant at which `point` has passed.
-        [[nodiscard]] Instant when(detail::Moment<time_point> point) const noexcept {
+        [[nodiscard]] Instant when(detail::TimePoint point) const noexcept {
             return std::min(pace(0).when(point.reading(0)), pace(1).when(point.reading(1)));
         }
     };
@@ -106,7 +80,7 @@ class SimClock {
 static_assert(Clock<SimClock>);
 
 using ClientTime = SimClock::Time;
-using SimTime = detail::TimePointOf<SimClock>;
+using SimTime = detail::TimePoint;
 
 /// A node's wall clock, which can be set.
 struct NodeTime {

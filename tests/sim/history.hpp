@@ -18,7 +18,7 @@
 
 namespace redlock::sim {
 
-using SimLease = detail::Lease<SimTime>;
+using SimLease = detail::Lease;
 using SimLeasePtr = detail::Ref<SimLease>;
 
 class History {

@@ -37,7 +37,7 @@ struct Watching {
     }
 
     Options options{};
-    detail::ClockWatch<Point> watch{};
+    detail::ClockWatch watch{};
 };
 
 TEST(ClockWatch, R35_a_change_larger_than_the_drift_is_a_jump) {

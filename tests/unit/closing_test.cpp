@@ -155,7 +155,7 @@ TEST(Closing, a_call_that_is_cancelled_from_two_sides_is_not_touched_after_its_e
         PlainEngine& engine;
     };
     World world{3};
-    detail::Upcalls<ManualClock::time_point> upcalls;
+    detail::Upcalls upcalls;
     PlainEngine engine{std::make_unique<ScriptedTransport>(world), world.clock, plain_options(), upcalls};
     Caller caller{engine};
     auto task = long_nap(engine, &caller);

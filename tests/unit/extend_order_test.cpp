@@ -35,7 +35,7 @@ struct Slow {
     }
 
     [[nodiscard]] std::size_t sent() const { return world.handed_to(0, "extend").size(); }
-    [[nodiscard]] Nanoseconds remaining() const { return lease->remaining(world.clock.now()); }
+    [[nodiscard]] Nanoseconds remaining() const { return lease->remaining(world.clock.point()); }
     void hang_all() {
         for (std::size_t i = 0; i < 3; ++i) world.hang(i);
     }
@@ -96,8 +96,9 @@ TEST(ExtendOrder, R1_a_waiter_counts_from_its_own_send) {
     ASSERT_TRUE(second->is_done);
     const auto sent = nodes.world.handed_to(0, "extend");
     ASSERT_EQ(sent.size(), 2U);
-    EXPECT_LE(nodes.lease->valid_until(), sent[1].at + lasting(30s));
-    EXPECT_GT(nodes.lease->valid_until(), sent[1].at + lasting(30s) - 2ms);
+    const auto validity = nodes.lease->valid_until() - detail::ClockOf<ManualClock>::from_own(sent[1].at);
+    EXPECT_LE(validity, lasting(30s));
+    EXPECT_GT(validity, lasting(30s) - 2ms);
 }
 
 // Regression test: extend(60s) must not succeed and leave only milliseconds.
@@ -257,14 +258,14 @@ TEST(ExtendOrder, R33_many_extensions_with_the_same_ttl_succeed_within_two_round
     for (int i = 0; i < 10'000; ++i) all.push_back(nodes.client.start_extend(nodes.lease, 20s));
     nodes.world.clock.advance(1ms);
     for (int i = 0; i < 10; ++i) all.push_back(nodes.client.start_extend(nodes.lease, 20s));
-    const auto last_asked = nodes.world.clock.now();
+    const auto last_asked = nodes.world.clock.point();
     nodes.client.pass(40ms);
     for (const Extending& one : all) {
         ASSERT_TRUE(one->is_done);
         ASSERT_TRUE(one->task.take());
     }
     EXPECT_LE(nodes.sent(), 2U);
-    EXPECT_GE(nodes.lease->valid_until(), last_asked + lasting(20s));
+    EXPECT_TRUE(detail::is_no_later(last_asked + lasting(20s), nodes.lease->valid_until()));
 }
 
 // The confirmation must be newer than the call, because the caller may want to know whether it still holds

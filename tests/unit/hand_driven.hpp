@@ -18,8 +18,8 @@ namespace redlock::test {
 class HandDriven final {
    public:
     using Locker = detail::Locker<ScriptedTransport, ManualClock>;
-    using LeasePtr = Locker::LeasePtr;
-    using TimePoint = ManualClock::time_point;
+    using LeasePtr = detail::LeasePtr;
+    using TimePoint = detail::TimePoint;
 
     // A call that is running; must not outlive the client.
     template <class T>

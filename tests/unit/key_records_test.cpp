@@ -17,10 +17,10 @@
 namespace redlock::test {
 namespace {
 
-using Keys = detail::KeyRecords<ManualClock::time_point>;
-using Link = detail::Link<ManualClock::time_point>;
+using Keys = detail::KeyRecords;
+using Link = detail::Link;
 
-ManualClock::time_point hour_and(Nanoseconds more) { return ManualClock::time_point{1h + more}; }
+detail::TimePoint hour_and(Nanoseconds more) { return detail::TimePoint{} + 1h + more; }
 
 TEST(KeyRecords, are_empty_before_anything_is_sent) {
     Keys keys{2};
@@ -96,8 +96,8 @@ TEST(KeyRecords, R34_a_confirmed_release_ends_the_record) {
 
 // One of this machine's clocks may be slewed to run fast while the node's clock is not.
 TEST(KeyRecords, R34_are_gone_when_the_ttl_is_over_by_both_clocks) {
-    detail::KeyRecords<LeaseClock::time_point> keys{1};
-    const detail::Link<LeaseClock::time_point> link{1, {100s, 50s}};
+    detail::KeyRecords keys{1};
+    const detail::Link link{1, {100s, 50s}};
     keys.on_sent(0, link, 10s);
     keys.on_answered(0, LeaseClock::time_point{110s, 60s});
     EXPECT_TRUE(keys.release_needed_until(0, link, {110s, 59s}));
@@ -107,14 +107,13 @@ TEST(KeyRecords, R34_are_gone_when_the_ttl_is_over_by_both_clocks) {
 
 // ---- pending releases -------------------------------------------------------------------------------------
 
-using Owed = detail::PendingReleases<ManualClock::time_point>;
+using Owed = detail::PendingReleases;
 
-detail::Ref<detail::Round<ManualClock::time_point>> release_of(detail::Ref<Keys> keys,
-                                                               std::size_t name_size = 4) {
+detail::Ref<detail::Round> release_of(detail::Ref<Keys> keys, std::size_t name_size = 4) {
     detail::Claim claim;
     claim.resources = {std::string(name_size, 'x')};
-    auto round = detail::make_ref<detail::Round<ManualClock::time_point>>(
-        detail::release_command(claim, Token::parse("t")), 1U, hour_and(0s), hour_and(0s));
+    auto round = detail::make_ref<detail::Round>(detail::release_command(claim, Token::parse("t")), 1U,
+                                                 hour_and(0s), hour_and(0s));
     round->keys = std::move(keys);
     return round;
 }
@@ -135,10 +134,10 @@ TEST(PendingReleases, R34_are_urgent_until_the_keys_are_gone_and_then_forgotten)
 
 TEST(PendingReleases, R34_are_urgent_until_the_keys_are_gone_by_both_clocks) {
     using Point = LeaseClock::time_point;
-    detail::PendingReleases<Point> owed;
-    const detail::Link<Point> link{1, {100s, 50s}};
+    detail::PendingReleases owed;
+    const detail::Link link{1, {100s, 50s}};
     const Point end{110s, 60s};
-    owed.add(detail::make_ref<detail::Round<Point>>(
+    owed.add(detail::make_ref<detail::Round>(
                  detail::release_command(detail::Claim{std::vector<std::string>{"x"}}, Token::parse("t")), 1U,
                  link.since, link.since),
              end);
@@ -169,10 +168,10 @@ TEST(PendingReleases, R20_a_release_that_is_always_refused_does_not_block_the_ot
     Owed owed;
     ManualClock clock;
     auto keys = detail::make_ref<Keys>(1U);
-    std::map<const void*, ManualClock::time_point> ends;
+    std::map<const void*, detail::TimePoint> ends;
     for (int i = 1; i <= 3; ++i) {
         const auto release = release_of(keys);
-        ends[release.get()] = clock.now() + i * 1h;
+        ends[release.get()] = clock.point() + i * 1h;
         owed.add(release, ends[release.get()]);
     }
     std::set<const void*> tried;
@@ -181,9 +180,9 @@ TEST(PendingReleases, R20_a_release_that_is_always_refused_does_not_block_the_ot
         const auto release = owed.pop_random();
         tried.insert(release.get());
         owed.add(release, ends[release.get()]);
-        owed.on_refused(clock, 1s);
+        owed.on_refused(detail::ClockOf{clock}, 1s);
         clock.advance(1s);
-        ASSERT_TRUE(owed.end_pause(clock.now()));
+        ASSERT_TRUE(owed.end_pause(clock.point()));
     }
     EXPECT_EQ(tried.size(), 3U);
 }

@@ -13,11 +13,11 @@ namespace {
 
 using detail::ExtensionStart;
 using detail::LeaseState;
-using Time = ManualClock::time_point;
-using Lease = detail::Lease<Time>;
-using Extension = detail::Extension<Time>;
+using Time = detail::TimePoint;
+using Lease = detail::Lease;
+using Extension = detail::Extension;
 
-Time at(Nanoseconds since_start) { return Time{1h + since_start}; }
+Time at(Nanoseconds since_start) { return Time{} + 1h + since_start; }
 
 // Returns the deadline that an extension sets. The drift is rounded up to the next nanosecond.
 Time new_end(Nanoseconds since_start) { return at(since_start - 1ns); }
@@ -40,7 +40,7 @@ Extension extension_by(std::chrono::milliseconds ttl, Nanoseconds since_start) {
 
 // Begins an extension as a queued caller whose turn has come.
 ExtensionStart begin_in_queue(Lease& lease, Extension& extension, Nanoseconds since_start) {
-    extension.in_queue = detail::make_ref<detail::Suspended<Time>>(extension.deadline);
+    extension.in_queue = detail::make_ref<detail::Suspended>(extension.deadline);
     lease.enqueue(extension.in_queue);
     EXPECT_EQ(lease.next_extension(), extension.in_queue);
     return begin(lease, extension, since_start);
@@ -115,8 +115,8 @@ TEST(Lease, R33_queued_extensions_run_in_order_and_expired_ones_are_skipped) {
     ASSERT_EQ(begin(*lease, first, 5s), ExtensionStart::begun);
     auto second = extension_by(30s, 5s);
     auto third = extension_by(40s, 5s);
-    second.in_queue = detail::make_ref<detail::Suspended<Time>>(second.deadline);
-    third.in_queue = detail::make_ref<detail::Suspended<Time>>(third.deadline);
+    second.in_queue = detail::make_ref<detail::Suspended>(second.deadline);
+    third.in_queue = detail::make_ref<detail::Suspended>(third.deadline);
     lease->enqueue(second.in_queue);
     lease->enqueue(third.in_queue);
     EXPECT_TRUE(lease->end_extension(first, true, at(5s)));
@@ -256,8 +256,7 @@ TEST(Lease, R33_a_renewal_is_skipped_unless_it_gains_time_on_both_clocks) {
     auto claim = detail::make_ref<detail::Claim>();
     claim->resources = {"name"};
     const Point acquired{1h, 1h};
-    detail::Lease<Point> lease{std::move(claim), Token::parse("token"), {}, nullptr,
-                               acquired,         acquired + 10s};
+    detail::Lease lease{std::move(claim), Token::parse("token"), {}, nullptr, acquired, acquired + 10s};
     lease.renewal = {10s, acquired + 12s};
     const Point even{1h + 1s, 1h + 1s};
     EXPECT_TRUE(lease.renewal_ttl(even, without_drift()));
@@ -268,13 +267,13 @@ TEST(Lease, R33_a_renewal_is_skipped_unless_it_gains_time_on_both_clocks) {
 // The slewed reading puts the new end before the old one, and the raw reading after it.
 TEST(Lease, R27_an_extension_without_an_answer_prolongs_no_reading_of_the_clock) {
     using Point = LeaseClock::time_point;
-    using Moment = detail::TimePointOf<LeaseClock>;
+    using Moment = detail::TimePoint;
     static_assert(!std::totally_ordered<Moment> && std::totally_ordered<Point>);
     const Point acquired{1h, 1h};
-    detail::Lease<Moment> lease{
+    detail::Lease lease{
         detail::make_ref<detail::Claim>(), Token::parse("token"), {}, nullptr, acquired, acquired + 10s};
     const Point slowed{1h + 4600ms, 1h + 5s};
-    detail::Extension<Moment> extension{5250ms, slowed, slowed + 1s};
+    detail::Extension extension{5250ms, slowed, slowed + 1s};
     ASSERT_EQ(lease.begin_extension(extension, slowed, without_drift()), ExtensionStart::begun);
     EXPECT_LE(lease.remaining(Point{1h + 9200ms, 1h + 10s}), 0ns);
 }

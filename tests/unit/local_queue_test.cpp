@@ -80,10 +80,10 @@ TEST(LocalQueue, R48_the_waiter_behind_one_that_joins_takes_its_turn) {
     const TimePoint now = locker.now();
     const LockOptions brief{.ttl = 10s};
     const LockOptions longer{.ttl = 1h};
-    const TimeBudget<TimePoint> budget{now, 1min, 50ms, 1s};
-    Waiter<TimePoint> leaving{claim, brief, budget, nullptr};
-    Waiter<TimePoint> joining{claim, brief, budget, nullptr};
-    Waiter<TimePoint> behind{claim, longer, budget, nullptr};
+    const TimeBudget budget{now, 1min, 50ms, 1s};
+    Waiter leaving{claim, brief, budget, nullptr};
+    Waiter joining{claim, brief, budget, nullptr};
+    Waiter behind{claim, longer, budget, nullptr};
     for (auto* waiter : {&leaving, &joining, &behind}) {
         locker.queues().join(*waiter);
         static_cast<void>(locker.queues().while_queued(*waiter));
@@ -91,9 +91,8 @@ TEST(LocalQueue, R48_the_waiter_behind_one_that_joins_takes_its_turn) {
     locker.queues().leave(leaving);
 
     // A call without a wait gets its lease before the new first waiter has run.
-    const auto lease =
-        make_ref<redlock::detail::Lease<TimePoint>>(claim, Token{}, Numbers{}, nullptr, now, now + 9s);
-    lease->reading = make_ref<Reading<TimePoint>>(now + 9s);
+    const auto lease = make_ref<redlock::detail::Lease>(claim, Token{}, Numbers{}, nullptr, now, now + 9s);
+    lease->reading = make_ref<Reading>(now + 9s);
     locker.queues().open_reading(lease);
     EXPECT_TRUE(joining.lease);
     EXPECT_FALSE(behind.lease);

@@ -279,15 +279,17 @@ TEST(Quarantine, R25_one_second_is_subtracted_from_the_uptime) {
 // not.
 TEST(Quarantine, R25_ends_only_when_both_clocks_have_passed_it) {
     struct Readings {
-        LeaseClock::time_point point;
-        [[nodiscard]] LeaseClock::time_point now() const { return point; }
+        using time_point = LeaseClock::time_point;
+        time_point point;
+        [[nodiscard]] time_point now() const { return point; }
+        [[nodiscard]] static std::int64_t wall_us() { return 0; }
     };
     const LeaseClock::time_point began{100s, 50s};
-    detail::Eligibility<LeaseClock::time_point> eligibility;
+    detail::Eligibility eligibility;
     eligibility.on_up({.run_id = "a server"}, 10s, began);
-    EXPECT_TRUE(eligibility.quarantine(Readings{{110s, 59s}}));
-    EXPECT_TRUE(eligibility.quarantine(Readings{{109s, 60s}}));
-    EXPECT_FALSE(eligibility.quarantine(Readings{{110s, 60s}}));
+    EXPECT_TRUE(eligibility.quarantine(detail::ClockOf{Readings{{110s, 59s}}}));
+    EXPECT_TRUE(eligibility.quarantine(detail::ClockOf{Readings{{109s, 60s}}}));
+    EXPECT_FALSE(eligibility.quarantine(detail::ClockOf{Readings{{110s, 60s}}}));
 }
 
 // The server's clock was set back, or far forward, after the server started.

@@ -120,8 +120,14 @@ TEST(LeaseClock, never_runs_back) {
     }
 }
 
-struct Entry : detail::Timer<int> {
-    using Timer::Timer;
+// Both readings of its deadline are `rank`.
+struct Entry : detail::Timer {
+    explicit Entry(int number) { set(number); }
+    void set(int number) {
+        rank = number;
+        deadline = detail::TimePoint{} + std::chrono::nanoseconds{number};
+    }
+    int rank = 0;
 };
 
 // Adds, changes and removes timers at random, and compares the heap with a sorted container.
@@ -131,7 +137,7 @@ TEST(Timers, gives_the_earliest_whatever_was_added_changed_and_removed) {
     std::vector<detail::Ref<Entry>> in;
     std::multimap<int, Entry*> sorted;
     const auto forget = [&](const Entry& entry) {
-        const auto [begin, end] = sorted.equal_range(entry.deadline);
+        const auto [begin, end] = sorted.equal_range(entry.rank);
         sorted.erase(std::find_if(begin, end, [&](const auto& pair) { return pair.second == &entry; }));
     };
     for (int step = 0; step < 20000; ++step) {
@@ -140,7 +146,7 @@ TEST(Timers, gives_the_earliest_whatever_was_added_changed_and_removed) {
         if (in.empty() || what < (grows ? 4U : 2U)) {
             in.push_back(detail::make_ref<Entry>(static_cast<int>(random() % 100)));
             timers.add(in.back());
-            sorted.emplace(in.back()->deadline, in.back().get());
+            sorted.emplace(in.back()->rank, in.back().get());
         } else if (what < 6) {
             const std::size_t at = what == 5 ? 0 : random() % in.size();
             forget(*in[at]);
@@ -152,17 +158,17 @@ TEST(Timers, gives_the_earliest_whatever_was_added_changed_and_removed) {
         } else {
             Entry& entry = *in[random() % in.size()];
             forget(entry);
-            entry.deadline = static_cast<int>(random() % 100);
+            entry.set(static_cast<int>(random() % 100));
             timers.update(entry);
-            sorted.emplace(entry.deadline, &entry);
+            sorted.emplace(entry.rank, &entry);
         }
         ASSERT_EQ(timers.empty(), sorted.empty());
         if (!sorted.empty()) {
-            ASSERT_EQ(timers.earliest()->deadline, sorted.begin()->first);
+            ASSERT_EQ(timers.earliest()->rank, sorted.begin()->first);
         }
     }
     while (!timers.empty()) {
-        ASSERT_EQ(timers.earliest()->deadline, sorted.begin()->first);
+        ASSERT_EQ(timers.earliest()->rank, sorted.begin()->first);
         const auto earliest = timers.earliest();
         forget(*earliest);
         timers.remove(*earliest);
@@ -170,7 +176,7 @@ TEST(Timers, gives_the_earliest_whatever_was_added_changed_and_removed) {
     EXPECT_TRUE(sorted.empty());
 }
 
-struct SlewedEntry : detail::Timer<Point> {
+struct SlewedEntry : detail::Timer {
     using Timer::Timer;
 };
 

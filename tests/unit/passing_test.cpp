@@ -174,11 +174,10 @@ TEST_F(Passing, R38_does_not_pass_on_a_lease_that_was_handed_over) {
 // share() wakes the next waiter, but the unlock may come before that waiter runs.
 TEST_F(Passing, R46_does_not_pass_on_a_lease_that_was_shared) {
     const Options options = with_numbers();
-    const auto now = world.clock.now();
+    const auto now = world.clock.point();
     const LeasePtr lease = held->pass_on(held->claim, 10s, now, options);
     ASSERT_TRUE(lease && lease->passes_left > 0);
-    detail::Extension<HandDriven::TimePoint> share{
-        .requested_ttl = std::nullopt, .deadline = now + 1s, .only_takes_turn = true};
+    detail::Extension share{.requested_ttl = std::nullopt, .deadline = now + 1s, .only_takes_turn = true};
     ASSERT_EQ(lease->begin_extension(share, now, options), detail::ExtensionStart::begun);
     ASSERT_TRUE(lease->begin_share(detail::make_ref<detail::AsReader>(*lease->claim), now));
     ASSERT_TRUE(lease->end_share(true, lease->fences, now));
@@ -268,7 +267,7 @@ TEST_F(Passing, R38_each_holder_has_its_own_renewal_and_loss_notification) {
 }
 
 TEST(PassedNumbers, R38_the_number_reserved_depends_on_how_many_were_used) {
-    detail::LocalQueue<ManualClock::time_point> queue;
+    detail::LocalQueue queue;
     EXPECT_EQ(queue.tokens_to_reserve, 1);
     queue.passes = 3;
     queue.forget_held();
@@ -279,7 +278,7 @@ TEST(PassedNumbers, R38_the_number_reserved_depends_on_how_many_were_used) {
 }
 
 TEST(PassLimit, R38_each_local_waiter_gets_sixteen_turns_if_rivals_wait) {
-    detail::LocalQueue<ManualClock::time_point> queue;
+    detail::LocalQueue queue;
     queue.count = 2;
     queue.passes = 32;
     EXPECT_TRUE(queue.may_pass_on(1ms, Options{}));
@@ -304,7 +303,7 @@ TEST(PassLimit, R38_passing_stops_once_pass_limit_has_elapsed_since_the_grant) {
             const auto next = client.start_lock("name", patient());
             client.pass(1ms);
             world.forget_handed();
-            const auto now = world.clock.now();
+            const auto now = world.clock.point();
             const auto unlock = client.start_unlock(held);
             client.pass(1ms);
             if (!world.handed("release").empty()) {
@@ -354,7 +353,7 @@ TEST(PollShare, R40_a_busy_process_leaves_the_resource_free_for_that_share_of_th
 }
 
 TEST(PollShare, R40_short_gaps_add_up_and_none_is_longer_than_50_ms) {
-    detail::LocalQueue<ManualClock::time_point> queue;
+    detail::LocalQueue queue;
     queue.busy = 4ms;
     EXPECT_EQ(queue.take_gap(Options{}), 0ms);
     queue.busy += 4ms;

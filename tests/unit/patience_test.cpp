@@ -143,7 +143,7 @@ TEST_F(Patient, R54_a_waiting_call_and_a_renewal_ride_out_a_stall) {
     ASSERT_TRUE(waiter->is_done);
     EXPECT_TRUE(waiter->task.take());
     EXPECT_EQ(world.handed_to(0, "acquire").size(), 1U);
-    EXPECT_GT(held->remaining(world.clock.now()), 8s);
+    EXPECT_GT(held->remaining(world.clock.point()), 8s);
 }
 
 TEST_F(Patient, R54_only_the_first_calls_of_an_outage_wait_long) {

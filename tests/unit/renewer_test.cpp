@@ -48,7 +48,7 @@ TEST(Renewer, R14_a_lease_is_renewed_up_to_its_limit_and_no_further) {
     ASSERT_TRUE(lease);
     const auto lost = lease->lost_token();
     client.pass(900ms);
-    EXPECT_GT(lease->remaining(world.clock.now()), 0ns) << "the lease must have been renewed several times";
+    EXPECT_GT(lease->remaining(world.clock.point()), 0ns) << "the lease must have been renewed several times";
     EXPECT_FALSE(lost.stop_requested());
     EXPECT_LE(lease->valid_until() - lease->acquired_at, 1s);
     client.pass(100ms);
@@ -74,7 +74,7 @@ Nanoseconds time_between_renewals(std::chrono::milliseconds ttl, Nanoseconds lat
         client.keep(lease);
     }
     client.pass(ttl / 2);
-    EXPECT_GT(second->remaining(world.clock.now()), ttl * 3 / 4) << "it must have been renewed";
+    EXPECT_GT(second->remaining(world.clock.point()), ttl * 3 / 4) << "it must have been renewed";
     return second->valid_until() - first->valid_until();
 }
 
@@ -100,12 +100,12 @@ TEST(Renewer, R53_leases_that_are_due_together_are_renewed_in_portions_and_the_s
     for (int i = 0; i < 200; ++i) hold(std::to_string(i), 30s);
     world.clock.advance(20s);
     world.forget_handed();
-    const auto pause_end = world.clock.now();
+    const auto pause_end = world.clock.point();
     client.pass(0ms);
     EXPECT_LE(world.handed_to(0, "extend").size(), 8U);
     hold("short", 40ms);
     client.pass(200ms);
-    EXPECT_GT(leases.back()->remaining(world.clock.now()), 0ns);
+    EXPECT_GT(leases.back()->remaining(world.clock.point()), 0ns);
     leases.pop_back();
     for (const auto& lease : leases) ASSERT_GT(lease->remaining(pause_end), 29s);
 }
@@ -114,7 +114,7 @@ TEST(RenewalLine, R53_widens_for_far_nodes_and_narrows_if_renewals_queue_or_fail
     World world{1};
     HandDriven client{world};
     const auto lease = client.lock("name", {.ttl = 10s});
-    detail::RenewalLine<HandDriven::TimePoint> line{Options{}};
+    detail::RenewalLine line{Options{}};
     int in_progress = 0;
     for (int i = 0; i < 20'000; ++i) in_progress += line.enter(lease) ? 1 : 0;
     // Ends that many renewals, each after `took`, and returns how many are in progress then.
@@ -162,7 +162,7 @@ TEST(Renewer, R14_a_lease_is_renewed_though_a_minority_is_down) {
     ASSERT_TRUE(lease);
     world.refuse(2);
     client.pass(900ms);
-    EXPECT_GT(lease->remaining(world.clock.now()), 0ns);
+    EXPECT_GT(lease->remaining(world.clock.point()), 0ns);
 }
 
 // A bug in other libraries: a renewal that races with unlock creates a lock that never expires.
@@ -189,7 +189,7 @@ TEST(Renewer, R15_lost_is_triggered_when_the_validity_ends_and_not_before) {
     const auto lost = lease->lost_token();
     client.keep(lease);
     for (std::size_t i = 0; i < 3; ++i) world.hang(i);
-    client.pass(lease->remaining(world.clock.now()) - 2ms);
+    client.pass(lease->remaining(world.clock.point()) - 2ms);
     EXPECT_FALSE(lost.stop_requested());
     client.pass(3ms);
     EXPECT_TRUE(lost.stop_requested());
@@ -222,7 +222,7 @@ TEST(Renewer, R14_renewal_goes_on_after_a_longer_extension) {
     client.pass(2500ms);
     ASSERT_TRUE(extension->is_done);
     EXPECT_TRUE(extension->task.take());
-    EXPECT_GT(lease->remaining(world.clock.now()), 0ns);
+    EXPECT_GT(lease->remaining(world.clock.point()), 0ns);
     const std::size_t sent = world.handed_to(0, "extend").size();
     EXPECT_GT(sent, 10U);
     EXPECT_LT(sent, 30U) << "no renewal must be sent while it would not lengthen the lease";

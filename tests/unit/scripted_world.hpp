@@ -25,6 +25,7 @@
 #include "redlock/mutex.hpp"
 #include "redlock/nodes/transport.hpp"
 #include "redlock/redlock.hpp"
+#include "redlock/support/clock_base.hpp"
 #include "support/got.hpp"
 #include "unit/memory_node.hpp"
 
@@ -46,6 +47,8 @@ class ManualClock {
     [[nodiscard]] std::int64_t wall_us() const noexcept {
         return shared_->wall_us.load() + shared_->now_ns.load() / 1000;
     }
+    // Returns now() as the library keeps it.
+    [[nodiscard]] detail::TimePoint point() const { return detail::ClockOf<ManualClock>::from_own(now()); }
     void advance(Nanoseconds by) const noexcept { shared_->now_ns += by.count(); }
     void set(time_point to) const noexcept { shared_->now_ns = to.time_since_epoch().count(); }
     void set_wall_us(std::int64_t at_time_zero) const noexcept { shared_->wall_us = at_time_zero; }

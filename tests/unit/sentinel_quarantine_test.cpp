@@ -14,9 +14,11 @@ namespace {
 
 using namespace std::chrono_literals;
 
-struct StoppedClock {
+struct StoppedClock final : detail::ClockBase {
     std::chrono::nanoseconds time = 100s;
-    [[nodiscard]] LeaseClock::time_point now() const { return {time, time}; }
+    [[nodiscard]] detail::TimePoint now() const override { return {time, time}; }
+    [[nodiscard]] std::int64_t wall_us() const override { return 0; }
+    [[nodiscard]] bool is_real_time() const noexcept override { return false; }
 };
 
 constexpr auto quarantine = 10s;
@@ -24,7 +26,7 @@ constexpr auto quarantine = 10s;
 // One node, as a client sees it.
 struct Met {
     StoppedClock clock;
-    detail::Eligibility<LeaseClock::time_point> eligibility;
+    detail::Eligibility eligibility;
 
     void meet(const std::string& run_id, const std::optional<std::string>& history,
               std::chrono::seconds uptime) {

@@ -13,12 +13,12 @@
 #include <utility>
 
 #include "redlock/async/task_waiter.hpp"
-#include "redlock/clock.hpp"
 #include "redlock/engine/call.hpp"
 #include "redlock/engine/engine.hpp"
 #include "redlock/memory/recycler.hpp"
 #include "redlock/options.hpp"
 #include "redlock/result.hpp"
+#include "redlock/support/time_point.hpp"
 #include "redlock/text/printable.hpp"
 
 namespace redlock { inline namespace v0_3 { namespace detail {
@@ -27,8 +27,6 @@ namespace redlock { inline namespace v0_3 { namespace detail {
 template <class Transport, class Clock>
 class AsyncCalls {
    public:
-    using TimePoint = TimePointOf<Clock>;
-
     /// Marks a scope in which this thread runs a resumed coroutine, or is inside an executor.
     class Resumed {
        public:

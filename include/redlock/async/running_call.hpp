@@ -240,7 +240,7 @@ class RunningCall final : public AsyncCall<CallResult<Impl, Value>>,
     }
 
     /// Releases a new lease. An adopted one keeps its keys, so that the adoption can be retried.
-    template <class LeasePtr>
+
     void give_up(const LeasePtr& lease) noexcept {
         if (impl_->is_forked()) return;
         if (!is_adoption_) return static_cast<void>(impl_->release_in_background(lease));

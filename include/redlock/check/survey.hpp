@@ -21,6 +21,7 @@
 #include "redlock/engine/engine.hpp"
 #include "redlock/options.hpp"
 #include "redlock/result.hpp"
+#include "redlock/support/time_point.hpp"
 #include "redlock/task.hpp"
 #include "redlock/token.hpp"
 
@@ -31,8 +32,6 @@ template <class Transport, class Clock>
 class Survey {
    public:
     using EngineType = Engine<Transport, Clock>;
-    using TimePoint = TimePointOf<Clock>;
-    using RoundPtr = typename EngineType::RoundPtr;
 
     /// If `resource` is not empty, the rights to its keys are probed too.
     Survey(EngineType& engine, const Token& random, const std::string& resource)
@@ -107,7 +106,7 @@ class Survey {
     // ---- asking ------------------------------------------------------------------------------------
 
     /// An error counts as an answer: the node may simply not permit TIME.
-    [[nodiscard]] bool has_answered(const Round<TimePoint>& time, std::size_t node) const {
+    [[nodiscard]] bool has_answered(const Round& time, std::size_t node) const {
         const Vote vote = time.ballots[node].vote;
         if (vote == Vote::granted) return true;
         return vote == Vote::refused && engine_.nodes()[node].is_up && !engine_.nodes()[node].is_duplicate;

@@ -17,6 +17,7 @@
 #include "redlock/options.hpp"
 #include "redlock/result.hpp"
 #include "redlock/support/ref.hpp"
+#include "redlock/support/time_point.hpp"
 #include "redlock/task.hpp"
 #include "redlock/token.hpp"
 
@@ -25,16 +26,12 @@ namespace redlock { inline namespace v0_3 { namespace detail {
 template <class Engine>
 class Adoption {
    public:
-    using TimePoint = typename Engine::TimePoint;
-    using RoundPtr = Ref<Round<TimePoint>>;
-    using LeasePtr = Ref<Lease<TimePoint>>;
-
     Adoption(Engine& engine, RoundFactory<Engine>& rounds) : engine_{engine}, rounds_{rounds} {}
 
     /// Succeeds if a quorum has the token. If no fencing tokens were handed over, it takes new ones, like an
     /// acquire: the values in the counters may be another holder's.
-    Task<Result<LeasePtr>> adopt(Ref<const Claim> claim, Token token, Fences fences,
-                                 std::chrono::milliseconds ttl, Call* call = nullptr) {
+    Task<Result<LeasePtr>> adopt(ClaimPtr claim, Token token, Fences fences, std::chrono::milliseconds ttl,
+                                 Call* call = nullptr) {
         auto slot = engine_.slot(call, std::nullopt);
         const Verdict admitted = co_await slot;
         if (admitted != Verdict::success) co_return not_admitted(*claim, admitted);
@@ -62,8 +59,8 @@ class Adoption {
         }
         round->summary->took = engine_.now() - sent;
         expect_keys(*round, ttl);
-        auto lease = make_ref<Lease<TimePoint>>(std::move(claim), std::move(token), std::move(fences), round,
-                                                sent, sent + (ttl - drift_of(ttl, engine_.options())));
+        auto lease = make_ref<Lease>(std::move(claim), std::move(token), std::move(fences), round, sent,
+                                     sent + (ttl - drift_of(ttl, engine_.options())));
         if (auto* reporter = engine_.reporter()) reporter->count_as_held(*lease);
         co_return lease;
     }
@@ -102,14 +99,14 @@ class Adoption {
 
     [[nodiscard]] Failure failure_of(const Request& request, Verdict verdict) const {
         if (verdict == Verdict::cancelled) return Failure{errc::cancelled, describe(request.claim)};
-        const Round<TimePoint>& round = *request.round;
+        const Round& round = *request.round;
         return advised(engine_, round,
                        unconfirmed(request.claim, round.tally, engine_.nodes().reports(round.ballots)));
     }
 
     /// Returns numbers above all that the nodes gave. Other clients may adopt the same token, so a number
     /// that one of them already received cannot be reused.
-    [[nodiscard]] static Fences above(const Round<TimePoint>& round, std::size_t count) {
+    [[nodiscard]] static Fences above(const Round& round, std::size_t count) {
         Fences fences = largest_fences(round.ballots, count);
         for (std::size_t r = 0; r < count; ++r) ++fences[r];
         return fences;
@@ -117,7 +114,7 @@ class Adoption {
 
     /// Records how long the keys may exist. They may outlast the lease, because another client created them
     /// and the extension never shortens them.
-    void expect_keys(const Round<TimePoint>& round, std::chrono::milliseconds ttl) const {
+    void expect_keys(const Round& round, std::chrono::milliseconds ttl) const {
         for (const Ballot& ballot : round.ballots) {
             for (const std::int64_t left : ballot.values) {
                 ttl = std::max(ttl, std::min(std::chrono::milliseconds{left}, longest_ttl));

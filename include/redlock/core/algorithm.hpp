@@ -16,7 +16,7 @@
 #include <utility>
 #include <vector>
 
-#include "redlock/clock.hpp"
+#include "redlock/core/extension_guard.hpp"
 #include "redlock/core/failures.hpp"
 #include "redlock/core/fences.hpp"
 #include "redlock/core/lease.hpp"
@@ -27,6 +27,7 @@
 #include "redlock/options.hpp"
 #include "redlock/result.hpp"
 #include "redlock/support/ref.hpp"
+#include "redlock/support/time_point.hpp"
 #include "redlock/task.hpp"
 #include "redlock/text/printable.hpp"
 #include "redlock/token.hpp"
@@ -36,12 +37,6 @@ namespace redlock { inline namespace v0_3 { namespace detail {
 template <class Engine>
 class Algorithm {
    public:
-    using TimePoint = typename Engine::TimePoint;
-    using RoundPtr = Ref<Round<TimePoint>>;
-    using LeasePtr = Ref<Lease<TimePoint>>;
-    using ClaimPtr = Ref<const Claim>;
-    using Timing = AttemptTiming<TimePoint>;
-
     Algorithm(Engine& engine, RoundFactory<Engine>& rounds) : engine_{engine}, rounds_{rounds} {}
 
     // ---- acquire -----------------------------------------------------------------------------------
@@ -55,7 +50,7 @@ class Algorithm {
         if (admitted != Verdict::success) co_return not_admitted(*claim, admitted);
         const TimePoint now = engine_.now();
         const Attempt attempt{.ttl = ttl, .is_last = true};
-        Timing timing{now + least_time(*claim, attempt), now + engine_.options().connect_timeout};
+        AttemptTiming timing{now + least_time(*claim, attempt), now + engine_.options().connect_timeout};
         Result<LeasePtr> result = co_await source.acquire(std::move(claim), attempt, timing, call);
         if (!result && result.error() == errc::contended && is_in_holders_way(now)) {
             slot.free();
@@ -67,7 +62,7 @@ class Algorithm {
     }
 
     /// Makes one attempt [8]–[14]. If it fails, `failed_round` receives its last round.
-    Task<Result<LeasePtr>> acquire(ClaimPtr claim, Attempt attempt, Timing& timing, Call* call,
+    Task<Result<LeasePtr>> acquire(ClaimPtr claim, Attempt attempt, AttemptTiming& timing, Call* call,
                                    RoundPtr* failed_round = nullptr) {
         const Options& options = engine_.options();
         Token token = rounds_.fresh_token();
@@ -107,13 +102,12 @@ class Algorithm {
             round->forget_values();
             round->summary->took = timing.took;
             std::int64_t passes_left =
-                claim->is_fenced() ? attempt.tokens_to_reserve - 1 : Lease<TimePoint>::passes_unlimited;
+                claim->is_fenced() ? attempt.tokens_to_reserve - 1 : Lease::passes_unlimited;
             if (!claim->is_passable()) passes_left = 0;
-            auto lease = make_ref<Lease<TimePoint>>(
-                std::move(claim), std::move(token), std::move(fences), round, started,
-                started + (attempt.ttl - drift_of(attempt.ttl, options)), passes_left);
-            if (lease->claim->is_joinable())
-                lease->reading = make_ref<Reading<TimePoint>>(lease->valid_until());
+            auto lease =
+                make_ref<Lease>(std::move(claim), std::move(token), std::move(fences), round, started,
+                                started + (attempt.ttl - drift_of(attempt.ttl, options)), passes_left);
+            if (lease->claim->is_joinable()) lease->reading = make_ref<Reading>(lease->valid_until());
             if (reporter()) reporter()->count_as_held(*lease);
             co_return lease;
         }
@@ -143,10 +137,10 @@ class Algorithm {
         if (co_await slot == Verdict::cancelled) co_return Failure{errc::cancelled, describe(*lease->claim)};
         const TimePoint asked = engine_.now();
         const Patience patience{ttl ? *ttl : lease->renewal->ttl, /*has_own_time=*/!ttl};
-        Extension<TimePoint> extension{.requested_ttl = ttl,
-                                       .requested_at = asked,
-                                       .deadline = rounds_.end_of(asked, patience),
-                                       .patience = patience};
+        Extension extension{.requested_ttl = ttl,
+                            .requested_at = asked,
+                            .deadline = rounds_.end_of(asked, patience),
+                            .patience = patience};
         ExtensionStart start = lease->begin_extension(extension, asked, options);
         if (start == ExtensionStart::busy) start = co_await wait_for_turn(*lease, extension);
         if (start != ExtensionStart::begun) co_return unsent(start, *lease);
@@ -184,9 +178,9 @@ class Algorithm {
     /// it.
     Task<bool> raise(LeasePtr lease, std::int64_t number) {
         const TimePoint asked = engine_.now();
-        Extension<TimePoint> turn{.requested_ttl = std::nullopt,
-                                  .deadline = rounds_.end_of(asked, rounds_.patience_for(*lease)),
-                                  .only_takes_turn = true};
+        Extension turn{.requested_ttl = std::nullopt,
+                       .deadline = rounds_.end_of(asked, rounds_.patience_for(*lease)),
+                       .only_takes_turn = true};
         ExtensionStart start = lease->begin_extension(turn, asked, engine_.options());
         if (start == ExtensionStart::busy) start = co_await wait_for_turn(*lease, turn);
         if (start != ExtensionStart::begun) co_return false;
@@ -205,7 +199,7 @@ class Algorithm {
     }
 
     /// Waits until the extensions before this one have ended, and tries to begin it.
-    Task<ExtensionStart> wait_for_turn(Lease<TimePoint>& lease, Extension<TimePoint>& extension) {
+    Task<ExtensionStart> wait_for_turn(Lease& lease, Extension& extension) {
         // Only the driver may use the queue. The running extension may have finished by then.
         co_await engine_.next_turn(nullptr);
         const ExtensionStart start = lease.begin_extension(extension, engine_.now(), engine_.options());
@@ -215,7 +209,7 @@ class Algorithm {
     }
 
     /// Returns the result of an extension that did not begin.
-    [[nodiscard]] Result<void> unsent(ExtensionStart start, Lease<TimePoint>& lease) const {
+    [[nodiscard]] Result<void> unsent(ExtensionStart start, Lease& lease) const {
         Result<void> result = unsent_extension(start, *lease.claim, lease.state(), lease.was_revoked());
         check_lost(lease);
         return result;
@@ -316,7 +310,7 @@ class Algorithm {
    private:
     [[nodiscard]] auto* reporter() const noexcept { return engine_.reporter(); }
 
-    [[nodiscard]] std::vector<NodeReport> reports(const Round<TimePoint>& round) const {
+    [[nodiscard]] std::vector<NodeReport> reports(const Round& round) const {
         return engine_.nodes().reports(round.ballots);
     }
 
@@ -339,7 +333,7 @@ class Algorithm {
     Task<Result<LeasePtr>> break_tie(ClaimPtr claim, Attempt attempt, RoundPtr round, Call* call) {
         using Step = TieBreak::Step;
         const TimePoint began = round->started;
-        Timing timing{round->deadline, began};
+        AttemptTiming timing{round->deadline, began};
         Failure failure = failed_attempt(errc::contended, *claim, *round);
         if (round->tally.granted() > 0) failure.set_split(true);  // a plain SET names no holder
         TieBreak tie{engine_.size()};
@@ -394,13 +388,12 @@ class Algorithm {
     }
 
     /// Returns why an attempt failed.
-    [[nodiscard]] static errc reason_of(const Round<TimePoint>& round, Verdict verdict) noexcept {
+    [[nodiscard]] static errc reason_of(const Round& round, Verdict verdict) noexcept {
         if (verdict == Verdict::success) return errc::too_slow;
         return verdict == Verdict::cancelled ? errc::cancelled : round.tally.reason();
     }
 
-    [[nodiscard]] Failure failed_attempt(errc reason, const Claim& claim,
-                                         const Round<TimePoint>& round) const {
+    [[nodiscard]] Failure failed_attempt(errc reason, const Claim& claim, const Round& round) const {
         return advised(engine_, round, attempt_failure(reason, claim, round.ballots, reports(round)));
     }
 
@@ -408,17 +401,17 @@ class Algorithm {
 
     /// Queues the extension after the one in progress. That one ends within the validity, and so does this
     /// wait.
-    [[nodiscard]] auto enqueue(Lease<TimePoint>& lease, Extension<TimePoint>& extension) {
+    [[nodiscard]] auto enqueue(Lease& lease, Extension& extension) {
         if (engine_.nodes().lacks_connections()) {  // the one in progress is waiting for them
             extension.deadline = extension.deadline + engine_.options().connect_timeout;
         }
-        extension.in_queue = make_ref<Suspended<TimePoint>>(extension.deadline);
+        extension.in_queue = make_ref<Suspended>(extension.deadline);
         lease.enqueue(extension.in_queue);
         return extension.in_queue;
     }
 
     /// Applies the verdict to the lease.
-    [[nodiscard]] Result<void> end_extension(const LeasePtr& lease, const Extension<TimePoint>& extension,
+    [[nodiscard]] Result<void> end_extension(const LeasePtr& lease, const Extension& extension,
                                              const RoundPtr& round, Verdict verdict) {
         if (verdict == Verdict::success) lease->keys->ceiling.confirm(round->raise_to);
         if (lease->end_extension(extension, verdict == Verdict::success, engine_.now())) {
@@ -438,13 +431,13 @@ class Algorithm {
         return failure_of(verdict == Verdict::cancelled ? errc::cancelled : errc::unknown, *lease, *round);
     }
 
-    void check_lost(Lease<TimePoint>& lease) const {
+    void check_lost(Lease& lease) const {
         const TimePoint now = engine_.now();
         if (lease.expire_if_due(now) && reporter()) reporter()->on_lost(lease, now);
     }
 
-    [[nodiscard]] Failure failure_of(errc reason, const Lease<TimePoint>& lease,
-                                     const Round<TimePoint>& round, const char* what = "") const {
+    [[nodiscard]] Failure failure_of(errc reason, const Lease& lease, const Round& round,
+                                     const char* what = "") const {
         return advised(engine_, round,
                        Failure{reason, joined({describe(*lease.claim), what}), reports(round)});
     }

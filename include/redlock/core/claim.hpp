@@ -69,6 +69,9 @@ struct ByClaimName {
     }
 };
 
+struct Claim;
+using ClaimPtr = Ref<const Claim>;
+
 /// The resources that one call locks, and the suffixes of their fencing counters and queues. The suffixes
 /// are views of the Options.
 struct Claim final : Counted {
@@ -86,8 +89,8 @@ struct Claim final : Counted {
     std::chrono::milliseconds at_least{0};  ///< see LockOptions
     /// If this is not 0, the claim is a *pool*: it asks for one of this many permits of its resource.
     std::size_t permits = 0;
-    Ref<const Claim> pool{};  ///< set if the resource is a permit
-    std::size_t permit = 0;   ///< its number
+    ClaimPtr pool{};         ///< set if the resource is a permit
+    std::size_t permit = 0;  ///< its number
 
     [[nodiscard]] ClaimName name() const { return {resources, modes, permits}; }
     [[nodiscard]] bool has_readers() const noexcept { return !modes.empty(); }

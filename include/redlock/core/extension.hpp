@@ -11,6 +11,7 @@
 #include "redlock/core/round.hpp"
 #include "redlock/fwd.hpp"
 #include "redlock/support/ref.hpp"
+#include "redlock/support/time_point.hpp"
 
 namespace redlock { inline namespace v0_3 { namespace detail {
 
@@ -37,19 +38,18 @@ struct AsReader final : Counted {
         claim = std::move(reader);
     }
 
-    Ref<const Claim> claim;
+    ClaimPtr claim;
     Numbers fences;
 };
 
 /// One call to extend.
-template <class TimePoint>
 struct Extension {
     std::optional<std::chrono::milliseconds>
         requested_ttl;  ///< empty for a renewal, which picks its ttl later
     TimePoint requested_at{};
     TimePoint deadline{};
-    Ref<Suspended<TimePoint>> in_queue{};  ///< null unless it had to wait for its turn
-    bool only_takes_turn = false;          ///< for a share() or a raise, which leave the validity as it is
+    SuspendedPtr in_queue{};       ///< null unless it had to wait for its turn
+    bool only_takes_turn = false;  ///< for a share() or a raise, which leave the validity as it is
     Patience patience{};
 
     // begin_extension() sets the rest.
@@ -58,23 +58,6 @@ struct Extension {
     TimePoint new_valid_until{};  ///< applies if a quorum confirms the extension
     TimePoint valid_until{};      ///< applies while the extension is in progress
     bool may_shorten = false;
-};
-
-/// Lets the next extension run when this one ends. A resumed extension may have timed out or may not need
-/// to run, so the guard resumes one after another until one begins.
-template <class Engine>
-struct ExtensionGuard {
-    Engine& engine;
-    Lease<typename Engine::TimePoint>& lease;
-    bool was_sent = false;  ///< stays false if memory runs out first
-
-    ~ExtensionGuard() {
-        if (!was_sent) {
-            lease.abandon_extension();
-            return;
-        }
-        while (const auto next = lease.next_extension()) engine.resume(*next);
-    }
 };
 
 }}}  // namespace redlock::detail

@@ -73,8 +73,7 @@ namespace redlock { inline namespace v0_3 { namespace detail {
 
 /// Adds what to do if the nodes were too slow for the round.
 template <class Engine>
-[[nodiscard]] Failure advised(Engine& engine, const Round<typename Engine::TimePoint>& round,
-                              Failure failure) {
+[[nodiscard]] Failure advised(Engine& engine, const Round& round, Failure failure) {
     failure.set_advice(engine.deadlines().advice_on(round));
     return failure;
 }

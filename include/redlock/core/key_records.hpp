@@ -9,12 +9,12 @@
 #include <cstdint>
 #include <optional>
 
-#include "redlock/clock.hpp"
 #include "redlock/core/ceiling.hpp"
 #include "redlock/core/presence.hpp"
 #include "redlock/core/quorum.hpp"
 #include "redlock/core/reply.hpp"
 #include "redlock/support/ref.hpp"
+#include "redlock/support/time_point.hpp"
 
 namespace redlock { inline namespace v0_3 { namespace detail {
 
@@ -29,7 +29,6 @@ struct RoundSummary final : Counted {
 };
 
 /// A node's current or most recent connection.
-template <class TimePoint>
 struct Link {
     std::uint32_t number = 0;
     TimePoint since{};  ///< when it came up; requests on earlier connections cannot run after this (R20)
@@ -40,7 +39,6 @@ struct Link {
 /// A reply that may have created or extended the keys raises the record, however late it arrives. An
 /// unanswered request may run at any time, until it is answered or a new connection replaces the one that it
 /// was sent on. A confirmed release clears the record.
-template <class TimePoint>
 class KeyRecords final : public Counted {
    public:
     explicit KeyRecords(std::size_t node_count) : presence{node_count}, records_(node_count) {}
@@ -55,7 +53,7 @@ class KeyRecords final : public Counted {
     Ref<const RoundSummary> last_extension;
 
     /// Records a request that creates or extends keys. They expire `lifetime` after it runs.
-    void on_sent(std::size_t node, const Link<TimePoint>& link, std::chrono::nanoseconds lifetime) {
+    void on_sent(std::size_t node, const Link& link, std::chrono::nanoseconds lifetime) {
         Record& record = refreshed(node, link);
         record.link = link.number;
         record.lifetime = std::max(record.lifetime, lifetime);
@@ -74,23 +72,23 @@ class KeyRecords final : public Counted {
 
     /// Records that the node has none of the keys. No earlier request can still run, because a connection
     /// keeps requests in order.
-    void on_released(std::size_t node, const Link<TimePoint>& link) {
+    void on_released(std::size_t node, const Link& link) {
         Record& record = refreshed(node, link);
         if (record.unanswered == 0) record.until.reset();
     }
 
     /// Returns true if an unanswered request may still run, at some unknown time.
-    [[nodiscard]] bool may_yet_run(std::size_t node, const Link<TimePoint>& link) {
+    [[nodiscard]] bool may_yet_run(std::size_t node, const Link& link) {
         return refreshed(node, link).unanswered > 0;
     }
 
     /// Returns when the keys of answered requests expire, if there are any.
-    [[nodiscard]] std::optional<TimePoint> known_expiry(std::size_t node, const Link<TimePoint>& link) {
+    [[nodiscard]] std::optional<TimePoint> known_expiry(std::size_t node, const Link& link) {
         return refreshed(node, link).until;
     }
 
     /// Returns until when a release matters: keys may exist, or a request would create them if it ran now.
-    [[nodiscard]] std::optional<TimePoint> release_needed_until(std::size_t node, const Link<TimePoint>& link,
+    [[nodiscard]] std::optional<TimePoint> release_needed_until(std::size_t node, const Link& link,
                                                                 TimePoint now) {
         Record& record = refreshed(node, link);
         std::optional<TimePoint> end = record.until;
@@ -111,7 +109,7 @@ class KeyRecords final : public Counted {
 
     /// Returns the node's record, brought up to date. A request on an earlier connection ran before the
     /// current one came up, or never will.
-    [[nodiscard]] Record& refreshed(std::size_t node, const Link<TimePoint>& link) {
+    [[nodiscard]] Record& refreshed(std::size_t node, const Link& link) {
         Record& record = records_[node];
         if (record.unanswered > 0 && record.link != link.number) {
             record.raise(link.since + record.lifetime);

@@ -15,7 +15,6 @@
 #include <utility>
 #include <vector>
 
-#include "redlock/clock.hpp"
 #include "redlock/core/claim.hpp"
 #include "redlock/core/extension.hpp"
 #include "redlock/core/quorum.hpp"
@@ -26,9 +25,12 @@
 #include "redlock/options.hpp"
 #include "redlock/result.hpp"
 #include "redlock/support/ref.hpp"
+#include "redlock/support/time_point.hpp"
 #include "redlock/token.hpp"
 
 namespace redlock { inline namespace v0_3 { namespace detail {
+
+using LeasePtr = Ref<Lease>;
 
 /// The holder may act only in state `held`, and only before valid_until().
 enum class LeaseState : std::uint8_t { held, lost, released };
@@ -39,16 +41,13 @@ enum class LeaseState : std::uint8_t { held, lost, released };
 /// Extensions run one at a time (R33). A node may run two concurrent extensions in either order, so neither
 /// could promise its ttl. If an extension is in progress, the next one waits in a queue. Only the driver uses
 /// that queue, and only the driver ends an extension.
-template <class TimePoint>
-class Lease : public RenewalState<TimePoint> {
+class Lease : public RenewalState {
    public:
-    using RoundPtr = Ref<Round<TimePoint>>;
     using SummaryPtr = Ref<const RoundSummary>;
-    using SuspendedPtr = Ref<Suspended<TimePoint>>;
 
     static constexpr std::int64_t passes_unlimited = std::numeric_limits<std::int64_t>::max();
 
-    Lease(Ref<const Claim> what, Token proof, Numbers fencing_tokens, const RoundPtr& acquire_round,
+    Lease(ClaimPtr what, Token proof, Numbers fencing_tokens, const RoundPtr& acquire_round,
           TimePoint acquired, TimePoint until, std::int64_t passes = 0)
         : claim{std::move(what)},
           token{std::move(proof)},
@@ -61,7 +60,7 @@ class Lease : public RenewalState<TimePoint> {
           valid_until_{until} {}
 
     /// Continues the lease that the previous holder passed on; see pass_on().
-    Lease(const Lease& before, Ref<const Claim> next_claim, TimePoint now)
+    Lease(const Lease& before, ClaimPtr next_claim, TimePoint now)
         : claim{std::move(next_claim)},
           token{before.token},
           fences{before.fences},
@@ -74,7 +73,7 @@ class Lease : public RenewalState<TimePoint> {
           valid_until_{before.valid_until_} {}
 
     /// Joins the reading of `first`, until `until`; see join().
-    Lease(const Lease& first, Ref<const Claim> own_claim, TimePoint now, TimePoint until)
+    Lease(const Lease& first, ClaimPtr own_claim, TimePoint now, TimePoint until)
         : claim{std::move(own_claim)},
           token{first.token},
           fences{first.fences},
@@ -89,7 +88,7 @@ class Lease : public RenewalState<TimePoint> {
     Lease& operator=(const Lease&) = delete;
     ~Lease() override = default;
 
-    const Ref<const Claim> claim;  ///< what the call asked for; see current_claim()
+    const ClaimPtr claim;  ///< what the call asked for; see current_claim()
     const Token token;
     /// The last fencing token that the acquire reserved for each resource, which is the value in its counter.
     /// It is empty without fencing.
@@ -98,7 +97,7 @@ class Lease : public RenewalState<TimePoint> {
     /// passes_left`.
     const std::int64_t passes_left = 0;
     const SummaryPtr summary;  ///< from the acquire; late votes are still added
-    const Ref<KeyRecords<TimePoint>> keys;
+    const Ref<KeyRecords> keys;
     const TimePoint granted_at;   ///< when the granting round started, before its first byte was sent
     const TimePoint acquired_at;  ///< when this holder got the lease
     /// Returns the time since the grant arrived, so that far nodes use up nothing of Options::pass_limit.
@@ -110,11 +109,11 @@ class Lease : public RenewalState<TimePoint> {
 
     /// The observer counts the lease as held until this is destroyed. Set it before the lease is shared.
     Ref<const Counted> held_mark;
-    Ref<Reading<TimePoint>> reading;      ///< set if other calls may join; set it before the lease is shared
+    Ref<Reading> reading;                 ///< set if other calls may join; set it before the lease is shared
     std::optional<TimePoint> keep_until;  ///< the end of at_least; set once the caller has the lease
 
-    std::optional<Renewal<TimePoint>> renewal;  ///< set before the renewer has the lease
-    bool is_asynchronous = false;               ///< its Lock's destructor does not wait; set once
+    std::optional<Renewal> renewal;  ///< set before the renewer has the lease
+    bool is_asynchronous = false;    ///< its Lock's destructor does not wait; set once
 
     /// Returns this holder's fencing token for a resource.
     [[nodiscard]] std::uint64_t fencing_token(std::size_t resource) const noexcept {
@@ -172,7 +171,7 @@ class Lease : public RenewalState<TimePoint> {
     /// Call this before sending an extension, and again after it has waited for its turn. If the new end is
     /// earlier than the current one, the validity shrinks at once, because the request may run and its reply
     /// may be lost.
-    [[nodiscard]] ExtensionStart begin_extension(Extension<TimePoint>& extension, TimePoint now,
+    [[nodiscard]] ExtensionStart begin_extension(Extension& extension, TimePoint now,
                                                  const Options& options) {
         const std::lock_guard lock{mutex_};
         if (!is_valid(now)) return ExtensionStart::over;
@@ -203,7 +202,7 @@ class Lease : public RenewalState<TimePoint> {
 
     /// Returns true if the lease now lasts until the extension's end. The driver calls this after the round,
     /// and must then call next_extension().
-    bool end_extension(const Extension<TimePoint>& extension, bool succeeded, TimePoint now) {
+    bool end_extension(const Extension& extension, bool succeeded, TimePoint now) {
         const std::lock_guard lock{mutex_};
         extension_state_ = ExtensionState::offered;
         if (!succeeded || !is_valid(now)) return false;
@@ -305,8 +304,8 @@ class Lease : public RenewalState<TimePoint> {
     /// Ends this lease and returns a new one, with the same keys, for another call in this process. Returns
     /// null if the lease must be released instead. No extension that may still run on a node may change its
     /// validity.
-    [[nodiscard]] Ref<Lease> pass_on(const Ref<const Claim>& next_claim, std::chrono::milliseconds asked_for,
-                                     TimePoint now, const Options& options) {
+    [[nodiscard]] LeasePtr pass_on(const ClaimPtr& next_claim, std::chrono::milliseconds asked_for,
+                                   TimePoint now, const Options& options) {
         const std::lock_guard lock{mutex_};
         const bool has_stable_ttl = extension_state_ == ExtensionState::free && !was_shortened_;
         if (state_ != LeaseState::held || !has_stable_ttl || passes_left == 0) return nullptr;
@@ -319,8 +318,8 @@ class Lease : public RenewalState<TimePoint> {
 
     /// Returns a lease with the same token and validity for another reader in this process, or null. This
     /// lease may have ended.
-    [[nodiscard]] Ref<Lease> join(const Ref<const Claim>& own_claim, std::chrono::milliseconds asked_for,
-                                  TimePoint now, const Options& options) const {
+    [[nodiscard]] LeasePtr join(const ClaimPtr& own_claim, std::chrono::milliseconds asked_for, TimePoint now,
+                                const Options& options) const {
         const bool is_recent = since_grant(now) < options.pass_limit;
         if (!is_recent || reading->is_revoked) return nullptr;
         if (!suits(time_until(reading->valid_until, now), asked_for, options)) return nullptr;

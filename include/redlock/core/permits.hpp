@@ -21,12 +21,13 @@
 #include "redlock/result.hpp"
 #include "redlock/support/ref.hpp"
 #include "redlock/support/scope_exit.hpp"
+#include "redlock/support/time_point.hpp"
 #include "redlock/task.hpp"
 
 namespace redlock { inline namespace v0_3 { namespace detail {
 
 /// Returns the claim for one permit of a pool.
-[[nodiscard]] inline Ref<const Claim> permit_claim(const Ref<const Claim>& pool, std::size_t number) {
+[[nodiscard]] inline ClaimPtr permit_claim(const ClaimPtr& pool, std::size_t number) {
     auto claim = make_ref<Claim>(*pool);
     claim->resources.front() = permit_name(pool->resources.front(), number);
     claim->permits = 0;
@@ -39,17 +40,13 @@ namespace redlock { inline namespace v0_3 { namespace detail {
 template <class Engine>
 class Permits {
    public:
-    using TimePoint = typename Engine::TimePoint;
-    using RoundPtr = Ref<Round<TimePoint>>;
-    using LeasePtr = Ref<Lease<TimePoint>>;
-
     Permits(Engine& engine, RoundFactory<Engine>& rounds, Algorithm<Engine>& algorithm, Pools& pools)
         : engine_{engine}, rounds_{rounds}, algorithm_{algorithm}, pools_{pools} {}
 
     /// Makes one attempt, like Algorithm::acquire(). If the first permit is held, it asks which are free, and
     /// tries those.
-    Task<Result<LeasePtr>> acquire(Ref<const Claim> pool, Attempt attempt, AttemptTiming<TimePoint>& timing,
-                                   Call* call, RoundPtr* failed_round = nullptr) {
+    Task<Result<LeasePtr>> acquire(ClaimPtr pool, Attempt attempt, AttemptTiming& timing, Call* call,
+                                   RoundPtr* failed_round = nullptr) {
         const Pools::Visit visit{pools_, *pool};
         const bool is_last = std::exchange(attempt.is_last, attempt.is_last && pool->permits == 1);
         const Pools::Choice first =
@@ -63,7 +60,7 @@ class Permits {
 
         const TimePoint now = engine_.now();
         const auto whole = pool->rounds_per_attempt() * engine_.deadlines().limit(attempt.patience());
-        AttemptTiming<TimePoint> rest{first_of(timing.latest, now + (whole - timing.took)), now};
+        AttemptTiming rest{first_of(timing.latest, now + (whole - timing.took)), now};
         Failure failure = all_held(*pool, result.error());
         std::vector<bool> taken(pool->permits);
         std::vector<std::size_t> split;  // the permits that all contenders may have given up
@@ -74,10 +71,10 @@ class Permits {
             if (is_last && !taken[permit]) split.push_back(permit);
             std::erase_if(split, [&](std::size_t each) { return taken[each]; });
 
-            const auto answered = make_ref<Suspended<TimePoint>>(rest.latest);
+            const auto answered = make_ref<Suspended>(rest.latest);
             const Ref<const Look> look = join_look(pool, attempt.patience(), answered);
             const Verdict verdict = co_await engine_.suspend(answered, call);
-            const Round<TimePoint>& round = *look->round;
+            const Round& round = *look->round;
             if (verdict == Verdict::cancelled) co_return failure_of(errc::cancelled, *pool, round);
             if (verdict != Verdict::success || has_passed(rest.latest, engine_.now())) break;
             if (round.verdict != Verdict::success) {
@@ -110,7 +107,7 @@ class Permits {
     struct Look final : Counted {
         RoundPtr round;
         std::chrono::milliseconds free_in{0};
-        std::vector<Ref<Suspended<TimePoint>>> calls;
+        std::vector<SuspendedPtr> calls;
     };
 
     /// Limits the doubtful permits that an attempt tries, and all its tries if it can wait in the queue
@@ -118,8 +115,8 @@ class Permits {
     static constexpr unsigned tries_max = 3;
 
     /// Asks for a permit that Pools has chosen. It stays in use only if it is granted.
-    Task<Result<LeasePtr>> ask_for(const Ref<const Claim>& pool, std::size_t permit, const Attempt& attempt,
-                                   AttemptTiming<TimePoint>& timing, Call* call, RoundPtr& failed) {
+    Task<Result<LeasePtr>> ask_for(const ClaimPtr& pool, std::size_t permit, const Attempt& attempt,
+                                   AttemptTiming& timing, Call* call, RoundPtr& failed) {
         std::optional<errc> reason = errc::unknown;  // stays if memory runs out
         const ScopeExit give_back{[&] {
             if (reason) pools_.give_back(*pool, permit, reason == errc::contended);
@@ -134,7 +131,7 @@ class Permits {
     /// split it, the one with the first node asks for it again and the others do not, so two do not meet
     /// twice.
     [[nodiscard]] std::size_t choose_next(const Claim& pool, std::vector<std::size_t> free, std::size_t last,
-                                          const Round<TimePoint>& failed) {
+                                          const Round& failed) {
         const double fraction = random_fraction(engine_.transport());
         if (failed.tally.granted() > 0 && std::erase(free, last) > 0) {
             const auto first = std::find_if(failed.ballots.begin(), failed.ballots.end(),
@@ -150,8 +147,7 @@ class Permits {
     }
 
     /// Returns the look that is in progress, or else a new one. It resumes `answered` when it ends.
-    [[nodiscard]] Ref<Look> join_look(const Ref<const Claim>& pool, Patience patience,
-                                      const Ref<Suspended<TimePoint>>& answered) {
+    [[nodiscard]] Ref<Look> join_look(const ClaimPtr& pool, Patience patience, const SuspendedPtr& answered) {
         auto entry = looks_.find(*pool);
         if (entry == looks_.end() || !entry->second->round->continuation) {  // the latter: memory ran out
             const auto look = make_ref<Look>();
@@ -163,7 +159,7 @@ class Permits {
         return entry->second;
     }
 
-    Task<> finish_look(Ref<const Claim> pool, Ref<Look> look) {
+    Task<> finish_look(ClaimPtr pool, Ref<Look> look) {
         const Verdict verdict = co_await engine_.verdict_of(look->round, nullptr);
         const auto entry = looks_.find(*pool);
         if (entry != looks_.end() && entry->second == look) looks_.erase(entry);
@@ -174,7 +170,7 @@ class Permits {
         for (const auto& call : look->calls) engine_.resume(*call);
     }
 
-    [[nodiscard]] Failure failure_of(errc reason, const Claim& pool, const Round<TimePoint>& round) const {
+    [[nodiscard]] Failure failure_of(errc reason, const Claim& pool, const Round& round) const {
         return advised(engine_, round,
                        attempt_failure(reason, pool, round.ballots, engine_.nodes().reports(round.ballots)));
     }

@@ -9,13 +9,13 @@
 
 #include "redlock/result.hpp"
 #include "redlock/support/ref.hpp"
+#include "redlock/support/time_point.hpp"
 
 namespace redlock { inline namespace v0_3 { namespace detail {
 
 /// Each holder has a Lease of its own, which it extends and may lose. One holder's renewal serves them all.
 /// The last to leave releases the token.
 /// Thread-safe.
-template <class TimePoint>
 class Reading final : public Counted {
    public:
     explicit Reading(TimePoint until) : valid_until{until} {}

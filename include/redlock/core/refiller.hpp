@@ -17,6 +17,7 @@
 #include "redlock/core/tie_break.hpp"
 #include "redlock/support/ref.hpp"
 #include "redlock/support/scope_exit.hpp"
+#include "redlock/support/time_point.hpp"
 #include "redlock/task.hpp"
 #include "redlock/token.hpp"
 
@@ -47,9 +48,6 @@ struct Obstacles {
 template <class Engine>
 class Refiller {
    public:
-    using TimePoint = typename Engine::TimePoint;
-    using LeasePtr = Ref<Lease<TimePoint>>;
-
     Refiller(Engine& engine, RoundFactory<Engine>& rounds, Algorithm<Engine>& algorithm)
         : engine_{engine}, rounds_{rounds}, algorithm_{algorithm} {}
 
@@ -118,7 +116,7 @@ class Refiller {
     /// Returns the number to raise the ceiling to, or 0 if the counters have no room. A rival's next attempt
     /// proposes its wall clock in microseconds, so the margin must last until the put-back. It grows with
     /// each try, and stays small because the counters are then that far ahead of the clocks.
-    [[nodiscard]] std::int64_t raise_above(const Lease<TimePoint>& lease, std::int64_t counter,
+    [[nodiscard]] std::int64_t raise_above(const Lease& lease, std::int64_t counter,
                                            std::chrono::nanoseconds elapsed) const {
         const Ceiling& ceiling = lease.keys->ceiling;
         if (ceiling.pending() != 0) return ceiling.pending();
@@ -138,7 +136,7 @@ class Refiller {
     }
 
     /// A node that is down or hung gets nothing. An extension finds out when it is back.
-    [[nodiscard]] bool is_lacking(const Lease<TimePoint>& lease, std::size_t i) const {
+    [[nodiscard]] bool is_lacking(const Lease& lease, std::size_t i) const {
         auto& node = engine_.nodes()[i];
         if (!node.is_up) node.ensure_connected();
         const bool is_first_connect = node.link.number == 0;  // the acquire is still to be sent
@@ -148,7 +146,7 @@ class Refiller {
         return !node.was_hung_at(engine_.now());
     }
 
-    [[nodiscard]] bool is_lacking_anywhere(const Lease<TimePoint>& lease) const {
+    [[nodiscard]] bool is_lacking_anywhere(const Lease& lease) const {
         for (std::size_t i = 0; i < engine_.size(); ++i) {
             if (is_lacking(lease, i)) return true;
         }

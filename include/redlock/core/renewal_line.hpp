@@ -17,11 +17,8 @@ namespace redlock { inline namespace v0_3 { namespace detail {
 
 /// Thousands of leases may be due at once. Renewals beyond what keeps the nodes busy would only queue there
 /// and miss their deadlines, so they queue here. The lease that ends first goes first. Not thread-safe.
-template <class TimePoint>
 class RenewalLine {
    public:
-    using LeasePtr = Ref<Lease<TimePoint>>;
-
     explicit RenewalLine(const Options& options)
         : node_timeout_{options.node_timeout},
           widest_{options.backlog / 4},
@@ -50,19 +47,19 @@ class RenewalLine {
     }
 
     /// Call it when a renewal has ended. `took` is empty if it has failed.
-    void leave(const Lease<TimePoint>& lease, std::optional<std::chrono::nanoseconds> took) noexcept {
+    void leave(const Lease& lease, std::optional<std::chrono::nanoseconds> took) noexcept {
         load_ -= load_of(lease);
         took ? adapt(*took) : set_width(width_ / 2);
     }
 
    private:
-    struct Place final : Timer<TimePoint> {
-        explicit Place(LeasePtr due) : Timer<TimePoint>{due->valid_until()}, lease{std::move(due)} {}
+    struct Place final : Timer {
+        explicit Place(LeasePtr due) : Timer{due->valid_until()}, lease{std::move(due)} {}
         LeasePtr lease;
     };
 
     /// A node's work grows with the number of resources.
-    [[nodiscard]] static std::size_t load_of(const Lease<TimePoint>& lease) noexcept {
+    [[nodiscard]] static std::size_t load_of(const Lease& lease) noexcept {
         return lease.claim->resources.size();
     }
 

@@ -6,20 +6,19 @@
 #include <cstdint>
 #include <optional>
 
+#include "redlock/support/time_point.hpp"
 #include "redlock/support/timers.hpp"
 
 namespace redlock { inline namespace v0_3 { namespace detail {
 
 /// The ttl that the renewer asks for, and the time that the validity must not pass.
-template <class TimePoint>
 struct Renewal {
     std::chrono::milliseconds ttl;
     TimePoint limit;
 };
 
 /// The renewer's mutex guards it. The Timer says when the lease is due.
-template <class TimePoint>
-struct RenewalState : Timer<TimePoint> {
+struct RenewalState : Timer {
     bool is_renewing = false;
     bool has_failed_renewal = false;       ///< the last renewal failed
     bool has_followed_revocation = false;  ///< another holder's renewal has found the token gone

@@ -16,6 +16,7 @@
 #include "redlock/core/renewal_line.hpp"
 #include "redlock/result.hpp"
 #include "redlock/support/ref.hpp"
+#include "redlock/support/time_point.hpp"
 #include "redlock/support/timers.hpp"
 #include "redlock/task.hpp"
 
@@ -25,10 +26,6 @@ namespace redlock { inline namespace v0_3 { namespace detail {
 template <class Engine>
 class Renewer {
    public:
-    using TimePoint = typename Engine::TimePoint;
-    using LeaseType = Lease<TimePoint>;
-    using LeasePtr = Ref<LeaseType>;
-
     Renewer(Engine& engine, Algorithm<Engine>& algorithm, Refiller<Engine>& refiller)
         : engine_{engine}, algorithm_{algorithm}, refiller_{refiller} {}
 
@@ -54,7 +51,7 @@ class Renewer {
         return true;
     }
 
-    void on_lease_cut_short(LeaseType& lease) {
+    void on_lease_cut_short(Lease& lease) {
         {
             const std::lock_guard lock{mutex_};
             if (!leases_.has(lease)) return;
@@ -63,7 +60,7 @@ class Renewer {
         engine_.upcalls().on_due_changed();
     }
 
-    void forget(LeaseType& lease) {
+    void forget(Lease& lease) {
         const std::lock_guard lock{mutex_};
         leases_.remove(lease);
     }
@@ -138,7 +135,7 @@ class Renewer {
 
     /// Lets the lease have the result of another holder's renewal, or wait for it (R48). Returns false if the
     /// lease must renew the token itself, because it has seen all renewals so far.
-    [[nodiscard]] bool follows_reading(LeaseType& lease, TimePoint now) {
+    [[nodiscard]] bool follows_reading(Lease& lease, TimePoint now) {
         if (!lease.reading || !lease.renewal || lease.is_renewing) return false;
         const auto& renewals = lease.reading->renewals;
         if (std::exchange(lease.renewals_seen, renewals.count) == renewals.count) {
@@ -188,7 +185,7 @@ class Renewer {
         lock.lock();
     }
 
-    void on_renewed(LeaseType& lease, TimePoint started) noexcept {
+    void on_renewed(Lease& lease, TimePoint started) noexcept {
         const TimePoint now = engine_.now();
         const std::shared_ptr<const Failure> failure = lease.failure();
         const bool is_held = lease.remaining(now).count() > 0;
@@ -224,7 +221,7 @@ class Renewer {
     /// A lease is due once a third of a renewal's validity is used up. If less than a full validity is left,
     /// it is due after a third of the rest, repeatedly. If a renewal would gain nothing, it is due when the
     /// validity ends.
-    [[nodiscard]] TimePoint due_time(const LeaseType& lease, TimePoint from) const {
+    [[nodiscard]] TimePoint due_time(const Lease& lease, TimePoint from) const {
         if (lease.state() != LeaseState::held) return from;
         if (lease.look_at) return first_of(*lease.look_at, lease.valid_until());
         const std::chrono::nanoseconds left = lease.remaining(from);
@@ -251,14 +248,14 @@ class Renewer {
     }
 
     /// A renewal is late if the previous one failed and less than a third of a renewal's validity is left.
-    void note_lateness(LeaseType& lease, TimePoint now) noexcept {
+    void note_lateness(Lease& lease, TimePoint now) noexcept {
         const std::chrono::nanoseconds full = validity_of(lease.renewal->ttl, {}, engine_.options());
         const bool is_late = lease.has_failed_renewal && lease.remaining(now) < full / 3;
         const bool was_late = std::exchange(lease.is_late, is_late);
         if (engine_.reporter() && is_late && !was_late) engine_.reporter()->on_renewal_late(lease, now);
     }
 
-    void reschedule(LeaseType& lease, TimePoint from) {
+    void reschedule(Lease& lease, TimePoint from) {
         lease.deadline = due_time(lease, from);
         leases_.update(lease);
     }
@@ -268,8 +265,8 @@ class Renewer {
 
     Refiller<Engine>& refiller_;
     mutable std::mutex mutex_;
-    Timers<LeaseType> leases_;
-    RenewalLine<TimePoint> line_{engine_.options()};
+    Timers<Lease> leases_;
+    RenewalLine line_{engine_.options()};
     std::size_t tasks_ = 0;
 };
 

@@ -18,11 +18,11 @@
 #include "redlock/options.hpp"
 #include "redlock/result.hpp"
 #include "redlock/support/ref.hpp"
+#include "redlock/support/time_point.hpp"
 #include "redlock/support/timers.hpp"
 
 namespace redlock { inline namespace v0_3 { namespace detail {
 
-template <class TimePoint>
 class Lease;
 struct Call;  // see engine/call.hpp; the algorithm only passes it on
 
@@ -36,8 +36,7 @@ enum class Verdict : std::uint8_t {
 };
 
 /// A suspended coroutine and what it waits for. The engine resumes it by the deadline at the latest.
-template <class TimePoint>
-struct Suspended : Timer<TimePoint> {
+struct Suspended : Timer {
     enum class Kind : std::uint8_t {
         time,         ///< waits for the deadline, or for Scheduler::resume()
         turn,         ///< waits for the driver's next turn
@@ -47,7 +46,7 @@ struct Suspended : Timer<TimePoint> {
         holder_slot,  ///< waits for Admission, for a call that holds a lock
     };
 
-    explicit Suspended(TimePoint until, Kind what = Kind::time) : Timer<TimePoint>{until}, kind{what} {}
+    explicit Suspended(TimePoint until, Kind what = Kind::time) : Timer{until}, kind{what} {}
     Suspended(const Suspended&) = delete;
     Suspended& operator=(const Suspended&) = delete;
     ~Suspended() override = default;
@@ -65,6 +64,8 @@ struct Suspended : Timer<TimePoint> {
     bool is_resuming = false;
     Ref<Suspended> next_resumed{};
 };
+
+using SuspendedPtr = Ref<Suspended>;
 
 /// Returns the largest number of denials that name the same holder. Denials that name nobody count as one
 /// holder's.
@@ -96,10 +97,9 @@ enum class IfUnconnected : std::uint8_t {
 };
 
 /// One command sent to all nodes. Late votes still go into the ballots, but do not change the verdict.
-template <class TimePoint>
-struct Round final : Suspended<TimePoint> {
+struct Round final : Suspended {
     Round(Command&& what, std::size_t node_count, TimePoint start, TimePoint until)
-        : Suspended<TimePoint>{until, Suspended<TimePoint>::Kind::round},
+        : Suspended{until, Suspended::Kind::round},
           started{start},
           asked_at{start},
           tally{node_count},
@@ -123,14 +123,13 @@ struct Round final : Suspended<TimePoint> {
     bool waits_for_denial = false;       ///< if no quorum can say yes, wait for a quorum's no (R11)
     bool waits_for_holder = false;       ///< if denied, wait until the votes show a holder or a split (R39)
 
-    Ref<KeyRecords<TimePoint>> keys;           ///< the keys that the round creates, extends or deletes
+    Ref<KeyRecords> keys;                      ///< the keys that the round creates, extends or deletes
     std::chrono::nanoseconds key_lifetime{0};  ///< how long the keys last at least, once the command runs
     /// The votes that granted the lease which this round extends. A yes does not count if the node's clock
     /// has jumped by more than the drift since then, or since KeyRecords::last_extension (R35).
     Ref<const RoundSummary> granted_by;
 
-    Ref<Lease<TimePoint>>
-        extended;               ///< set once a quorum has confirmed it, so that a late no starts a refill
+    Ref<Lease> extended;        ///< set once a quorum has confirmed it, so that a late no starts a refill
     std::int64_t raise_to = 0;  ///< if a quorum says yes, this is the token's ceiling (R52)
     /// If this is not 0, the round cuts a longer reconnect delay down to it (R22).
     std::chrono::milliseconds reconnect_within{0};
@@ -174,5 +173,7 @@ struct Round final : Suspended<TimePoint> {
         return command.script() != nullptr && (traits().may_run_late || traits().makes_keys);
     }
 };
+
+using RoundPtr = Ref<Round>;
 
 }}}  // namespace redlock::detail

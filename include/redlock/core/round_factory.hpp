@@ -26,6 +26,7 @@
 #include "redlock/options.hpp"
 #include "redlock/result.hpp"
 #include "redlock/support/ref.hpp"
+#include "redlock/support/time_point.hpp"
 #include "redlock/token.hpp"
 
 namespace redlock { inline namespace v0_3 { namespace detail {
@@ -62,7 +63,6 @@ struct Attempt {
 };
 
 /// An attempt's deadlines, and how long it took.
-template <class TimePoint>
 struct AttemptTiming {
     TimePoint latest;      ///< the deadline; waiting for connections may postpone it
     TimePoint connect_by;  ///< the attempt waits for connections until this time
@@ -73,11 +73,6 @@ struct AttemptTiming {
 template <class Engine>
 class RoundFactory {
    public:
-    using TimePoint = typename Engine::TimePoint;
-    using RoundPtr = Ref<Round<TimePoint>>;
-    using LeaseType = Lease<TimePoint>;
-    using KeyRecordsPtr = Ref<KeyRecords<TimePoint>>;
-
     explicit RoundFactory(Engine& engine) : engine_{engine} {}
 
     /// Returns the latest end of a round.
@@ -86,7 +81,7 @@ class RoundFactory {
     }
 
     /// A lease that was extended beyond the ttl of its acquire has more patience.
-    [[nodiscard]] Patience patience_for(const LeaseType& lease) const {
+    [[nodiscard]] Patience patience_for(const Lease& lease) const {
         if (!lease.summary) return {};
         const auto left = time_until(lease.valid_until(), engine_.now());
         return {std::max(lease.summary->ttl, std::chrono::floor<std::chrono::milliseconds>(left))};
@@ -112,7 +107,7 @@ class RoundFactory {
 
     /// Until `timing.connect_by`, the round is deferred if a quorum is still connecting.
     [[nodiscard]] RoundPtr acquire(const Claim& claim, const Token& token, const Attempt& attempt,
-                                   const AttemptTiming<TimePoint>& timing) const {
+                                   const AttemptTiming& timing) const {
         const Options& options = engine_.options();
         const std::chrono::milliseconds ttl = attempt.ttl;
         const TimePoint started = engine_.now();  // [8] before the first byte is sent
@@ -151,7 +146,7 @@ class RoundFactory {
 
     /// Writes the largest fencing values back to the nodes that granted smaller ones. The round is part of
     /// the attempt, and shares its limit.
-    [[nodiscard]] RoundPtr commit(const Claim& claim, const Token& token, const Round<TimePoint>& granted,
+    [[nodiscard]] RoundPtr commit(const Claim& claim, const Token& token, const Round& granted,
                                   const Fences& fences, bool above = false) const {
         const auto build = claim.has_readers() ? reader_commit_command : commit_command;
         Command command = build(claim, token, counter_ttl(), fences, above);
@@ -168,7 +163,7 @@ class RoundFactory {
     }
 
     /// A node that is back must be connected by the next renewal, however long it was down.
-    [[nodiscard]] RoundPtr extend(const LeaseType& lease, const Extension<TimePoint>& extension) const {
+    [[nodiscard]] RoundPtr extend(const Lease& lease, const Extension& extension) const {
         RoundPtr round = extension_round(lease, extension.ttl, extension.may_shorten);
         round->patience = extension.patience;
         round->deadline = first_of(extension.deadline, extension.valid_until);
@@ -177,7 +172,7 @@ class RoundFactory {
     }
 
     /// Restores the keys until the end of the lease's validity. The caller picks the nodes.
-    [[nodiscard]] RoundPtr put_back(const LeaseType& lease) const {
+    [[nodiscard]] RoundPtr put_back(const Lease& lease) const {
         RoundPtr round = hold_round(Command::Kind::put_back, lease, lease.token, ttl_for(lease));
         round->keys = lease.keys;
         round->waits_for_all = true;
@@ -186,7 +181,7 @@ class RoundFactory {
 
     /// Removes what a failed attempt was granted. Waiters for permits are in the queue of every node, so a
     /// notice would make them wake each other over a permit that a bare quorum holds.
-    [[nodiscard]] RoundPtr release(const Claim& claim, const Token& token, KeyRecordsPtr keys) const {
+    [[nodiscard]] RoundPtr release(const Claim& claim, const Token& token, Ref<KeyRecords> keys) const {
         RoundPtr round = patient_round(
             claim.has_readers() ? leave_command(claim, token) : release_command(claim, token, !claim.pool),
             {});
@@ -195,7 +190,7 @@ class RoundFactory {
     }
 
     /// If the lease must still last, the nodes keep it for that long (R49).
-    [[nodiscard]] RoundPtr release(const LeaseType& lease) const {
+    [[nodiscard]] RoundPtr release(const Lease& lease) const {
         const Claim& claim = lease.current_claim();
         std::chrono::milliseconds rest{0};
         if (lease.keep_until) rest = ttl_until(*lease.keep_until);
@@ -208,7 +203,7 @@ class RoundFactory {
     }
 
     /// Turns a writer into a reader.
-    [[nodiscard]] RoundPtr share(const LeaseType& lease) const {
+    [[nodiscard]] RoundPtr share(const Lease& lease) const {
         const std::int64_t proposal = highest_fence_.proposal(engine_.clock().wall_us(), 1);
         RoundPtr round =
             patient_round(share_command(*lease.claim, lease.token, counter_ttl(), proposal, lease.ceilings()),
@@ -219,7 +214,7 @@ class RoundFactory {
     }
 
     /// Lets `token` read beside a reader, with its ceiling and until its validity ends.
-    [[nodiscard]] RoundPtr copy(const LeaseType& lease, const Token& token) const {
+    [[nodiscard]] RoundPtr copy(const Lease& lease, const Token& token) const {
         RoundPtr round = hold_round(Command::Kind::put_back, lease, token, ttl_for(lease));
         round->if_unconnected = IfUnconnected::extend_deadline;
         round->keys = new_records();
@@ -227,7 +222,7 @@ class RoundFactory {
     }
 
     /// Asks whether the nodes still have the lease. The extension is too short to prolong anything.
-    [[nodiscard]] RoundPtr confirm(const LeaseType& lease) const {
+    [[nodiscard]] RoundPtr confirm(const Lease& lease) const {
         return extension_round(lease, std::chrono::milliseconds{1}, false);
     }
 
@@ -272,7 +267,7 @@ class RoundFactory {
         return wall_us - wall_us % std::chrono::microseconds{renewal_period()}.count();
     }
 
-    [[nodiscard]] RoundPtr hold_round(Command::Kind kind, const LeaseType& lease, const Token& token,
+    [[nodiscard]] RoundPtr hold_round(Command::Kind kind, const Lease& lease, const Token& token,
                                       std::chrono::milliseconds ttl, bool exactly = false,
                                       std::int64_t raise_to = 0) const {
         const Claim& claim = lease.current_claim();
@@ -284,7 +279,7 @@ class RoundFactory {
     }
 
     /// Every extension carries a raise that is pending, because some nodes may have its number already.
-    [[nodiscard]] RoundPtr extension_round(const LeaseType& lease, std::chrono::milliseconds ttl,
+    [[nodiscard]] RoundPtr extension_round(const Lease& lease, std::chrono::milliseconds ttl,
                                            bool exactly) const {
         const std::int64_t raise_to = lease.keys->ceiling.pending();
         RoundPtr round = hold_round(Command::Kind::extend, lease, lease.token, ttl, exactly, raise_to);
@@ -295,7 +290,7 @@ class RoundFactory {
         return round;
     }
 
-    [[nodiscard]] std::chrono::milliseconds ttl_for(const LeaseType& lease) const {
+    [[nodiscard]] std::chrono::milliseconds ttl_for(const Lease& lease) const {
         return std::max(ttl_until(lease.valid_until()), std::chrono::milliseconds{1});
     }
 
@@ -306,15 +301,13 @@ class RoundFactory {
         return left + std::chrono::ceil<std::chrono::milliseconds>(drift_of(left, engine_.options()));
     }
 
-    void set_key_lifetime(Round<TimePoint>& round, std::chrono::milliseconds ttl) const {
+    void set_key_lifetime(Round& round, std::chrono::milliseconds ttl) const {
         round.summary->ttl = ttl;
         round.summary->drift = drift_of(ttl, engine_.options());
         round.key_lifetime = ttl + round.summary->drift;
     }
 
-    [[nodiscard]] KeyRecordsPtr new_records() const {
-        return make_ref<KeyRecords<TimePoint>>(engine_.size());
-    }
+    [[nodiscard]] Ref<KeyRecords> new_records() const { return make_ref<KeyRecords>(engine_.size()); }
 
     Engine& engine_;
     const std::string owner_ = owner_in_token(engine_.options().owner);

@@ -9,12 +9,14 @@
 #include <utility>
 
 #include "redlock/core/algorithm.hpp"
+#include "redlock/core/extension_guard.hpp"
 #include "redlock/core/failures.hpp"
 #include "redlock/core/fences.hpp"
 #include "redlock/core/lease.hpp"
 #include "redlock/core/round_factory.hpp"
 #include "redlock/result.hpp"
 #include "redlock/support/ref.hpp"
+#include "redlock/support/time_point.hpp"
 #include "redlock/task.hpp"
 #include "redlock/token.hpp"
 
@@ -23,10 +25,6 @@ namespace redlock { inline namespace v0_3 { namespace detail {
 template <class Engine>
 class Sharing {
    public:
-    using TimePoint = typename Engine::TimePoint;
-    using RoundPtr = Ref<Round<TimePoint>>;
-    using LeasePtr = Ref<Lease<TimePoint>>;
-
     Sharing(Engine& engine, RoundFactory<Engine>& rounds, Algorithm<Engine>& algorithm)
         : engine_{engine}, rounds_{rounds}, algorithm_{algorithm} {}
 
@@ -45,9 +43,9 @@ class Sharing {
         auto slot = engine_.holder_slot(call, lease->valid_until());
         if (co_await slot == Verdict::cancelled) co_return Failure{errc::cancelled, describe(claim)};
         const TimePoint asked = engine_.now();
-        Extension<TimePoint> turn{.requested_ttl = std::nullopt,
-                                  .deadline = rounds_.end_of(asked, rounds_.patience_for(*lease)),
-                                  .only_takes_turn = true};
+        Extension turn{.requested_ttl = std::nullopt,
+                       .deadline = rounds_.end_of(asked, rounds_.patience_for(*lease)),
+                       .only_takes_turn = true};
         ExtensionStart start = lease->begin_extension(turn, asked, engine_.options());
         if (start == ExtensionStart::busy) start = co_await algorithm_.wait_for_turn(*lease, turn);
         if (start != ExtensionStart::begun) co_return algorithm_.unsent(start, *lease);
@@ -156,7 +154,7 @@ class Sharing {
     }
 
     /// Votes for each node that would not say yes to a share.
-    void exclude_non_voters(const Lease<TimePoint>& lease, Round<TimePoint>& round) const {
+    void exclude_non_voters(const Lease& lease, Round& round) const {
         for (std::size_t i = 0; i < engine_.size(); ++i) {
             Ballot ballot = engine_.nodes()[i].expected_vote();
             if (ballot.vote == Vote::pending && lease.keys->presence.has_said_no(i))
@@ -168,7 +166,7 @@ class Sharing {
     }
 
     /// A node that has not run the share still has the writer's key, which a put-back replaces.
-    static void note_missed(const Lease<TimePoint>& lease, const Ballots& ballots) noexcept {
+    static void note_missed(const Lease& lease, const Ballots& ballots) noexcept {
         for (std::size_t i = 0; i < ballots.size(); ++i) {
             const Vote vote = ballots[i].vote;
             if (vote != Vote::granted && vote != Vote::pending) lease.keys->presence.on_answer(i, 0, false);

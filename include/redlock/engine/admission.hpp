@@ -14,16 +14,14 @@
 #include "redlock/memory/ring.hpp"
 #include "redlock/options.hpp"
 #include "redlock/support/ref.hpp"
+#include "redlock/support/time_point.hpp"
 
 namespace redlock { inline namespace v0_3 { namespace detail {
 
 /// Thousands of asynchronous calls may start at once. Calls beyond what keeps the nodes busy would only queue
 /// there and miss their deadlines, so they queue here, before their clocks start. Driver only.
-template <class TimePoint>
 class Admission {
    public:
-    using SuspendedPtr = Ref<Suspended<TimePoint>>;
-
     explicit Admission(const Options& options)
         : limit_max_{options.backlog / 4}, limit_min_{std::min<std::uint32_t>(limit_max_, 128)} {}
 
@@ -32,7 +30,7 @@ class Admission {
     [[nodiscard]] bool has_waiting() const noexcept { return !holders_.empty() || !others_.empty(); }
 
     void wait(SuspendedPtr suspended) {
-        const bool is_holder = suspended->kind == Suspended<TimePoint>::Kind::holder_slot;
+        const bool is_holder = suspended->kind == Suspended::Kind::holder_slot;
         (is_holder ? holders_ : others_).push_back(std::move(suspended));
     }
 
@@ -84,8 +82,7 @@ class Admission {
 template <class Engine>
 class Slot {
    public:
-    using TimePoint = typename Engine::TimePoint;
-    using Kind = typename Suspended<TimePoint>::Kind;
+    using Kind = Suspended::Kind;
 
     /// Without `until` it waits as long as it takes.
     Slot(Engine& engine, Kind kind, Call* call, std::optional<TimePoint> until)
@@ -103,7 +100,7 @@ class Slot {
 
     /// Not inlined: see Scheduler::Awaitable.
     [[gnu::noinline]] void await_suspend(std::coroutine_handle<> continuation) {
-        suspended_ = make_ref<Suspended<TimePoint>>(until_.value_or(TimePoint{}), kind_);
+        suspended_ = make_ref<Suspended>(until_.value_or(TimePoint{}), kind_);
         suspended_->has_deadline = until_.has_value();
         engine_.suspend(suspended_, call_).await_suspend(continuation);
     }
@@ -119,7 +116,7 @@ class Slot {
     const Kind kind_;
     Call* const call_;
     const std::optional<TimePoint> until_;
-    Ref<Suspended<TimePoint>> suspended_;
+    SuspendedPtr suspended_;
     std::optional<TimePoint> admitted_at_;
 };
 

@@ -14,12 +14,12 @@
 #include <thread>
 #include <utility>
 
-#include "redlock/clock.hpp"
 #include "redlock/core/renewer.hpp"
 #include "redlock/engine/callback_threads.hpp"
 #include "redlock/engine/engine.hpp"
 #include "redlock/support/ref.hpp"
 #include "redlock/support/threads.hpp"
+#include "redlock/support/time_point.hpp"
 
 namespace redlock { inline namespace v0_3 { namespace detail {
 
@@ -29,8 +29,6 @@ namespace redlock { inline namespace v0_3 { namespace detail {
 template <class Transport, class Clock>
 class BackgroundThread final {
    public:
-    using TimePoint = TimePointOf<Clock>;
-
     BackgroundThread(Engine<Transport, Clock>& engine, Renewer<Engine<Transport, Clock>>& renewer)
         : engine_{engine}, renewer_{renewer} {}
     BackgroundThread(const BackgroundThread&) = delete;

@@ -94,11 +94,8 @@ void run_by(const std::shared_ptr<const Executor>& executor, Work work) noexcept
 }
 
 /// The work that any thread submits for the driver. The engine's mutex guards it.
-template <class TimePoint>
 class Inbox {
    public:
-    using SuspendedPtr = Ref<Suspended<TimePoint>>;
-
     [[nodiscard]] bool empty() const noexcept { return started_.empty() && !resumed_ && cancelled_.empty(); }
 
     void add(SuspendedPtr suspended) {
@@ -138,7 +135,7 @@ class Inbox {
             call.is_cancelling = false;
             call.cancelled = true;
             if (call.current == nullptr) continue;
-            cancelled.emplace_back(static_cast<Suspended<TimePoint>*>(call.current));
+            cancelled.emplace_back(static_cast<Suspended*>(call.current));
         }
     }
 

@@ -25,7 +25,6 @@
 #include <utility>
 #include <vector>
 
-#include "redlock/clock.hpp"
 #include "redlock/core/round.hpp"
 #include "redlock/engine/call.hpp"
 #include "redlock/engine/driver_election.hpp"
@@ -34,6 +33,7 @@
 #include "redlock/engine/upcalls.hpp"
 #include "redlock/options.hpp"
 #include "redlock/support/ref.hpp"
+#include "redlock/support/time_point.hpp"
 #include "redlock/task.hpp"
 
 namespace redlock { inline namespace v0_3 { namespace detail {
@@ -43,11 +43,6 @@ class Engine final : public Scheduler<Transport, Clock> {
     using Base = Scheduler<Transport, Clock>;
 
    public:
-    using typename Base::SuspendedPtr;
-    using typename Base::TimePoint;
-
-    static constexpr bool has_real_time = is_real_time<Clock>;
-
     using Base::admission;
     using Base::Base;
     using Base::is_idle;
@@ -381,7 +376,7 @@ class Engine final : public Scheduler<Transport, Clock> {
         if (election_.withdraw_next()) return true;
         if (!election_.is_blocked()) return false;
         if (call.current != nullptr) {
-            const auto& suspended = static_cast<const Suspended<TimePoint>&>(*call.current);
+            const auto& suspended = static_cast<const Suspended&>(*call.current);
             const std::chrono::nanoseconds left = time_until(suspended.deadline, now());
             if (suspended.kind != Base::Kind::round && left > options().node_timeout) {
                 check_after = left - options().node_timeout;
@@ -468,7 +463,7 @@ class Engine final : public Scheduler<Transport, Clock> {
     std::vector<SuspendedPtr> cancelling_;
 
     mutable std::mutex mutex_;
-    Inbox<TimePoint> inbox_;
+    Inbox inbox_;
     DriverElection election_;
     OuterLoop<Engine, Transport> outer_loop_{*this};
     bool must_wake_driver_ = false;  ///< the driver may block, and has not been woken yet

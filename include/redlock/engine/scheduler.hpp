@@ -15,7 +15,6 @@
 #include <utility>
 #include <vector>
 
-#include "redlock/clock.hpp"
 #include "redlock/core/round.hpp"
 #include "redlock/engine/admission.hpp"
 #include "redlock/engine/call.hpp"
@@ -25,7 +24,9 @@
 #include "redlock/nodes/transport.hpp"
 #include "redlock/observe/reporter.hpp"
 #include "redlock/options.hpp"
+#include "redlock/support/clock_base.hpp"
 #include "redlock/support/ref.hpp"
+#include "redlock/support/time_point.hpp"
 #include "redlock/support/timers.hpp"
 
 namespace redlock { inline namespace v0_3 { namespace detail {
@@ -33,13 +34,9 @@ namespace redlock { inline namespace v0_3 { namespace detail {
 template <class Transport, class Clock>
 class Scheduler : protected TransportEvents {
    public:
-    using TimePoint = TimePointOf<Clock>;
-    using RoundPtr = Ref<Round<TimePoint>>;
-    using SuspendedPtr = Ref<Suspended<TimePoint>>;
-    using Kind = typename Suspended<TimePoint>::Kind;
+    using Kind = Suspended::Kind;
 
-    Scheduler(std::unique_ptr<Transport> transport, Clock clock, const Options& options,
-              Upcalls<TimePoint>& upcalls)
+    Scheduler(std::unique_ptr<Transport> transport, Clock clock, const Options& options, Upcalls& upcalls)
         : transport_{std::move(transport)},
           clock_{std::move(clock)},
           options_{options},
@@ -48,7 +45,7 @@ class Scheduler : protected TransportEvents {
     Scheduler(const Scheduler&) = delete;
     Scheduler& operator=(const Scheduler&) = delete;
 
-    [[nodiscard]] const Clock& clock() const noexcept { return clock_; }
+    [[nodiscard]] const ClockOf<Clock>& clock() const noexcept { return clock_; }
     [[nodiscard]] TimePoint now() const { return clock_.now(); }
     [[nodiscard]] const Options& options() const noexcept { return options_; }
     [[nodiscard]] std::size_t size() const noexcept { return transport_->size(); }
@@ -58,7 +55,7 @@ class Scheduler : protected TransportEvents {
         if constexpr (requires { transport_->tag(); }) return transport_->tag();
         return {};
     }
-    [[nodiscard]] Upcalls<TimePoint>& upcalls() const noexcept { return upcalls_; }
+    [[nodiscard]] Upcalls& upcalls() const noexcept { return upcalls_; }
     [[nodiscard]] Deadlines<Scheduler>& deadlines() noexcept { return deadlines_; }
     /// Returns null without an observer.
     [[nodiscard]] Reporter<Scheduler>* reporter() const noexcept { return reporter_.get(); }
@@ -95,7 +92,7 @@ class Scheduler : protected TransportEvents {
     };
 
     [[nodiscard]] RoundPtr make_round(Command&& command, TimePoint started, TimePoint deadline) const {
-        return make_ref<Round<TimePoint>>(std::move(command), size(), started, deadline);
+        return make_ref<Round>(std::move(command), size(), started, deadline);
     }
 
     /// Sends a round to all nodes, and resumes with its verdict.
@@ -143,26 +140,26 @@ class Scheduler : protected TransportEvents {
     // ---- for the driver, which includes every resumed coroutine ------------------------------------
 
     [[nodiscard]] Nodes<Scheduler>& nodes() noexcept { return nodes_; }
-    [[nodiscard]] Admission<TimePoint>& admission() noexcept { return admission_; }
+    [[nodiscard]] Admission& admission() noexcept { return admission_; }
 
     /// Resumes the coroutine that waits on `suspended`. Only the first call has an effect.
-    void resume(Suspended<TimePoint>& suspended, Verdict verdict = Verdict::success) {
+    void resume(Suspended& suspended, Verdict verdict = Verdict::success) {
         if (suspended.decided) return;
         timers_.remove(suspended);
         suspended.decided = true;
         suspended.verdict = verdict;
         if (suspended.call != nullptr) suspended.call->current = nullptr;
-        if (suspended.kind == Kind::round) nodes_.on_decided(static_cast<Round<TimePoint>&>(suspended));
+        if (suspended.kind == Kind::round) nodes_.on_decided(static_cast<Round&>(suspended));
         if (suspended.continuation) std::exchange(suspended.continuation, {}).resume();
     }
 
     /// Moves the deadline to an earlier time.
-    void resume_by(Suspended<TimePoint>& suspended, TimePoint deadline) {
+    void resume_by(Suspended& suspended, TimePoint deadline) {
         if (!is_no_later(suspended.deadline, deadline))
             move_deadline(suspended, first_of(suspended.deadline, deadline));
     }
 
-    void move_deadline(Suspended<TimePoint>& suspended, TimePoint deadline) {
+    void move_deadline(Suspended& suspended, TimePoint deadline) {
         suspended.deadline = deadline;
         timers_.update(suspended);
     }
@@ -217,7 +214,7 @@ class Scheduler : protected TransportEvents {
         }
         if (kind != Kind::round) return;
 
-        const RoundPtr round{static_cast<Round<TimePoint>*>(suspended.get())};
+        const RoundPtr round{static_cast<Round*>(suspended.get())};
         if (round->traits().is_release && round->keys) round->keys->is_unwanted = true;
         if (round->if_unconnected != IfUnconnected::send && nodes_.lacks_connections()) {
             if (round->if_unconnected == IfUnconnected::defer) return resume(*round, Verdict::deferred);
@@ -252,7 +249,7 @@ class Scheduler : protected TransportEvents {
 
    private:
     [[nodiscard]] Awaitable<> suspend(Kind kind, TimePoint until, Call* call) {
-        return suspend(make_ref<Suspended<TimePoint>>(until, kind), call);
+        return suspend(make_ref<Suspended>(until, kind), call);
     }
 
     void on_reply(std::size_t i, const Reply& reply) override { nodes_[i].on_reply(reply); }
@@ -261,16 +258,16 @@ class Scheduler : protected TransportEvents {
     void on_message(std::size_t i, std::string_view payload) override { upcalls_.on_notice(i, payload); }
 
     std::unique_ptr<Transport> transport_;
-    Clock clock_;
+    const ClockOf<Clock> clock_;
     Options options_;
-    Upcalls<TimePoint>& upcalls_;
+    Upcalls& upcalls_;
     const std::unique_ptr<Reporter<Scheduler>> reporter_;
     Deadlines<Scheduler> deadlines_{*this};
 
     // These belong to the driver.
-    Admission<TimePoint> admission_{options_};
+    Admission admission_{options_};
     Nodes<Scheduler> nodes_{*this};
-    Timers<Suspended<TimePoint>> timers_;
+    Timers<Suspended> timers_;
     std::vector<SuspendedPtr> awaiting_connections_;
     Call detached_call_{CallbackThread::any};
     bool is_ending_ = false;

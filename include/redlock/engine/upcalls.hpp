@@ -6,12 +6,12 @@
 #include <string_view>
 
 #include "redlock/core/lease.hpp"
+#include "redlock/support/time_point.hpp"
 
 namespace redlock { inline namespace v0_3 { namespace detail {
 
 /// Locker passes these events on to the waiters and the renewer, and RedlockImpl to its threads. The caller
 /// holds no mutex. The defaults suit an engine that has neither waiters nor threads.
-template <class TimePoint>
 struct Upcalls {
     Upcalls() = default;
     Upcalls(const Upcalls&) = delete;
@@ -28,22 +28,22 @@ struct Upcalls {
     virtual void request_turn_at(TimePoint /*when*/) noexcept {}
 
     /// A quorum has confirmed an extension or a share(), or a node has said no to it later. Driver only.
-    virtual void on_lease_confirmed(const Ref<Lease<TimePoint>>& /*lease*/) noexcept {}
+    virtual void on_lease_confirmed(const LeasePtr& /*lease*/) noexcept {}
 
     /// An extension has shortened the lease, or found it revoked; or a share() has ended.
-    virtual void on_lease_cut_short(Lease<TimePoint>& /*lease*/) {}
+    virtual void on_lease_cut_short(Lease& /*lease*/) {}
     /// The lease was handed over, or its release was submitted. Later requests follow that release.
-    virtual void on_lease_ended(const Lease<TimePoint>& /*lease*/) noexcept {}
+    virtual void on_lease_ended(const Lease& /*lease*/) noexcept {}
     /// The nodes have confirmed a release, or one of them has notified a waiter.
-    virtual void on_release_answered(const Lease<TimePoint>& /*lease*/, bool /*has_notified*/) {}
+    virtual void on_release_answered(const Lease& /*lease*/, bool /*has_notified*/) {}
 
     /// A waiter was passed this lease, but its call has ended with an exception.
-    virtual void on_lease_unclaimed(const Ref<Lease<TimePoint>>& /*lease*/) noexcept {}
+    virtual void on_lease_unclaimed(const LeasePtr& /*lease*/) noexcept {}
 
     /// A lease is due sooner than Renewer::run_due() said, or a renewal has ended.
     virtual void on_due_changed() {}
     /// The renewer has found the lease lost: trigger Lock::lost().
-    virtual void on_lost(Lease<TimePoint>& lease) { lease.lost_source().request_stop(); }
+    virtual void on_lost(Lease& lease) { lease.lost_source().request_stop(); }
 };
 
 }}}  // namespace redlock::detail

@@ -147,8 +147,8 @@ inline constexpr std::size_t most_name_bytes = std::size_t{1} << 20U;
 }
 
 /// Runs on the caller's thread.
-[[nodiscard]] inline Ref<const Claim> claim_of(const Resources& resources, const LockOptions& how,
-                                               const Options& options) {
+[[nodiscard]] inline ClaimPtr claim_of(const Resources& resources, const LockOptions& how,
+                                       const Options& options) {
     auto claim = make_ref<Claim>();
     claim->resources = resources.names();
     for (std::size_t i = 0; i < claim->resources.size(); ++i) {

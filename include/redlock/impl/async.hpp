@@ -36,8 +36,8 @@ template <class Transport, class Clock>
     const auto adopt = [&](Call* call) {
         return impl->adopt(claim, token, *std::move(fences), how.ttl, call);
     };
-    return async_call<Ref<Lease<TimePointOf<Clock>>>>(impl, adopt, std::move(options), how,
-                                                      /*is_adoption=*/true);
+    return async_call<LeasePtr>(impl, adopt, std::move(options), how,
+                                /*is_adoption=*/true);
 }
 
 }}}  // namespace redlock::detail
@@ -60,8 +60,7 @@ auto BasicRedlock<Transport, Clock>::async_lock(const Resources& resources, cons
         return claim->is_joinable() ? impl_->join_or_acquire(claim, how, call)
                                     : impl_->acquire(claim, how, call);
     };
-    return detail::async_call<detail::Ref<detail::Lease<detail::TimePointOf<Clock>>>>(
-        impl_, acquire, std::move(options), how);
+    return detail::async_call<detail::Ref<detail::Lease>>(impl_, acquire, std::move(options), how);
 }
 
 template <class Transport, class Clock>

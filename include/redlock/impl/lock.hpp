@@ -24,7 +24,7 @@ namespace redlock { inline namespace v0_3 {
 namespace detail {
 
 /// Returns why a call on a Lock cannot work, if it cannot.
-template <class ImplPtr, class LeasePtr>
+template <class ImplPtr>
 [[nodiscard]] std::optional<Failure> check_lock(const ImplPtr& impl, const LeasePtr& lease) {
     if (!lease) return Failure{errc::lost, "this Lock owns nothing"};
     if (impl->is_forked()) return after_fork();
@@ -48,7 +48,7 @@ template <class Transport, class Clock>
 BasicLock<Transport, Clock>::BasicLock(BasicLock&&) noexcept = default;
 
 template <class Transport, class Clock>
-BasicLock<Transport, Clock>::BasicLock(ImplPtr impl, LeasePtr lease) noexcept
+BasicLock<Transport, Clock>::BasicLock(ImplPtr impl, detail::LeasePtr lease) noexcept
     : impl_{std::move(impl)}, lease_{std::move(lease)} {}
 
 template <class Transport, class Clock>
@@ -122,8 +122,8 @@ std::chrono::nanoseconds BasicLock<Transport, Clock>::remaining() const noexcept
 
 template <class Transport, class Clock>
 typename Clock::time_point BasicLock<Transport, Clock>::expires_at() const noexcept {
-    using detail::clock_point;
-    return lease_ && !impl_->is_forked() ? clock_point(lease_->valid_until()) : time_point{};
+    return lease_ && !impl_->is_forked() ? impl_->engine().clock().to_own(lease_->valid_until())
+                                         : time_point{};
 }
 
 template <class Transport, class Clock>

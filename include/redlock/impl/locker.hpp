@@ -25,6 +25,7 @@
 #include "redlock/options.hpp"
 #include "redlock/result.hpp"
 #include "redlock/support/ref.hpp"
+#include "redlock/support/time_point.hpp"
 #include "redlock/task.hpp"
 #include "redlock/token.hpp"
 #include "redlock/waiting/local_queues.hpp"
@@ -35,11 +36,9 @@ namespace redlock { inline namespace v0_3 { namespace detail {
 /// A blocking call runs one of these tasks with Engine::run(), and an asynchronous call with a RunningCall.
 /// Locker starts no thread, so the simulators use it as it is. Thread-safe.
 template <class Transport, class Clock>
-class Locker : public Upcalls<TimePointOf<Clock>> {
+class Locker : public Upcalls {
    public:
     using EngineType = Engine<Transport, Clock>;
-    using TimePoint = TimePointOf<Clock>;
-    using LeasePtr = Ref<Lease<TimePoint>>;
     using Acquiring = Task<Result<LeasePtr>>;
 
     Locker(std::unique_ptr<Transport> transport, Clock clock, const Options& options)
@@ -53,15 +52,14 @@ class Locker : public Upcalls<TimePointOf<Clock>> {
     [[nodiscard]] const Options& options() const noexcept { return engine_.options(); }
 
     /// Separate from acquire(), so that a program that never waits does not instantiate Waiting::acquire().
-    [[nodiscard]] Acquiring try_acquire(const Ref<const Claim>& claim, std::chrono::milliseconds ttl,
-                                        Call* call) {
+    [[nodiscard]] Acquiring try_acquire(const ClaimPtr& claim, std::chrono::milliseconds ttl, Call* call) {
         return observed(claim, AcquiredEvent::Way::granted,
                         claim->permits != 0    ? algorithm_.try_acquire(permits_, claim, ttl, call)
                         : claim->is_joinable() ? try_read(claim, ttl, call)
                                                : algorithm_.try_acquire(algorithm_, claim, ttl, call));
     }
 
-    [[nodiscard]] Acquiring acquire(const Ref<const Claim>& claim, const LockOptions& how, Call* call) {
+    [[nodiscard]] Acquiring acquire(const ClaimPtr& claim, const LockOptions& how, Call* call) {
         if (how.wait.count() == 0) return try_acquire(claim, how.ttl, call);
         use_queues();
         return observed(claim, AcquiredEvent::Way::granted, waiting_.acquire(claim, how, call));
@@ -69,7 +67,7 @@ class Locker : public Upcalls<TimePointOf<Clock>> {
 
     /// Returns a lease in a reading of this process, or null (R48). It needs no task, and so no engine. Try
     /// it before try_acquire() and acquire().
-    [[nodiscard]] LeasePtr join(const Ref<const Claim>& claim, const LockOptions& how) {
+    [[nodiscard]] LeasePtr join(const ClaimPtr& claim, const LockOptions& how) {
         if (!claim->is_joinable() || how.stop.stop_requested()) return nullptr;
         LeasePtr lease = queues_.join_reading(claim, how.ttl);
         if (lease && engine_.reporter()) engine_.reporter()->on_joined(*lease);
@@ -77,12 +75,12 @@ class Locker : public Upcalls<TimePointOf<Clock>> {
     }
 
     /// Like acquire(), but tries join() first when the task starts.
-    Acquiring join_or_acquire(Ref<const Claim> claim, LockOptions how, Call* call) {
+    Acquiring join_or_acquire(ClaimPtr claim, LockOptions how, Call* call) {
         if (LeasePtr lease = join(claim, how)) co_return lease;
         co_return co_await acquire(claim, how, call);
     }
 
-    [[nodiscard]] Acquiring adopt(const Ref<const Claim>& claim, const Token& token, Numbers fences,
+    [[nodiscard]] Acquiring adopt(const ClaimPtr& claim, const Token& token, Numbers fences,
                                   std::chrono::milliseconds ttl, Call* call) {
         return observed(claim, AcquiredEvent::Way::adopted,
                         adoption_.adopt(claim, token, std::move(fences), ttl, call));
@@ -98,7 +96,7 @@ class Locker : public Upcalls<TimePointOf<Clock>> {
 
     /// Ends a valid lease whose token other readers still use, which needs no task. Returns false if the
     /// lease is any other.
-    [[nodiscard]] bool leave_reading(Lease<TimePoint>& lease) {
+    [[nodiscard]] bool leave_reading(Lease& lease) {
         if (!lease.reading) return false;
         const TimePoint left_at = now();
         if (!lease.leave_to_others(left_at)) return false;
@@ -154,16 +152,16 @@ class Locker : public Upcalls<TimePointOf<Clock>> {
     }
     void on_lease_confirmed(const LeasePtr& lease) noexcept final { refiller_.start(lease); }
 
-    void on_lease_cut_short(Lease<TimePoint>& lease) final {
+    void on_lease_cut_short(Lease& lease) final {
         renewer_.on_lease_cut_short(lease);
         if (uses_queues_) queues_.on_lease_cut_short(lease);
     }
-    void on_lease_ended(const Lease<TimePoint>& lease) noexcept final {
+    void on_lease_ended(const Lease& lease) noexcept final {
         if (lease.claim->pool) pools_.on_released(*lease.claim);
         if (uses_queues_) queues_.on_lease_ended(lease);
     }
     void on_lease_unclaimed(const LeasePtr& lease) noexcept final { release_in_background(lease); }
-    void on_release_answered(const Lease<TimePoint>& lease, bool has_notified) final {
+    void on_release_answered(const Lease& lease, bool has_notified) final {
         if (has_notified) use_queues();
         if (uses_queues_) queues_.on_release_answered(lease, has_notified);
     }
@@ -177,18 +175,18 @@ class Locker : public Upcalls<TimePointOf<Clock>> {
     }
 
     /// Makes a single attempt, and lets other readers join its lease.
-    Acquiring try_read(Ref<const Claim> claim, std::chrono::milliseconds ttl, Call* call) {
+    Acquiring try_read(ClaimPtr claim, std::chrono::milliseconds ttl, Call* call) {
         use_queues();
         Result<LeasePtr> lease = co_await algorithm_.try_acquire(algorithm_, std::move(claim), ttl, call);
         if (lease) queues_.open_reading(*lease);
         co_return lease;
     }
 
-    [[nodiscard]] bool pass_on(Lease<TimePoint>& lease, bool may_sleep) {
+    [[nodiscard]] bool pass_on(Lease& lease, bool may_sleep) {
         return uses_queues_ && queues_.pass_on(lease, may_sleep);
     }
 
-    [[nodiscard]] Acquiring observed(const Ref<const Claim>& claim, AcquiredEvent::Way way, Acquiring task) {
+    [[nodiscard]] Acquiring observed(const ClaimPtr& claim, AcquiredEvent::Way way, Acquiring task) {
         if (engine_.reporter() == nullptr) return task;
         return engine_.reporter()->observe(claim, way, std::move(task));
     }

@@ -72,8 +72,7 @@ template <class Transport, class Clock>
 /// Makes the Lock for a new lease, and starts its renewals.
 template <class Transport, class Clock>
 [[nodiscard]] Result<BasicLock<Transport, Clock>> lock_of(ImplPtr<Transport, Clock> impl,
-                                                          Result<Ref<Lease<TimePointOf<Clock>>>>&& lease,
-                                                          const LockOptions& how) {
+                                                          Result<LeasePtr>&& lease, const LockOptions& how) {
     if (!lease) return std::move(lease).error();
     impl->hold(*lease, how);
     return BasicLock<Transport, Clock>{std::move(impl), *std::move(lease)};

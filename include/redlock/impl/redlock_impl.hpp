@@ -18,6 +18,7 @@
 #include "redlock/result.hpp"
 #include "redlock/support/fork.hpp"
 #include "redlock/support/threads.hpp"
+#include "redlock/support/time_point.hpp"
 
 namespace redlock { inline namespace v0_3 { namespace detail {
 
@@ -31,8 +32,6 @@ class RedlockImpl final : public Locker<Transport, Clock> {
     using Base::now;
     using Base::options;
     using Base::renewer;
-    using typename Base::LeasePtr;
-    using typename Base::TimePoint;
 
     [[nodiscard]] static std::shared_ptr<RedlockImpl> make(std::unique_ptr<Transport> transport, Clock clock,
                                                            const Options& options) {
@@ -186,7 +185,7 @@ class RedlockImpl final : public Locker<Transport, Clock> {
     void on_unfinished() noexcept override { background_thread_.on_unfinished(); }
     void request_turn_at(TimePoint when) noexcept override { background_thread_.request_turn_at(when); }
     void on_due_changed() override { background_thread_.on_due_changed(); }
-    void on_lost(Lease<TimePoint>& lease) override { background_thread_.trigger(lease.lost_source()); }
+    void on_lost(Lease& lease) override { background_thread_.trigger(lease.lost_source()); }
 
     BackgroundThread<Transport, Clock> background_thread_{engine(), renewer()};
     AsyncCalls<Transport, Clock> calls_{engine()};

@@ -10,13 +10,13 @@
 #include <utility>
 
 #include "redlock/options.hpp"
+#include "redlock/support/time_point.hpp"
 #include "redlock/text/printable.hpp"
 #include "redlock/text/times.hpp"
 
 namespace redlock { inline namespace v0_3 { namespace detail {
 
 /// The size of a jump of a node's wall clock, and when we noticed it.
-template <class TimePoint>
 struct ClockJump {
     std::chrono::microseconds by{0};  ///< the midpoint of the possible range; negative if it went back
     TimePoint noticed{};
@@ -29,11 +29,8 @@ struct ClockJump {
 /// ours. Between replies the bounds advance by the elapsed time, and widen by the allowed drift. A reply
 /// outside them is a jump, so a slow reply is only less precise. If the readings of our clock differ, as
 /// after a system suspend, the bounds cover both.
-template <class TimePoint>
 class ClockWatch {
    public:
-    using Jump = ClockJump<TimePoint>;
-
     /// Returns true if it is time to ask again: once a second, or ten minutes after a permanent refusal, and
     /// never while a reply is outstanding.
     [[nodiscard]] bool is_due(TimePoint now) const noexcept {
@@ -66,8 +63,8 @@ class ClockWatch {
 
     /// Records the node's time, in microseconds since 1970, requested after `sent` and received at `read`.
     /// Returns the jump, if there was one.
-    std::optional<Jump> on_time(std::int64_t node_us, TimePoint sent, TimePoint read,
-                                const Options& options) {
+    std::optional<ClockJump> on_time(std::int64_t node_us, TimePoint sent, TimePoint read,
+                                     const Options& options) {
         is_asked_ = false;
         const bool is_of_another_server = std::exchange(is_of_another_server_, false);
         const Bounds heard{node_us, moved({node_us, node_us}, sent, read, options).most};
@@ -90,8 +87,8 @@ class ClockWatch {
         constexpr std::int64_t leap_us = 1'100'000;
         if (ahead_us > 0) jumped_us_ += heard.most - expected.least;
         if (behind_us > leap_us) jumped_us_ += expected.most - heard.least;
-        last_jump_ =
-            Jump{std::chrono::microseconds{heard.middle() - expected.middle()}, read, is_of_another_server};
+        last_jump_ = ClockJump{std::chrono::microseconds{heard.middle() - expected.middle()}, read,
+                               is_of_another_server};
         return last_jump_;
     }
 
@@ -100,7 +97,7 @@ class ClockWatch {
     [[nodiscard]] std::chrono::microseconds jumped() const noexcept {
         return std::chrono::microseconds{jumped_us_};
     }
-    [[nodiscard]] const std::optional<Jump>& last_jump() const noexcept { return last_jump_; }
+    [[nodiscard]] const std::optional<ClockJump>& last_jump() const noexcept { return last_jump_; }
 
    private:
     /// Bounds the node's time at one moment of ours.
@@ -133,7 +130,7 @@ class ClockWatch {
     bool is_refused_ = false;
     bool is_of_another_server_ = false;  ///< applies to the next reply
     std::int64_t jumped_us_ = 0;
-    std::optional<Jump> last_jump_;
+    std::optional<ClockJump> last_jump_;
 };
 
 [[nodiscard]] inline std::string describe_jump(std::chrono::microseconds by, bool is_of_another_server) {

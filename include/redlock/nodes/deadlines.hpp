@@ -9,10 +9,10 @@
 #include <string>
 #include <string_view>
 
-#include "redlock/clock.hpp"
 #include "redlock/core/patience.hpp"
 #include "redlock/core/quorum.hpp"
 #include "redlock/core/round.hpp"
+#include "redlock/support/time_point.hpp"
 #include "redlock/text/printable.hpp"
 #include "redlock/text/times.hpp"
 
@@ -23,9 +23,6 @@ namespace redlock { inline namespace v0_3 { namespace detail {
 template <class Engine>
 class Deadlines {
    public:
-    using TimePoint = typename Engine::TimePoint;
-    using RoundType = Round<TimePoint>;
-
     explicit Deadlines(Engine& engine) : engine_{engine} {}
 
     // ---- for any thread ----------------------------------------------------------------------------
@@ -66,7 +63,7 @@ class Deadlines {
     /// Call it when the round has gone to all nodes, and when one of them has failed. If no quorum can be
     /// expected to answer, the round gets just enough to notice a recovery. So only the first calls of an
     /// outage wait long.
-    void wait_for_quorum(RoundType& round) {
+    void wait_for_quorum(Round& round) {
         const bool follows_quorum = round.command.kind() == Command::Kind::commit;
         if (!may_be_shortened(round) || follows_quorum || round.tally.answered() >= quorum()) return;
         const Trips trips = round_trips_of([&](std::size_t i) {
@@ -81,7 +78,7 @@ class Deadlines {
     }
 
     /// A quorum has said yes or no, but that may not decide the round.
-    void wait_for_others(RoundType& round, TimePoint now) {
+    void wait_for_others(Round& round, TimePoint now) {
         if (!may_be_shortened(round)) return;
         const auto enough = std::max<std::chrono::nanoseconds>(round_time(*round.patience),
                                                                round_trips_per_round * (now - round.started));
@@ -89,7 +86,7 @@ class Deadlines {
     }
 
     /// Says what to do if connected nodes were too slow for the round. Returns an empty string otherwise.
-    [[nodiscard]] std::string advice_on(const RoundType& round) const {
+    [[nodiscard]] std::string advice_on(const Round& round) const {
         std::size_t answered = round.tally.answered();
         if (round.verdict != Verdict::timed_out || !round.patience || answered >= quorum()) return {};
         for (std::size_t i = 0; i < engine_.size(); ++i) {
@@ -110,12 +107,12 @@ class Deadlines {
     [[nodiscard]] const Options& options() const noexcept { return engine_.options(); }
     [[nodiscard]] std::size_t quorum() const noexcept { return quorum_of(engine_.size()); }
 
-    [[nodiscard]] bool may_be_shortened(const RoundType& round) const {
+    [[nodiscard]] bool may_be_shortened(const Round& round) const {
         return round.patience && !round.decided && round.limit - round.started > options().node_timeout;
     }
 
     /// Names what has limited the wait. A round that did not use up its limit was one of an outage.
-    [[nodiscard]] std::string_view remedy_for(const RoundType& round, std::chrono::nanoseconds waited) const {
+    [[nodiscard]] std::string_view remedy_for(const Round& round, std::chrono::nanoseconds waited) const {
         const auto [ttl, has_own_time] = *round.patience;
         if (waited < round.patience->for_quorum(round_trip(), options())) {
             if (!has_passed(round.limit, round.deadline)) return ", which were silent before this call";

@@ -12,6 +12,8 @@
 #include "redlock/nodes/transport.hpp"
 #include "redlock/options.hpp"
 #include "redlock/result.hpp"
+#include "redlock/support/clock_base.hpp"
+#include "redlock/support/time_point.hpp"
 #include "redlock/text/hash.hpp"
 #include "redlock/text/printable.hpp"
 #include "redlock/text/times.hpp"
@@ -61,7 +63,6 @@ struct Quarantine {
 
 /// Decides whether a node may vote on an acquire (R25). A node that may have forgotten locks still gets the
 /// other commands.
-template <class TimePoint>
 class Eligibility {
    public:
     /// The first uptime that a server process reports sets the length of its quarantine; later connections do
@@ -142,8 +143,7 @@ class Eligibility {
     /// Returns why the node must not give fencing tokens or grant an acquire, if it must not. Reads the clock
     /// only if a quarantine is configured. A quarantine ends only when every reading of the clock says so,
     /// because other clocks measure the holders' leases.
-    template <class Clock>
-    [[nodiscard]] std::optional<Quarantine> quarantine(const Clock& clock) const {
+    [[nodiscard]] std::optional<Quarantine> quarantine(const ClockBase& clock) const {
         if (!is_identified_)
             return Quarantine{"it seems to have restarted, which the sentinels must confirm",
                               std::chrono::seconds{1}};

@@ -12,12 +12,12 @@
 #include <utility>
 #include <vector>
 
-#include "redlock/clock.hpp"
 #include "redlock/core/command.hpp"
 #include "redlock/core/reply.hpp"
 #include "redlock/core/round.hpp"
 #include "redlock/nodes/node_lists.hpp"
 #include "redlock/nodes/transport.hpp"
+#include "redlock/support/time_point.hpp"
 #include "redlock/text/fields.hpp"
 #include "redlock/text/hash.hpp"
 
@@ -28,8 +28,6 @@ namespace redlock { inline namespace v0_3 { namespace detail {
 template <class Engine>
 class ListWatch {
    public:
-    using TimePoint = typename Engine::TimePoint;
-
     explicit ListWatch(Engine& engine) : engine_{engine}, posts_(engine.size()) {}
 
     /// Returns the key of node `i`, or an empty string if it has none.
@@ -66,7 +64,7 @@ class ListWatch {
     }
 
     /// Call after sending a round to node `i`.
-    void on_sent(std::size_t i, const Round<TimePoint>& round) {
+    void on_sent(std::size_t i, const Round& round) {
         Post& post = posts_[i];
         if (post.key.empty() || round.key_lifetime.count() == 0) return;
         const TimePoint ends = round.started + round.key_lifetime;

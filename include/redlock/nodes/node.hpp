@@ -28,6 +28,7 @@
 #include "redlock/nodes/round_trip.hpp"
 #include "redlock/nodes/transport.hpp"
 #include "redlock/observe/node_reporter.hpp"
+#include "redlock/support/time_point.hpp"
 #include "redlock/text/info.hpp"
 #include "redlock/text/printable.hpp"
 
@@ -38,23 +39,20 @@ namespace redlock { inline namespace v0_3 { namespace detail {
 template <class Engine>
 class Node {
    public:
-    using TimePoint = typename Engine::TimePoint;
-    using RoundPtr = Ref<Round<TimePoint>>;
-
     Node(Engine& engine, std::size_t index) : engine_{engine}, index_{index} {
         if (engine.reporter() != nullptr) reporter = std::make_unique<NodeReporter<Engine>>(engine, index);
     }
 
     bool is_up = false;
-    Link<TimePoint> link;
-    RequestQueue<TimePoint> in_flight;  ///< given to the transport; replies come in this order
-    RequestQueue<TimePoint> unsent;     ///< waiting for a connection
+    Link link;
+    RequestQueue in_flight;  ///< given to the transport; replies come in this order
+    RequestQueue unsent;     ///< waiting for a connection
     /// Counts the requests in flight for which Round::may_need_resend() is true.
     std::size_t resendable_in_flight = 0;
-    PendingReleases<TimePoint> pending_releases;
-    Eligibility<TimePoint> eligibility;
-    ClockWatch<TimePoint> clock_watch;
-    RoundTrip<TimePoint> round_trip;
+    PendingReleases pending_releases;
+    Eligibility eligibility;
+    ClockWatch clock_watch;
+    RoundTrip round_trip;
     /// Another node leads to the same server. This one gets no more requests and disconnects when idle (R24).
     bool is_duplicate = false;
 
@@ -226,7 +224,7 @@ class Node {
         link = {link.number + 1, engine_.now()};
         certificate = info.certificate;
         placement = info.placement;
-        round_trip = RoundTrip<TimePoint>{info.round_trip};
+        round_trip = RoundTrip{info.round_trip};
         forms_.on_up(info);
         pending_releases.on_connection_changed();
         pending_releases.on_link(index_, link, engine_.now());
@@ -267,7 +265,7 @@ class Node {
     /// Releases have a backlog of their own, or extensions would queue behind thousands of them. Releases
     /// beyond it stay pending, without a limit, so they count against new keys. New keys also leave an eighth
     /// of the backlog free for extensions.
-    [[nodiscard]] bool has_room_for(const Round<TimePoint>& round) {
+    [[nodiscard]] bool has_room_for(const Round& round) {
         const Load others = in_flight.others() + unsent.others();
         const Load kept_free{options().backlog / 8, unanswered_bytes_max / 8};
         if (round.traits().makes_keys) return fits_backlog(others + pending_releases.load() + kept_free);
@@ -317,7 +315,7 @@ class Node {
         engine_.nodes().lists().on_sent(index_, *round);
     }
 
-    [[nodiscard]] bool checks_role(const Round<TimePoint>& round) const noexcept {
+    [[nodiscard]] bool checks_role(const Round& round) const noexcept {
         return eligibility.reports_promotions() && round.traits().checks_role;
     }
 
@@ -424,7 +422,7 @@ class Node {
 
     /// Updates the key records (R34). After an error the command did nothing; after an unreadable reply it
     /// may have run.
-    void note_keys(const Round<TimePoint>& round, const Ballot& answer, bool is_error) {
+    void note_keys(const Round& round, const Ballot& answer, bool is_error) {
         if (!round.keys) return;
         if (round.traits().is_release && answer.vote != Vote::refused) {
             round.keys->on_released(index_, link);
@@ -443,7 +441,7 @@ class Node {
         round.keys->presence.on_answer(index_, link.number, answer.vote == Vote::granted, drawn);
     }
 
-    void note_time(const Round<TimePoint>& round, const Ballot& answer, const Reply& reply) {
+    void note_time(const Round& round, const Ballot& answer, const Reply& reply) {
         if (answer.vote != Vote::granted) {
             return clock_watch.on_refused(reply.kind != Reply::Kind::error ||
                                           forbids(reply, {"time", "TIME"}));
@@ -457,7 +455,7 @@ class Node {
     }
 
     /// In quarantine, neither a grant nor "there is no such key" counts (R25).
-    void apply_quarantine(const Round<TimePoint>& round, Ballot& answer) const {
+    void apply_quarantine(const Round& round, Ballot& answer) const {
         const bool has_no_key = round.command.kind() == Command::Kind::peek && answer.text.empty();
         if (answer.vote != Vote::granted || !(has_no_key || round.traits().obeys_quarantine)) return;
         const auto reason = quarantine();
@@ -468,7 +466,7 @@ class Node {
 
     /// A yes does not count if the node's clock has jumped by more than the drift since the lease was granted
     /// or last extended. A no still counts, because the key is gone (R35).
-    void apply_clock_jump(const Round<TimePoint>& round, Ballot& answer) const {
+    void apply_clock_jump(const Round& round, Ballot& answer) const {
         round.ballots[index_].clock_jumped = clock_watch.jumped();
         if (!round.granted_by || answer.vote != Vote::granted) return;
         const RoundSummary& granted =
@@ -479,7 +477,7 @@ class Node {
             describe_jump(clock_watch.last_jump()->by, clock_watch.last_jump()->is_of_another_server);
     }
 
-    void apply_raise(const Round<TimePoint>& round, Ballot& answer) const {
+    void apply_raise(const Round& round, Ballot& answer) const {
         if (round.raise_to == 0 || answer.vote != Vote::granted ||
             round.keys->presence.counts_in_raise(index_))
             return;

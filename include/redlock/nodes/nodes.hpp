@@ -12,13 +12,13 @@
 #include <utility>
 #include <vector>
 
-#include "redlock/clock.hpp"
 #include "redlock/core/quorum.hpp"
 #include "redlock/core/round.hpp"
 #include "redlock/nodes/list_watch.hpp"
 #include "redlock/nodes/node.hpp"
 #include "redlock/nodes/transport.hpp"
 #include "redlock/result.hpp"
+#include "redlock/support/time_point.hpp"
 #include "redlock/text/hash.hpp"
 
 namespace redlock { inline namespace v0_3 { namespace detail {
@@ -27,9 +27,6 @@ namespace redlock { inline namespace v0_3 { namespace detail {
 template <class Engine>
 class Nodes {
    public:
-    using TimePoint = typename Engine::TimePoint;
-    using RoundPtr = Ref<Round<TimePoint>>;
-
     explicit Nodes(Engine& engine) : engine_{engine}, lists_{engine} {
         nodes_.reserve(engine.size());
         for (std::size_t i = 0; i < engine.size(); ++i) nodes_.emplace_back(engine, i);
@@ -69,7 +66,7 @@ class Nodes {
     }
 
     /// The round has its verdict. After a timeout, the missing votes become Vote::timeout.
-    void on_decided(Round<TimePoint>& round) {
+    void on_decided(Round& round) {
         if (round.verdict == Verdict::success) ++successful_rounds_;
         if (round.verdict != Verdict::timed_out) return;
         for (std::size_t i = 0; i < nodes_.size(); ++i) {
@@ -165,7 +162,7 @@ class Nodes {
 
     /// Returns true if the round already reached the server of node `i` through another node, which has since
     /// gone down (R24).
-    [[nodiscard]] bool has_asked_server(const Round<TimePoint>& round, std::size_t i) const {
+    [[nodiscard]] bool has_asked_server(const Round& round, std::size_t i) const {
         const std::uint64_t server = nodes_[i].eligibility.server();
         if (server == 0) return false;
         for (std::size_t other = 0; other < nodes_.size(); ++other) {
@@ -280,7 +277,7 @@ class Nodes {
     }
 
     /// Decides the round if its votes suffice (R5).
-    void conclude(Round<TimePoint>& round) {
+    void conclude(Round& round) {
         if (round.waits_for_all && round.tally.pending() > 0) return;
         if (round.waits_for_holder && round.tally.pending() > 0 && may_be_split(round)) {
             if (awaits_only_hung_nodes(round)) engine_.resume(round, Verdict::timed_out);
@@ -295,7 +292,7 @@ class Nodes {
         engine_.resume(round, Verdict::no_quorum);
     }
 
-    [[nodiscard]] static bool may_be_split(const Round<TimePoint>& round) noexcept {
+    [[nodiscard]] static bool may_be_split(const Round& round) noexcept {
         if (round.tally.has_quorum()) return false;
         return round.tally.reason() == errc::contended &&
                denials_for_one(round.ballots) < round.tally.quorum();
@@ -304,7 +301,7 @@ class Nodes {
     /// Returns true if a quorum has voted, and the other nodes were already hung when the round started.
     /// Waiting for them would stall the call. A tie-break does not wait for a node that still connects
     /// either, because nobody knows how far away that is.
-    [[nodiscard]] bool awaits_only_hung_nodes(const Round<TimePoint>& round) const {
+    [[nodiscard]] bool awaits_only_hung_nodes(const Round& round) const {
         if (round.tally.answered() < round.tally.quorum()) return false;
         for (std::size_t i = 0; i < nodes_.size(); ++i) {
             if (round.ballots[i].vote != Vote::pending || (round.waits_for_holder && !nodes_[i].is_up))

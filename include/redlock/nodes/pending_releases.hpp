@@ -9,11 +9,12 @@
 #include <optional>
 #include <utility>
 
-#include "redlock/clock.hpp"
 #include "redlock/core/key_records.hpp"
 #include "redlock/core/round.hpp"
 #include "redlock/nodes/request_queue.hpp"
+#include "redlock/support/clock_base.hpp"
 #include "redlock/support/ref.hpp"
+#include "redlock/support/time_point.hpp"
 #include "redlock/support/timers.hpp"
 
 namespace redlock { inline namespace v0_3 { namespace detail {
@@ -23,11 +24,8 @@ namespace redlock { inline namespace v0_3 { namespace detail {
 /// A release is urgent, and worth a new connection, while the node may have its keys. After that it is kept
 /// only if its acquire may still run, on a connection that has not been replaced. It then goes out on the
 /// next connection.
-template <class TimePoint>
 class PendingReleases {
    public:
-    using RoundPtr = Ref<Round<TimePoint>>;
-
     [[nodiscard]] bool empty() const noexcept { return urgent_.empty() && dormant_.empty(); }
     [[nodiscard]] Load load() const noexcept { return urgent_load_ + dormant_.releases(); }
     [[nodiscard]] bool are_urgent() const noexcept { return !urgent_.empty(); }
@@ -56,8 +54,7 @@ class PendingReleases {
 
     /// Starts a pause after the node refused a release. Each pause is twice as long as the last, up to
     /// `pause_max`.
-    template <class Clock>
-    void on_refused(const Clock& clock, std::chrono::nanoseconds pause_max) {
+    void on_refused(const ClockBase& clock, std::chrono::nanoseconds pause_max) {
         if (empty() || repeat_at_) return;
         pause_ = std::clamp<std::chrono::nanoseconds>(2 * pause_, pause_min, std::max(pause_min, pause_max));
         repeat_at_ = clock.now() + pause_;
@@ -70,7 +67,7 @@ class PendingReleases {
 
     /// Reviews the kept releases on a new connection. Requests on the previous one have run by now, or never
     /// will.
-    void on_link(std::size_t node, const Link<TimePoint>& link, TimePoint now) {
+    void on_link(std::size_t node, const Link& link, TimePoint now) {
         auto dormant = dormant_.take_all();
         while (!dormant.empty()) {
             RoundPtr release = dormant.pop();
@@ -99,7 +96,7 @@ class PendingReleases {
     }
 
     /// Drops the releases whose keys have certainly expired, but keeps those whose acquire may still run.
-    void expire(std::size_t node, const Link<TimePoint>& link, TimePoint now) {
+    void expire(std::size_t node, const Link& link, TimePoint now) {
         while (const Ref<Urgent> due = urgent_.due(now)) {
             // A late reply may have pushed the keys' expiry back.
             const auto end = due->release->keys ? due->release->keys->known_expiry(node, link) : std::nullopt;
@@ -118,11 +115,10 @@ class PendingReleases {
    private:
     static constexpr std::chrono::nanoseconds pause_min = std::chrono::milliseconds{50};
 
-    struct Urgent : Timer<TimePoint> {
+    struct Urgent : Timer {
         RoundPtr release;
         TimePoint until;  ///< when its keys expire
-        Urgent(RoundPtr round, TimePoint end)
-            : Timer<TimePoint>{end}, release{std::move(round)}, until{end} {}
+        Urgent(RoundPtr round, TimePoint end) : Timer{end}, release{std::move(round)}, until{end} {}
     };
 
     [[nodiscard]] RoundPtr take_urgent(const Ref<Urgent>& entry) {
@@ -134,7 +130,7 @@ class PendingReleases {
 
     Timers<Urgent> urgent_;
     Load urgent_load_;
-    RequestQueue<TimePoint> dormant_;
+    RequestQueue dormant_;
     std::uint64_t random_ = 0;
     std::chrono::nanoseconds pause_{0};   ///< the last pause; 0 once the node confirms a release
     std::optional<TimePoint> repeat_at_;  ///< the end of the pause

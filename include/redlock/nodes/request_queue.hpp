@@ -10,6 +10,7 @@
 #include "redlock/core/round.hpp"
 #include "redlock/memory/ring.hpp"
 #include "redlock/support/ref.hpp"
+#include "redlock/support/time_point.hpp"
 
 namespace redlock { inline namespace v0_3 { namespace detail {
 
@@ -24,11 +25,8 @@ struct Load {
 };
 
 /// Keeps rounds in order, and counts their load.
-template <class TimePoint>
 class RequestQueue {
    public:
-    using RoundPtr = Ref<Round<TimePoint>>;
-
     [[nodiscard]] bool empty() const noexcept { return rounds_.empty(); }
     [[nodiscard]] const Load& releases() const noexcept { return loads_[1]; }
     [[nodiscard]] const Load& others() const noexcept { return loads_[0]; }
@@ -50,7 +48,7 @@ class RequestQueue {
     }
 
     /// The queue must not be empty.
-    [[nodiscard]] const Round<TimePoint>& front() const noexcept { return *rounds_[0]; }
+    [[nodiscard]] const Round& front() const noexcept { return *rounds_[0]; }
 
     /// Removes and returns the oldest round. The queue must not be empty.
     [[nodiscard]] RoundPtr pop() {

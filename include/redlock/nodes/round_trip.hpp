@@ -5,13 +5,12 @@
 #include <algorithm>
 #include <chrono>
 
-#include "redlock/clock.hpp"
+#include "redlock/support/time_point.hpp"
 
 namespace redlock { inline namespace v0_3 { namespace detail {
 
 /// A node's best recent round trip. It falls at once. It rises only after several slower round trips that
 /// follow one another, so a stall counts once, however many requests it delays.
-template <class TimePoint>
 class RoundTrip {
    public:
     explicit RoundTrip(std::chrono::nanoseconds at_login = {}) noexcept : best_{at_login} {}

@@ -86,8 +86,7 @@ class EventQueue final : public Counted {
     /// `claim`, and goes to its observer too. If the queue is full or memory runs out, the event counts as
     /// missed.
     template <class E, class Make>
-    void post(void (Observer::*function)(const E&), const Make& make,
-              Ref<const Claim> claim = nullptr) noexcept {
+    void post(void (Observer::*function)(const E&), const Make& make, ClaimPtr claim = nullptr) noexcept {
         try {
             E event = make();
             std::unique_lock lock{mutex_};

@@ -16,6 +16,7 @@
 #include "redlock/core/round.hpp"
 #include "redlock/events.hpp"
 #include "redlock/observe/event_queue.hpp"
+#include "redlock/support/time_point.hpp"
 #include "redlock/text/printable.hpp"
 
 namespace redlock { inline namespace v0_3 { namespace detail {
@@ -24,8 +25,6 @@ namespace redlock { inline namespace v0_3 { namespace detail {
 template <class Engine>
 class NodeReporter {
    public:
-    using TimePoint = typename Engine::TimePoint;
-
     NodeReporter(Engine& engine, std::size_t index)
         : engine_{engine}, queue_{engine.reporter()->queue()}, index_{index} {}
 
@@ -69,7 +68,7 @@ class NodeReporter {
 
     /// A connected node counts as down from a refusal until it votes on a later request. An error about one
     /// key's value, or about the script cache, says nothing about the node.
-    void on_answer(const Round<TimePoint>& round, const Ballot& answer) {
+    void on_answer(const Round& round, const Ballot& answer) {
         if (!server_ || !asks_for_lease(round.command)) return;
         if (answer.vote == Vote::refused) {
             for (const std::string_view code : {"FOREIGN", "WRONGTYPE", "NOSCRIPT"}) {
@@ -92,7 +91,7 @@ class NodeReporter {
     }
 
     /// The node has voted in a round that is already decided. `before` is what its ballot said until now.
-    void on_late_vote(const Round<TimePoint>& round, Vote before) const noexcept {
+    void on_late_vote(const Round& round, Vote before) const noexcept {
         const bool is_late = before == Vote::pending || before == Vote::timeout;
         if (!is_late || round.command.kind() != Command::Kind::acquire) return;
         queue_.post(&Observer::on_late_vote, [&] {

@@ -8,7 +8,6 @@
 #include <optional>
 #include <vector>
 
-#include "redlock/clock.hpp"
 #include "redlock/core/claim.hpp"
 #include "redlock/core/lease.hpp"
 #include "redlock/core/quorum.hpp"
@@ -17,6 +16,7 @@
 #include "redlock/observe/event_queue.hpp"
 #include "redlock/result.hpp"
 #include "redlock/support/ref.hpp"
+#include "redlock/support/time_point.hpp"
 #include "redlock/task.hpp"
 
 namespace redlock { inline namespace v0_3 { namespace detail {
@@ -25,9 +25,7 @@ namespace redlock { inline namespace v0_3 { namespace detail {
 template <class Engine>
 class Reporter {
    public:
-    using TimePoint = typename Engine::TimePoint;
-    using ClaimPtr = Ref<const Claim>;
-    using Acquired = Result<Ref<Lease<TimePoint>>>;
+    using Acquired = Result<LeasePtr>;
 
     explicit Reporter(Engine& engine)
         : engine_{engine}, queue_{make_ref<EventQueue>(engine.options().observer)} {}
@@ -59,7 +57,7 @@ class Reporter {
         });
     }
 
-    void on_joined(const Lease<TimePoint>& lease) const noexcept {
+    void on_joined(const Lease& lease) const noexcept {
         on_acquired(lease, AcquiredEvent::Way::joined, lease.acquired_at);
     }
 
@@ -76,7 +74,7 @@ class Reporter {
 
     // ---- holding -----------------------------------------------------------------------------------
 
-    void count_as_held(Lease<TimePoint>& lease) const noexcept {
+    void count_as_held(Lease& lease) const noexcept {
         try {
             lease.held_mark = make_ref<EventQueue::HeldMark>(queue_);
         } catch (const std::exception&) {  // out of memory: the counts leave this lease out
@@ -84,8 +82,8 @@ class Reporter {
     }
 
     /// `failure` is null on success.
-    void on_extended(const Lease<TimePoint>& lease, const Extension<TimePoint>& extension,
-                     const Failure* failure, TimePoint ended) const noexcept {
+    void on_extended(const Lease& lease, const Extension& extension, const Failure* failure,
+                     TimePoint ended) const noexcept {
         post(&Observer::on_extended, lease, [&](ExtendedEvent& event) {
             if (failure != nullptr) {
                 event.failure = failure->code();
@@ -97,20 +95,20 @@ class Reporter {
         });
     }
 
-    void on_shared(const Lease<TimePoint>& lease, TimePoint began) const noexcept {
+    void on_shared(const Lease& lease, TimePoint began) const noexcept {
         post(&Observer::on_shared, lease, [&](SharedEvent& event) {
             event.took = in_us(engine_.now() - began);
             event.fencing_token = lease.fencing_token(0);
         });
     }
 
-    void on_renewal_late(const Lease<TimePoint>& lease, TimePoint now) const noexcept {
+    void on_renewal_late(const Lease& lease, TimePoint now) const noexcept {
         post(&Observer::on_renewal_late, lease,
              [&](RenewalLateEvent& event) { event.remaining = left_in_us(lease.remaining(now)); });
     }
 
     /// Reports a loss only once, although the renewer, an extension and the release may all notice it.
-    void on_lost(Lease<TimePoint>& lease, TimePoint now, bool is_revoked = false) const noexcept {
+    void on_lost(Lease& lease, TimePoint now, bool is_revoked = false) const noexcept {
         lease.report_loss_once([&](bool was_revoked, TimePoint valid_until, const Failure* failure) {
             post(&Observer::on_lost, lease, [&](LostEvent& event) {
                 event.reason = is_revoked || was_revoked ? LostEvent::Reason::revoked
@@ -123,14 +121,14 @@ class Reporter {
 
     // ---- releasing; `when` is the moment at which the holder gave the lease up ---------------------
 
-    void on_unlocked(Lease<TimePoint>& lease, TimePoint when, const Result<void>& result) const noexcept {
+    void on_unlocked(Lease& lease, TimePoint when, const Result<void>& result) const noexcept {
         if (!result && result.error() == errc::lost) return on_lost(lease, when, /*is_revoked=*/true);
         on_released(lease, when, ReleasedEvent::Way::unlocked, result);
     }
-    void on_passed_on(const Lease<TimePoint>& lease, TimePoint when) const noexcept {
+    void on_passed_on(const Lease& lease, TimePoint when) const noexcept {
         on_released(lease, when, ReleasedEvent::Way::passed_on, {});
     }
-    void on_handed_over(const Lease<TimePoint>& lease, TimePoint when) const noexcept {
+    void on_handed_over(const Lease& lease, TimePoint when) const noexcept {
         on_released(lease, when, ReleasedEvent::Way::handed_over, {});
     }
 
@@ -153,12 +151,11 @@ class Reporter {
     }
 
     template <class E, class Fill>
-    void post(void (Observer::*function)(const E&), const Lease<TimePoint>& lease,
-              const Fill& fill) const noexcept {
+    void post(void (Observer::*function)(const E&), const Lease& lease, const Fill& fill) const noexcept {
         post(function, ClaimPtr{&lease.current_claim()}, fill);
     }
 
-    void on_acquired(const Lease<TimePoint>& lease, AcquiredEvent::Way way, TimePoint began) const noexcept {
+    void on_acquired(const Lease& lease, AcquiredEvent::Way way, TimePoint began) const noexcept {
         const TimePoint now = engine_.now();
         post(&Observer::on_acquired, lease, [&](AcquiredEvent& event) {
             event.way = way;
@@ -179,7 +176,7 @@ class Reporter {
         });
     }
 
-    void on_released(const Lease<TimePoint>& lease, TimePoint when, ReleasedEvent::Way way,
+    void on_released(const Lease& lease, TimePoint when, ReleasedEvent::Way way,
                      const Result<void>& result) const noexcept {
         post(&Observer::on_released, lease, [&](ReleasedEvent& event) {
             event.way = way;
@@ -189,8 +186,7 @@ class Reporter {
         });
     }
 
-    [[nodiscard]] LostEvent::Reason expiry_reason(const Lease<TimePoint>& lease,
-                                                  TimePoint valid_until) const {
+    [[nodiscard]] LostEvent::Reason expiry_reason(const Lease& lease, TimePoint valid_until) const {
         if (!lease.renewal) return LostEvent::Reason::expired;
         // The last renewal asks only for the time up to the limit, and its validity is shorter by the drift.
         const std::chrono::nanoseconds to_limit = -(valid_until - lease.renewal->limit);

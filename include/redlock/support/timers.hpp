@@ -7,20 +7,19 @@
 #include <utility>
 #include <vector>
 
-#include "redlock/clock.hpp"
 #include "redlock/support/ref.hpp"
+#include "redlock/support/time_point.hpp"
 
 namespace redlock { inline namespace v0_3 { namespace detail {
 
 /// The base of everything that is due at a point in time.
-template <class TimePoint>
 struct Timer : Counted {
     Timer() = default;
     explicit Timer(TimePoint when) : deadline{when} {}
 
     TimePoint deadline{};
     /// The position in each heap of Timers, from 1; 0 if the timer is not scheduled.
-    std::array<std::size_t, reading_count<TimePoint>> heap_positions{};
+    std::array<std::size_t, TimePoint::reading_count> heap_positions{};
 };
 
 /// Orders entries by deadline and keeps them alive. `Entry` derives from Timer.
@@ -31,8 +30,6 @@ struct Timer : Counted {
 template <class Entry>
 class Timers {
    public:
-    using TimePoint = decltype(Entry::deadline);
-
     [[nodiscard]] bool empty() const noexcept { return heaps_[0].empty(); }
     [[nodiscard]] static bool has(const Entry& entry) noexcept { return entry.heap_positions[0] != 0; }
 
@@ -88,6 +85,10 @@ class Timers {
     };
     using Heap = std::vector<Item>;
 
+    [[nodiscard]] static bool is_before(TimePoint a, TimePoint b, std::size_t h) noexcept {
+        return a.reading(h) < b.reading(h);
+    }
+
     void push(std::size_t h, Ref<Entry> entry) {
         heaps_[h].emplace_back();
         place(h, heaps_[h].size() - 1, {entry->deadline, std::move(entry)});
@@ -121,7 +122,7 @@ class Timers {
         fill_gap(item);
     }
 
-    std::array<Heap, reading_count<TimePoint>> heaps_;
+    std::array<Heap, TimePoint::reading_count> heaps_;
 };
 
 }}}  // namespace redlock::detail

@@ -7,9 +7,9 @@
 #include <optional>
 #include <utility>
 
-#include "redlock/clock.hpp"
 #include "redlock/core/failures.hpp"
 #include "redlock/result.hpp"
+#include "redlock/support/time_point.hpp"
 #include "redlock/text/printable.hpp"
 #include "redlock/waiting/local_queues.hpp"
 #include "redlock/waiting/waiter.hpp"
@@ -19,9 +19,6 @@ namespace redlock { inline namespace v0_3 { namespace detail {
 template <class Engine>
 class GivingUp {
    public:
-    using TimePoint = typename Engine::TimePoint;
-    using WaiterType = Waiter<TimePoint>;
-
     GivingUp(Engine& engine, LocalQueues<Engine>& queues) : engine_{engine}, queues_{queues} {}
 
     struct FailedAttempt {
@@ -34,8 +31,8 @@ class GivingUp {
     ///
     /// An attempt says nothing about the nodes if the end of the wait cut it short, or if it did not get past
     /// a silent arbiter. Then the call reports what it knew before.
-    [[nodiscard]] bool note_failure(WaiterType& waiter, Failure&& failure, const FailedAttempt& attempt) {
-        const TimeBudget<TimePoint>& budget = waiter.budget;
+    [[nodiscard]] bool note_failure(Waiter& waiter, Failure&& failure, const FailedAttempt& attempt) {
+        const TimeBudget& budget = waiter.budget;
         const bool is_unanswered = failure == errc::unreachable;
         const auto full_time =
             waiter.claim->rounds_per_attempt() * engine_.deadlines().round_time({waiter.how.ttl});
@@ -57,7 +54,7 @@ class GivingUp {
     }
 
     /// Returns true, and sets the failure, if `end` has passed or the nodes have been silent for too long.
-    [[nodiscard]] bool gives_up(WaiterType& waiter, TimePoint end) {
+    [[nodiscard]] bool gives_up(Waiter& waiter, TimePoint end) {
         const bool is_silent = is_unreachable_too_long(waiter);
         if (!is_silent && !has_passed(end, engine_.now())) return false;
         give_up(waiter, is_silent);
@@ -66,7 +63,7 @@ class GivingUp {
 
     /// Like gives_up(), for a queued waiter whose timer has fired. The attempt of the first waiter may still
     /// be in progress, and so have told the queue nothing. Driver only.
-    [[nodiscard]] bool gives_up_in_queue(WaiterType& waiter) {
+    [[nodiscard]] bool gives_up_in_queue(Waiter& waiter) {
         const TimePoint now = engine_.now();
         const bool is_over = has_passed(waiter.end(), now);
         // The waiter's budget may date from before a far node had logged in.
@@ -80,7 +77,7 @@ class GivingUp {
     }
 
     /// Sets the failure of a waiter whose wait ends between attempts.
-    void give_up(WaiterType& waiter, bool is_silent = false) {
+    void give_up(Waiter& waiter, bool is_silent = false) {
         const TimePoint now = engine_.now();
         bool holds = false;
         std::optional<TimePoint> taken_until;
@@ -110,13 +107,13 @@ class GivingUp {
         waiter.failure->set_holder_remaining(left);
     }
 
-    [[nodiscard]] std::optional<TimePoint> unreachable_deadline(const WaiterType& waiter) const {
+    [[nodiscard]] std::optional<TimePoint> unreachable_deadline(const Waiter& waiter) const {
         const auto locked = queues_.of(waiter);
         return locked.queue != nullptr ? locked->unreachable_deadline(waiter) : std::nullopt;
     }
 
    private:
-    void note_answer(WaiterType& waiter, std::chrono::nanoseconds took) {
+    void note_answer(Waiter& waiter, std::chrono::nanoseconds took) {
         waiter.note_round_trip(took);
         const auto queue = queues_.of(waiter);
         queue->end_silence();
@@ -128,12 +125,12 @@ class GivingUp {
             queue->taken_until = engine_.now() + std::min(*left, max_duration);
     }
 
-    [[nodiscard]] bool is_ours(const WaiterType& waiter) const {
+    [[nodiscard]] bool is_ours(const Waiter& waiter) const {
         const auto locked = queues_.of(waiter);
         return locked.queue == nullptr || locked->held;
     }
 
-    [[nodiscard]] bool is_unreachable_too_long(const WaiterType& waiter) const {
+    [[nodiscard]] bool is_unreachable_too_long(const Waiter& waiter) const {
         const auto end = unreachable_deadline(waiter);
         return end && has_passed(*end, engine_.now());
     }

@@ -11,11 +11,11 @@
 #include <optional>
 #include <utility>
 
-#include "redlock/clock.hpp"
 #include "redlock/core/lease.hpp"
 #include "redlock/options.hpp"
 #include "redlock/support/list.hpp"
 #include "redlock/support/ref.hpp"
+#include "redlock/support/time_point.hpp"
 #include "redlock/waiting/waiter.hpp"
 
 namespace redlock { inline namespace v0_3 { namespace detail {
@@ -32,21 +32,19 @@ struct Batch {
 };
 
 /// The mutex of LocalQueues guards it. A *rival* is a waiter in another process.
-template <class TimePoint>
 struct LocalQueue {
     const ClaimName* name = nullptr;
     /// Links the queue of the readers with that of the writers of the same resources.
     LocalQueue* twin = nullptr;
     Batch batch{};
-    List<Waiter<TimePoint>> waiters{};
+    List<Waiter> waiters{};
     std::int64_t count = 0;    ///< the length of `waiters`
     std::size_t away = 0;      ///< counts the waiters with Waiter::is_away
     std::size_t called = 0;    ///< counts those with Waiter::is_called
     std::size_t deciding = 0;  ///< counts those that run RetryPolicy::decide
     bool is_open = true;  ///< no attempt has failed since the last grant, so others may ask beside the first
-    Ref<Lease<TimePoint>>
-        held{};  ///< the lease that a waiter got, until it is released; never a reader's or a permit
-    Ref<Lease<TimePoint>> joinable{};  ///< a lease of the latest reading, until that is released
+    LeasePtr held{};      ///< the lease that a waiter got, until it is released; never a reader's or a permit
+    LeasePtr joinable{};  ///< a lease of the latest reading, until that is released
     /// When the nodes stopped answering. It is empty while a quorum answers.
     std::optional<TimePoint> silent_since{};
     std::chrono::milliseconds wait_unreachable = forever;  ///< the shortest since the list was last empty
@@ -78,41 +76,41 @@ struct LocalQueue {
 
     [[nodiscard]] bool is_held(TimePoint now) const { return held && held->remaining(now).count() > 0; }
 
-    void insert_after(Waiter<TimePoint>* before, Waiter<TimePoint>& waiter) noexcept {
+    void insert_after(Waiter* before, Waiter& waiter) noexcept {
         waiters.insert_after(before, waiter);
         ++count;
     }
 
-    void remove(Waiter<TimePoint>& waiter) noexcept {
+    void remove(Waiter& waiter) noexcept {
         waiters.remove(waiter);
         --count;
     }
 
     /// Takes the waiter out of the list, unless it is away already.
-    void step_out(Waiter<TimePoint>& waiter) noexcept {
+    void step_out(Waiter& waiter) noexcept {
         if (waiter.is_away.exchange(true)) return;
         remove(waiter);
         ++away;
     }
 
     /// Lets the waiter ask beside the first.
-    void call(Waiter<TimePoint>& waiter) noexcept {
+    void call(Waiter& waiter) noexcept {
         step_out(waiter);
         waiter.is_called = true;
         ++called;
     }
 
-    void end_call(Waiter<TimePoint>& waiter) noexcept {
+    void end_call(Waiter& waiter) noexcept {
         if (std::exchange(waiter.is_called, false)) --called;
     }
 
     /// Returns a waiter that is away to its old place, but not ahead of a first waiter that talks to the
     /// nodes.
-    void rejoin(Waiter<TimePoint>& waiter) noexcept {
+    void rejoin(Waiter& waiter) noexcept {
         if (!waiter.is_away.exchange(false)) return;
         end_call(waiter);
         --away;
-        Waiter<TimePoint>* before = waiters.first();
+        Waiter* before = waiters.first();
         if (before != nullptr && before->state == WaiterState::queued && before->ticket > waiter.ticket)
             before = nullptr;
         while (before != nullptr && before->next != nullptr && before->next->ticket < waiter.ticket)
@@ -122,13 +120,13 @@ struct LocalQueue {
 
     /// Returns true if a waiter of the other kind, reader or writer, has waited longer than this ticket.
     [[nodiscard]] bool has_older_twin(std::uint64_t ticket) const noexcept {
-        const Waiter<TimePoint>* const first = twin != nullptr ? twin->waiters.first() : nullptr;
+        const Waiter* const first = twin != nullptr ? twin->waiters.first() : nullptr;
         return first != nullptr && twin->batch.rank_of(first->ticket) < batch.rank_of(ticket);
     }
 
     /// Each change between reading and writing takes about four round trips. If there are so many ahead that
     /// waits would run out, the grant to this waiter begins a batch: all that wait in this queue go next.
-    void begin_batch_if_due(const Waiter<TimePoint>& granted, std::chrono::nanoseconds trip) noexcept {
+    void begin_batch_if_due(const Waiter& granted, std::chrono::nanoseconds trip) noexcept {
         if (twin == nullptr || waiters.empty() || granted.ticket <= batch.last) return;
         if (4 * std::min(count, twin->count) * trip > granted.budget.wait / 2)
             batch = {granted.ticket, waiters.last()->ticket, granted.since_us};
@@ -136,17 +134,17 @@ struct LocalQueue {
 
     /// Returns true if the waiter must let a waiter of the other kind go first. The order is that of the
     /// queues on the nodes (R47), which see only the first waiter of each local queue.
-    [[nodiscard]] bool is_behind_twin(const Waiter<TimePoint>& waiter) const noexcept {
+    [[nodiscard]] bool is_behind_twin(const Waiter& waiter) const noexcept {
         if (twin == nullptr || !waiter.claim->has_queues() || name->resources.size() > 1) return false;
         return has_older_twin(waiter.ticket) || (!waiter.claim->has_readers() && twin->away > twin->deciding);
     }
 
-    [[nodiscard]] bool is_queued_behind_twin(const Waiter<TimePoint>& waiter) const noexcept {
+    [[nodiscard]] bool is_queued_behind_twin(const Waiter& waiter) const noexcept {
         return waiter.queues_behind_twin && is_behind_twin(waiter);
     }
 
     /// Appends a new waiter. If it is the only one, it starts afresh.
-    void append(Waiter<TimePoint>& waiter) noexcept {
+    void append(Waiter& waiter) noexcept {
         insert_after(waiters.last(), waiter);
         waiter.queue = this;
         wait_unreachable = std::min(wait_unreachable, waiter.how.wait_unreachable);
@@ -166,7 +164,7 @@ struct LocalQueue {
 
     /// Gives a queued waiter a lease in the latest reading, if it can have one.
     template <class Engine>
-    [[nodiscard]] bool lets_join(Waiter<TimePoint>& waiter, Engine& engine) const noexcept try {
+    [[nodiscard]] bool lets_join(Waiter& waiter, Engine& engine) const noexcept try {
         if (!joinable || waiter.state != WaiterState::queued || waiter.is_cancelled) return false;
         if (has_passed(waiter.end(), engine.now())) return false;
         waiter.lease = join_reading(waiter.claim, waiter.how.ttl, waiter.ticket, engine);
@@ -176,19 +174,18 @@ struct LocalQueue {
     }
 
     /// Ends the wait of a queued waiter whose `lease` is set. The waiter may be gone when this returns.
-    [[nodiscard]] Wakeup<TimePoint> dismiss(Waiter<TimePoint>& waiter) noexcept {
+    [[nodiscard]] Wakeup dismiss(Waiter& waiter) noexcept {
         remove(waiter);
         waiter.queue = nullptr;
-        Wakeup<TimePoint> wakeup = waiter.wakeup;
+        Wakeup wakeup = waiter.wakeup;
         waiter.state.store(WaiterState::passed, std::memory_order_release);
         return wakeup;
     }
 
     /// Returns a new lease in the latest reading, or null. No reader joins ahead of a local writer (R48).
     template <class Engine>
-    [[nodiscard]] Ref<Lease<TimePoint>> join_reading(const Ref<const Claim>& claim,
-                                                     std::chrono::milliseconds ttl, std::uint64_t ticket,
-                                                     Engine& engine) const {
+    [[nodiscard]] LeasePtr join_reading(const ClaimPtr& claim, std::chrono::milliseconds ttl,
+                                        std::uint64_t ticket, Engine& engine) const {
         if (!joinable || !claim->is_joinable() || has_older_twin(ticket)) return nullptr;
         auto lease = joinable->join(claim, ttl, engine.now(), engine.options());
         if (lease && engine.reporter()) engine.reporter()->count_as_held(*lease);
@@ -198,14 +195,14 @@ struct LocalQueue {
     /// Driver only, because the mutex is held.
     template <class Engine>
     void wake_all(Engine& engine) const {
-        for (const Waiter<TimePoint>* each = waiters.first(); each != nullptr; each = each->next)
+        for (const Waiter* each = waiters.first(); each != nullptr; each = each->next)
             each->wakeup.notify(engine);
     }
 
     /// Returns how to wake the first waiter if it is queued, unless it will wake in time by itself.
     template <class Engine>
-    [[nodiscard]] Wakeup<TimePoint> wakeup_of_first(const Engine& engine) const noexcept {
-        const Waiter<TimePoint>* const first = waiters.first();
+    [[nodiscard]] Wakeup wakeup_of_first(const Engine& engine) const noexcept {
+        const Waiter* const first = waiters.first();
         if (first == nullptr || first->state != WaiterState::queued) return {};
         if (is_queued_behind_twin(*first)) return {};
         if (is_held(engine.now()) && is_no_later(first->wakes_at, held->valid_until())) return {};
@@ -213,15 +210,15 @@ struct LocalQueue {
     }
 
     /// Returns the first waiter that would ask the nodes if it were let, or null.
-    [[nodiscard]] Waiter<TimePoint>* first_idle() const noexcept {
-        Waiter<TimePoint>* waiter = waiters.first();
+    [[nodiscard]] Waiter* first_idle() const noexcept {
+        Waiter* waiter = waiters.first();
         while (waiter != nullptr && !waiter->is_idle()) waiter = waiter->next;
         return waiter;
     }
 
     /// Returns the first waiter that still wants the lock, or null.
-    [[nodiscard]] Waiter<TimePoint>* next_at(TimePoint now) const noexcept {
-        Waiter<TimePoint>* waiter = waiters.first();
+    [[nodiscard]] Waiter* next_at(TimePoint now) const noexcept {
+        Waiter* waiter = waiters.first();
         while (waiter != nullptr && (waiter->is_cancelled || has_passed(waiter->end(), now))) {
             waiter = waiter->next;
         }
@@ -229,9 +226,9 @@ struct LocalQueue {
     }
 
     /// Returns the earliest last_start() of `waiter` and the waiters near the front.
-    [[nodiscard]] TimePoint earliest_last_start(const Waiter<TimePoint>& waiter) const {
+    [[nodiscard]] TimePoint earliest_last_start(const Waiter& waiter) const {
         TimePoint end = waiter.last_start();
-        const Waiter<TimePoint>* other = waiters.first();
+        const Waiter* other = waiters.first();
         for (int near = 256; near > 0 && other != nullptr; --near, other = other->next) {
             end = first_of(end, other->last_start());
         }
@@ -258,7 +255,7 @@ struct LocalQueue {
     }
 
     /// Returns when the nodes will have been silent for longer than the waiter accepts, if ever.
-    [[nodiscard]] std::optional<TimePoint> unreachable_deadline(const Waiter<TimePoint>& waiter) const {
+    [[nodiscard]] std::optional<TimePoint> unreachable_deadline(const Waiter& waiter) const {
         if (!silence() || waiter.how.wait_unreachable == forever) return std::nullopt;
         return last_of(*silence(), waiter.budget.began) + std::min(waiter.how.wait_unreachable, max_duration);
     }
@@ -273,7 +270,7 @@ struct LocalQueue {
 
     /// Counts a release that a local waiter may follow. Returns true if rivals go first this time: after the
     /// lease was passed on, and otherwise after 16 releases, or one for each permit.
-    [[nodiscard]] bool note_release(const Lease<TimePoint>& lease, TimePoint now) noexcept {
+    [[nodiscard]] bool note_release(const Lease& lease, TimePoint now) noexcept {
         constexpr std::size_t releases_per_yield = 16;
         busy += (now - lease.granted_at) / static_cast<std::int64_t>(std::max<std::size_t>(name->permits, 1));
         const bool yields =
@@ -304,7 +301,7 @@ struct LocalQueue {
 
     /// Takes the round trip from the lease's acquisition. Replies to a release may be read late, so their
     /// latency is unreliable.
-    void note_round_trip(const Lease<TimePoint>& lease, std::chrono::nanoseconds longest) noexcept {
+    void note_round_trip(const Lease& lease, std::chrono::nanoseconds longest) noexcept {
         round_trip = has_rivals && lease.summary ? std::min(lease.summary->took, longest)
                                                  : std::chrono::nanoseconds{0};
     }

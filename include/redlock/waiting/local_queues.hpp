@@ -17,13 +17,13 @@
 #include <optional>
 #include <utility>
 
-#include "redlock/clock.hpp"
 #include "redlock/core/claim.hpp"
 #include "redlock/core/lease.hpp"
 #include "redlock/core/pools.hpp"
 #include "redlock/core/round.hpp"
 #include "redlock/support/parking.hpp"
 #include "redlock/support/ref.hpp"
+#include "redlock/support/time_point.hpp"
 #include "redlock/task.hpp"
 #include "redlock/waiting/local_queue.hpp"
 #include "redlock/waiting/queue_table.hpp"
@@ -35,11 +35,6 @@ namespace redlock { inline namespace v0_3 { namespace detail {
 template <class Engine>
 class LocalQueues {
    public:
-    using TimePoint = typename Engine::TimePoint;
-    using QueueType = LocalQueue<TimePoint>;
-    using WaiterType = Waiter<TimePoint>;
-    using SuspendedPtr = Ref<Suspended<TimePoint>>;
-
     LocalQueues(Engine& engine, Pools& pools) : engine_{engine}, pools_{pools} {}
 
     [[nodiscard]] Pools& pools() const noexcept { return pools_; }
@@ -47,14 +42,14 @@ class LocalQueues {
     /// A waiter's queue, with the mutex held. Use it as a temporary.
     struct Locked {
         std::unique_lock<std::mutex> lock;
-        QueueType* queue;  ///< null if the waiter was passed a lease
-        QueueType* operator->() const noexcept { return queue; }
+        LocalQueue* queue;  ///< null if the waiter was passed a lease
+        LocalQueue* operator->() const noexcept { return queue; }
     };
-    [[nodiscard]] Locked of(const WaiterType& waiter) const { return {Lock{mutex_}, waiter.queue}; }
+    [[nodiscard]] Locked of(const Waiter& waiter) const { return {Lock{mutex_}, waiter.queue}; }
 
     // ---- waiting -----------------------------------------------------------------------------------
 
-    void join(WaiterType& waiter) {
+    void join(Waiter& waiter) {
         const Lock lock{mutex_};
         table_.queue_of(*waiter.claim).append(waiter);
         waiter.ticket = ++last_ticket_;
@@ -62,10 +57,10 @@ class LocalQueues {
 
     /// After this the waiter cannot be passed a lease. If it has acquired one, the queue notes that it is
     /// held.
-    void leave(WaiterType& waiter) {
+    void leave(Waiter& waiter) {
         Lock lock{mutex_};
         if (waiter.queue == nullptr) return;
-        QueueType& queue = *std::exchange(waiter.queue, nullptr);
+        LocalQueue& queue = *std::exchange(waiter.queue, nullptr);
         queue.step_out(waiter);
         queue.end_call(waiter);
         --queue.away;
@@ -89,7 +84,7 @@ class LocalQueues {
     /// Blocks the calling thread outside the engine, so that passing it a lease costs about as much as a
     /// mutex. Returns false if it has no lease: its turn has come, its wait has ended, or it may have to
     /// drive.
-    [[nodiscard]] bool block_until_passed(WaiterType& waiter) {
+    [[nodiscard]] bool block_until_passed(Waiter& waiter) {
         if (has_no_blocking_) return false;
         Lock lock{mutex_};
         if (may_proceed(waiter)) return false;  // no lease can have come yet
@@ -114,7 +109,7 @@ class LocalQueues {
         return static_cast<bool>(waiter.lease);
     }
 
-    void cancel_blocked(WaiterType& waiter) {
+    void cancel_blocked(Waiter& waiter) {
         Lock lock{mutex_};
         waiter.is_cancelled = true;
         wake(waiter, lock);
@@ -126,24 +121,24 @@ class LocalQueues {
         if (has_no_blocking_.exchange(true)) return;
         const Lock lock{mutex_};
         for (const auto& entry : table_.all()) {
-            for (WaiterType* each = entry.second.waiters.first(); each != nullptr; each = each->next) {
+            for (Waiter* each = entry.second.waiters.first(); each != nullptr; each = each->next) {
                 if (each->wakeup.spot != nullptr) each->wakeup.notify(engine_);
             }
         }
     }
 
     /// Returns what the waiter must await before it asks again, or null if it has a lease or may contend.
-    [[nodiscard]] SuspendedPtr while_queued(WaiterType& waiter) {
+    [[nodiscard]] SuspendedPtr while_queued(Waiter& waiter) {
         const Lock lock{mutex_};
         waiter.wakeup.suspended.reset();
         if (may_proceed(waiter)) return nullptr;
         waiter.begin_wait(engine_.reporter());
-        return waiter.wakeup.suspended = make_ref<Suspended<TimePoint>>(waiter.wakes_at);
+        return waiter.wakeup.suspended = make_ref<Suspended>(waiter.wakes_at);
     }
 
     /// Pauses between attempts. A local release ends the pause, even one that came during the last attempt.
-    Task<Verdict> pause(WaiterType& waiter, TimePoint until) {
-        const SuspendedPtr suspended = make_ref<Suspended<TimePoint>>(until);
+    Task<Verdict> pause(Waiter& waiter, TimePoint until) {
+        const SuspendedPtr suspended = make_ref<Suspended>(until);
         {
             const Lock lock{mutex_};
             if (take_woken(waiter)) co_return Verdict::success;
@@ -162,9 +157,9 @@ class LocalQueues {
         give_up,  ///< rivals go first, and it has no time for that, but the next waiter may have
     };
 
-    [[nodiscard]] Turn prepare_attempt(WaiterType& waiter) {
+    [[nodiscard]] Turn prepare_attempt(Waiter& waiter) {
         const Lock lock{mutex_};
-        QueueType& queue = *waiter.queue;
+        LocalQueue& queue = *waiter.queue;
         take_woken(waiter);
         waiter.is_between_attempts = false;
         if (waiter.round_trip.count() == 0) waiter.round_trip = queue.round_trip;
@@ -186,24 +181,24 @@ class LocalQueues {
 
     /// Returns true if the waiter is a writer that must queue behind older readers. The first of them asks at
     /// once, because it may not know that the resources are free.
-    [[nodiscard]] bool queue_behind_readers(WaiterType& waiter) {
+    [[nodiscard]] bool queue_behind_readers(Waiter& waiter) {
         Lock lock{mutex_};
         if (waiter.claim->has_readers() || !waiter.queue->is_behind_twin(waiter)) return false;
         waiter.queues_behind_twin = true;
-        if (WaiterType* const reader = waiter.queue->twin->waiters.first()) wake(*reader, lock);
+        if (Waiter* const reader = waiter.queue->twin->waiters.first()) wake(*reader, lock);
         return true;
     }
 
-    void begin_attempt(WaiterType& waiter) {
+    void begin_attempt(Waiter& waiter) {
         const Lock lock{mutex_};
         waiter.queue->end_call(waiter);
         waiter.is_between_attempts = false;
     }
 
     /// After a failure, only the first waiter asks.
-    void end_attempt(WaiterType& waiter, bool has_failed, std::chrono::nanoseconds took) {
+    void end_attempt(Waiter& waiter, bool has_failed, std::chrono::nanoseconds took) {
         Lock lock{mutex_};
-        QueueType& queue = *waiter.queue;
+        LocalQueue& queue = *waiter.queue;
         queue.note_attempt(took, engine_.deadlines().round_trip());
         if (!has_failed) return;
         queue.is_open = false;
@@ -213,13 +208,13 @@ class LocalQueues {
     }
 
     /// From now until its next attempt, the waiter may be called to ask.
-    void rest(WaiterType& waiter) {
+    void rest(Waiter& waiter) {
         const Lock lock{mutex_};
         waiter.is_between_attempts = true;
     }
 
     /// Leaves the list while RetryPolicy::decide runs, which may take long or lock the same resources.
-    void step_out(WaiterType& waiter) {
+    void step_out(Waiter& waiter) {
         Lock lock{mutex_};
         waiter.queue->step_out(waiter);
         waiter.queue->end_call(waiter);
@@ -227,7 +222,7 @@ class LocalQueues {
         wake_first(*waiter.queue, lock);
     }
 
-    void rejoin(WaiterType& waiter) {
+    void rejoin(Waiter& waiter) {
         const Lock lock{mutex_};
         --waiter.queue->deciding;
         waiter.queue->rejoin(waiter);
@@ -235,9 +230,9 @@ class LocalQueues {
 
     /// Notes that no quorum has answered since `since`, and wakes all waiters, whose deadlines depend on
     /// that.
-    void note_silence(WaiterType& waiter, TimePoint since) {
+    void note_silence(Waiter& waiter, TimePoint since) {
         const Lock lock{mutex_};
-        QueueType& queue = *waiter.queue;
+        LocalQueue& queue = *waiter.queue;
         if (queue.silent_since) return;
         queue.silent_since = since;
         queue.wake_all(engine_);
@@ -245,7 +240,7 @@ class LocalQueues {
     }
 
     /// Makes the waiters poll until `until`, instead of relying on notices.
-    void note_polled(WaiterType& waiter, TimePoint until) {
+    void note_polled(Waiter& waiter, TimePoint until) {
         const Lock lock{mutex_};
         waiter.queue->polled_until = last_of(until, waiter.queue->polled_until.value_or(until));
         table_.remember(*waiter.queue, until);
@@ -254,19 +249,18 @@ class LocalQueues {
     // ---- readers -----------------------------------------------------------------------------------
 
     /// Returns a lease in a reading of this process, or null. A call that has not queued has no ticket.
-    [[nodiscard]] Ref<Lease<TimePoint>> join_reading(const Ref<const Claim>& claim,
-                                                     std::chrono::milliseconds ttl,
-                                                     std::uint64_t ticket = UINT64_MAX) {
+    [[nodiscard]] LeasePtr join_reading(const ClaimPtr& claim, std::chrono::milliseconds ttl,
+                                        std::uint64_t ticket = UINT64_MAX) {
         if (!claim->is_joinable() || table_.empty()) return nullptr;
         const Lock lock{mutex_};
-        const QueueType* const queue = table_.find(*claim);
+        const LocalQueue* const queue = table_.find(*claim);
         return queue != nullptr ? queue->join_reading(claim, ttl, ticket, engine_) : nullptr;
     }
 
     /// Lets other readers join a lease that was acquired without waiting.
-    void open_reading(const Ref<Lease<TimePoint>>& lease) noexcept try {
+    void open_reading(const LeasePtr& lease) noexcept try {
         Lock lock{mutex_};
-        QueueType& queue = table_.queue_of(*lease->claim);
+        LocalQueue& queue = table_.queue_of(*lease->claim);
         queue.joinable = lease;
         queue.is_open = true;
         let_ask(&queue, *lease->claim, lock);
@@ -279,11 +273,12 @@ class LocalQueues {
     ///
     /// Of two threads that take turns, one unlocks while the other is still on its way back into the queue. A
     /// short wait for it saves a round trip or two.
-    [[nodiscard]] bool pass_on(Lease<TimePoint>& lease, bool may_sleep) {
+    [[nodiscard]] bool pass_on(Lease& lease, bool may_sleep) {
         if (table_.empty() || !lease.claim->is_passable()) return false;
         Lock lock{mutex_};
-        QueueType* queue = table_.find(*lease.claim);
-        const bool may_spin = Engine::has_real_time && !lease.is_asynchronous && lease.passes_left > 0;
+        LocalQueue* queue = table_.find(*lease.claim);
+        const bool may_spin =
+            engine_.clock().is_real_time() && !lease.is_asynchronous && lease.passes_left > 0;
         if (may_spin && queue != nullptr && queue->has_local_rivals && queue->first_idle() == nullptr) {
             queue->has_local_rivals = false;
             const auto longest = std::min(engine_.deadlines().round_trip() / 2, longest_linger);
@@ -291,7 +286,7 @@ class LocalQueues {
             queue = table_.find(*lease.claim);
         }
         const TimePoint now = engine_.now();
-        WaiterType* const next = queue != nullptr ? queue->next_at(now) : nullptr;
+        Waiter* const next = queue != nullptr ? queue->next_at(now) : nullptr;
         if (next == nullptr || next->state != WaiterState::queued || queue->is_behind_twin(*next))
             return false;
         if (next->how.at_least.count() > 0) return false;  // the keys may not last that long
@@ -304,17 +299,17 @@ class LocalQueues {
         }
         ++queue->passes;
         queue->held = next->lease;
-        const Wakeup<TimePoint> wakeup = queue->dismiss(*next);
+        const Wakeup wakeup = queue->dismiss(*next);
         wake_first(*queue, lock);  // the new first waiter may not know when this lease ends
         wakeup.notify(engine_);
         return true;
     }
 
     /// Lets the first waiter make an attempt, which follows the lease's release on the same connections.
-    void on_lease_ended(const Lease<TimePoint>& lease) noexcept {
+    void on_lease_ended(const Lease& lease) noexcept {
         if (table_.empty()) return;
         Lock lock{mutex_};
-        QueueType* const queue = table_.find(*lease.claim);
+        LocalQueue* const queue = table_.find(*lease.claim);
         if (queue == nullptr) return;
         if (lease.claim->only_reads()) {  // the nodes keep readers fair, and none waits for another
             if (queue->joinable && queue->joinable->reading == lease.reading) queue->joinable.reset();
@@ -322,29 +317,29 @@ class LocalQueues {
         }
         if (queue->held.get() == &lease) queue->forget_held();
         queue->note_round_trip(lease, engine_.deadlines().round_time());
-        WaiterType* const first = queue->waiters.first();
+        Waiter* const first = queue->waiters.first();
         // Only the reply will show if the release notified a rival. Until then, assume that it did.
         if (first == nullptr && queue->has_rivals) put_rivals_first(*queue);
         if (table_.erase_if_unused(*queue) || first == nullptr) return;
         const bool yields = queue->note_release(lease, engine_.now());
         if (yields && lease.claim->pool) pools_.leave_to_rivals(*lease.claim);
         queue->is_open = true;
-        const WaiterType* const idle = queue->first_idle();
+        const Waiter* const idle = queue->first_idle();
         if (!yields && idle != nullptr && has_room(*queue, *idle)) return let_ask(queue, *lease.claim, lock);
         wake(*first, lock);
     }
 
     /// If the release notified a rival, a local call that comes right afterwards lets the rival try first.
-    void on_release_answered(const Lease<TimePoint>& lease, bool has_notified) {
+    void on_release_answered(const Lease& lease, bool has_notified) {
         if (lease.claim->only_reads() || (!has_notified && table_.empty())) return;
         const Lock lock{mutex_};
         if (!has_notified) {
-            QueueType* const queue = table_.find(*lease.claim);
+            LocalQueue* const queue = table_.find(*lease.claim);
             if (queue == nullptr) return;
             queue->has_rivals = false;
             return queue->yield_until.reset();
         }
-        QueueType& queue = table_.queue_of(*lease.claim);
+        LocalQueue& queue = table_.queue_of(*lease.claim);
         queue.has_rivals = true;
         queue.note_round_trip(lease, engine_.deadlines().round_time());
         put_rivals_first(queue);
@@ -352,10 +347,10 @@ class LocalQueues {
 
     /// The lease may end sooner than the first waiter expects. If it has become a reader's, that waiter must
     /// enlist, to keep new readers out.
-    void on_lease_cut_short(const Lease<TimePoint>& lease) {
+    void on_lease_cut_short(const Lease& lease) {
         if (table_.empty()) return;
         Lock lock{mutex_};
-        QueueType* const queue = table_.find(*lease.claim);
+        LocalQueue* const queue = table_.find(*lease.claim);
         if (queue == nullptr || queue->held.get() != &lease) return;
         if (lease.current_claim().only_reads()) queue->forget_held();
         wake_first(*queue, lock);
@@ -379,9 +374,9 @@ class LocalQueues {
     // The rest requires the mutex.
 
     /// Returns true if the waiter has a lease or may contend. Otherwise it is queued until `wakes_at`.
-    [[nodiscard]] bool may_proceed(WaiterType& waiter) {
+    [[nodiscard]] bool may_proceed(Waiter& waiter) {
         if (waiter.lease) return true;
-        QueueType& queue = *waiter.queue;
+        LocalQueue& queue = *waiter.queue;
         auto& deadlines = engine_.deadlines();
         waiter.budget.attempt_time =
             deadlines.attempt_time(waiter.claim->rounds_per_attempt(), {waiter.how.ttl});
@@ -411,7 +406,7 @@ class LocalQueues {
     }
 
     /// Returns true if the waiter may ask beside the first, if the queue is open.
-    [[nodiscard]] bool has_room(const QueueType& queue, const WaiterType& waiter) const noexcept {
+    [[nodiscard]] bool has_room(const LocalQueue& queue, const Waiter& waiter) const noexcept {
         if (queue.is_behind_twin(waiter)) return false;
         if (waiter.claim->permits != 0) return queue.called < pools_.free_count(*waiter.claim);
         return waiter.claim->only_reads() && queue.away < engine_.options().backlog / 4;
@@ -419,7 +414,7 @@ class LocalQueues {
 
     /// A new waiter for a permit overtakes none that is idle. If the nodes are near, a new reader rather
     /// waits to join the first. A call that is little more than a try has no time to find out.
-    [[nodiscard]] bool asks_on_arrival(const QueueType& queue, const WaiterType& waiter) const noexcept {
+    [[nodiscard]] bool asks_on_arrival(const LocalQueue& queue, const Waiter& waiter) const noexcept {
         if (!waiter.is_like_try() || waiter.is_away || waiter.previous == nullptr) return false;
         if (waiter.claim->only_reads() && waiter.budget.is_short()) return has_room(queue, waiter);
         if (!queue.is_open) return false;
@@ -434,11 +429,11 @@ class LocalQueues {
 
     /// Lets the idle waiters join a reading or ask beside the first, in order and while there is room. Then
     /// wakes the first. Unlocks.
-    void let_ask(QueueType* queue, const Claim& claim, Lock& lock) noexcept {
+    void let_ask(LocalQueue* queue, const Claim& claim, Lock& lock) noexcept {
         for (; queue != nullptr; queue = table_.find(claim)) {
-            WaiterType* const next = queue->first_idle();
+            Waiter* const next = queue->first_idle();
             if (next != nullptr && queue->lets_join(*next, engine_)) {
-                const Wakeup<TimePoint> wakeup = queue->dismiss(*next);
+                const Wakeup wakeup = queue->dismiss(*next);
                 lock.unlock();
                 wakeup.notify(engine_);
             } else if (next != nullptr && queue->is_open && has_room(*queue, *next)) {
@@ -451,7 +446,7 @@ class LocalQueues {
         }
     }
 
-    static bool take_woken(WaiterType& waiter) noexcept {
+    static bool take_woken(Waiter& waiter) noexcept {
         if (waiter.state != WaiterState::woken) return false;
         waiter.state = WaiterState::contending;
         return true;
@@ -459,10 +454,9 @@ class LocalQueues {
 
     /// Call it when the list has changed. It also wakes the first of the twin queue, and erases a queue that
     /// is unused. Unlocks.
-    void wake_first(QueueType& queue, Lock& lock) noexcept {
-        const Wakeup<TimePoint> own = queue.wakeup_of_first(engine_);
-        const Wakeup<TimePoint> other =
-            queue.twin != nullptr ? queue.twin->wakeup_of_first(engine_) : Wakeup<TimePoint>{};
+    void wake_first(LocalQueue& queue, Lock& lock) noexcept {
+        const Wakeup own = queue.wakeup_of_first(engine_);
+        const Wakeup other = queue.twin != nullptr ? queue.twin->wakeup_of_first(engine_) : Wakeup{};
         table_.erase_if_unused(queue);
         lock.unlock();
         own.notify(engine_);
@@ -470,14 +464,14 @@ class LocalQueues {
     }
 
     /// Unlocks.
-    void wake(WaiterType& waiter, Lock& lock) {
-        const Wakeup<TimePoint> wakeup = waiter.wakeup;
+    void wake(Waiter& waiter, Lock& lock) {
+        const Wakeup wakeup = waiter.wakeup;
         if (!wakeup.is_set() && waiter.state == WaiterState::contending) waiter.state = WaiterState::woken;
         lock.unlock();
         wakeup.notify(engine_);
     }
 
-    void put_rivals_first(QueueType& queue) noexcept {
+    void put_rivals_first(LocalQueue& queue) noexcept {
         queue.yield_until = engine_.now() + head_start(queue.round_trip);
         table_.remember(queue, *queue.yield_until);
     }
@@ -485,7 +479,7 @@ class LocalQueues {
     Engine& engine_;
     Pools& pools_;
     mutable std::mutex mutex_;
-    QueueTable<TimePoint> table_;
+    QueueTable table_;
     std::uint64_t last_ticket_ = 0;
     ParkingLot parking_lot_;
     Spinner spinner_;

@@ -18,11 +18,11 @@
 #include <utility>
 #include <vector>
 
-#include "redlock/clock.hpp"
 #include "redlock/core/command.hpp"
 #include "redlock/core/quorum.hpp"
 #include "redlock/core/tie_break.hpp"
 #include "redlock/core/vacancies.hpp"
+#include "redlock/support/time_point.hpp"
 #include "redlock/task.hpp"
 #include "redlock/token.hpp"
 #include "redlock/waiting/local_queues.hpp"
@@ -34,16 +34,13 @@ namespace redlock { inline namespace v0_3 { namespace detail {
 template <class Engine>
 class NodeQueue {
    public:
-    using TimePoint = typename Engine::TimePoint;
-    using WaiterType = Waiter<TimePoint>;
-
     NodeQueue(Engine& engine, LocalQueues<Engine>& local_queues)
         : engine_{engine}, local_queues_{local_queues} {}
 
     /// Adds the waiter to the queues on all nodes, unless the resources turn out to be free. Returns true if
     /// it joined. Set its `next_attempt` first: this postpones it if the waiter joins, and brings it forward
     /// if the resources are free.
-    Task<bool> enlist(WaiterType& waiter) {
+    Task<bool> enlist(Waiter& waiter) {
         if (!waiter.claim->has_queues()) co_return false;
         // Wait until a quorum can notify us. If that takes too long, the waiter joins on a later try.
         listen();
@@ -90,7 +87,7 @@ class NodeQueue {
 
     /// Removes the waiter from the queues, after each attempt and at the end. An unused notice goes to the
     /// next waiter, unless this one `found_no_permit`: then the next would find none either.
-    void delist(WaiterType& waiter, bool found_no_permit = false) {
+    void delist(Waiter& waiter, bool found_no_permit = false) {
         if (waiter.number == 0) return;
         waiter.was_notified = waiter.was_notified || waiter.notices > 0;
         waiter.notices = 0;
@@ -110,7 +107,7 @@ class NodeQueue {
     void on_notice(std::size_t node, std::string_view payload) {
         const auto enlisted = enlisted_.find(number_in_notice(payload));
         if (enlisted == enlisted_.end()) return;  // the waiter has left the queue
-        WaiterType& waiter = *enlisted->second;
+        Waiter& waiter = *enlisted->second;
         if (waiter.claim->permits != 0) waiter.permit = permit_in_notice(payload);
         if (waiter.permit >= waiter.claim->permits) pass_notice(waiter, node);
         if (waiter.notified_by[node]) return;
@@ -142,7 +139,7 @@ class NodeQueue {
 
     /// Builds the round that queues the waiter. The waiter gets a new number each time it rejoins, so that a
     /// late request to leave cannot remove it.
-    [[nodiscard]] typename Engine::RoundPtr enlist_round(WaiterType& waiter) {
+    [[nodiscard]] RoundPtr enlist_round(Waiter& waiter) {
         if (waiter.number == 0) {
             const std::uint64_t number = ++last_number_;
             enlisted_.emplace(number, &waiter);
@@ -160,7 +157,7 @@ class NodeQueue {
     }
 
     /// The notice is from a client that counts more permits, and so may a waiter behind this one.
-    void pass_notice(const WaiterType& waiter, std::size_t node) {
+    void pass_notice(const Waiter& waiter, std::size_t node) {
         const Claim& claim = *waiter.claim;
         const TimePoint now = engine_.now();
         const auto round = engine_.make_round(
@@ -174,7 +171,7 @@ class NodeQueue {
 
     /// Records why nodes refused. A node's last answer stands until it answers again, because the wait may
     /// end in the middle of a round.
-    static void note_refusals(WaiterType& waiter, const Ballots& ballots) {
+    static void note_refusals(Waiter& waiter, const Ballots& ballots) {
         waiter.refusals.resize(ballots.size());
         for (std::size_t i = 0; i < ballots.size(); ++i) {
             const Vote vote = ballots[i].vote;
@@ -184,7 +181,7 @@ class NodeQueue {
     }
 
     /// Stores the report. If the holder changed without a notice, the waiters poll for a while.
-    void note_report(WaiterType& waiter, QueueReport report) {
+    void note_report(Waiter& waiter, QueueReport report) {
         const bool was_notified = std::exchange(waiter.was_notified, false);
         if (waiter.report && !was_notified &&
             holder_has_changed(*waiter.report, report, quorum_of(engine_.size()))) {
@@ -197,7 +194,7 @@ class NodeQueue {
     /// without notifying, so the waiter also checks earlier: soon at first, then less often, but again while
     /// the waiters behind it still have time. The retry policy sets the pace instead if it is the user's own,
     /// or if such holders have been seen.
-    [[nodiscard]] TimePoint next_check(WaiterType& waiter, TimePoint started) const {
+    [[nodiscard]] TimePoint next_check(Waiter& waiter, TimePoint started) const {
         const TimePoint at_end = started + delay_to_end_of_lease(*waiter.report, waiter.round_trip);
         TimePoint before = waiter.next_attempt;  // as the retry policy set it
         if (!engine_.options().retry.decide && !local_queues_.of(waiter)->polled_until) {
@@ -211,8 +208,7 @@ class NodeQueue {
 
     /// A permit that is free on some nodes may have only the keys of failed attempts on the others, and their
     /// release notifies nobody. So the waiter soon checks again, but only a few times in a row.
-    [[nodiscard]] std::optional<TimePoint> check_after_split(WaiterType& waiter,
-                                                             const Round<TimePoint>& round) const {
+    [[nodiscard]] std::optional<TimePoint> check_after_split(Waiter& waiter, const Round& round) const {
         constexpr unsigned doubts_max = 4;
         const bool is_doubtful =
             candidates_of(round.ballots, std::vector<bool>(waiter.claim->permits)).are_doubtful;
@@ -242,7 +238,7 @@ class NodeQueue {
 
     Engine& engine_;
     LocalQueues<Engine>& local_queues_;
-    std::map<std::uint64_t, WaiterType*> enlisted_;  ///< keyed by Waiter::number
+    std::map<std::uint64_t, Waiter*> enlisted_;  ///< keyed by Waiter::number
     std::uint64_t last_number_ = 0;
     std::string channel_;
     bool is_listening_ = false;

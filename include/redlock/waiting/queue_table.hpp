@@ -11,19 +11,16 @@
 #include <utility>
 #include <vector>
 
-#include "redlock/clock.hpp"
 #include "redlock/core/claim.hpp"
 #include "redlock/support/list.hpp"
+#include "redlock/support/time_point.hpp"
 #include "redlock/waiting/local_queue.hpp"
 
 namespace redlock { inline namespace v0_3 { namespace detail {
 
 /// The mutex of LocalQueues guards it.
-template <class TimePoint>
 class QueueTable {
    public:
-    using QueueType = LocalQueue<TimePoint>;
-
     /// These two need no mutex, so that a process without waiters never takes it.
     [[nodiscard]] bool empty() const noexcept { return queue_count_.load(std::memory_order_relaxed) == 0; }
     [[nodiscard]] bool has_remembered() const noexcept {
@@ -32,13 +29,13 @@ class QueueTable {
 
     [[nodiscard]] const auto& all() const noexcept { return queues_; }
 
-    [[nodiscard]] QueueType* find(const Claim& claim) noexcept {
+    [[nodiscard]] LocalQueue* find(const Claim& claim) noexcept {
         const auto entry = queues_.find(claim.awaited());
         return entry != queues_.end() ? &entry->second : nullptr;
     }
 
-    [[nodiscard]] QueueType& queue_of(const Claim& claim) {
-        if (QueueType* const queue = find(claim)) return *queue;
+    [[nodiscard]] LocalQueue& queue_of(const Claim& claim) {
+        if (LocalQueue* const queue = find(claim)) return *queue;
         const Claim& awaited = claim.awaited();
         auto twin = queues_.end();
         if (!queues_.empty() && awaited.permits == 0 && (!awaited.has_readers() || awaited.only_reads())) {
@@ -52,7 +49,7 @@ class QueueTable {
         return queue;
     }
 
-    bool erase_if_unused(QueueType& queue) {
+    bool erase_if_unused(LocalQueue& queue) {
         if (!queue.is_unused()) return false;
         if (queue.twin != nullptr) queue.twin->twin = nullptr;
         queues_.erase(queues_.find(*queue.name));
@@ -61,7 +58,7 @@ class QueueTable {
     }
 
     /// Keeps the queue until `until`, even without waiters.
-    void remember(QueueType& queue, TimePoint until) noexcept {
+    void remember(LocalQueue& queue, TimePoint until) noexcept {
         first_expiry_ = remembered_.empty() ? until : first_of(first_expiry_, until);
         if (std::exchange(queue.is_remembered, true)) return;
         remembered_.push_back(queue);
@@ -71,8 +68,8 @@ class QueueTable {
     void forget_expired(TimePoint now) {
         if (!has_passed(first_expiry_, now)) return;
         first_expiry_ = now + std::chrono::hours{1};
-        for (QueueType* next = remembered_.first(); next != nullptr;) {
-            QueueType& queue = *std::exchange(next, next->next);
+        for (LocalQueue* next = remembered_.first(); next != nullptr;) {
+            LocalQueue& queue = *std::exchange(next, next->next);
             for (std::optional<TimePoint>* until : {&queue.yield_until, &queue.polled_until}) {
                 if (*until && has_passed(**until, now)) until->reset();
                 if (*until) first_expiry_ = first_of(first_expiry_, **until);
@@ -93,8 +90,8 @@ class QueueTable {
         std::size_t permits = 0;
     };
 
-    std::map<ClaimName, QueueType, ByClaimName> queues_;
-    List<QueueType> remembered_;
+    std::map<ClaimName, LocalQueue, ByClaimName> queues_;
+    List<LocalQueue> remembered_;
     TimePoint first_expiry_{};  ///< of the remembered queues
     std::atomic<bool> has_remembered_{false};
     std::atomic<std::size_t> queue_count_{0};

@@ -8,14 +8,13 @@
 #include <optional>
 #include <vector>
 
-#include "redlock/clock.hpp"
 #include "redlock/options.hpp"
 #include "redlock/result.hpp"
+#include "redlock/support/time_point.hpp"
 
 namespace redlock { inline namespace v0_3 { namespace detail {
 
 /// The time that a waiting call may take.
-template <class TimePoint>
 struct TimeBudget {
     TimePoint began;
     std::chrono::nanoseconds wait;

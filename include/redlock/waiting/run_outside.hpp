@@ -11,6 +11,7 @@
 #include "redlock/engine/call.hpp"
 #include "redlock/options.hpp"
 #include "redlock/support/ref.hpp"
+#include "redlock/support/time_point.hpp"
 
 namespace redlock { inline namespace v0_3 { namespace detail {
 
@@ -40,8 +41,6 @@ class RunOutside final : private Callback {
     }
 
    private:
-    using TimePoint = typename Engine::TimePoint;
-
     /// Resumes the coroutine exactly once, even if the executor drops the work. It flushes the inbox, because
     /// no thread may be driving by then.
     class Resumption {
@@ -61,7 +60,7 @@ class RunOutside final : private Callback {
        private:
         Ref<const Counted> owner_;
         Engine& engine_;
-        Ref<Suspended<TimePoint>> suspended_;
+        SuspendedPtr suspended_;
     };
 
     void run() noexcept override {
@@ -83,8 +82,7 @@ class RunOutside final : private Callback {
     Engine& engine_;
     Call* call_;
     Work work_;
-    Ref<Suspended<TimePoint>> suspended_ =
-        make_ref<Suspended<TimePoint>>(TimePoint{}, Suspended<TimePoint>::Kind::turn);
+    SuspendedPtr suspended_ = make_ref<Suspended>(TimePoint{}, Suspended::Kind::turn);
     std::exception_ptr error_;
 };
 

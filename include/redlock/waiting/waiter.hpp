@@ -20,6 +20,7 @@
 #include "redlock/options.hpp"
 #include "redlock/result.hpp"
 #include "redlock/support/ref.hpp"
+#include "redlock/support/time_point.hpp"
 #include "redlock/waiting/queue_report.hpp"
 #include "redlock/waiting/retry.hpp"
 
@@ -33,7 +34,6 @@ inline constexpr std::chrono::nanoseconds first_interval = std::chrono::millisec
     return 4 * round_trip + std::chrono::milliseconds{1};
 }
 
-template <class TimePoint>
 struct LocalQueue;
 
 /// Where a waiter stands among the waiters of this process.
@@ -45,10 +45,9 @@ enum class WaiterState : std::uint8_t {
 };
 
 /// How to wake a waiter that sleeps. A copy stays usable after the waiter is gone.
-template <class TimePoint>
 struct Wakeup {
     std::condition_variable* spot = nullptr;  ///< set while its thread is parked
-    Ref<Suspended<TimePoint>> suspended{};    ///< set while its coroutine is queued or pauses
+    SuspendedPtr suspended{};                 ///< set while its coroutine is queued or pauses
 
     [[nodiscard]] bool is_set() const noexcept { return spot != nullptr || suspended; }
 
@@ -61,25 +60,24 @@ struct Wakeup {
 
 /// The state of one waiting call. It belongs to the caller's thread until it contends, and then to the
 /// driver.
-template <class TimePoint>
 struct Waiter {
-    Waiter(Ref<const Claim> what, const LockOptions& options, const TimeBudget<TimePoint>& time, Call* caller)
+    Waiter(ClaimPtr what, const LockOptions& options, const TimeBudget& time, Call* caller)
         : claim{std::move(what)}, how{options}, budget{time}, call{caller} {}
     Waiter(const Waiter&) = delete;
     Waiter& operator=(const Waiter&) = delete;
 
-    const Ref<const Claim> claim;
+    const ClaimPtr claim;
     const LockOptions& how;
-    TimeBudget<TimePoint> budget;
+    TimeBudget budget;
     Call* const call;
-    Ref<Lease<TimePoint>> lease{};  ///< set once it has the lock
-    bool is_reported = false;       ///< the observer counts it as waiting
+    LeasePtr lease{};          ///< set once it has the lock
+    bool is_reported = false;  ///< the observer counts it as waiting
 
     // Its place in this process, under the mutex of LocalQueues.
     std::atomic<WaiterState> state{WaiterState::contending};  ///< atomic for a thread that spins on it
-    Wakeup<TimePoint> wakeup{};
-    TimePoint wakes_at{};                    ///< when it wakes by itself, if queued
-    LocalQueue<TimePoint>* queue = nullptr;  ///< null once it has left
+    Wakeup wakeup{};
+    TimePoint wakes_at{};         ///< when it wakes by itself, if queued
+    LocalQueue* queue = nullptr;  ///< null once it has left
     Waiter* previous = nullptr;
     Waiter* next = nullptr;
     bool is_cancelled = false;  ///< a stop was requested while its thread could park

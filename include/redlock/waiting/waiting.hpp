@@ -13,7 +13,6 @@
 #include <utility>
 #include <vector>
 
-#include "redlock/clock.hpp"
 #include "redlock/core/algorithm.hpp"
 #include "redlock/core/failures.hpp"
 #include "redlock/core/lease.hpp"
@@ -23,6 +22,7 @@
 #include "redlock/options.hpp"
 #include "redlock/result.hpp"
 #include "redlock/support/scope_exit.hpp"
+#include "redlock/support/time_point.hpp"
 #include "redlock/task.hpp"
 #include "redlock/waiting/giving_up.hpp"
 #include "redlock/waiting/local_queues.hpp"
@@ -36,9 +36,6 @@ namespace redlock { inline namespace v0_3 { namespace detail {
 template <class Engine>
 class Waiting {
    public:
-    using TimePoint = typename Engine::TimePoint;
-    using LeasePtr = Ref<Lease<TimePoint>>;
-
     Waiting(Engine& engine, Algorithm<Engine>& algorithm, Permits<Engine>& permits,
             LocalQueues<Engine>& queues)
         : engine_{engine},
@@ -51,14 +48,14 @@ class Waiting {
     [[nodiscard]] NodeQueue<Engine>& node_queue() noexcept { return node_queue_; }
 
     /// Waits until the call has the lock, its wait is over, or a stop is requested.
-    Task<Result<LeasePtr>> acquire(Ref<const Claim> claim, LockOptions how, Call* call) {
+    Task<Result<LeasePtr>> acquire(ClaimPtr claim, LockOptions how, Call* call) {
         // On a simulated clock only the transport can wait.
-        const bool may_block = Engine::has_real_time && call != nullptr && call->is_blocking();
+        const bool may_block = engine_.clock().is_real_time() && call != nullptr && call->is_blocking();
         if (!may_block) {
             if (co_await engine_.next_turn(call) == Verdict::cancelled) co_return cancelled(*claim, 0);
         }
         const Options& options = engine_.options();
-        WaiterType waiter{
+        Waiter waiter{
             std::move(claim),
             how,
             {engine_.now(), std::min(how.wait, max_duration), options.node_timeout, options.connect_timeout},
@@ -80,13 +77,11 @@ class Waiting {
     }
 
    private:
-    using WaiterType = Waiter<TimePoint>;
-    using RoundPtr = Ref<Round<TimePoint>>;
     using Turn = typename LocalQueues<Engine>::Turn;
 
     /// Blocks the caller's thread, on which the coroutine is still running. See
     /// LocalQueues::block_until_passed().
-    [[nodiscard]] bool block_until_passed(WaiterType& waiter) {
+    [[nodiscard]] bool block_until_passed(Waiter& waiter) {
         const auto cancel = [&] { queues_.cancel_blocked(waiter); };
         const std::stop_callback on_stop{waiter.call->stop, cancel};
         const std::stop_callback on_closing{waiter.call->closing, cancel};
@@ -94,7 +89,7 @@ class Waiting {
     }
 
     /// If an exception ended the wait, the waiter may have a lease that nobody collects. That is released.
-    void end_wait(WaiterType& waiter) noexcept {
+    void end_wait(Waiter& waiter) noexcept {
         queues_.leave(waiter);
         if (waiter.lease) engine_.upcalls().on_lease_unclaimed(waiter.lease);
         if (waiter.is_reported) engine_.reporter()->on_wait_ended();
@@ -102,7 +97,7 @@ class Waiting {
 
     /// Makes an attempt whenever it is the waiter's turn in this process. Ends with its lease or its failure
     /// set.
-    Task<> make_attempts(WaiterType& waiter) {
+    Task<> make_attempts(Waiter& waiter) {
         waiter.silent_arbiters.resize(engine_.size());
         waiter.notified_by.resize(engine_.size());
         const ScopeExit delist{[this, &waiter] { node_queue_.delist(waiter); }};
@@ -139,7 +134,7 @@ class Waiting {
 
             const TimePoint started = engine_.now();
             if (waiter.failure && waiter.budget.is_over(started)) co_return;
-            AttemptTiming<TimePoint> timing{latest_end(waiter, started), waiter.budget.connect_by()};
+            AttemptTiming timing{latest_end(waiter, started), waiter.budget.connect_by()};
             RoundPtr failed;
             Task<Result<LeasePtr>> attempt = next_attempt(waiter, timing, failed);
             queues_.begin_attempt(waiter);
@@ -163,18 +158,18 @@ class Waiting {
         }
     }
 
-    [[nodiscard]] bool joins_reading(WaiterType& waiter) {
+    [[nodiscard]] bool joins_reading(Waiter& waiter) {
         waiter.lease = queues_.join_reading(waiter.claim, waiter.how.ttl, waiter.ticket);
         return static_cast<bool>(waiter.lease);
     }
 
     /// An asynchronous call waits for its slot until then.
-    [[nodiscard]] static TimePoint latest_admission(const WaiterType& waiter) {
+    [[nodiscard]] static TimePoint latest_admission(const Waiter& waiter) {
         return waiter.is_like_try() ? waiter.budget.end() : waiter.last_start();
     }
 
     /// Returns the deadline of an attempt: the end of the wait, or of the silence that its queue accepts.
-    [[nodiscard]] TimePoint latest_end(const WaiterType& waiter, TimePoint started) const {
+    [[nodiscard]] TimePoint latest_end(const Waiter& waiter, TimePoint started) const {
         const TimePoint full = started + waiter.budget.attempt_time;
         const TimePoint end =
             waiter.is_like_try() && has_passed(waiter.budget.end(), full) ? full : waiter.budget.end();
@@ -187,7 +182,7 @@ class Waiting {
         return first_of(end, last_of(silence_end, full));
     }
 
-    [[nodiscard]] Task<Result<LeasePtr>> next_attempt(WaiterType& waiter, AttemptTiming<TimePoint>& timing,
+    [[nodiscard]] Task<Result<LeasePtr>> next_attempt(Waiter& waiter, AttemptTiming& timing,
                                                       RoundPtr& failed) {
         const Attempt attempt{.ttl = waiter.how.ttl,
                               .arbiter = waiter.arbiter,
@@ -204,13 +199,12 @@ class Waiting {
 
     /// If the resources are free after such a round, their holder has left, so another attempt is worth it.
     /// A reader may also be denied without a holder.
-    [[nodiscard]] static bool has_met_holder(const Claim& claim, const Round<TimePoint>* failed) noexcept {
+    [[nodiscard]] static bool has_met_holder(const Claim& claim, const Round* failed) noexcept {
         return failed != nullptr && !claim.has_readers() && failed->tally.denied() >= failed->tally.quorum();
     }
 
     /// Such a writer stays in the queues between its attempts, or new readers would get in (R47).
-    [[nodiscard]] static bool is_writer_behind_readers(const Claim& claim,
-                                                       const Round<TimePoint>* failed) noexcept {
+    [[nodiscard]] static bool is_writer_behind_readers(const Claim& claim, const Round* failed) noexcept {
         return failed != nullptr && !claim.has_readers() && claim.permits == 0 &&
                std::any_of(failed->ballots.begin(), failed->ballots.end(),
                            [](const Ballot& ballot) { return ballot.holder() == held_by_readers; });
@@ -218,7 +212,7 @@ class Waiting {
 
     /// Waits until the waiter is passed a lease, or may ask the nodes. Returns false, with the failure set,
     /// if the wait ends first, or leaves no time for an attempt (R55).
-    Task<bool> wait_for_turn(WaiterType& waiter) {
+    Task<bool> wait_for_turn(Waiter& waiter) {
         while (const auto suspended = queues_.while_queued(waiter)) {
             const Verdict verdict = co_await engine_.suspend(suspended, waiter.call);
             if (verdict == Verdict::cancelled) {
@@ -234,7 +228,7 @@ class Waiting {
     /// Lets waiters of other processes and older readers try first, and enlists after them. On a busy machine
     /// a notified rival may be slow, so this waits up to head_start() for it. A local reader may have to
     /// enlist first. Returns false if that time is up, or nobody else wants the resources.
-    Task<bool> yield_to_rivals(WaiterType& waiter) {
+    Task<bool> yield_to_rivals(Waiter& waiter) {
         constexpr std::chrono::nanoseconds grace = std::chrono::microseconds{100};
         const TimePoint began = engine_.now();
         waiter.was_held_back = true;
@@ -268,7 +262,7 @@ class Waiting {
 
     /// Queues a writer that could not enlist behind the older readers of this process, however slow they are.
     /// Returns false if the call has ended.
-    Task<bool> wait_for_readers(WaiterType& waiter) {
+    Task<bool> wait_for_readers(Waiter& waiter) {
         if (has_passed(waiter.last_start(), engine_.now()) || !queues_.queue_behind_readers(waiter))
             co_return true;
         node_queue_.delist(waiter);
@@ -277,7 +271,7 @@ class Waiting {
     }
 
     /// Leaves the resources free for a while, because clients that poll are in no queue (R40).
-    Task<> leave_gap(WaiterType& waiter) {
+    Task<> leave_gap(Waiter& waiter) {
         const TimePoint now = engine_.now();
         const auto gap = std::min(queues_.of(waiter)->take_gap(engine_.options()),
                                   time_until(waiter.last_start(), now) / 2);
@@ -288,7 +282,7 @@ class Waiting {
     }
 
     /// Sets the time of the next attempt by the retry policy. Returns false if there is no next attempt.
-    Task<bool> plan_next_attempt(WaiterType& waiter) {
+    Task<bool> plan_next_attempt(Waiter& waiter) {
         const RetryPolicy& retry = engine_.options().retry;
         const Failure& failure = *waiter.failure;
         if (!may_retry(retry, failure, waiter.attempts)) co_return false;
@@ -311,7 +305,7 @@ class Waiting {
 
     /// Enlists on the nodes and waits for the next attempt. A notice or a local release ends the pause early.
     /// Returns false if the call is cancelled.
-    Task<bool> enlist_and_pause(WaiterType& waiter) {
+    Task<bool> enlist_and_pause(Waiter& waiter) {
         TimePoint& next = waiter.next_attempt;
         if (*waiter.failure == errc::contended) co_await node_queue_.enlist(waiter);
         if (waiter.notices > 0) next = first_of(next, engine_.now() + waiter.round_trip);
@@ -324,14 +318,14 @@ class Waiting {
     }
 
     /// Returns true if the policy or a short wait may allow no further attempt.
-    [[nodiscard]] bool is_last_attempt(const WaiterType& waiter) const {
+    [[nodiscard]] bool is_last_attempt(const Waiter& waiter) const {
         const RetryPolicy& retry = engine_.options().retry;
         if (waiter.attempts + 1 == retry.max_attempts) return true;
         return waiter.attempts == 0 && (retry.decide || waiter.budget.is_short());
     }
 
     /// After a split vote all clients ask the same node first, so that only one of them gets further.
-    void choose_arbiter(WaiterType& waiter, const std::vector<NodeReport>& nodes) {
+    void choose_arbiter(Waiter& waiter, const std::vector<NodeReport>& nodes) {
         const std::optional<std::size_t> last = std::exchange(waiter.arbiter, std::nullopt);
         if (last && nodes[*last].vote == Vote::timeout) waiter.silent_arbiters[*last] = true;
         const bool was_silent = last && waiter.silent_arbiters[*last];
@@ -339,7 +333,7 @@ class Waiting {
         waiter.arbiter = engine_.nodes().arbiter_for(waiter.claim->resources.front(), waiter.silent_arbiters);
     }
 
-    [[nodiscard]] bool has_rivals(const WaiterType& waiter) const { return queues_.of(waiter)->has_rivals; }
+    [[nodiscard]] bool has_rivals(const Waiter& waiter) const { return queues_.of(waiter)->has_rivals; }
 
     [[nodiscard]] static Failure cancelled(const Claim& claim, std::uint32_t attempts,
                                            std::vector<NodeReport> nodes = {}) {
