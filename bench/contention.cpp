@@ -151,7 +151,7 @@ class ContendersTransport : public hiredis::Transport {
                         std::atomic<std::uint64_t>& acquires)
         : hiredis::Transport{std::move(nodes), options}, acquires_{acquires} {}
 
-    detail::Sent send(std::size_t node, std::string_view request) {
+    detail::Sent send(std::size_t node, std::string_view request) override {
         const auto names = [=](const detail::Script& script) {
             return request.find(detail::sha1_of(script)) != std::string_view::npos;
         };

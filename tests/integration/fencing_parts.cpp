@@ -23,7 +23,7 @@ class WatchedTransport : public hiredis::Transport {
                      std::shared_ptr<SentRequests> sent)
         : hiredis::Transport{Endpoints{uris}.list(), options}, sent_{std::move(sent)} {}
 
-    core::Sent send(std::size_t node, std::string_view request) {
+    core::Sent send(std::size_t node, std::string_view request) override {
         if (sent_->before_each) sent_->before_each(request);
         const bool is_commit = runs(request, core::commit_script);
         if (is_commit && sent_->before_commit) std::exchange(sent_->before_commit, nullptr)();

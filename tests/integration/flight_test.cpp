@@ -18,7 +18,7 @@ namespace {
 
 namespace core = redlock::detail;
 
-using Engine = core::Engine<hiredis::Transport, LeaseClock>;
+using Engine = core::Engine;
 using Algorithm = core::Algorithm<Engine>;
 using LeasePtr = core::LeasePtr;
 
@@ -98,10 +98,10 @@ class Flight : public testing::Test {
 
     Cluster cluster{5};
     core::Upcalls upcalls;
-    Engine engine{std::make_unique<hiredis::Transport>(Endpoints{cluster.uris()}.list(), generous()),
-                  {},
-                  generous(),
-                  upcalls};
+    const core::Context context{
+        std::make_unique<hiredis::Transport>(Endpoints{cluster.uris()}.list(), generous()),
+        core::clock_of(LeaseClock{}), generous()};
+    Engine engine{context, upcalls};
     core::RoundFactory<Engine> rounds{engine};
     Algorithm algorithm{engine, rounds};
 };

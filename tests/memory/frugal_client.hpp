@@ -19,15 +19,15 @@ namespace redlock::test {
 class ExemptTransport : public ScriptedTransport {
    public:
     using ScriptedTransport::ScriptedTransport;
-    detail::Sent send(std::size_t node, std::string_view bytes) {
+    detail::Sent send(std::size_t node, std::string_view bytes) override {
         const memory::Exempt exempt;
         return ScriptedTransport::send(node, bytes);
     }
-    detail::Sent connect(std::size_t node) {
+    detail::Sent connect(std::size_t node) override {
         const memory::Exempt exempt;
         return ScriptedTransport::connect(node);
     }
-    [[nodiscard]] bool poll(detail::TransportEvents& events, std::optional<Nanoseconds> timeout) {
+    [[nodiscard]] bool poll(detail::TransportEvents& events, std::optional<Nanoseconds> timeout) override {
         const memory::Exempt exempt;
         return ScriptedTransport::poll(events, timeout);
     }

@@ -28,8 +28,8 @@ namespace redlock::sim {
 template <class Transport>
 class AsyncUser {
    public:
-    using Locker = detail::Locker<Transport, SimClock>;
-    using Engine = typename Locker::EngineType;
+    using Locker = detail::Locker;
+    using Engine = detail::Engine;
     using LeasePtr = SimLeasePtr;
     using LockType = SimLeasePtr;
     using TimePoint = SimTime;
@@ -145,7 +145,7 @@ class AsyncUser {
     // ---- what RunningCall needs ---------------------------------------------------------------------
 
     [[nodiscard]] Engine& engine() noexcept { return engine_; }
-    [[nodiscard]] detail::AsyncCalls<Transport, SimClock>& calls() noexcept { return calls_; }
+    [[nodiscard]] detail::AsyncCalls& calls() noexcept { return calls_; }
     [[nodiscard]] TimePoint now() const { return engine_.now(); }
     [[nodiscard]] static bool is_forked() noexcept { return false; }
     static void drop_without_waiting(const std::shared_ptr<AsyncUser>& /*impl*/) noexcept {}
@@ -194,7 +194,7 @@ class AsyncUser {
 
     Locker& locker_;
     Engine& engine_;
-    detail::AsyncCalls<Transport, SimClock> calls_;
+    detail::AsyncCalls calls_;
     Random random_;
     std::vector<Item> items_;
     std::chrono::nanoseconds lateness_{0};

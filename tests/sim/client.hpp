@@ -29,7 +29,7 @@ class SimClient final {
    public:
     using Network = typename Floor::Network;
     using Transport = typename Floor::Transport;
-    using Engine = detail::Engine<Transport, SimClock>;
+    using Engine = detail::Engine;
     using TimePoint = SimTime;
     template <class T>
     using Task = Task<T>;
@@ -41,7 +41,8 @@ class SimClient final {
           plan_{network.plan()},
           index_{index},
           time_{make_time()},
-          locker_{std::make_unique<Transport>(network, index, time_), SimClock{time_}, plan_.options},
+          locker_{std::make_unique<Transport>(network, index, time_), detail::clock_of(SimClock{time_}),
+                  plan_.options},
           async_{locker_, Random{plan_.seed, 400 + index}} {}
     SimClient(const SimClient&) = delete;
     SimClient& operator=(const SimClient&) = delete;
@@ -213,7 +214,7 @@ class SimClient final {
         const Pace slewed{plan_.client_ppm[index_] + plan_.slew_ppm[index_]};
         return {&network_.now(), steady, slewed, {}, plan_.wall_skew_us[index_], plan_.is_slewed_first};
     }
-    [[nodiscard]] Transport& transport() const { return engine_.transport(); }
+    [[nodiscard]] Transport& transport() const { return static_cast<Transport&>(engine_.transport()); }
     [[nodiscard]] Instant true_time(TimePoint local) const { return time_.when(local); }
     [[nodiscard]] Timeline& timeline() const { return network_.timeline(); }
 
@@ -675,7 +676,7 @@ class SimClient final {
     Claims claims_{plan_, index_};
     ClientTime time_;
 
-    using Locker = detail::Locker<Transport, SimClock>;
+    using Locker = detail::Locker;
     Locker locker_;
     Engine& engine_ = locker_.engine();
     AsyncUser<Transport> async_;

@@ -34,7 +34,7 @@ class ScenarioClient final {
           index_{index},
           zero_{zero},
           time_{&network.now(), {}, {}, {}, 0},
-          locker_{std::make_unique<SimTransport>(network, index, time_), SimClock{time_},
+          locker_{std::make_unique<SimTransport>(network, index, time_), detail::clock_of(SimClock{time_}),
                   network.plan().options} {}
     ScenarioClient(const ScenarioClient&) = delete;
     ScenarioClient& operator=(const ScenarioClient&) = delete;
@@ -91,7 +91,7 @@ class ScenarioClient final {
 
     void connect() {
         for (std::size_t node = 0; node < engine_.size(); ++node) {
-            static_cast<void>(engine_.transport().connect(node));
+            static_cast<void>(transport().connect(node));
         }
     }
 
@@ -106,13 +106,13 @@ class ScenarioClient final {
             static_cast<void>(locker_.renewer().run_due());
             engine_.take_turn();
             renewer_due_ = locker_.renewer().run_due();
-        } while (engine_.transport().take_wants_turn());
+        } while (transport().take_wants_turn());
         for (Watched& watched : watched_) look_at(watched);
     }
 
     [[nodiscard]] Instant next_wake() {
         if (is_crashed_) return never;
-        Instant next = engine_.transport().next_timer();
+        Instant next = transport().next_timer();
         if (const auto timer = engine_.next_timer()) next = std::min(next, time_.when(*timer));
         if (renewer_due_) next = std::min(next, time_.when(*renewer_due_));
         return next;
@@ -122,13 +122,13 @@ class ScenarioClient final {
     /// The process is gone.
     void crash() {
         is_crashed_ = true;
-        engine_.transport().hang_up_all(Farewell::spoken);
+        transport().hang_up_all(Farewell::spoken);
     }
 
     /// Brings every coroutine to its end.
     void end() {
         is_crashed_ = false;
-        engine_.transport().shut();
+        transport().shut();
         constexpr int enough = 64;
         for (int i = 0; i < enough; ++i) {
             time_.skipped += std::chrono::hours{1};
@@ -191,14 +191,16 @@ class ScenarioClient final {
         return claim;
     }
 
+    [[nodiscard]] SimTransport& transport() const { return static_cast<SimTransport&>(engine_.transport()); }
+
     TimelineWriter& timeline_;
     std::uint32_t index_;
     Instant zero_;
     ClientTime time_;
 
-    using Locker = detail::Locker<SimTransport, SimClock>;
+    using Locker = detail::Locker;
     Locker locker_;
-    Locker::EngineType& engine_ = locker_.engine();
+    detail::Engine& engine_ = locker_.engine();
 
     std::deque<Worker> workers_;
     std::deque<Watched> watched_;

@@ -21,7 +21,7 @@
 
 namespace redlock::sim {
 
-class SimTransport {
+class SimTransport : public detail::TransportBase {
    public:
     SimTransport(Network& network, std::uint32_t client, const ClientTime& /*time*/)
         : network_{network},
@@ -32,15 +32,15 @@ class SimTransport {
         for (std::size_t n = 0; n < ports_.size(); ++n) ports_[n].name = "node " + std::to_string(n);
     }
 
-    // ---- the Transport concept ---------------------------------------------------------------------
+    // ---- TransportBase -----------------------------------------------------------------------------
 
-    [[nodiscard]] std::size_t size() const noexcept { return ports_.size(); }
-    [[nodiscard]] std::string_view endpoint(std::size_t node) const noexcept { return ports_[node].name; }
-    [[nodiscard]] detail::Fault fault(std::size_t node) const noexcept {
+    [[nodiscard]] std::size_t size() const override { return ports_.size(); }
+    [[nodiscard]] std::string_view endpoint(std::size_t node) const override { return ports_[node].name; }
+    [[nodiscard]] detail::Fault fault(std::size_t node) const override {
         return {ports_[node].fault, ports_[node].text};
     }
 
-    detail::Sent connect(std::size_t node) {
+    detail::Sent connect(std::size_t node) override {
         NodePort& port = ports_[node];
         if (port.stage == Stage::up) return detail::Sent::accepted;
         if (port.stage == Stage::connecting) return detail::Sent::connecting;
@@ -49,36 +49,36 @@ class SimTransport {
         return detail::Sent::connecting;
     }
 
-    [[nodiscard]] bool is_promising(std::size_t node) const noexcept {
+    [[nodiscard]] bool is_promising(std::size_t node) const override {
         return ports_[node].stage == Stage::connecting && ports_[node].failures == 0;
     }
-    void drop(std::size_t node, const detail::Fault& fault) {
+    void drop(std::size_t node, const detail::Fault& fault) override {
         NodePort& port = ports_[node];
         port.has_answered = false;
         close(node, fault.vote, fault.text);
     }
-    void keep_trying(std::size_t node, bool is_wanted) { ports_[node].is_wanted = is_wanted; }
+    void keep_trying(std::size_t node, bool is_wanted) override { ports_[node].is_wanted = is_wanted; }
 
-    void shorten_backoff(std::size_t node, milliseconds longest) {
+    void shorten_backoff(std::size_t node, milliseconds longest) override {
         NodePort& port = ports_[node];
         port.retry_at = std::min(port.retry_at,
                                  port.failed_at + std::max(longest, network_.plan().options.reconnect_min));
     }
 
-    detail::Sent send(std::size_t node, std::string_view request) {
+    detail::Sent send(std::size_t node, std::string_view request) override {
         NodePort& port = ports_[node];
         if (port.stage != Stage::up) return connect(node);
         port.out.append(request);
         return detail::Sent::accepted;
     }
 
-    [[nodiscard]] bool unfinished() const noexcept {
+    [[nodiscard]] bool unfinished() const override {
         return std::any_of(ports_.begin(), ports_.end(), [](const NodePort& port) {
             return !port.out.empty() || port.stage == Stage::connecting;
         });
     }
 
-    void flush() {
+    void flush() override {
         for (NodePort& port : ports_) {
             if (port.out.empty() || (stopped_at_port_ != nullptr && stopped_at_port_ != &port)) continue;
             if (pause_after_sends_ > 0 && --pause_after_sends_ == 0) {
@@ -91,7 +91,7 @@ class SimTransport {
     }
 
     [[nodiscard]] bool poll(detail::TransportEvents& events,
-                            std::optional<std::chrono::nanoseconds> /*timeout*/) {
+                            std::optional<std::chrono::nanoseconds> /*timeout*/) override {
         flush();
         for (std::size_t node = 0; node < ports_.size(); ++node) {
             if (ports_[node].is_wanted) static_cast<void>(connect(node));
@@ -119,14 +119,14 @@ class SimTransport {
         return true;
     }
 
-    [[nodiscard]] bool take_over() const noexcept { return false; }  // there is only one thread
+    [[nodiscard]] bool take_over() override { return false; }  // there is only one thread
 
-    void wake() const noexcept {}
-    void listen(std::string_view channel) { subscriptions_.listen(channel); }
-    [[nodiscard]] std::size_t listening() const noexcept { return subscriptions_.up_count(); }
-    void abandon() const noexcept {}
+    void wake() override {}
+    void listen(std::string_view channel) override { subscriptions_.listen(channel); }
+    [[nodiscard]] std::size_t listening() const override { return subscriptions_.up_count(); }
+    void abandon() override {}
 
-    void random(std::span<unsigned char> bytes) const {
+    void random(std::span<unsigned char> bytes) const override {
         if (Hooks* hooks = network_.plan().hooks; hooks != nullptr) {
             hooks->fill(bytes);
         } else {
@@ -270,8 +270,6 @@ class SimTransport {
     bool has_lost_node_ = false;
     bool is_shut_ = false;
 };
-
-static_assert(detail::IsTransport<SimTransport>);
 
 /// The fast simulator.
 struct MessageFloor {

@@ -136,9 +136,7 @@ TEST(Closing, R32_a_callback_may_wait_for_the_thread_that_destroys_its_redlock) 
     is_over.wait();
 }
 
-using PlainEngine = detail::Engine<ScriptedTransport, ManualClock>;
-
-Task<detail::Verdict> long_nap(PlainEngine& engine, detail::Call* call) {
+Task<detail::Verdict> long_nap(detail::Engine& engine, detail::Call* call) {
     co_return co_await engine.sleep_until(engine.now() + 1h, call);
 }
 
@@ -146,17 +144,19 @@ Task<detail::Verdict> long_nap(PlainEngine& engine, detail::Call* call) {
 // finished.
 TEST(Closing, a_call_that_is_cancelled_from_two_sides_is_not_touched_after_its_end) {
     struct Caller final : detail::Call, detail::TaskDone {
-        explicit Caller(PlainEngine& its_engine) : engine{its_engine} {}
+        explicit Caller(detail::Engine& its_engine) : engine{its_engine} {}
         void on_task_done() noexcept override {
             engine.cancel(*this);  // the second cancellation, at the last moment
             engine.finish(*this);
             cancelled = false;
         }
-        PlainEngine& engine;
+        detail::Engine& engine;
     };
     World world{3};
     detail::Upcalls upcalls;
-    PlainEngine engine{std::make_unique<ScriptedTransport>(world), world.clock, plain_options(), upcalls};
+    const detail::Context context{std::make_unique<ScriptedTransport>(world), detail::clock_of(world.clock),
+                                  plain_options()};
+    detail::Engine engine{context, upcalls};
     Caller caller{engine};
     auto task = long_nap(engine, &caller);
     task.start(caller);

@@ -21,7 +21,8 @@ HandDriven::StartedPtr<T> HandDriven::start(Task<T> task) {
 }
 
 HandDriven::HandDriven(World& world, const Options& options)
-    : world_{world}, locker_{std::make_unique<ScriptedTransport>(world), world.clock, options} {
+    : world_{world},
+      locker_{std::make_unique<ScriptedTransport>(world), detail::clock_of(world.clock), options} {
     warm_up();
 }
 

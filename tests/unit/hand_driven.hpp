@@ -17,7 +17,7 @@ namespace redlock::test {
 
 class HandDriven final {
    public:
-    using Locker = detail::Locker<ScriptedTransport, ManualClock>;
+    using Locker = detail::Locker;
     using LeasePtr = detail::LeasePtr;
     using TimePoint = detail::TimePoint;
 
@@ -61,7 +61,7 @@ class HandDriven final {
 
     World& world_;
     Locker locker_;
-    Locker::EngineType& engine_ = locker_.engine();
+    detail::Engine& engine_ = locker_.engine();
 };
 
 }  // namespace redlock::test

@@ -69,7 +69,8 @@ TEST(LocalQueue, R48_the_waiter_behind_one_that_joins_takes_its_turn) {
     using TimePoint = HandDriven::TimePoint;
     World world{3};
     const Options options;
-    HandDriven::Locker locker{std::make_unique<ScriptedTransport>(world), world.clock, options};
+    HandDriven::Locker locker{std::make_unique<ScriptedTransport>(world), detail::clock_of(world.clock),
+                              options};
     for (std::size_t i = 0; i < 3; ++i) {  // near nodes, so that readers wait to join
         world[i]->info.round_trip = 1ms;
         locker.engine().nodes()[i].ensure_connected();

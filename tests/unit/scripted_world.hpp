@@ -219,29 +219,29 @@ class World {
 };
 
 // The Transport for a World. A second Redlock on the same nodes needs its own World.
-class ScriptedTransport {
+class ScriptedTransport : public detail::TransportBase {
    public:
     explicit ScriptedTransport(World& world);
     ScriptedTransport(const ScriptedTransport&) = delete;
     ScriptedTransport& operator=(const ScriptedTransport&) = delete;
-    ~ScriptedTransport();
-    [[nodiscard]] std::size_t size() const { return names_.size(); }
-    [[nodiscard]] std::string_view endpoint(std::size_t node) const { return names_[node]; }
-    detail::Sent send(std::size_t node, std::string_view bytes) { return world_.send(node, bytes); }
-    detail::Sent connect(std::size_t node) { return world_.connect(node); }
-    [[nodiscard]] bool is_promising(std::size_t node) const { return world_.is_promising(node); }
-    void drop(std::size_t node, const detail::Fault& fault) { world_.drop(node, fault); }
-    void keep_trying(std::size_t node, bool is_wanted) { world_.keep_trying(node, is_wanted); }
-    [[nodiscard]] detail::Fault fault(std::size_t node) const { return world_.fault(node); }
-    [[nodiscard]] bool unfinished() const { return world_.is_connecting(); }
-    void flush() {}
-    [[nodiscard]] bool poll(detail::TransportEvents& events, std::optional<Nanoseconds> timeout);
-    [[nodiscard]] bool take_over() { return false; }
-    void wake() { world_.wake(); }
-    void listen(std::string_view channel) { world_.listens = !channel.empty(); }
-    [[nodiscard]] std::size_t listening() const { return world_.hears ? size() : 0; }
-    void abandon() {}
-    void random(std::span<unsigned char> bytes) const { world_.random(bytes); }
+    ~ScriptedTransport() override;
+    [[nodiscard]] std::size_t size() const override { return names_.size(); }
+    [[nodiscard]] std::string_view endpoint(std::size_t node) const override { return names_[node]; }
+    detail::Sent send(std::size_t node, std::string_view bytes) override { return world_.send(node, bytes); }
+    detail::Sent connect(std::size_t node) override { return world_.connect(node); }
+    [[nodiscard]] bool is_promising(std::size_t node) const override { return world_.is_promising(node); }
+    void drop(std::size_t node, const detail::Fault& fault) override { world_.drop(node, fault); }
+    void keep_trying(std::size_t node, bool is_wanted) override { world_.keep_trying(node, is_wanted); }
+    [[nodiscard]] detail::Fault fault(std::size_t node) const override { return world_.fault(node); }
+    [[nodiscard]] bool unfinished() const override { return world_.is_connecting(); }
+    void flush() override {}
+    [[nodiscard]] bool poll(detail::TransportEvents& events, std::optional<Nanoseconds> timeout) override;
+    [[nodiscard]] bool take_over() override { return false; }
+    void wake() override { world_.wake(); }
+    void listen(std::string_view channel) override { world_.listens = !channel.empty(); }
+    [[nodiscard]] std::size_t listening() const override { return world_.hears ? size() : 0; }
+    void abandon() override {}
+    void random(std::span<unsigned char> bytes) const override { world_.random(bytes); }
 
    private:
     void tell(const World::Event& event, detail::TransportEvents& events);
@@ -250,8 +250,6 @@ class ScriptedTransport {
     World& world_;
     std::vector<std::string> names_;
 };
-
-static_assert(detail::IsTransport<ScriptedTransport>);
 
 using ScriptedRedlock = BasicRedlock<ScriptedTransport, ManualClock>;
 using ScriptedLock = BasicLock<ScriptedTransport, ManualClock>;

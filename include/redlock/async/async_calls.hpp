@@ -24,7 +24,6 @@
 namespace redlock { inline namespace v0_3 { namespace detail {
 
 /// Thread-safe.
-template <class Transport, class Clock>
 class AsyncCalls {
    public:
     /// Marks a scope in which this thread runs a resumed coroutine, or is inside an executor.
@@ -74,7 +73,7 @@ class AsyncCalls {
         const std::atomic<std::size_t>* const posters_;
     };
 
-    explicit AsyncCalls(Engine<Transport, Clock>& engine) : engine_{engine} {}
+    explicit AsyncCalls(Engine& engine) : engine_{engine} {}
 
     /// Counts a call that is about to start. Returns false if it is bounded and too many are in progress.
     [[nodiscard]] bool admit(bool is_bounded) noexcept {
@@ -202,7 +201,7 @@ class AsyncCalls {
         engine_.drive_or_park(call, until);
     }
 
-    Engine<Transport, Clock>& engine_;
+    Engine& engine_;
     std::stop_source closing_;
     std::atomic<std::size_t> count_{0};
     std::atomic<std::size_t> late_calls_{0};

@@ -15,10 +15,9 @@ namespace redlock { inline namespace v0_3 { namespace detail {
 
 /// Drives and resumes coroutines until the Redlock is destroyed. Renewals have their own thread, so a slow
 /// coroutine cannot delay them.
-template <class Transport, class Clock>
 class IoThread final {
    public:
-    explicit IoThread(AsyncCalls<Transport, Clock>& calls) noexcept : calls_{calls} {}
+    explicit IoThread(AsyncCalls& calls) noexcept : calls_{calls} {}
     IoThread(const IoThread&) = delete;
     IoThread& operator=(const IoThread&) = delete;
     ~IoThread() { join(); }
@@ -63,7 +62,7 @@ class IoThread final {
         changed_.notify_all();
     }
 
-    AsyncCalls<Transport, Clock>& calls_;
+    AsyncCalls& calls_;
     std::mutex mutex_;
     std::condition_variable changed_;
     bool is_running_ = false;

@@ -62,7 +62,7 @@ Task<std::vector<NodeStatus>> gather_statuses(Engine& engine) {
     co_await engine.next_turn(nullptr);
     if (engine.nodes().lacks_connections()) co_await engine.connections_until(connect_by, nullptr);
     const auto started = engine.now();
-    auto round = engine.make_round(time_command(), started, started + engine.deadlines().limit({}));
+    auto round = engine.context().make_round(time_command(), started, started + engine.deadlines().limit({}));
     round->patience.emplace();
     round->waits_for_all = true;
     if (engine.options().ask_nodes) co_await engine.verdict_of(round, nullptr);

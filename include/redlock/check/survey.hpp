@@ -28,15 +28,12 @@
 namespace redlock { inline namespace v0_3 { namespace detail {
 
 /// Runs one check(). Changes nothing on the nodes.
-template <class Transport, class Clock>
 class Survey {
    public:
-    using EngineType = Engine<Transport, Clock>;
-
     /// If `resource` is not empty, the rights to its keys are probed too.
-    Survey(EngineType& engine, const Token& random, const std::string& resource)
+    Survey(Engine& engine, const Token& random, const std::string& resource)
         : engine_{engine},
-          unused_key_{unused_key(random, resource, engine.tag())},
+          unused_key_{unused_key(random, resource, engine.transport().tag())},
           probes_{right_probes(unused_key_, "redlock:" + random.str(), options())} {
         if (resource.empty()) return;
         keys_.push_back(resource);
@@ -50,7 +47,7 @@ class Survey {
     Task<CheckReport> run() {
         const TimePoint began = engine_.now();
         const TimePoint connect_by = began + options().connect_timeout;
-        const RoundPtr contact = engine_.make_round(time_command(), began, connect_by);
+        const RoundPtr contact = engine_.context().make_round(time_command(), began, connect_by);
         contact->waits_for_all = true;
         co_await engine_.verdict_of(contact, nullptr);
         contact_ = contact;
@@ -113,7 +110,7 @@ class Survey {
     }
 
     [[nodiscard]] RoundPtr round_of(Command command) {
-        RoundPtr round = engine_.make_round(std::move(command), asked_at_, until_);
+        RoundPtr round = engine_.context().make_round(std::move(command), asked_at_, until_);
         round->waits_for_all = true;
         for (std::size_t i = 0; i < engine_.size(); ++i) {
             if (absent_since_[i]) round->set_vote(i, Vote::unreachable);
@@ -123,7 +120,7 @@ class Survey {
     /// Waits for the connects still in progress. They started slightly after the survey, so they time out
     /// later, and only then is the reason known.
     [[nodiscard]] RoundPtr late_connects() {
-        RoundPtr round = engine_.make_round(time_command(), asked_at_, until_);
+        RoundPtr round = engine_.context().make_round(time_command(), asked_at_, until_);
         round->waits_for_all = true;
         for (std::size_t i = 0; i < engine_.size(); ++i) {
             const bool is_late = absent_since_[i] == contact_ && engine_.transport().is_promising(i);
@@ -279,8 +276,7 @@ class Survey {
         };
         if (const auto ms = number_in(cluster_timeouts_[i])) facts.cluster_timeout.emplace(*ms);
         if (const auto seconds = number_in(replica_lags_[i])) facts.replica_lag.emplace(*seconds);
-        const auto& transport = engine_.transport();
-        if constexpr (requires { transport.seed_faults(i); }) facts.seed_faults = transport.seed_faults(i);
+        facts.seed_faults = engine_.transport().seed_faults(i);
     }
 
     void add_other_lists(std::size_t i, NodeFacts& facts) const {
@@ -314,7 +310,7 @@ class Survey {
         facts.jump_age = engine_.now() - jump->noticed;
     }
 
-    EngineType& engine_;
+    Engine& engine_;
     std::string unused_key_;
     std::vector<RightProbe> probes_;
     std::vector<std::string> keys_;  ///< the resource's keys

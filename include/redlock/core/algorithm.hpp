@@ -55,7 +55,7 @@ class Algorithm {
         if (!result && result.error() == errc::contended && is_in_holders_way(now)) {
             slot.free();
             const auto pause = std::chrono::duration_cast<std::chrono::nanoseconds>(
-                (1 + 2 * random_fraction(engine_.transport())) * timing.took);
+                (1 + 2 * engine_.context().random_fraction()) * timing.took);
             co_await engine_.sleep_until(first_of(engine_.now() + pause, timing.latest), call);
         }
         co_return result;
@@ -352,7 +352,7 @@ class Algorithm {
             const Step step = arbiter ? tie.next(round->ballots[*arbiter].vote, was_probe) : Step::back_off;
             if (step == Step::back_off) {
                 const auto pause =
-                    tie_break_pause(engine_.now() - began, random_fraction(engine_.transport()));
+                    tie_break_pause(engine_.now() - began, engine_.context().random_fraction());
                 const TimePoint until = first_of(engine_.now() + pause, timing.latest);
                 const Verdict verdict = co_await engine_.sleep_until(until, call);
                 if (verdict == Verdict::cancelled) co_return failed_attempt(errc::cancelled, *claim, *round);

@@ -49,8 +49,7 @@ class Permits {
                                    RoundPtr* failed_round = nullptr) {
         const Pools::Visit visit{pools_, *pool};
         const bool is_last = std::exchange(attempt.is_last, attempt.is_last && pool->permits == 1);
-        const Pools::Choice first =
-            pools_.choose(*pool, attempt.permit, random_fraction(engine_.transport()));
+        const Pools::Choice first = pools_.choose(*pool, attempt.permit, engine_.context().random_fraction());
         std::size_t permit = first.permit;
         RoundPtr own;
         RoundPtr& failed = failed_round != nullptr ? *failed_round : own;
@@ -132,7 +131,7 @@ class Permits {
     /// twice.
     [[nodiscard]] std::size_t choose_next(const Claim& pool, std::vector<std::size_t> free, std::size_t last,
                                           const Round& failed) {
-        const double fraction = random_fraction(engine_.transport());
+        const double fraction = engine_.context().random_fraction();
         if (failed.tally.granted() > 0 && std::erase(free, last) > 0) {
             const auto first = std::find_if(failed.ballots.begin(), failed.ballots.end(),
                                             [](const Ballot& ballot) { return is_answer(ballot.vote); });

@@ -130,7 +130,7 @@ class Refiller {
 
     /// The pause is random, so that it falls out of step with a rival that polls.
     [[nodiscard]] std::chrono::nanoseconds pause_after(std::chrono::nanoseconds waited) const {
-        const double jitter = 1 + random_fraction(engine_.transport());
+        const double jitter = 1 + engine_.context().random_fraction();
         return std::chrono::duration_cast<std::chrono::nanoseconds>(jitter *
                                                                     std::max(shortest_pause, waited));
     }

@@ -90,7 +90,7 @@ class RoundFactory {
     /// Returns a round that starts now, and waits for as long as its patience allows.
     [[nodiscard]] RoundPtr patient_round(Command&& command, Patience patience) const {
         const TimePoint started = engine_.now();
-        RoundPtr round = engine_.make_round(std::move(command), started, end_of(started, patience));
+        RoundPtr round = engine_.context().make_round(std::move(command), started, end_of(started, patience));
         round->patience = patience;
         return round;
     }
@@ -120,7 +120,7 @@ class RoundFactory {
         const auto limit = std::min(attempt.arbiter ? engine_.deadlines().round_time(attempt.patience())
                                                     : engine_.deadlines().limit(attempt.patience()),
                                     validity_of(ttl, {}, options));
-        RoundPtr round = engine_.make_round(
+        RoundPtr round = engine_.context().make_round(
             claim.has_readers() ? read_command(claim, token.str(), ttl, fence, attempt.since_us)
                                 : acquire_command(claim, token, ttl, fence, attempt.is_tie_break),
             started, first_of(started + limit, timing.latest));
@@ -136,7 +136,7 @@ class RoundFactory {
 
     [[nodiscard]] RoundPtr probe(const Claim& claim, const Attempt& attempt, TimePoint deadline) const {
         const Fences proposals(claim.counter_count(), 0);
-        RoundPtr round = engine_.make_round(
+        RoundPtr round = engine_.context().make_round(
             claim.has_readers() ? read_command(claim, "0", {}, {{}, proposals}, attempt.since_us)
                                 : probe_command(claim),
             engine_.now(), deadline);
@@ -150,7 +150,7 @@ class RoundFactory {
                                   const Fences& fences, bool above = false) const {
         const auto build = claim.has_readers() ? reader_commit_command : commit_command;
         Command command = build(claim, token, counter_ttl(), fences, above);
-        RoundPtr commit = engine_.make_round(std::move(command), granted.started, granted.limit);
+        RoundPtr commit = engine_.context().make_round(std::move(command), granted.started, granted.limit);
         commit->patience = granted.patience;
         commit->asked_at = engine_.now();
         for (std::size_t i = 0; i < granted.ballots.size(); ++i) {

@@ -2,7 +2,6 @@
 // What a client does after a split vote, so that one of the contenders wins (R39).
 #pragma once
 
-#include <array>
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
@@ -14,16 +13,6 @@
 #include "redlock/result.hpp"
 
 namespace redlock { inline namespace v0_3 { namespace detail {
-
-/// Returns a random number from 0 to 1, for jitter.
-template <class Transport>
-[[nodiscard]] double random_fraction(const Transport& transport) {
-    std::array<unsigned char, 4> bytes{};
-    transport.random(bytes);
-    double fraction = 0;
-    for (const unsigned char byte : bytes) fraction = (fraction + byte) / 256;
-    return fraction;
-}
 
 /// Returns the pause for a tie-break that has taken `elapsed` so far. The pause grows with that time, so a
 /// long node_timeout costs few probes.

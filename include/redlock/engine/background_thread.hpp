@@ -26,11 +26,9 @@ namespace redlock { inline namespace v0_3 { namespace detail {
 /// Runs the renewer when a lease is due, and finishes what callers have left unfinished. The engine treats it
 /// like any other waiting caller. The thread starts when it first has work. It leaves user code to
 /// CallbackThreads, so that it is always on time. Thread-safe.
-template <class Transport, class Clock>
 class BackgroundThread final {
    public:
-    BackgroundThread(Engine<Transport, Clock>& engine, Renewer<Engine<Transport, Clock>>& renewer)
-        : engine_{engine}, renewer_{renewer} {}
+    BackgroundThread(Engine& engine, Renewer<Engine>& renewer) : engine_{engine}, renewer_{renewer} {}
     BackgroundThread(const BackgroundThread&) = delete;
     BackgroundThread& operator=(const BackgroundThread&) = delete;
     ~BackgroundThread() = default;  // join() has already run
@@ -229,8 +227,8 @@ class BackgroundThread final {
     static constexpr std::chrono::nanoseconds longest_wait = std::chrono::seconds{1};
     static constexpr std::chrono::nanoseconds quiet_period = std::chrono::milliseconds{5};
 
-    Engine<Transport, Clock>& engine_;
-    Renewer<Engine<Transport, Clock>>& renewer_;
+    Engine& engine_;
+    Renewer<Engine>& renewer_;
     std::weak_ptr<void> owner_;
     Ref<CallbackThreads> callback_threads_;  ///< created by this thread for its first callback
 

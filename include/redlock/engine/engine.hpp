@@ -38,23 +38,11 @@
 
 namespace redlock { inline namespace v0_3 { namespace detail {
 
-template <class Transport, class Clock>
-class Engine final : public Scheduler<Transport, Clock> {
-    using Base = Scheduler<Transport, Clock>;
-
+class Engine final : public Scheduler {
    public:
-    using Base::admission;
-    using Base::Base;
-    using Base::is_idle;
-    using Base::nodes;
-    using Base::now;
-    using Base::options;
-    using Base::reporter;
-    using Base::resume;
-    using Base::transport;
-    using Base::upcalls;
+    using Scheduler::Scheduler;
 
-    [[nodiscard]] OuterLoop<Engine, Transport>& outer_loop() noexcept { return outer_loop_; }
+    [[nodiscard]] OuterLoop<Engine>& outer_loop() noexcept { return outer_loop_; }
 
     // ---- for any thread ----------------------------------------------------------------------------
 
@@ -200,7 +188,7 @@ class Engine final : public Scheduler<Transport, Clock> {
         election_.become_driver();
         take_inbox(lock);
         const auto step =
-            std::max<std::chrono::nanoseconds>(options().node_timeout, 2 * this->deadlines().round_trip());
+            std::max<std::chrono::nanoseconds>(options().node_timeout, 2 * deadlines().round_trip());
         const TimePoint latest = until + 20 * step;
         if (admission().has_waiting()) until = until + (step - options().node_timeout);
         while (!is_over(until) &&
@@ -215,17 +203,14 @@ class Engine final : public Scheduler<Transport, Clock> {
 
     /// After drain(): every present and future wait times out, and nothing more is sent.
     void end_waits() noexcept {
-        this->time_out_all();
+        time_out_all();
         Lock lock{mutex_};
         while (!inbox_.empty()) take_inbox(lock);
     }
 
    private:
-    friend OuterLoop<Engine, Transport>;
+    friend OuterLoop<Engine>;
     using Lock = std::unique_lock<std::mutex>;
-    using Base::admit_waiting;
-    using Base::fire_timers;
-    using Base::start;
 
     [[nodiscard]] bool is_over(const std::optional<TimePoint>& until) const {
         return until && has_passed(*until, now());
@@ -253,7 +238,7 @@ class Engine final : public Scheduler<Transport, Clock> {
         nodes().repeat_releases();
         upcalls().on_turn();
         const bool drives =
-            transport().poll(*this, may_block ? this->time_left(until) : std::chrono::nanoseconds{0});
+            transport().poll(*this, may_block ? time_left(until) : std::chrono::nanoseconds{0});
         if (drives) {
             if (reporter()) nodes().report_silence();
             fire_timers();
@@ -378,7 +363,7 @@ class Engine final : public Scheduler<Transport, Clock> {
         if (call.current != nullptr) {
             const auto& suspended = static_cast<const Suspended&>(*call.current);
             const std::chrono::nanoseconds left = time_until(suspended.deadline, now());
-            if (suspended.kind != Base::Kind::round && left > options().node_timeout) {
+            if (suspended.kind != Kind::round && left > options().node_timeout) {
                 check_after = left - options().node_timeout;
                 return false;
             }
@@ -465,7 +450,7 @@ class Engine final : public Scheduler<Transport, Clock> {
     mutable std::mutex mutex_;
     Inbox inbox_;
     DriverElection election_;
-    OuterLoop<Engine, Transport> outer_loop_{*this};
+    OuterLoop<Engine> outer_loop_{*this};
     bool must_wake_driver_ = false;  ///< the driver may block, and has not been woken yet
 };
 

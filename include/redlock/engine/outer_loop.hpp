@@ -15,7 +15,7 @@
 namespace redlock { inline namespace v0_3 { namespace detail {
 
 /// The part of the engine that only an event loop needs. The engine's mutex guards its fields.
-template <class Engine, class Transport>
+template <class Engine>
 class OuterLoop {
    public:
     explicit OuterLoop(Engine& engine) noexcept : engine_{engine} {}
@@ -39,7 +39,7 @@ class OuterLoop {
 
     /// Does all work that needs no waiting, including callbacks, or leaves it to the current driver.
     void poll() noexcept {
-        if constexpr (IsPollable<Transport>) engine_.transport().clear_signal();
+        engine_.transport().clear_signal();
         Lock lock{engine_.mutex_};
         is_active_ = true;
         is_signalled_ = false;
@@ -72,14 +72,14 @@ class OuterLoop {
     /// nested event loop.
     void signal() {
         if (!is_active_ || std::exchange(is_signalled_, true)) return;
-        if constexpr (IsPollable<Transport>) engine_.transport().signal();
+        engine_.transport().signal();
     }
 
     /// Leaves the next turn to the loop: at once if work is queued, otherwise on I/O or a timer. The mutex
     /// stays locked until the descriptor is armed, so a concurrent poll() finds it up to date.
     void take_over(std::unique_lock<std::mutex>& lock) {
         std::optional<std::chrono::nanoseconds> left = engine_.time_left(std::nullopt);
-        if constexpr (IsPollable<Transport>) left = engine_.transport().arm(left);
+        left = engine_.transport().arm(left);
         next_turn_.reset();
         if (left) next_turn_ = std::chrono::steady_clock::now() + *left;
         engine_.must_wake_driver_ = true;
@@ -93,8 +93,7 @@ class OuterLoop {
 
     Task<int> open_handle() {
         co_await engine_.next_turn(nullptr);
-        if constexpr (IsPollable<Transport>) co_return engine_.transport().native_handle();
-        co_return -1;
+        co_return engine_.transport().native_handle();
     }
 
     /// Works until only waiting is left. Returns false if it stops early, to let the loop do its other work.
@@ -108,7 +107,7 @@ class OuterLoop {
             if (callbacks == 0) return false;
             if (engine_.election_.has_driver()) {  // the loop can rest until that driver leaves
                 next_turn_.reset();
-                if constexpr (IsPollable<Transport>) engine_.transport().disarm();
+                engine_.transport().disarm();
                 return true;
             }
             if (turns > 0 && engine_.inbox_.empty()) return true;

@@ -19,6 +19,7 @@
 #include "redlock/engine/admission.hpp"
 #include "redlock/engine/call.hpp"
 #include "redlock/engine/upcalls.hpp"
+#include "redlock/nodes/context.hpp"
 #include "redlock/nodes/deadlines.hpp"
 #include "redlock/nodes/nodes.hpp"
 #include "redlock/nodes/transport.hpp"
@@ -31,30 +32,25 @@
 
 namespace redlock { inline namespace v0_3 { namespace detail {
 
-template <class Transport, class Clock>
 class Scheduler : protected TransportEvents {
    public:
     using Kind = Suspended::Kind;
 
-    Scheduler(std::unique_ptr<Transport> transport, Clock clock, const Options& options, Upcalls& upcalls)
-        : transport_{std::move(transport)},
-          clock_{std::move(clock)},
-          options_{options},
+    Scheduler(const Context& context, Upcalls& upcalls)
+        : context_{context},
           upcalls_{upcalls},
-          reporter_{options.observer ? std::make_unique<Reporter<Scheduler>>(*this) : nullptr} {}
+          reporter_{context.events() != nullptr ? std::make_unique<Reporter<Scheduler>>(*this) : nullptr} {}
     Scheduler(const Scheduler&) = delete;
     Scheduler& operator=(const Scheduler&) = delete;
 
-    [[nodiscard]] const ClockOf<Clock>& clock() const noexcept { return clock_; }
-    [[nodiscard]] TimePoint now() const { return clock_.now(); }
-    [[nodiscard]] const Options& options() const noexcept { return options_; }
-    [[nodiscard]] std::size_t size() const noexcept { return transport_->size(); }
-    [[nodiscard]] Transport& transport() const noexcept { return *transport_; }
-    /// Returns the hash tag that all names must have, or an empty string.
-    [[nodiscard]] std::string_view tag() const noexcept {
-        if constexpr (requires { transport_->tag(); }) return transport_->tag();
-        return {};
-    }
+    /// The next five are short for those of the context.
+    [[nodiscard]] const Context& context() const noexcept { return context_; }
+    [[nodiscard]] const ClockBase& clock() const noexcept { return context_.clock(); }
+    [[nodiscard]] TimePoint now() const { return context_.now(); }
+    [[nodiscard]] const Options& options() const noexcept { return context_.options(); }
+    [[nodiscard]] std::size_t size() const noexcept { return context_.size(); }
+    [[nodiscard]] TransportBase& transport() const noexcept { return context_.transport(); }
+
     [[nodiscard]] Upcalls& upcalls() const noexcept { return upcalls_; }
     [[nodiscard]] Deadlines<Scheduler>& deadlines() noexcept { return deadlines_; }
     /// Returns null without an observer.
@@ -90,10 +86,6 @@ class Scheduler : protected TransportEvents {
         }
         Verdict await_resume() const noexcept { return suspended->verdict; }
     };
-
-    [[nodiscard]] RoundPtr make_round(Command&& command, TimePoint started, TimePoint deadline) const {
-        return make_ref<Round>(std::move(command), size(), started, deadline);
-    }
 
     /// Sends a round to all nodes, and resumes with its verdict.
     [[nodiscard]] Awaitable<> verdict_of(RoundPtr round, Call* call) {
@@ -176,7 +168,7 @@ class Scheduler : protected TransportEvents {
 
     /// Returns true if nothing needs a driver: no chore, unwritten byte, waiting call or node with work left.
     [[nodiscard]] bool is_idle() const {
-        return chores == 0 && !transport_->unfinished() && !admission_.has_waiting() && nodes_.are_idle();
+        return chores == 0 && !transport().unfinished() && !admission_.has_waiting() && nodes_.are_idle();
     }
 
     [[nodiscard]] std::optional<TimePoint> next_timer() const {
@@ -219,7 +211,7 @@ class Scheduler : protected TransportEvents {
         if (round->if_unconnected != IfUnconnected::send && nodes_.lacks_connections()) {
             if (round->if_unconnected == IfUnconnected::defer) return resume(*round, Verdict::deferred);
             round->patience.reset();
-            move_deadline(*round, round->deadline + options_.connect_timeout);
+            move_deadline(*round, round->deadline + options().connect_timeout);
         }
         nodes_.send(round);
     }
@@ -257,15 +249,13 @@ class Scheduler : protected TransportEvents {
     void on_down(std::size_t i, const Fault& fault) override { nodes_[i].on_down(fault); }
     void on_message(std::size_t i, std::string_view payload) override { upcalls_.on_notice(i, payload); }
 
-    std::unique_ptr<Transport> transport_;
-    const ClockOf<Clock> clock_;
-    Options options_;
+    const Context& context_;
     Upcalls& upcalls_;
     const std::unique_ptr<Reporter<Scheduler>> reporter_;
     Deadlines<Scheduler> deadlines_{*this};
 
     // These belong to the driver.
-    Admission admission_{options_};
+    Admission admission_{options()};
     Nodes<Scheduler> nodes_{*this};
     Timers<Suspended> timers_;
     std::vector<SuspendedPtr> awaiting_connections_;

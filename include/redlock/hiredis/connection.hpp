@@ -31,7 +31,7 @@
 namespace redlock { inline namespace v0_3 { namespace hiredis {
 
 /// Has a stream in use, a connect attempt, or neither. It has both if the stream has been silent for so long
-/// that it may be dead. detail::IsTransport documents the public functions.
+/// that it may be dead. detail::TransportBase documents the public functions.
 template <class System>
 class Connection {
    public:

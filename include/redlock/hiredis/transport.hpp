@@ -28,9 +28,9 @@
 
 namespace redlock { inline namespace v0_3 { namespace hiredis {
 
-/// Keeps one non-blocking connection per node. detail::IsTransport documents the functions.
+/// Keeps one non-blocking connection per node.
 template <class System>
-class BasicTransport {
+class BasicTransport : public detail::TransportBase {
    public:
     BasicTransport(std::vector<Endpoint> nodes, Options options, System system = {})
         : system_{std::move(system)}, options_{with_one_callable(std::move(options))} {
@@ -42,51 +42,46 @@ class BasicTransport {
                                                                         std::move(node), options_, wake_up_));
         }
     }
-    BasicTransport(const BasicTransport&) = delete;
-    BasicTransport& operator=(const BasicTransport&) = delete;
 
-    [[nodiscard]] std::size_t size() const noexcept { return connections_.size(); }
-    [[nodiscard]] std::string_view endpoint(std::size_t node) const noexcept {
+    [[nodiscard]] std::size_t size() const override { return connections_.size(); }
+    [[nodiscard]] std::string_view endpoint(std::size_t node) const override {
         return connections_[node]->name();
     }
-    /// Returns the hash tag of the nodes that are clusters, or an empty string. Thread-safe.
-    [[nodiscard]] std::string_view tag() const noexcept { return tag_; }
-    [[nodiscard]] detail::Fault fault(std::size_t node) const noexcept { return connections_[node]->fault(); }
-    /// Returns what is wrong with a node's seeds, or an empty string.
-    [[nodiscard]] std::string seed_faults(std::size_t node) const {
+    [[nodiscard]] std::string_view tag() const override { return tag_; }
+    [[nodiscard]] detail::Fault fault(std::size_t node) const override { return connections_[node]->fault(); }
+    [[nodiscard]] std::string seed_faults(std::size_t node) const override {
         const auto& discovery = connections_[node]->route().discovery;
         return discovery ? discovery->seed_faults() : "";
     }
 
-    detail::Sent send(std::size_t node, std::string_view request) {
+    detail::Sent send(std::size_t node, std::string_view request) override {
         return connections_[node]->send(request);
     }
-    detail::Sent connect(std::size_t node) { return connections_[node]->connect(); }
-    [[nodiscard]] bool is_promising(std::size_t node) const noexcept {
+    detail::Sent connect(std::size_t node) override { return connections_[node]->connect(); }
+    [[nodiscard]] bool is_promising(std::size_t node) const override {
         return connections_[node]->is_promising();
     }
-    void drop(std::size_t node, const detail::Fault& fault) { connections_[node]->drop(fault); }
-    void keep_trying(std::size_t node, bool is_wanted) noexcept {
+    void drop(std::size_t node, const detail::Fault& fault) override { connections_[node]->drop(fault); }
+    void keep_trying(std::size_t node, bool is_wanted) override {
         connections_[node]->keep_trying(is_wanted);
     }
-    /// Optional in a Transport: cuts the node's current reconnect delay down to `longest`.
-    void shorten_backoff(std::size_t node, std::chrono::milliseconds longest) noexcept {
+    void shorten_backoff(std::size_t node, std::chrono::milliseconds longest) override {
         connections_[node]->shorten_backoff(longest);
     }
 
-    [[nodiscard]] bool unfinished() const noexcept {
+    [[nodiscard]] bool unfinished() const override {
         for (const auto& connection : connections_) {
             if (connection->unfinished()) return true;
         }
         return false;
     }
 
-    void flush() {
+    void flush() override {
         for (const auto& connection : connections_) connection->flush();
     }
 
     [[nodiscard]] bool poll(detail::TransportEvents& events,
-                            std::optional<std::chrono::nanoseconds> timeout) {
+                            std::optional<std::chrono::nanoseconds> timeout) override {
         if (channel_ != wanted_channel_) subscribe();
         const auto poll_set = poll_set_;  // a thread that takes over makes its own
         auto& sockets = poll_set->sockets;
@@ -106,7 +101,7 @@ class BasicTransport {
         return true;
     }
 
-    [[nodiscard]] bool take_over() {
+    [[nodiscard]] bool take_over() override {
         constexpr std::chrono::milliseconds lateness{1};  // how late a timer may normally fire
         const std::shared_ptr<PollSet> poll_set = poll_set_;
         const bool is_late = poll_set->until && system_.now() - *poll_set->until > lateness;
@@ -122,22 +117,22 @@ class BasicTransport {
         return true;
     }
 
-    void listen(std::string_view channel) { wanted_channel_ = channel; }
+    void listen(std::string_view channel) override { wanted_channel_ = channel; }
 
-    [[nodiscard]] std::size_t listening() const noexcept {
+    [[nodiscard]] std::size_t listening() const override {
         std::size_t count = 0;
         for (const auto& subscriber : subscribers_) count += subscriber->is_up() ? 1U : 0U;
         return count;
     }
 
-    void abandon() const noexcept {
+    void abandon() override {
         for (const auto& connection : connections_) connection->abandon();
         for (const auto& subscriber : subscribers_) subscriber->abandon();
     }
 
-    void wake() const noexcept { wake_up_->wake(); }
+    void wake() override { wake_up_->wake(); }
 
-    void random(std::span<unsigned char> bytes) const { system_.random(bytes); }
+    void random(std::span<unsigned char> bytes) const override { system_.random(bytes); }
 
    protected:
     [[nodiscard]] System& system() noexcept { return system_; }
@@ -222,12 +217,10 @@ class Transport : public BasicTransport<OperatingSystem> {
    public:
     using BasicTransport::BasicTransport;
 
-    // See detail::IsPollable.
-
-    [[nodiscard]] int native_handle() { return system().outer->open().fd(); }
+    [[nodiscard]] int native_handle() override { return system().outer->open().fd(); }
 
     [[nodiscard]] std::optional<std::chrono::nanoseconds> arm(
-        std::optional<std::chrono::nanoseconds> timeout) {
+        std::optional<std::chrono::nanoseconds> timeout) override {
         std::vector<pollfd> sockets;
         timeout = prepare(sockets, timeout);
         if (OuterHandle* outer = system().outer->get()) {
@@ -238,18 +231,16 @@ class Transport : public BasicTransport<OperatingSystem> {
         return timeout;
     }
 
-    void disarm() {
+    void disarm() override {
         if (OuterHandle* outer = system().outer->get()) outer->watch({}, std::nullopt);
     }
 
-    void signal() const noexcept {
+    void signal() override {
         if (OuterHandle* outer = system().outer->get()) outer->signal();
     }
-    void clear_signal() const noexcept {
+    void clear_signal() override {
         if (OuterHandle* outer = system().outer->get()) outer->clear();
     }
 };
-
-static_assert(detail::IsTransport<Transport>);
 
 }}}  // namespace redlock::hiredis

@@ -122,8 +122,8 @@ std::chrono::nanoseconds BasicLock<Transport, Clock>::remaining() const noexcept
 
 template <class Transport, class Clock>
 typename Clock::time_point BasicLock<Transport, Clock>::expires_at() const noexcept {
-    return lease_ && !impl_->is_forked() ? impl_->engine().clock().to_own(lease_->valid_until())
-                                         : time_point{};
+    if (!lease_ || impl_->is_forked()) return time_point{};
+    return static_cast<const detail::ClockOf<Clock>&>(impl_->engine().clock()).to_own(lease_->valid_until());
 }
 
 template <class Transport, class Clock>

@@ -22,6 +22,7 @@
 #include "redlock/core/sharing.hpp"
 #include "redlock/engine/engine.hpp"
 #include "redlock/engine/upcalls.hpp"
+#include "redlock/nodes/context.hpp"
 #include "redlock/options.hpp"
 #include "redlock/result.hpp"
 #include "redlock/support/ref.hpp"
@@ -35,19 +36,18 @@ namespace redlock { inline namespace v0_3 { namespace detail {
 
 /// A blocking call runs one of these tasks with Engine::run(), and an asynchronous call with a RunningCall.
 /// Locker starts no thread, so the simulators use it as it is. Thread-safe.
-template <class Transport, class Clock>
 class Locker : public Upcalls {
    public:
-    using EngineType = Engine<Transport, Clock>;
     using Acquiring = Task<Result<LeasePtr>>;
 
-    Locker(std::unique_ptr<Transport> transport, Clock clock, const Options& options)
-        : engine_{std::move(transport), std::move(clock), options, *this} {}
+    Locker(std::unique_ptr<TransportBase> transport, std::unique_ptr<const ClockBase> clock,
+           const Options& options)
+        : context_{std::move(transport), std::move(clock), options} {}
 
-    [[nodiscard]] EngineType& engine() noexcept { return engine_; }
-    [[nodiscard]] RoundFactory<EngineType>& rounds() noexcept { return rounds_; }
-    [[nodiscard]] LocalQueues<EngineType>& queues() noexcept { return queues_; }
-    [[nodiscard]] Renewer<EngineType>& renewer() noexcept { return renewer_; }
+    [[nodiscard]] Engine& engine() noexcept { return engine_; }
+    [[nodiscard]] RoundFactory<Engine>& rounds() noexcept { return rounds_; }
+    [[nodiscard]] LocalQueues<Engine>& queues() noexcept { return queues_; }
+    [[nodiscard]] Renewer<Engine>& renewer() noexcept { return renewer_; }
     [[nodiscard]] TimePoint now() const { return engine_.now(); }
     [[nodiscard]] const Options& options() const noexcept { return engine_.options(); }
 
@@ -167,7 +167,7 @@ class Locker : public Upcalls {
     }
 
    protected:
-    [[nodiscard]] const Algorithm<EngineType>& algorithm() const noexcept { return algorithm_; }
+    [[nodiscard]] const Algorithm<Engine>& algorithm() const noexcept { return algorithm_; }
 
    private:
     void use_queues() noexcept {
@@ -191,17 +191,18 @@ class Locker : public Upcalls {
         return engine_.reporter()->observe(claim, way, std::move(task));
     }
 
-    EngineType engine_;
-    RoundFactory<EngineType> rounds_{engine_};
-    Algorithm<EngineType> algorithm_{engine_, rounds_};
-    Adoption<EngineType> adoption_{engine_, rounds_};
-    Sharing<EngineType> sharing_{engine_, rounds_, algorithm_};
+    const Context context_;
+    Engine engine_{context_, *this};
+    RoundFactory<Engine> rounds_{engine_};
+    Algorithm<Engine> algorithm_{engine_, rounds_};
+    Adoption<Engine> adoption_{engine_, rounds_};
+    Sharing<Engine> sharing_{engine_, rounds_, algorithm_};
     Pools pools_;
-    Permits<EngineType> permits_{engine_, rounds_, algorithm_, pools_};
-    LocalQueues<EngineType> queues_{engine_, pools_};
-    Waiting<EngineType> waiting_{engine_, algorithm_, permits_, queues_};
-    Refiller<EngineType> refiller_{engine_, rounds_, algorithm_};
-    Renewer<EngineType> renewer_{engine_, algorithm_, refiller_};
+    Permits<Engine> permits_{engine_, rounds_, algorithm_, pools_};
+    LocalQueues<Engine> queues_{engine_, pools_};
+    Waiting<Engine> waiting_{engine_, algorithm_, permits_, queues_};
+    Refiller<Engine> refiller_{engine_, rounds_, algorithm_};
+    Renewer<Engine> renewer_{engine_, algorithm_, refiller_};
     /// Until a call has waited or read, or a release has notified a rival, nothing in waiting/ runs.
     std::atomic<bool> uses_queues_{false};
 };

@@ -64,7 +64,7 @@ template <class Transport, class Clock>
 [[nodiscard]] std::optional<Failure> check_call(const ImplPtr<Transport, Clock>& impl,
                                                 const Resources& resources, const LockOptions& how) {
     if (auto bad = check_impl(impl)) return bad;
-    if (auto bad = check_resources(resources, impl->engine().tag())) return bad;
+    if (auto bad = check_resources(resources, impl->engine().transport().tag())) return bad;
     if (auto bad = check_lock_options(how)) return bad;
     return check_ttl(how.ttl, impl->options());
 }
@@ -202,7 +202,8 @@ template <class Transport, class Clock>
 Result<Inspection> BasicRedlock<Transport, Clock>::inspect(std::string_view resource) {
     const auto impl = impl_;
     if (auto bad = detail::check_impl(impl)) return *std::move(bad);
-    if (auto bad = detail::check_names({std::string{resource}}, impl->engine().tag())) return *std::move(bad);
+    if (auto bad = detail::check_names({std::string{resource}}, impl->engine().transport().tag()))
+        return *std::move(bad);
     return impl->engine().run(
         detail::gather_inspection(impl->engine(), impl->rounds(), std::string{resource}));
 }
@@ -258,11 +259,10 @@ Result<CheckReport> BasicRedlock<Transport, Clock>::check(std::string_view resou
     const auto impl = impl_;
     if (auto bad = detail::check_impl(impl)) return *std::move(bad);
     if (!resource.empty()) {
-        if (auto bad = detail::check_names({std::string{resource}}, impl->engine().tag()))
+        if (auto bad = detail::check_names({std::string{resource}}, impl->engine().transport().tag()))
             return *std::move(bad);
     }
-    detail::Survey<Transport, Clock> survey{impl->engine(), impl->rounds().fresh_token(),
-                                            std::string{resource}};
+    detail::Survey survey{impl->engine(), impl->rounds().fresh_token(), std::string{resource}};
     return impl->engine().run(survey.run());
 }
 

@@ -14,6 +14,7 @@
 #include "redlock/engine/background_thread.hpp"
 #include "redlock/fwd.hpp"
 #include "redlock/impl/locker.hpp"
+#include "redlock/impl/transport_of.hpp"
 #include "redlock/options.hpp"
 #include "redlock/result.hpp"
 #include "redlock/support/fork.hpp"
@@ -24,14 +25,9 @@ namespace redlock { inline namespace v0_3 { namespace detail {
 
 /// Thread-safe. The last owner drains the requests in flight.
 template <class Transport, class Clock>
-class RedlockImpl final : public Locker<Transport, Clock> {
+class RedlockImpl final : public Locker {
    public:
-    using Base = Locker<Transport, Clock>;
     using LockType = BasicLock<Transport, Clock>;
-    using Base::engine;
-    using Base::now;
-    using Base::options;
-    using Base::renewer;
 
     [[nodiscard]] static std::shared_ptr<RedlockImpl> make(std::unique_ptr<Transport> transport, Clock clock,
                                                            const Options& options) {
@@ -47,7 +43,7 @@ class RedlockImpl final : public Locker<Transport, Clock> {
     /// A forked child must not touch anything else here: a thread of the parent may have been changing it.
     [[nodiscard]] bool is_forked() const noexcept { return fork_mark_.is_forked(); }
 
-    [[nodiscard]] AsyncCalls<Transport, Clock>& calls() noexcept { return calls_; }
+    [[nodiscard]] AsyncCalls& calls() noexcept { return calls_; }
 
     /// Drives, and resumes coroutines, until a stop is requested, `until` has passed or the Redlock is
     /// destroyed.
@@ -128,7 +124,7 @@ class RedlockImpl final : public Locker<Transport, Clock> {
 
    private:
     RedlockImpl(std::unique_ptr<Transport> transport, Clock clock, const Options& all)
-        : Base{std::move(transport), std::move(clock), all} {
+        : Locker{transport_of(std::move(transport)), clock_of(std::move(clock)), all} {
         if (all.io_thread) io_thread_.start();
     }
 
@@ -187,9 +183,9 @@ class RedlockImpl final : public Locker<Transport, Clock> {
     void on_due_changed() override { background_thread_.on_due_changed(); }
     void on_lost(Lease& lease) override { background_thread_.trigger(lease.lost_source()); }
 
-    BackgroundThread<Transport, Clock> background_thread_{engine(), renewer()};
-    AsyncCalls<Transport, Clock> calls_{engine()};
-    IoThread<Transport, Clock> io_thread_{calls_};
+    BackgroundThread background_thread_{engine(), renewer()};
+    AsyncCalls calls_{engine()};
+    IoThread io_thread_{calls_};
     std::optional<TimePoint> end_by_;  ///< set by the last owner
     ForkMark fork_mark_;
 };

@@ -82,7 +82,8 @@ class Node {
     /// Sends the round, queues it for the next connection, or records why the node cannot vote.
     void offer(const RoundPtr& round) {
         round->ballots[index_].clock_jumped = clock_watch.jumped();
-        if (!is_up && round->reconnect_within.count() > 0) shorten_backoff(round->reconnect_within);
+        if (!is_up && round->reconnect_within.count() > 0)
+            transport().shorten_backoff(index_, round->reconnect_within);
         const Sent state = ensure_connected();
         const bool must_wait = state != Sent::accepted && !round->traits().is_release;
         if (must_wait && state != Sent::connecting) {
@@ -96,7 +97,7 @@ class Node {
     /// Sends a request of the node's own, which nobody awaits. Returns false if there is no connection.
     bool send_own(Command command) {
         const TimePoint now = engine_.now();
-        const RoundPtr round = engine_.make_round(std::move(command), now, now);
+        const RoundPtr round = engine_.context().make_round(std::move(command), now, now);
         if (transport().send(index_, round->command.bytes()) != Sent::accepted) return false;
         if (round->command.kind() == Command::Kind::time) clock_watch.on_asked(now);
         expect_reply(round);

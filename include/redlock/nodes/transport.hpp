@@ -3,7 +3,6 @@
 #pragma once
 
 #include <chrono>
-#include <concepts>
 #include <cstddef>
 #include <cstdint>
 #include <optional>
@@ -125,68 +124,81 @@ struct TransportEvents {
     ~TransportEvents() = default;
 };
 
-/// Connects to N nodes. Any thread may call wake(); the rest allow one thread at a time, unless noted. Only
-/// poll() blocks. Only std::bad_alloc is thrown.
-template <class T>
-concept IsTransport = requires(T& transport, const T& view, std::size_t node, std::string_view request,
-                               TransportEvents& events, std::optional<std::chrono::nanoseconds> timeout,
-                               std::span<unsigned char> bytes, std::string_view channel, const Fault& fault,
-                               bool is_wanted) {
-    { view.size() } -> std::same_as<std::size_t>;
-    { view.endpoint(node) } -> std::convertible_to<std::string_view>;
+/// The seam between the library and its connections to N nodes. Any thread may call wake(); the rest allow
+/// one thread at a time, unless noted. Only poll() blocks. Only std::bad_alloc is thrown.
+class TransportBase {
+   public:
+    using Timeout = std::optional<std::chrono::nanoseconds>;
+
+    TransportBase() = default;
+    TransportBase(const TransportBase&) = delete;
+    TransportBase& operator=(const TransportBase&) = delete;
+    virtual ~TransportBase() = default;
+
+    [[nodiscard]] virtual std::size_t size() const = 0;
+    [[nodiscard]] virtual std::string_view endpoint(std::size_t node) const = 0;
+    /// Returns the hash tag that all names must have, or an empty string. Thread-safe.
+    [[nodiscard]] virtual std::string_view tag() const { return {}; }
+
+    // ---- one node ----------------------------------------------------------------------------------
+
     /// Submits one request. Without a connection it starts to connect, unless the backoff forbids that.
-    { transport.send(node, request) } -> std::same_as<Sent>;
+    virtual Sent send(std::size_t node, std::string_view request) = 0;
     /// Like send(), but without a request. `accepted` means that the node is connected to a server that may
     /// vote. If that needs confirming first (is it still the master?), connect() does not accept until then.
     /// send() does not wait for the confirmation, so meanwhile use it only for requests that are safe on any
     /// server.
-    { transport.connect(node) } -> std::same_as<Sent>;
-    { view.fault(node) } -> std::same_as<Fault>;
+    virtual Sent connect(std::size_t node) = 0;
+    [[nodiscard]] virtual Fault fault(std::size_t node) const = 0;
+    /// Returns what is wrong with the node's seeds, or an empty string.
+    [[nodiscard]] virtual std::string seed_faults(std::size_t /*node*/) const { return {}; }
     /// Returns true if a connect is in progress and the node has no known trouble: this is the first connect,
     /// or the first since a healthy connection ended.
-    { view.is_promising(node) } -> std::same_as<bool>;
+    [[nodiscard]] virtual bool is_promising(std::size_t node) const = 0;
     /// Ends a useless connection without reporting it; fault() then gives the reason. The next connect waits
     /// for the backoff, and looks up the node's name, address and role again.
-    transport.drop(node, fault);
+    virtual void drop(std::size_t node, const Fault& fault) = 0;
     /// While `is_wanted`, poll() connects to the node by itself, as often as the backoff allows.
-    transport.keep_trying(node, is_wanted);
+    virtual void keep_trying(std::size_t node, bool is_wanted) = 0;
+    /// Cuts the node's current reconnect delay down to `longest`.
+    virtual void shorten_backoff(std::size_t /*node*/, std::chrono::milliseconds /*longest*/) {}
+
+    // ---- all nodes ---------------------------------------------------------------------------------
+
     /// Returns true if accepted bytes are still unwritten, or a connect is in progress.
-    { view.unfinished() } -> std::same_as<bool>;
+    [[nodiscard]] virtual bool unfinished() const = 0;
     /// Writes as many accepted bytes as it can without blocking. Reports nothing.
-    transport.flush();
+    virtual void flush() = 0;
     /// Flushes, waits for an event, wake() or the timeout (if any), and reports what happened. Returns false,
     /// without reporting, if another thread has taken over.
-    { transport.poll(events, timeout) } -> std::same_as<bool>;
-    transport.wake();
+    [[nodiscard]] virtual bool poll(TransportEvents& events, Timeout timeout) = 0;
+    virtual void wake() = 0;
     /// A second thread calls this if the thread in poll() does not return despite an event or its timeout.
     /// That poll() will then return without reporting. Returns false if it has no reason to return yet.
-    { transport.take_over() } -> std::same_as<bool>;
+    [[nodiscard]] virtual bool take_over() = 0;
     /// Subscribes to a channel on all nodes, on separate connections, and stays subscribed. An empty name
     /// unsubscribes.
-    transport.listen(channel);
+    virtual void listen(std::string_view channel) = 0;
     /// Returns the number of nodes with a live subscription.
-    { view.listening() } -> std::same_as<std::size_t>;
+    [[nodiscard]] virtual std::size_t listening() const = 0;
     /// Closes a forked child's copies of the sockets, without sending anything.
-    transport.abandon();
+    virtual void abandon() = 0;
     /// Fills `bytes` with random data for tokens and jitter. Thread-safe.
-    view.random(bytes);
-};
+    virtual void random(std::span<unsigned char> bytes) const = 0;
 
-/// A transport that the application's event loop can wait on. Any thread may call disarm(), signal() and
-/// clear_signal().
-template <class T>
-concept IsPollable = requires(T& transport, std::optional<std::chrono::nanoseconds> timeout) {
-    /// Returns a descriptor that is readable when poll() has work. It never changes. Throws std::system_error
-    /// if the process is out of descriptors.
-    { transport.native_handle() } -> std::same_as<int>;
+    // ---- for the application's event loop; any thread may call the last three ----------------------
+
+    /// Returns a descriptor that is readable when poll() has work, or -1. It never changes. Throws
+    /// std::system_error if the process is out of descriptors.
+    [[nodiscard]] virtual int native_handle() { return -1; }
     /// Makes the descriptor readable on the next event or after the timeout. Returns the timeout, shortened
     /// if the transport's own timers are due earlier.
-    { transport.arm(timeout) } -> std::same_as<std::optional<std::chrono::nanoseconds>>;
+    [[nodiscard]] virtual Timeout arm(Timeout timeout) { return timeout; }
     /// Until the next arm(), only signal() makes the descriptor readable.
-    transport.disarm();
+    virtual void disarm() {}
     /// Makes the descriptor readable until clear_signal().
-    transport.signal();
-    transport.clear_signal();
+    virtual void signal() {}
+    virtual void clear_signal() {}
 };
 
 }}}  // namespace redlock::detail

@@ -27,8 +27,7 @@ class Reporter {
    public:
     using Acquired = Result<LeasePtr>;
 
-    explicit Reporter(Engine& engine)
-        : engine_{engine}, queue_{make_ref<EventQueue>(engine.options().observer)} {}
+    explicit Reporter(Engine& engine) : engine_{engine}, queue_{engine.context().events()} {}
 
     [[nodiscard]] EventQueue& queue() const noexcept { return *queue_; }
 

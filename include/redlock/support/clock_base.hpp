@@ -5,6 +5,7 @@
 #include <chrono>
 #include <concepts>
 #include <cstdint>
+#include <memory>
 #include <utility>
 
 #include "redlock/support/time_point.hpp"
@@ -61,5 +62,10 @@ class ClockOf final : public ClockBase {
 
     C clock_;
 };
+
+template <class C>
+[[nodiscard]] std::unique_ptr<const ClockBase> clock_of(C clock) {
+    return std::make_unique<const ClockOf<C>>(std::move(clock));
+}
 
 }}}  // namespace redlock::detail

@@ -98,10 +98,10 @@ class NodeQueue {
         engine_.upcalls().request_turn_at(now + idle_max);
         const Claim& claim = *waiter.claim;
         const std::string name = name_of(claim, number);
-        engine_.submit(engine_.make_round(claim.permits == 0
-                                              ? delist_command(claim, name)
-                                              : permit_delist_command(claim, name, !found_no_permit),
-                                          now, now));
+        engine_.submit(engine_.context().make_round(
+            claim.permits == 0 ? delist_command(claim, name)
+                               : permit_delist_command(claim, name, !found_no_permit),
+            now, now));
     }
 
     void on_notice(std::size_t node, std::string_view payload) {
@@ -148,9 +148,9 @@ class NodeQueue {
         const TimePoint started = engine_.now();
         const TimePoint deadline = first_of(started + engine_.deadlines().round_time(), waiter.last_start());
         const auto build = waiter.claim->permits == 0 ? enlist_command : permit_enlist_command;
-        auto round = engine_.make_round(build(*waiter.claim, name_of(*waiter.claim, waiter.number),
-                                              waiter.since_us, 2 * longest_interval()),
-                                        started, deadline);
+        auto round = engine_.context().make_round(build(*waiter.claim, name_of(*waiter.claim, waiter.number),
+                                                        waiter.since_us, 2 * longest_interval()),
+                                                  started, deadline);
         waiter.notices = 0;
         waiter.notified_by.assign(waiter.notified_by.size(), false);
         return round;
@@ -160,7 +160,7 @@ class NodeQueue {
     void pass_notice(const Waiter& waiter, std::size_t node) {
         const Claim& claim = *waiter.claim;
         const TimePoint now = engine_.now();
-        const auto round = engine_.make_round(
+        const auto round = engine_.context().make_round(
             pass_notice_command(claim, name_of(claim, waiter.number), waiter.since_us, *waiter.permit), now,
             now);
         for (std::size_t i = 0; i < engine_.size(); ++i) {
@@ -215,7 +215,7 @@ class NodeQueue {
         waiter.doubts = is_doubtful ? waiter.doubts + 1 : 0;
         if (!is_doubtful || waiter.doubts > doubts_max || engine_.options().retry.decide) return std::nullopt;
         const TimePoint now = engine_.now();
-        const double rounds = 1 + 3 * random_fraction(engine_.transport());
+        const double rounds = 1 + 3 * engine_.context().random_fraction();
         return now + std::chrono::ceil<std::chrono::nanoseconds>(rounds * (now - round.started));
     }
 

@@ -295,7 +295,7 @@ class Waiting {
             co_await decide;
         } else {
             delay =
-                delay_after(waiter.attempts, retry, waiter.round_trip, random_fraction(engine_.transport()));
+                delay_after(waiter.attempts, retry, waiter.round_trip, engine_.context().random_fraction());
         }
         if (!delay) co_return false;
         const auto next = waiter.budget.next_attempt(*delay, waiter.round_trip, engine_.now());

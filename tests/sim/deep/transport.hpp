@@ -72,34 +72,34 @@ class Transport : private HasMachine, public hiredis::BasicTransport<System> {
         : HasMachine{Machine{network, client, time}},
           Base{endpoints_of(network.plan()), network.plan().options, System{machine}} {}
 
-    // ---- overrides of the Transport concept --------------------------------------------------------
+    // ---- overrides of TransportBase ----------------------------------------------------------------
 
-    detail::Sent send(std::size_t node, std::string_view request) {
+    detail::Sent send(std::size_t node, std::string_view request) override {
         machine.was_used = true;
         const detail::Sent sent = Base::send(node, request);
         if (sent == detail::Sent::accepted) count_request(node);
         return sent;
     }
-    void drop(std::size_t node, const detail::Fault& fault) {
+    void drop(std::size_t node, const detail::Fault& fault) override {
         machine.in_flight[node] = 0;
         Base::drop(node, fault);
     }
-    detail::Sent connect(std::size_t node) {
+    detail::Sent connect(std::size_t node) override {
         machine.was_used = true;
         return Base::connect(node);
     }
-    void listen(std::string_view channel) {
+    void listen(std::string_view channel) override {
         machine.was_used = true;
         Base::listen(channel);
     }
 
     /// Never blocks. The world calls the client again when a real thread would wake up.
     [[nodiscard]] bool poll(detail::TransportEvents& events,
-                            std::optional<std::chrono::nanoseconds> /*timeout*/) {
+                            std::optional<std::chrono::nanoseconds> /*timeout*/) override {
         Watch watch{machine, events};
         return Base::poll(watch, std::nullopt);
     }
-    [[nodiscard]] bool take_over() const noexcept { return false; }  // there is only one thread
+    [[nodiscard]] bool take_over() override { return false; }  // there is only one thread
 
     // ---- for the client's owner --------------------------------------------------------------------
 
@@ -174,8 +174,6 @@ class Transport : private HasMachine, public hiredis::BasicTransport<System> {
         return detail::joined({host(0), ",", host(1), ",", host(2)});
     }
 };
-
-static_assert(detail::IsTransport<Transport>);
 
 /// The deep simulator.
 struct StreamFloor {
