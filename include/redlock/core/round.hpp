@@ -23,7 +23,6 @@
 
 namespace redlock { inline namespace v0_3 { namespace detail {
 
-class Lease;
 struct Call;  // see engine/call.hpp; the algorithm only passes it on
 
 /// The outcome that resumes a coroutine.
@@ -129,7 +128,8 @@ struct Round final : Suspended {
     /// has jumped by more than the drift since then, or since KeyRecords::last_extension (R35).
     Ref<const RoundSummary> granted_by;
 
-    Ref<Lease> extended;        ///< set once a quorum has confirmed it, so that a late no starts a refill
+    /// The lease, once a quorum has confirmed its extension, so that a late no starts a refill.
+    Ref<Counted> extended;
     std::int64_t raise_to = 0;  ///< if a quorum says yes, this is the token's ceiling (R52)
     /// If this is not 0, the round cuts a longer reconnect delay down to it (R22).
     std::chrono::milliseconds reconnect_within{0};

@@ -22,6 +22,7 @@
 #include "redlock/nodes/context.hpp"
 #include "redlock/nodes/deadlines.hpp"
 #include "redlock/nodes/nodes.hpp"
+#include "redlock/nodes/nodes_events.hpp"
 #include "redlock/nodes/transport.hpp"
 #include "redlock/observe/reporter.hpp"
 #include "redlock/options.hpp"
@@ -32,7 +33,7 @@
 
 namespace redlock { inline namespace v0_3 { namespace detail {
 
-class Scheduler : protected TransportEvents {
+class Scheduler : protected TransportEvents, private NodesEvents {
    public:
     using Kind = Suspended::Kind;
 
@@ -52,7 +53,7 @@ class Scheduler : protected TransportEvents {
     [[nodiscard]] TransportBase& transport() const noexcept { return context_.transport(); }
 
     [[nodiscard]] Upcalls& upcalls() const noexcept { return upcalls_; }
-    [[nodiscard]] Deadlines<Scheduler>& deadlines() noexcept { return deadlines_; }
+    [[nodiscard]] const Deadlines& deadlines() const noexcept { return nodes_.deadlines(); }
     /// Returns null without an observer.
     [[nodiscard]] Reporter<Scheduler>* reporter() const noexcept { return reporter_.get(); }
 
@@ -131,7 +132,7 @@ class Scheduler : protected TransportEvents {
 
     // ---- for the driver, which includes every resumed coroutine ------------------------------------
 
-    [[nodiscard]] Nodes<Scheduler>& nodes() noexcept { return nodes_; }
+    [[nodiscard]] Nodes& nodes() noexcept { return nodes_; }
     [[nodiscard]] Admission& admission() noexcept { return admission_; }
 
     /// Resumes the coroutine that waits on `suspended`. Only the first call has an effect.
@@ -154,13 +155,6 @@ class Scheduler : protected TransportEvents {
     void move_deadline(Suspended& suspended, TimePoint deadline) {
         suspended.deadline = deadline;
         timers_.update(suspended);
-    }
-
-    void on_connection_changed() {
-        deadlines_.on_distance_changed();
-        nodes_.lists().on_connection_changed();
-        if (awaiting_connections_.empty() || nodes_.lacks_connections()) return;
-        for (const SuspendedPtr& suspended : std::exchange(awaiting_connections_, {})) resume(*suspended);
     }
 
     /// Counts the tasks that nobody awaits, and that need a driver until they end.
@@ -244,6 +238,18 @@ class Scheduler : protected TransportEvents {
         return suspend(make_ref<Suspended>(until, kind), call);
     }
 
+    // ---- what the nodes report ---------------------------------------------------------------------
+
+    void on_verdict(Round& round, Verdict verdict) override { resume(round, verdict); }
+    void on_new_deadline(Round& round, TimePoint deadline) override { move_deadline(round, deadline); }
+    void on_denied_late(const Round& round) override { upcalls_.on_denied_late(round); }
+    void on_connection_changed() override {
+        if (awaiting_connections_.empty() || nodes_.lacks_connections()) return;
+        for (const SuspendedPtr& suspended : std::exchange(awaiting_connections_, {})) resume(*suspended);
+    }
+
+    // ---- what the transport reports ----------------------------------------------------------------
+
     void on_reply(std::size_t i, const Reply& reply) override { nodes_[i].on_reply(reply); }
     void on_up(std::size_t i, const NodeInfo& info) override { nodes_[i].on_up(info); }
     void on_down(std::size_t i, const Fault& fault) override { nodes_[i].on_down(fault); }
@@ -252,11 +258,10 @@ class Scheduler : protected TransportEvents {
     const Context& context_;
     Upcalls& upcalls_;
     const std::unique_ptr<Reporter<Scheduler>> reporter_;
-    Deadlines<Scheduler> deadlines_{*this};
 
     // These belong to the driver.
     Admission admission_{options()};
-    Nodes<Scheduler> nodes_{*this};
+    Nodes nodes_{context_, *this};
     Timers<Suspended> timers_;
     std::vector<SuspendedPtr> awaiting_connections_;
     Call detached_call_{CallbackThread::any};

@@ -20,6 +20,8 @@ struct Upcalls {
 
     /// A notice for a waiter has arrived. Driver only.
     virtual void on_notice(std::size_t /*node*/, std::string_view /*payload*/) {}
+    /// See NodesEvents.
+    virtual void on_denied_late(const Round& /*round*/) {}
     /// The driver starts a turn.
     virtual void on_turn() {}
     /// The last caller leaves the engine, which is not idle yet: another thread must drive.
@@ -27,7 +29,7 @@ struct Upcalls {
     /// A turn is needed at `when`, even if nobody calls. Replaces the previous request. Driver only.
     virtual void request_turn_at(TimePoint /*when*/) noexcept {}
 
-    /// A quorum has confirmed an extension or a share(), or a node has said no to it later. Driver only.
+    /// A quorum has confirmed an extension or a share(). Driver only.
     virtual void on_lease_confirmed(const LeasePtr& /*lease*/) noexcept {}
 
     /// An extension has shortened the lease, or found it revoked; or a share() has ended.

@@ -145,6 +145,9 @@ class Locker : public Upcalls {
     void on_notice(std::size_t node, std::string_view payload) final {
         waiting_.node_queue().on_notice(node, payload);
     }
+    void on_denied_late(const Round& round) final {
+        refiller_.start(LeasePtr{static_cast<Lease*>(round.extended.get())});
+    }
     void on_turn() final {
         if (!uses_queues_) return;
         queues_.forget_expired();

@@ -8,10 +8,14 @@
 #include <cstddef>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "redlock/core/patience.hpp"
 #include "redlock/core/quorum.hpp"
 #include "redlock/core/round.hpp"
+#include "redlock/nodes/context.hpp"
+#include "redlock/nodes/node.hpp"
+#include "redlock/nodes/nodes_events.hpp"
 #include "redlock/support/time_point.hpp"
 #include "redlock/text/printable.hpp"
 #include "redlock/text/times.hpp"
@@ -20,10 +24,10 @@ namespace redlock { inline namespace v0_3 { namespace detail {
 
 /// A call gives its round a limit, which allows for the farthest node. The round then waits only as long as
 /// the nearest quorum may need. Once a quorum has answered, the others get what healthy nodes need.
-template <class Engine>
 class Deadlines {
    public:
-    explicit Deadlines(Engine& engine) : engine_{engine} {}
+    Deadlines(const Context& context, const std::vector<Node>& nodes, NodesEvents& events)
+        : context_{context}, nodes_{nodes}, events_{events} {}
 
     // ---- for any thread ----------------------------------------------------------------------------
 
@@ -67,14 +71,14 @@ class Deadlines {
         const bool follows_quorum = round.command.kind() == Command::Kind::commit;
         if (!may_be_shortened(round) || follows_quorum || round.tally.answered() >= quorum()) return;
         const Trips trips = round_trips_of([&](std::size_t i) {
-            const auto& node = engine_.nodes()[i];
+            const Node& node = nodes_[i];
             const auto patience = round.patience->for_quorum(node.round_trip.best(), options());
             if (round.ballots[i].vote != Vote::pending) return is_answer(round.ballots[i].vote);
             return !node.in_flight.has_waited(patience, round.started);
         });
         auto patience = std::max<std::chrono::nanoseconds>(options().node_timeout, 2 * round_trip());
         if (trips.size() >= quorum()) patience = round.patience->for_quorum(trips[quorum() - 1], options());
-        engine_.move_deadline(round, first_of(round.limit, round.started + patience));
+        events_.on_new_deadline(round, first_of(round.limit, round.started + patience));
     }
 
     /// A quorum has said yes or no, but that may not decide the round.
@@ -82,15 +86,15 @@ class Deadlines {
         if (!may_be_shortened(round)) return;
         const auto enough = std::max<std::chrono::nanoseconds>(round_time(*round.patience),
                                                                round_trips_per_round * (now - round.started));
-        engine_.move_deadline(round, first_of(round.limit, round.started + enough));
+        events_.on_new_deadline(round, first_of(round.limit, round.started + enough));
     }
 
     /// Says what to do if connected nodes were too slow for the round. Returns an empty string otherwise.
     [[nodiscard]] std::string advice_on(const Round& round) const {
         std::size_t answered = round.tally.answered();
         if (round.verdict != Verdict::timed_out || !round.patience || answered >= quorum()) return {};
-        for (std::size_t i = 0; i < engine_.size(); ++i) {
-            if (round.ballots[i].vote == Vote::timeout && engine_.nodes()[i].is_up) ++answered;
+        for (std::size_t i = 0; i < context_.size(); ++i) {
+            if (round.ballots[i].vote == Vote::timeout && nodes_[i].is_up) ++answered;
         }
         if (answered < quorum()) return {};
         const std::chrono::nanoseconds waited = round.deadline - round.started;
@@ -104,8 +108,8 @@ class Deadlines {
    private:
     using Trips = PerNode<std::chrono::nanoseconds>;
 
-    [[nodiscard]] const Options& options() const noexcept { return engine_.options(); }
-    [[nodiscard]] std::size_t quorum() const noexcept { return quorum_of(engine_.size()); }
+    [[nodiscard]] const Options& options() const noexcept { return context_.options(); }
+    [[nodiscard]] std::size_t quorum() const noexcept { return quorum_of(context_.size()); }
 
     [[nodiscard]] bool may_be_shortened(const Round& round) const {
         return round.patience && !round.decided && round.limit - round.started > options().node_timeout;
@@ -132,15 +136,17 @@ class Deadlines {
     template <class Predicate>
     [[nodiscard]] Trips round_trips_of(const Predicate& counts) const {
         Trips trips;
-        for (std::size_t i = 0; i < engine_.size(); ++i) {
-            const auto& node = engine_.nodes()[i];
+        for (std::size_t i = 0; i < context_.size(); ++i) {
+            const Node& node = nodes_[i];
             if (node.is_up && counts(i)) trips.push_back(node.round_trip.best());
         }
         std::sort(trips.begin(), trips.end());
         return trips;
     }
 
-    Engine& engine_;
+    const Context& context_;
+    const std::vector<Node>& nodes_;
+    NodesEvents& events_;
     std::atomic<std::chrono::nanoseconds> to_quorum_{};
     std::atomic<std::chrono::nanoseconds> to_farthest_{};
 };

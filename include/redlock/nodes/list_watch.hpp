@@ -15,6 +15,8 @@
 #include "redlock/core/command.hpp"
 #include "redlock/core/reply.hpp"
 #include "redlock/core/round.hpp"
+#include "redlock/nodes/context.hpp"
+#include "redlock/nodes/node.hpp"
 #include "redlock/nodes/node_lists.hpp"
 #include "redlock/nodes/transport.hpp"
 #include "redlock/support/time_point.hpp"
@@ -25,10 +27,10 @@ namespace redlock { inline namespace v0_3 { namespace detail {
 
 /// An announcement outlasts every lease that we asked the node for. It follows the request that would outlast
 /// the previous one, in the same write, so a client that takes no locks announces nothing. Driver only.
-template <class Engine>
 class ListWatch {
    public:
-    explicit ListWatch(Engine& engine) : engine_{engine}, posts_(engine.size()) {}
+    ListWatch(const Context& context, std::vector<Node>& nodes)
+        : context_{context}, nodes_{nodes}, posts_(context.size()) {}
 
     /// Returns the key of node `i`, or an empty string if it has none.
     [[nodiscard]] const std::string& key(std::size_t i) const noexcept { return posts_[i].key; }
@@ -38,7 +40,7 @@ class ListWatch {
     /// Returns a hash of our URIs, in decimal.
     [[nodiscard]] std::string digest() const {
         std::uint64_t hash = 0;
-        for (std::size_t i = 0; i < posts_.size(); ++i) hash += hash_of(engine_.transport().endpoint(i));
+        for (std::size_t i = 0; i < posts_.size(); ++i) hash += hash_of(context_.transport().endpoint(i));
         return joined({shortened(hash)});
     }
 
@@ -57,7 +59,7 @@ class ListWatch {
         Post& post = posts_[i];
         post.key = info.lists_key;
         if (std::exchange(post.unanswered, 0) > 0) post.description.clear();  // it may be lost
-        const std::uint64_t server = engine_.nodes()[i].eligibility.server();
+        const std::uint64_t server = nodes_[i].eligibility.server();
         if (std::exchange(post.server, server) == server) return;
         post.refused_at.reset();
         post.description.clear();
@@ -78,7 +80,7 @@ class ListWatch {
         std::string description;
         for (std::size_t i = 0; i < posts_.size(); ++i) {
             const Post& post = posts_[i];
-            if (!post.until || !engine_.nodes()[i].is_up || has_passed(*post.until, engine_.now())) continue;
+            if (!post.until || !nodes_[i].is_up || has_passed(*post.until, context_.now())) continue;
             if (description.empty()) description = describe();
             if (description != post.description) announce(i, description);
         }
@@ -88,9 +90,9 @@ class ListWatch {
         --posts_[i].unanswered;
         if (answer.vote != Vote::granted) {
             for (const std::string_view code : {"NOPERM", "ERR", "FOREIGN", "WRONGTYPE"}) {
-                if (answer.text.starts_with(code)) posts_[i].refused_at = engine_.now();
+                if (answer.text.starts_with(code)) posts_[i].refused_at = context_.now();
             }
-        } else if (const auto& reporter = engine_.nodes()[i].reporter; reporter && !answer.text.empty()) {
+        } else if (const auto& reporter = nodes_[i].reporter; reporter && !answer.text.empty()) {
             for (const OtherList& other : others_in(answer.text)) {
                 if (is_news(other)) reporter->on_other_list(other);
             }
@@ -126,19 +128,19 @@ class ListWatch {
 
     [[nodiscard]] std::vector<ListedNode> connected() const {
         std::vector<ListedNode> nodes;
-        const TimePoint now = engine_.now();
+        const TimePoint now = context_.now();
         for (std::size_t i = 0; i < posts_.size(); ++i) {
-            const auto& node = engine_.nodes()[i];
+            const Node& node = nodes_[i];
             if (!node.is_up || node.is_duplicate || posts_[i].server == 0 || node.was_hung_at(now)) continue;
-            nodes.push_back({shortened(hash_of(engine_.transport().endpoint(i))), shortened(posts_[i].server),
-                             now - node.eligibility.present_since()});
+            nodes.push_back({shortened(hash_of(context_.transport().endpoint(i))),
+                             shortened(posts_[i].server), now - node.eligibility.present_since()});
         }
         return nodes;
     }
 
     [[nodiscard]] std::string describe() const {
         constexpr std::size_t longest = 80;
-        const Options& options = engine_.options();
+        const Options& options = context_.options();
         const std::string client = joined({cut_to(options.client_name, longest),
                                            options.owner.empty() ? "" : "@", cut_to(options.owner, longest)});
         return describe_list(posts_.size(), connected(), client);
@@ -146,19 +148,19 @@ class ListWatch {
 
     void announce(std::size_t i, const std::string& description) {
         Post& post = posts_[i];
-        const TimePoint now = engine_.now();
+        const TimePoint now = context_.now();
         if (post.key.empty() || (post.refused_at && now - *post.refused_at < retry_after)) return;
         post.is_postponed = post.unanswered >= most_unanswered;
         const auto time = std::chrono::ceil<std::chrono::milliseconds>(*post.until - now);
         if (post.is_postponed || time.count() <= 0) return;
-        if (!engine_.nodes()[i].send_own(announce_command(post.key, digest(), time, description))) return;
+        if (!nodes_[i].send_own(announce_command(post.key, digest(), time, description))) return;
         post.description = description;
         ++post.unanswered;
     }
 
     /// Each list is reported once a minute, and again if it becomes dangerous.
     [[nodiscard]] bool is_news(const OtherList& other) {
-        const TimePoint now = engine_.now();
+        const TimePoint now = context_.now();
         std::erase_if(reported_,
                       [&](const Reported& old) { return now - old.at >= std::chrono::minutes{1}; });
         const bool is_known = std::any_of(reported_.begin(), reported_.end(), [&](const Reported& old) {
@@ -168,7 +170,8 @@ class ListWatch {
         return !is_known;
     }
 
-    Engine& engine_;
+    const Context& context_;
+    std::vector<Node>& nodes_;
     std::vector<Post> posts_;
     std::vector<Reported> reported_;
 };

@@ -21,7 +21,9 @@
 #include "redlock/core/reply.hpp"
 #include "redlock/core/round.hpp"
 #include "redlock/nodes/clock_watch.hpp"
+#include "redlock/nodes/context.hpp"
 #include "redlock/nodes/eligibility.hpp"
+#include "redlock/nodes/node_owner.hpp"
 #include "redlock/nodes/node_reporter.hpp"
 #include "redlock/nodes/pending_releases.hpp"
 #include "redlock/nodes/request_forms.hpp"
@@ -36,11 +38,12 @@ namespace redlock { inline namespace v0_3 { namespace detail {
 
 /// Sends requests to one node, in order and up to a limit, and repeats those that are safe to repeat. Driver
 /// only.
-template <class Engine>
 class Node {
    public:
-    Node(Engine& engine, std::size_t index) : engine_{engine}, index_{index} {
-        if (engine.reporter() != nullptr) reporter = std::make_unique<NodeReporter<Engine>>(engine, index);
+    /// With an observer, the node must not move afterwards.
+    Node(const Context& context, NodeOwner& owner, std::size_t index)
+        : context_{context}, owner_{owner}, index_{index} {
+        if (context.events()) reporter = std::make_unique<NodeReporter>(context, owner, eligibility, index);
     }
 
     bool is_up = false;
@@ -60,12 +63,12 @@ class Node {
     std::optional<std::size_t> same_server_as;  ///< the node that this one last duplicated
     std::optional<CertificateDates> certificate;
     Placement placement;
-    std::string last_fault;                          ///< why the last connection ended
-    std::unique_ptr<NodeReporter<Engine>> reporter;  ///< null without an observer
+    std::string last_fault;                  ///< why the last connection ended
+    std::unique_ptr<NodeReporter> reporter;  ///< null without an observer
 
     /// Returns why the node must not vote on an acquire now, if it must not (R25).
     [[nodiscard]] std::optional<Quarantine> quarantine() const {
-        return eligibility.quarantine(engine_.clock());
+        return eligibility.quarantine(context_.clock());
     }
 
     /// Returns the state of the connection, and starts to connect if needed. The transport does not report
@@ -96,8 +99,8 @@ class Node {
 
     /// Sends a request of the node's own, which nobody awaits. Returns false if there is no connection.
     bool send_own(Command command) {
-        const TimePoint now = engine_.now();
-        const RoundPtr round = engine_.context().make_round(std::move(command), now, now);
+        const TimePoint now = context_.now();
+        const RoundPtr round = context_.make_round(std::move(command), now, now);
         if (transport().send(index_, round->command.bytes()) != Sent::accepted) return false;
         if (round->command.kind() == Command::Kind::time) clock_watch.on_asked(now);
         expect_reply(round);
@@ -122,7 +125,7 @@ class Node {
             return {fault.vote, std::string{fault.text}};
         }
         if (const auto reason = quarantine()) return {Vote::quarantined, reason->text()};
-        return {was_hung_at(engine_.now()) ? Vote::timeout : Vote::pending};
+        return {was_hung_at(context_.now()) ? Vote::timeout : Vote::pending};
     }
 
     /// If a connect hangs after an earlier one failed, gives that failure as the reason for the timeout.
@@ -136,14 +139,14 @@ class Node {
 
     /// Resends the releases that the node refused, once their pause is over.
     void repeat_releases() {
-        if (!pending_releases.are_paused() || !pending_releases.end_pause(engine_.now())) return;
+        if (!pending_releases.are_paused() || !pending_releases.end_pause(context_.now())) return;
         if (ensure_connected() == Sent::accepted) send_pending();
     }
 
     /// Drops the pending releases whose keys have expired.
     void expire_releases() {
         if (!pending_releases.are_urgent()) return;
-        pending_releases.expire(index_, link, engine_.now());
+        pending_releases.expire(index_, link, context_.now());
         keep_trying();
     }
 
@@ -168,10 +171,10 @@ class Node {
         // If two nodes lead to one server, the later one in the list disconnects and looks its address up
         // again. If the other's connection is old, the other yields instead, because its address may have
         // moved (R24).
-        if (const auto found = engine_.nodes().other_at(server_of(info.run_id), index_)) {
-            Node& other = engine_.nodes()[*found];
-            if (*found < index_ && engine_.now() - other.link.since < std::chrono::seconds{10}) {
-                same_server_as = found;
+        if (Node* const found = owner_.other_at(server_of(info.run_id), index_)) {
+            Node& other = *found;
+            if (other.index_ < index_ && context_.now() - other.link.since < std::chrono::seconds{10}) {
+                same_server_as = other.index_;
                 return disconnect(same_server);
             }
             other.same_server_as = index_;
@@ -183,7 +186,7 @@ class Node {
         if (reporter) reporter->on_up();
         send_pending();
         for (auto queued = unsent.take_all(); !queued.empty();) send(queued.pop());
-        engine_.on_connection_changed();
+        owner_.on_connection_changed();
     }
 
     void on_down(const Fault& fault) {
@@ -199,7 +202,7 @@ class Node {
         auto queued = unsent.take_all();
         while (!lost.empty()) fail(lost.pop(), {fault.vote, text});
         while (!queued.empty()) fail(queued.pop(), {fault.vote, text});
-        engine_.on_connection_changed();
+        owner_.on_connection_changed();
     }
 
    private:
@@ -212,8 +215,8 @@ class Node {
 
     static constexpr std::size_t unanswered_bytes_max = std::size_t{16} << 20U;
 
-    [[nodiscard]] auto& transport() const noexcept { return engine_.transport(); }
-    [[nodiscard]] const Options& options() const noexcept { return engine_.options(); }
+    [[nodiscard]] TransportBase& transport() const noexcept { return context_.transport(); }
+    [[nodiscard]] const Options& options() const noexcept { return context_.options(); }
 
     // ---- connections -------------------------------------------------------------------------------
 
@@ -221,18 +224,18 @@ class Node {
     /// (R20).
     void begin_link(const NodeInfo& info) {
         // Expire against the old connection, which carried the acquires.
-        pending_releases.expire(index_, link, engine_.now());
-        link = {link.number + 1, engine_.now()};
+        pending_releases.expire(index_, link, context_.now());
+        link = {link.number + 1, context_.now()};
         certificate = info.certificate;
         placement = info.placement;
         round_trip = RoundTrip{info.round_trip};
         forms_.on_up(info);
         pending_releases.on_connection_changed();
-        pending_releases.on_link(index_, link, engine_.now());
+        pending_releases.on_link(index_, link, context_.now());
         clock_watch.on_connection_changed();
         if (eligibility.is_replaced_by(info)) clock_watch.on_other_server();
-        eligibility.on_up(info, quarantine_of(options()), engine_.now());
-        engine_.nodes().on_login(index_, info);
+        eligibility.on_up(info, quarantine_of(options()), context_.now());
+        owner_.on_login(index_, info);
     }
 
     /// Ends a connection on which the node cannot vote, or contradicts what it said at login (R29).
@@ -274,14 +277,14 @@ class Node {
         const Load releases = in_flight.releases() + unsent.releases();
         if (fits_backlog(releases + others)) return true;
         const bool may_have_keys =
-            !round.keys || round.keys->release_needed_until(index_, link, engine_.now()).has_value();
+            !round.keys || round.keys->release_needed_until(index_, link, context_.now()).has_value();
         return may_have_keys && fits_backlog(releases);
     }
 
     /// The node did not get the request, or its answer is lost.
     void fail(const RoundPtr& round, const Fault& fault) {
         if (round->traits().is_release) add_pending(round);
-        engine_.nodes().on_no_answer(index_, round, fault);
+        owner_.on_no_answer(index_, round, fault);
     }
 
     /// Gives the request to the transport, or queues it until the node is connected.
@@ -293,8 +296,7 @@ class Node {
             const std::string text = reason->text();
             return fail(round, {Vote::quarantined, text});
         }
-        if (!traits.is_release && engine_.nodes().has_asked_server(*round, index_))
-            return fail(round, same_server);
+        if (!traits.is_release && owner_.has_asked_server(*round, index_)) return fail(round, same_server);
 
         bool by_text = false;
         Sent sent = confirm_master(traits);
@@ -313,7 +315,7 @@ class Node {
         expect_reply(round);
         NativeRelease& native = forms_.native_release;
         if (native.begin_trial(round->command)) send_own(native.replacement_of(round->command));
-        engine_.nodes().lists().on_sent(index_, *round);
+        owner_.on_sent(index_, *round);
     }
 
     [[nodiscard]] bool checks_role(const Round& round) const noexcept {
@@ -353,7 +355,7 @@ class Node {
     /// If the node may have the keys, keeps the release for the next connection or a later retry (R20).
     void add_pending(const RoundPtr& round) {
         if (!round->keys) return;
-        const auto until = round->keys->release_needed_until(index_, link, engine_.now());
+        const auto until = round->keys->release_needed_until(index_, link, context_.now());
         if (!until) return;
         round->ballots[index_].knows_script = true;
         pending_releases.add(round, *until);
@@ -377,7 +379,7 @@ class Node {
     /// The cause may pass before the keys expire: read-only, no replicas, no memory, no permission.
     void on_release_refused(const RoundPtr& round) {
         add_pending(round);
-        pending_releases.on_refused(engine_.clock(), options().reconnect_max);
+        pending_releases.on_refused(context_.clock(), options().reconnect_max);
     }
 
     /// Tells the transport to reconnect by itself while releases are urgent.
@@ -388,7 +390,7 @@ class Node {
     void on_role(const Reply& role, HeldReply held) {
         const bool is_info = role.kind == Reply::Kind::text;
         if (is_info && is_master(role.text)) {
-            eligibility.on_promotion(promotion_of(role.text), quarantine_of(options()), engine_.now());
+            eligibility.on_promotion(promotion_of(role.text), quarantine_of(options()), context_.now());
             if (reporter) reporter->check_quarantine();
         } else if (held.answer.vote == Vote::granted) {
             return disconnect(is_info ? not_a_master : role_unconfirmed);
@@ -408,13 +410,11 @@ class Node {
         if (forms_.asks_for_text(reply) && resend_with_text(round)) return;
 
         if (round->traits().is_release) forms_.native_release.on_answer(round->command, answer.vote);
-        if (round->command.kind() == Command::Kind::announce)
-            engine_.nodes().lists().on_answer(index_, answer);
         if (reporter && !is_contradicted) reporter->on_answer(*round, answer);
         apply_quarantine(*round, answer);
         apply_clock_jump(*round, answer);
         apply_raise(*round, answer);
-        engine_.nodes().on_answer(index_, round, answer);
+        owner_.on_answer(index_, round, answer);
         if (round->traits().is_release && answer.vote == Vote::refused) on_release_refused(round);
         if (is_contradicted) return disconnect({answer.vote, answer.text});
         if (is_duplicate) return disconnect_duplicate();
@@ -434,7 +434,7 @@ class Node {
         const bool may_have_run =
             answer.vote == Vote::granted || (!is_error && (answer.vote == Vote::refused || may_be_partial));
         std::optional<TimePoint> until;
-        if (may_have_run && !arrived_by_) arrived_by_ = engine_.now();
+        if (may_have_run && !arrived_by_) arrived_by_ = context_.now();
         if (may_have_run) until = *arrived_by_ + round.key_lifetime_after(answer, options());
         round.keys->on_answered(index_, until);
         std::span<const std::int64_t> drawn;
@@ -447,7 +447,8 @@ class Node {
             return clock_watch.on_refused(reply.kind != Reply::Kind::error ||
                                           forbids(reply, {"time", "TIME"}));
         }
-        const auto jump = clock_watch.on_time(answer.values.front(), round.started, engine_.now(), options());
+        const auto jump =
+            clock_watch.on_time(answer.values.front(), round.started, context_.now(), options());
         if (!reporter) return;
         reporter->on_time(answer.values.front(), round.started);
         if (jump)
@@ -486,7 +487,8 @@ class Node {
         answer.text = "it had not granted the lock when its ceiling was raised";
     }
 
-    Engine& engine_;
+    const Context& context_;
+    NodeOwner& owner_;
     const std::size_t index_;
     std::optional<HeldReply> held_;
     /// The current reply had arrived by then. The clock is read once for all replies that came together.

@@ -15,6 +15,10 @@
 #include "redlock/core/reply.hpp"
 #include "redlock/core/round.hpp"
 #include "redlock/events.hpp"
+#include "redlock/nodes/context.hpp"
+#include "redlock/nodes/eligibility.hpp"
+#include "redlock/nodes/node_lists.hpp"
+#include "redlock/nodes/node_owner.hpp"
 #include "redlock/observe/event_queue.hpp"
 #include "redlock/support/time_point.hpp"
 #include "redlock/text/printable.hpp"
@@ -22,16 +26,20 @@
 namespace redlock { inline namespace v0_3 { namespace detail {
 
 /// Reports each change of a node once. Exists only if there is an observer. Driver only.
-template <class Engine>
 class NodeReporter {
    public:
-    NodeReporter(Engine& engine, std::size_t index)
-        : engine_{engine}, queue_{engine.reporter()->queue()}, index_{index} {}
+    NodeReporter(const Context& context, const NodeOwner& owner, const Eligibility& eligibility,
+                 std::size_t index)
+        : context_{context},
+          owner_{owner},
+          eligibility_{eligibility},
+          queue_{*context.events()},
+          index_{index} {}
 
     /// A new connection to the same server is not reported, because idle connections come and go.
     void on_up() {
-        if (server_ != node().eligibility.server()) {
-            server_ = node().eligibility.server();
+        if (server_ != eligibility_.server()) {
+            server_ = eligibility_.server();
             quarantine_.reset();
             failed_at_.reset();
             report_state(true, {});
@@ -49,10 +57,10 @@ class NodeReporter {
 
     /// Reports each quarantine once while the node stays up.
     void check_quarantine() {
-        if (quarantine_ == node().eligibility.quarantines()) return;
-        const auto quarantine = node().quarantine();
-        if (quarantine && quarantine->is_for_mark && !engine_.nodes().knows_quorum()) return;
-        quarantine_ = node().eligibility.quarantines();
+        if (quarantine_ == eligibility_.quarantines()) return;
+        const auto quarantine = eligibility_.quarantine(context_.clock());
+        if (quarantine && quarantine->is_for_mark && !owner_.knows_quorum()) return;
+        quarantine_ = eligibility_.quarantines();
         if (!quarantine) return;
         queue_.update_node(index_, [&](StatusEvent::Node& status) {
             status.quarantined_until = quarantine->left.count() > 0
@@ -82,12 +90,9 @@ class NodeReporter {
     }
 
     /// A connected node also counts as down if an answer is overdue, even in a round that the others have
-    /// decided. All replies that arrived before `now` must have been read.
-    void check_silence(TimePoint now) {
-        const std::chrono::nanoseconds timeout = node().round_time();
-        if (!server_ || now - node().link.since < timeout) return;
-        if (node().in_flight.has_waited(timeout, now))
-            on_failing(now, "it does not answer within node_timeout");
+    /// decided.
+    void on_silent(TimePoint now) {
+        if (server_) on_failing(now, "it does not answer within node_timeout");
     }
 
     /// The node has voted in a round that is already decided. `before` is what its ballot said until now.
@@ -97,7 +102,7 @@ class NodeReporter {
         queue_.post(&Observer::on_late_vote, [&] {
             const Ballot& ballot = round.ballots[index_];
             LateVoteEvent event;
-            event.node = {std::string{engine_.transport().endpoint(index_)}, ballot.vote, ballot.text,
+            event.node = {std::string{context_.transport().endpoint(index_)}, ballot.vote, ballot.text,
                           ballot.latency};
             event.had_timed_out = before == Vote::timeout;
             return event;
@@ -110,8 +115,8 @@ class NodeReporter {
     void on_time(std::int64_t node_us, TimePoint sent) {
         using std::chrono::microseconds;
         constexpr std::chrono::milliseconds prompt{20};
-        const microseconds least{node_us - engine_.clock().wall_us()};
-        const microseconds took = std::max(in_us(engine_.now() - sent), microseconds{0});
+        const microseconds least{node_us - context_.clock().wall_us()};
+        const microseconds took = std::max(in_us(context_.now() - sent), microseconds{0});
         queue_.update_node(index_, [&](StatusEvent::Node& status) {
             const microseconds before = status.clock_offset.value_or(microseconds{0});
             status.clock_offset = took <= prompt ? least + took / 2 : std::clamp(before, least, least + took);
@@ -128,7 +133,6 @@ class NodeReporter {
         });
     }
 
-    template <class OtherList>
     void on_other_list(const OtherList& other) {
         queue_.post(&Observer::on_other_list, [&] {
             auto event = make_event<OtherListEvent>(joined({other.text(), ": ", other.consequence()}));
@@ -140,15 +144,13 @@ class NodeReporter {
     }
 
    private:
-    [[nodiscard]] const auto& node() const { return engine_.nodes()[index_]; }
-
     void on_failing(TimePoint at, std::string_view why) {
         if (!std::exchange(failed_at_, at)) report_state(false, why);
     }
 
     void report_state(bool is_up, std::string_view detail) {
         queue_.update_node(index_, [&](StatusEvent::Node& status) {
-            status.endpoint = engine_.transport().endpoint(index_);
+            status.endpoint = context_.transport().endpoint(index_);
             status.is_up = is_up;
             status.quarantined_until = {};
             if (!is_up) status.clock_offset.reset();
@@ -161,12 +163,14 @@ class NodeReporter {
     [[nodiscard]] E make_event(std::string_view detail) const {
         E event;
         event.node = index_;
-        event.endpoint = engine_.transport().endpoint(index_);
+        event.endpoint = context_.transport().endpoint(index_);
         event.detail = detail;
         return event;
     }
 
-    Engine& engine_;
+    const Context& context_;
+    const NodeOwner& owner_;
+    const Eligibility& eligibility_;
     EventQueue& queue_;
     const std::size_t index_;
 

@@ -14,8 +14,12 @@
 
 #include "redlock/core/quorum.hpp"
 #include "redlock/core/round.hpp"
+#include "redlock/nodes/context.hpp"
+#include "redlock/nodes/deadlines.hpp"
 #include "redlock/nodes/list_watch.hpp"
 #include "redlock/nodes/node.hpp"
+#include "redlock/nodes/node_owner.hpp"
+#include "redlock/nodes/nodes_events.hpp"
 #include "redlock/nodes/transport.hpp"
 #include "redlock/result.hpp"
 #include "redlock/support/time_point.hpp"
@@ -24,16 +28,20 @@
 namespace redlock { inline namespace v0_3 { namespace detail {
 
 /// Driver only.
-template <class Engine>
-class Nodes {
+class Nodes final : private NodeOwner {
    public:
-    explicit Nodes(Engine& engine) : engine_{engine}, lists_{engine} {
-        nodes_.reserve(engine.size());
-        for (std::size_t i = 0; i < engine.size(); ++i) nodes_.emplace_back(engine, i);
+    Nodes(const Context& context, NodesEvents& events) : context_{context}, events_{events} {
+        NodeOwner& owner = *this;
+        nodes_.reserve(context.size());
+        for (std::size_t i = 0; i < context.size(); ++i) nodes_.emplace_back(context, owner, i);
     }
+    Nodes(const Nodes&) = delete;
+    Nodes& operator=(const Nodes&) = delete;
 
-    [[nodiscard]] Node<Engine>& operator[](std::size_t i) noexcept { return nodes_[i]; }
-    [[nodiscard]] ListWatch<Engine>& lists() noexcept { return lists_; }
+    [[nodiscard]] Node& operator[](std::size_t i) noexcept { return nodes_[i]; }
+    [[nodiscard]] ListWatch& lists() noexcept { return lists_; }
+    /// Any thread may call this.
+    [[nodiscard]] const Deadlines& deadlines() const noexcept { return deadlines_; }
 
     // ---- rounds ------------------------------------------------------------------------------------
 
@@ -41,28 +49,7 @@ class Nodes {
         round->limit = round->deadline;
         if (round->arbiter) return nodes_[*round->arbiter].offer(round);
         offer_to_all(round);
-        engine_.deadlines().wait_for_quorum(*round);
-    }
-
-    /// Records the answer of node `i`.
-    void on_answer(std::size_t i, const RoundPtr& round, const Ballot& answer) {
-        Ballot& ballot = round->ballots[i];
-        const auto latency = std::max(std::chrono::nanoseconds{0}, awake_at_ - round->started);
-        ballot.latency = std::chrono::duration_cast<std::chrono::microseconds>(latency);
-        const bool was_awaited =
-            round->decided ? round->verdict == Verdict::timed_out : round->continuation != nullptr;
-        if (nodes_[i].round_trip.note(round->asked_at, awake_at_, was_awaited))
-            engine_.deadlines().on_distance_changed();
-        if (!round->decided) ballot.values = answer.values;  // nobody reads late values
-        record(i, round, answer.vote, answer.text);
-    }
-
-    /// Records that node `i` did not get the request, or that its answer is lost.
-    void on_no_answer(std::size_t i, const RoundPtr& round, const Fault& fault) {
-        Ballot& ballot = round->ballots[i];
-        ballot.latency = {};
-        ballot.values.clear();
-        record(i, round, fault.vote, fault.text);
+        deadlines_.wait_for_quorum(*round);
     }
 
     /// The round has its verdict. After a timeout, the missing votes become Vote::timeout.
@@ -86,7 +73,7 @@ class Nodes {
         std::vector<NodeReport> list(nodes_.size());
         for (std::size_t i = 0; i < list.size(); ++i) {
             const Ballot& ballot = ballots[i];
-            list[i] = {std::string{engine_.transport().endpoint(i)}, ballot.vote, ballot.text,
+            list[i] = {std::string{context_.transport().endpoint(i)}, ballot.vote, ballot.text,
                        ballot.latency};
         }
         return list;
@@ -101,33 +88,22 @@ class Nodes {
         for (std::size_t i = 0; i < nodes_.size(); ++i) {
             const Sent state = nodes_[i].ensure_connected();
             if (state == Sent::accepted) ++connected;
-            if (state == Sent::connecting && engine_.transport().is_promising(i)) ++promised;
+            if (state == Sent::connecting && context_.transport().is_promising(i)) ++promised;
         }
         const std::size_t quorum = quorum_of(nodes_.size());
         return connected < quorum && connected + promised >= quorum;
     }
 
-    /// Node `i` has a new connection.
-    void on_login(std::size_t i, const NodeInfo& info) {
-        lists_.on_login(i, info);
-        if (needs_run_id(engine_.options())) settle_marks(i);
-    }
-
     /// Returns true if a quorum is connected, and has no overdue answer.
     [[nodiscard]] bool has_healthy_quorum() const {
-        const TimePoint now = engine_.now();
-        return has_quorum([&](const Node<Engine>& node) { return node.is_up && !node.was_hung_at(now); });
+        const TimePoint now = context_.now();
+        return has_quorum([&](const Node& node) { return node.is_up && !node.was_hung_at(now); });
     }
 
     /// Returns true if so many nodes have left a request unanswered for this long that the rest is no quorum.
     [[nodiscard]] bool have_been_silent(std::chrono::nanoseconds time) const {
-        const TimePoint now = engine_.now();
-        return !has_quorum([&](const Node<Engine>& node) { return !node.in_flight.has_waited(time, now); });
-    }
-
-    /// Returns true if a quorum of nodes has logged in at some time, see settle_marks().
-    [[nodiscard]] bool knows_quorum() const {
-        return has_quorum([](const Node<Engine>& node) { return !node.eligibility.run_id().empty(); });
+        const TimePoint now = context_.now();
+        return !has_quorum([&](const Node& node) { return !node.in_flight.has_waited(time, now); });
     }
 
     /// Returns the node that all contenders for `resource` ask first. A hash of resource and server picks it
@@ -136,39 +112,18 @@ class Nodes {
                                                          const std::vector<bool>& avoid) {
         std::optional<std::size_t> arbiter;
         std::uint64_t highest = 0;
-        const TimePoint now = engine_.now();
+        const TimePoint now = context_.now();
         for (std::size_t i = 0; i < nodes_.size(); ++i) {
             if (avoid[i] || nodes_[i].ensure_connected() != Sent::accepted) continue;
             if (nodes_[i].quarantine() || nodes_[i].was_hung_at(now)) continue;
             const std::string_view run_id = nodes_[i].eligibility.run_id();
             const std::uint64_t rank =
-                hash_of(run_id.empty() ? engine_.transport().endpoint(i) : run_id, hash_of(resource));
+                hash_of(run_id.empty() ? context_.transport().endpoint(i) : run_id, hash_of(resource));
             if (arbiter && rank <= highest) continue;
             arbiter = i;
             highest = rank;
         }
         return arbiter;
-    }
-
-    /// Returns a node other than `i` that is connected to `server` and still votes (R24).
-    [[nodiscard]] std::optional<std::size_t> other_at(std::uint64_t server, std::size_t i) const {
-        for (std::size_t other = 0; other < nodes_.size(); ++other) {
-            const auto& node = nodes_[other];
-            const bool is_same = node.is_up && !node.is_duplicate && node.eligibility.server() == server;
-            if (server != 0 && other != i && is_same) return other;
-        }
-        return std::nullopt;
-    }
-
-    /// Returns true if the round already reached the server of node `i` through another node, which has since
-    /// gone down (R24).
-    [[nodiscard]] bool has_asked_server(const Round& round, std::size_t i) const {
-        const std::uint64_t server = nodes_[i].eligibility.server();
-        if (server == 0) return false;
-        for (std::size_t other = 0; other < nodes_.size(); ++other) {
-            if (other != i && round.ballots[other].server == server) return true;
-        }
-        return false;
     }
 
     // ---- for each turn of the engine ---------------------------------------------------------------
@@ -181,7 +136,7 @@ class Nodes {
     /// unread reply to an announcement would also hide the end of an idle connection from the next call.
     [[nodiscard]] bool are_idle() const {
         for (std::size_t i = 0; i < nodes_.size(); ++i) {
-            const auto& node = nodes_[i];
+            const Node& node = nodes_[i];
             if (node.pending_releases.are_urgent() || node.resendable_in_flight != 0) return false;
             if (!node.in_flight.empty() && lists_.awaits_answer(i)) return false;
         }
@@ -189,7 +144,7 @@ class Nodes {
     }
 
     [[nodiscard]] bool have_unanswered() const {
-        for (const auto& node : nodes_) {
+        for (const Node& node : nodes_) {
             if (!node.in_flight.empty()) return true;
         }
         return false;
@@ -199,13 +154,13 @@ class Nodes {
     /// come after them.
     [[nodiscard]] bool may_have_unread() const {
         constexpr std::chrono::milliseconds recently{5};
-        return have_unanswered() && engine_.now() - awake_at_ >= recently;
+        return have_unanswered() && context_.now() - awake_at_ >= recently;
     }
 
     /// Returns when repeat_releases() or expire_releases() has work to do.
     [[nodiscard]] std::optional<TimePoint> next_due() const {
         std::optional<TimePoint> next;
-        for (const auto& node : nodes_) {
+        for (const Node& node : nodes_) {
             const std::optional<TimePoint> due = node.pending_releases.next_due();
             if (due) next = next ? first_of(*next, *due) : *due;
         }
@@ -213,18 +168,82 @@ class Nodes {
     }
 
     void repeat_releases() {
-        for (auto& node : nodes_) node.repeat_releases();
+        for (Node& node : nodes_) node.repeat_releases();
     }
     void expire_releases() {
-        for (auto& node : nodes_) node.expire_releases();
+        for (Node& node : nodes_) node.expire_releases();
     }
 
     /// Requires an observer.
     void report_silence() {
-        for (auto& node : nodes_) node.reporter->check_silence(awake_at_);
+        for (const Node& node : nodes_) {
+            // All replies that had arrived by then have been read.
+            const std::chrono::nanoseconds timeout = node.round_time();
+            if (awake_at_ - node.link.since >= timeout && node.in_flight.has_waited(timeout, awake_at_))
+                node.reporter->on_silent(awake_at_);
+        }
     }
 
    private:
+    // ---- NodeOwner ---------------------------------------------------------------------------------
+
+    void on_login(std::size_t i, const NodeInfo& info) override {
+        lists_.on_login(i, info);
+        if (needs_run_id(context_.options())) settle_marks(i);
+    }
+
+    void on_connection_changed() override {
+        deadlines_.on_distance_changed();
+        lists_.on_connection_changed();
+        events_.on_connection_changed();
+    }
+
+    void on_sent(std::size_t i, const Round& round) override { lists_.on_sent(i, round); }
+
+    void on_answer(std::size_t i, const RoundPtr& round, const Ballot& answer) override {
+        if (round->command.kind() == Command::Kind::announce) lists_.on_answer(i, answer);
+        Ballot& ballot = round->ballots[i];
+        const auto latency = std::max(std::chrono::nanoseconds{0}, awake_at_ - round->started);
+        ballot.latency = std::chrono::duration_cast<std::chrono::microseconds>(latency);
+        const bool was_awaited =
+            round->decided ? round->verdict == Verdict::timed_out : round->continuation != nullptr;
+        if (nodes_[i].round_trip.note(round->asked_at, awake_at_, was_awaited))
+            deadlines_.on_distance_changed();
+        if (!round->decided) ballot.values = answer.values;  // nobody reads late values
+        record(i, round, answer.vote, answer.text);
+    }
+
+    void on_no_answer(std::size_t i, const RoundPtr& round, const Fault& fault) override {
+        Ballot& ballot = round->ballots[i];
+        ballot.latency = {};
+        ballot.values.clear();
+        record(i, round, fault.vote, fault.text);
+    }
+
+    [[nodiscard]] Node* other_at(std::uint64_t server, std::size_t i) override {
+        for (std::size_t other = 0; other < nodes_.size(); ++other) {
+            Node& node = nodes_[other];
+            const bool is_same = node.is_up && !node.is_duplicate && node.eligibility.server() == server;
+            if (server != 0 && other != i && is_same) return &node;
+        }
+        return nullptr;
+    }
+
+    [[nodiscard]] bool has_asked_server(const Round& round, std::size_t i) const override {
+        const std::uint64_t server = nodes_[i].eligibility.server();
+        if (server == 0) return false;
+        for (std::size_t other = 0; other < nodes_.size(); ++other) {
+            if (other != i && round.ballots[other].server == server) return true;
+        }
+        return false;
+    }
+
+    [[nodiscard]] bool knows_quorum() const override {
+        return has_quorum([](const Node& node) { return !node.eligibility.run_id().empty(); });
+    }
+
+    // ---- counting votes ----------------------------------------------------------------------------
+
     template <class Predicate>
     [[nodiscard]] bool has_quorum(const Predicate& holds) const {
         const auto count = std::count_if(nodes_.begin(), nodes_.end(), holds);
@@ -234,8 +253,8 @@ class Nodes {
     /// The first client that keeps marks finds none, although the nodes have forgotten nothing. So a young
     /// mark is excused if a quorum of the nodes got theirs at the same time (R43).
     void settle_marks(std::size_t newest) {
-        const TimePoint now = engine_.now();
-        for (auto& node : nodes_) {
+        const TimePoint now = context_.now();
+        for (Node& node : nodes_) {
             const auto is_alike = [&](const auto& other) {
                 return other.eligibility.was_marked_with(node.eligibility, now);
             };
@@ -258,21 +277,21 @@ class Nodes {
         if (ballot.text != text) ballot.text = text;    // both are usually empty
         if (round->decided && nodes_[i].reporter) nodes_[i].reporter->on_late_vote(*round, before);
         if (round->undoes_try && vote == Vote::granted) undone_at_ = awake_at_;
-        if (round->extended && vote != Vote::granted) engine_.upcalls().on_lease_confirmed(round->extended);
+        if (round->extended && vote != Vote::granted) events_.on_denied_late(*round);
         if (round->decided || !is_first) return;
         round->tally.count(vote);
         if (is_answer(vote) && round->tally.answered() == round->tally.quorum())
-            engine_.deadlines().wait_for_others(*round, awake_at_);
+            deadlines_.wait_for_others(*round, awake_at_);
         if (round->arbiter) return follow_arbiter(round, vote);
-        if (!is_answer(vote)) engine_.deadlines().wait_for_quorum(*round);
+        if (!is_answer(vote)) deadlines_.wait_for_quorum(*round);
         conclude(*round);
     }
 
     /// The arbiter has voted. Unless it said no, the other nodes are asked next.
     void follow_arbiter(const RoundPtr& round, Vote vote) {
         round->arbiter.reset();
-        if (vote == Vote::denied) return engine_.resume(*round, Verdict::no_quorum);
-        round->asked_at = engine_.now();
+        if (vote == Vote::denied) return events_.on_verdict(*round, Verdict::no_quorum);
+        round->asked_at = context_.now();
         offer_to_all(round);
     }
 
@@ -280,16 +299,16 @@ class Nodes {
     void conclude(Round& round) {
         if (round.waits_for_all && round.tally.pending() > 0) return;
         if (round.waits_for_holder && round.tally.pending() > 0 && may_be_split(round)) {
-            if (awaits_only_hung_nodes(round)) engine_.resume(round, Verdict::timed_out);
+            if (awaits_only_hung_nodes(round)) events_.on_verdict(round, Verdict::timed_out);
             return;
         }
-        if (round.tally.has_quorum()) return engine_.resume(round, Verdict::success);
+        if (round.tally.has_quorum()) return events_.on_verdict(round, Verdict::success);
         if (round.waits_for_denial && (round.tally.may_reach_quorum() || round.tally.may_be_denied())) return;
         if (round.tally.may_reach_quorum()) {
-            if (awaits_only_hung_nodes(round)) engine_.resume(round, Verdict::timed_out);
+            if (awaits_only_hung_nodes(round)) events_.on_verdict(round, Verdict::timed_out);
             return;
         }
-        engine_.resume(round, Verdict::no_quorum);
+        events_.on_verdict(round, Verdict::no_quorum);
     }
 
     [[nodiscard]] static bool may_be_split(const Round& round) noexcept {
@@ -311,9 +330,11 @@ class Nodes {
         return true;
     }
 
-    Engine& engine_;
-    std::vector<Node<Engine>> nodes_;
-    ListWatch<Engine> lists_;
+    const Context& context_;
+    NodesEvents& events_;
+    std::vector<Node> nodes_;
+    Deadlines deadlines_{context_, nodes_, events_};
+    ListWatch lists_{context_, nodes_};
     std::uint64_t successful_rounds_ = 0;
     std::optional<TimePoint> undone_at_;
     TimePoint awake_at_{};  ///< only for latencies; deadlines and leases read the clock themselves
