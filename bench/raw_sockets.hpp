@@ -21,7 +21,7 @@
 #include <string_view>
 #include <vector>
 
-#include "redlock/core/command.hpp"
+#include "redlock/detail/protocol/command.hpp"
 #include "support/socket.hpp"
 
 namespace redlock::bench {

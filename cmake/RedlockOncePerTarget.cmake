@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # Compiles the bulk of the header-only library once per target instead of once per file. At the end of the configure
 # step, each target that benefits gets a private source that instantiates the expensive members, and a private macro
-# that declares them `extern template` in its other files; see <redlock/impl/instances.hpp>.
+# that declares them `extern template` in its other files; see <redlock/detail/api/instances.hpp>.
 #
 # An interface source would be simpler, but every target downstream of a PUBLIC link would compile it, even if it never
 # takes a lock, and so would one-file programs. Private settings also stay out of the user's exports.

@@ -5,9 +5,10 @@
   architecture.py [ROOT]            writes the picture to ROOT/docs/internals
   architecture.py --check [ROOT]    fails if the picture there is out of date
 
-Each box is a folder of include/redlock. The headers at the top level form two more boxes: the vocabulary types, which
-the folders include, and the remaining public headers. impl/ holds the definitions for both, so it gets no arrow to the
-public headers that it defines. An arrow that follows from other arrows is omitted. A cycle of includes is an error.
+Each box is a folder of include/redlock/detail. The other headers are public, and form two more boxes: the vocabulary
+types, which the folders include, and the rest. api/ holds the definitions for both, so it gets no arrow to the public
+headers that it defines. The few public headers that base/ includes count as part of it. An arrow that follows from
+other arrows is omitted. A cycle of includes is an error.
 """
 
 import collections
@@ -18,7 +19,8 @@ import sys
 
 PUBLIC = "public headers"
 TYPES = "vocabulary types"
-DEFINITIONS = "impl/"
+DEFINITIONS = "api/"
+BASE = "base/"
 
 INCLUDE = re.compile(r'^ *# *include *[<"]redlock/([^>"]+)[>"]', re.MULTILINE)
 
@@ -42,18 +44,25 @@ def read_includes(root):
 
 
 def directory_of(header):
-    return header.rpartition("/")[0].partition("/")[0] + "/" if "/" in header else ""
+    return header.split("/")[1] + "/" if header.startswith("detail/") else ""
+
+
+def public_below(includes, is_start):
+    """Returns the public headers that the chosen folders include, directly or through other public headers."""
+    found = set()
+    fresh = {used for header, all_used in includes.items() for used in all_used
+             if is_start(directory_of(header)) and not directory_of(used)}
+    while fresh:
+        found |= fresh
+        fresh = {used for header in fresh for used in includes.get(header, []) if not directory_of(used)} - found
+    return found
 
 
 def folders_of(includes):
     """Maps each header to its box: its folder, the vocabulary types, or the public headers."""
-    types = set()
-    fresh = {used for header, all_used in includes.items() for used in all_used
-             if directory_of(header) not in ("", DEFINITIONS) and not directory_of(used)}
-    while fresh:
-        types |= fresh
-        fresh = {used for header in fresh for used in includes.get(header, []) if not directory_of(used)} - types
-    return {header: directory_of(header) or (TYPES if header in types else PUBLIC) for header in includes}
+    boxes = dict.fromkeys(public_below(includes, lambda folder: folder not in ("", DEFINITIONS)), TYPES)
+    boxes.update(dict.fromkeys(public_below(includes, lambda folder: folder == BASE), BASE))
+    return {header: directory_of(header) or boxes.get(header, PUBLIC) for header in includes}
 
 
 def arrows_of(includes, folders):

@@ -8,11 +8,11 @@
 #include <coroutine>
 #include <utility>
 
-#include "redlock/async/async_call.hpp"
+#include "redlock/detail/base/async_call.hpp"
+#include "redlock/detail/base/ref.hpp"
 #include "redlock/fwd.hpp"
 #include "redlock/redlock.hpp"
 #include "redlock/result.hpp"
-#include "redlock/support/ref.hpp"
 #include "redlock/task.hpp"
 
 namespace redlock { inline namespace v0_3 {
@@ -138,5 +138,5 @@ inline void spawn(Task<> task) {
 }}  // namespace redlock
 
 #ifndef REDLOCK_COMPILED
-#include "redlock/impl/async.hpp"
+#include "redlock/detail/api/async.hpp"
 #endif

@@ -171,5 +171,5 @@ std::basic_ostream<char, Traits>& operator<<(std::basic_ostream<char, Traits>& o
 }}  // namespace redlock
 
 #ifndef REDLOCK_COMPILED
-#include "redlock/impl/check.hpp"
+#include "redlock/detail/api/check.hpp"
 #endif

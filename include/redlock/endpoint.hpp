@@ -226,5 +226,5 @@ concept NodesLike = StringLike<T> || RangeOf<T, Endpoint> || std::same_as<T, End
 }}  // namespace redlock
 
 #ifndef REDLOCK_COMPILED
-#include "redlock/impl/endpoint.hpp"
+#include "redlock/detail/api/endpoint.hpp"
 #endif

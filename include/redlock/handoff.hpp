@@ -49,5 +49,5 @@ struct Handoff {
 }}  // namespace redlock
 
 #ifndef REDLOCK_COMPILED
-#include "redlock/impl/handoff.hpp"
+#include "redlock/detail/api/handoff.hpp"
 #endif

@@ -16,12 +16,12 @@
 #include <utility>
 #include <vector>
 
+#include "redlock/detail/base/format.hpp"
 #include "redlock/inspect.hpp"
 #include "redlock/lock.hpp"
 #include "redlock/options.hpp"
 #include "redlock/redlock.hpp"
 #include "redlock/result.hpp"
-#include "redlock/text/printable.hpp"
 
 namespace redlock { inline namespace v0_3 {
 

@@ -14,11 +14,11 @@
 #include <vector>
 
 #include "redlock/clock.hpp"
+#include "redlock/detail/base/ref.hpp"
 #include "redlock/fwd.hpp"
 #include "redlock/handoff.hpp"
 #include "redlock/options.hpp"
 #include "redlock/result.hpp"
-#include "redlock/support/ref.hpp"
 #include "redlock/token.hpp"
 
 namespace redlock { inline namespace v0_3 {
@@ -185,5 +185,5 @@ class BasicLock {
 #ifdef REDLOCK_COMPILED
 extern template class redlock::BasicLock<redlock::hiredis::Transport, redlock::LeaseClock>;
 #else
-#include "redlock/impl/lock.hpp"
+#include "redlock/detail/api/lock.hpp"
 #endif

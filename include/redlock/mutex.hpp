@@ -195,5 +195,5 @@ Mutex(BasicRedlock<Transport, Clock>&, Resources, LockOptions = {}) -> Mutex<Tra
 extern template class redlock::BasicMutex<redlock::hiredis::Transport, redlock::LeaseClock>;
 extern template class redlock::BasicSharedMutex<redlock::hiredis::Transport, redlock::LeaseClock>;
 #else
-#include "redlock/impl/mutex.hpp"
+#include "redlock/detail/api/mutex.hpp"
 #endif

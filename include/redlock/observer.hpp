@@ -49,5 +49,5 @@ enum class Level : std::uint8_t {
 }}  // namespace redlock
 
 #ifndef REDLOCK_COMPILED
-#include "redlock/impl/observer.hpp"
+#include "redlock/detail/api/observer.hpp"
 #endif

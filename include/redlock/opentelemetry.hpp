@@ -21,8 +21,8 @@
 #include <opentelemetry/trace/tracer.h>
 
 #include "redlock/clock.hpp"
+#include "redlock/detail/base/format.hpp"
 #include "redlock/events.hpp"
-#include "redlock/text/printable.hpp"
 #include "redlock/version.hpp"
 
 namespace redlock { inline namespace v0_3 {

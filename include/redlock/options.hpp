@@ -284,5 +284,5 @@ REDLOCK_COPY_KEEPS_EMPTY(redlock::AsyncOptions::executor)
 #endif
 
 #ifndef REDLOCK_COMPILED
-#include "redlock/impl/options.hpp"
+#include "redlock/detail/api/options.hpp"
 #endif

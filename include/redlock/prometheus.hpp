@@ -24,8 +24,8 @@
 #include <prometheus/histogram.h>
 #include <prometheus/registry.h>
 
+#include "redlock/detail/base/format.hpp"
 #include "redlock/events.hpp"
-#include "redlock/text/printable.hpp"
 #include "redlock/version.hpp"
 
 namespace redlock { inline namespace v0_3 {

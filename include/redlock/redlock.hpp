@@ -246,6 +246,6 @@ Redlock(std::unique_ptr<Transport>, const Options& = {}, Clock = {}) -> Redlock<
 #ifdef REDLOCK_COMPILED
 extern template class redlock::BasicRedlock<redlock::hiredis::Transport, redlock::LeaseClock>;
 #else
-#include "redlock/impl/instances.hpp"
-#include "redlock/impl/redlock.hpp"
+#include "redlock/detail/api/instances.hpp"
+#include "redlock/detail/api/redlock.hpp"
 #endif

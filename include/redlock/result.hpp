@@ -265,5 +265,5 @@ class Result<void> {
 }}  // namespace redlock
 
 #ifndef REDLOCK_COMPILED
-#include "redlock/impl/result.hpp"
+#include "redlock/detail/api/result.hpp"
 #endif

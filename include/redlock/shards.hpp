@@ -146,5 +146,5 @@ class Shards {
 }}  // namespace redlock
 
 #ifndef REDLOCK_COMPILED
-#include "redlock/impl/shards.hpp"
+#include "redlock/detail/api/shards.hpp"
 #endif

@@ -16,8 +16,8 @@
 #include "redlock/shards.hpp"
 
 // With REDLOCK_COMPILED, headers do not include their definitions. custom.hpp includes all the others.
-#include "redlock/impl/observer.hpp"
-#include "redlock/impl/shards.hpp"
+#include "redlock/detail/api/observer.hpp"
+#include "redlock/detail/api/shards.hpp"
 
 template class redlock::BasicRedlock<redlock::hiredis::Transport, redlock::LeaseClock>;
 template class redlock::BasicLock<redlock::hiredis::Transport, redlock::LeaseClock>;

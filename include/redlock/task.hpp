@@ -10,7 +10,7 @@
 #include <optional>
 #include <utility>
 
-#include "redlock/memory/recycler.hpp"
+#include "redlock/detail/base/recycler.hpp"
 
 namespace redlock { inline namespace v0_3 {
 

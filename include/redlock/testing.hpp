@@ -19,12 +19,12 @@
 #include <vector>
 
 #include "redlock/clock.hpp"
-#include "redlock/core/claim.hpp"
+#include "redlock/detail/base/fork.hpp"
+#include "redlock/detail/base/format.hpp"
+#include "redlock/detail/protocol/claim.hpp"
+#include "redlock/detail/testing/socket_folder.hpp"
+#include "redlock/detail/testing/socket_server.hpp"
 #include "redlock/redlock.hpp"
-#include "redlock/support/fork.hpp"
-#include "redlock/testing/socket_folder.hpp"
-#include "redlock/testing/socket_server.hpp"
-#include "redlock/text/printable.hpp"
 
 namespace redlock { inline namespace v0_3 { namespace detail {
 

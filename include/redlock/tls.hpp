@@ -5,7 +5,7 @@
 #include <memory>
 #include <utility>
 
-#include "redlock/tls/openssl_tls.hpp"
+#include "redlock/detail/tls/openssl_tls.hpp"
 #include "redlock/tls/options.hpp"
 #include "redlock/tls/session.hpp"
 #include "redlock/version.hpp"

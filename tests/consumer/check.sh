@@ -207,7 +207,7 @@ several_targets)
     declares_instances() {
         local text
         text=$("$CXX" -std=c++20 -E -I"$REDLOCK_PREFIX/include" -DREDLOCK_EXTERN_TEMPLATES "$@" \
-            -include cstddef -x c++ - <<<'#include <redlock/impl/instances.hpp>') || fail 'cannot preprocess'
+            -include cstddef -x c++ - <<<'#include <redlock/detail/api/instances.hpp>') || fail 'cannot preprocess'
         [[ $text == *'extern template BasicRedlock'* ]]
     }
     declares_instances || fail 'an ordinary file does not use the instances'
@@ -366,7 +366,7 @@ by_hand)
     # instances.hpp defines nothing: it only serves header-only targets.
     headers() {
         "$CXX" -std=c++20 "-I$source_dir/include" "$@" -MM "$scratch/redlock.cpp" | grep -o '[^ ]*[.]hpp' |
-            grep -v '/impl/instances[.]hpp$' | sort -u
+            grep -v '/api/instances[.]hpp$' | sort -u
     }
     diff <(headers) <(headers -DREDLOCK_COMPILED) || fail 'with REDLOCK_COMPILED src.hpp lacks the definitions above'
     for source in "$scratch/redlock.cpp" "$frozen"; do

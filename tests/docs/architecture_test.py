@@ -10,10 +10,10 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "docs" / "i
 import architecture  # noqa: E402
 
 INCLUDES = {
-    "public.hpp": ["impl/public.hpp", "options.hpp"],
-    "impl/public.hpp": ["public.hpp", "upper/a.hpp"],
-    "upper/a.hpp": ["lower/b.hpp", "options.hpp"],
-    "lower/b.hpp": ["options.hpp"],
+    "public.hpp": ["detail/api/public.hpp", "options.hpp"],
+    "detail/api/public.hpp": ["public.hpp", "detail/upper/a.hpp"],
+    "detail/upper/a.hpp": ["detail/lower/b.hpp", "options.hpp"],
+    "detail/lower/b.hpp": ["options.hpp"],
     "options.hpp": [],
 }
 
@@ -27,26 +27,31 @@ class Architecture(unittest.TestCase):
         folders = architecture.folders_of(INCLUDES)
         self.assertEqual((folders["public.hpp"], folders["options.hpp"]), (architecture.PUBLIC, architecture.TYPES))
 
+    def test_a_public_header_that_the_base_includes_is_part_of_it(self):
+        more = {**INCLUDES, "options.hpp": ["detail/base/d.hpp"], "detail/base/d.hpp": ["version.hpp"],
+                "version.hpp": []}
+        self.assertEqual(arrows(more)[architecture.TYPES], ["base/"])
+
     def test_an_arrow_that_follows_from_others_is_left_out(self):
         self.assertEqual(arrows(INCLUDES), {
-            architecture.PUBLIC: ["impl/"], "impl/": ["upper/"], "upper/": ["lower/"],
+            architecture.PUBLIC: ["api/"], "api/": ["upper/"], "upper/": ["lower/"],
             "lower/": [architecture.TYPES], architecture.TYPES: []})
 
     def test_folders_that_include_each_other_are_an_error(self):
         with self.assertRaisesRegex(architecture.Wrong, "include each other: .*lower/"):
-            arrows({**INCLUDES, "lower/b.hpp": ["upper/a.hpp"]})
+            arrows({**INCLUDES, "detail/lower/b.hpp": ["detail/upper/a.hpp"]})
 
     def test_an_include_of_a_missing_header_is_an_error(self):
         with self.assertRaisesRegex(architecture.Wrong, "which does not exist"):
-            arrows({**INCLUDES, "lower/b.hpp": ["gone.hpp"]})
+            arrows({**INCLUDES, "detail/lower/b.hpp": ["gone.hpp"]})
 
     def test_the_picture_shows_new_folders_and_arrows_but_no_headers(self):
         def drawn(includes):
             return architecture.draw(arrows(includes))
-        self.assertEqual(drawn(INCLUDES), drawn({**INCLUDES, "lower/c.hpp": ["options.hpp"]}))
-        more = {**INCLUDES, "other/c.hpp": ["lower/b.hpp"]}
+        self.assertEqual(drawn(INCLUDES), drawn({**INCLUDES, "detail/lower/c.hpp": ["options.hpp"]}))
+        more = {**INCLUDES, "detail/other/c.hpp": ["detail/lower/b.hpp"]}
         self.assertIn("other/", drawn(more))
-        self.assertNotEqual(drawn(more), drawn({**more, "other/c.hpp": ["upper/a.hpp"]}))
+        self.assertNotEqual(drawn(more), drawn({**more, "detail/other/c.hpp": ["detail/upper/a.hpp"]}))
 
 
 if __name__ == "__main__":

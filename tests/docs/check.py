@@ -175,8 +175,7 @@ def rows(text):
 
 def folder_of(path):
     """Returns the folder of a header, or an empty string for a public header."""
-    folder, slash, _ = path.partition("/")
-    return folder if slash else ""
+    return path.split("/")[1] if path.startswith("detail/") else ""
 
 
 def wrong_walk(texts, title, text):

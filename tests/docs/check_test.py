@@ -48,9 +48,9 @@ class Notices(unittest.TestCase):
         self.notices(f"{owner}::gone is not in include/redlock/", check.RULES, f"{owner}::{name}", f"{owner}::gone")
 
     def test_moving_code_is_no_problem(self):
-        path = check.HEADERS + "core/lease.hpp"
+        path = check.HEADERS + "detail/lock/lease.hpp"
         moved = {other: text for other, text in TEXTS.items() if other != path}
-        moved[check.HEADERS + "engine/elsewhere.hpp"] = TEXTS[path]
+        moved[check.HEADERS + "detail/engine/elsewhere.hpp"] = TEXTS[path]
         self.assertEqual(check.problems_of(moved), [])
 
     def test_a_test_that_does_not_exist(self):
@@ -64,7 +64,7 @@ class Notices(unittest.TestCase):
         self.notices(f"the mutant {other} belongs to R2", check.RULES, f"`{name}`", f"`{other}`")
 
     def test_a_folder_that_is_missing_from_the_table_or_from_the_code(self):
-        more = {**TEXTS, "include/redlock/attic/box.hpp": ""}
+        more = {**TEXTS, "include/redlock/detail/attic/box.hpp": ""}
         self.assertIn(f"{check.ARCHITECTURE}: the folder attic/ is not in the table", check.problems_of(more))
         self.notices("there is no folder attic/", check.ARCHITECTURE, "| `engine/` |", "| `attic/` |")
 
@@ -72,7 +72,7 @@ class Notices(unittest.TestCase):
         self.notices("no_such_name is not in", check.ARCHITECTURE, "`BasicRedlock::try_lock`", "`no_such_name`")
         step = "1. `BasicRedlock::try_lock`"
         numbers = range(check.FOLDERS_MAX + 1)
-        more = {**TEXTS, **{f"{check.HEADERS}extra{n}/step.hpp": f"struct Extra{n} {{" for n in numbers}}
+        more = {**TEXTS, **{f"{check.HEADERS}detail/extra{n}/step.hpp": f"struct Extra{n} {{" for n in numbers}}
         steps = "".join(f"{n}. `Extra{n}`\n" for n in numbers)
         more[check.ARCHITECTURE] = TEXTS[check.ARCHITECTURE].replace(step, steps + step)
         self.assertIn(f"folders, more than {check.FOLDERS_MAX}", "\n".join(check.problems_of(more)))

@@ -11,8 +11,8 @@
 #include <vector>
 
 #include "fuzz/fuzz.hpp"
+#include "redlock/detail/api/shown_uri.hpp"
 #include "redlock/endpoint.hpp"
-#include "redlock/text/shown_uri.hpp"
 
 namespace redlock::test {
 namespace {

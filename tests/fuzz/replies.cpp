@@ -12,10 +12,10 @@
 
 #include "fuzz/fuzz.hpp"
 #include "fuzz/memory_in_use.hpp"
-#include "redlock/core/command.hpp"
-#include "redlock/core/reply.hpp"
-#include "redlock/hiredis/refusals.hpp"
-#include "redlock/hiredis/wire.hpp"
+#include "redlock/detail/hiredis/refusals.hpp"
+#include "redlock/detail/hiredis/wire.hpp"
+#include "redlock/detail/protocol/command.hpp"
+#include "redlock/detail/protocol/reply.hpp"
 
 namespace redlock::test {
 namespace {

@@ -7,11 +7,11 @@ set(root "${PROJECT_SOURCE_DIR}/include")
 file(GLOB_RECURSE headers CONFIGURE_DEPENDS RELATIVE "${root}" "${root}/redlock/*.hpp")
 
 # These hold the definitions for a public header, which includes them after its declarations.
-list(FILTER headers EXCLUDE REGEX "^redlock/impl/(async|check|endpoint|handoff|lock|mutex|observer|options|redlock|result|shards|uri_parser)[.]hpp$")
+list(FILTER headers EXCLUDE REGEX "^redlock/detail/api/(async|check|endpoint|handoff|lock|mutex|observer|options|redlock|result|shards|uri_parser)[.]hpp$")
 
 # Skip the headers whose optional dependency is missing.
 if(NOT TARGET redlock::tls)
-  list(FILTER headers EXCLUDE REGEX "^redlock/(tls[.]hpp|tls/openssl.*)$")
+  list(FILTER headers EXCLUDE REGEX "^redlock/(tls[.]hpp|detail/tls/openssl.*)$")
 endif()
 
 set(public "")
@@ -27,7 +27,7 @@ foreach(header IN LISTS headers)
   string(REGEX REPLACE "[/.]" "_" name "${header}")
   set(source "${CMAKE_CURRENT_BINARY_DIR}/${name}.cpp")
   file(CONFIGURE OUTPUT "${source}" CONTENT "#include <@header@>\n#include <@header@>\n" @ONLY)
-  if(header MATCHES "^redlock/[^/]*$")
+  if(NOT header MATCHES "^redlock/detail/")
     list(APPEND public "${source}")
   else()
     list(APPEND internal "${source}")

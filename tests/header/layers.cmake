@@ -1,10 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
 # Checks that the includes respect the layers. Call it with -DROOT=<include/redlock>.
 #
-#   - Only hiredis/ includes hiredis.
+#   - Only base/hiredis.hpp includes hiredis.
 #   - Only hiredis/, platform/ and testing/ include the socket headers.
 #   - Only platform/linux.hpp uses the calls that only Linux has.
-#   - No folder except impl/ and hiredis/ includes hiredis/ or redlock.hpp.
+#   - No folder except api/ and hiredis/ includes hiredis/ or redlock.hpp.
 #   - Only tls/ and tls.hpp include OpenSSL, directly or through another header.
 #
 # The test docs.picture checks that no two folders include each other.
@@ -16,25 +16,26 @@ endif()
 
 set(problems "")
 foreach(header IN LISTS headers)
+  string(REGEX REPLACE "^detail/" "" place "${header}")
   set(forbidden "")
-  if(NOT header MATCHES "^tls(/|[.]hpp)")
-    set(forbidden "<openssl/|redlock/tls(\\.hpp|/openssl)")
+  if(NOT place MATCHES "^tls(/|[.]hpp)")
+    set(forbidden "<openssl/|redlock/(tls\\.hpp|detail/tls/openssl)")
   endif()
-  if(NOT header MATCHES "^hiredis/")
+  if(NOT place STREQUAL "base/hiredis.hpp")
     string(APPEND forbidden "|<hiredis/")
   endif()
-  if(NOT header MATCHES "^(hiredis|platform|testing)/")
+  if(NOT place MATCHES "^(hiredis|platform|testing)/")
     string(APPEND forbidden "|<sys/(socket|un)|<poll\\.h|<netdb|<netinet")
   endif()
-  if(NOT header STREQUAL "platform/linux.hpp")
+  if(NOT place STREQUAL "platform/linux.hpp")
     file(STRINGS "${ROOT}/${header}" lines
          REGEX "epoll[_.]|eventfd|timerfd|ppoll|pipe2|accept4|sigtimedwait|MSG_(NOSIGNAL|DONTWAIT)|SOCK_(CLOEXEC|NONBLOCK)")
     foreach(line IN LISTS lines)
       string(APPEND problems "  ${header}: ${line}\n")
     endforeach()
   endif()
-  if(header MATCHES "/" AND NOT header MATCHES "^(impl|hiredis)/")
-    string(APPEND forbidden "|redlock/(hiredis/|redlock\\.hpp)")
+  if(place MATCHES "/" AND NOT place MATCHES "^(api|hiredis)/")
+    string(APPEND forbidden "|redlock/((detail/)?hiredis/|detail/base/hiredis|redlock\\.hpp)")
   endif()
   string(REGEX REPLACE "^[|]" "" forbidden "${forbidden}")
   file(STRINGS "${ROOT}/${header}" lines REGEX "^ *# *include *[<\"].*")

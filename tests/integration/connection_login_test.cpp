@@ -3,8 +3,8 @@
 #include <atomic>
 
 #include "integration/connection_parts.hpp"
-#include "redlock/hiredis/login.hpp"
-#include "redlock/hiredis/wire.hpp"
+#include "redlock/detail/hiredis/login.hpp"
+#include "redlock/detail/hiredis/wire.hpp"
 
 namespace redlock::test {
 namespace {

@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "integration/fencing_parts.hpp"
-#include "redlock/core/every_script.hpp"
+#include "redlock/detail/protocol/every_script.hpp"
 #include "support/cluster.hpp"
 #include "support/delay_proxy.hpp"
 #include "support/eventually.hpp"

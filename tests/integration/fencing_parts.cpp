@@ -11,9 +11,9 @@
 #include <utility>
 #include <vector>
 
-#include "redlock/core/every_script.hpp"
 #include "redlock/custom.hpp"
-#include "redlock/hiredis/transport.hpp"
+#include "redlock/detail/hiredis/transport.hpp"
+#include "redlock/detail/protocol/every_script.hpp"
 
 namespace redlock::test {
 

@@ -8,10 +8,10 @@
 #include <vector>
 
 #include "integration/fixture.hpp"
-#include "redlock/core/algorithm.hpp"
-#include "redlock/core/round_factory.hpp"
-#include "redlock/engine/engine.hpp"
-#include "redlock/hiredis/transport.hpp"
+#include "redlock/detail/engine/engine.hpp"
+#include "redlock/detail/hiredis/transport.hpp"
+#include "redlock/detail/lock/algorithm.hpp"
+#include "redlock/detail/lock/round_factory.hpp"
 
 namespace redlock::test {
 namespace {

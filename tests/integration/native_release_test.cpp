@@ -10,7 +10,7 @@
 
 #include "integration/documented_rule.hpp"
 #include "integration/waiting_parts.hpp"
-#include "redlock/testing/model_redis.hpp"
+#include "redlock/detail/testing/model_redis.hpp"
 #include "support/fake_node.hpp"
 #include "support/places.hpp"
 

@@ -18,7 +18,7 @@
 #include "memory/failing_memory.hpp"
 #include "memory/system_calls.hpp"
 #include "redlock/async.hpp"
-#include "redlock/memory/recycler.hpp"
+#include "redlock/detail/base/recycler.hpp"
 
 namespace redlock::test {
 namespace {

@@ -11,7 +11,7 @@ ROOT = HERE.parent.parent
 LIST = HERE / "mutants.list"
 
 LIBRARY = "include"
-MODEL = "include/redlock/testing"
+MODEL = "include/redlock/detail/testing"
 
 
 class Wrong(Exception):

@@ -14,9 +14,9 @@
 #include <utility>
 #include <vector>
 
-#include "redlock/async/async_calls.hpp"
-#include "redlock/async/running_call.hpp"
-#include "redlock/impl/locker.hpp"
+#include "redlock/detail/client/async_calls.hpp"
+#include "redlock/detail/client/locker.hpp"
+#include "redlock/detail/client/running_call.hpp"
 #include "redlock/token.hpp"
 #include "sim/clock.hpp"
 #include "sim/history.hpp"

@@ -8,7 +8,7 @@
 #include <utility>
 #include <vector>
 
-#include "redlock/core/claim.hpp"
+#include "redlock/detail/protocol/claim.hpp"
 #include "sim/plan.hpp"
 #include "sim/random.hpp"
 

@@ -15,7 +15,7 @@
 #include <utility>
 #include <vector>
 
-#include "redlock/impl/locker.hpp"
+#include "redlock/detail/client/locker.hpp"
 #include "sim/async_user.hpp"
 #include "sim/claims.hpp"
 #include "sim/handovers.hpp"

@@ -8,7 +8,7 @@
 #include <cstdint>
 
 #include "redlock/clock.hpp"
-#include "redlock/support/time_point.hpp"
+#include "redlock/detail/base/time_point.hpp"
 
 namespace redlock::sim {
 

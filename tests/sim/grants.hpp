@@ -10,7 +10,7 @@
 #include <string>
 #include <vector>
 
-#include "redlock/text/times.hpp"
+#include "redlock/detail/base/times.hpp"
 #include "sim/history.hpp"
 #include "sim/plan.hpp"
 

@@ -9,7 +9,7 @@
 #include <utility>
 #include <vector>
 
-#include "redlock/core/reply.hpp"
+#include "redlock/detail/protocol/reply.hpp"
 #include "redlock/token.hpp"
 #include "sim/random.hpp"
 

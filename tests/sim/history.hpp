@@ -10,7 +10,7 @@
 #include <utility>
 #include <vector>
 
-#include "redlock/core/lease.hpp"
+#include "redlock/detail/lock/lease.hpp"
 #include "sim/clock.hpp"
 #include "sim/outcome.hpp"
 #include "sim/plan.hpp"

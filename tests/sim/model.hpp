@@ -2,8 +2,8 @@
 // The simulators run the same model of Redis as <redlock/testing.hpp>.
 #pragma once
 
-#include "redlock/testing/model_redis.hpp"
-#include "redlock/testing/resp.hpp"
+#include "redlock/detail/testing/model_redis.hpp"
+#include "redlock/detail/testing/resp.hpp"
 
 namespace redlock::sim {
 

@@ -14,7 +14,7 @@
 #include <utility>
 #include <vector>
 
-#include "redlock/core/command.hpp"
+#include "redlock/detail/protocol/command.hpp"
 #include "sim/model.hpp"
 #include "sim/node.hpp"
 #include "sim/random.hpp"

@@ -11,7 +11,7 @@
 #include <utility>
 #include <vector>
 
-#include "redlock/nodes/transport.hpp"
+#include "redlock/detail/nodes/transport.hpp"
 #include "sim/clock.hpp"
 #include "sim/model.hpp"
 #include "sim/plan.hpp"

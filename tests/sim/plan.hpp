@@ -14,8 +14,8 @@
 #include <string_view>
 #include <vector>
 
-#include "redlock/core/command.hpp"
-#include "redlock/core/quorum.hpp"
+#include "redlock/detail/protocol/command.hpp"
+#include "redlock/detail/protocol/quorum.hpp"
 #include "redlock/options.hpp"
 #include "sim/clock.hpp"
 #include "sim/random.hpp"

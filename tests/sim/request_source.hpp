@@ -11,9 +11,9 @@
 #include <string_view>
 #include <vector>
 
-#include "redlock/core/command.hpp"
-#include "redlock/core/reader_commands.hpp"
-#include "redlock/core/vacancies.hpp"
+#include "redlock/detail/protocol/command.hpp"
+#include "redlock/detail/protocol/reader_commands.hpp"
+#include "redlock/detail/protocol/vacancies.hpp"
 #include "sim/random.hpp"
 
 namespace redlock::sim {

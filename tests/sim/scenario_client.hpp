@@ -16,7 +16,7 @@
 #include <string_view>
 #include <utility>
 
-#include "redlock/impl/locker.hpp"
+#include "redlock/detail/client/locker.hpp"
 #include "sim/history.hpp"
 #include "sim/network.hpp"
 #include "sim/timeline_writer.hpp"

@@ -14,7 +14,7 @@
 #include <utility>
 #include <vector>
 
-#include "redlock/nodes/transport.hpp"
+#include "redlock/detail/nodes/transport.hpp"
 #include "sim/network.hpp"
 #include "sim/port.hpp"
 #include "sim/subscriptions.hpp"

@@ -18,7 +18,7 @@
 
 #include "integration/fixture.hpp"
 #include "redlock/check.hpp"
-#include "redlock/core/every_script.hpp"
+#include "redlock/detail/protocol/every_script.hpp"
 #include "redlock/testing.hpp"
 #include "support/recorder.hpp"
 #include "support/redis_client.hpp"

@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "redlock/core/quorum.hpp"
+#include "redlock/detail/protocol/quorum.hpp"
 #include "unit/scripted_world.hpp"
 
 namespace redlock::test {

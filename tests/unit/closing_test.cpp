@@ -11,7 +11,7 @@
 #include <thread>
 #include <vector>
 
-#include "redlock/engine/engine.hpp"
+#include "redlock/detail/engine/engine.hpp"
 #include "support/eventually.hpp"
 #include "unit/scripted_world.hpp"
 

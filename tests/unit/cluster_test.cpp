@@ -11,9 +11,9 @@
 #include <string_view>
 #include <utility>
 
-#include "redlock/hiredis/discovery/answers.hpp"
+#include "redlock/detail/hiredis/discovery/answers.hpp"
+#include "redlock/detail/protocol/cluster_nodes.hpp"
 #include "redlock/redlock.hpp"
-#include "redlock/text/cluster_nodes.hpp"
 
 namespace redlock::test {
 namespace {

@@ -12,9 +12,9 @@
 #include <utility>
 #include <vector>
 
-#include "redlock/memory/recycler.hpp"
-#include "redlock/memory/ring.hpp"
-#include "redlock/memory/small_vector.hpp"
+#include "redlock/detail/base/recycler.hpp"
+#include "redlock/detail/base/ring.hpp"
+#include "redlock/detail/base/small_vector.hpp"
 
 namespace redlock::detail {
 namespace {

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Tests the thread that notifies an observer: what the observer may do, and what it cannot harm (R32).
-#include "redlock/observe/event_queue.hpp"
+#include "redlock/detail/nodes/event_queue.hpp"
 
 #include <gtest/gtest.h>
 

@@ -5,7 +5,7 @@
 #include <string>
 #include <thread>
 
-#include "redlock/core/quorum.hpp"
+#include "redlock/detail/protocol/quorum.hpp"
 #include "support/eventually.hpp"
 #include "unit/scripted_world.hpp"
 

@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-#include "redlock/core/claim.hpp"
+#include "redlock/detail/protocol/claim.hpp"
 #include "unit/scripted_world.hpp"
 
 namespace redlock::test {

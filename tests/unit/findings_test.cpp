@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Tests the findings that are derived from the nodes' answers, and their texts. Real servers cannot produce
 // these cases on demand.
-#include "redlock/check/report.hpp"
+#include "redlock/detail/check/report.hpp"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

@@ -9,7 +9,7 @@
 #include <utility>
 #include <vector>
 
-#include "redlock/core/claim.hpp"
+#include "redlock/detail/protocol/claim.hpp"
 
 namespace redlock::test {
 

@@ -10,7 +10,7 @@
 #include <utility>
 #include <vector>
 
-#include "redlock/impl/locker.hpp"
+#include "redlock/detail/client/locker.hpp"
 #include "unit/scripted_world.hpp"
 
 namespace redlock::test {

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Tests key records (how long our keys may exist on a node) and their pending releases (R34).
-#include "redlock/core/key_records.hpp"
+#include "redlock/detail/nodes/key_records.hpp"
 
 #include <gtest/gtest.h>
 
@@ -11,7 +11,7 @@
 #include <utility>
 #include <vector>
 
-#include "redlock/nodes/pending_releases.hpp"
+#include "redlock/detail/nodes/pending_releases.hpp"
 #include "unit/hand_driven.hpp"
 
 namespace redlock::test {

@@ -5,7 +5,7 @@
 #include <memory>
 #include <string>
 
-#include "redlock/core/lease.hpp"
+#include "redlock/detail/lock/lease.hpp"
 #include "unit/scripted_world.hpp"
 
 namespace redlock::test {

@@ -14,7 +14,7 @@
 #include <utility>
 #include <vector>
 
-#include "redlock/core/every_script.hpp"
+#include "redlock/detail/protocol/every_script.hpp"
 
 namespace redlock::test {
 

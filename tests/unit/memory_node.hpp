@@ -17,8 +17,8 @@
 #include <utility>
 #include <vector>
 
-#include "redlock/core/command.hpp"
-#include "redlock/nodes/transport.hpp"
+#include "redlock/detail/nodes/transport.hpp"
+#include "redlock/detail/protocol/command.hpp"
 
 namespace redlock::test {
 

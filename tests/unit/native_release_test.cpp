@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Tests when a node gets a conditional delete in place of the release script, and its bytes (R41).
-#include "redlock/nodes/native_release.hpp"
+#include "redlock/detail/nodes/native_release.hpp"
 
 #include <gtest/gtest.h>
 
@@ -8,8 +8,8 @@
 #include <string_view>
 #include <vector>
 
-#include "redlock/core/reply.hpp"
-#include "redlock/text/info.hpp"
+#include "redlock/detail/protocol/info.hpp"
+#include "redlock/detail/protocol/reply.hpp"
 
 namespace redlock::detail {
 namespace {

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Compares the lists of nodes that clients announce (R44).
-#include "redlock/nodes/node_lists.hpp"
+#include "redlock/detail/nodes/node_lists.hpp"
 
 #include <gtest/gtest.h>
 

@@ -6,7 +6,7 @@
 #include <utility>
 #include <vector>
 
-#include "redlock/core/claim.hpp"
+#include "redlock/detail/protocol/claim.hpp"
 #include "unit/hand_driven.hpp"
 
 namespace redlock::test {

@@ -14,8 +14,8 @@
 #include <vector>
 
 #include "redlock/clock.hpp"
-#include "redlock/support/timers.hpp"
-#include "redlock/text/sha1.hpp"
+#include "redlock/detail/base/sha1.hpp"
+#include "redlock/detail/base/timers.hpp"
 #include "redlock/token.hpp"
 
 namespace redlock {

@@ -6,7 +6,7 @@
 #include <stdexcept>
 #include <string>
 
-#include "redlock/core/patience.hpp"
+#include "redlock/detail/nodes/patience.hpp"
 #include "unit/hand_driven.hpp"
 
 namespace redlock::test {

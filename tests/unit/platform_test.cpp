@@ -11,8 +11,8 @@
 #include <optional>
 #include <vector>
 
-#include "redlock/platform/linux.hpp"
-#include "redlock/platform/posix.hpp"
+#include "redlock/detail/platform/linux.hpp"
+#include "redlock/detail/platform/posix.hpp"
 #include "support/eventually.hpp"
 
 namespace redlock::test {

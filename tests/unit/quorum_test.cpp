@@ -4,7 +4,7 @@
 
 #include <vector>
 
-#include "redlock/core/quorum.hpp"
+#include "redlock/detail/protocol/quorum.hpp"
 
 namespace redlock::detail {
 namespace {

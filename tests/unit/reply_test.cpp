@@ -5,8 +5,8 @@
 #include <string>
 #include <vector>
 
-#include "redlock/core/command.hpp"
-#include "redlock/core/reply.hpp"
+#include "redlock/detail/protocol/command.hpp"
+#include "redlock/detail/protocol/reply.hpp"
 
 namespace redlock::detail {
 namespace {

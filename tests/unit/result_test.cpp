@@ -8,9 +8,9 @@
 #include <type_traits>
 #include <utility>
 
+#include "redlock/detail/base/format.hpp"
 #include "redlock/redlock.hpp"
 #include "redlock/result.hpp"
-#include "redlock/text/printable.hpp"
 
 namespace redlock {
 namespace {

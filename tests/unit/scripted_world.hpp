@@ -22,10 +22,10 @@
 #include <utility>
 #include <vector>
 
+#include "redlock/detail/base/clock_base.hpp"
+#include "redlock/detail/nodes/transport.hpp"
 #include "redlock/mutex.hpp"
-#include "redlock/nodes/transport.hpp"
 #include "redlock/redlock.hpp"
-#include "redlock/support/clock_base.hpp"
 #include "support/got.hpp"
 #include "unit/memory_node.hpp"
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // R31: our own arguments are removed from a server's text before it is shown.
-#include "redlock/text/scrub.hpp"
+#include "redlock/detail/base/scrub.hpp"
 
 #include <gtest/gtest.h>
 

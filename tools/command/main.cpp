@@ -13,7 +13,7 @@
 
 #include <CLI/CLI.hpp>
 
-#include <redlock/text/printable.hpp>
+#include <redlock/detail/base/format.hpp>
 #include <redlock/version.hpp>
 
 #include "reports/flags.hpp"

@@ -9,7 +9,7 @@
 #include <string>
 #include <string_view>
 
-#include "redlock/hiredis/upstream.hpp"
+#include "redlock/detail/base/hiredis.hpp"
 #include "redlock/version.hpp"
 
 namespace redlock { inline namespace v0_3 { namespace hiredis {

@@ -12,12 +12,12 @@
 #include <utility>
 #include <vector>
 
+#include "redlock/detail/base/format.hpp"
+#include "redlock/detail/base/scrub.hpp"
+#include "redlock/detail/platform/no_sigpipe.hpp"
 #include "redlock/fencing.hpp"
 #include "redlock/hiredis/api.hpp"
-#include "redlock/platform/no_sigpipe.hpp"
 #include "redlock/result.hpp"
-#include "redlock/text/printable.hpp"
-#include "redlock/text/scrub.hpp"
 
 namespace redlock { inline namespace v0_3 { namespace hiredis {
 

@@ -15,8 +15,8 @@
 #include <utility>
 #include <vector>
 
-#include "redlock/text/hash.hpp"
-#include "redlock/text/printable.hpp"
+#include "redlock/detail/base/format.hpp"
+#include "redlock/detail/base/hash.hpp"
 #include "sim/clock.hpp"
 #include "sim/deep/places.hpp"
 #include "sim/node.hpp"

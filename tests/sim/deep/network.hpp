@@ -20,8 +20,8 @@
 #include <variant>
 #include <vector>
 
-#include "redlock/hiredis/resolver.hpp"
-#include "redlock/hiredis/system.hpp"
+#include "redlock/detail/hiredis/resolver.hpp"
+#include "redlock/detail/hiredis/system.hpp"
 #include "sim/deep/connects.hpp"
 #include "sim/deep/server.hpp"
 #include "sim/events.hpp"

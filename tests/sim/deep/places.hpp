@@ -11,8 +11,8 @@
 #include <variant>
 #include <vector>
 
-#include "redlock/testing/resp.hpp"
-#include "redlock/text/printable.hpp"
+#include "redlock/detail/base/format.hpp"
+#include "redlock/detail/testing/resp.hpp"
 #include "sim/clock.hpp"
 #include "sim/plan.hpp"
 

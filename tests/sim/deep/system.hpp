@@ -16,9 +16,9 @@
 #include <utility>
 #include <vector>
 
+#include "redlock/detail/hiredis/credentials.hpp"
+#include "redlock/detail/hiredis/system.hpp"
 #include "redlock/endpoint.hpp"
-#include "redlock/hiredis/credentials.hpp"
-#include "redlock/hiredis/system.hpp"
 #include "redlock/token.hpp"
 #include "sim/clock.hpp"
 #include "sim/deep/network.hpp"

@@ -12,8 +12,8 @@
 #include <utility>
 #include <vector>
 
-#include "redlock/hiredis/transport.hpp"
-#include "redlock/nodes/transport.hpp"
+#include "redlock/detail/hiredis/transport.hpp"
+#include "redlock/detail/nodes/transport.hpp"
 #include "sim/deep/network.hpp"
 #include "sim/deep/system.hpp"
 

@@ -17,10 +17,10 @@
 #include <thread>
 #include <vector>
 
-#include <redlock/core/claim.hpp>
-#include <redlock/core/every_script.hpp>
-#include <redlock/core/reader_scripts.hpp>
-#include <redlock/text/printable.hpp>
+#include <redlock/detail/base/format.hpp>
+#include <redlock/detail/protocol/claim.hpp>
+#include <redlock/detail/protocol/every_script.hpp>
+#include <redlock/detail/protocol/reader_scripts.hpp>
 
 #include "reports/holder.hpp"
 #include "reports/lua.hpp"

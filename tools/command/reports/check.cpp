@@ -12,10 +12,10 @@
 #include <string_view>
 #include <utility>
 
-#include <redlock/core/quorum.hpp>
+#include <redlock/detail/base/format.hpp>
+#include <redlock/detail/protocol/quorum.hpp>
 #include <redlock/redlock.hpp>
 #include <redlock/shards.hpp>
-#include <redlock/text/printable.hpp>
 
 #include "reports/json.hpp"
 #include "reports/reports.hpp"

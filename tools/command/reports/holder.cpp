@@ -7,7 +7,7 @@
 #include <ctime>
 #include <map>
 
-#include <redlock/text/printable.hpp>
+#include <redlock/detail/base/format.hpp>
 
 #include "reports/table.hpp"
 #include "settings/settings.hpp"

@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include <redlock/core/quorum.hpp>
+#include <redlock/detail/protocol/quorum.hpp>
 #include <redlock/redlock.hpp>
 
 #include "reports/holder.hpp"

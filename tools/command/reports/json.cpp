@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "reports/json.hpp"
 
-#include <redlock/text/printable.hpp>
+#include <redlock/detail/base/format.hpp>
 
 #include "reports/holder.hpp"
 

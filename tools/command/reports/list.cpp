@@ -10,9 +10,9 @@
 #include <string_view>
 #include <vector>
 
-#include <redlock/core/claim.hpp>
-#include <redlock/text/hash.hpp>
-#include <redlock/text/printable.hpp>
+#include <redlock/detail/base/format.hpp>
+#include <redlock/detail/base/hash.hpp>
+#include <redlock/detail/protocol/claim.hpp>
 
 #include "reports/holder.hpp"
 #include "reports/json.hpp"

@@ -5,7 +5,7 @@
 #include <string>
 #include <string_view>
 
-#include <redlock/text/printable.hpp>
+#include <redlock/detail/base/format.hpp>
 
 namespace command {
 

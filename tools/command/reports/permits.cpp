@@ -5,8 +5,8 @@
 #include <cstddef>
 #include <string_view>
 
-#include <redlock/core/claim.hpp>
-#include <redlock/text/printable.hpp>
+#include <redlock/detail/base/format.hpp>
+#include <redlock/detail/protocol/claim.hpp>
 
 #include "reports/lua.hpp"
 

@@ -7,7 +7,7 @@
 #include <numeric>
 #include <utility>
 
-#include <redlock/text/printable.hpp>
+#include <redlock/detail/base/format.hpp>
 
 namespace command {
 namespace {

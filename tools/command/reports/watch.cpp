@@ -12,9 +12,9 @@
 #include <utility>
 #include <vector>
 
-#include <redlock/text/printable.hpp>
-#include <redlock/text/times.hpp>
-#include <redlock/text/uri.hpp>
+#include <redlock/detail/base/format.hpp>
+#include <redlock/detail/base/times.hpp>
+#include <redlock/detail/base/uri.hpp>
 
 #include "reports/holder.hpp"
 #include "reports/nodes.hpp"

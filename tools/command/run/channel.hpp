@@ -9,7 +9,7 @@
 #include <cerrno>
 #include <optional>
 
-#include <redlock/platform/descriptor.hpp>
+#include <redlock/detail/platform/descriptor.hpp>
 
 namespace command {
 

@@ -7,7 +7,7 @@
 #include <utility>
 #include <vector>
 
-#include <redlock/text/printable.hpp>
+#include <redlock/detail/base/format.hpp>
 
 namespace command {
 namespace {

@@ -25,7 +25,7 @@
 #include <thread>
 #include <utility>
 
-#include <redlock/text/printable.hpp>
+#include <redlock/detail/base/format.hpp>
 
 namespace command {
 namespace {

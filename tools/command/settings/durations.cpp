@@ -9,7 +9,7 @@
 #include <stdexcept>
 #include <utility>
 
-#include <redlock/text/shown_uri.hpp>
+#include <redlock/detail/api/shown_uri.hpp>
 
 #include "settings/input.hpp"
 #include "settings/settings.hpp"

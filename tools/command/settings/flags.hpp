@@ -9,7 +9,7 @@
 
 #include <CLI/CLI.hpp>
 
-#include <redlock/text/printable.hpp>
+#include <redlock/detail/base/format.hpp>
 
 #include "settings/settings.hpp"
 

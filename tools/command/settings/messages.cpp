@@ -11,7 +11,7 @@
 #include <string_view>
 #include <utility>
 
-#include <redlock/text/printable.hpp>
+#include <redlock/detail/base/format.hpp>
 
 #include "settings/settings.hpp"
 

@@ -10,8 +10,8 @@
 #include <string_view>
 #include <vector>
 
-#include <redlock/text/shown_uri.hpp>
-#include <redlock/text/uri.hpp>
+#include <redlock/detail/api/shown_uri.hpp>
+#include <redlock/detail/base/uri.hpp>
 
 #include "settings/input.hpp"
 #include "settings/settings.hpp"

@@ -1,0 +1,133 @@
+// SPDX-License-Identifier: Apache-2.0
+// Formats a CheckReport as text and as JSON. Included at the end of check.hpp.
+#pragma once
+
+#include <algorithm>
+#include <chrono>
+#include <concepts>
+#include <cstddef>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "redlock/detail/base/format.hpp"
+#include "redlock/detail/base/inline.hpp"
+#include "redlock/detail/base/times.hpp"
+
+namespace redlock { inline namespace v0_3 { namespace detail {
+
+/// Returns `text` as a JSON string.
+[[nodiscard]] inline std::string json_of(std::string_view text) {
+    std::string json = "\"";
+    for (const char c : printable(text)) {  // valid UTF-8, without control characters
+        if (c == '"' || c == '\\') json.push_back('\\');
+        json.push_back(c);
+    }
+    return json.append("\"");
+}
+[[nodiscard]] inline std::string json_of(bool is_true) { return is_true ? "true" : "false"; }
+[[nodiscard]] inline std::string json_of(const std::optional<std::chrono::microseconds>& time) {
+    return time ? joined({time->count()}) : "null";
+}
+template <std::integral Number>
+[[nodiscard]] std::string json_of(const std::optional<Number>& number) {
+    return number ? joined({*number}) : "null";
+}
+
+[[nodiscard]] inline std::string json_of(const CheckReport::Node& node) {
+    const std::string latency = node.has_answered ? joined({node.latency.count()}) : "null";
+    const std::string master = node.master.empty() ? "null" : json_of(node.master);
+    return joined({R"({"endpoint":)", json_of(node.endpoint), R"(,"has_answered":)",
+                   json_of(node.has_answered), R"(,"product":)", json_of(node.product), R"(,"version":)",
+                   json_of(node.version), R"(,"latency_us":)", latency, R"(,"clock_offset_us":)",
+                   json_of(node.clock_offset), R"(,"clock_jump_us":)", json_of(node.clock_jump)}) +
+           joined({R"(,"master":)", master, R"(,"epoch":)", json_of(node.epoch), R"(,"slot":)",
+                   json_of(node.slot), R"(,"quarantine_us":)", node.quarantine.count() * 1000, "}"});
+}
+
+[[nodiscard]] inline std::string json_of(const Finding& finding) {
+    return joined({R"({"severity":)", json_of(to_string(finding.severity)), R"(,"code":)",
+                   json_of(to_string(finding.code)), R"(,"node":)", json_of(finding.node), R"(,"endpoint":)",
+                   json_of(finding.endpoint), R"(,"what":)", json_of(finding.what), R"(,"why":)",
+                   json_of(finding.why), R"(,"remedy":)", json_of(finding.remedy), "}"});
+}
+
+template <class List>
+[[nodiscard]] std::string json_list(const List& list) {
+    std::string json = "[";
+    for (const auto& element : list) json.append(json.size() > 1 ? "," : "").append(json_of(element));
+    return json.append("]");
+}
+
+[[nodiscard]] inline std::string line_of(const CheckReport::Node& node) {
+    if (!node.has_answered) return joined({node.endpoint, ": not usable, see below"});
+    std::string line = joined({node.endpoint, ": ", node.product, node.product.empty() ? "" : " ",
+                               node.version, node.version.empty() ? "" : ", ", in_ms(node.latency)});
+    if (node.clock_offset)
+        line.append(", clock ").append(signed_time(*node.clock_offset)).append(" from ours");
+    if (node.slot) line.append(joined({", slot ", *node.slot}));
+    if (!node.master.empty()) line.append(", master ").append(node.master);
+    if (node.epoch) line.append(joined({", epoch ", *node.epoch}));
+    return line;
+}
+
+/// Returns true if both findings have the same reason and remedy.
+[[nodiscard]] inline bool are_alike(const Finding& one, const Finding& other) noexcept {
+    return one.severity == other.severity && one.code == other.code && one.why == other.why &&
+           one.remedy == other.remedy && one.node.has_value() == other.node.has_value();
+}
+
+/// Returns the nodes on which `finding` was seen in the same words, as the start of its line.
+[[nodiscard]] inline std::string nodes_with(const Finding& finding, const CheckReport& report) {
+    std::string nodes;
+    std::size_t count = 0;
+    for (const Finding& other : report.findings) {
+        if (other.node && are_alike(finding, other) && other.what == finding.what)
+            nodes += joined({count++ == 0 ? "" : " and ", other.endpoint});
+    }
+    if (count > 1 && count == report.nodes.size()) return joined({"all ", count, " nodes: "});
+    return count == 0 ? "" : nodes + ": ";
+}
+
+/// Formats `first` and all findings like it: a line for each thing that was seen, then reason and remedy.
+[[nodiscard]] inline std::string lines_of(const Finding& first, const CheckReport& report) {
+    std::string lines;
+    std::vector<std::string_view> shown;
+    for (const Finding& finding : report.findings) {
+        if (!are_alike(first, finding) || std::count(shown.begin(), shown.end(), finding.what) > 0) continue;
+        shown.emplace_back(finding.what);
+        lines += printable(joined({to_string(finding.severity), " ", to_string(finding.code), ": ",
+                                   nodes_with(finding, report), finding.what}));
+        lines += '\n';
+    }
+    return joined({lines, "  why: ", printable(first.why), "\n  set: ", printable(first.remedy), "\n"});
+}
+
+}}}  // namespace redlock::detail
+
+namespace redlock { inline namespace v0_3 {
+
+REDLOCK_INLINE std::string to_string(const CheckReport& report) {
+    std::string text;
+    for (const CheckReport::Node& node : report.nodes) {
+        text.append(detail::printable(detail::line_of(node))).append("\n");
+    }
+    for (auto finding = report.findings.begin(); finding != report.findings.end(); ++finding) {
+        const auto is_alike = [&](const Finding& other) { return detail::are_alike(*finding, other); };
+        if (std::none_of(report.findings.begin(), finding, is_alike))
+            text.append(detail::lines_of(*finding, report));
+    }
+    if (report.findings.empty()) text.append("nothing found\n");
+    return text;
+}
+
+REDLOCK_INLINE std::string to_json(const CheckReport& report) {
+    const auto worst = report.worst();
+    return detail::joined({R"({"fit":)", detail::json_of(report.is_fit()), R"(,"worst":)",
+                           worst ? detail::json_of(to_string(*worst)) : "null", R"(,"nodes":)",
+                           detail::json_list(report.nodes), R"(,"findings":)",
+                           detail::json_list(report.findings), "}"});
+}
+
+}}  // namespace redlock

@@ -1,0 +1,251 @@
+// SPDX-License-Identifier: Apache-2.0
+// The definitions of BasicMutex and BasicSharedMutex. Included at the end of mutex.hpp.
+#pragma once
+
+#include <algorithm>
+#include <chrono>
+#include <condition_variable>
+#include <cstddef>
+#include <memory>
+#include <mutex>
+#include <optional>
+#include <stdexcept>
+#include <stop_token>
+#include <string>
+#include <thread>
+#include <utility>
+#include <vector>
+
+#include "redlock/detail/api/redlock.hpp"
+#include "redlock/detail/base/fork.hpp"
+#include "redlock/detail/base/format.hpp"
+
+namespace redlock { inline namespace v0_3 {
+
+namespace detail {
+
+/// Keeps the threads of this process apart, and remembers why the last attempt failed. Thread-safe.
+///
+/// The Redlock's own queue decides who is next. But a lease may expire while its holder is still working; the
+/// next thread then has the lock, yet must not enter.
+class Occupancy {
+   public:
+    using SteadyTime = std::chrono::steady_clock::time_point;
+
+    /// Returns true if another thread keeps out a reader, or a writer.
+    [[nodiscard]] bool is_taken(bool reads) const {
+        const std::lock_guard lock{mutex_};
+        return !admits(reads);
+    }
+
+    [[nodiscard]] bool is_written_by_this_thread() const {
+        const std::lock_guard lock{mutex_};
+        return inside_ == writer && last_in_ == std::this_thread::get_id();
+    }
+
+    /// Unless another thread keeps this one out, calls `store` with the mutex held, and returns true.
+    template <class Store>
+    [[nodiscard]] bool try_enter(bool reads, const Store& store) {
+        const std::lock_guard lock{mutex_};
+        if (!admits(reads)) return false;
+        store();
+        inside_ = reads ? inside_ + 1 : writer;
+        last_in_ = std::this_thread::get_id();
+        return true;
+    }
+
+    void leave() noexcept {
+        if (fork_mark_.is_forked()) return;  // one of the parent's threads may hold the mutex
+        const std::lock_guard lock{mutex_};
+        inside_ = inside_ == writer ? 0 : inside_ - 1;
+        if (inside_ == 0) freed_.notify_all();
+    }
+
+    /// Waits until no thread keeps this one out. Returns false on a stop request or timeout.
+    [[nodiscard]] bool wait(bool reads, const std::stop_token& stop, std::optional<SteadyTime> until) {
+        std::unique_lock lock{mutex_};
+        const auto is_free = [this, reads] { return admits(reads); };
+        return until ? freed_.wait_until(lock, stop, *until, is_free) : freed_.wait(lock, stop, is_free);
+    }
+
+    /// Guards the readers' locks. A forked child has only one thread, and must not wait for the parent's.
+    [[nodiscard]] std::unique_lock<std::mutex> guard() const {
+        return is_forked() ? std::unique_lock<std::mutex>{} : std::unique_lock{mutex_};
+    }
+
+    void set_last_failure(std::optional<Failure> failure) {
+        const std::lock_guard lock{mutex_};
+        last_failure_ = std::move(failure);
+    }
+    [[nodiscard]] std::optional<Failure> last_failure() const {
+        if (fork_mark_.is_forked()) return std::nullopt;
+        const std::lock_guard lock{mutex_};
+        return last_failure_;
+    }
+
+    [[nodiscard]] bool is_forked() const noexcept { return fork_mark_.is_forked(); }
+
+   private:
+    static constexpr std::ptrdiff_t writer = -1;
+
+    [[nodiscard]] bool admits(bool reads) const noexcept { return reads ? inside_ != writer : inside_ == 0; }
+
+    mutable std::mutex mutex_;
+    std::condition_variable_any freed_;
+    std::ptrdiff_t inside_ = 0;  ///< the number of readers, or `writer`
+    std::thread::id last_in_;
+    std::optional<Failure> last_failure_;
+    ForkMark fork_mark_;
+};
+
+/// Leaks in a forked child: a condition variable cannot be destroyed while it counts the parent's waiters.
+inline void OccupancyDeleter::operator()(Occupancy* occupancy) const noexcept {
+    if (!occupancy->is_forked()) delete occupancy;
+}
+
+[[nodiscard]] inline Failure held_here(const Resources& resources, const LockOptions& how) {
+    const auto& names = resources.names();
+    return Failure{
+        how.stop.stop_requested() ? errc::cancelled : errc::contended,
+        "this process itself holds " + (names.empty() ? std::string{"nothing"} : in_quotes(names.front()))};
+}
+
+/// Returns the resources of a SharedMutex as its readers name them.
+[[nodiscard]] inline Resources for_readers(const Resources& resources) {
+    std::vector<ResourceAccess> all;
+    for (const std::string& name : resources.names()) {
+        if (resources.permits() || resources.is_shared(all.size())) {
+            throw std::invalid_argument{
+                "redlock: a SharedMutex takes plain names, without shared() or one_of()"};
+        }
+        all.push_back(shared(name));
+    }
+    return all;
+}
+
+}  // namespace detail
+
+template <class Transport, class Clock>
+BasicMutex<Transport, Clock>::BasicMutex(BasicRedlock<Transport, Clock>& locks, Resources resources,
+                                         LockOptions how)
+    : locks_{locks},
+      resources_{std::move(resources)},
+      how_{std::move(how)},
+      occupancy_{new detail::Occupancy} {
+    if (const auto bad = detail::check_call(locks_.impl_, resources_, how_)) {
+        throw std::invalid_argument{"redlock: Mutex: " + bad->message()};
+    }
+}
+
+template <class Transport, class Clock>
+BasicMutex<Transport, Clock>::~BasicMutex() = default;
+
+template <class Transport, class Clock>
+void BasicMutex<Transport, Clock>::lock() {
+    lock_or_throw(resources_);
+}
+
+template <class Transport, class Clock>
+void BasicMutex<Transport, Clock>::lock_or_throw(const Resources& what) {
+    constexpr std::chrono::milliseconds patience = std::chrono::seconds{1};
+    check();
+    const bool is_bounded = how_.wait.count() != 0 && how_.wait != forever;
+    std::optional<SteadyTime> end;
+    if (is_bounded) end = std::chrono::steady_clock::now() + how_.wait;
+    LockOptions how = how_;
+    if (how_.wait.count() == 0) how.wait_unreachable = std::min(how.wait_unreachable, patience);
+    auto lock = enter(what, how, end);
+    if (!lock) throw Error{lock.error()};
+}
+
+template <class Transport, class Clock>
+bool BasicMutex<Transport, Clock>::try_lock() {
+    return try_lock_until(SteadyTime{});
+}
+
+/// Acquires the lock by `end`, and enters once no other thread of this process is inside.
+template <class Transport, class Clock>
+Result<void> BasicMutex<Transport, Clock>::enter(const Resources& what, LockOptions& how,
+                                                 const std::optional<SteadyTime>& end) {
+    const bool reads = &what != &resources_;
+    const std::thread::id thread = std::this_thread::get_id();
+    if (const auto guard = occupancy_->guard(); readers_.contains(thread)) {
+        return detail::invalid("this thread already holds the SharedMutex as a reader");
+    }
+    if (reads && occupancy_->is_written_by_this_thread()) {
+        return detail::invalid("this thread already holds the SharedMutex as the writer");
+    }
+    for (;;) {
+        how.wait = end ? std::chrono::ceil<std::chrono::milliseconds>(detail::left_until(*end)) : forever;
+        // With no time to wait, Redlock::lock() would ask the nodes instead of queueing.
+        if (how.wait.count() == 0 && occupancy_->is_taken(reads)) return detail::held_here(resources_, how_);
+        auto lock = locks_.lock(what, how);
+        if (!lock) return std::move(lock).error();
+        const auto store = [&] { (reads ? readers_[thread] : lock_.emplace()) = *std::move(lock); };
+        if (occupancy_->try_enter(reads, store)) return {};
+        lock->unlock();
+        if (!occupancy_->wait(reads, how_.stop, end)) return detail::held_here(resources_, how_);
+    }
+}
+
+template <class Transport, class Clock>
+auto BasicMutex<Transport, Clock>::attempt_for(const Resources& what, Nanoseconds left) -> Outcome {
+    check();
+    LockOptions how = how_;
+    const auto began = locks_.impl_->now();
+    const Result<void> result = enter(what, how, std::chrono::steady_clock::now() + left);
+    if (result) {
+        occupancy_->set_last_failure(std::nullopt);
+        return Outcome::acquired;
+    }
+    const Failure& failure = result.error();
+    occupancy_->set_last_failure(failure);
+    if (failure == errc::invalid_argument) throw Error{failure};
+    if (failure == errc::cancelled) return Outcome::gave_up;
+    const bool was_short = locks_.impl_->now() - began < left;
+    // The user's options can end a wait early.
+    const RetryPolicy& retry = locks_.impl_->options().retry;
+    const bool may_give_up = retry.decide || retry.max_attempts != 0 || how_.wait_unreachable != forever;
+    return was_short && may_give_up ? Outcome::gave_up : Outcome::timed_out;
+}
+
+/// Rejects a bad call up front, so that a forked child does not wait for one of its parent's threads.
+template <class Transport, class Clock>
+void BasicMutex<Transport, Clock>::check() const {
+    if (auto bad = detail::check_call(locks_.impl_, resources_, how_)) throw Error{*std::move(bad)};
+}
+
+template <class Transport, class Clock>
+std::optional<Failure> BasicMutex<Transport, Clock>::last_failure() const {
+    return occupancy_->last_failure();
+}
+
+template <class Transport, class Clock>
+void BasicMutex<Transport, Clock>::unlock() noexcept {
+    // Leave first and release afterwards, so that the next thread can enter as soon as it has the lock.
+    const auto lock = std::exchange(lock_, std::nullopt);
+    occupancy_->leave();
+}
+
+template <class Transport, class Clock>
+BasicSharedMutex<Transport, Clock>::BasicSharedMutex(BasicRedlock<Transport, Clock>& locks,
+                                                     const Resources& resources, LockOptions how)
+    : Base{locks, resources, std::move(how)}, to_read_{detail::for_readers(resources)} {}
+
+template <class Transport, class Clock>
+void BasicSharedMutex<Transport, Clock>::unlock_shared() noexcept {
+    if (this->occupancy_->is_forked()) return;
+    auto guard = this->occupancy_->guard();
+    const auto reader = this->readers_.extract(std::this_thread::get_id());  // releases last, as in unlock()
+    guard.unlock();
+    if (reader) this->occupancy_->leave();
+}
+
+template <class Transport, class Clock>
+auto BasicSharedMutex<Transport, Clock>::held() noexcept -> lock_type& {
+    const auto guard = this->occupancy_->guard();
+    const auto reader = this->readers_.find(std::this_thread::get_id());
+    return reader != this->readers_.end() ? reader->second : Base::held();
+}
+
+}}  // namespace redlock

@@ -1,0 +1,146 @@
+// SPDX-License-Identifier: Apache-2.0
+// Formats events as log lines. Included at the end of observer.hpp.
+#pragma once
+
+#include <functional>
+#include <initializer_list>
+#include <memory>
+#include <mutex>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "redlock/detail/api/combined_observer.hpp"
+#include "redlock/detail/api/result.hpp"
+#include "redlock/detail/base/format.hpp"
+#include "redlock/detail/base/inline.hpp"
+#include "redlock/detail/base/times.hpp"
+
+namespace redlock { inline namespace v0_3 {
+
+namespace detail {
+
+class LogObserver final : public Observer {
+   public:
+    using Log = std::function<void(Level, std::string_view)>;
+
+    LogObserver(Log log, Level least) : log_{std::move(log)}, least_{least} {}
+
+    void on_attempt(const AttemptEvent& event) override {
+        if (!event.failure) {
+            return write(Level::debug, {"an attempt for ", in_quotes(event.resources), " was granted in ",
+                                        in_ms(event.took)});
+        }
+        if (least_ > Level::debug) return;
+        const Failure failure{*event.failure, in_quotes(event.resources), event.nodes};
+        write(Level::debug, {"an attempt failed in ", in_ms(event.took), ": ", failure.message()});
+    }
+    void on_late_vote(const LateVoteEvent& event) override {
+        const NodeReport& node = event.node;
+        write(Level::debug,
+              {node.endpoint, " answered late: ", to_string(node.vote), " after ", in_ms(node.latency)});
+    }
+    void on_waiting(const WaitingEvent& event) override {
+        write(Level::debug, {"must wait for ", in_quotes(event.resources)});
+    }
+    void on_notified(const NotifiedEvent& event) override {
+        write(Level::debug, {"notified of a release of ", in_quotes(event.resources)});
+    }
+    void on_acquired(const AcquiredEvent& event) override {
+        using Way = AcquiredEvent::Way;
+        const std::string_view how = event.way == Way::granted   ? "acquired "
+                                     : event.way == Way::adopted ? "adopted "
+                                     : event.way == Way::joined  ? "joined the readers of "
+                                                                 : "received ";
+        const std::string token =
+            event.fencing_token == 0 ? "" : joined({", fencing token ", event.fencing_token});
+        write(Level::debug, {how, in_quotes(event.resources),
+                             event.is_shared && event.way != Way::joined ? " for reading" : "", " after ",
+                             in_ms(event.took), token});
+    }
+    void on_not_acquired(const NotAcquiredEvent& event) override {
+        const errc code = event.failure.code();
+        const bool is_usual = code == errc::contended || code == errc::cancelled;
+        write(is_usual ? Level::debug : Level::error,
+              {"failed to lock after ", in_ms(event.took), ": ", event.failure.message()});
+    }
+    void on_extended(const ExtendedEvent& event) override {
+        const std::string_view what = event.is_renewal ? "renewal" : "extension";
+        if (!event.failure) {
+            return write(Level::debug, {what, " of ", in_quotes(event.resources), ": valid for ",
+                                        in_ms(event.remaining), " more"});
+        }
+        write(Level::warning,
+              {what, " of ", in_quotes(event.resources), " failed: ", to_string(*event.failure), "; ",
+               in_ms(event.remaining), " left", votes_in_words(event.nodes)});
+    }
+    void on_shared(const SharedEvent& event) override {
+        write(Level::debug, {"shared ", in_quotes(event.resources), " after ", in_ms(event.took)});
+    }
+    void on_renewal_late(const RenewalLateEvent& event) override {
+        write(Level::warning,
+              {"the renewal of ", in_quotes(event.resources), " is late: ", in_ms(event.remaining), " left"});
+    }
+    void on_lost(const LostEvent& event) override {
+        using Reason = LostEvent::Reason;
+        const std::string_view why = event.reason == Reason::expired ? "it expired"
+                                     : event.reason == Reason::revoked
+                                         ? "a quorum of the nodes no longer has it"
+                                         : "it was renewed up to its renew_limit";
+        write(event.reason == Reason::renew_limit ? Level::info : Level::error,
+              {"lost ", in_quotes(event.resources), " after ", in_ms(event.held_for), ": ", why,
+               event.nodes.empty() ? "" : "; the nodes last answered", votes_in_words(event.nodes)});
+    }
+    void on_released(const ReleasedEvent& event) override {
+        using Way = ReleasedEvent::Way;
+        const std::string_view how = event.way == Way::unlocked    ? "unlocked "
+                                     : event.way == Way::passed_on ? "passed on "
+                                                                   : "handed over ";
+        const std::string_view doubt = event.failure ? "; no quorum confirmed it" : "";
+        write(event.failure ? Level::warning : Level::debug,
+              {how, in_quotes(event.resources), " after ", in_ms(event.held_for), doubt});
+    }
+
+    void on_node_up(const NodeEvent& event) override { write(Level::info, {event.endpoint, " is up"}); }
+    void on_node_down(const NodeEvent& event) override {
+        write(Level::warning, {event.endpoint, " is down: ", event.detail});
+    }
+    void on_node_quarantined(const QuarantinedEvent& event) override {
+        write(Level::warning, {event.endpoint, " does not vote: ", event.detail});
+    }
+    void on_clock_jumped(const ClockJumpedEvent& event) override {
+        write(Level::warning, {event.endpoint, ": ", event.detail});
+    }
+    void on_other_list(const OtherListEvent& event) override {
+        write(event.allows_two_holders ? Level::error : Level::warning, {event.endpoint, ": ", event.detail});
+    }
+    void on_missed(const MissedEvent& event) override {
+        write(Level::warning, {event.count, " events were dropped: the log is too slow"});
+    }
+
+   private:
+    void write(Level level, std::initializer_list<Part> parts) {
+        if (level < least_) return;
+        const std::string text = printable(joined(parts));
+        const std::lock_guard lock{mutex_};
+        log_(level, text);
+    }
+
+    const Log log_;
+    const Level least_;
+    std::mutex mutex_;
+};
+
+}  // namespace detail
+
+REDLOCK_INLINE std::shared_ptr<Observer> log_to(std::function<void(Level, std::string_view)> log,
+                                                Level least) {
+    return std::make_shared<detail::LogObserver>(std::move(log), least);
+}
+
+REDLOCK_INLINE std::shared_ptr<Observer> combine_observers(std::vector<std::shared_ptr<Observer>> observers) {
+    return std::make_shared<detail::CombinedObserver>(std::move(observers));
+}
+
+}}  // namespace redlock

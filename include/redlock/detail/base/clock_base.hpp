@@ -1,0 +1,71 @@
+// SPDX-License-Identifier: Apache-2.0
+// The seam between the library and a user's Clock.
+#pragma once
+
+#include <chrono>
+#include <concepts>
+#include <cstdint>
+#include <memory>
+#include <utility>
+
+#include "redlock/detail/base/time_point.hpp"
+
+namespace redlock { inline namespace v0_3 { namespace detail {
+
+/// Thread-safe.
+class ClockBase {
+   public:
+    ClockBase() = default;
+    ClockBase(const ClockBase&) = delete;
+    ClockBase& operator=(const ClockBase&) = delete;
+    virtual ~ClockBase() = default;
+
+    [[nodiscard]] virtual TimePoint now() const = 0;
+    /// See LeaseClock::wall_us().
+    [[nodiscard]] virtual std::int64_t wall_us() const = 0;
+    /// Returns true if the clock advances by itself. With any other clock, only the transport can wait.
+    [[nodiscard]] virtual bool is_real_time() const noexcept = 0;
+};
+
+/// Adapts a type that meets the concept Clock.
+template <class C>
+class ClockOf final : public ClockBase {
+   public:
+    using OwnPoint = typename C::time_point;
+
+    explicit ClockOf(C clock) : clock_{std::move(clock)} {}
+
+    [[nodiscard]] TimePoint now() const override { return from_own(clock_.now()); }
+    [[nodiscard]] std::int64_t wall_us() const override { return clock_.wall_us(); }
+    [[nodiscard]] bool is_real_time() const noexcept override { return std::derived_from<C, LeaseClock>; }
+
+    /// If the clock has a time point of its own, the readings are the most and the least time since its zero.
+    [[nodiscard]] static TimePoint from_own(const OwnPoint& point) {
+        if constexpr (has_our_points) {
+            return point;
+        } else {
+            return {point - OwnPoint{}, -std::chrono::nanoseconds{OwnPoint{} - point}};
+        }
+    }
+
+    [[nodiscard]] OwnPoint to_own(TimePoint point) const {
+        if constexpr (has_our_points) {
+            return {point.reading(0), point.reading(1)};
+        } else {
+            const OwnPoint now = clock_.now();
+            return now + time_until(point, from_own(now));
+        }
+    }
+
+   private:
+    static constexpr bool has_our_points = std::same_as<OwnPoint, LeaseClock::time_point>;
+
+    C clock_;
+};
+
+template <class C>
+[[nodiscard]] std::unique_ptr<const ClockBase> clock_of(C clock) {
+    return std::make_unique<const ClockOf<C>>(std::move(clock));
+}
+
+}}}  // namespace redlock::detail

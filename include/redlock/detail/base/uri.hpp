@@ -1,0 +1,48 @@
+// SPDX-License-Identifier: Apache-2.0
+// Small questions about the text of a URI. api/uri_parser.hpp parses a whole one.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <string>
+#include <string_view>
+
+#include "redlock/detail/base/format.hpp"
+
+namespace redlock { inline namespace v0_3 { namespace detail {
+
+inline void to_lower(std::string& text) noexcept {
+    for (char& c : text) {
+        if (c >= 'A' && c <= 'Z') c = static_cast<char>(c - 'A' + 'a');
+    }
+}
+
+/// Returns what precedes "://", in lower case and with "redis" for "valkey"; empty if there is no "://".
+[[nodiscard]] inline std::string scheme_of(std::string_view uri) {
+    const std::size_t end = uri.find("://");
+    std::string scheme{uri.substr(0, end == std::string_view::npos ? 0 : end)};
+    to_lower(scheme);
+    return scheme.starts_with("valkey") ? joined({"redis", std::string_view{scheme}.substr(6)}) : scheme;
+}
+
+[[nodiscard]] inline bool is_cluster_uri(std::string_view uri) {
+    const std::string scheme = scheme_of(uri);
+    return scheme == "redis+cluster" || scheme == "rediss+cluster";
+}
+
+[[nodiscard]] inline bool is_sentinel_uri(std::string_view uri) {
+    const std::string scheme = scheme_of(uri);
+    return scheme == "redis+sentinel" || scheme == "rediss+sentinel";
+}
+
+[[nodiscard]] inline bool has_seeds(std::string_view uri) {
+    return is_cluster_uri(uri) || is_sentinel_uri(uri);
+}
+
+/// Returns "host:port", with brackets around an IPv6 address.
+[[nodiscard]] inline std::string host_and_port(std::string_view host, std::uint16_t port) {
+    const bool is_ipv6 = host.find(':') != std::string_view::npos;
+    return joined({is_ipv6 ? "[" : "", host, is_ipv6 ? "]:" : ":", port});
+}
+
+}}}  // namespace redlock::detail

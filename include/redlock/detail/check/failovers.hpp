@@ -1,0 +1,110 @@
+// SPDX-License-Identifier: Apache-2.0
+// Works out how long a replaced master may go on granting, and whether the quarantine covers that.
+#pragma once
+
+#include <algorithm>
+#include <chrono>
+#include <cstddef>
+#include <initializer_list>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "redlock/check.hpp"
+#include "redlock/detail/base/format.hpp"
+#include "redlock/detail/base/times.hpp"
+#include "redlock/detail/check/questions.hpp"
+#include "redlock/detail/nodes/eligibility.hpp"
+#include "redlock/detail/protocol/cluster_nodes.hpp"
+#include "redlock/detail/protocol/info.hpp"
+#include "redlock/options.hpp"
+
+namespace redlock { inline namespace v0_3 { namespace detail {
+
+/// By how much the quarantine must exceed the longest ttl.
+struct QuarantineMargin {
+    std::chrono::milliseconds time =
+        std::chrono::seconds{5};  ///< clients may take this long to leave a master
+    std::string reason{};         ///< empty for that time
+
+    void raise_to(std::chrono::milliseconds longer, std::initializer_list<Part> why) {
+        if (longer <= time) return;
+        time = longer;
+        reason = joined(why);
+    }
+};
+
+/// Returns true if the master stops writing without its replicas (min-replicas-to-write).
+[[nodiscard]] inline bool needs_replicas(const NodeFacts& facts) noexcept {
+    return !info_field(facts.replication, "min_slaves_good_slaves").empty();
+}
+
+/// A master that is cut off pings the others after half of cluster-node-timeout, and then waits for a whole
+/// one, while a forced failover does not wait at all. A setting that we may not read counts with its default.
+[[nodiscard]] inline QuarantineMargin margin_of(const std::vector<NodeFacts>& all) {
+    using namespace std::chrono_literals;
+    constexpr std::string_view assumed = ", the default, because CONFIG GET did not tell";
+    QuarantineMargin margin;
+    for (const NodeFacts& facts : all) {
+        if (!facts.is_cluster() || !facts.has_answered) continue;
+        const std::chrono::milliseconds timeout = facts.cluster_timeout.value_or(15s);
+        margin.raise_to(timeout * 3 / 2 + 1s,
+                        {"1 s more than 1.5 times cluster-node-timeout (", timeout.count(), " ms",
+                         facts.cluster_timeout ? "" : assumed, ")"});
+        if (count_shards(facts.cluster_nodes) != 1 || !needs_replicas(facts)) continue;
+        const std::chrono::seconds lag = facts.replica_lag.value_or(10s);
+        margin.raise_to(lag + 5s, {"5 s more than min-replicas-max-lag (", lag.count(), " s",
+                                   facts.replica_lag ? "" : assumed, ")"});
+    }
+    return margin;
+}
+
+/// Always reports nodes with seeds, because we cannot know the longest ttl that the quarantine must cover.
+inline void examine_margin(const std::vector<NodeFacts>& all, const Options& options,
+                           std::vector<Finding>& findings) {
+    if (std::none_of(all.begin(), all.end(), [](const NodeFacts& facts) { return facts.has_seeds(); }))
+        return;
+    const bool is_cluster =
+        std::any_of(all.begin(), all.end(), [](const NodeFacts& facts) { return facts.is_cluster(); });
+    const bool is_known = std::any_of(all.begin(), all.end(), [](const NodeFacts& facts) {
+        return facts.is_cluster() && facts.has_answered;
+    });
+    const std::chrono::milliseconds quarantine = quarantine_of(options);
+    const QuarantineMargin margin = margin_of(all);
+    Finding finding{quarantine > margin.time ? Severity::note : Severity::warning,
+                    Finding::Code::failover,
+                    std::nullopt,
+                    {},
+                    {},
+                    {},
+                    {}};
+    finding.what = joined({is_cluster ? "nodes are clusters" : "nodes are found through sentinels",
+                           ", and restart_quarantine is ", quarantine.count(), " ms"});
+    if (is_known && quarantine > margin.time)
+        finding.what += joined({", which covers a ttl of up to ", (quarantine - margin.time).count(), " ms"});
+    finding.why =
+        "after a failover the new master may lack the newest locks, and grants them to other clients if "
+        "they outlast the quarantine";
+    const std::string plus = !margin.reason.empty()
+                                 ? joined({in_seconds(margin.time), ", which is ", margin.reason})
+                             : is_cluster && !is_known ? "a margin that depends on cluster-node-timeout"
+                                                       : "5 s";
+    finding.remedy =
+        joined({"Options::restart_quarantine: at least the longest ttl in use, extensions included, plus ",
+                plus, is_cluster ? "; see docs/operate/clusters.md" : " (docs/operate/sentinel.md)"});
+    findings.push_back(std::move(finding));
+}
+
+/// A master stops if it misses a majority of the masters, which the only one never does.
+inline void examine_only_master(const NodeFacts& facts, std::size_t index, std::vector<Finding>& findings) {
+    const bool has_others = members_of(facts.cluster_nodes).size() > 1;
+    if (count_shards(facts.cluster_nodes) != 1 || !has_others || needs_replicas(facts)) return;
+    findings.push_back(
+        {Severity::warning, Finding::Code::failover, index, facts.endpoint, "the cluster has only one shard",
+         "if its master is cut off and replaced, it never stops granting locks, so no quarantine covers that",
+         "three shards; or min-replicas-to-write 1, with two replicas (docs/operate/clusters.md)"});
+}
+
+}}}  // namespace redlock::detail

@@ -1,0 +1,456 @@
+// SPDX-License-Identifier: Apache-2.0
+// Turns the facts about one node into findings.
+#pragma once
+
+#include <algorithm>
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "redlock/check.hpp"
+#include "redlock/detail/base/format.hpp"
+#include "redlock/detail/base/times.hpp"
+#include "redlock/detail/base/tls_faults.hpp"
+#include "redlock/detail/check/missing_rights.hpp"
+#include "redlock/detail/check/questions.hpp"
+#include "redlock/detail/check/remedies.hpp"
+#include "redlock/detail/nodes/clock_watch.hpp"
+#include "redlock/detail/nodes/eligibility.hpp"
+#include "redlock/detail/nodes/patience.hpp"
+#include "redlock/detail/nodes/transport.hpp"
+#include "redlock/detail/protocol/cluster_nodes.hpp"
+#include "redlock/detail/protocol/info.hpp"
+#include "redlock/options.hpp"
+#include "redlock/result.hpp"
+
+namespace redlock { inline namespace v0_3 { namespace detail {
+
+/// Returns true if a clock offset is large enough to report.
+[[nodiscard]] inline bool is_clock_wrong(std::chrono::microseconds offset,
+                                         std::chrono::microseconds latency) {
+    constexpr std::chrono::microseconds limit = std::chrono::seconds{1};
+    return offset > limit + latency || offset < -limit - latency;
+}
+
+/// Appends the findings for one node.
+class NodeExamination {
+   public:
+    using Code = Finding::Code;
+
+    NodeExamination(const std::vector<NodeFacts>& all, std::size_t index,
+                    const std::vector<RightProbe>& probes, const Options& options,
+                    std::vector<Finding>& findings)
+        : all_{all},
+          facts_{all[index]},
+          index_{index},
+          probes_{probes},
+          options_{options},
+          findings_{findings} {}
+
+    /// `true_offset` is the nodes' median clock offset. `is_quorum_lost` means that too few nodes can vote.
+    void run(std::chrono::microseconds true_offset, bool is_quorum_lost) {
+        if (!facts_.has_answered) return examine_absence();
+        examine_quarantine(is_quorum_lost);
+        examine_server();
+        examine_memory();
+        examine_persistence();
+        examine_replication();
+        examine_rights();
+        examine_scripts();
+        examine_lists_key();
+        examine_latency();
+        examine_clock(true_offset);
+    }
+
+   private:
+    void found(Severity severity, Code code, std::string what, std::string_view why, std::string remedy) {
+        findings_.push_back(
+            {severity, code, index_, facts_.endpoint, std::move(what), std::string{why}, std::move(remedy)});
+    }
+
+    // ---- no answer ---------------------------------------------------------------------------------
+
+    static constexpr std::string_view no_vote =
+        "it cannot vote; if a majority of the nodes cannot, no lock can be acquired";
+    static constexpr std::string_view no_descriptors = "Too many open files";  // EMFILE
+
+    void examine_absence() {
+        const std::string_view fault = facts_.fault;
+        if (fault.starts_with(not_a_master.text) || fault.starts_with("READONLY")) return found_replica();
+        if (fault.starts_with(a_sentinel.text)) return found_sentinel();
+        if (facts_.same_server_as && fault == same_server.text) return found_same_server();
+        if (is_cluster_error(fault)) return found_cluster_error(fault);
+        if (fault.starts_with(no_release) || fault.starts_with(no_scripts)) return found_no_scripts();
+        if (facts_.cause == Cause::tls) return found_unusable(Code::tls_failed, tls_remedy(fault));
+        if (facts_.cause == Cause::credentials) {
+            return found_unusable(Code::login_refused,
+                                  "check Options::credentials: it is called with the node for each login, "
+                                  "and must return within connect_timeout");
+        }
+        if (fault.starts_with(a_stranger.text))
+            return found(Severity::error, Code::not_a_master, facts_.fault, no_vote,
+                         std::string{address_remedy(fault)});
+        if (facts_.vote == Vote::refused) return found_unusable(Code::login_refused, refusal_remedy());
+        if (fault.find(tls_fault::silent_end) != std::string_view::npos)
+            return found_unusable(Code::unreachable, silent_end_remedy);
+        if (facts_.cause == Cause::seeds) {
+            return found_unusable(
+                facts_.vote == Vote::timeout ? Code::no_answer : Code::unreachable,
+                facts_.is_cluster()
+                    ? "start the cluster, or correct its hosts and ports in the URI, or the firewall"
+                    : "start the sentinels, or correct their hosts and ports in the URI, or the firewall");
+        }
+        if (fault.starts_with(backlog_full)) {
+            return found_unusable(Code::no_answer, "raise Options::backlog, or make fewer concurrent calls");
+        }
+        if (fault.starts_with(no_descriptors)) {
+            return found_unusable(
+                Code::unreachable,
+                "raise the limit of this process (ulimit -n), or look for leaked descriptors");
+        }
+        if (fault.find(named_by_seed) != std::string_view::npos ||
+            fault.find(named_by_sentinel) != std::string_view::npos) {
+            return found(Severity::error, facts_.vote == Vote::timeout ? Code::no_answer : Code::unreachable,
+                         facts_.fault, no_vote,
+                         joined({"if the master is down or hangs, wait for the failover; otherwise ",
+                                 address_remedy(fault)}));
+        }
+        if (facts_.vote == Vote::timeout) {
+            return found_unusable(Code::no_answer,
+                                  "check whether the server hangs or runs slow commands (SLOWLOG GET), or "
+                                  "the network drops packets; then raise connect_timeout and node_timeout");
+        }
+        if (facts_.is_cluster()) {
+            return found_unusable(Code::unreachable, "wait for the failover, or start the master");
+        }
+        if (facts_.endpoint.starts_with("unix:")) {
+            return found_unusable(
+                Code::unreachable,
+                "start the server, or correct the URI or the server's unixsocket and unixsocketperm");
+        }
+        found_unusable(
+            Code::unreachable,
+            "start the server, or correct the URI, the server's bind and protected-mode, or the firewall");
+    }
+
+    [[nodiscard]] std::string_view refusal_remedy() const {
+        const bool is_from_seeds = facts_.cause == Cause::seeds;
+        return facts_.is_cluster() ? cluster_remedy(facts_.fault, is_from_seeds)
+                                   : login_remedy(facts_.fault, is_from_seeds);
+    }
+
+    void found_unusable(Code code, std::string_view remedy) {
+        found(Severity::error, code, facts_.fault, no_vote, std::string{remedy});
+    }
+
+    void found_replica() {
+        const bool has_details = facts_.fault.starts_with(not_a_master.text);  // the fault names its master
+        found(Severity::error, Code::not_a_master,
+              has_details ? facts_.fault : std::string{not_a_master.text}, no_vote,
+              "put its master in the URI, or use redis+sentinel:// if sentinels manage it; promote it only "
+              "after it has been a replica for the longest ttl");
+    }
+    void found_sentinel() {
+        found(Severity::error, Code::not_a_master, std::string{a_sentinel.text}, no_vote,
+              "use redis+sentinel:// with all sentinels and the master's name, or the host and port of a "
+              "server");
+    }
+    void found_no_scripts() {
+        const bool is_denied = denial_of(facts_.fault) != Denial::unknown_command;
+        found(Severity::error, is_denied ? Code::missing_rights : Code::login_refused, facts_.fault, no_vote,
+              is_denied ? "ACL SETUSER <user> +eval +evalsha"
+                        : "do not rename or disable EVAL and EVALSHA; is it a Redis server?");
+    }
+    void found_same_server() {
+        found(Severity::error, Code::same_server,
+              joined({"it is the same server as ", all_[*facts_.same_server_as].endpoint}),
+              "one server has one vote, and if it is down, two nodes are down",
+              facts_.is_cluster() ? "give each URI the hosts of a different cluster"
+                                  : "point each URI at a different server");
+    }
+    void found_cluster() {
+        found(Severity::error, Code::cluster_mode, "it is a node of a Redis Cluster",
+              "a cluster keeps each key on only some of its servers, and fails over to replicas that may not "
+              "have it",
+              "use redis+cluster://HOSTS/TAG, with another cluster for each node (docs/operate/clusters.md); "
+              "or cluster-enabled no");
+    }
+    void found_cluster_error(std::string_view error) {
+        if (!facts_.is_cluster()) return found_cluster();
+        if (!error.starts_with("CLUSTERDOWN")) return found_slot_moving(std::string{error});
+        found(Severity::error, Code::cluster_down, std::string{error}, no_vote,
+              "see redis-cli --cluster check; with cluster-require-full-coverage no, a failed shard stops "
+              "only its own slots");
+    }
+    void found_slot_moving(std::string what) {
+        found(Severity::error, Code::slot_moving, std::move(what),
+              "it grants no locks until the move has ended, and the quarantine after it",
+              "move slots in only one cluster at a time; redis-cli --cluster fix ends a move that is stuck");
+    }
+
+    // ---- what INFO says ----------------------------------------------------------------------------
+
+    [[nodiscard]] bool is_in_cluster() const { return mode_of(facts_.server) == "cluster"; }
+
+    /// Returns true if the slot is moving, which explains why the node refuses writes.
+    [[nodiscard]] bool examine_slot() {
+        const Placement& placement = facts_.placement;
+        if (!facts_.seed_faults.empty()) {
+            found(Severity::warning, Code::seed_unusable, facts_.seed_faults,
+                  "without a usable seed, no client can connect to this cluster",
+                  "list only running members of this cluster in the URI");
+        }
+        if (!placement.detour.empty()) {
+            found(Severity::note, Code::address_unusable,
+                  joined({"it was reached at ", placement.master, " only after: ", placement.detour}),
+                  "connects take longer, and the next master may have no such second address",
+                  std::string{address_remedy(placement.detour)});
+        }
+        const auto master = placement.slot ? master_of(*placement.slot, facts_.cluster_nodes) : std::nullopt;
+        if (!master || !master->is_migrating(*placement.slot)) return false;
+        found_slot_moving(joined({"slot ", *placement.slot, " is moving away from ", placement.master}));
+        return true;
+    }
+
+    void examine_server() {
+        const bool is_misnamed = is_in_cluster() && !facts_.is_cluster();
+        if (is_misnamed) found_cluster();
+        if (mode_of(facts_.server) == "sentinel") found_sentinel();
+        const std::string version{info_field(facts_.server, "redis_version")};
+        const std::uint64_t number = version_number(version);
+        if (number != 0 && number < 5'00) {
+            found(Severity::error, Code::too_old, joined({"it is Redis ", version}),
+                  "the library needs Redis 5 or later; in older versions a script may not write after "
+                  "reading the time",
+                  "upgrade the server");
+        } else if (number != 0 && number < 6'02) {
+            found(Severity::note, Code::too_old, joined({"it is Redis ", version}),
+                  "it has no channel ACLs, and no longer gets security fixes", "upgrade the server");
+        }
+        if (!is_misnamed && !examine_slot()) examine_writes();
+    }
+
+    /// Returns a reason to refuse writes that is visible in INFO, or nothing.
+    [[nodiscard]] std::string_view refusal_in_info() const {
+        const std::string_view memory = facts_.memory;
+        const auto bytes = [memory](std::string_view field) {
+            std::uint64_t number = 0;
+            return read_number(info_field(memory, field), number) ? number : 0;
+        };
+        if (info_field(memory, "maxmemory_policy") == "noeviction" && bytes("maxmemory") > 0 &&
+            bytes("used_memory") > bytes("maxmemory") + bytes("mem_not_counted_for_evict")) {
+            return "it uses more memory than maxmemory";
+        }
+        const bool lacks_replicas = info_field(facts_.replication, "min_slaves_good_slaves") == "0";
+        return lacks_replicas ? "it has fewer replicas than min-replicas-to-write" : "";
+    }
+
+    void examine_writes() {
+        const std::string_view refusal = facts_.is_write_unknown ? refusal_in_info() : facts_.write_refusal;
+        constexpr std::string_view why = "it grants no locks while it refuses writes";
+        if (facts_.is_write_unknown) {
+            found(
+                Severity::note, Code::writes_unknown,
+                "cannot tell whether it accepts writes: the user may not write to the key that check() tries",
+                why, "check(name), with the name of a resource");
+        }
+        if (refusal.empty()) return;
+        if (refusal.starts_with("READONLY")) return found_replica();  // reached if INFO is denied
+        if (is_cluster_error(refusal)) return found_cluster_error(refusal);
+        found(Severity::error, Code::writes_refused, std::string{refusal}, why,
+              "fix the cause that it reports; see also the server's log");
+    }
+
+    [[nodiscard]] static bool is_cluster_error(std::string_view error) noexcept {
+        return error.starts_with("MOVED") || error.starts_with("ASK") || error.starts_with("CLUSTERDOWN");
+    }
+
+    /// Maps "7.0.15" to 700 and "6.2.1" to 602. Returns 0 if it cannot parse the version.
+    [[nodiscard]] static std::uint64_t version_number(std::string_view version) {
+        const std::size_t dot = version.find('.');
+        if (dot == std::string_view::npos) return 0;
+        std::uint64_t major = 0;
+        std::uint64_t minor = 0;
+        const std::string_view rest = version.substr(dot + 1);
+        const bool is_number = read_number(version.substr(0, dot), major) && major < 1000 &&
+                               read_number(rest.substr(0, rest.find('.')), minor);
+        return is_number ? major * 100 + std::min<std::uint64_t>(minor, 99) : 0;
+    }
+
+    void examine_memory() {
+        const std::string_view info = facts_.memory;
+        const std::string_view policy = info_field(info, "maxmemory_policy");
+        std::uint64_t most = 0;
+        std::uint64_t used = 0;
+        const bool has_limit = read_number(info_field(info, "maxmemory"), most);
+        if (has_limit ? most == 0 : denial_of(info) != Denial::none) return;
+        const std::string limit{has_limit ? info_field(info, "maxmemory_human") : "hidden"};
+        if (!has_limit && policy.empty()) {
+            return found(
+                Severity::warning, Code::eviction_unknown, "INFO has neither maxmemory nor maxmemory_policy",
+                "managed services evict keys by default, and may then grant a held lock to a second client",
+                "make sure in the service's console that the eviction policy is noeviction "
+                "(docs/operate/managed.md)");
+        }
+        if (!policy.empty() && policy != "noeviction") {
+            return found(
+                Severity::error, Code::evicts,
+                joined({"maxmemory is ", limit, ", maxmemory-policy ", policy}),
+                "when its memory is full it evicts keys, and may grant a held lock to a second client",
+                "maxmemory-policy noeviction");
+        }
+        const bool is_known = read_number(info_field(info, "used_memory"), used);
+        if (has_limit && is_known && used >= most / 10 * 9) {
+            found(Severity::warning, Code::memory_nearly_full,
+                  joined({"it uses ", info_field(info, "used_memory_human"), " of ", limit}),
+                  "when its memory is full it refuses locks (OOM)",
+                  "raise maxmemory, or lower fence_ttl, the time that a counter is kept after its last use");
+        }
+    }
+
+    [[nodiscard]] bool has_quarantine() const noexcept { return quarantine_of(options_).count() > 0; }
+
+    void examine_persistence() {
+        if (has_quarantine()) return;
+        constexpr std::string_view why =
+            "after a restart it may forget a held lock and grant it to a second client";
+        const std::string remedy =
+            "appendonly yes and appendfsync always; or Options::restart_quarantine, at least the longest ttl";
+        const std::string_view aof = info_field(facts_.persistence, "aof_enabled");
+        const std::string_view fsync = config_value(facts_.fsync);
+        if (aof == "0") return found(Severity::warning, Code::not_durable, "appendonly is no", why, remedy);
+        if (!fsync.empty() && fsync != "always") {
+            return found(Severity::warning, Code::not_durable, joined({"appendfsync is ", fsync}), why,
+                         remedy);
+        }
+        if (aof.empty() || fsync.empty()) {
+            found(Severity::note, Code::durability_unknown,
+                  aof.empty() ? "INFO does not say whether it has an append-only file"
+                              : "CONFIG GET appendfsync is not permitted",
+                  why, joined({"make sure that it has ", remedy}));
+        }
+    }
+
+    void examine_replication() {
+        // Without sentinels a new client may miss that the name leads to a promoted replica.
+        std::uint64_t replicas = 0;
+        if (!(facts_.has_seeds() && has_quarantine()) && !is_in_cluster() &&
+            read_number(info_field(facts_.replication, "connected_slaves"), replicas) && replicas > 0) {
+            found(Severity::warning, Code::replicated,
+                  joined({"it has ", replicas, replicas == 1 ? " replica" : " replicas"}),
+                  "a promoted replica may lack the newest locks and grant them to other clients",
+                  "no automatic failover; or redis+sentinel:// and Options::restart_quarantine "
+                  "(docs/operate/sentinel.md)");
+        }
+    }
+
+    void examine_quarantine(bool is_quorum_lost) {
+        if (!facts_.quarantine) return;
+        const bool is_lasting = facts_.quarantine->left.count() <= 0;
+        const Severity severity = is_lasting || is_quorum_lost ? Severity::error : Severity::note;
+        found(severity, Code::quarantined, facts_.quarantine->text(),
+              is_quorum_lost
+                  ? "it cannot grant locks meanwhile, and too few nodes are left: no lock can be acquired"
+                  : "it cannot grant locks meanwhile",
+              !is_lasting ? "wait until it is over"
+              : facts_.info == Denial::none
+                  ? "another service (docs/operate/managed.md); with restart_quarantine = 0 it would vote, "
+                    "and might grant a forgotten lock to a second client"
+                  : "permit INFO, which is retried every few seconds; without restart_quarantine it "
+                    "would vote, and might grant a forgotten lock to a second client");
+    }
+
+    // ---- rights ------------------------------------------------------------------------------------
+
+    void examine_rights() {
+        MissingRights rights;
+        for (std::size_t i = 0; i < facts_.rights.size(); ++i) {
+            const RightProbe& probe = probes_[i];
+            rights.lacks(probe.right, facts_.rights[i], probe.severity, probe.loss);
+            if (probe.right.starts_with('z'))
+                rights.lacks(probe.right, facts_.rights[i], Severity::note, no_second_reader);
+        }
+        rights.lacks("time", facts_.time, options_.fencing ? Severity::error : Severity::warning,
+                     options_.fencing ? "it cannot grant locks, because fencing tokens need TIME"
+                                      : "jumps of its clock go unnoticed");
+        rights.lacks("info", facts_.info, has_quarantine() ? Severity::error : Severity::warning,
+                     has_quarantine()
+                         ? "restarts go unnoticed, so it may not grant locks"
+                         : "two URIs that lead to one server have two votes, and a replica is noticed late");
+        for (const std::string& key : facts_.no_keys)
+            rights.lacks_key(key, Severity::error, "it cannot lock this resource");
+        if (!facts_.no_readers_key.empty())
+            rights.lacks_key(facts_.no_readers_key, Severity::note,
+                             "it cannot grant shared locks on this resource");
+        if (rights.empty()) return;
+        found(rights.worst(), Code::missing_rights, rights.what(), rights.why(), rights.remedy());
+    }
+
+    void examine_scripts() {
+        if (facts_.has_time_in_scripts) return;
+        found(options_.fencing ? Severity::error : Severity::note, Code::missing_rights,
+              "its scripts may not call TIME", "fencing tokens and readers need the node's time",
+              "Options::fencing = false, and no readers; or another service (docs/operate/managed.md)");
+    }
+
+    /// Locks work without this key, and users from before it existed lack the right to it.
+    void examine_lists_key() {
+        if (facts_.lists_refusal.empty()) return;
+        const bool is_denied = denial_of(facts_.lists_refusal) == Denial::key;
+        found(Severity::note, Code::lists_unknown,
+              joined({is_denied ? "the user has no rights to the key " : "other data is in the key ",
+                      in_quotes(facts_.lists_key)}),
+              "clients with another list of nodes go unnoticed",
+              is_denied ? joined({"ACL SETUSER <user> ~", acl_pattern_of(facts_.lists_key)})
+                        : "another Options::meta_prefix, in all clients");
+    }
+
+    // ---- time --------------------------------------------------------------------------------------
+
+    void examine_latency() {
+        const std::chrono::nanoseconds limit = Patience{}.round_time(facts_.round_trip, options_);
+        if (facts_.latency <= limit / 2) return;
+        const bool is_late = facts_.latency >= limit;
+        found(is_late ? Severity::error : Severity::warning, Code::slow,
+              joined({"it answered after ", facts_.latency.count() / 1000, " ms; node_timeout is ",
+                      options_.node_timeout.count(), " ms"}),
+              is_late ? "an answer that comes after node_timeout does not count"
+                      : "under more load its answer may come after node_timeout, and then it does not count",
+              "raise Options::node_timeout, or use a node that is nearer or less loaded");
+    }
+
+    void examine_clock(std::chrono::microseconds true_offset) {
+        if (facts_.clock_offset && is_clock_wrong(*facts_.clock_offset - true_offset, facts_.latency)) {
+            found(Severity::warning, Code::clock_offset,
+                  joined({"its wall clock is ", signed_time(*facts_.clock_offset - true_offset),
+                          all_.size() > 1 ? " from that of most nodes" : " from ours"}),
+                  "if the clock is stepped to correct it, the node's locks expire early or late",
+                  "synchronise the clock (NTP), and slew it rather than step it while locks are held");
+        }
+        if (!facts_.jump) return;
+        const auto age = std::chrono::duration_cast<std::chrono::seconds>(facts_.jump_age);
+        constexpr std::chrono::hours old{1};
+        found(age < old ? Severity::warning : Severity::note, Code::clock_jumped,
+              joined({describe_jump(*facts_.jump, facts_.jump_is_of_another_server), ", noticed ",
+                      age.count(), " s ago"}),
+              "ttls are counted on that clock: its locks may have expired early, and it does not count "
+              "toward the next extension of each lease",
+              facts_.jump_is_of_another_server
+                  ? "synchronise the clocks of the servers (NTP), so that a failover does not change the time"
+                  : "slew the clock rather than step it while locks are held");
+    }
+
+    const std::vector<NodeFacts>& all_;
+    const NodeFacts& facts_;
+    std::size_t index_;
+    const std::vector<RightProbe>& probes_;
+    const Options& options_;
+    std::vector<Finding>& findings_;
+};
+
+}}}  // namespace redlock::detail

@@ -1,0 +1,109 @@
+// SPDX-License-Identifier: Apache-2.0
+// Builds the result of Redlock::inspect() from the nodes' ballots.
+#pragma once
+
+#include <algorithm>
+#include <charconv>
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "redlock/detail/base/format.hpp"
+#include "redlock/detail/lock/round_factory.hpp"
+#include "redlock/detail/nodes/round.hpp"
+#include "redlock/detail/protocol/quorum.hpp"
+#include "redlock/inspect.hpp"
+#include "redlock/options.hpp"
+#include "redlock/result.hpp"
+#include "redlock/task.hpp"
+#include "redlock/token.hpp"
+
+namespace redlock { inline namespace v0_3 { namespace detail {
+
+/// If the node has no key, its vote is the one that an attempt would get, as far as we can tell.
+[[nodiscard]] inline Inspection::Node inspected_node(NodeReport report, const Ballot& ballot,
+                                                     const Options& options) {
+    Inspection::Node node{std::move(report), {}, {}, {}, 0, 0};
+    if (ballot.values.size() != 2) return node;
+    if (ballot.vote == Vote::granted) node.holder = std::exchange(node.report.detail, {});
+    if (constexpr std::string_view readers = "readers "; node.holder.starts_with(readers)) {
+        std::uint32_t count = 0;
+        std::from_chars(node.holder.data() + readers.size(), node.holder.data() + node.holder.size(), count);
+        node.readers = count;
+        node.holder.resize(readers.size() - 1);
+    } else if (const std::size_t end = node.holder.find(' '); end != std::string::npos) {
+        node.owner = printable(std::string_view{node.holder}.substr(end + 1));
+        if (node.owner == owner_in_token(options.owner)) node.owner = options.owner;
+        node.holder.resize(end);
+    }
+    if (!node.holder.empty()) node.ttl = std::chrono::milliseconds{ballot.values[0]};
+    const std::int64_t counter = ballot.values[1];
+    node.fence = static_cast<std::uint64_t>(std::max<std::int64_t>(0, counter));
+    if (ballot.vote != Vote::granted || (counter >= 0 && node.fence < fencing_token_max)) return node;
+    node.report.detail = "its fencing counter is not a number, or has reached the limit of 2^53";
+    if (node.holder.empty() && options.fencing) node.report.vote = Vote::refused;
+    return node;
+}
+
+/// Returns the ttls on the nodes that have `holder`'s key, or that have no key if `holder` is empty.
+[[nodiscard]] inline std::vector<std::chrono::milliseconds> ttls_of(
+    const std::vector<Inspection::Node>& nodes, const std::string& holder) {
+    std::vector<std::chrono::milliseconds> ttls;
+    for (const Inspection::Node& node : nodes) {
+        if (node.report.vote != Vote::granted || node.holder != holder) continue;
+        ttls.push_back(node.ttl.count() < 0 ? forever : node.ttl);
+    }
+    return ttls;
+}
+
+/// Sets the state if a quorum agrees on one token, or on there being no key.
+inline void conclude(Inspection& inspection) {
+    const std::size_t quorum = quorum_of(inspection.nodes.size());
+    for (const Inspection::Node& candidate : inspection.nodes) {
+        if (candidate.report.vote != Vote::granted) continue;
+        std::vector<std::chrono::milliseconds> ttls = ttls_of(inspection.nodes, candidate.holder);
+        if (ttls.size() < quorum) continue;
+        std::sort(ttls.begin(), ttls.end(), std::greater<>{});
+        inspection.holder = candidate.holder;
+        inspection.owner = candidate.owner;
+        const bool is_free = inspection.holder.empty();
+        inspection.state = is_free ? Inspection::State::available : Inspection::State::held;
+        inspection.remaining = ttls[quorum - 1];
+        std::vector<std::size_t> readers;
+        for (const Inspection::Node& node : inspection.nodes) readers.push_back(node.readers);
+        std::sort(readers.begin(), readers.end(), std::greater<>{});
+        inspection.readers = readers[quorum - 1];
+        return;
+    }
+}
+
+[[nodiscard]] inline Inspection inspection_of(std::vector<NodeReport> reports, const Ballots& ballots,
+                                              const Options& options) {
+    Inspection inspection;
+    for (std::size_t i = 0; i < reports.size(); ++i) {
+        inspection.nodes.push_back(inspected_node(std::move(reports[i]), ballots[i], options));
+    }
+    conclude(inspection);
+    return inspection;
+}
+
+/// Asks all nodes about a resource, and waits for every answer.
+template <class Engine>
+Task<Inspection> gather_inspection(Engine& engine, const RoundFactory<Engine>& rounds, std::string resource) {
+    const auto connect_by = engine.now() + engine.options().connect_timeout;
+    auto round = rounds.peek(resource);
+    round->if_unconnected = IfUnconnected::defer;
+    if (co_await engine.verdict_of(round, nullptr) == Verdict::deferred) {
+        co_await engine.connections_until(connect_by, nullptr);
+        round = rounds.peek(resource);
+        co_await engine.verdict_of(round, nullptr);
+    }
+    co_return inspection_of(engine.nodes().reports(round->ballots), round->ballots, engine.options());
+}
+
+}}}  // namespace redlock::detail

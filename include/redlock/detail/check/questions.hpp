@@ -1,0 +1,193 @@
+// SPDX-License-Identifier: Apache-2.0
+// The harmless questions that check() asks about a server and our rights, and the facts that it collects.
+#pragma once
+
+#include <array>
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "redlock/check.hpp"
+#include "redlock/detail/base/fields.hpp"
+#include "redlock/detail/base/uri.hpp"
+#include "redlock/detail/nodes/eligibility.hpp"
+#include "redlock/detail/nodes/node_lists.hpp"
+#include "redlock/detail/nodes/transport.hpp"
+#include "redlock/detail/protocol/claim.hpp"
+#include "redlock/detail/protocol/every_script.hpp"
+#include "redlock/options.hpp"
+#include "redlock/result.hpp"
+#include "redlock/token.hpp"
+
+namespace redlock { inline namespace v0_3 { namespace detail {
+
+/// Indexes self_questions().
+struct SelfQuestion {
+    enum Index : std::size_t { server, memory, persistence, replication, fsync, count };
+};
+
+[[nodiscard]] inline std::vector<std::vector<std::string>> self_questions() {
+    return {{"INFO", "server"},
+            {"INFO", "memory"},
+            {"INFO", "persistence"},
+            {"INFO", "replication"},
+            {"CONFIG", "GET", "appendfsync"}};
+}
+
+/// A harmless request that fails with NOPERM only if the user lacks the right. It reads, names a key that
+/// does not exist, or has a syntax error that the server finds only after checking the rights.
+struct RightProbe {
+    std::string_view right;  ///< as ACL SETUSER names it, without the plus
+    Severity severity{};     ///< of the finding if the right is missing
+    std::vector<std::string> words;
+    std::string_view loss;  ///< the consequence if the right is missing
+};
+
+/// The consequence of lacking CLIENT ID or CLIENT KILL.
+inline constexpr std::string_view late_request =
+    "a request delayed on a lost connection may arrive after its release and leave a key until the ttl "
+    "expires";
+
+/// The consequence of lacking a command for sorted sets.
+inline constexpr std::string_view no_second_reader = "readers cannot share a resource";
+
+/// `unused` is a key that does not exist, and `channel` has no subscribers.
+[[nodiscard]] inline std::vector<RightProbe> right_probes(const std::string& unused,
+                                                          const std::string& channel,
+                                                          const Options& options) {
+    const std::string release_sha1{sha1_of(release_script)};
+    constexpr std::string_view no_lock = "it cannot grant locks";
+    constexpr std::string_view no_extension = "it cannot extend locks";
+    constexpr std::string_view polling = "waiters poll";
+    std::vector<RightProbe> probes{
+        {"set", Severity::error, {"SET", unused, "-", "NX", "XX", "PX", "1"}, no_lock},  // bad syntax
+        {"get", Severity::error, {"GET", unused}, "it cannot grant or release locks"},
+        {"del", Severity::error, {"DEL", unused}, "it cannot release locks before they expire"},
+        {"exists",
+         Severity::error,
+         {"EXISTS", unused},
+         options.fencing ? no_lock : "it cannot lock several resources at once"},
+        {"pttl", Severity::error, {"PTTL", unused}, no_extension},
+        {"pexpire", Severity::error, {"PEXPIRE", unused, "1"}, no_extension},
+        {"evalsha", Severity::warning, {"EVALSHA", release_sha1, "0", "-"}, "every script is sent as text"},
+        {"eval",
+         Severity::warning,
+         {"EVAL", "return 1", "0", "-"},
+         "scripts fail if the server has not cached them, for example after SCRIPT FLUSH"},
+        {"script|load",
+         Severity::warning,
+         {"SCRIPT", "LOAD", std::string{release_script.text}},
+         "the first use of each script on a connection sends its text"},
+        {"client|id", Severity::warning, {"CLIENT", "ID"}, late_request},
+        {"client|kill", Severity::warning, {"CLIENT", "KILL", "ID", "0"}, late_request},  // ids begin at 1
+    };
+    if (!options.client_name.empty()) {
+        probes.push_back({"client|setname",
+                          Severity::warning,
+                          {"CLIENT", "SETNAME", options.client_name},
+                          "CLIENT LIST does not show the client's name"});
+    }
+    // Sorted sets hold the waiters, and the readers from the second one on.
+    const Severity of_sets = options.notify ? Severity::warning : Severity::note;
+    const std::string_view no_sets = options.notify ? polling : no_second_reader;
+    probes.push_back({"zadd", of_sets, {"ZADD", unused, "XX", "0", "-"}, no_sets});
+    probes.push_back({"zrank", of_sets, {"ZRANK", unused, "-"}, no_sets});
+    probes.push_back({"zrange", of_sets, {"ZRANGE", unused, "0", "0"}, no_sets});
+    probes.push_back({"zrem", of_sets, {"ZREM", unused, "-"}, no_sets});
+    if (options.notify) {
+        probes.push_back({"publish", Severity::warning, {"PUBLISH", channel, ""}, polling});
+        // This connection must not subscribe, so a script asks instead; old servers cannot tell and pass.
+        // Redis 8 cannot check the command without a channel, so there PUBLISH shows whether the channel is
+        // at fault.
+        const char* may_subscribe =
+            "if redis.acl_check_cmd == nil then return 1 end "
+            "local is_told, may = pcall(redis.acl_check_cmd, 'SUBSCRIBE') "
+            "if redis.acl_check_cmd('SUBSCRIBE', ARGV[1]) then return 1 end "
+            "if not is_told then "
+            "local reply = redis.pcall('PUBLISH', ARGV[1], '') "
+            "may = type(reply) == 'table' and string.find(reply.err or '', 'access.*channel') "
+            "end "
+            "if may then return redis.error_reply('NOPERM subscribe to this channel') end "
+            "return redis.error_reply('NOPERM run the subscribe command')";
+        probes.push_back({"subscribe", Severity::warning, {"EVAL", may_subscribe, "0", channel}, polling});
+    }
+    return probes;
+}
+
+/// Probes the rights to a key that may exist: a read, and a write with a syntax error.
+[[nodiscard]] inline std::array<std::vector<std::string>, 2> key_probes(const std::string& key) {
+    return {{{"EXISTS", key}, {"SET", key, "-", "NX", "XX", "PX", "1"}}};
+}
+
+/// Returns the value in the reply to CONFIG GET, such as "appendfsync\nalways\n", or an empty string.
+[[nodiscard]] inline std::string_view config_value(std::string_view reply) noexcept {
+    take_field(reply, '\n');
+    return take_field(reply, '\n');
+}
+
+/// What an error message denies to the user.
+enum class Denial : std::uint8_t { none, command, key, channel, unknown_command };
+
+[[nodiscard]] inline Denial denial_of(std::string_view error) noexcept {
+    const auto says = [error](std::string_view words) { return error.find(words) != std::string_view::npos; };
+    if (says("unknown command") || says("nknown subcommand")) return Denial::unknown_command;
+    if (!error.starts_with("NOPERM")) return Denial::none;
+    if (says("run the ")) return Denial::command;
+    if (says("channel")) return Denial::channel;
+    return says("key") ? Denial::key : Denial::command;
+}
+
+/// Everything that a survey found out about one node.
+struct NodeFacts {
+    std::string endpoint;
+    bool has_answered = false;
+
+    // Set if the node did not answer.
+    Vote vote = Vote::pending;
+    std::string fault;
+    Cause cause = Cause::other;
+    std::optional<std::size_t> same_server_as{};
+
+    // Set if the node answered.
+    std::string server{};  ///< this and the next three: sections of INFO
+    std::string memory{};
+    std::string persistence{};
+    std::string replication{};
+    std::string fsync{};  ///< the reply to CONFIG GET appendfsync; empty after an error
+    Denial info = Denial::none;
+    Denial time = Denial::none;
+    std::vector<Denial> rights{};        ///< one per RightProbe
+    std::vector<std::string> no_keys{};  ///< the resource's keys that the user may not access
+    std::string no_readers_key{};        ///< its set of readers, if the user may not access that
+    std::string write_refusal{};         ///< why the node refuses writes; empty if it accepts them
+    bool is_write_unknown = false;       ///< true if the user may not write to the probed key
+    std::chrono::microseconds latency{0};
+    std::chrono::nanoseconds round_trip{0};  ///< its best recent one
+    std::optional<std::chrono::microseconds> clock_offset{};
+    std::optional<std::chrono::microseconds> jump{};
+    std::chrono::nanoseconds jump_age{0};
+    bool jump_is_of_another_server = false;
+    std::optional<Quarantine> quarantine{};  ///< set if the node may not vote on acquisitions
+    std::optional<CertificateDates> certificate{};
+    Placement placement{};
+    std::string cluster_nodes{};  ///< the reply to CLUSTER NODES, if the node is a cluster
+    /// That cluster's cluster-node-timeout, if the user may read it.
+    std::optional<std::chrono::milliseconds> cluster_timeout{};
+    std::optional<std::chrono::seconds> replica_lag{};  ///< likewise, its min-replicas-max-lag
+    bool has_time_in_scripts = true;
+    std::string seed_faults{};  ///< what is wrong with that cluster's seeds
+    std::vector<OtherList> other_lists{};
+    std::string lists_key{};
+    std::string lists_refusal{};  ///< set if the user may not use that key, or it has foreign data
+
+    /// These test the URI, so they also work if the node did not answer.
+    [[nodiscard]] bool is_cluster() const { return is_cluster_uri(endpoint); }
+    [[nodiscard]] bool has_seeds() const { return detail::has_seeds(endpoint); }
+};
+
+}}}  // namespace redlock::detail

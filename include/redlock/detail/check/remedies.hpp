@@ -1,0 +1,200 @@
+// SPDX-License-Identifier: Apache-2.0
+// Picks the remedy for a failed connection by matching the text of the fault.
+#pragma once
+
+#include <array>
+#include <cstddef>
+#include <string_view>
+
+#include "redlock/detail/base/tls_faults.hpp"
+#include "redlock/detail/nodes/transport.hpp"
+#include "redlock/detail/protocol/reply.hpp"
+#include "redlock/version.hpp"
+
+namespace redlock { inline namespace v0_3 { namespace detail {
+
+/// `text` applies if the fault contains `words`.
+struct Remedy {
+    std::string_view words;
+    std::string_view text;
+};
+template <std::size_t Count>
+[[nodiscard]] std::string_view remedy_for(std::string_view fault, const std::array<Remedy, Count>& remedies,
+                                          std::string_view otherwise) noexcept {
+    for (const Remedy& remedy : remedies) {
+        if (fault.find(remedy.words) != std::string_view::npos) return remedy.text;
+    }
+    return otherwise;
+}
+
+inline constexpr std::string_view silent_end_remedy =
+    "if it requires TLS: rediss:// in the URI (or rediss+sentinel://, rediss+cluster://), and Options::tls; "
+    "otherwise check that it is running, and read its log";
+
+/// Names the setting that gave a master the address in `fault`.
+[[nodiscard]] inline std::string_view address_remedy(std::string_view fault) noexcept {
+    constexpr std::array remedies{
+        Remedy{
+            address_origin::no_hostname,
+            "cluster-announce-hostname on the master, because cluster-preferred-endpoint-type is hostname"},
+        Remedy{
+            address_origin::ip,
+            "cluster-announce-ip and cluster-announce-port: an address at which clients reach the master; or "
+            "another cluster-preferred-endpoint-type"},
+        Remedy{address_origin::hostname,
+               "cluster-announce-hostname: a name that leads clients to the master; or another "
+               "cluster-preferred-endpoint-type"},
+        Remedy{address_origin::seed_host,
+               "let the seed's host lead to the master on its port (cluster-announce-port), as "
+               "cluster-preferred-endpoint-type unknown-endpoint needs; or another type"},
+    };
+    return remedy_for(
+        fault, remedies,
+        "sentinel monitor and replica-announce-ip: an address at which clients reach the master; "
+        "after its restart, give the sentinels 10 s");
+}
+
+/// For a master whose address comes from a sentinel, not from the URI.
+[[nodiscard]] inline std::string_view tls_remedy_of_master(std::string_view fault,
+                                                           std::string_view otherwise) noexcept {
+    constexpr std::array remedies{
+        Remedy{tls_fault::plain_server,
+               "the sentinels name a port without TLS: tls-replication yes for servers and sentinels, and "
+               "the master's tls-port in sentinel monitor"},
+        Remedy{tls_fault::other_name,
+               "a certificate for the address that the sentinels name, or for their host in the URI; or have "
+               "them name a host "
+               "(resolve-hostnames, announce-hostnames), or set TlsOptions::server_name"},
+    };
+    return remedy_for(fault, remedies, otherwise);
+}
+
+/// For a master whose address comes from its cluster.
+[[nodiscard]] inline std::string_view tls_remedy_of_member(std::string_view fault,
+                                                           std::string_view otherwise) noexcept {
+    constexpr std::array remedies{
+        Remedy{tls_fault::plain_server,
+               "the cluster names a port without TLS: tls-cluster yes on all its servers"},
+        Remedy{tls_fault::other_name,
+               "a certificate for the address that the cluster names, or for the seed's host in the URI; or "
+               "cluster-announce-hostname, or "
+               "TlsOptions::server_name"},
+    };
+    return remedy_for(fault, remedies, otherwise);
+}
+
+/// Matches the texts of tls_faults.hpp and option names. A fault may list one reason per sentinel, so the
+/// most certain matches come first.
+[[nodiscard]] inline std::string_view tls_remedy(std::string_view fault) noexcept {
+    constexpr std::array remedies{
+        Remedy{tls_fault::other_name,
+               "use the certificate's host name (subjectAltName) in the URI or in TlsOptions::server_name, "
+               "or issue a certificate for this host"},
+        Remedy{tls_fault::expired, "a new certificate for the server, or for its CA"},
+        Remedy{tls_fault::not_yet_valid,
+               "correct the wall clock of this machine; or a new certificate for the server"},
+        Remedy{tls_fault::wants_certificate,
+               "TlsOptions::cert_file and key_file; or tls-auth-clients no on the server"},
+        Remedy{tls_fault::refuses_certificate,
+               "TlsOptions::cert_file and key_file: a valid certificate signed by a CA in the server's "
+               "tls-ca-cert-file"},
+        Remedy{tls_fault::unknown_ca,
+               "TlsOptions::ca_file: the file of the CA that signed the server's certificate"},
+        Remedy{"TlsOptions::", "correct that option, or the file"},
+        Remedy{tls_fault::closed_in_handshake,
+               "the server may have too many clients, which it cannot report over TLS: see maxclients and "
+               "rejected_connections in INFO; otherwise check its log, and that the URI has its tls-port"},
+        Remedy{tls_fault::plain_server,
+               "redis:// in the URI (or redis+sentinel://, redis+cluster://) if the server has no TLS; "
+               "otherwise its tls-port"},
+        Remedy{tls_fault::plain_client,
+               "rediss:// in the URI (or rediss+sentinel://, rediss+cluster://), and Options::tls"},
+    };
+    const std::string_view remedy =
+        remedy_for(fault, remedies,
+                   "check the server's log, and that the URI has its tls-port; a server without TLS needs "
+                   "redis://; its certificate must be signed by a CA in TlsOptions::ca_file, and match the "
+                   "URI's host or TlsOptions::server_name");
+    if (fault.find(named_by_seed) != std::string_view::npos) return tls_remedy_of_member(fault, remedy);
+    const bool is_master = fault.find(named_by_sentinel) != std::string_view::npos;
+    return is_master ? tls_remedy_of_master(fault, remedy) : remedy;
+}
+
+/// `is_from_sentinels` is true if the sentinels refused the login, false if the server did.
+[[nodiscard]] inline std::string_view login_remedy(std::string_view fault, bool is_from_sentinels) noexcept {
+    constexpr std::string_view no_password =
+        "remove sentinel_password from the URI: the sentinels have no password";
+    constexpr std::array sentinel_remedies{
+        Remedy{"NOAUTH", "…?sentinel_password=… in the URI, and sentinel_user=… if they have users"},
+        Remedy{"WRONGPASS",
+               "correct sentinel_password and sentinel_user in the URI; remove both if the sentinels have no "
+               "password"},
+        Remedy{"ERR AUTH", no_password},
+        Remedy{"sent AUTH", no_password},
+        Remedy{"'auth'", "remove sentinel_user from the URI: these sentinels have no users"},
+        Remedy{"protected mode",
+               "set a password on the sentinels and sentinel_password in the URI, or protected-mode no "
+               "behind a firewall"},
+        Remedy{"max number of clients", "raise maxclients on the sentinels, or close connections"},
+        Remedy{
+            "NOPERM",
+            "ACL SETUSER <user> +auth +sentinel|get-master-addr-by-name +sentinel|master, on the sentinels"},
+    };
+    if (is_from_sentinels) {
+        return remedy_for(fault, sentinel_remedies,
+                          "correct the master's name, and the hosts and ports of the sentinels, in the URI");
+    }
+    constexpr std::array server_remedies{
+        Remedy{"NOAUTH", "the user and the password in the URI, or Options::credentials"},
+        Remedy{
+            "WRONGPASS",
+            "correct the user and the password in the URI, or what Options::credentials returns; or create "
+            "the user on this server: replicas do not get it, nor does a restart keep it without ACL SAVE"},
+        Remedy{"invalid password", "correct the password in the URI, or what Options::credentials returns"},
+        Remedy{"protected mode",
+               "set a password on the server and in the URI, or protected-mode no behind a firewall"},
+        Remedy{"'auth'", "leave the user out of the URI: the server has no users (before Redis 6)"},
+        Remedy{"AUTH", "leave the user or the password out of the URI if the server has none"},
+        Remedy{"DB index", "a database in the URI that exists (see the server's databases setting)"},
+        Remedy{"select", "ACL SETUSER <user> +select, or no database in the URI"},
+        Remedy{"SELECT", "no database in the URI: the server has none"},
+        Remedy{"max number of clients", "raise maxclients on the server, or close connections"},
+        Remedy{"LOADING", "wait until the server has loaded its data"},
+        Remedy{"BUSY", "find the long-running script; SCRIPT KILL ends it"},
+    };
+    return remedy_for(fault, server_remedies,
+                      "correct the host and the port in the URI: is it a Redis server? See also its log");
+}
+
+/// Like login_remedy(), for a cluster. Its seeds and its master share one login.
+[[nodiscard]] inline std::string_view cluster_remedy(std::string_view fault, bool is_from_seeds) noexcept {
+    constexpr std::array seed_remedies{
+        Remedy{"cluster support disabled", "redis:// in the URI: the server is not in a cluster"},
+        Remedy{no_cluster,
+               "redis:// or rediss:// in the URI: the service hides its cluster (docs/operate/managed.md)"},
+        Remedy{"not in the same cluster", "list only members of one cluster in the URI"},
+        Remedy{"no master of that slot",
+               "assign all slots (redis-cli --cluster check), or correct the hosts in the URI"},
+        Remedy{"NOPERM", "ACL SETUSER <user> +cluster|nodes, on all servers of the cluster"},
+    };
+    constexpr std::string_view mark_rights =
+        "ACL SETUSER <user> ~{<tag>}* +eval +info +time +get +set, on all servers of the cluster";
+    constexpr std::string_view not_as_seeds =
+        "a seed accepts this login, so give the master the same user and password; or its address "
+        "(cluster-announce-ip, cluster-announce-hostname) leads to another server";
+    constexpr std::array master_remedies{
+        Remedy{"'cluster", "ACL SETUSER <user> +cluster|nodes, on all servers of the cluster"},
+        Remedy{"NOPERM", mark_rights},
+        Remedy{"WRONGPASS", not_as_seeds},
+        Remedy{"AUTH", not_as_seeds},
+        Remedy{"ACL failure in script", mark_rights},
+        Remedy{no_time_in_scripts, "restart_quarantine = 0, or another service (docs/operate/managed.md)"},
+        Remedy{"The user executing the script", mark_rights},
+        Remedy{"FOREIGN", "rename that key, or set another Options::meta_prefix in all clients"},
+    };
+    const std::string_view otherwise = login_remedy(fault, false);
+    return is_from_seeds ? remedy_for(fault, seed_remedies, otherwise)
+                         : remedy_for(fault, master_remedies, otherwise);
+}
+
+}}}  // namespace redlock::detail

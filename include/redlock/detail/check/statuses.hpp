@@ -1,0 +1,75 @@
+// SPDX-License-Identifier: Apache-2.0
+// Builds the result of Redlock::nodes() from each node's reply to TIME and the engine's state.
+#pragma once
+
+#include <chrono>
+#include <cstddef>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "redlock/detail/nodes/round.hpp"
+#include "redlock/detail/nodes/transport.hpp"
+#include "redlock/node_status.hpp"
+#include "redlock/result.hpp"
+#include "redlock/task.hpp"
+
+namespace redlock { inline namespace v0_3 { namespace detail {
+
+[[nodiscard]] inline NodeStatus::Role role_from_fault(std::string_view fault) noexcept {
+    if (fault == not_a_master.text) return NodeStatus::Role::replica;
+    return fault == a_sentinel.text ? NodeStatus::Role::sentinel : NodeStatus::Role::unknown;
+}
+
+/// `ballot` is the node's answer to TIME. Only the driver may call this.
+template <class Engine>
+[[nodiscard]] NodeStatus status_of(Engine& engine, std::size_t i, const Ballot& ballot) {
+    using State = NodeStatus::State;
+    const auto& node = engine.nodes()[i];
+    const std::string fault{engine.transport().fault(i).text};
+    NodeStatus status;
+    status.endpoint = engine.transport().endpoint(i);
+    status.latency = ballot.latency;
+    status.unanswered = node.in_flight.others().count + node.in_flight.releases().count;
+    status.pending_releases = node.pending_releases.load().count;
+    status.last_fault = node.last_fault;
+    if (!node.is_up || node.is_duplicate) {
+        status.detail = ballot.text.empty() ? fault : ballot.text;
+        status.role = role_from_fault(status.detail);
+        return status;
+    }
+    status.role = NodeStatus::Role::master;
+    status.master = node.placement.master;
+    status.epoch = node.placement.epoch;
+    status.slot = node.placement.slot;
+    if (ballot.vote == Vote::timeout) {
+        status.state = State::silent;
+        status.detail = "it does not answer";
+        return status;
+    }
+    const auto quarantine = node.quarantine();
+    status.state = quarantine ? State::quarantined : State::up;
+    if (!quarantine) return status;
+    status.detail = quarantine->text();
+    status.quarantine = std::chrono::ceil<std::chrono::milliseconds>(quarantine->left);
+    return status;
+}
+
+/// Asks all nodes for their time, unless Options::ask_nodes forbids it, and returns their statuses.
+template <class Engine>
+Task<std::vector<NodeStatus>> gather_statuses(Engine& engine) {
+    const auto connect_by = engine.now() + engine.options().connect_timeout;
+    co_await engine.next_turn(nullptr);
+    if (engine.nodes().lacks_connections()) co_await engine.connections_until(connect_by, nullptr);
+    const auto started = engine.now();
+    auto round = engine.context().make_round(time_command(), started, started + engine.deadlines().limit({}));
+    round->patience.emplace();
+    round->waits_for_all = true;
+    if (engine.options().ask_nodes) co_await engine.verdict_of(round, nullptr);
+    std::vector<NodeStatus> statuses;
+    for (std::size_t i = 0; i < engine.size(); ++i)
+        statuses.push_back(status_of(engine, i, round->ballots[i]));
+    co_return statuses;
+}
+
+}}}  // namespace redlock::detail

@@ -1,0 +1,331 @@
+// SPDX-License-Identifier: Apache-2.0
+// Queries all nodes for check().
+#pragma once
+
+#include <algorithm>
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "redlock/check.hpp"
+#include "redlock/detail/base/time_point.hpp"
+#include "redlock/detail/check/questions.hpp"
+#include "redlock/detail/check/report.hpp"
+#include "redlock/detail/engine/engine.hpp"
+#include "redlock/detail/lock/round_factory.hpp"
+#include "redlock/detail/protocol/claim.hpp"
+#include "redlock/detail/protocol/command.hpp"
+#include "redlock/detail/protocol/meta_scripts.hpp"
+#include "redlock/options.hpp"
+#include "redlock/result.hpp"
+#include "redlock/task.hpp"
+#include "redlock/token.hpp"
+
+namespace redlock { inline namespace v0_3 { namespace detail {
+
+/// Runs one check(). Changes nothing on the nodes.
+class Survey {
+   public:
+    /// If `resource` is not empty, the rights to its keys are probed too.
+    Survey(Engine& engine, const Token& random, const std::string& resource)
+        : engine_{engine},
+          unused_key_{unused_key(random, resource, engine.transport().tag())},
+          probes_{right_probes(unused_key_, "redlock:" + random.str(), options())} {
+        if (resource.empty()) return;
+        keys_.push_back(resource);
+        if (options().fencing) keys_.push_back(fence_key(resource, options().fence_suffix));
+        if (options().notify) keys_.push_back(queue_key(resource, options().queue_suffix));
+        keys_.push_back(fence_key(resource, readers_suffix));
+    }
+
+    /// Sends TIME to make the connections, then sends the questions to the nodes that answered, in batches
+    /// that fit the backlog. Takes at most connect_timeout + node_timeout.
+    Task<CheckReport> run() {
+        const TimePoint began = engine_.now();
+        const TimePoint connect_by = began + options().connect_timeout;
+        const RoundPtr contact = engine_.context().make_round(time_command(), began, connect_by);
+        contact->waits_for_all = true;
+        co_await engine_.verdict_of(contact, nullptr);
+        contact_ = contact;
+        absent_since_.resize(engine_.size());
+        note_absent(contact);
+        asked_at_ = engine_.now();
+        wall_us_ = engine_.clock().wall_us();
+        until_ = connect_by + options().node_timeout;
+        const std::vector<Words> questions = all_questions();
+        // Nodes answer in order, so it is enough to wait for the last question of a batch.
+        const std::size_t batch = options().backlog / 4;  // leave room for other calls
+        time_ = ask(time_command());
+        for (const Words& words : questions) {
+            answers_.push_back(round_of(question_command(words)));
+            if (answers_.size() % batch == 0) {
+                // A hung node must not use up the time of the others.
+                const RoundPtr end_of_batch = answers_.back();
+                const TimePoint batch_until = engine_.now() + engine_.deadlines().round_time();
+                if ((until_ - batch_until).count() > 0) end_of_batch->deadline = batch_until;
+                co_await engine_.verdict_of(end_of_batch, nullptr);
+                note_absent(end_of_batch);
+            } else {
+                engine_.submit(answers_.back());
+            }
+        }
+        ask_each_its_own();
+        last_ = round_of(time_command());
+        co_await engine_.verdict_of(last_, nullptr);
+        note_absent(last_);
+        co_await engine_.verdict_of(late_connects(), nullptr);
+        co_return report_of(facts(), probes_, options(), wall_us_);
+    }
+
+   private:
+    using Words = std::vector<std::string>;
+
+    [[nodiscard]] const Options& options() const noexcept { return engine_.options(); }
+
+    /// Returns a key that does not exist, and that the ACL pattern for `resource` probably covers.
+    [[nodiscard]] static std::string unused_key(const Token& random, const std::string& resource,
+                                                std::string_view tag) {
+        if (!resource.empty()) return resource + ":" + random.str();
+        return joined({tag.empty() ? "" : "{", tag, tag.empty() ? "" : "}", "redlock-check:", random.str()});
+    }
+
+    /// Marks the nodes that did not answer `round`, so that they are not asked again.
+    void note_absent(const RoundPtr& round) {
+        for (std::size_t i = 0; i < engine_.size(); ++i) {
+            if (!absent_since_[i] && !has_answered(*round, i)) absent_since_[i] = round;
+        }
+    }
+
+    // ---- asking ------------------------------------------------------------------------------------
+
+    /// An error counts as an answer: the node may simply not permit TIME.
+    [[nodiscard]] bool has_answered(const Round& time, std::size_t node) const {
+        const Vote vote = time.ballots[node].vote;
+        if (vote == Vote::granted) return true;
+        return vote == Vote::refused && engine_.nodes()[node].is_up && !engine_.nodes()[node].is_duplicate;
+    }
+
+    [[nodiscard]] RoundPtr round_of(Command command) {
+        RoundPtr round = engine_.context().make_round(std::move(command), asked_at_, until_);
+        round->waits_for_all = true;
+        for (std::size_t i = 0; i < engine_.size(); ++i) {
+            if (absent_since_[i]) round->set_vote(i, Vote::unreachable);
+        }
+        return round;
+    }
+    /// Waits for the connects still in progress. They started slightly after the survey, so they time out
+    /// later, and only then is the reason known.
+    [[nodiscard]] RoundPtr late_connects() {
+        RoundPtr round = engine_.context().make_round(time_command(), asked_at_, until_);
+        round->waits_for_all = true;
+        for (std::size_t i = 0; i < engine_.size(); ++i) {
+            const bool is_late = absent_since_[i] == contact_ && engine_.transport().is_promising(i);
+            if (!is_late) round->set_vote(i, Vote::unreachable);
+        }
+        return round;
+    }
+    [[nodiscard]] RoundPtr ask(Command command) {
+        RoundPtr round = round_of(std::move(command));
+        engine_.submit(round);
+        return round;
+    }
+
+    /// Asks the questions that differ from node to node.
+    void ask_each_its_own() {
+        const auto ask_only = [this](std::size_t node, const Words& words) {
+            RoundPtr round = round_of(question_command(words));
+            for (std::size_t i = 0; i < engine_.size(); ++i) {
+                if (i != node && !absent_since_[i]) round->set_vote(i, Vote::unreachable);
+            }
+            engine_.submit(round);
+            return round;
+        };
+        const auto& lists = engine_.nodes().lists();
+        lists_.resize(engine_.size());
+        cluster_nodes_.resize(engine_.size());
+        cluster_timeouts_.resize(engine_.size());
+        replica_lags_.resize(engine_.size());
+        for (std::size_t i = 0; i < engine_.size(); ++i) {
+            if (!lists.key(i).empty())
+                lists_[i] = ask_only(i, {"EVAL", std::string{lists_text}, "1", lists.key(i), lists.digest()});
+            if (!engine_.nodes()[i].placement.slot) continue;
+            cluster_nodes_[i] = ask_only(i, {"CLUSTER", "NODES"});
+            cluster_timeouts_[i] = ask_only(i, {"CONFIG", "GET", "cluster-node-timeout"});
+            replica_lags_[i] = ask_only(i, {"CONFIG", "GET", "min-replicas-max-lag"});
+        }
+    }
+
+    /// Returns the questions about the server, then the right probes, two probes per key, and last TIME in a
+    /// script.
+    [[nodiscard]] std::vector<Words> all_questions() const {
+        std::vector<Words> all = self_questions();
+        for (const RightProbe& probe : probes_) all.push_back(probe.words);
+        for (const std::string& key : keys_) {
+            for (const Words& words : key_probes(key)) all.push_back(words);
+        }
+        all.push_back({"EVAL", "return redis.call('TIME')[1]", "1", unused_key_});
+        return all;
+    }
+    [[nodiscard]] const RoundPtr& answer_on_self(SelfQuestion::Index question) const {
+        return answers_[question];
+    }
+    [[nodiscard]] const RoundPtr& answer_on_right(std::size_t right) const {
+        return answers_[SelfQuestion::count + right];
+    }
+    [[nodiscard]] const RoundPtr& answer_on_key(std::size_t key, std::size_t which) const {
+        return answers_[SelfQuestion::count + probes_.size() + 2 * key + which];
+    }
+
+    // ---- answers -----------------------------------------------------------------------------------
+
+    /// Returns the node's reply or error message. Empty if it did not answer.
+    [[nodiscard]] static std::string reply_text(const RoundPtr& round, std::size_t node) {
+        const Ballot& ballot = round->ballots[node];
+        const bool has_replied = ballot.vote == Vote::granted || ballot.vote == Vote::refused;
+        return has_replied ? ballot.text : std::string{};
+    }
+    [[nodiscard]] static Denial denial(const RoundPtr& round, std::size_t node) {
+        const Ballot& ballot = round->ballots[node];
+        return ballot.vote == Vote::refused ? denial_of(ballot.text) : Denial::none;
+    }
+
+    /// SUBSCRIBE is probed through a script. If EVAL itself is denied, that says nothing about SUBSCRIBE.
+    [[nodiscard]] Denial denial_of_right(std::size_t right, std::size_t node) const {
+        const bool is_own = probes_[right].right != "subscribe" ||
+                            answer_on_right(right)->ballots[node].text.find("subscribe") != std::string::npos;
+        return is_own ? denial(answer_on_right(right), node) : Denial::none;
+    }
+
+    [[nodiscard]] std::vector<NodeFacts> facts() const {
+        std::vector<NodeFacts> all;
+        for (std::size_t i = 0; i < engine_.size(); ++i) {
+            all.push_back(absent_since_[i] ? facts_of_absent(i) : facts_of(i));
+        }
+        return all;
+    }
+
+    [[nodiscard]] NodeFacts facts_of_absent(std::size_t i) const {
+        const Ballot& ballot = absent_since_[i]->ballots[i];
+        NodeFacts facts{std::string{engine_.transport().endpoint(i)}, false, ballot.vote, ballot.text};
+        if (facts.vote == Vote::timeout && facts.fault.empty()) {
+            const auto waited = std::chrono::duration_cast<std::chrono::milliseconds>(
+                engine_.now() - (absent_since_[i] == contact_ ? contact_->started : asked_at_));
+            facts.fault = joined({"no answer within ", waited.count(), " ms"});
+        }
+        facts.same_server_as = engine_.nodes()[i].same_server_as;
+        add_cause(i, facts);
+        add_jump(i, facts);
+        return facts;
+    }
+
+    /// Replaces a bare timeout by the connection's own fault, if that is more specific.
+    void add_cause(std::size_t i, NodeFacts& facts) const {
+        const Fault fault = engine_.transport().fault(i);
+        if (engine_.nodes()[i].is_up || fault.cause == Cause::other) return;
+        facts.vote = fault.vote;
+        facts.fault = fault.text;
+        facts.cause = fault.cause;
+    }
+
+    [[nodiscard]] NodeFacts facts_of(std::size_t i) const {
+        NodeFacts facts{std::string{engine_.transport().endpoint(i)}, true, Vote::granted, {}};
+        facts.server = reply_text(answer_on_self(SelfQuestion::server), i);
+        facts.memory = reply_text(answer_on_self(SelfQuestion::memory), i);
+        facts.persistence = reply_text(answer_on_self(SelfQuestion::persistence), i);
+        facts.replication = reply_text(answer_on_self(SelfQuestion::replication), i);
+        const Ballot& fsync = answer_on_self(SelfQuestion::fsync)->ballots[i];
+        if (fsync.vote == Vote::granted) facts.fsync = fsync.text;
+        facts.info = denial(answer_on_self(SelfQuestion::server), i);
+        facts.time = denial(time_, i);
+        facts.has_time_in_scripts = !is_forbidden_in_scripts(reply_text(answers_.back(), i));
+        for (std::size_t k = 0; k < probes_.size(); ++k) facts.rights.push_back(denial_of_right(k, i));
+        for (std::size_t k = 0; k < keys_.size(); ++k) {
+            const bool is_denied = denial(answer_on_key(k, 0), i) == Denial::key ||
+                                   denial(answer_on_key(k, 1), i) == Denial::key;
+            if (is_denied && k + 1 < keys_.size()) facts.no_keys.push_back(keys_[k]);
+            if (is_denied && k + 1 == keys_.size()) facts.no_readers_key = keys_[k];
+        }
+        add_write_refusal(i, facts);
+        const Ballot& time = time_->ballots[i];
+        facts.latency = std::min({contact_->ballots[i].latency, time.latency, last_->ballots[i].latency});
+        facts.round_trip = engine_.nodes()[i].round_trip.best();
+        if (time.vote == Vote::granted && !time.values.empty()) {
+            const std::chrono::microseconds ahead{time.values.front() - wall_us_};
+            facts.clock_offset = ahead - time.latency / 2;
+        }
+        add_jump(i, facts);
+        facts.quarantine = engine_.nodes()[i].quarantine();
+        facts.certificate = engine_.nodes()[i].certificate;
+        facts.placement = engine_.nodes()[i].placement;
+        if (cluster_nodes_[i]) add_cluster(i, facts);
+        if (lists_[i]) add_other_lists(i, facts);
+        return facts;
+    }
+
+    void add_cluster(std::size_t i, NodeFacts& facts) const {
+        facts.cluster_nodes = reply_text(cluster_nodes_[i], i);
+        const auto number_in = [i](const RoundPtr& round) -> std::optional<std::int64_t> {
+            std::uint64_t number = 0;
+            if (!read_number(config_value(reply_text(round, i)), number) || number > INT32_MAX)
+                return std::nullopt;
+            return static_cast<std::int64_t>(number);
+        };
+        if (const auto ms = number_in(cluster_timeouts_[i])) facts.cluster_timeout.emplace(*ms);
+        if (const auto seconds = number_in(replica_lags_[i])) facts.replica_lag.emplace(*seconds);
+        facts.seed_faults = engine_.transport().seed_faults(i);
+    }
+
+    void add_other_lists(std::size_t i, NodeFacts& facts) const {
+        const auto& lists = engine_.nodes().lists();
+        const Ballot& ballot = lists_[i]->ballots[i];
+        if (ballot.vote == Vote::granted) facts.other_lists = lists.others_in(ballot.text);
+        facts.lists_key = lists.key(i);
+        const bool is_foreign = has_code(ballot.text, "FOREIGN") || has_code(ballot.text, "WRONGTYPE");
+        if (ballot.vote == Vote::refused && (is_foreign || denial(lists_[i], i) == Denial::key))
+            facts.lists_refusal = ballot.text;
+    }
+
+    /// The write probe has a deliberate syntax error. The server checks the key's permissions first and the
+    /// syntax last, so a syntax error means that it accepts writes.
+    void add_write_refusal(std::size_t i, NodeFacts& facts) const {
+        const bool is_key_denied = denial(answer_on_right(0), i) == Denial::key;
+        facts.is_write_unknown = is_key_denied && keys_.empty();
+        const Ballot& write =
+            (is_key_denied && !keys_.empty() ? answer_on_key(0, 1) : answer_on_right(0))->ballots[i];
+        if (write.vote != Vote::refused || write.text.empty() || write.text.starts_with("ERR") ||
+            denial_of(write.text) != Denial::none)
+            return;
+        facts.write_refusal = write.text;
+    }
+
+    void add_jump(std::size_t i, NodeFacts& facts) const {
+        const auto& jump = engine_.nodes()[i].clock_watch.last_jump();
+        if (!jump) return;
+        facts.jump = jump->by;
+        facts.jump_is_of_another_server = jump->is_of_another_server;
+        facts.jump_age = engine_.now() - jump->noticed;
+    }
+
+    Engine& engine_;
+    std::string unused_key_;
+    std::vector<RightProbe> probes_;
+    std::vector<std::string> keys_;  ///< the resource's keys
+    RoundPtr contact_;
+    std::vector<RoundPtr> absent_since_;  ///< per node: the first round that it did not answer
+    TimePoint asked_at_{};
+    TimePoint until_{};
+    std::int64_t wall_us_ = 0;  ///< the wall clock at asked_at_
+    RoundPtr time_;
+    std::vector<RoundPtr> answers_;           ///< one per entry of all_questions()
+    std::vector<RoundPtr> lists_;             ///< per node; null if it was not asked
+    std::vector<RoundPtr> cluster_nodes_;     ///< likewise
+    std::vector<RoundPtr> cluster_timeouts_;  ///< likewise
+    std::vector<RoundPtr> replica_lags_;      ///< likewise
+    RoundPtr last_;
+};
+
+}}}  // namespace redlock::detail

@@ -1,0 +1,167 @@
+// SPDX-License-Identifier: Apache-2.0
+// Checks the arguments of a call before anything is sent.
+#pragma once
+
+#include <algorithm>
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "redlock/detail/base/format.hpp"
+#include "redlock/detail/base/hash.hpp"
+#include "redlock/detail/base/ignore_exceptions.hpp"
+#include "redlock/detail/base/ref.hpp"
+#include "redlock/detail/protocol/claim.hpp"
+#include "redlock/detail/protocol/quorum.hpp"
+#include "redlock/events.hpp"
+#include "redlock/options.hpp"
+#include "redlock/resources.hpp"
+#include "redlock/result.hpp"
+#include "redlock/token.hpp"
+
+namespace redlock { inline namespace v0_3 { namespace detail {
+
+[[nodiscard]] inline Failure invalid(std::string what) {
+    return Failure{errc::invalid_argument, std::move(what)};
+}
+
+[[nodiscard]] inline Failure too_large(const char* what, std::size_t value, const char* unit,
+                                       std::size_t limit) {
+    return invalid(joined({what, value, unit, ", but the limit is ", limit}));
+}
+
+inline constexpr std::size_t most_name_bytes = std::size_t{1} << 20U;
+
+/// Checks the number of names, then each name. A script with too many keys would block its node for all
+/// clients.
+[[nodiscard]] inline std::optional<Failure> check_names(const std::vector<std::string>& names) {
+    constexpr std::size_t longest_name = std::size_t{64} << 10U;
+    constexpr std::size_t most_names = 1024;
+
+    if (names.empty()) return invalid("the list of resources is empty");
+    if (names.size() > most_names) {
+        return too_large("the list of resources has ", names.size(), " names", most_names);
+    }
+    std::size_t bytes = 0;
+    for (const std::string& name : names) {
+        if (name.empty()) return invalid("a resource has an empty name");
+        if (name.size() > longest_name) {
+            return too_large("a resource's name has ", name.size(), " bytes", longest_name);
+        }
+        bytes += name.size();
+    }
+    if (bytes > most_name_bytes) {
+        return too_large("the names of the resources have ", bytes, " bytes in total", most_name_bytes);
+    }
+    if (names.size() == 1) return std::nullopt;
+    std::vector<std::string_view> sorted{names.begin(), names.end()};
+    std::sort(sorted.begin(), sorted.end());
+    for (std::size_t i = 1; i < sorted.size(); ++i) {
+        if (sorted[i] == sorted[i - 1]) return invalid(joined({in_quotes(sorted[i]), " is listed twice"}));
+    }
+    return std::nullopt;
+}
+
+/// With clusters as nodes, every name needs their hash tag, or its key would belong to another master (R42).
+[[nodiscard]] inline std::optional<Failure> check_names(const std::vector<std::string>& names,
+                                                        std::string_view tag) {
+    if (auto bad = check_names(names)) return bad;
+    if (tag.empty()) return std::nullopt;
+    for (const std::string& name : names) {
+        if (hash_tag_of(name) == tag) continue;
+        if (!hash_tag_of(name).empty()) {
+            return invalid(joined({in_quotes(name), " has the hash tag ", in_quotes(hash_tag_of(name)),
+                                   ", but the URIs of the clusters end in ", in_quotes(tag)}));
+        }
+        return invalid(joined({in_quotes(name), " lacks the hash tag of the clusters: write ",
+                               in_quotes(joined({"{", tag, "}", name}))}));
+    }
+    return std::nullopt;
+}
+
+/// Checks the names and, for permits, their number.
+[[nodiscard]] inline std::optional<Failure> check_resources(const Resources& resources,
+                                                            std::string_view tag) {
+    constexpr std::size_t most_permits = 1024;
+    if (auto bad = check_names(resources.names(), tag)) return bad;
+    const std::size_t permits = resources.permits().value_or(1);
+    if (permits == 0 || permits > most_permits) {
+        return invalid(joined({"the number of permits is ", static_cast<std::int64_t>(permits),
+                               ", but must be from 1 to ", most_permits}));
+    }
+    const std::size_t bytes = permits * resources.names().front().size();
+    if (bytes <= most_name_bytes) return std::nullopt;
+    return too_large("the names of the permits have ", bytes, " bytes in total", most_name_bytes);
+}
+
+/// Returns why the ttl is invalid, if it is.
+[[nodiscard]] inline std::optional<Failure> check_ttl(std::chrono::milliseconds ttl, const Options& options) {
+    using namespace std::chrono_literals;
+    const auto drift = drift_of(std::clamp(ttl, 0ms, longest_ttl), options);
+    if (ttl > longest_ttl) {  // first, because it may overflow in nanoseconds
+        return Failure{errc::invalid_argument,
+                       joined({"the ttl is ", ttl.count(), " ms, but the limit is one year"})};
+    }
+    if (ttl.count() > 0 && ttl > drift) return std::nullopt;
+    const auto least = std::chrono::floor<std::chrono::microseconds>(drift).count();
+    return Failure{
+        errc::invalid_argument,
+        joined({"the ttl is ", ttl.count(), " ms, but must be more than the drift of ", least, " µs"})};
+}
+
+[[nodiscard]] inline std::optional<Failure> check_wait(const char* name, std::chrono::milliseconds wait) {
+    using namespace std::chrono_literals;
+    if (wait >= 0ms && (wait <= 87'600h || wait == forever)) return std::nullopt;
+    return invalid(
+        joined({name, " is ", wait.count(), " ms, but must be from 0 to ten years, or redlock::forever"}));
+}
+
+/// Checks all options but the ttl.
+[[nodiscard]] inline std::optional<Failure> check_lock_options(const LockOptions& how) {
+    using namespace std::chrono_literals;
+    if (auto bad = check_wait("wait", how.wait)) return bad;
+    if (auto bad = check_wait("wait_unreachable", how.wait_unreachable)) return bad;
+    if (how.at_least < 0ms || how.at_least > std::max(how.ttl, 0ms)) {
+        return invalid(joined({"at_least is ", how.at_least.count(), " ms, but must be from 0 to the ttl of ",
+                               how.ttl.count(), " ms"}));
+    }
+    if (how.renew_limit >= (how.renew ? how.ttl : 0ms)) return std::nullopt;
+    return invalid(joined({"renew_limit is ", how.renew_limit.count(),
+                           " ms, but must be at least the ttl of ", how.ttl.count(), " ms"}));
+}
+
+/// Checks the tokens of a lock that is to be adopted.
+[[nodiscard]] inline std::optional<Failure> check_token(const Token& token,
+                                                        const std::vector<std::uint64_t>& fencing_tokens) {
+    if (token.str().empty()) return invalid("the token is empty");
+    for (const std::uint64_t fence : fencing_tokens) {
+        if (fence > 0 && fence <= fencing_token_max) continue;
+        return invalid(joined({"the fencing token is ", fence, ", but must be from 1 to 2^53 - 1"}));
+    }
+    return std::nullopt;
+}
+
+/// Runs on the caller's thread.
+[[nodiscard]] inline ClaimPtr claim_of(const Resources& resources, const LockOptions& how,
+                                       const Options& options) {
+    auto claim = make_ref<Claim>();
+    claim->resources = resources.names();
+    for (std::size_t i = 0; i < claim->resources.size(); ++i) {
+        if (!resources.is_shared(i)) continue;
+        claim->modes.resize(claim->resources.size(), '0');
+        claim->modes[i] = '1';
+    }
+    claim->permits = resources.permits().value_or(0);
+    claim->at_least = how.at_least;
+    if (options.fencing) claim->fence_suffix = options.fence_suffix;
+    if (options.notify) claim->queue_suffix = options.queue_suffix;
+    if (options.observer) ignore_exceptions([&] { claim->observer = options.observer->observer_for_call(); });
+    return claim;
+}
+
+}}}  // namespace redlock::detail

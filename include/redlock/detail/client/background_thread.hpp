@@ -1,0 +1,249 @@
+// SPDX-License-Identifier: Apache-2.0
+// A Redlock's background thread, which does the work that no caller waits for.
+#pragma once
+
+#include <algorithm>
+#include <chrono>
+#include <condition_variable>
+#include <cstdint>
+#include <exception>
+#include <memory>
+#include <mutex>
+#include <optional>
+#include <stop_token>
+#include <thread>
+#include <utility>
+
+#include "redlock/detail/base/ref.hpp"
+#include "redlock/detail/base/threads.hpp"
+#include "redlock/detail/base/time_point.hpp"
+#include "redlock/detail/client/callback_threads.hpp"
+#include "redlock/detail/engine/engine.hpp"
+#include "redlock/detail/lock/renewer.hpp"
+
+namespace redlock { inline namespace v0_3 { namespace detail {
+
+/// Runs the renewer when a lease is due, and finishes what callers have left unfinished. The engine treats it
+/// like any other waiting caller. The thread starts when it first has work. It leaves user code to
+/// CallbackThreads, so that it is always on time. Thread-safe.
+class BackgroundThread final {
+   public:
+    BackgroundThread(Engine& engine, Renewer<Engine>& renewer) : engine_{engine}, renewer_{renewer} {}
+    BackgroundThread(const BackgroundThread&) = delete;
+    BackgroundThread& operator=(const BackgroundThread&) = delete;
+    ~BackgroundThread() = default;  // join() has already run
+
+    /// Call this before anything else. The owner keeps the engine alive.
+    void set_owner(std::weak_ptr<void> owner) noexcept { owner_ = std::move(owner); }
+
+    /// Starts the thread now. Throws std::system_error if that fails, so that no caller relies on a thread
+    /// that does not exist.
+    void start() {
+        const std::lock_guard lock{mutex_};
+        if (!is_running_ && !stop_by_) start_running();
+    }
+
+    /// Stops the thread, which waits for renewals in progress until `until`. Returns false if the thread is
+    /// running a user's callback for lack of other threads; that callback may be waiting for the caller.
+    [[nodiscard]] bool stop(TimePoint until) {
+        std::unique_lock lock{mutex_};
+        stop_by_ = until;
+        wake();
+        while (is_running_ && !is_in_callback_) changed_.wait(lock);
+        return !is_running_;
+    }
+
+    /// Like stop(), but also waits for such a callback.
+    void join(TimePoint until) {
+        {
+            const std::lock_guard lock{mutex_};
+            stop_by_ = until;
+            wake();
+        }
+        if (thread_.joinable()) thread_.join();
+        if (callback_threads_) callback_threads_->close();
+    }
+
+    [[nodiscard]] bool is_this_thread() const noexcept {
+        return std::this_thread::get_id() == thread_.get_id();
+    }
+
+    void on_due_changed() {
+        const std::lock_guard lock{mutex_};
+        wake();
+    }
+
+    /// Makes the renewer run by `when`. A stream of short locks wakes the thread about once a second, not
+    /// once per lock.
+    void wake_by(TimePoint when) noexcept {
+        const std::lock_guard lock{mutex_};
+        if (is_running_ && wake_by_ && (*wake_by_ - when).count() <= 0) return;
+        wake_by_ = first_of(when, engine_.now() + longest_wait);
+        wake();
+    }
+
+    /// Triggers lost() on a callback thread. The renewer calls this on the background thread.
+    void trigger(const std::stop_source& lost) noexcept {
+        if (lost.stop_possible()) run_elsewhere([source = lost]() mutable { source.request_stop(); });
+    }
+
+    /// Every caller that leaves work unfinished calls this. Only the first wakes the thread.
+    void on_unfinished() noexcept {
+        const std::lock_guard lock{mutex_};
+        ++unfinished_count_;
+        if (std::exchange(has_unfinished_, true)) return;
+        wake();
+    }
+
+    void request_turn_at(TimePoint when) noexcept {
+        const std::lock_guard lock{mutex_};
+        if (!std::exchange(reminder_, when)) wake();
+    }
+
+   private:
+    /// An executor may resume its coroutine inline, and the coroutine may start another call.
+    void on_callback(Callback& callback) noexcept {
+        run_elsewhere([this, &callback, owner = owner_.lock()] {
+            callback.run();
+            engine_.flush_inbox();
+        });
+    }
+
+    template <class Work>
+    void run_elsewhere(Work work) noexcept {
+        try {
+            if (!callback_threads_) callback_threads_ = make_ref<CallbackThreads>();
+            callback_threads_->post(work);
+        } catch (const std::exception&) {  // no thread or no memory: run it here and delay renewals
+            set_in_callback(true);
+            work();
+            set_in_callback(false);
+        }
+    }
+
+    void set_in_callback(bool is_running) {
+        const std::lock_guard lock{mutex_};
+        is_in_callback_ = is_running;
+        changed_.notify_all();
+    }
+
+    /// Wakes the thread from any kind of wait, or starts it. Needs the mutex.
+    void wake() {
+        has_changed_ = true;
+        if (call_ != nullptr) engine_.interrupt(*call_);
+        changed_.notify_all();
+        if (is_running_ || stop_by_) return;
+        try {
+            start_running();
+        } catch (const std::exception&) {  // no thread or no memory: the next change tries again
+            has_unfinished_ = false;
+        }
+    }
+
+    void start_running() {
+        thread_ = start_thread([this] {
+            run();
+            const std::lock_guard lock{mutex_};
+            is_running_ = false;
+            changed_.notify_all();
+        });
+        is_running_ = true;
+    }
+
+    void run() {
+        std::uint64_t unfinished_before = 0;
+        for (;;) {
+            std::optional<TimePoint> due = renewer_.run_due();
+            const bool is_renewing = renewer_.tasks() > 0;
+            std::unique_lock lock{mutex_};
+            if (stop_by_ && (!is_renewing || has_passed(*stop_by_, engine_.now()))) return;
+            if (reminder_ && has_passed(*reminder_, engine_.now())) {
+                take_requested_turn(lock);
+                continue;
+            }
+            if (wake_by_ && has_passed(*wake_by_, engine_.now())) {
+                wake_by_.reset();
+                continue;  // a lease may have been added since run_due()
+            }
+            if (wake_by_) due = due ? first_of(*due, *wake_by_) : *wake_by_;
+            if (reminder_) due = due ? first_of(*due, *reminder_) : *reminder_;
+            if (is_renewing) {
+                wait_in_engine(lock, due, false);
+            } else if (has_unfinished_ && unfinished_before == unfinished_count_) {
+                // No caller came for a quiet period, so finish the work here.
+                has_unfinished_ = false;
+                wait_in_engine(lock, due, true);
+            } else {
+                const TimePoint soon = engine_.now() + quiet_period;
+                if (has_unfinished_) due = due ? first_of(*due, soon) : soon;
+                unfinished_before = unfinished_count_;
+                sleep(lock, due);
+            }
+        }
+    }
+
+    /// Waits on the engine like any caller: for renewals, or until nothing is unfinished.
+    void wait_in_engine(std::unique_lock<std::mutex>& lock, std::optional<TimePoint> due,
+                        bool returns_when_idle) {
+        if (std::exchange(has_changed_, false)) {
+            has_unfinished_ = has_unfinished_ || returns_when_idle;
+            return;
+        }
+        if (stop_by_) due = due ? first_of(*due, *stop_by_) : *stop_by_;
+        if (due) due = first_of(*due, engine_.now() + longest_wait);
+        Call call;
+        call.returns_when_idle = returns_when_idle;
+        call.run_callback = [this](Callback& callback) { on_callback(callback); };
+        call_ = &call;
+        lock.unlock();
+        engine_.drive_or_park(call, due);
+        lock.lock();
+        call_ = nullptr;
+    }
+
+    /// Takes the turn that the engine asked for. If another thread is the driver, that thread may not take
+    /// it, so this tries again later.
+    void take_requested_turn(std::unique_lock<std::mutex>& lock) {
+        const TimePoint asked_for = *reminder_;
+        lock.unlock();
+        const bool was_made = engine_.try_take_turn();
+        lock.lock();
+        if (*reminder_ != asked_for) return;  // the engine has asked for another turn
+        reminder_.reset();
+        if (!was_made) reminder_ = engine_.now() + longest_wait;
+    }
+
+    void sleep(std::unique_lock<std::mutex>& lock, const std::optional<TimePoint>& due) {
+        if (!due) {
+            while (!has_changed_) changed_.wait(lock);
+        } else if (const std::chrono::nanoseconds left = time_until(*due, engine_.now()); left.count() > 0) {
+            changed_.wait_for(lock, std::min(left, longest_wait), [this] { return has_changed_; });
+        }
+        has_changed_ = false;
+    }
+
+    /// Limits every wait, because a wait does not count the time that the machine is suspended, but leases
+    /// do.
+    static constexpr std::chrono::nanoseconds longest_wait = std::chrono::seconds{1};
+    static constexpr std::chrono::nanoseconds quiet_period = std::chrono::milliseconds{5};
+
+    Engine& engine_;
+    Renewer<Engine>& renewer_;
+    std::weak_ptr<void> owner_;
+    Ref<CallbackThreads> callback_threads_;  ///< created by this thread for its first callback
+
+    std::mutex mutex_;
+    std::condition_variable changed_;
+    std::uint64_t unfinished_count_ = 0;  ///< how often a caller has left something unfinished
+    bool has_unfinished_ = false;
+    bool has_changed_ = false;
+    Call* call_ = nullptr;               ///< set while the thread waits on the engine
+    std::optional<TimePoint> reminder_;  ///< when the engine needs a turn
+    std::optional<TimePoint> wake_by_;
+    std::optional<TimePoint> stop_by_;
+    bool is_running_ = false;
+    bool is_in_callback_ = false;  ///< the thread is running user code
+    std::thread thread_;
+};
+
+}}}  // namespace redlock::detail

@@ -1,0 +1,213 @@
+// SPDX-License-Identifier: Apache-2.0
+// Wires the parts together, and defines each call once, as a task.
+#pragma once
+
+#include <atomic>
+#include <chrono>
+#include <cstddef>
+#include <memory>
+#include <new>
+#include <optional>
+#include <string_view>
+#include <utility>
+
+#include "redlock/detail/base/ref.hpp"
+#include "redlock/detail/base/time_point.hpp"
+#include "redlock/detail/engine/engine.hpp"
+#include "redlock/detail/engine/upcalls.hpp"
+#include "redlock/detail/lock/adoption.hpp"
+#include "redlock/detail/lock/algorithm.hpp"
+#include "redlock/detail/lock/lease.hpp"
+#include "redlock/detail/lock/permits.hpp"
+#include "redlock/detail/lock/pools.hpp"
+#include "redlock/detail/lock/refiller.hpp"
+#include "redlock/detail/lock/renewer.hpp"
+#include "redlock/detail/lock/round_factory.hpp"
+#include "redlock/detail/lock/sharing.hpp"
+#include "redlock/detail/nodes/context.hpp"
+#include "redlock/detail/waiting/local_queues.hpp"
+#include "redlock/detail/waiting/waiting.hpp"
+#include "redlock/options.hpp"
+#include "redlock/result.hpp"
+#include "redlock/task.hpp"
+#include "redlock/token.hpp"
+
+namespace redlock { inline namespace v0_3 { namespace detail {
+
+/// A blocking call runs one of these tasks with Engine::run(), and an asynchronous call with a RunningCall.
+/// Locker starts no thread, so the simulators use it as it is. Thread-safe.
+class Locker : public Upcalls {
+   public:
+    using Acquiring = Task<Result<LeasePtr>>;
+
+    Locker(std::unique_ptr<TransportBase> transport, std::unique_ptr<const ClockBase> clock,
+           const Options& options)
+        : context_{std::move(transport), std::move(clock), options} {}
+
+    [[nodiscard]] Engine& engine() noexcept { return engine_; }
+    [[nodiscard]] RoundFactory<Engine>& rounds() noexcept { return rounds_; }
+    [[nodiscard]] LocalQueues<Engine>& queues() noexcept { return queues_; }
+    [[nodiscard]] Renewer<Engine>& renewer() noexcept { return renewer_; }
+    [[nodiscard]] TimePoint now() const { return engine_.now(); }
+    [[nodiscard]] const Options& options() const noexcept { return engine_.options(); }
+
+    /// Separate from acquire(), so that a program that never waits does not instantiate Waiting::acquire().
+    [[nodiscard]] Acquiring try_acquire(const ClaimPtr& claim, std::chrono::milliseconds ttl, Call* call) {
+        return observed(claim, AcquiredEvent::Way::granted,
+                        claim->permits != 0    ? algorithm_.try_acquire(permits_, claim, ttl, call)
+                        : claim->is_joinable() ? try_read(claim, ttl, call)
+                                               : algorithm_.try_acquire(algorithm_, claim, ttl, call));
+    }
+
+    [[nodiscard]] Acquiring acquire(const ClaimPtr& claim, const LockOptions& how, Call* call) {
+        if (how.wait.count() == 0) return try_acquire(claim, how.ttl, call);
+        use_queues();
+        return observed(claim, AcquiredEvent::Way::granted, waiting_.acquire(claim, how, call));
+    }
+
+    /// Returns a lease in a reading of this process, or null (R48). It needs no task, and so no engine. Try
+    /// it before try_acquire() and acquire().
+    [[nodiscard]] LeasePtr join(const ClaimPtr& claim, const LockOptions& how) {
+        if (!claim->is_joinable() || how.stop.stop_requested()) return nullptr;
+        LeasePtr lease = queues_.join_reading(claim, how.ttl);
+        if (lease && engine_.reporter()) engine_.reporter()->on_joined(*lease);
+        return lease;
+    }
+
+    /// Like acquire(), but tries join() first when the task starts.
+    Acquiring join_or_acquire(ClaimPtr claim, LockOptions how, Call* call) {
+        if (LeasePtr lease = join(claim, how)) co_return lease;
+        co_return co_await acquire(claim, how, call);
+    }
+
+    [[nodiscard]] Acquiring adopt(const ClaimPtr& claim, const Token& token, Numbers fences,
+                                  std::chrono::milliseconds ttl, Call* call) {
+        return observed(claim, AcquiredEvent::Way::adopted,
+                        adoption_.adopt(claim, token, std::move(fences), ttl, call));
+    }
+
+    [[nodiscard]] Task<Result<void>> extend(LeasePtr lease, std::chrono::milliseconds ttl, Call* call) {
+        return algorithm_.extend(std::move(lease), ttl, call);
+    }
+
+    [[nodiscard]] Task<Result<void>> share(LeasePtr lease, Call* call) {
+        return sharing_.share(std::move(lease), call);
+    }
+
+    /// Ends a valid lease whose token other readers still use, which needs no task. Returns false if the
+    /// lease is any other.
+    [[nodiscard]] bool leave_reading(Lease& lease) {
+        if (!lease.reading) return false;
+        const TimePoint left_at = now();
+        if (!lease.leave_to_others(left_at)) return false;
+        renewer_.forget(lease);
+        if (engine_.reporter()) engine_.reporter()->on_unlocked(lease, left_at, {});
+        return true;
+    }
+
+    /// Passes the lease on to a local waiter, or releases it and waits for a quorum. A destructor waits
+    /// neither for connections, nor for longer than node_timeout.
+    Task<Result<void>> release(LeasePtr lease, Call* call, bool is_destructor = false) {
+        renewer_.forget(*lease);
+        if (pass_on(*lease, /*may_sleep=*/call == nullptr && !is_destructor)) co_return Result<void>{};
+        const auto if_unconnected = is_destructor ? IfUnconnected::send : IfUnconnected::extend_deadline;
+        co_return co_await algorithm_.release(std::move(lease), if_unconnected, call, is_destructor);
+    }
+
+    /// Like release(), but waits for nothing. Returns false if another thread has yet to send the release.
+    bool release_in_background(const LeasePtr& lease) noexcept {
+        try {
+            if (lease->state() == LeaseState::released) return true;
+            renewer_.forget(*lease);
+            if (pass_on(*lease, /*may_sleep=*/false)) return true;
+            algorithm_.release_in_background(lease);
+            return engine_.flush_inbox();
+        } catch (const std::bad_alloc&) {
+            lease->abandon(now());
+            return true;
+        }
+    }
+
+    /// Returns the token for the adopter, or nothing; see Algorithm::hand_over().
+    Task<std::optional<Token>> hand_over(LeasePtr lease) {
+        std::optional<Token> token;
+        if (!lease->take_token()) {
+            token = co_await sharing_.hand_over(lease);
+        } else if (co_await algorithm_.hand_over(lease)) {
+            token = lease->token;
+        }
+        if (lease->state() != LeaseState::held) renewer_.forget(*lease);
+        co_return token;
+    }
+
+    // ---- upcalls -----------------------------------------------------------------------------------
+
+    void on_notice(std::size_t node, std::string_view payload) final {
+        waiting_.node_queue().on_notice(node, payload);
+    }
+    void on_denied_late(const Round& round) final {
+        refiller_.start(LeasePtr{static_cast<Lease*>(round.extended.get())});
+    }
+    void on_turn() final {
+        if (!uses_queues_) return;
+        queues_.forget_expired();
+        waiting_.node_queue().close_idle();
+    }
+    void on_lease_confirmed(const LeasePtr& lease) noexcept final { refiller_.start(lease); }
+
+    void on_lease_cut_short(Lease& lease) final {
+        renewer_.on_lease_cut_short(lease);
+        if (uses_queues_) queues_.on_lease_cut_short(lease);
+    }
+    void on_lease_ended(const Lease& lease) noexcept final {
+        if (lease.claim->pool) pools_.on_released(*lease.claim);
+        if (uses_queues_) queues_.on_lease_ended(lease);
+    }
+    void on_lease_unclaimed(const LeasePtr& lease) noexcept final { release_in_background(lease); }
+    void on_release_answered(const Lease& lease, bool has_notified) final {
+        if (has_notified) use_queues();
+        if (uses_queues_) queues_.on_release_answered(lease, has_notified);
+    }
+
+   protected:
+    [[nodiscard]] const Algorithm<Engine>& algorithm() const noexcept { return algorithm_; }
+
+   private:
+    void use_queues() noexcept {
+        if (!uses_queues_) uses_queues_ = true;
+    }
+
+    /// Makes a single attempt, and lets other readers join its lease.
+    Acquiring try_read(ClaimPtr claim, std::chrono::milliseconds ttl, Call* call) {
+        use_queues();
+        Result<LeasePtr> lease = co_await algorithm_.try_acquire(algorithm_, std::move(claim), ttl, call);
+        if (lease) queues_.open_reading(*lease);
+        co_return lease;
+    }
+
+    [[nodiscard]] bool pass_on(Lease& lease, bool may_sleep) {
+        return uses_queues_ && queues_.pass_on(lease, may_sleep);
+    }
+
+    [[nodiscard]] Acquiring observed(const ClaimPtr& claim, AcquiredEvent::Way way, Acquiring task) {
+        if (engine_.reporter() == nullptr) return task;
+        return engine_.reporter()->observe(claim, way, std::move(task));
+    }
+
+    const Context context_;
+    Engine engine_{context_, *this};
+    RoundFactory<Engine> rounds_{engine_};
+    Algorithm<Engine> algorithm_{engine_, rounds_};
+    Adoption<Engine> adoption_{engine_, rounds_};
+    Sharing<Engine> sharing_{engine_, rounds_, algorithm_};
+    Pools pools_;
+    Permits<Engine> permits_{engine_, rounds_, algorithm_, pools_};
+    LocalQueues<Engine> queues_{engine_, pools_};
+    Waiting<Engine> waiting_{engine_, algorithm_, permits_, queues_};
+    Refiller<Engine> refiller_{engine_, rounds_, algorithm_};
+    Renewer<Engine> renewer_{engine_, algorithm_, refiller_};
+    /// Until a call has waited or read, or a release has notified a rival, nothing in waiting/ runs.
+    std::atomic<bool> uses_queues_{false};
+};
+
+}}}  // namespace redlock::detail

@@ -1,0 +1,205 @@
+// SPDX-License-Identifier: Apache-2.0
+// Implements sync_wait(): a thread waits for a task, and meanwhile drives the Redlocks whose calls the task
+// awaits.
+#pragma once
+
+#include <algorithm>
+#include <chrono>
+#include <condition_variable>
+#include <cstddef>
+#include <deque>
+#include <functional>
+#include <memory>
+#include <mutex>
+#include <stop_token>
+#include <utility>
+#include <vector>
+
+#include "redlock/detail/base/inline.hpp"
+#include "redlock/detail/base/recycler.hpp"
+#include "redlock/detail/base/ref.hpp"
+#include "redlock/task.hpp"
+
+namespace redlock { inline namespace v0_3 { namespace detail {
+
+/// A type-erased RedlockImpl for the waiting thread to drive.
+struct Drivable {
+    std::shared_ptr<void> impl;
+    /// Drives until a stop is requested or the limit has passed. Returns false if the Redlock is gone.
+    bool (*drive)(void* impl, const std::stop_token& stop, std::chrono::nanoseconds limit);
+    std::size_t calls = 0;  ///< counts the task's calls in progress
+};
+
+/// Holds the work that other threads have for the waiting thread, and the Redlocks that it drives. Other
+/// threads may still use the queue after sync_wait() has returned.
+class WorkQueue final : public Counted {
+   public:
+    /// Returns the queue of the sync_wait() whose task is running on this thread, or null. This thread may be
+    /// an executor's.
+    [[nodiscard]] static WorkQueue*& current() noexcept {
+        thread_local WorkQueue* queue = nullptr;
+        return queue;
+    }
+
+    void on_call_begun(Drivable engine) {
+        const std::lock_guard lock{mutex_};
+        if (is_closed_) return;
+        Drivable* known = find(engine.impl.get());
+        if (known == nullptr) known = &engines_.emplace_back(std::move(engine));
+        if (known->calls++ == 0) change_.request_stop();
+    }
+    void on_call_ended(const void* impl) noexcept {
+        const std::lock_guard lock{mutex_};
+        if (Drivable* known = find(impl)) --known->calls;
+    }
+    /// Returns the Redlocks on which the task has calls in progress, and forgets the others.
+    [[nodiscard]] std::vector<Drivable> busy_engines() {
+        std::vector<Drivable> all;  // outlives the lock, because it may be a RedlockImpl's last owner
+        const std::lock_guard lock{mutex_};
+        all = engines_;
+        std::erase_if(engines_, [](const Drivable& engine) { return engine.calls == 0; });
+        return engines_;
+    }
+
+    /// Queues work on behalf of `owner`. Returns false if the thread has stopped waiting.
+    [[nodiscard]] bool add(const void* owner, std::function<void()> work) {
+        const std::lock_guard lock{mutex_};
+        if (is_closed_) return false;
+        work_.push_back({owner, std::move(work)});
+        change_.request_stop();
+        return true;
+    }
+    /// Notes that the task has ended.
+    void end() noexcept {
+        const std::lock_guard lock{mutex_};
+        has_ended_ = true;
+        change_.request_stop();
+    }
+    /// Runs all queued work. Returns true if the task has ended; the queue then accepts no more work.
+    [[nodiscard]] bool run() {
+        std::vector<Drivable> forgotten;  // outlives the lock, as in busy_engines()
+        std::unique_lock lock{mutex_};
+        while (!work_.empty()) run(work_.begin(), lock);
+        is_closed_ = has_ended_;
+        if (is_closed_) forgotten.swap(engines_);
+        return has_ended_;
+    }
+
+    /// Runs one piece of this owner's work, if there is any.
+    void run_one_of(const void* owner) {
+        std::unique_lock lock{mutex_};
+        const auto is_its = [owner](const Item& item) { return item.owner == owner; };
+        const auto found = std::find_if(work_.begin(), work_.end(), is_its);
+        if (found != work_.end()) run(found, lock);
+    }
+
+    /// Returns a token that stops when there is something to do.
+    [[nodiscard]] std::stop_token change() {
+        const std::lock_guard lock{mutex_};
+        if (change_.stop_requested()) change_ = std::stop_source{};
+        if (!work_.empty() || has_ended_) change_.request_stop();
+        return change_.get_token();
+    }
+
+   private:
+    struct Item {
+        const void* owner;
+        std::function<void()> work;
+    };
+
+    [[nodiscard]] Drivable* find(const void* impl) noexcept {
+        for (Drivable& engine : engines_) {
+            if (engine.impl.get() == impl) return &engine;
+        }
+        return nullptr;
+    }
+
+    void run(const std::deque<Item>::iterator& item, std::unique_lock<std::mutex>& lock) {
+        std::function<void()> next = std::move(item->work);
+        work_.erase(item);
+        lock.unlock();
+        std::exchange(next, {})();  // also destroys its captures, which may add more work
+        lock.lock();
+    }
+
+    std::mutex mutex_;
+    std::deque<Item> work_;
+    std::vector<Drivable> engines_;
+    std::stop_source change_;
+    bool has_ended_ = false;
+    bool is_closed_ = false;
+};
+
+/// Drives for a task's calls, and resumes the task after each call that has no executor.
+class TaskWaiter final : private TaskDone {
+   public:
+    TaskWaiter()
+        : outer_{std::exchange(current(), this)},
+          outer_queue_{std::exchange(WorkQueue::current(), queue_.get())} {}
+    TaskWaiter(const TaskWaiter&) = delete;
+    TaskWaiter& operator=(const TaskWaiter&) = delete;
+    ~TaskWaiter() {
+        current() = outer_;
+        WorkQueue::current() = outer_queue_;
+    }
+
+    /// Returns this thread's waiter, or null if the thread is not waiting for a task.
+    [[nodiscard]] static TaskWaiter*& current() noexcept {
+        thread_local TaskWaiter* waiter = nullptr;
+        return waiter;
+    }
+
+    /// Runs one piece of this owner's work, if this thread is waiting for a task.
+    static void run_one_of(const void* owner) {
+        if (current() != nullptr) current()->queue_->run_one_of(owner);
+    }
+
+    [[nodiscard]] static bool waits_here(const WorkQueue& queue) noexcept {
+        return current() != nullptr && current()->queue_.get() == &queue;
+    }
+
+    /// Starts the task, and blocks until it has ended.
+    void wait_for(TaskBase& task) {
+        Recycler recycler;
+        task.start(*this);
+        std::vector<Drivable> engines;
+        while (!queue_->run()) {
+            const std::stop_token changed = queue_->change();
+            if (std::vector<Drivable> busy = queue_->busy_engines(); !busy.empty()) {
+                engines = std::move(busy);
+            } else if (engines.size() > 1) {
+                engines.pop_back();  // between calls, drive only one, which needs no polling
+            }
+            if (engines.empty()) sleep(changed);
+            const auto limit = engines.size() == 1 ? long_time : short_time;
+            std::erase_if(engines, [&](const Drivable& engine) {
+                return !engine.drive(engine.impl.get(), changed, limit);
+            });
+        }
+    }
+
+   private:
+    static constexpr std::chrono::nanoseconds long_time = std::chrono::hours{24};
+    /// Each one's turn if there are several.
+    static constexpr std::chrono::nanoseconds short_time = std::chrono::milliseconds{1};
+
+    void on_task_done() noexcept override {
+        const Ref<WorkQueue> queue = queue_;  // the waiter may be gone as soon as its thread sees the end
+        queue->end();
+    }
+
+    /// Waits while there is nothing to drive. Another thread will resume the task.
+    static void sleep(const std::stop_token& changed) {
+        std::mutex mutex;
+        std::unique_lock lock{mutex};
+        std::condition_variable_any{}.wait(lock, changed, [] { return false; });
+    }
+
+    const Ref<WorkQueue> queue_ = make_ref<WorkQueue>();
+    TaskWaiter* const outer_;
+    WorkQueue* const outer_queue_;
+};
+
+REDLOCK_INLINE void wait_for(TaskBase& task) { TaskWaiter{}.wait_for(task); }
+
+}}}  // namespace redlock::detail

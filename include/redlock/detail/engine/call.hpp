@@ -1,0 +1,148 @@
+// SPDX-License-Identifier: Apache-2.0
+// A call in progress, and the queues through which other threads reach the driver.
+#pragma once
+
+#include <atomic>
+#include <condition_variable>
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <stop_token>
+#include <utility>
+#include <vector>
+
+#include "redlock/detail/base/list.hpp"
+#include "redlock/detail/base/ref.hpp"
+#include "redlock/detail/base/ring.hpp"
+#include "redlock/detail/nodes/round.hpp"
+#include "redlock/options.hpp"
+
+namespace redlock { inline namespace v0_3 { namespace detail {
+
+/// Runs user code outside the engine, so that the code may call the library. The thread that runs it is not
+/// the driver meanwhile.
+struct Callback {
+    virtual void run() noexcept = 0;
+
+    Callback* previous = nullptr;
+    Callback* next = nullptr;
+
+   protected:
+    ~Callback() = default;
+};
+
+/// Which threads run the callbacks of a call.
+enum class CallbackThread : std::uint8_t {
+    own,     ///< the caller's thread: the call is a blocking one
+    runner,  ///< a runner, which is a thread in Redlock::run() or poll(), or the I/O thread
+    any,     ///< any thread that drives, because the callbacks only post work to an executor
+};
+
+/// One call of the library, blocking or asynchronous. The engine's mutex guards the fields, unless a comment
+/// says otherwise.
+struct Call {
+    Call() = default;
+    explicit Call(CallbackThread who) : callback_thread{who} {}
+    Call(const Call&) = delete;
+    Call& operator=(const Call&) = delete;
+
+    [[nodiscard]] bool is_blocking() const noexcept { return callback_thread == CallbackThread::own; }
+
+    CallbackThread callback_thread = CallbackThread::own;
+    bool is_finished = false;
+    bool is_cancelling = false;  ///< the Inbox lists it as cancelled
+    bool cancelled = false;      ///< driver only
+    Counted* current = nullptr;  ///< driver only: the Suspended that its coroutine waits on
+
+    // A blocking call sets these before it starts.
+    std::stop_token stop{};          ///< cancels the call
+    std::stop_token closing{};       ///< also cancels it: the Redlock is destroyed
+    bool returns_when_idle = false;  ///< it returns once all is written, or another thread can drive
+    bool is_runner = false;          ///< it runs the callbacks of asynchronous calls
+    bool runs_no_callbacks = false;  ///< it does not even run those of CallbackThread::any
+    std::function<void(Callback&)> run_callback{};  ///< if set, it is called in place of Callback::run()
+
+    // The state of a blocking call's thread.
+    bool has_bypassed_engine = false;  ///< its task was passed a lease before it first suspended
+    bool is_parked = false;            ///< whoever clears it notifies `spot`
+    std::condition_variable* spot = nullptr;
+    Call* previous = nullptr;
+    Call* next = nullptr;
+    Callback* callback = nullptr;  ///< if set, the thread runs it, and then the call continues
+
+    // An asynchronous call sets these before it starts.
+    std::shared_ptr<const Executor> executor{};  ///< runs its callbacks; may be null
+    const Counted* owner = nullptr;              ///< keeps the call alive
+};
+
+/// Posts `work` to the executor, to run exactly once, even if the executor throws after accepting it. If
+/// there is no executor, or it throws before accepting (a full queue), this thread does the work.
+template <class Work>
+void run_by(const std::shared_ptr<const Executor>& executor, Work work) noexcept {
+    if (executor == nullptr) return work();
+    const auto is_begun = std::make_shared<std::atomic<bool>>(false);
+    const auto once = [is_begun, work = std::move(work)]() mutable {
+        if (!is_begun->exchange(true)) work();
+    };
+    try {
+        (*executor)(once);
+    } catch (...) {
+        auto here = once;
+        here();
+    }
+}
+
+/// The work that any thread submits for the driver. The engine's mutex guards it.
+class Inbox {
+   public:
+    [[nodiscard]] bool empty() const noexcept { return started_.empty() && !resumed_ && cancelled_.empty(); }
+
+    void add(SuspendedPtr suspended) {
+        suspended->is_submitted = true;
+        started_.push_back(std::move(suspended));
+    }
+
+    /// Asks the driver to resume a coroutine that is suspended or about to be. Does not allocate.
+    void resume(const SuspendedPtr& suspended) noexcept {
+        if (!suspended->is_submitted) {
+            suspended->was_resumed = true;
+        } else if (!std::exchange(suspended->is_resuming, true)) {
+            suspended->next_resumed = std::exchange(resumed_, suspended);
+        }
+    }
+
+    /// Lists the call once, however many threads cancel it.
+    void cancel(Call& call) {
+        if (!std::exchange(call.is_cancelling, true)) cancelled_.push_back(&call);
+    }
+
+    /// Must precede the destruction of the call.
+    void forget(Call& call) noexcept {
+        if (std::exchange(call.is_cancelling, false)) std::erase(cancelled_, &call);
+    }
+
+    /// Moves up to `most` entries into each of the driver's lists.
+    void take(std::size_t most, std::vector<SuspendedPtr>& started, std::vector<SuspendedPtr>& resumed,
+              std::vector<SuspendedPtr>& cancelled) {
+        while (!started_.empty() && started.size() < most) started.push_back(started_.pop_front());
+        for (; resumed_ && resumed.size() < most; resumed_ = std::move(resumed.back()->next_resumed)) {
+            resumed.push_back(std::move(resumed_));
+        }
+        for (std::size_t i = 0; !cancelled_.empty() && i < most; ++i) {
+            Call& call = *cancelled_.back();  // it may be destroyed as soon as the mutex is unlocked
+            cancelled_.pop_back();
+            call.is_cancelling = false;
+            call.cancelled = true;
+            if (call.current == nullptr) continue;
+            cancelled.emplace_back(static_cast<Suspended*>(call.current));
+        }
+    }
+
+   private:
+    Ring<SuspendedPtr> started_;
+    SuspendedPtr resumed_;  ///< a stack, linked through next_resumed
+    std::vector<Call*> cancelled_;
+};
+
+}}}  // namespace redlock::detail

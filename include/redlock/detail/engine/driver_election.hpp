@@ -1,0 +1,166 @@
+// SPDX-License-Identifier: Apache-2.0
+// Which threads are in the engine: the driver, the parked callers, and the runners of callbacks.
+#pragma once
+
+#include <algorithm>
+#include <atomic>
+#include <chrono>
+#include <condition_variable>
+#include <cstddef>
+#include <mutex>
+#include <thread>
+#include <utility>
+#include <vector>
+
+#include "redlock/detail/base/list.hpp"
+#include "redlock/detail/base/parking.hpp"
+#include "redlock/detail/engine/call.hpp"
+
+namespace redlock { inline namespace v0_3 { namespace detail {
+
+/// Elects the driver, parks the other callers, and queues the callbacks that they may run. The engine's mutex
+/// guards it, unless a comment says otherwise.
+class DriverElection {
+   public:
+    // ---- the driver --------------------------------------------------------------------------------
+
+    [[nodiscard]] bool has_driver() const noexcept { return has_driver_; }
+    [[nodiscard]] bool is_driver() const noexcept {
+        return has_driver_ && driver_ == std::this_thread::get_id();
+    }
+
+    void become_driver() noexcept {
+        has_driver_ = true;
+        driver_ = std::this_thread::get_id();
+        set_blocked(false);
+    }
+
+    /// Makes the call that parked first the next driver. Returns false if none is parked; then nobody drives.
+    bool elect_next(std::unique_lock<std::mutex>& lock) {
+        has_driver_ = !parked_.empty();
+        if (!has_driver_) return false;
+        next_driver_ = parked_.first();
+        std::condition_variable& spot = *next_driver_->spot;
+        take_from_parked(*next_driver_);
+        lock.unlock();
+        spot.notify_one();
+        lock.lock();
+        return true;
+    }
+
+    /// Cancels the election of a call that has not started to drive. Returns false if there is none.
+    [[nodiscard]] bool withdraw_next() noexcept { return std::exchange(next_driver_, nullptr) != nullptr; }
+
+    /// Returns true while the driver is blocked in the transport. These two need no mutex.
+    [[nodiscard]] bool is_blocked() const noexcept { return is_blocked_.load(std::memory_order_acquire); }
+    void set_blocked(bool is_blocked) noexcept { is_blocked_.store(is_blocked, std::memory_order_release); }
+
+    // ---- parked calls ------------------------------------------------------------------------------
+
+    [[nodiscard]] bool has_parked() const noexcept { return !parked_.empty(); }
+
+    /// Must precede park().
+    void add(Call& call) {
+        call.spot = &parking_lot_.borrow();
+        call.is_parked = true;
+        parked_.push_back(call);
+    }
+
+    /// Unlocks and sleeps. Returns false if nobody unparked the call before the timeout.
+    [[nodiscard]] static bool park(Call& call, std::chrono::nanoseconds timeout,
+                                   std::unique_lock<std::mutex>& lock) {
+        constexpr std::chrono::nanoseconds longest = std::chrono::hours{24 * 365};
+        return call.spot->wait_for(lock, std::min(timeout, longest), [&call] { return !call.is_parked; });
+    }
+
+    /// Must follow park(). Returns true if the call was elected to drive.
+    [[nodiscard]] bool remove(Call& call) {
+        if (call.is_parked) take_from_parked(call);
+        parking_lot_.give_back(*std::exchange(call.spot, nullptr));
+        return next_driver_ == &call && withdraw_next();
+    }
+
+    /// Finishes a call. Only the driver may finish a parked one, and unpark_finished() wakes its thread.
+    void finish(Call& call) {
+        call.is_finished = true;
+        if (!call.is_parked) return;
+        take_from_parked(call);
+        to_unpark_.push_back(call.spot);
+    }
+
+    /// Finishes a call from any thread, and wakes it at once.
+    void interrupt(Call& call) noexcept {
+        call.is_finished = true;
+        if (call.is_parked) unpark(call);
+    }
+
+    /// The driver calls these two, and needs no mutex for them.
+    [[nodiscard]] bool has_to_unpark() const noexcept { return !to_unpark_.empty(); }
+    void unpark_finished() {
+        for (std::condition_variable* spot : to_unpark_) spot->notify_one();
+        to_unpark_.clear();
+    }
+
+    // ---- callbacks of asynchronous calls -----------------------------------------------------------
+
+    std::size_t runners = 0;
+    std::size_t busy_runners = 0;  ///< the runners that are inside a callback
+    bool all_are_runners = false;  ///< set when the Redlock is destroyed, since no new runner can start
+
+    [[nodiscard]] bool has_free_runner() const noexcept { return runners > busy_runners; }
+
+    /// Returns false if no runner is parked.
+    [[nodiscard]] bool unpark_runner() noexcept {
+        for (Call* call = parked_.first(); call != nullptr; call = call->next) {
+            if (!call->is_runner) continue;
+            unpark(*call);
+            return true;
+        }
+        return false;
+    }
+
+    void add_callback(CallbackThread thread, Callback& callback) noexcept {
+        (thread == CallbackThread::any ? for_any_ : for_runners_).push_back(callback);
+    }
+
+    [[nodiscard]] bool has_callbacks() const noexcept { return !for_any_.empty() || !for_runners_.empty(); }
+    [[nodiscard]] bool has_callback_for_runners() const noexcept { return !for_runners_.empty(); }
+    [[nodiscard]] bool has_callback_for_any() const noexcept {
+        return !for_any_.empty() || (all_are_runners && has_callback_for_runners());
+    }
+    [[nodiscard]] bool has_callback_for(const Call& call) const noexcept {
+        if (call.runs_no_callbacks) return false;
+        return has_callback_for_any() || (call.is_runner && has_callback_for_runners());
+    }
+
+    /// Requires has_callback_for() the calling thread.
+    [[nodiscard]] Callback& take_callback() noexcept {
+        List<Callback>& list = for_any_.empty() ? for_runners_ : for_any_;
+        Callback& callback = *list.first();
+        list.remove(callback);
+        return callback;
+    }
+
+   private:
+    void take_from_parked(Call& call) noexcept {
+        call.is_parked = false;
+        parked_.remove(call);
+    }
+
+    void unpark(Call& call) noexcept {
+        take_from_parked(call);
+        call.spot->notify_one();
+    }
+
+    bool has_driver_ = false;
+    std::thread::id driver_;
+    Call* next_driver_ = nullptr;  ///< elected, but not driving yet
+    std::atomic<bool> is_blocked_{false};
+    List<Call> parked_;
+    ParkingLot parking_lot_;
+    std::vector<std::condition_variable*> to_unpark_;  ///< driver only
+    List<Callback> for_any_;
+    List<Callback> for_runners_;
+};
+
+}}}  // namespace redlock::detail

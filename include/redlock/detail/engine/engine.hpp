@@ -1,0 +1,457 @@
+// SPDX-License-Identifier: Apache-2.0
+// Runs the scheduler and its I/O on the threads that wait for a call, without a thread of its own.
+//
+// One of the threads that wait for a call is the *driver*. In each *turn* it sends what all threads have
+// submitted, polls the transport, and resumes the coroutines whose rounds are decided. When its own call is
+// finished, another waiting thread takes over.
+//   - A thread *parks* while another drives. It is *unparked* when its call is finished or it has to drive.
+//   - A coroutine *suspends*, and the driver *resumes* it.
+//   - A *runner* is a thread that also runs the callbacks of asynchronous calls, which resume the user's
+//     coroutines. A driver *steps down* to run one, so that user code never holds up the I/O.
+//   - The driver *blocks* in the transport, and is *woken* if another thread submits work.
+//
+// The mutex guards the inbox, the calls and the election. It is never held during I/O. Everything else
+// belongs to the current driver.
+#pragma once
+
+#include <algorithm>
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <mutex>
+#include <optional>
+#include <stop_token>
+#include <utility>
+#include <vector>
+
+#include "redlock/detail/base/ref.hpp"
+#include "redlock/detail/base/time_point.hpp"
+#include "redlock/detail/engine/call.hpp"
+#include "redlock/detail/engine/driver_election.hpp"
+#include "redlock/detail/engine/outer_loop.hpp"
+#include "redlock/detail/engine/scheduler.hpp"
+#include "redlock/detail/engine/upcalls.hpp"
+#include "redlock/detail/nodes/round.hpp"
+#include "redlock/options.hpp"
+#include "redlock/task.hpp"
+
+namespace redlock { inline namespace v0_3 { namespace detail {
+
+class Engine final : public Scheduler {
+   public:
+    using Scheduler::Scheduler;
+
+    [[nodiscard]] OuterLoop<Engine>& outer_loop() noexcept { return outer_loop_; }
+
+    // ---- for any thread ----------------------------------------------------------------------------
+
+    /// Runs a task to its end while this thread drives or parks, and returns its result. This is how every
+    /// blocking call works.
+    template <class T>
+    [[nodiscard]] T run(Call& call, Task<T> task) {
+        run_to_end(call, task);
+        return task.take();
+    }
+    template <class T>
+    [[nodiscard]] T run(Task<T> task) {
+        Call call;
+        return run(call, std::move(task));
+    }
+
+    /// Drives or parks until the call is finished or `until` has passed. If memory runs out in here the
+    /// process ends: a driver that left halfway would strand all other calls.
+    void drive_or_park(Call& call, std::optional<TimePoint> until = std::nullopt) noexcept {
+        Lock lock{mutex_};
+        const auto is_waiting = [&] { return !call.is_finished && !is_over(until); };
+        const auto has_callback = [&] { return election_.has_callback_for(call) && is_waiting(); };
+        bool has_stepped_down = call.is_runner;
+        if (call.is_runner) ++election_.runners;
+        while (is_waiting()) {
+            if (run_next_callback(call, lock)) continue;
+            if (election_.has_driver() && !park(call, until, lock)) continue;
+            election_.become_driver();
+            while (is_waiting() && !election_.has_callback_for(call) && turn(lock, &call, until)) {
+                if (call.returns_when_idle && (is_idle() || election_.has_parked())) call.is_finished = true;
+            }
+            if (!election_.is_driver()) continue;
+            has_stepped_down = has_stepped_down || has_callback();
+            has_callback() ? step_down(lock) : leave(lock);
+        }
+        if (call.is_runner) --election_.runners;
+        while (!call.is_runner && run_next_callback(call, lock)) {
+        }
+        if (call.is_runner) wake_runner();  // a wake-up may have been meant for this thread
+        // The inbox may have work from a task that ended without suspending.
+        if (has_stepped_down || !inbox_.empty()) leave_to_others(lock);
+    }
+
+    void submit(SuspendedPtr suspended) override {
+        Lock lock{mutex_};
+        inbox_.add(std::move(suspended));
+        wake_driver(lock);
+    }
+
+    /// Call it after submitting work that this thread will not wait for. Sends the work and returns true,
+    /// unless another thread is about to send it.
+    bool flush_inbox() noexcept {
+        Lock lock{mutex_};
+        if (election_.has_driver() || election_.has_free_runner()) return false;
+        leave_to_others(lock);
+        return true;
+    }
+
+    /// Like resume(), but from any thread, and also before the coroutine has suspended. Not for rounds.
+    void resume_soon(const SuspendedPtr& suspended) noexcept {
+        Lock lock{mutex_};
+        inbox_.resume(suspended);
+        if (election_.is_driver()) return;
+        wake_driver(lock);
+        if (lock.owns_lock() && !election_.has_free_runner()) leave_to_others(lock);
+    }
+
+    /// Resumes the call's coroutine with Verdict::cancelled.
+    void cancel(Call& call) {
+        Lock lock{mutex_};
+        const bool is_finished = call.is_finished && call.callback == nullptr;
+        if (!is_finished) inbox_.cancel(call);
+        wake_driver(lock);
+    }
+
+    /// Makes drive_or_park() return.
+    void interrupt(Call& call) {
+        Lock lock{mutex_};
+        election_.interrupt(call);
+        wake_driver(lock);
+    }
+
+    /// Marks the end of the call's task. An asynchronous call may leave a last callback.
+    void finish(Call& call, Callback* callback = nullptr) {
+        Lock lock{mutex_};
+        inbox_.forget(call);
+        election_.finish(call);
+        if (callback != nullptr) queue_callback(call, *callback, lock);
+    }
+
+    /// Queues `callback` to run outside the engine, on the thread that Call::callback_thread names.
+    void run_outside(Call& call, Callback& callback) {
+        Lock lock{mutex_};
+        if (!call.is_blocking()) return queue_callback(call, callback, lock);
+        call.callback = &callback;
+        election_.finish(call);
+    }
+
+    /// Runs all queued callbacks on this thread, which must not be the driver. Returns false if there were
+    /// none.
+    bool run_callbacks() noexcept {
+        Call call;
+        call.is_runner = true;
+        Lock lock{mutex_};
+        bool has_run = false;
+        while (run_next_callback(call, lock)) has_run = true;
+        return has_run;
+    }
+
+    /// Returns true if some thread or event loop resumes the coroutines that have no executor.
+    [[nodiscard]] bool has_runner() const {
+        const Lock lock{mutex_};
+        return options().io_thread || election_.runners > 0 || outer_loop_.is_active();
+    }
+
+    /// Takes one turn without blocking. Returns false, and does nothing, if another thread drives.
+    [[nodiscard]] bool try_take_turn() noexcept {
+        Lock lock{mutex_};
+        if (election_.has_driver()) return false;
+        turn_once(lock);
+        return true;
+    }
+
+    /// Like try_take_turn(), but takes over from a driver that is blocked. The simulators drive this way.
+    void take_turn() {
+        Lock lock{mutex_};
+        turn_once(lock);
+    }
+
+    // ---- shutting down -----------------------------------------------------------------------------
+
+    /// From now on every driver runs all callbacks, because no new runner can start.
+    void let_any_run_callbacks() noexcept {
+        Lock lock{mutex_};
+        election_.all_are_runners = true;
+        if (election_.has_callbacks()) wake_driver(lock);
+    }
+
+    /// Drives until all requests are answered or `until` has passed. If thousands of releases wait for
+    /// admission, it continues as long as a quorum confirms them. No other thread may use the engine.
+    void drain(TimePoint until) noexcept {
+        Lock lock{mutex_};
+        election_.become_driver();
+        take_inbox(lock);
+        const auto step =
+            std::max<std::chrono::nanoseconds>(options().node_timeout, 2 * deadlines().round_trip());
+        const TimePoint latest = until + 20 * step;
+        if (admission().has_waiting()) until = until + (step - options().node_timeout);
+        while (!is_over(until) &&
+               (!inbox_.empty() || transport().unfinished() || nodes().have_unanswered())) {
+            const std::uint64_t successes = nodes().successful_rounds();
+            static_cast<void>(turn(lock, nullptr, until));
+            if (admission().has_waiting() && nodes().successful_rounds() != successes) {
+                until = first_of(latest, now() + step);
+            }
+        }
+    }
+
+    /// After drain(): every present and future wait times out, and nothing more is sent.
+    void end_waits() noexcept {
+        time_out_all();
+        Lock lock{mutex_};
+        while (!inbox_.empty()) take_inbox(lock);
+    }
+
+   private:
+    friend OuterLoop<Engine>;
+    using Lock = std::unique_lock<std::mutex>;
+
+    [[nodiscard]] bool is_over(const std::optional<TimePoint>& until) const {
+        return until && has_passed(*until, now());
+    }
+    [[nodiscard]] bool has_queued_work() const noexcept {
+        return !inbox_.empty() || election_.has_callbacks();
+    }
+
+    // ---- a turn ------------------------------------------------------------------------------------
+
+    /// Starts the submitted work, writes, blocks, reads, and fires timers. Returns false if another thread
+    /// has taken over. If the driver's own call is finished it does not block, but it still reads: otherwise
+    /// a loop of calls that end at once would starve all other threads.
+    [[nodiscard]] bool turn(Lock& lock, const Call* own, const std::optional<TimePoint>& until) {
+        if (!inbox_.empty() && nodes().may_have_unread() && !catch_up(lock)) return false;
+        take_inbox(lock);
+        const bool is_finished = own != nullptr && own->is_finished;
+        if (is_finished && !nodes().have_unanswered() && !transport().unfinished()) return true;
+        const bool has_callback = own != nullptr && election_.has_callback_for(*own);
+        if (!has_callback) wake_runner();
+        const bool may_block = !is_finished && !has_callback && inbox_.empty() && !election_.has_to_unpark();
+        must_wake_driver_ = may_block;
+        lock.unlock();
+
+        nodes().repeat_releases();
+        upcalls().on_turn();
+        const bool drives =
+            transport().poll(*this, may_block ? time_left(until) : std::chrono::nanoseconds{0});
+        if (drives) {
+            if (reporter()) nodes().report_silence();
+            fire_timers();
+            admit_waiting();
+            election_.unpark_finished();
+        }
+
+        lock.lock();
+        if (drives) must_wake_driver_ = false;
+        return drives;
+    }
+
+    /// Reads what has arrived before new requests trust the connections (R57). The second poll finds the end
+    /// of a connection behind its replies. Returns false if another thread has taken over.
+    [[nodiscard]] bool catch_up(Lock& lock) {
+        lock.unlock();
+        bool drives = true;
+        for (int i = 0; i < 2 && drives; ++i) drives = transport().poll(*this, std::chrono::nanoseconds{0});
+        lock.lock();
+        return drives;
+    }
+
+    void turn_once(Lock& lock) {
+        election_.become_driver();
+        if (turn(lock, nullptr, now())) leave(lock);
+    }
+
+    /// Processes a bounded batch, so that replies need not wait for thousands of new calls. Unlocks
+    /// meanwhile.
+    void take_inbox(Lock& lock) {
+        constexpr std::size_t most = 1024;
+        for (std::size_t taken = 0; !inbox_.empty() && taken < most;) {
+            inbox_.take(most - taken, starting_, resuming_, cancelling_);
+            taken += starting_.size() + resuming_.size() + cancelling_.size();
+            lock.unlock();
+            for (const SuspendedPtr& suspended : cancelling_) resume(*suspended, Verdict::cancelled);
+            for (const SuspendedPtr& suspended : resuming_) resume(*suspended);
+            for (SuspendedPtr& suspended : starting_) start(std::move(suspended));
+            cancelling_.clear();
+            resuming_.clear();
+            starting_.clear();
+            admit_waiting();
+            lock.lock();
+        }
+    }
+
+    // ---- what the transport reports ----------------------------------------------------------------
+
+    void on_waiting() override { election_.set_blocked(true); }
+
+    bool on_awake() override {
+        {
+            const Lock lock{mutex_};
+            if (!election_.is_driver()) return false;
+            election_.set_blocked(false);
+            must_wake_driver_ = false;
+        }
+        nodes().on_awake(now());
+        return true;
+    }
+
+    // ---- threads -----------------------------------------------------------------------------------
+
+    void run_to_end(Call& call, TaskBase& task) {
+        auto cancel_call = [&] { cancel(call); };
+        // Registered before the task starts: from its first suspension on, another thread may drive it.
+        std::optional<std::stop_callback<decltype(cancel_call)>> on_stop{std::in_place, call.stop,
+                                                                         cancel_call};
+        std::optional<std::stop_callback<decltype(cancel_call)>> on_closing{std::in_place, call.closing,
+                                                                            cancel_call};
+        OnTaskDone on_done{[&] {
+            if (!call.has_bypassed_engine) finish(call);
+        }};
+        task.start(on_done);
+        if (call.has_bypassed_engine) {
+            on_stop.reset();
+            on_closing.reset();
+            if (call.stop.stop_requested() || call.closing.stop_requested())
+                finish(call);  // clears the inbox
+            return;
+        }
+        for (drive_or_park(call); call.callback != nullptr; drive_or_park(call)) {
+            Lock lock{mutex_};
+            call.is_finished = false;
+            Callback& callback = *std::exchange(call.callback, nullptr);
+            lock.unlock();
+            callback.run();
+        }
+    }
+
+    /// Returns true if this thread is to drive: it was elected, or the driver is stuck.
+    [[nodiscard]] bool park(Call& call, const std::optional<TimePoint>& until, Lock& lock) {
+        election_.add(call);
+        bool takes_over = false;
+        std::chrono::nanoseconds check_after = check_interval();
+        int checks = 40;
+        while (!DriverElection::park(
+            call, until ? std::min(check_after, time_until(*until, now())) : check_after, lock)) {
+            takes_over = takes_over_for(call, check_after);
+            if (takes_over || is_over(until)) break;
+            // A healthy driver calls on_unfinished() if it leaves work, so the background thread need not
+            // stay.
+            if (call.returns_when_idle && --checks == 0) {
+                call.is_finished = true;
+                break;
+            }
+        }
+        return election_.remove(call) || takes_over;
+    }
+
+    [[nodiscard]] std::chrono::nanoseconds check_interval() const noexcept {
+        return std::chrono::nanoseconds{options().node_timeout} / 4;
+    }
+
+    /// The scheduler or a debugger may stop the driver while other calls need their answers. A parked thread
+    /// takes over from a driver that was elected but has not started, or that stays blocked although it has
+    /// work. While the driver is blocked, the mutex guards Call::current.
+    [[nodiscard]] bool takes_over_for(const Call& call, std::chrono::nanoseconds& check_after) {
+        check_after = check_interval();
+        if (election_.withdraw_next()) return true;
+        if (!election_.is_blocked()) return false;
+        if (call.current != nullptr) {
+            const auto& suspended = static_cast<const Suspended&>(*call.current);
+            const std::chrono::nanoseconds left = time_until(suspended.deadline, now());
+            if (suspended.kind != Kind::round && left > options().node_timeout) {
+                check_after = left - options().node_timeout;
+                return false;
+            }
+        }
+        return transport().take_over();
+    }
+
+    /// The driver leaves: it writes all that was submitted, and finds a successor if one is needed.
+    void leave(Lock& lock) {
+        bool was_idle = false;
+        for (int again = 0; again < 2; ++again) {  // an asynchronous call may arrive meanwhile
+            take_inbox(lock);
+            lock.unlock();
+            transport().flush();
+            election_.unpark_finished();
+            was_idle = is_idle();
+            lock.lock();
+            if (inbox_.empty()) break;
+        }
+        if (election_.elect_next(lock)) return;
+        if (outer_loop_.is_active()) return outer_loop_.take_over(lock);
+        wake_runner();
+        const bool has_more = !was_idle || !inbox_.empty() || election_.has_callback_for_any();
+        if (!has_more || election_.has_free_runner()) return;
+        lock.unlock();
+        upcalls().on_unfinished();
+        lock.lock();
+    }
+
+    /// Does what a leaving driver does, if nobody drives.
+    void leave_to_others(Lock& lock) {
+        if (election_.has_driver()) return;
+        election_.become_driver();
+        leave(lock);
+    }
+
+    /// The driver pauses to run callbacks. A parked thread may drive meanwhile.
+    void step_down(Lock& lock) {
+        while (!inbox_.empty()) {  // for example, the release of a failed attempt
+            take_inbox(lock);
+            lock.unlock();
+            transport().flush();
+            lock.lock();
+            if (election_.has_parked()) break;  // the next driver sends the rest
+        }
+        election_.unpark_finished();
+        if (!election_.elect_next(lock) && outer_loop_.is_active()) outer_loop_.take_over(lock);
+    }
+
+    /// Wakes the driver if it is blocked. In that case it unlocks first.
+    void wake_driver(Lock& lock) {
+        if (!std::exchange(must_wake_driver_, false)) return;
+        lock.unlock();
+        transport().wake();
+    }
+
+    void wake_runner() {
+        if (election_.has_callback_for_runners() && !election_.unpark_runner()) outer_loop_.signal();
+    }
+
+    void queue_callback(const Call& call, Callback& callback, Lock& lock) {
+        election_.add_callback(call.callback_thread, callback);
+        if (!election_.is_driver()) wake_driver(lock);
+    }
+
+    /// Runs one callback, unlocked. Returns false if there is none that the call's thread may run.
+    [[nodiscard]] bool run_next_callback(const Call& call, Lock& lock) {
+        if (!election_.has_callback_for(call)) return false;
+        Callback& callback = election_.take_callback();
+        wake_runner();
+        if (call.is_runner) ++election_.busy_runners;
+        lock.unlock();
+        call.run_callback ? call.run_callback(callback) : callback.run();
+        lock.lock();
+        if (call.is_runner) --election_.busy_runners;
+        return true;
+    }
+
+    // These belong to the driver.
+    std::vector<SuspendedPtr> starting_;
+    std::vector<SuspendedPtr> resuming_;
+    std::vector<SuspendedPtr> cancelling_;
+
+    mutable std::mutex mutex_;
+    Inbox inbox_;
+    DriverElection election_;
+    OuterLoop<Engine> outer_loop_{*this};
+    bool must_wake_driver_ = false;  ///< the driver may block, and has not been woken yet
+};
+
+}}}  // namespace redlock::detail

@@ -1,0 +1,126 @@
+// SPDX-License-Identifier: Apache-2.0
+// Lets the application's event loop drive the engine: Redlock::poll() and native_handle().
+#pragma once
+
+#include <atomic>
+#include <chrono>
+#include <mutex>
+#include <optional>
+#include <utility>
+
+#include "redlock/detail/engine/call.hpp"
+#include "redlock/detail/nodes/transport.hpp"
+#include "redlock/task.hpp"
+
+namespace redlock { inline namespace v0_3 { namespace detail {
+
+/// The part of the engine that only an event loop needs. The engine's mutex guards its fields.
+template <class Engine>
+class OuterLoop {
+   public:
+    explicit OuterLoop(Engine& engine) noexcept : engine_{engine} {}
+
+    // ---- for the application; these lock the mutex -------------------------------------------------
+
+    /// Returns the transport's descriptor, or -1. From now on the engine expects calls of poll().
+    [[nodiscard]] int native_handle() {
+        Lock lock{engine_.mutex_};
+        const bool was_active = std::exchange(is_active_, true);
+        lock.unlock();
+        const int opened = handle_;
+        if (was_active && opened >= 0) return opened;  // some loops ask in every iteration
+        try {
+            return handle_ = engine_.run(open_handle());
+        } catch (...) {
+            end_polling();
+            throw;
+        }
+    }
+
+    /// Does all work that needs no waiting, including callbacks, or leaves it to the current driver.
+    void poll() noexcept {
+        engine_.transport().clear_signal();
+        Lock lock{engine_.mutex_};
+        is_active_ = true;
+        is_signalled_ = false;
+        ++engine_.election_.runners;
+        const bool is_done = take_turns(lock);
+        --engine_.election_.runners;
+        if (!is_active_) return engine_.leave_to_others(lock);  // a coroutine has called end_polling()
+        if (!is_done || engine_.election_.has_callback_for_runners()) signal();
+    }
+
+    /// The loop stops calling poll(), so other threads take over the remaining work.
+    void end_polling() noexcept {
+        Lock lock{engine_.mutex_};
+        if (std::exchange(is_active_, false)) engine_.leave_to_others(lock);
+    }
+
+    /// Returns the latest time for the next poll(), as of the previous one.
+    [[nodiscard]] std::optional<std::chrono::steady_clock::time_point> next_deadline() const {
+        const Lock lock{engine_.mutex_};
+        if (!engine_.election_.has_driver() && engine_.has_queued_work())
+            return std::chrono::steady_clock::now();
+        return next_turn_;
+    }
+
+    // ---- for the engine, which holds the mutex -----------------------------------------------------
+
+    [[nodiscard]] bool is_active() const noexcept { return is_active_; }
+
+    /// Makes the descriptor readable. This is needed even during a poll(), because a coroutine may run a
+    /// nested event loop.
+    void signal() {
+        if (!is_active_ || std::exchange(is_signalled_, true)) return;
+        engine_.transport().signal();
+    }
+
+    /// Leaves the next turn to the loop: at once if work is queued, otherwise on I/O or a timer. The mutex
+    /// stays locked until the descriptor is armed, so a concurrent poll() finds it up to date.
+    void take_over(std::unique_lock<std::mutex>& lock) {
+        std::optional<std::chrono::nanoseconds> left = engine_.time_left(std::nullopt);
+        left = engine_.transport().arm(left);
+        next_turn_.reset();
+        if (left) next_turn_ = std::chrono::steady_clock::now() + *left;
+        engine_.must_wake_driver_ = true;
+        if (!engine_.has_queued_work()) return;
+        engine_.wake_driver(lock);
+        if (!lock.owns_lock()) lock.lock();
+    }
+
+   private:
+    using Lock = std::unique_lock<std::mutex>;
+
+    Task<int> open_handle() {
+        co_await engine_.next_turn(nullptr);
+        co_return engine_.transport().native_handle();
+    }
+
+    /// Works until only waiting is left. Returns false if it stops early, to let the loop do its other work.
+    [[nodiscard]] bool take_turns(Lock& lock) {
+        constexpr int turns_max = 16;
+        int callbacks = 1000;
+        Call call;
+        call.is_runner = true;
+        for (int turns = 0; turns < turns_max; ++turns) {
+            while (callbacks > 0 && engine_.run_next_callback(call, lock)) --callbacks;
+            if (callbacks == 0) return false;
+            if (engine_.election_.has_driver()) {  // the loop can rest until that driver leaves
+                next_turn_.reset();
+                engine_.transport().disarm();
+                return true;
+            }
+            if (turns > 0 && engine_.inbox_.empty()) return true;
+            engine_.turn_once(lock);
+        }
+        return false;
+    }
+
+    Engine& engine_;
+    std::atomic<int> handle_{-1};  ///< negative until somebody asks for it
+    bool is_active_ = false;
+    bool is_signalled_ = false;
+    std::optional<std::chrono::steady_clock::time_point> next_turn_;
+};
+
+}}}  // namespace redlock::detail

@@ -1,0 +1,271 @@
+// SPDX-License-Identifier: Apache-2.0
+// Suspends and resumes the coroutines of all calls: what they await, their deadlines, and their rounds.
+//
+// The scheduler knows nothing of threads. The engine, in engine.hpp, decides which thread is the *driver*,
+// and carries submitted waits to it.
+#pragma once
+
+#include <algorithm>
+#include <chrono>
+#include <coroutine>
+#include <cstddef>
+#include <memory>
+#include <optional>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "redlock/detail/base/clock_base.hpp"
+#include "redlock/detail/base/ref.hpp"
+#include "redlock/detail/base/time_point.hpp"
+#include "redlock/detail/base/timers.hpp"
+#include "redlock/detail/engine/admission.hpp"
+#include "redlock/detail/engine/call.hpp"
+#include "redlock/detail/engine/upcalls.hpp"
+#include "redlock/detail/lock/reporter.hpp"
+#include "redlock/detail/nodes/context.hpp"
+#include "redlock/detail/nodes/deadlines.hpp"
+#include "redlock/detail/nodes/nodes.hpp"
+#include "redlock/detail/nodes/nodes_events.hpp"
+#include "redlock/detail/nodes/round.hpp"
+#include "redlock/detail/nodes/transport.hpp"
+#include "redlock/options.hpp"
+
+namespace redlock { inline namespace v0_3 { namespace detail {
+
+class Scheduler : protected TransportEvents, private NodesEvents {
+   public:
+    using Kind = Suspended::Kind;
+
+    Scheduler(const Context& context, Upcalls& upcalls)
+        : context_{context},
+          upcalls_{upcalls},
+          reporter_{context.events() != nullptr ? std::make_unique<Reporter<Scheduler>>(*this) : nullptr} {}
+    Scheduler(const Scheduler&) = delete;
+    Scheduler& operator=(const Scheduler&) = delete;
+
+    /// The next five are short for those of the context.
+    [[nodiscard]] const Context& context() const noexcept { return context_; }
+    [[nodiscard]] const ClockBase& clock() const noexcept { return context_.clock(); }
+    [[nodiscard]] TimePoint now() const { return context_.now(); }
+    [[nodiscard]] const Options& options() const noexcept { return context_.options(); }
+    [[nodiscard]] std::size_t size() const noexcept { return context_.size(); }
+    [[nodiscard]] TransportBase& transport() const noexcept { return context_.transport(); }
+
+    [[nodiscard]] Upcalls& upcalls() const noexcept { return upcalls_; }
+    [[nodiscard]] const Deadlines& deadlines() const noexcept { return nodes_.deadlines(); }
+    /// Returns null without an observer.
+    [[nodiscard]] Reporter<Scheduler>* reporter() const noexcept { return reporter_.get(); }
+
+    /// Queues a round or a wait for the driver, from any thread. A round that nobody awaits is sent anyway.
+    virtual void submit(SuspendedPtr suspended) = 0;
+
+    // ---- what coroutines await; `call`, if not null, can cancel the wait ---------------------------
+
+    /// Submits `suspended`, then calls `then`: whatever that submits is sent afterwards.
+    template <class Then = void (*)()>
+    struct Awaitable {
+        Scheduler& scheduler;
+        SuspendedPtr suspended;
+        Then then = [] {};
+
+        [[nodiscard]] bool await_ready() const noexcept { return false; }
+        /// Not inlined: clang++ before 17 may keep the local variables of an inlined function in the
+        /// coroutine's frame, which another thread may destroy meanwhile
+        /// (https://github.com/llvm/llvm-project/issues/56301).
+        [[gnu::noinline]] void await_suspend(std::coroutine_handle<> continuation) {
+            suspended->continuation = continuation;
+            const Then afterwards = then;
+            try {
+                scheduler.submit(
+                    SuspendedPtr{suspended});  // from here on another thread may destroy this frame
+            } catch (...) {
+                suspended->continuation = {};  // the exception resumes the coroutine, so nobody else may
+                throw;
+            }
+            afterwards();
+        }
+        Verdict await_resume() const noexcept { return suspended->verdict; }
+    };
+
+    /// Sends a round to all nodes, and resumes with its verdict.
+    [[nodiscard]] Awaitable<> verdict_of(RoundPtr round, Call* call) {
+        return suspend(std::move(round), call);
+    }
+    template <class Then>
+    [[nodiscard]] Awaitable<Then> verdict_of(RoundPtr round, Call* call, Then then) {
+        round->call = call;
+        return {*this, std::move(round), std::move(then)};
+    }
+
+    [[nodiscard]] Awaitable<> sleep_until(TimePoint when, Call* call) {
+        return suspend(Kind::time, when, call);
+    }
+
+    /// Resumes on the driver, before any further I/O.
+    [[nodiscard]] Awaitable<> next_turn(Call* call) { return suspend(Kind::turn, {}, call); }
+
+    /// Resumes on the driver, after it has written what was submitted and read what has arrived.
+    [[nodiscard]] Awaitable<> after_io() { return sleep_until(now(), nullptr); }
+
+    /// Resumes when a quorum is connected, when no more connections are expected, or at `when`.
+    [[nodiscard]] Awaitable<> connections_until(TimePoint when, Call* call) {
+        return suspend(Kind::connections, when, call);
+    }
+
+    /// Resumes at the deadline, or earlier through resume() or resume_soon().
+    [[nodiscard]] Awaitable<> suspend(SuspendedPtr suspended, Call* call) {
+        suspended->call = call;
+        return {*this, std::move(suspended)};
+    }
+
+    /// A call awaits a Slot before it sends. Calls that hold a lock go first.
+    [[nodiscard]] Slot<Scheduler> slot(Call* call, std::optional<TimePoint> until) {
+        return {*this, Kind::slot, call, until};
+    }
+    [[nodiscard]] Slot<Scheduler> holder_slot(Call* call, std::optional<TimePoint> until) {
+        return {*this, Kind::holder_slot, call, until};
+    }
+
+    /// Stands for all asynchronous work that nobody awaits. It is never cancelled.
+    [[nodiscard]] Call* detached_call() noexcept { return &detached_call_; }
+
+    // ---- for the driver, which includes every resumed coroutine ------------------------------------
+
+    [[nodiscard]] Nodes& nodes() noexcept { return nodes_; }
+    [[nodiscard]] Admission& admission() noexcept { return admission_; }
+
+    /// Resumes the coroutine that waits on `suspended`. Only the first call has an effect.
+    void resume(Suspended& suspended, Verdict verdict = Verdict::success) {
+        if (suspended.decided) return;
+        timers_.remove(suspended);
+        suspended.decided = true;
+        suspended.verdict = verdict;
+        if (suspended.call != nullptr) suspended.call->current = nullptr;
+        if (suspended.kind == Kind::round) nodes_.on_decided(static_cast<Round&>(suspended));
+        if (suspended.continuation) std::exchange(suspended.continuation, {}).resume();
+    }
+
+    /// Moves the deadline to an earlier time.
+    void resume_by(Suspended& suspended, TimePoint deadline) {
+        if (!is_no_later(suspended.deadline, deadline))
+            move_deadline(suspended, first_of(suspended.deadline, deadline));
+    }
+
+    void move_deadline(Suspended& suspended, TimePoint deadline) {
+        suspended.deadline = deadline;
+        timers_.update(suspended);
+    }
+
+    /// Counts the tasks that nobody awaits, and that need a driver until they end.
+    std::size_t chores = 0;
+
+    /// Returns true if nothing needs a driver: no chore, unwritten byte, waiting call or node with work left.
+    [[nodiscard]] bool is_idle() const {
+        return chores == 0 && !transport().unfinished() && !admission_.has_waiting() && nodes_.are_idle();
+    }
+
+    [[nodiscard]] std::optional<TimePoint> next_timer() const {
+        const std::optional<TimePoint> due = nodes_.next_due();
+        if (timers_.empty()) return due;
+        return due ? first_of(timers_.next_due(), *due) : timers_.next_due();
+    }
+
+    /// Returns the time until the next timer or `until`, whichever comes first.
+    [[nodiscard]] std::optional<std::chrono::nanoseconds> time_left(std::optional<TimePoint> until) const {
+        const std::optional<TimePoint> timer = next_timer();
+        if (timer) until = until ? first_of(*until, *timer) : *timer;
+        if (!until) return std::nullopt;
+        return std::max(std::chrono::nanoseconds{0}, time_until(*until, now()));
+    }
+
+   protected:
+    ~Scheduler() = default;
+
+    /// Starts a wait. If it is a round, sends it.
+    void start(SuspendedPtr suspended) {
+        if (suspended->decided) return;
+        if (is_ending_) return resume(*suspended, Verdict::timed_out);
+        if (suspended->call != nullptr) {
+            suspended->call->current = suspended.get();
+            if (suspended->call->cancelled) return resume(*suspended, Verdict::cancelled);
+        }
+        const Kind kind = suspended->kind;
+        if (kind == Kind::turn || suspended->was_resumed) return resume(*suspended);
+        if (suspended->continuation && suspended->has_deadline) timers_.add(suspended);
+        if (kind == Kind::slot || kind == Kind::holder_slot) return admission_.wait(std::move(suspended));
+        if (kind == Kind::connections) {
+            if (!nodes_.lacks_connections()) return resume(*suspended);
+            return awaiting_connections_.push_back(std::move(suspended));
+        }
+        if (kind != Kind::round) return;
+
+        const RoundPtr round{static_cast<Round*>(suspended.get())};
+        if (round->traits().is_release && round->keys) round->keys->is_unwanted = true;
+        if (round->if_unconnected != IfUnconnected::send && nodes_.lacks_connections()) {
+            if (round->if_unconnected == IfUnconnected::defer) return resume(*round, Verdict::deferred);
+            round->patience.reset();
+            move_deadline(*round, round->deadline + options().connect_timeout);
+        }
+        nodes_.send(round);
+    }
+
+    void fire_timers() {
+        if (!timers_.empty()) {
+            const TimePoint time = now();
+            while (const SuspendedPtr due = timers_.due(time)) resume(*due, Verdict::timed_out);
+        }
+        nodes_.expire_releases();
+    }
+
+    void admit_waiting() {
+        std::optional<TimePoint> time;  // read once for all
+        while (const SuspendedPtr admitted = admission_.next()) {
+            admission_.admitted_at = time ? *time : time.emplace(now());
+            resume(*admitted);
+        }
+    }
+
+    /// Makes every present and future wait time out.
+    void time_out_all() noexcept {
+        is_ending_ = true;
+        while (const SuspendedPtr waiting = admission_.pop_newest()) resume(*waiting, Verdict::timed_out);
+        while (!timers_.empty()) resume(*timers_.earliest(), Verdict::timed_out);
+    }
+
+   private:
+    [[nodiscard]] Awaitable<> suspend(Kind kind, TimePoint until, Call* call) {
+        return suspend(make_ref<Suspended>(until, kind), call);
+    }
+
+    // ---- what the nodes report ---------------------------------------------------------------------
+
+    void on_verdict(Round& round, Verdict verdict) override { resume(round, verdict); }
+    void on_new_deadline(Round& round, TimePoint deadline) override { move_deadline(round, deadline); }
+    void on_denied_late(const Round& round) override { upcalls_.on_denied_late(round); }
+    void on_connection_changed() override {
+        if (awaiting_connections_.empty() || nodes_.lacks_connections()) return;
+        for (const SuspendedPtr& suspended : std::exchange(awaiting_connections_, {})) resume(*suspended);
+    }
+
+    // ---- what the transport reports ----------------------------------------------------------------
+
+    void on_reply(std::size_t i, const Reply& reply) override { nodes_[i].on_reply(reply); }
+    void on_up(std::size_t i, const NodeInfo& info) override { nodes_[i].on_up(info); }
+    void on_down(std::size_t i, const Fault& fault) override { nodes_[i].on_down(fault); }
+    void on_message(std::size_t i, std::string_view payload) override { upcalls_.on_notice(i, payload); }
+
+    const Context& context_;
+    Upcalls& upcalls_;
+    const std::unique_ptr<Reporter<Scheduler>> reporter_;
+
+    // These belong to the driver.
+    Admission admission_{options()};
+    Nodes nodes_{context_, *this};
+    Timers<Suspended> timers_;
+    std::vector<SuspendedPtr> awaiting_connections_;
+    Call detached_call_{CallbackThread::any};
+    bool is_ending_ = false;
+};
+
+}}}  // namespace redlock::detail

@@ -1,0 +1,53 @@
+// SPDX-License-Identifier: Apache-2.0
+// How another thread delivers a result that the driver waits for.
+#pragma once
+
+#include <memory>
+#include <mutex>
+#include <optional>
+#include <utility>
+#include <vector>
+
+#include "redlock/detail/platform/platform.hpp"
+
+namespace redlock { inline namespace v0_3 { namespace hiredis {
+
+using detail::platform::WakeUp;
+
+/// A result that another thread computes, shared by that thread and the connections that wait for it.
+template <class Result>
+class Awaited {
+   public:
+    /// Returns null until the result is there. After that it never changes.
+    [[nodiscard]] const Result* outcome() const {
+        const std::lock_guard lock{mutex_};
+        return outcome_ ? &*outcome_ : nullptr;
+    }
+
+    /// Wakes `wake_up` when the result arrives, or now if it has. Does not keep `wake_up` alive.
+    void wake_when_done(const std::shared_ptr<WakeUp>& wake_up) {
+        const std::lock_guard lock{mutex_};
+        if (outcome_) return wake_up->wake();
+        std::weak_ptr<WakeUp>* free_slot = nullptr;
+        for (auto& listener : listeners_) {
+            if (listener.lock() == wake_up) return;
+            if (listener.expired()) free_slot = &listener;
+        }
+        (free_slot != nullptr ? *free_slot : listeners_.emplace_back()) = wake_up;
+    }
+
+    void end(Result outcome) {
+        const std::lock_guard lock{mutex_};
+        outcome_ = std::move(outcome);
+        for (const auto& listener : listeners_) {
+            if (const auto wake_up = listener.lock()) wake_up->wake();
+        }
+    }
+
+   private:
+    mutable std::mutex mutex_;
+    std::optional<Result> outcome_;
+    std::vector<std::weak_ptr<WakeUp>> listeners_;
+};
+
+}}}  // namespace redlock::hiredis

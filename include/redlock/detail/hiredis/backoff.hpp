@@ -1,0 +1,82 @@
+// SPDX-License-Identifier: Apache-2.0
+// Decides when a node may be tried again.
+#pragma once
+
+#include <algorithm>
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+
+#include "redlock/detail/protocol/reply.hpp"
+
+namespace redlock { inline namespace v0_3 { namespace hiredis {
+
+/// A node that refuses locks still answers these, so they must not end the backoff (R22).
+[[nodiscard]] inline bool is_time_or_role(const detail::Reply& reply) noexcept {
+    if (reply.text.starts_with("# Replication")) return true;
+    const auto is_text = [&](std::size_t i) { return reply.elements[i].kind == detail::Reply::Kind::text; };
+    return reply.elements.size() == 2 && is_text(0) && is_text(1);
+}
+
+/// Doubles the reconnect delay with each failure, with jitter, until a request is answered (R22).
+class Backoff {
+   public:
+    using TimePoint = std::chrono::steady_clock::time_point;
+
+    /// `now` seeds the jitter, so that clients created at different times retry at different times.
+    Backoff(std::chrono::milliseconds min, std::chrono::milliseconds max, TimePoint now)
+        : min_{min}, max_{max}, jitter_{static_cast<std::uint32_t>(now.time_since_epoch().count())} {}
+
+    /// Returns true if nothing has failed since the last answer, or since the start.
+    [[nodiscard]] bool is_clear() const noexcept { return failures_ == 0; }
+    [[nodiscard]] TimePoint until() const noexcept { return until_; }
+
+    /// Call when a request is answered.
+    void on_answer(TimePoint up_since, TimePoint now) noexcept {
+        if (is_flapping(up_since, now)) return;
+        failures_ = 0;
+        until_ = {};
+    }
+
+    /// Call when a connection ends. If it answered a request, the node was healthy a moment ago, and the next
+    /// try is immediate. A connection that ended before any answer counts as a failure (R22), and so does a
+    /// series of short-lived ones. The delay counts from `up_since`, so a long-lived connection causes none.
+    void on_end(TimePoint up_since, TimePoint now, bool has_answered) {
+        short_lived_ = now - up_since < stable_after ? short_lived_ + 1 : 0;
+        if (!has_answered || is_flapping(up_since, now)) grow(up_since);
+    }
+
+    /// Records a failure. The delay counts from `since`.
+    void grow(TimePoint since) {
+        constexpr unsigned doublings = 20;
+        const std::int64_t longest = std::min<std::int64_t>(min_.count() << failures_, max_.count());
+        failures_ = std::min(failures_ + 1, doublings);
+        jitter_ = jitter_ * 1664525U + 1013904223U;  // any spread will do
+        const std::int64_t shortest = (longest + 1) / 2;
+        since_ = since;
+        until_ = since + std::chrono::milliseconds{shortest + jitter_ % (longest - shortest + 1)};
+    }
+
+    /// Cuts the current delay down to `longest`, but not below the minimum.
+    void shorten(std::chrono::milliseconds longest) noexcept {
+        until_ = std::min(until_, since_ + std::max(longest, min_));
+    }
+
+   private:
+    static constexpr std::chrono::seconds stable_after{1};  ///< shorter connections are short-lived
+
+    /// Detects a node that keeps answering once and hanging up.
+    [[nodiscard]] bool is_flapping(TimePoint up_since, TimePoint now) const noexcept {
+        return short_lived_ > 3 && now - up_since < stable_after;
+    }
+
+    std::chrono::milliseconds min_;
+    std::chrono::milliseconds max_;
+    unsigned failures_ = 0;
+    unsigned short_lived_ = 0;  ///< consecutive short-lived connections
+    std::uint32_t jitter_;
+    TimePoint since_{};
+    TimePoint until_{};
+};
+
+}}}  // namespace redlock::hiredis

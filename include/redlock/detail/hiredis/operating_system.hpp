@@ -1,0 +1,215 @@
+// SPDX-License-Identifier: Apache-2.0
+// The real System: sockets, poll(), the steady clock, and threads for calls that block.
+#pragma once
+
+#include <fcntl.h>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
+#include <poll.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include <atomic>
+#include <cerrno>
+#include <chrono>
+#include <cstddef>
+#include <memory>
+#include <optional>
+#include <span>
+#include <string>
+#include <string_view>
+#include <system_error>
+#include <utility>
+#include <vector>
+
+#include "redlock/detail/hiredis/awaited.hpp"
+#include "redlock/detail/hiredis/credentials.hpp"
+#include "redlock/detail/hiredis/resolver.hpp"
+#include "redlock/detail/hiredis/system.hpp"
+#include "redlock/detail/platform/descriptor.hpp"
+#include "redlock/detail/platform/platform.hpp"
+#include "redlock/endpoint.hpp"
+#include "redlock/hiredis/api.hpp"
+
+namespace redlock { inline namespace v0_3 { namespace hiredis {
+
+using detail::platform::OuterHandle;
+
+/// Creates the OuterHandle on first use.
+class OuterHandleSlot {
+   public:
+    OuterHandleSlot() = default;
+    OuterHandleSlot(const OuterHandleSlot&) = delete;
+    OuterHandleSlot& operator=(const OuterHandleSlot&) = delete;
+    ~OuterHandleSlot() { delete get(); }
+
+    /// Returns null before open(). Thread-safe.
+    [[nodiscard]] OuterHandle* get() const noexcept { return handle_.load(std::memory_order_acquire); }
+
+    [[nodiscard]] OuterHandle& open() {
+        if (get() == nullptr) handle_.store(new OuterHandle, std::memory_order_release);
+        return *get();
+    }
+
+   private:
+    std::atomic<OuterHandle*> handle_{nullptr};
+};
+
+/// A non-blocking socket; see IsByteStream. hiredis only connects it, because the I/O functions of hiredis
+/// 0.14 raise SIGPIPE.
+class Socket {
+   public:
+    [[nodiscard]] static Socket to_path(const std::string& path) {
+        errno = 0;  // not every error of hiredis sets it
+        Socket socket{redisConnectUnixNonBlock(path.c_str())};
+        // A unix socket connects at once or never, but some hiredis versions take EAGAIN for "in progress".
+        const bool is_refused = socket.fd() < 0 ? errno == EAGAIN : !socket.has_peer();
+        if (is_refused) socket.error_ = "the server's queue of new connections is full";
+        return socket;
+    }
+    [[nodiscard]] static Socket to_address(const std::string& address, int port) {
+        Socket socket{redisConnectNonBlock(address.c_str(), port)};
+        if (socket.error().empty()) set_options(socket.fd());
+        return socket;
+    }
+
+    Socket(Socket&& other) noexcept
+        : fd_{std::exchange(other.fd_, -1)}, error_{std::move(other.error_)}, outer_{other.outer_} {}
+    Socket& operator=(Socket&& other) noexcept {
+        std::swap(fd_, other.fd_);
+        std::swap(error_, other.error_);
+        std::swap(outer_, other.outer_);
+        return *this;
+    }
+    ~Socket() {
+        if (fd_ < 0) return;
+        if (OuterHandle* outer = outer_ != nullptr ? outer_->get() : nullptr) outer->forget(fd_);
+        ::close(fd_);
+    }
+
+    /// `outer` holds the OuterHandle that may watch this socket. It must outlive the socket.
+    void set_outer(const OuterHandleSlot& outer) noexcept { outer_ = &outer; }
+
+    [[nodiscard]] const std::string& error() const noexcept { return error_; }
+    [[nodiscard]] int fd() const noexcept { return fd_; }
+    void abandon() const noexcept { ::close(fd_); }
+
+    [[nodiscard]] int connect_error() noexcept {
+        int error = 0;
+        socklen_t size = sizeof error;
+        return ::getsockopt(fd_, SOL_SOCKET, SO_ERROR, &error, &size) != 0 ? errno : error;
+    }
+
+    [[nodiscard]] std::ptrdiff_t send(std::string_view bytes) noexcept {
+        const auto size = retry_on_eintr([&] { return detail::platform::send(fd_, bytes); });
+        return size < 0 && detail::would_block(errno) ? 0 : size;
+    }
+
+    [[nodiscard]] Received receive(std::span<char> buffer) noexcept {
+        const auto size = retry_on_eintr([&] { return ::recv(fd_, buffer.data(), buffer.size(), 0); });
+        if (size > 0) return {Received::Kind::bytes, static_cast<std::size_t>(size)};
+        if (size == 0) return {Received::Kind::end};
+        if (detail::would_block(errno)) return {};
+        return {Received::Kind::end, 0, errno};
+    }
+
+    [[nodiscard]] bool has_news() const noexcept {
+        char byte = 0;
+        const auto size = retry_on_eintr([&] { return ::recv(fd_, &byte, 1, MSG_PEEK); });
+        return size >= 0 || !detail::would_block(errno);
+    }
+
+   private:
+    explicit Socket(redisContext* context) {
+        if (context == nullptr) {
+            error_ = "out of memory";
+            return;
+        }
+        if (context->err != 0) {
+            error_ = context->errstr;
+            redisFree(context);
+            return;
+        }
+        fd_ = redisFreeKeepFd(context);
+        ::fcntl(fd_, F_SETFD, FD_CLOEXEC);  // child programs must not keep it open
+    }
+
+    template <class Function>
+    [[nodiscard]] static ssize_t retry_on_eintr(Function call) noexcept {
+        ssize_t size = -1;
+        do {
+            size = call();
+        } while (size < 0 && errno == EINTR);
+        return size;
+    }
+
+    [[nodiscard]] bool has_peer() const noexcept {
+        sockaddr_storage name{};
+        socklen_t size = sizeof name;
+        return ::getpeername(fd_, reinterpret_cast<sockaddr*>(&name), &size) == 0;
+    }
+
+    /// Sets TCP_NODELAY, which hiredis 1.x omits here, and makes the kernel close the connection if the peer
+    /// vanishes. The limits are generous, so that a slow peer is not cut off.
+    static void set_options(int fd) noexcept {
+        const auto set = [fd](int level, int name, int value) {
+            ::setsockopt(fd, level, name, &value, sizeof value);
+        };
+        set(IPPROTO_TCP, TCP_NODELAY, 1);
+        set(SOL_SOCKET, SO_KEEPALIVE, 1);
+#ifdef TCP_KEEPIDLE
+        set(IPPROTO_TCP, TCP_KEEPIDLE, 15);
+        set(IPPROTO_TCP, TCP_KEEPINTVL, 5);
+        set(IPPROTO_TCP, TCP_KEEPCNT, 3);
+#endif
+#ifdef TCP_USER_TIMEOUT
+        set(IPPROTO_TCP, TCP_USER_TIMEOUT, 30'000);
+#endif
+    }
+
+    int fd_ = -1;
+    std::string error_;  ///< why the connect could not start
+    const OuterHandleSlot* outer_ = nullptr;
+};
+
+/// See IsSystem.
+struct OperatingSystem {
+    using ByteStream = Socket;
+    using WakeUp = hiredis::WakeUp;
+    using LookupPtr = Lookups::StatePtr;
+    using CredentialsPtr = std::shared_ptr<CredentialsCall>;
+
+    [[nodiscard]] static SteadyTime now() noexcept { return std::chrono::steady_clock::now(); }
+
+    [[nodiscard]] Socket connect(const HostPort& server) const {
+        Socket socket =
+            server.port == 0 ? Socket::to_path(server.host) : Socket::to_address(server.host, server.port);
+        socket.set_outer(*outer);
+        return socket;
+    }
+
+    [[nodiscard]] static LookupPtr look_up(const std::string& host) {
+        return Lookups::of_process().begin(host);
+    }
+
+    [[nodiscard]] static CredentialsPtr ask_for_credentials(const CredentialsFunction& credentials,
+                                                            const Endpoint& endpoint) {
+        return start_credentials_call(credentials, endpoint);
+    }
+
+    static void wait(std::vector<pollfd>& watched, std::optional<std::chrono::nanoseconds> timeout) noexcept {
+        detail::platform::wait(watched, timeout);
+    }
+
+    static void random(std::span<unsigned char> bytes) {
+        if (::getentropy(bytes.data(), bytes.size()) != 0) {
+            throw std::system_error{errno, std::generic_category(), "redlock: getentropy"};
+        }
+    }
+
+    std::unique_ptr<OuterHandleSlot> outer = std::make_unique<OuterHandleSlot>();
+};
+
+static_assert(IsSystem<OperatingSystem>);
+
+}}}  // namespace redlock::hiredis

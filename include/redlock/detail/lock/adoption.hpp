@@ -1,0 +1,131 @@
+// SPDX-License-Identifier: Apache-2.0
+// Takes over a lock that another client acquired, using its token.
+#pragma once
+
+#include <algorithm>
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <utility>
+
+#include "redlock/detail/base/ref.hpp"
+#include "redlock/detail/base/time_point.hpp"
+#include "redlock/detail/lock/failures.hpp"
+#include "redlock/detail/lock/fences.hpp"
+#include "redlock/detail/lock/lease.hpp"
+#include "redlock/detail/lock/round_factory.hpp"
+#include "redlock/detail/protocol/quorum.hpp"
+#include "redlock/options.hpp"
+#include "redlock/result.hpp"
+#include "redlock/task.hpp"
+#include "redlock/token.hpp"
+
+namespace redlock { inline namespace v0_3 { namespace detail {
+
+template <class Engine>
+class Adoption {
+   public:
+    Adoption(Engine& engine, RoundFactory<Engine>& rounds) : engine_{engine}, rounds_{rounds} {}
+
+    /// Succeeds if a quorum has the token. If no fencing tokens were handed over, it takes new ones, like an
+    /// acquire: the values in the counters may be another holder's.
+    Task<Result<LeasePtr>> adopt(ClaimPtr claim, Token token, Fences fences, std::chrono::milliseconds ttl,
+                                 Call* call = nullptr) {
+        auto slot = engine_.slot(call, std::nullopt);
+        const Verdict admitted = co_await slot;
+        if (admitted != Verdict::success) co_return not_admitted(*claim, admitted);
+        Request request{*claim, token, fences, ttl, claim->is_fenced() && fences.empty(), call};
+        if (request.takes_fences) {
+            Result<void> taken = co_await ask(request);
+            if (!taken) co_return std::move(taken).error();
+            fences = agreed_fences(request.round->ballots, claim->counter_count());
+            if (fences.empty()) {
+                fences = above(*request.round, claim->counter_count());
+                request.round = rounds_.commit(*claim, token, *request.round, fences, true);
+                const Verdict verdict = co_await engine_.verdict_of(request.round, call);
+                if (verdict != Verdict::success) co_return failure_of(request, verdict);
+            }
+            rounds_.note_fences(fences);
+            request.takes_fences = false;
+        }
+        Result<void> extended = co_await ask(request);
+        if (!extended) co_return std::move(extended).error();
+        const RoundPtr& round = request.round;
+        const TimePoint sent = round->started;
+        const auto validity = validity_of(ttl, engine_.now() - sent, engine_.options());
+        if (validity.count() <= 0) {
+            co_return Failure{errc::too_slow, describe(*claim), engine_.nodes().reports(round->ballots)};
+        }
+        round->summary->took = engine_.now() - sent;
+        expect_keys(*round, ttl);
+        auto lease = make_ref<Lease>(std::move(claim), std::move(token), std::move(fences), round, sent,
+                                     sent + (ttl - drift_of(ttl, engine_.options())));
+        if (auto* reporter = engine_.reporter()) reporter->count_as_held(*lease);
+        co_return lease;
+    }
+
+   private:
+    struct Request {
+        const Claim& claim;
+        const Token& token;
+        const Fences& fences;
+        std::chrono::milliseconds ttl{};
+        bool takes_fences = false;
+        Call* call = nullptr;
+        RoundPtr round{};
+    };
+
+    /// Sends the request, and fails unless a quorum says yes. A deferred round restarts with a fresh clock
+    /// (R1, R5, R22) once a quorum is connected or no more connections are expected.
+    Task<Result<void>> ask(Request& request) {
+        const TimePoint connect_by = engine_.now() + engine_.options().connect_timeout;
+        request.round = round_for(request);
+        request.round->if_unconnected = IfUnconnected::defer;
+        Verdict verdict = co_await engine_.verdict_of(request.round, request.call);
+        if (verdict == Verdict::deferred) {
+            co_await engine_.connections_until(connect_by, request.call);
+            request.round = round_for(request);
+            verdict = co_await engine_.verdict_of(request.round, request.call);
+        }
+        if (verdict != Verdict::success) co_return failure_of(request, verdict);
+        co_return Result<void>{};
+    }
+
+    [[nodiscard]] RoundPtr round_for(const Request& request) const {
+        if (request.takes_fences) return rounds_.adopt(request.claim, request.token, request.ttl);
+        return rounds_.extend_adopted(request.claim, request.token, request.ttl, request.fences);
+    }
+
+    [[nodiscard]] Failure failure_of(const Request& request, Verdict verdict) const {
+        if (verdict == Verdict::cancelled) return Failure{errc::cancelled, describe(request.claim)};
+        const Round& round = *request.round;
+        return advised(engine_, round,
+                       unconfirmed(request.claim, round.tally, engine_.nodes().reports(round.ballots)));
+    }
+
+    /// Returns numbers above all that the nodes gave. Other clients may adopt the same token, so a number
+    /// that one of them already received cannot be reused.
+    [[nodiscard]] static Fences above(const Round& round, std::size_t count) {
+        Fences fences = largest_fences(round.ballots, count);
+        for (std::size_t r = 0; r < count; ++r) ++fences[r];
+        return fences;
+    }
+
+    /// Records how long the keys may exist. They may outlast the lease, because another client created them
+    /// and the extension never shortens them.
+    void expect_keys(const Round& round, std::chrono::milliseconds ttl) const {
+        for (const Ballot& ballot : round.ballots) {
+            for (const std::int64_t left : ballot.values) {
+                ttl = std::max(ttl, std::min(std::chrono::milliseconds{left}, longest_ttl));
+            }
+        }
+        const TimePoint end = engine_.now() + (ttl + drift_of(ttl, engine_.options()));
+        for (std::size_t i = 0; i < engine_.size(); ++i) round.keys->expect(i, end);
+    }
+
+    Engine& engine_;
+    RoundFactory<Engine>& rounds_;
+};
+
+}}}  // namespace redlock::detail

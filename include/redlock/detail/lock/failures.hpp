@@ -1,0 +1,132 @@
+// SPDX-License-Identifier: Apache-2.0
+// Builds the failures that calls return, with their messages and node reports.
+#pragma once
+
+#include <algorithm>
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "redlock/detail/base/format.hpp"
+#include "redlock/detail/lock/lease.hpp"
+#include "redlock/detail/nodes/round.hpp"
+#include "redlock/detail/protocol/claim.hpp"
+#include "redlock/detail/protocol/quorum.hpp"
+#include "redlock/options.hpp"
+#include "redlock/result.hpp"
+
+namespace redlock { inline namespace v0_3 { namespace detail {
+
+/// Names the first resources of a claim, and says how many more there are.
+[[nodiscard]] inline std::string describe(const Claim& claim) {
+    std::string names = in_quotes(claim.resources);
+    if (claim.permits == 0) return names;
+    return joined({names, " (", claim.permits, claim.permits == 1 ? " permit)" : " permits)"});
+}
+
+/// Returns true if no holder has a quorum of the votes. If all votes so far favour one holder, the pending
+/// votes count for that holder.
+[[nodiscard]] inline bool is_split(const Ballots& ballots) noexcept {
+    std::size_t pending = 0;
+    std::size_t cast = 0;
+    for (const Ballot& ballot : ballots) {
+        if (ballot.vote == Vote::pending) ++pending;
+        if (ballot.vote == Vote::granted || ballot.vote == Vote::denied) ++cast;
+    }
+    const std::size_t most = denials_for_one(ballots);
+    return most + (most == cast ? pending : 0) < quorum_of(ballots.size());
+}
+
+/// Builds the failure of an attempt. It says which resource another client holds, and for how long.
+[[nodiscard]] inline Failure attempt_failure(errc reason, const Claim& claim, const Ballots& ballots,
+                                             std::vector<NodeReport> nodes) {
+    std::string what = describe(claim);
+    std::int64_t remaining_ms = -1;  // -1 until a node reports it
+    bool is_endless = false;
+    for (std::size_t i = 0; i < nodes.size(); ++i) {
+        const Ballot& ballot = ballots[i];
+        if (ballot.vote != Vote::denied || ballot.values.size() < 2) continue;
+        if (ballot.holder() == held_by_readers) nodes[i].detail = "readers hold it";
+        if (ballot.holder() == writer_is_waiting) nodes[i].detail = "a writer waits for it";
+        if (ballot.values[1] < 0) {  // PTTL is negative for a key without a ttl
+            is_endless = true;
+            nodes[i].detail = "the key has no ttl: it stays until someone deletes it";
+        }
+        remaining_ms = std::max({remaining_ms, ballot.values[1], std::int64_t{0}});
+        const auto index = static_cast<std::size_t>(ballot.values[0]);
+        if (claim.resources.size() > 1 && index >= 1 && index <= claim.resources.size()) {
+            what = joined({in_quotes(claim.resources[index - 1]), " of ", describe(claim)});
+        }
+    }
+    Failure failure{reason, std::move(what), std::move(nodes)};
+    failure.set_attempts(1);
+    failure.set_split(reason == errc::contended && is_split(ballots));
+    if (remaining_ms >= 0 && !is_endless) {
+        failure.set_holder_remaining(std::chrono::milliseconds{remaining_ms});
+    }
+    return failure;
+}
+
+/// Adds what to do if the nodes were too slow for the round.
+template <class Engine>
+[[nodiscard]] Failure advised(Engine& engine, const Round& round, Failure failure) {
+    failure.set_advice(engine.deadlines().advice_on(round));
+    return failure;
+}
+
+/// Reports an asynchronous call that was never sent; see Admission. If the nodes answer the calls ahead of
+/// it, they are not to blame.
+[[nodiscard]] inline Failure not_admitted(const Claim& claim, Verdict verdict, bool nodes_answer = false) {
+    if (verdict == Verdict::cancelled) return Failure{errc::cancelled, describe(claim)};
+    return Failure{nodes_answer ? errc::too_slow : errc::unreachable,
+                   joined({"too many concurrent calls; no request was sent for ", describe(claim)})};
+}
+
+/// Reports an asynchronous call that got a lock, but whose coroutine resumed too late.
+[[nodiscard]] inline Failure seen_too_late(const Claim& claim) {
+    return Failure{errc::too_slow,
+                   joined({"the validity of ", describe(claim), " ended before the coroutine resumed"})};
+}
+
+/// Reports a failed adoption or release. The code is errc::lost if a quorum said no.
+[[nodiscard]] inline Failure unconfirmed(const Claim& claim, const Tally& tally,
+                                         std::vector<NodeReport> nodes) {
+    const bool is_lost = tally.denied() >= tally.quorum();
+    return Failure{is_lost ? errc::lost : errc::unknown, describe(claim), std::move(nodes)};
+}
+
+/// Reports a call on a lease that was already released.
+[[nodiscard]] inline Failure unlocked_before(const Claim& claim) {
+    return Failure{errc::lost, joined({describe(claim), " was already unlocked"})};
+}
+
+/// Reports an extension or a release of a lease that was already lost.
+[[nodiscard]] inline Failure lost_before(const Claim& claim, bool was_revoked) {
+    const std::string name = describe(claim);
+    if (!was_revoked) return Failure{errc::lost, joined({"the validity of ", name, " had ended"})};
+    return Failure{errc::lost, joined({"a quorum of the nodes no longer has our lock on ", name})};
+}
+
+/// Returns the result of an extension that was not sent. It is a success if the lease already lasts long
+/// enough.
+[[nodiscard]] inline Result<void> unsent_extension(ExtensionStart start, const Claim& claim, LeaseState state,
+                                                   bool was_revoked) {
+    if (start == ExtensionStart::needless) return {};
+    if (start == ExtensionStart::busy) {
+        return Failure{errc::unknown, joined({"another extension of ", describe(claim), " took too long"})};
+    }
+    if (state == LeaseState::released)
+        return Failure{errc::lost, joined({describe(claim), " was already released"})};
+    return lost_before(claim, was_revoked);
+}
+
+[[nodiscard]] inline Failure after_fork() {
+    return Failure{errc::invalid_argument,
+                   "this Redlock was made before a fork; make a new one in the child process"};
+}
+
+}}}  // namespace redlock::detail

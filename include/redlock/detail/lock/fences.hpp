@@ -1,0 +1,101 @@
+// SPDX-License-Identifier: Apache-2.0
+// Fencing tokens: what a client proposes, and what a quorum agrees on.
+//
+// The clock only makes agreement fast. The counters make it safe, so any number is a correct proposal.
+#pragma once
+
+#include <algorithm>
+#include <atomic>
+#include <cstddef>
+#include <cstdint>
+
+#include "redlock/detail/nodes/round.hpp"
+#include "redlock/detail/protocol/quorum.hpp"
+#include "redlock/detail/protocol/reply.hpp"
+#include "redlock/token.hpp"
+
+namespace redlock { inline namespace v0_3 { namespace detail {
+
+/// Holds one number per resource, in the claim's order, or none without fencing. If an acquire takes several
+/// numbers per resource, this is the last.
+using Fences = Numbers;
+
+/// The largest fencing token that this client has had. Thread-safe.
+class HighestFence {
+   public:
+    /// Returns the value to propose for the last of `numbers` new numbers.
+    [[nodiscard]] std::int64_t proposal(std::int64_t wall_us, std::int64_t numbers) const noexcept {
+        const std::int64_t next = highest_.load(std::memory_order_relaxed) + numbers;
+        return std::min<std::int64_t>(std::max(wall_us, next), fencing_token_max);
+    }
+
+    void note(const Fences& fences) noexcept {
+        for (const std::int64_t fence : fences) {
+            std::int64_t known = highest_.load(std::memory_order_relaxed);
+            while (known < fence && !highest_.compare_exchange_weak(known, fence)) {
+            }
+        }
+    }
+
+   private:
+    std::atomic<std::int64_t> highest_{0};
+};
+
+[[nodiscard]] inline bool gave_fences(const Ballot& ballot, std::size_t count) noexcept {
+    return ballot.vote == Vote::granted && ballot.values.size() == count;
+}
+
+/// Counts the nodes that gave this value for the resource at this index.
+[[nodiscard]] inline std::size_t count_of_fence(const Ballots& ballots, std::size_t count,
+                                                std::size_t resource, std::int64_t fence) noexcept {
+    std::size_t same = 0;
+    for (const Ballot& ballot : ballots) {
+        if (gave_fences(ballot, count) && ballot.values[resource] == fence) ++same;
+    }
+    return same;
+}
+
+/// Returns the value that a quorum gave for each resource. The result is empty if any resource has no such
+/// value.
+[[nodiscard]] inline Fences agreed_fences(const Ballots& ballots, std::size_t count) {
+    Fences agreed;
+    for (std::size_t r = 0; r < count; ++r) {
+        for (const Ballot& candidate : ballots) {
+            if (!gave_fences(candidate, count)) continue;
+            const std::size_t same = count_of_fence(ballots, count, r, candidate.values[r]);
+            if (same < quorum_of(ballots.size())) continue;
+            agreed.push_back(candidate.values[r]);
+            break;
+        }
+    }
+    if (agreed.size() != count) agreed.clear();
+    return agreed;
+}
+
+[[nodiscard]] inline Fences largest_fences(const Ballots& ballots, std::size_t count) {
+    Fences largest(count, 0);
+    for (const Ballot& ballot : ballots) {
+        if (!gave_fences(ballot, count)) continue;
+        for (std::size_t r = 0; r < count; ++r) largest[r] = std::max(largest[r], ballot.values[r]);
+    }
+    return largest;
+}
+
+/// Derives a node's vote on the commit of these values from its earlier ballot. Returns a pending vote if the
+/// node must be asked.
+[[nodiscard]] inline Ballot known_commit_vote(const Ballot& granted, const Fences& fences) {
+    Ballot known;
+    known.server = granted.server;  // so that this server cannot vote again through another node (R24)
+    if (!gave_fences(granted, fences.size())) {
+        known.vote = granted.vote == Vote::pending ? Vote::timeout : granted.vote;
+        known.text = granted.text;
+        known.values = granted.values;
+        known.latency = granted.latency;
+    } else if (granted.values == fences) {
+        known.vote = Vote::granted;
+        known.latency = granted.latency;
+    }
+    return known;
+}
+
+}}}  // namespace redlock::detail

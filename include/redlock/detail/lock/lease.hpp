@@ -1,0 +1,494 @@
+// SPDX-License-Identifier: Apache-2.0
+// The state of a held lock: its resources, token, fencing tokens and validity.
+#pragma once
+
+#include <algorithm>
+#include <atomic>
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <limits>
+#include <memory>
+#include <mutex>
+#include <optional>
+#include <stop_token>
+#include <utility>
+#include <vector>
+
+#include "redlock/detail/base/ref.hpp"
+#include "redlock/detail/base/time_point.hpp"
+#include "redlock/detail/lock/extension.hpp"
+#include "redlock/detail/lock/reading.hpp"
+#include "redlock/detail/lock/renewal_state.hpp"
+#include "redlock/detail/nodes/round.hpp"
+#include "redlock/detail/protocol/claim.hpp"
+#include "redlock/detail/protocol/quorum.hpp"
+#include "redlock/detail/protocol/reply.hpp"
+#include "redlock/options.hpp"
+#include "redlock/result.hpp"
+#include "redlock/token.hpp"
+
+namespace redlock { inline namespace v0_3 { namespace detail {
+
+using LeasePtr = Ref<Lease>;
+
+/// The holder may act only in state `held`, and only before valid_until().
+enum class LeaseState : std::uint8_t { held, lost, released };
+
+/// The holder's threads, the driver and the renewer share a lease. It is thread-safe, except for the queue of
+/// extensions.
+///
+/// Extensions run one at a time (R33). A node may run two concurrent extensions in either order, so neither
+/// could promise its ttl. If an extension is in progress, the next one waits in a queue. Only the driver uses
+/// that queue, and only the driver ends an extension.
+class Lease : public RenewalState {
+   public:
+    using SummaryPtr = Ref<const RoundSummary>;
+
+    static constexpr std::int64_t passes_unlimited = std::numeric_limits<std::int64_t>::max();
+
+    Lease(ClaimPtr what, Token proof, Numbers fencing_tokens, const RoundPtr& acquire_round,
+          TimePoint acquired, TimePoint until, std::int64_t passes = 0)
+        : claim{std::move(what)},
+          token{std::move(proof)},
+          fences{std::move(fencing_tokens)},
+          passes_left{passes},
+          summary{acquire_round ? acquire_round->summary : nullptr},
+          keys{acquire_round ? acquire_round->keys : nullptr},
+          granted_at{acquired},
+          acquired_at{acquired},
+          valid_until_{until} {}
+
+    /// Continues the lease that the previous holder passed on; see pass_on().
+    Lease(const Lease& before, ClaimPtr next_claim, TimePoint now)
+        : claim{std::move(next_claim)},
+          token{before.token},
+          fences{before.fences},
+          passes_left{before.passes_left - 1},
+          summary{before.summary},
+          keys{before.keys},
+          granted_at{before.granted_at},
+          acquired_at{now},
+          held_mark{before.held_mark},  // until it gets its own, so that the count does not dip
+          valid_until_{before.valid_until_} {}
+
+    /// Joins the reading of `first`, until `until`; see join().
+    Lease(const Lease& first, ClaimPtr own_claim, TimePoint now, TimePoint until)
+        : claim{std::move(own_claim)},
+          token{first.token},
+          fences{first.fences},
+          summary{first.summary},
+          keys{first.keys},
+          granted_at{first.granted_at},
+          acquired_at{now},
+          reading{first.reading},
+          valid_until_{until} {}
+
+    Lease(const Lease&) = delete;
+    Lease& operator=(const Lease&) = delete;
+    ~Lease() override = default;
+
+    const ClaimPtr claim;  ///< what the call asked for; see current_claim()
+    const Token token;
+    /// The last fencing token that the acquire reserved for each resource, which is the value in its counter.
+    /// It is empty without fencing.
+    const Numbers fences;
+    /// How many reserved fencing tokens are left for later holders. This holder's is `fences[i] -
+    /// passes_left`.
+    const std::int64_t passes_left = 0;
+    const SummaryPtr summary;  ///< from the acquire; late votes are still added
+    const Ref<KeyRecords> keys;
+    const TimePoint granted_at;   ///< when the granting round started, before its first byte was sent
+    const TimePoint acquired_at;  ///< when this holder got the lease
+    /// Returns the time since the grant arrived, so that far nodes use up nothing of Options::pass_limit.
+    [[nodiscard]] std::chrono::nanoseconds since_grant(TimePoint now) const {
+        return now - granted_at - (summary ? summary->took : std::chrono::nanoseconds{0});
+    }
+    /// Returns true if the lease came from another holder in this process.
+    [[nodiscard]] bool was_passed_on() const { return (acquired_at - granted_at).count() != 0; }
+
+    /// The observer counts the lease as held until this is destroyed. Set it before the lease is shared.
+    Ref<const Counted> held_mark;
+    Ref<Reading> reading;                 ///< set if other calls may join; set it before the lease is shared
+    std::optional<TimePoint> keep_until;  ///< the end of at_least; set once the caller has the lease
+
+    std::optional<Renewal> renewal;  ///< set before the renewer has the lease
+    bool is_asynchronous = false;    ///< its Lock's destructor does not wait; set once
+
+    /// Returns this holder's fencing token for a resource.
+    [[nodiscard]] std::uint64_t fencing_token(std::size_t resource) const noexcept {
+        if (fences.empty()) return 0;
+        return static_cast<std::uint64_t>(is_share_confirmed_ ? shared_->fences[resource]
+                                                              : fences[resource] - passes_left);
+    }
+
+    /// Returns the values in the counters before any raise. They change when a share() is confirmed.
+    [[nodiscard]] const Numbers& current_fences() const noexcept {
+        return is_share_confirmed_ ? shared_->fences : fences;
+    }
+
+    /// Returns the largest counter that the nodes may have for each resource (R52).
+    [[nodiscard]] Numbers ceilings() const { return keys->ceiling.over(current_fences()); }
+
+    /// Returns the smallest and the largest of them, or zeros without fencing.
+    [[nodiscard]] std::pair<std::int64_t, std::int64_t> ceiling_range() const noexcept {
+        const Numbers& values = current_fences();
+        if (values.empty()) return {};
+        const auto [lowest, highest] = std::minmax_element(values.begin(), values.end());
+        const std::int64_t raised = keys->ceiling.confirmed();
+        return {std::max(*lowest, raised), std::max(*highest, raised)};
+    }
+
+    /// Returns the claim with the modes that the nodes may have. They change when a share() begins.
+    [[nodiscard]] const Claim& current_claim() const noexcept {
+        return is_sharing_ ? *shared_->claim : *claim;
+    }
+
+    [[nodiscard]] LeaseState state() const {
+        const std::lock_guard lock{mutex_};
+        return state_;
+    }
+
+    [[nodiscard]] TimePoint valid_until() const {
+        const std::lock_guard lock{mutex_};
+        return valid_until_;
+    }
+
+    /// Returns the validity that is left. Zero or less means that the lease has expired or is not held.
+    [[nodiscard]] std::chrono::nanoseconds remaining(TimePoint now) const {
+        const std::lock_guard lock{mutex_};
+        return state_ == LeaseState::held ? time_until(valid_until_, now) : std::chrono::nanoseconds{0};
+    }
+
+    /// Returns the ttl for a renewal at `when`, capped so that the validity ends by the limit. Returns
+    /// nothing if a renewal would gain no time.
+    [[nodiscard]] std::optional<std::chrono::milliseconds> renewal_ttl(TimePoint when,
+                                                                       const Options& options) const {
+        const std::lock_guard lock{mutex_};
+        return useful_renewal_ttl(when, options);
+    }
+
+    /// Call this before sending an extension, and again after it has waited for its turn. If the new end is
+    /// earlier than the current one, the validity shrinks at once, because the request may run and its reply
+    /// may be lost.
+    [[nodiscard]] ExtensionStart begin_extension(Extension& extension, TimePoint now,
+                                                 const Options& options) {
+        const std::lock_guard lock{mutex_};
+        if (!is_valid(now)) return ExtensionStart::over;
+        const bool is_next =
+            extension_state_ == (extension.in_queue ? ExtensionState::offered : ExtensionState::free);
+        if (!is_next || has_passed(extension.deadline, now)) return ExtensionStart::busy;
+        if (extension.only_takes_turn) {
+            extension_state_ = ExtensionState::taken;
+            return ExtensionStart::begun;
+        }
+        const auto ttl = extension.requested_ttl ? extension.requested_ttl : useful_renewal_ttl(now, options);
+        if (!ttl) return ExtensionStart::needless;
+        const std::chrono::nanoseconds validity = *ttl - drift_of(*ttl, options);
+        const TimePoint end = now + validity;
+        if (extension.in_queue && is_served(extension.requested_at, extension.requested_at + validity, end)) {
+            return ExtensionStart::needless;
+        }
+        extension_state_ = ExtensionState::taken;
+        extension.ttl = *ttl;
+        extension.started = now;
+        extension.new_valid_until = end;
+        extension.may_shorten = has_passed(end, valid_until_);
+        was_shortened_ = was_shortened_ || extension.may_shorten;
+        valid_until_ = first_of(valid_until_, extension.new_valid_until);
+        extension.valid_until = valid_until_;
+        return ExtensionStart::begun;
+    }
+
+    /// Returns true if the lease now lasts until the extension's end. The driver calls this after the round,
+    /// and must then call next_extension().
+    bool end_extension(const Extension& extension, bool succeeded, TimePoint now) {
+        const std::lock_guard lock{mutex_};
+        extension_state_ = ExtensionState::offered;
+        if (!succeeded || !is_valid(now)) return false;
+        valid_until_ = extension.new_valid_until;
+        confirmed_from_ = extension.started;
+        failure_.reset();
+        return true;
+    }
+
+    /// Takes the validity that another holder's renewal, begun at `started`, has won for the token (R48). It
+    /// takes no more than a renewal of its own would have given.
+    void follow_renewal(TimePoint started, TimePoint until, TimePoint now, const Options& options) {
+        const std::lock_guard lock{mutex_};
+        if (!is_valid(now) || extension_state_ != ExtensionState::free) return;
+        const auto ttl = useful_renewal_ttl(started, options);
+        if (!ttl) return;
+        const TimePoint end = first_of(until, started + (*ttl - drift_of(*ttl, options)));
+        if (is_no_later(valid_until_, end)) valid_until_ = end;
+        failure_.reset();
+    }
+
+    /// Ends the turn of a share() or a raise.
+    void end_turn() noexcept {
+        const std::lock_guard lock{mutex_};
+        extension_state_ = ExtensionState::offered;
+    }
+
+    /// Call it in the lease's turn. Returns false if the lease has ended: an adopter may rely on the ceiling.
+    [[nodiscard]] bool begin_raise(std::int64_t number, TimePoint now) {
+        const std::lock_guard lock{mutex_};
+        if (is_valid(now)) keys->ceiling.propose(number);
+        return is_valid(now);
+    }
+
+    /// Call it in the lease's turn. From here on a node may have the token as a reader's. Returns false if
+    /// the lease has ended.
+    [[nodiscard]] bool begin_share(Ref<AsReader> as_reader, TimePoint now) {
+        const std::lock_guard lock{mutex_};
+        if (!is_valid(now)) return false;
+        shared_ = std::move(as_reader);
+        is_sharing_ = true;
+        return true;
+    }
+
+    /// Like end_extension(), for a share(). If it has failed, the lease is revoked.
+    bool end_share(bool succeeded, Numbers new_fences, TimePoint now) {
+        const std::lock_guard lock{mutex_};
+        extension_state_ = ExtensionState::offered;
+        if (!is_valid(now)) return false;
+        if (!succeeded) {
+            revoke_held();
+            return false;
+        }
+        for (std::size_t i = 0; i < new_fences.size(); ++i) {  // what it has read keeps its fencing token
+            if (claim->has_readers() && claim->modes[i] == '1') new_fences[i] = fences[i];
+        }
+        shared_->fences = std::move(new_fences);
+        is_share_confirmed_ = true;
+        return true;
+    }
+
+    /// Ends an extension that ran out of memory before it was sent. Queued extensions then wait until their
+    /// deadlines. If it was a share(), the lease is lost.
+    void abandon_extension() noexcept {
+        const std::lock_guard lock{mutex_};
+        if (state_ == LeaseState::held && is_sharing_ && !is_share_confirmed_) revoke_held();
+        extension_state_ = ExtensionState::free;
+    }
+
+    // ---- the queue of extensions (driver only) -----------------------------------------------------
+
+    void enqueue(const SuspendedPtr& extension) { extensions_.push_back(extension); }
+
+    /// Returns the extension to resume, or null if one is in progress or none is queued. Call it after an
+    /// extension ends, and again if the resumed one did not begin.
+    [[nodiscard]] SuspendedPtr next_extension() {
+        const std::lock_guard lock{mutex_};
+        if (extension_state_ != ExtensionState::offered) return nullptr;
+        if (extensions_.empty()) {
+            extension_state_ = ExtensionState::free;
+            return nullptr;
+        }
+        SuspendedPtr next = std::move(extensions_.front());
+        extensions_.erase(extensions_.begin());
+        return next;
+    }
+
+    // ---- ending the lease --------------------------------------------------------------------------
+
+    /// Stops all further extensions, and returns the previous state. Only the first caller sees `held`.
+    LeaseState begin_release(TimePoint now) {
+        const std::lock_guard lock{mutex_};
+        return end_holding(now);
+    }
+
+    /// Ends the lease without a release, because memory ran out. The keys expire with their ttl.
+    void abandon(TimePoint now) { static_cast<void>(begin_release(now)); }
+
+    /// Ends this lease and returns a new one, with the same keys, for another call in this process. Returns
+    /// null if the lease must be released instead. No extension that may still run on a node may change its
+    /// validity.
+    [[nodiscard]] LeasePtr pass_on(const ClaimPtr& next_claim, std::chrono::milliseconds asked_for,
+                                   TimePoint now, const Options& options) {
+        const std::lock_guard lock{mutex_};
+        const bool has_stable_ttl = extension_state_ == ExtensionState::free && !was_shortened_;
+        if (state_ != LeaseState::held || !has_stable_ttl || passes_left == 0) return nullptr;
+        if (is_sharing_ || (keep_until && (*keep_until - now).count() > 0)) return nullptr;
+        if (!suits(time_until(valid_until_, now), asked_for, options)) return nullptr;
+        auto next = make_ref<Lease>(*this, next_claim, now);
+        leave_held(LeaseState::released);
+        return next;
+    }
+
+    /// Returns a lease with the same token and validity for another reader in this process, or null. This
+    /// lease may have ended.
+    [[nodiscard]] LeasePtr join(const ClaimPtr& own_claim, std::chrono::milliseconds asked_for, TimePoint now,
+                                const Options& options) const {
+        const bool is_recent = since_grant(now) < options.pass_limit;
+        if (!is_recent || reading->is_revoked) return nullptr;
+        if (!suits(time_until(reading->valid_until, now), asked_for, options)) return nullptr;
+        auto joined = make_ref<Lease>(*this, own_claim, now, reading->valid_until);
+        return reading->join() ? joined : nullptr;
+    }
+
+    /// Ends the lease if it is valid and other readers use its token, and returns true then.
+    [[nodiscard]] bool leave_to_others(TimePoint now) {
+        const std::lock_guard lock{mutex_};
+        if (!is_valid(now) || !reading->leave_unless_alone()) return false;
+        leave_held(LeaseState::released);
+        return true;
+    }
+
+    /// Returns false if other readers use the token. Otherwise none can join any more.
+    [[nodiscard]] bool take_token() {
+        const std::lock_guard lock{mutex_};
+        if (reading && !has_token_ && state_ != LeaseState::released) has_token_ = reading->leave_if_alone();
+        return !reading || has_token_;
+    }
+
+    /// Returns true if the lease has ended, but other readers still use its token.
+    [[nodiscard]] bool has_left_token() const {
+        if (!reading) return false;
+        const std::lock_guard lock{mutex_};
+        return !has_token_;
+    }
+
+    /// Like begin_release(), but for a hand-over. Returns nothing if the lease must not be handed over: a
+    /// shortening extension may still be in flight, and would shorten the next holder's lease. Only a larger
+    /// fencing token in the counter prevents that.
+    std::optional<LeaseState> begin_hand_over(TimePoint now) {
+        const std::lock_guard lock{mutex_};
+        if (state_ == LeaseState::held && was_shortened_ && fences.empty()) return std::nullopt;
+        if (state_ == LeaseState::held && is_sharing_ && !is_share_confirmed_) return std::nullopt;
+        return end_holding(now);
+    }
+
+    /// Returns false if the next holder must take new fencing tokens: an extension has shortened the lease,
+    /// or the counters may be above them.
+    [[nodiscard]] bool hands_over_fences() const {
+        const std::lock_guard lock{mutex_};
+        return !was_shortened_ && !keys->ceiling.was_raised();
+    }
+
+    /// Returns false once the lease has ended, and while a share() decides what the nodes have.
+    [[nodiscard]] bool may_put_back(TimePoint now) const {
+        const std::lock_guard lock{mutex_};
+        return is_valid(now) && is_sharing_ == is_share_confirmed_;
+    }
+
+    /// Marks an expired lease as lost. Returns true if the lease is lost, because it expired or was revoked.
+    /// The renewer triggers lost() if it watches the lease.
+    bool expire_if_due(TimePoint now) {
+        const std::lock_guard lock{mutex_};
+        if (state_ == LeaseState::held && has_passed(valid_until_, now)) leave_held(LeaseState::lost);
+        return state_ == LeaseState::lost;
+    }
+
+    /// Marks the lease as lost, because a quorum no longer has it. The renewer triggers lost().
+    void revoke() {
+        const std::lock_guard lock{mutex_};
+        if (state_ == LeaseState::held) revoke_held();
+    }
+    [[nodiscard]] bool was_revoked() const {
+        const std::lock_guard lock{mutex_};
+        return was_revoked_;
+    }
+
+    /// Notes why an extension has failed. A round that the end of the validity cut short says less than an
+    /// earlier one.
+    void note_failure(std::shared_ptr<const Failure> failure, bool was_cut_short = false) {
+        const std::lock_guard lock{mutex_};
+        if (!failure_ || !was_cut_short) failure_ = std::move(failure);
+    }
+
+    /// Returns why the last extension has failed, or null if it has not.
+    [[nodiscard]] std::shared_ptr<const Failure> failure() const {
+        const std::lock_guard lock{mutex_};
+        return failure_;
+    }
+
+    /// Calls `report(was_revoked, valid_until, failure)`, only the first time. It holds the mutex meanwhile,
+    /// so that a second thread that notices the loss cannot queue its later events first.
+    template <class Report>
+    void report_loss_once(const Report& report) {
+        const std::lock_guard lock{mutex_};
+        if (!std::exchange(is_loss_reported_, true)) report(was_revoked_, valid_until_, failure_.get());
+    }
+
+    /// Returns the source of lost(). It has no stop state until someone asks for the token.
+    [[nodiscard]] std::stop_source lost_source() const {
+        const std::lock_guard lock{mutex_};
+        return lost_;
+    }
+
+    /// Returns the token for lost(), and creates its stop state on first use.
+    [[nodiscard]] std::stop_token lost_token() {
+        const std::lock_guard lock{mutex_};
+        if (!lost_.stop_possible()) {
+            lost_ = std::stop_source{};
+            if (state_ == LeaseState::lost) lost_.request_stop();
+        }
+        return lost_.get_token();
+    }
+
+   private:
+    // These functions need the mutex, unless the lease is not shared.
+    [[nodiscard]] bool is_valid(TimePoint now) const {
+        return state_ == LeaseState::held && !has_passed(valid_until_, now);
+    }
+
+    void leave_held(LeaseState next) noexcept {
+        held_mark.reset();
+        state_ = next;
+    }
+
+    void revoke_held() noexcept {
+        leave_held(LeaseState::lost);
+        was_revoked_ = true;
+        if (reading) reading->is_revoked = true;
+    }
+
+    [[nodiscard]] std::optional<std::chrono::milliseconds> useful_renewal_ttl(TimePoint when,
+                                                                              const Options& options) const {
+        if (!renewal) return std::nullopt;
+        const std::chrono::nanoseconds to_limit = time_until(renewal->limit, when);
+        const auto ttl = std::chrono::duration_cast<std::chrono::milliseconds>(
+            std::min<std::chrono::nanoseconds>(renewal->ttl, to_limit));
+        // This is the smaller gain of the two clock readings.
+        const auto gained = ttl - drift_of(ttl, options) - (valid_until_ - when);
+        if (gained < std::chrono::milliseconds{1}) return std::nullopt;
+        return ttl;
+    }
+
+    /// Returns true if an extension that began after `asked` has already given what this one asks for. So if
+    /// many threads extend at once, one round serves all that are waiting. An extension that would shorten
+    /// the lease is never served this way.
+    [[nodiscard]] bool is_served(TimePoint asked, TimePoint least, TimePoint most) const {
+        return confirmed_from_ && is_no_later(asked, *confirmed_from_) && is_no_later(least, valid_until_) &&
+               is_no_later(valid_until_, most);
+    }
+
+    LeaseState end_holding(TimePoint now) {
+        const bool is_over = has_passed(valid_until_, now);
+        const LeaseState before = state_;
+        if (reading && !has_token_ && before != LeaseState::released) has_token_ = reading->leave();
+        leave_held(LeaseState::released);
+        return before == LeaseState::held && is_over ? LeaseState::lost : before;
+    }
+
+    mutable std::mutex mutex_;
+    LeaseState state_ = LeaseState::held;
+    TimePoint valid_until_;
+    bool was_shortened_ = false;
+    bool was_revoked_ = false;
+    bool is_loss_reported_ = false;
+    bool has_token_ = false;  ///< it is the last holder of its reading
+    // Each flag publishes a part of `shared_`, so that a forked child can read it without the mutex.
+    std::atomic<bool> is_sharing_{false};          ///< its claim
+    std::atomic<bool> is_share_confirmed_{false};  ///< its fences
+    Ref<AsReader> shared_;
+    ExtensionState extension_state_ = ExtensionState::free;
+    std::optional<TimePoint> confirmed_from_;  ///< when the last confirmed extension began
+    std::shared_ptr<const Failure> failure_;
+    std::stop_source lost_{std::nostopstate};  ///< created on first use
+
+    std::vector<SuspendedPtr> extensions_;  ///< driver only: the queued extensions, usually none
+};
+
+}}}  // namespace redlock::detail

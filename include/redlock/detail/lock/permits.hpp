@@ -1,0 +1,190 @@
+// SPDX-License-Identifier: Apache-2.0
+// Acquires one of several permits. Each permit is an ordinary exclusive lock, so only the choice is made here
+// (R51).
+#pragma once
+
+#include <algorithm>
+#include <chrono>
+#include <cstddef>
+#include <map>
+#include <optional>
+#include <utility>
+#include <vector>
+
+#include "redlock/detail/base/ref.hpp"
+#include "redlock/detail/base/scope_exit.hpp"
+#include "redlock/detail/base/time_point.hpp"
+#include "redlock/detail/lock/algorithm.hpp"
+#include "redlock/detail/lock/failures.hpp"
+#include "redlock/detail/lock/pools.hpp"
+#include "redlock/detail/lock/round_factory.hpp"
+#include "redlock/detail/lock/tie_break.hpp"
+#include "redlock/detail/nodes/round.hpp"
+#include "redlock/detail/protocol/vacancies.hpp"
+#include "redlock/result.hpp"
+#include "redlock/task.hpp"
+
+namespace redlock { inline namespace v0_3 { namespace detail {
+
+/// Returns the claim for one permit of a pool.
+[[nodiscard]] inline ClaimPtr permit_claim(const ClaimPtr& pool, std::size_t number) {
+    auto claim = make_ref<Claim>(*pool);
+    claim->resources.front() = permit_name(pool->resources.front(), number);
+    claim->permits = 0;
+    claim->pool = pool;
+    claim->permit = number;
+    return claim;
+}
+
+/// Thread-safe.
+template <class Engine>
+class Permits {
+   public:
+    Permits(Engine& engine, RoundFactory<Engine>& rounds, Algorithm<Engine>& algorithm, Pools& pools)
+        : engine_{engine}, rounds_{rounds}, algorithm_{algorithm}, pools_{pools} {}
+
+    /// Makes one attempt, like Algorithm::acquire(). If the first permit is held, it asks which are free, and
+    /// tries those.
+    Task<Result<LeasePtr>> acquire(ClaimPtr pool, Attempt attempt, AttemptTiming& timing, Call* call,
+                                   RoundPtr* failed_round = nullptr) {
+        const Pools::Visit visit{pools_, *pool};
+        const bool is_last = std::exchange(attempt.is_last, attempt.is_last && pool->permits == 1);
+        const Pools::Choice first = pools_.choose(*pool, attempt.permit, engine_.context().random_fraction());
+        std::size_t permit = first.permit;
+        RoundPtr own;
+        RoundPtr& failed = failed_round != nullptr ? *failed_round : own;
+        Result<LeasePtr> result = co_await ask_for(pool, permit, attempt, timing, call, failed);
+        if (result && first.is_blind) pools_.note_vacancies(*pool, Ballots{});  // others may be free too
+        if (result || result.error() != errc::contended || pool->permits == 1) co_return result;
+
+        const TimePoint now = engine_.now();
+        const auto whole = pool->rounds_per_attempt() * engine_.deadlines().limit(attempt.patience());
+        AttemptTiming rest{first_of(timing.latest, now + (whole - timing.took)), now};
+        Failure failure = all_held(*pool, result.error());
+        std::vector<bool> taken(pool->permits);
+        std::vector<std::size_t> split;  // the permits that all contenders may have given up
+        bool has_met_rival = attempt.arbiter.has_value();
+        for (unsigned tries = 0, doubts = 0;
+             (is_last || tries < tries_max) && !has_passed(rest.latest, engine_.now()); ++tries) {
+            taken[permit] = attempt.is_last || names_holder(failed->ballots);
+            if (is_last && !taken[permit]) split.push_back(permit);
+            std::erase_if(split, [&](std::size_t each) { return taken[each]; });
+
+            const auto answered = make_ref<Suspended>(rest.latest);
+            const Ref<const Look> look = join_look(pool, attempt.patience(), answered);
+            const Verdict verdict = co_await engine_.suspend(answered, call);
+            const Round& round = *look->round;
+            if (verdict == Verdict::cancelled) co_return failure_of(errc::cancelled, *pool, round);
+            if (verdict != Verdict::success || has_passed(rest.latest, engine_.now())) break;
+            if (round.verdict != Verdict::success) {
+                failed = look->round;
+                co_return failure_of(errc::unreachable, *pool, round);
+            }
+            if (look->free_in.count() > 0 && look->free_in < longest_ttl)
+                failure.set_holder_remaining(look->free_in);
+            Candidates found = candidates_of(round.ballots, taken);
+            if (found.permits.empty() || (found.are_doubtful && ++doubts > tries_max)) found = {split, true};
+            if (found.permits.empty()) break;
+
+            // Contenders first spread over the free permits. If they meet, an arbiter or a tie-break decides.
+            attempt.is_last = is_last && (found.permits.size() == 1 || found.are_doubtful || tries > 0);
+            permit = choose_next(*pool, std::move(found.permits), permit, *failed);
+            has_met_rival = has_met_rival || failed->tally.granted() > 0;
+            attempt.arbiter = has_met_rival && !is_last ? arbiter_for(*pool) : std::nullopt;
+            result = co_await ask_for(pool, permit, attempt, rest, call, failed);
+            if (result || result.error() == errc::cancelled) co_return result;
+            // A round that was cut short says nothing about the nodes.
+            if (result.error() != errc::contended && !has_passed(rest.latest, engine_.now()))
+                co_return result;
+        }
+        co_return failure;
+    }
+
+   private:
+    /// Asks the nodes which permits are free. That costs them a command per permit, so all calls that need
+    /// the answer meanwhile share it.
+    struct Look final : Counted {
+        RoundPtr round;
+        std::chrono::milliseconds free_in{0};
+        std::vector<SuspendedPtr> calls;
+    };
+
+    /// Limits the doubtful permits that an attempt tries, and all its tries if it can wait in the queue
+    /// instead.
+    static constexpr unsigned tries_max = 3;
+
+    /// Asks for a permit that Pools has chosen. It stays in use only if it is granted.
+    Task<Result<LeasePtr>> ask_for(const ClaimPtr& pool, std::size_t permit, const Attempt& attempt,
+                                   AttemptTiming& timing, Call* call, RoundPtr& failed) {
+        std::optional<errc> reason = errc::unknown;  // stays if memory runs out
+        const ScopeExit give_back{[&] {
+            if (reason) pools_.give_back(*pool, permit, reason == errc::contended);
+        }};
+        Result<LeasePtr> result =
+            co_await algorithm_.acquire(permit_claim(pool, permit), attempt, timing, call, &failed);
+        reason = result ? std::nullopt : std::optional{result.error().code()};
+        co_return result;
+    }
+
+    /// Chooses among the `free` permits, after the round for `last` has failed. Of the contenders that have
+    /// split it, the one with the first node asks for it again and the others do not, so two do not meet
+    /// twice.
+    [[nodiscard]] std::size_t choose_next(const Claim& pool, std::vector<std::size_t> free, std::size_t last,
+                                          const Round& failed) {
+        const double fraction = engine_.context().random_fraction();
+        if (failed.tally.granted() > 0 && std::erase(free, last) > 0) {
+            const auto first = std::find_if(failed.ballots.begin(), failed.ballots.end(),
+                                            [](const Ballot& ballot) { return is_answer(ballot.vote); });
+            if (free.empty()) free.push_back(last);
+            if (first->vote == Vote::granted) return pools_.choose(pool, last, fraction).permit;
+        }
+        return pools_.choose_among(pool, free, fraction);
+    }
+
+    [[nodiscard]] std::optional<std::size_t> arbiter_for(const Claim& pool) const {
+        return engine_.nodes().arbiter_for(pool.resources.front(), std::vector<bool>(engine_.size()));
+    }
+
+    /// Returns the look that is in progress, or else a new one. It resumes `answered` when it ends.
+    [[nodiscard]] Ref<Look> join_look(const ClaimPtr& pool, Patience patience, const SuspendedPtr& answered) {
+        auto entry = looks_.find(*pool);
+        if (entry == looks_.end() || !entry->second->round->continuation) {  // the latter: memory ran out
+            const auto look = make_ref<Look>();
+            look->round = rounds_.patient_round(vacancies_command(*pool), patience);
+            start_detached(finish_look(pool, look), [](const Task<>& /*ended*/) {});
+            entry = looks_.insert_or_assign(pool->name(), look).first;
+        }
+        entry->second->calls.push_back(answered);
+        return entry->second;
+    }
+
+    Task<> finish_look(ClaimPtr pool, Ref<Look> look) {
+        const Verdict verdict = co_await engine_.verdict_of(look->round, nullptr);
+        const auto entry = looks_.find(*pool);
+        if (entry != looks_.end() && entry->second == look) looks_.erase(entry);
+        if (verdict == Verdict::success) {
+            pools_.note_vacancies(*pool, look->round->ballots);
+            look->free_in = time_to_vacancy(look->round->ballots, pool->permits, longest_ttl);
+        }
+        for (const auto& call : look->calls) engine_.resume(*call);
+    }
+
+    [[nodiscard]] Failure failure_of(errc reason, const Claim& pool, const Round& round) const {
+        return advised(engine_, round,
+                       attempt_failure(reason, pool, round.ballots, engine_.nodes().reports(round.ballots)));
+    }
+
+    [[nodiscard]] static Failure all_held(const Claim& pool, const Failure& first) {
+        Failure failure{errc::contended, describe(pool), first.nodes()};
+        failure.set_attempts(1);
+        return failure;
+    }
+
+    Engine& engine_;
+    RoundFactory<Engine>& rounds_;
+    Algorithm<Engine>& algorithm_;
+    Pools& pools_;
+    std::map<ClaimName, Ref<Look>, ByClaimName> looks_;  ///< driver only: those in progress
+};
+
+}}}  // namespace redlock::detail

@@ -1,0 +1,189 @@
+// SPDX-License-Identifier: Apache-2.0
+// What this process knows about the permits of each pool, so that its calls do not ask for the same one.
+#pragma once
+
+#include <algorithm>
+#include <array>
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <mutex>
+#include <optional>
+#include <span>
+#include <utility>
+#include <vector>
+
+#include "redlock/detail/base/hash.hpp"
+#include "redlock/detail/protocol/claim.hpp"
+#include "redlock/detail/protocol/vacancies.hpp"
+
+namespace redlock { inline namespace v0_3 { namespace detail {
+
+/// A permit *seems free* if no call of this process holds it or asks for it, and the nodes have not said that
+/// it is taken. That only guides the choice: the nodes decide. Thread-safe.
+class Pools {
+   public:
+    /// Keeps what is known about a pool. Call choose() only meanwhile. For any other claim it does nothing.
+    class Visit {
+       public:
+        Visit(Pools& pools, const Claim& claim) : pools_{pools}, claim_{claim} {
+            if (claim.permits != 0) pools.enter(claim);
+        }
+        Visit(const Visit&) = delete;
+        Visit& operator=(const Visit&) = delete;
+        ~Visit() {
+            if (claim_.permits != 0) pools_.leave(claim_);
+        }
+
+       private:
+        Pools& pools_;
+        const Claim& claim_;
+    };
+
+    struct Choice {
+        std::size_t permit = 0;
+        bool is_blind = false;  ///< nothing suggests that it is free
+    };
+
+    /// Chooses a permit, and counts it as used until give_back(). It prefers the one that the nodes have
+    /// `named` as free, and then the one that this process released last. `fraction` (0 to 1) picks among
+    /// equals.
+    [[nodiscard]] Choice choose(const Claim& claim, std::optional<std::size_t> named, double fraction) {
+        const std::lock_guard lock{mutex_};
+        Pool& pool = *find(claim);
+        if (named && *named < claim.permits && pool.permits[*named].users == 0) return {pool.use(*named)};
+        const std::size_t hint = std::exchange(hint_of(claim), 0);
+        if (hint != 0 && hint <= claim.permits && pool.permits[hint - 1].seems_free())
+            return {pool.use(hint - 1)};
+        const bool is_blind = pool.free == 0;
+        return {pool.use_best(claim.permits, fraction, [](std::size_t i) { return i; }), is_blind};
+    }
+
+    /// Like choose(), among some permits.
+    [[nodiscard]] std::size_t choose_among(const Claim& claim, std::span<const std::size_t> some,
+                                           double fraction) {
+        const std::lock_guard lock{mutex_};
+        return find(claim)->use_best(some.size(), fraction, [&](std::size_t i) { return some[i]; });
+    }
+
+    /// Call it if the attempt for a permit has failed.
+    void give_back(const Claim& claim, std::size_t permit, bool is_taken) noexcept {
+        const std::lock_guard lock{mutex_};
+        end_use(claim, permit, is_taken);
+    }
+
+    void on_released(const Claim& permit) noexcept {
+        const std::lock_guard lock{mutex_};
+        hint_of(*permit.pool) = permit.permit + 1;
+        end_use(*permit.pool, permit.permit, false);
+    }
+
+    /// No call of this process hurries to take this permit, until the nodes have said that it is free.
+    void leave_to_rivals(const Claim& permit) noexcept {
+        const std::lock_guard lock{mutex_};
+        if (Pool* const pool = find(*permit.pool)) pool->set_taken(permit.permit, true);
+    }
+
+    /// Takes the answers to a vacancies_command(). Without any, all permits count as not taken.
+    void note_vacancies(const Claim& claim, const Ballots& ballots) noexcept {
+        const std::lock_guard lock{mutex_};
+        Pool* const pool = find(claim);
+        for (std::size_t i = 0; pool != nullptr && i < claim.permits; ++i) {
+            const auto has_key = [&](const Ballot& ballot) {
+                return lists_permits(ballot, claim.permits) && ballot.values[1 + i] != 0;
+            };
+            pool->set_taken(i, std::any_of(ballots.begin(), ballots.end(), has_key));
+        }
+    }
+
+    /// Returns how many permits seem free.
+    [[nodiscard]] std::size_t free_count(const Claim& claim) noexcept {
+        const std::lock_guard lock{mutex_};
+        const Pool* const pool = find(claim);
+        return pool != nullptr ? pool->free : claim.permits;
+    }
+
+   private:
+    struct Permit {
+        std::uint32_t users = 0;  ///< the calls that hold it or ask for it
+        bool is_taken = false;    ///< as the nodes last said
+
+        [[nodiscard]] bool seems_free() const noexcept { return users == 0 && !is_taken; }
+        /// Lower is better.
+        [[nodiscard]] std::uint32_t rank() const noexcept { return 2 * users + (is_taken ? 1 : 0); }
+    };
+
+    struct Pool {
+        explicit Pool(std::size_t count) : permits(count), free{count} {}
+
+        std::vector<Permit> permits;
+        std::size_t free;      ///< counts the permits that seem free
+        std::size_t uses = 0;  ///< counts the visits, and the users of all permits
+
+        void set(std::size_t i, Permit permit) noexcept {
+            free = free + (permit.seems_free() ? 1 : 0) - (permits[i].seems_free() ? 1 : 0);
+            uses = uses + permit.users - permits[i].users;
+            permits[i] = permit;
+        }
+        void set_taken(std::size_t i, bool is_taken) noexcept { set(i, {permits[i].users, is_taken}); }
+        std::size_t use(std::size_t i) noexcept {
+            set(i, {permits[i].users + 1, permits[i].is_taken});
+            return i;
+        }
+
+        /// Uses one of the best among the permits `at(0)` to `at(count - 1)`.
+        template <class At>
+        std::size_t use_best(std::size_t count, double fraction, const At& at) noexcept {
+            std::uint32_t best = UINT32_MAX;
+            std::size_t equals = 0;
+            for (std::size_t i = 0; i < count; ++i) {
+                const std::uint32_t rank = permits[at(i)].rank();
+                if (rank <= best) equals = rank < best ? 1 : equals + 1;
+                best = std::min(best, rank);
+            }
+            auto skipped = static_cast<std::size_t>(fraction * static_cast<double>(equals));
+            std::size_t i = 0;
+            while (permits[at(i)].rank() != best || skipped-- > 0) ++i;
+            return use(at(i));
+        }
+    };
+
+    void enter(const Claim& claim) {
+        const std::lock_guard lock{mutex_};
+        Pool* pool = find(claim);
+        if (pool == nullptr) pool = &pools_.try_emplace(claim.name(), claim.permits).first->second;
+        ++pool->uses;
+    }
+
+    void leave(const Claim& claim) noexcept {
+        const std::lock_guard lock{mutex_};
+        const auto entry = pools_.find(claim);
+        if (--entry->second.uses == 0) pools_.erase(entry);
+    }
+
+    // The rest requires the mutex.
+
+    [[nodiscard]] Pool* find(const Claim& claim) noexcept {
+        const auto entry = pools_.find(claim);
+        return entry != pools_.end() ? &entry->second : nullptr;
+    }
+
+    void end_use(const Claim& claim, std::size_t permit, bool is_taken) noexcept {
+        const auto entry = pools_.find(claim);
+        if (entry == pools_.end()) return;
+        Pool& pool = entry->second;
+        pool.set(permit, {std::max(pool.permits[permit].users, 1U) - 1, is_taken});
+        if (pool.uses == 0) pools_.erase(entry);
+    }
+
+    /// A hint outlasts its pool's entry. Pools may share one, which then costs them a round trip.
+    [[nodiscard]] std::size_t& hint_of(const Claim& claim) noexcept {
+        return hints_[hash_of(claim.resources.front()) % hints_.size()];
+    }
+
+    std::mutex mutex_;
+    std::map<ClaimName, Pool, ByClaimName> pools_;
+    std::array<std::size_t, 61> hints_{};  ///< the last released permit plus one, or 0
+};
+
+}}}  // namespace redlock::detail

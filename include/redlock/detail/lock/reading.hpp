@@ -1,0 +1,70 @@
+// SPDX-License-Identifier: Apache-2.0
+// Counts the calls of this process that read with one token (R48).
+#pragma once
+
+#include <atomic>
+#include <cstdint>
+#include <memory>
+#include <optional>
+
+#include "redlock/detail/base/ref.hpp"
+#include "redlock/detail/base/time_point.hpp"
+#include "redlock/result.hpp"
+
+namespace redlock { inline namespace v0_3 { namespace detail {
+
+/// Each holder has a Lease of its own, which it extends and may lose. One holder's renewal serves them all.
+/// The last to leave releases the token.
+/// Thread-safe.
+class Reading final : public Counted {
+   public:
+    explicit Reading(TimePoint until) : valid_until{until} {}
+
+    const TimePoint valid_until;          ///< as the acquire gave it; the nodes never end the token earlier
+    std::atomic<bool> is_revoked{false};  ///< a holder has found that a quorum lacks the token
+
+    /// The renewals of the token so far. The renewer's mutex guards them.
+    struct Renewals {
+        struct Success {
+            TimePoint started;
+            TimePoint valid_until;
+        };
+        bool has_looked_at_grant = false;
+        bool is_in_progress = false;
+        std::uint32_t count = 0;  ///< of those that have ended
+        TimePoint last_started{};
+        TimePoint last_ended{};
+        std::shared_ptr<const Failure> last_failure;  ///< null if the last one succeeded
+        std::optional<Success> last_success;
+    } renewals;
+
+    /// Returns false if the last holder has left.
+    [[nodiscard]] bool join() noexcept {
+        std::uint32_t count = holders_.load(std::memory_order_relaxed);
+        while (count != 0 && !holders_.compare_exchange_weak(count, count + 1)) {
+        }
+        return count != 0;
+    }
+
+    /// Returns true for the last holder.
+    [[nodiscard]] bool leave() noexcept { return holders_.fetch_sub(1) == 1; }
+
+    /// Leaves only if there is another holder, and returns true then.
+    [[nodiscard]] bool leave_unless_alone() noexcept {
+        std::uint32_t count = holders_.load(std::memory_order_relaxed);
+        while (count > 1 && !holders_.compare_exchange_weak(count, count - 1)) {
+        }
+        return count > 1;
+    }
+
+    /// Leaves only if there is no other holder, and returns true then.
+    [[nodiscard]] bool leave_if_alone() noexcept {
+        std::uint32_t one = 1;
+        return holders_.compare_exchange_strong(one, 0);
+    }
+
+   private:
+    std::atomic<std::uint32_t> holders_{1};
+};
+
+}}}  // namespace redlock::detail

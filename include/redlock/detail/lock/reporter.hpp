@@ -1,0 +1,201 @@
+// SPDX-License-Identifier: Apache-2.0
+// Turns what happens to calls and leases into the observer's events.
+#pragma once
+
+#include <algorithm>
+#include <chrono>
+#include <exception>
+#include <optional>
+#include <vector>
+
+#include "redlock/detail/base/ref.hpp"
+#include "redlock/detail/base/time_point.hpp"
+#include "redlock/detail/lock/lease.hpp"
+#include "redlock/detail/nodes/event_queue.hpp"
+#include "redlock/detail/protocol/claim.hpp"
+#include "redlock/detail/protocol/quorum.hpp"
+#include "redlock/detail/protocol/reply.hpp"
+#include "redlock/events.hpp"
+#include "redlock/result.hpp"
+#include "redlock/task.hpp"
+
+namespace redlock { inline namespace v0_3 { namespace detail {
+
+/// Exists only if there is an observer. Thread-safe. If memory runs out, an event counts as missed.
+template <class Engine>
+class Reporter {
+   public:
+    using Acquired = Result<LeasePtr>;
+
+    explicit Reporter(Engine& engine) : engine_{engine}, queue_{engine.context().events()} {}
+
+    [[nodiscard]] EventQueue& queue() const noexcept { return *queue_; }
+
+    // ---- acquiring ---------------------------------------------------------------------------------
+
+    /// Runs a task that acquires or adopts a lock, and reports its result.
+    Task<Acquired> observe(ClaimPtr claim, AcquiredEvent::Way way, Task<Acquired> task) {
+        const TimePoint began = engine_.now();
+        try {
+            Acquired result = co_await task;
+            result ? on_acquired(**result, way, began) : on_not_acquired(claim, &result.error(), began);
+            co_return result;
+        } catch (...) {
+            on_not_acquired(claim, nullptr, began);
+            throw;
+        }
+    }
+
+    /// Driver only.
+    void on_attempt(const ClaimPtr& claim, const Ballots& ballots, std::optional<errc> failure,
+                    std::chrono::nanoseconds took) const noexcept {
+        post(&Observer::on_attempt, claim, [&](AttemptEvent& event) {
+            event.failure = failure;
+            event.nodes = engine_.nodes().reports(ballots);
+            event.took = in_us(took);
+        });
+    }
+
+    void on_joined(const Lease& lease) const noexcept {
+        on_acquired(lease, AcquiredEvent::Way::joined, lease.acquired_at);
+    }
+
+    /// The call counts as waiting until on_wait_ended().
+    void on_waiting(const ClaimPtr& claim) const noexcept {
+        queue_->add_waiting(1);
+        post(&Observer::on_waiting, claim, [](const auto& /*event*/) {});
+    }
+    void on_wait_ended() const noexcept { queue_->add_waiting(-1); }
+
+    void on_notified(const ClaimPtr& claim) const noexcept {
+        post(&Observer::on_notified, claim, [](const auto& /*event*/) {});
+    }
+
+    // ---- holding -----------------------------------------------------------------------------------
+
+    void count_as_held(Lease& lease) const noexcept {
+        try {
+            lease.held_mark = make_ref<EventQueue::HeldMark>(queue_);
+        } catch (const std::exception&) {  // out of memory: the counts leave this lease out
+        }
+    }
+
+    /// `failure` is null on success.
+    void on_extended(const Lease& lease, const Extension& extension, const Failure* failure,
+                     TimePoint ended) const noexcept {
+        post(&Observer::on_extended, lease, [&](ExtendedEvent& event) {
+            if (failure != nullptr) {
+                event.failure = failure->code();
+                event.nodes = failure->nodes();
+            }
+            event.is_renewal = !extension.requested_ttl;
+            event.took = in_us(ended - extension.requested_at);
+            event.remaining = left_in_us(lease.remaining(engine_.now()));
+        });
+    }
+
+    void on_shared(const Lease& lease, TimePoint began) const noexcept {
+        post(&Observer::on_shared, lease, [&](SharedEvent& event) {
+            event.took = in_us(engine_.now() - began);
+            event.fencing_token = lease.fencing_token(0);
+        });
+    }
+
+    void on_renewal_late(const Lease& lease, TimePoint now) const noexcept {
+        post(&Observer::on_renewal_late, lease,
+             [&](RenewalLateEvent& event) { event.remaining = left_in_us(lease.remaining(now)); });
+    }
+
+    /// Reports a loss only once, although the renewer, an extension and the release may all notice it.
+    void on_lost(Lease& lease, TimePoint now, bool is_revoked = false) const noexcept {
+        lease.report_loss_once([&](bool was_revoked, TimePoint valid_until, const Failure* failure) {
+            post(&Observer::on_lost, lease, [&](LostEvent& event) {
+                event.reason = is_revoked || was_revoked ? LostEvent::Reason::revoked
+                                                         : expiry_reason(lease, valid_until);
+                event.held_for = in_us(now - lease.acquired_at);
+                if (failure != nullptr) event.nodes = failure->nodes();
+            });
+        });
+    }
+
+    // ---- releasing; `when` is the moment at which the holder gave the lease up ---------------------
+
+    void on_unlocked(Lease& lease, TimePoint when, const Result<void>& result) const noexcept {
+        if (!result && result.error() == errc::lost) return on_lost(lease, when, /*is_revoked=*/true);
+        on_released(lease, when, ReleasedEvent::Way::unlocked, result);
+    }
+    void on_passed_on(const Lease& lease, TimePoint when) const noexcept {
+        on_released(lease, when, ReleasedEvent::Way::passed_on, {});
+    }
+    void on_handed_over(const Lease& lease, TimePoint when) const noexcept {
+        on_released(lease, when, ReleasedEvent::Way::handed_over, {});
+    }
+
+   private:
+    /// A validity may have ended a moment before its event.
+    [[nodiscard]] static std::chrono::microseconds left_in_us(std::chrono::nanoseconds left) noexcept {
+        return in_us(std::max(left, std::chrono::nanoseconds{0}));
+    }
+
+    template <class E, class Fill>
+    void post(void (Observer::*function)(const E&), const ClaimPtr& claim, const Fill& fill) const noexcept {
+        const auto make = [&] {
+            E event;
+            event.resources = claim->resources;
+            event.is_shared = claim->only_reads();
+            fill(event);
+            return event;
+        };
+        queue_->post(function, make, claim);
+    }
+
+    template <class E, class Fill>
+    void post(void (Observer::*function)(const E&), const Lease& lease, const Fill& fill) const noexcept {
+        post(function, ClaimPtr{&lease.current_claim()}, fill);
+    }
+
+    void on_acquired(const Lease& lease, AcquiredEvent::Way way, TimePoint began) const noexcept {
+        const TimePoint now = engine_.now();
+        post(&Observer::on_acquired, lease, [&](AcquiredEvent& event) {
+            event.way = way;
+            if (lease.was_passed_on())
+                event.way = lease.reading ? AcquiredEvent::Way::joined : AcquiredEvent::Way::passed_on;
+            event.took = in_us(now - began);
+            event.remaining = left_in_us(lease.remaining(now));
+            event.fencing_token = lease.fencing_token(0);
+        });
+    }
+
+    /// `failure` is null if the call threw.
+    void on_not_acquired(const ClaimPtr& claim, const Failure* failure, TimePoint began) const noexcept {
+        post(&Observer::on_not_acquired, claim, [&](NotAcquiredEvent& event) {
+            event.failure =
+                failure != nullptr ? *failure : Failure{errc::unknown, "the call ended without a result"};
+            event.took = in_us(engine_.now() - began);
+        });
+    }
+
+    void on_released(const Lease& lease, TimePoint when, ReleasedEvent::Way way,
+                     const Result<void>& result) const noexcept {
+        post(&Observer::on_released, lease, [&](ReleasedEvent& event) {
+            event.way = way;
+            if (!result) event.failure = result.error().code();
+            event.held_for = in_us(when - lease.acquired_at);
+            event.remaining = left_in_us(time_until(lease.valid_until(), when));
+        });
+    }
+
+    [[nodiscard]] LostEvent::Reason expiry_reason(const Lease& lease, TimePoint valid_until) const {
+        if (!lease.renewal) return LostEvent::Reason::expired;
+        // The last renewal asks only for the time up to the limit, and its validity is shorter by the drift.
+        const std::chrono::nanoseconds to_limit = -(valid_until - lease.renewal->limit);
+        const bool is_at_limit =
+            to_limit <= drift_of(lease.renewal->ttl, engine_.options()) + std::chrono::milliseconds{1};
+        return is_at_limit ? LostEvent::Reason::renew_limit : LostEvent::Reason::expired;
+    }
+
+    Engine& engine_;
+    const Ref<EventQueue> queue_;
+};
+
+}}}  // namespace redlock::detail

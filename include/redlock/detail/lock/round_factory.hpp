@@ -1,0 +1,317 @@
+// SPDX-License-Identifier: Apache-2.0
+// Builds the round for each step of the algorithm: its command, deadline and options. Also creates tokens,
+// and defines the parameters of an attempt.
+#pragma once
+
+#include <algorithm>
+#include <array>
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <utility>
+
+#include "redlock/detail/base/format.hpp"
+#include "redlock/detail/base/sha1.hpp"
+#include "redlock/detail/lock/fences.hpp"
+#include "redlock/detail/lock/lease.hpp"
+#include "redlock/detail/nodes/patience.hpp"
+#include "redlock/detail/nodes/round.hpp"
+#include "redlock/detail/protocol/command.hpp"
+#include "redlock/detail/protocol/quorum.hpp"
+
+#include "redlock/detail/base/ref.hpp"
+#include "redlock/detail/base/time_point.hpp"
+#include "redlock/detail/protocol/reader_commands.hpp"
+#include "redlock/options.hpp"
+#include "redlock/result.hpp"
+#include "redlock/token.hpp"
+
+namespace redlock { inline namespace v0_3 { namespace detail {
+
+/// Shortens an owner to fit into a token. Token::parse() accepts 128 characters in every version, so a longer
+/// token could not be handed over. A long owner keeps its head (a host name) and its tail (a pid), with a
+/// digest of the whole in between.
+[[nodiscard]] inline std::string owner_in_token(std::string_view owner) {
+    constexpr std::size_t room = 128 - 1 - 2 * Token::byte_count;
+    constexpr std::size_t head = 64;
+    constexpr std::size_t tail = 8;
+    if (owner.size() <= room) return std::string{owner};
+    const auto digest = sha1_hex(owner);
+    const std::string_view middle{digest.data(), room - head - tail - 2};
+    return joined({owner.substr(0, head), "~", middle, "~", owner.substr(owner.size() - tail)});
+}
+
+/// What an attempt asks for.
+struct Attempt {
+    std::chrono::milliseconds ttl;
+    /// This node is asked first, and then the others, unless it denies.
+    std::optional<std::size_t> arbiter{};
+    /// How many fencing tokens to reserve: one for the holder, and one for each time the lease may be passed
+    /// on.
+    std::int64_t tokens_to_reserve = 1;
+    bool is_last = false;  ///< no attempt follows, so this one resolves a split vote itself
+    bool is_tie_break =
+        false;  ///< it follows a split vote, and uses a script so that a denial names the holder
+    std::int64_t since_us = never_waited;  ///< only writers that have waited longer keep a reader out
+    std::optional<std::size_t> permit{};   ///< the permit to ask for first
+    bool has_own_time = false;             ///< see Patience
+
+    [[nodiscard]] Patience patience() const noexcept { return {ttl, has_own_time}; }
+};
+
+/// An attempt's deadlines, and how long it took.
+struct AttemptTiming {
+    TimePoint latest;      ///< the deadline; waiting for connections may postpone it
+    TimePoint connect_by;  ///< the attempt waits for connections until this time
+    std::chrono::nanoseconds took{0};
+};
+
+/// Builds the round for each step of the algorithm. Thread-safe.
+template <class Engine>
+class RoundFactory {
+   public:
+    explicit RoundFactory(Engine& engine) : engine_{engine} {}
+
+    /// Returns the latest end of a round.
+    [[nodiscard]] TimePoint end_of(TimePoint started, Patience patience) const {
+        return started + engine_.deadlines().limit(patience);
+    }
+
+    /// A lease that was extended beyond the ttl of its acquire has more patience.
+    [[nodiscard]] Patience patience_for(const Lease& lease) const {
+        if (!lease.summary) return {};
+        const auto left = time_until(lease.valid_until(), engine_.now());
+        return {std::max(lease.summary->ttl, std::chrono::floor<std::chrono::milliseconds>(left))};
+    }
+
+    /// Returns a round that starts now, and waits for as long as its patience allows.
+    [[nodiscard]] RoundPtr patient_round(Command&& command, Patience patience) const {
+        const TimePoint started = engine_.now();
+        RoundPtr round = engine_.context().make_round(std::move(command), started, end_of(started, patience));
+        round->patience = patience;
+        return round;
+    }
+
+    /// Returns a new token. Each attempt needs its own, so that a late release cannot free a later attempt's
+    /// keys.
+    [[nodiscard]] Token fresh_token() const {
+        std::array<unsigned char, Token::byte_count> bytes{};  // [6]
+        engine_.transport().random(bytes);
+        return Token{bytes, owner_};
+    }
+
+    void note_fences(const Fences& fences) noexcept { highest_fence_.note(fences); }
+
+    /// Until `timing.connect_by`, the round is deferred if a quorum is still connecting.
+    [[nodiscard]] RoundPtr acquire(const Claim& claim, const Token& token, const Attempt& attempt,
+                                   const AttemptTiming& timing) const {
+        const Options& options = engine_.options();
+        const std::chrono::milliseconds ttl = attempt.ttl;
+        const TimePoint started = engine_.now();  // [8] before the first byte is sent
+        const std::int64_t wall_us = claim.is_fenced() ? engine_.clock().wall_us() : 0;
+        const std::int64_t proposal = highest_fence_.proposal(wall_us, attempt.tokens_to_reserve);
+        const Fences proposals(claim.counter_count(), proposal);
+        const FenceRequest fence{counter_ttl(), proposals, attempt.tokens_to_reserve,
+                                 proposal == wall_us ? renewed_since(wall_us) : FenceRequest::never};
+        // If the arbiter stalls, the next attempt asks another node.
+        const auto limit = std::min(attempt.arbiter ? engine_.deadlines().round_time(attempt.patience())
+                                                    : engine_.deadlines().limit(attempt.patience()),
+                                    validity_of(ttl, {}, options));
+        RoundPtr round = engine_.context().make_round(
+            claim.has_readers() ? read_command(claim, token.str(), ttl, fence, attempt.since_us)
+                                : acquire_command(claim, token, ttl, fence, attempt.is_tie_break),
+            started, first_of(started + limit, timing.latest));
+        round->patience = attempt.patience();
+        round->arbiter = attempt.arbiter;
+        round->waits_for_holder = attempt.is_last;
+        set_key_lifetime(*round, ttl);
+        round->keys = new_records();
+        round->is_first_of_token = true;
+        if (!has_passed(timing.connect_by, started)) round->if_unconnected = IfUnconnected::defer;
+        return round;
+    }
+
+    [[nodiscard]] RoundPtr probe(const Claim& claim, const Attempt& attempt, TimePoint deadline) const {
+        const Fences proposals(claim.counter_count(), 0);
+        RoundPtr round = engine_.context().make_round(
+            claim.has_readers() ? read_command(claim, "0", {}, {{}, proposals}, attempt.since_us)
+                                : probe_command(claim),
+            engine_.now(), deadline);
+        round->waits_for_holder = true;
+        return round;
+    }
+
+    /// Writes the largest fencing values back to the nodes that granted smaller ones. The round is part of
+    /// the attempt, and shares its limit.
+    [[nodiscard]] RoundPtr commit(const Claim& claim, const Token& token, const Round& granted,
+                                  const Fences& fences, bool above = false) const {
+        const auto build = claim.has_readers() ? reader_commit_command : commit_command;
+        Command command = build(claim, token, counter_ttl(), fences, above);
+        RoundPtr commit = engine_.context().make_round(std::move(command), granted.started, granted.limit);
+        commit->patience = granted.patience;
+        commit->asked_at = engine_.now();
+        for (std::size_t i = 0; i < granted.ballots.size(); ++i) {
+            Ballot known = known_commit_vote(granted.ballots[i], fences);
+            if (known.vote == Vote::pending) continue;
+            commit->set_vote(i, known.vote);
+            commit->ballots[i] = std::move(known);
+        }
+        return commit;
+    }
+
+    /// A node that is back must be connected by the next renewal, however long it was down.
+    [[nodiscard]] RoundPtr extend(const Lease& lease, const Extension& extension) const {
+        RoundPtr round = extension_round(lease, extension.ttl, extension.may_shorten);
+        round->patience = extension.patience;
+        round->deadline = first_of(extension.deadline, extension.valid_until);
+        round->reconnect_within = std::max(extension.ttl / 4, std::chrono::milliseconds{100});
+        return round;
+    }
+
+    /// Restores the keys until the end of the lease's validity. The caller picks the nodes.
+    [[nodiscard]] RoundPtr put_back(const Lease& lease) const {
+        RoundPtr round = hold_round(Command::Kind::put_back, lease, lease.token, ttl_for(lease));
+        round->keys = lease.keys;
+        round->waits_for_all = true;
+        return round;
+    }
+
+    /// Removes what a failed attempt was granted. Waiters for permits are in the queue of every node, so a
+    /// notice would make them wake each other over a permit that a bare quorum holds.
+    [[nodiscard]] RoundPtr release(const Claim& claim, const Token& token, Ref<KeyRecords> keys) const {
+        RoundPtr round = patient_round(
+            claim.has_readers() ? leave_command(claim, token) : release_command(claim, token, !claim.pool),
+            {});
+        round->keys = std::move(keys);
+        return round;
+    }
+
+    /// If the lease must still last, the nodes keep it for that long (R49).
+    [[nodiscard]] RoundPtr release(const Lease& lease) const {
+        const Claim& claim = lease.current_claim();
+        std::chrono::milliseconds rest{0};
+        if (lease.keep_until) rest = ttl_until(*lease.keep_until);
+        const bool is_plain = !claim.has_readers() && rest.count() == 0;
+        RoundPtr round = patient_round(
+            is_plain ? release_command(claim, lease.token) : leave_command(claim, lease.token, rest),
+            patience_for(lease));
+        round->keys = lease.keys;
+        return round;
+    }
+
+    /// Turns a writer into a reader.
+    [[nodiscard]] RoundPtr share(const Lease& lease) const {
+        const std::int64_t proposal = highest_fence_.proposal(engine_.clock().wall_us(), 1);
+        RoundPtr round =
+            patient_round(share_command(*lease.claim, lease.token, counter_ttl(), proposal, lease.ceilings()),
+                          patience_for(lease));
+        round->keys = lease.keys;
+        round->granted_by = lease.summary;
+        return round;
+    }
+
+    /// Lets `token` read beside a reader, with its ceiling and until its validity ends.
+    [[nodiscard]] RoundPtr copy(const Lease& lease, const Token& token) const {
+        RoundPtr round = hold_round(Command::Kind::put_back, lease, token, ttl_for(lease));
+        round->if_unconnected = IfUnconnected::extend_deadline;
+        round->keys = new_records();
+        return round;
+    }
+
+    /// Asks whether the nodes still have the lease. The extension is too short to prolong anything.
+    [[nodiscard]] RoundPtr confirm(const Lease& lease) const {
+        return extension_round(lease, std::chrono::milliseconds{1}, false);
+    }
+
+    /// Takes new fencing tokens for a token that another client held.
+    [[nodiscard]] RoundPtr adopt(const Claim& claim, const Token& token,
+                                 std::chrono::milliseconds ttl) const {
+        const Fences proposals(claim.counter_count(), highest_fence_.proposal(engine_.clock().wall_us(), 1));
+        const auto build = claim.has_readers() ? reader_adopt_command : adopt_command;
+        return patient_round(build(claim, token, counter_ttl(), proposals), {ttl});
+    }
+
+    /// Builds the first extension of an adopted token.
+    [[nodiscard]] RoundPtr extend_adopted(const Claim& claim, const Token& token,
+                                          std::chrono::milliseconds ttl, const Fences& fences) const {
+        const auto build = claim.has_readers() ? reader_hold_command : hold_command;
+        RoundPtr round = patient_round(
+            build(Command::Kind::extend, claim, token, ttl, counter_ttl(), fences, false, 0), {ttl});
+        round->waits_for_denial = true;
+        round->is_first_of_token = true;
+        set_key_lifetime(*round, ttl);
+        round->keys = new_records();
+        return round;
+    }
+
+    [[nodiscard]] RoundPtr peek(const std::string& resource) const {
+        const Claim claim{{resource}, engine_.options().fence_suffix};
+        RoundPtr round = patient_round(peek_command(claim), {});
+        round->waits_for_all = true;
+        return round;
+    }
+
+   private:
+    /// To save work, only the first acquire in each such period renews a counter's ttl.
+    [[nodiscard]] std::chrono::milliseconds renewal_period() const {
+        return std::min<std::chrono::milliseconds>(engine_.options().fence_ttl / 16, std::chrono::hours{1});
+    }
+    [[nodiscard]] std::chrono::milliseconds counter_ttl() const {
+        return engine_.options().fence_ttl + renewal_period();
+    }
+    /// Returns the start of the current period. A counter at or above it was used in this period.
+    [[nodiscard]] std::int64_t renewed_since(std::int64_t wall_us) const {
+        return wall_us - wall_us % std::chrono::microseconds{renewal_period()}.count();
+    }
+
+    [[nodiscard]] RoundPtr hold_round(Command::Kind kind, const Lease& lease, const Token& token,
+                                      std::chrono::milliseconds ttl, bool exactly = false,
+                                      std::int64_t raise_to = 0) const {
+        const Claim& claim = lease.current_claim();
+        const auto build = claim.has_readers() ? reader_hold_command : hold_command;
+        Command command = build(kind, claim, token, ttl, counter_ttl(), lease.ceilings(), exactly, raise_to);
+        RoundPtr round = patient_round(std::move(command), patience_for(lease));
+        set_key_lifetime(*round, ttl);
+        return round;
+    }
+
+    /// Every extension carries a raise that is pending, because some nodes may have its number already.
+    [[nodiscard]] RoundPtr extension_round(const Lease& lease, std::chrono::milliseconds ttl,
+                                           bool exactly) const {
+        const std::int64_t raise_to = lease.keys->ceiling.pending();
+        RoundPtr round = hold_round(Command::Kind::extend, lease, lease.token, ttl, exactly, raise_to);
+        round->raise_to = raise_to;
+        round->keys = lease.keys;
+        round->granted_by = lease.summary;
+        round->waits_for_denial = true;
+        return round;
+    }
+
+    [[nodiscard]] std::chrono::milliseconds ttl_for(const Lease& lease) const {
+        return std::max(ttl_until(lease.valid_until()), std::chrono::milliseconds{1});
+    }
+
+    /// Returns the ttl that keeps a key until `end` even on a fast clock, or 0 if `end` has passed.
+    [[nodiscard]] std::chrono::milliseconds ttl_until(TimePoint end) const {
+        const auto left = std::chrono::ceil<std::chrono::milliseconds>(end - engine_.now());
+        if (left.count() <= 0) return {};
+        return left + std::chrono::ceil<std::chrono::milliseconds>(drift_of(left, engine_.options()));
+    }
+
+    void set_key_lifetime(Round& round, std::chrono::milliseconds ttl) const {
+        round.summary->ttl = ttl;
+        round.summary->drift = drift_of(ttl, engine_.options());
+        round.key_lifetime = ttl + round.summary->drift;
+    }
+
+    [[nodiscard]] Ref<KeyRecords> new_records() const { return make_ref<KeyRecords>(engine_.size()); }
+
+    Engine& engine_;
+    const std::string owner_ = owner_in_token(engine_.options().owner);
+    HighestFence highest_fence_;
+};
+
+}}}  // namespace redlock::detail

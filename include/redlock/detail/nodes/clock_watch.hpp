@@ -1,0 +1,141 @@
+// SPDX-License-Identifier: Apache-2.0
+// Detects jumps of a node's wall clock, which the node uses to expire keys (R35).
+#pragma once
+
+#include <algorithm>
+#include <chrono>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <utility>
+
+#include "redlock/detail/base/format.hpp"
+#include "redlock/detail/base/time_point.hpp"
+#include "redlock/detail/base/times.hpp"
+#include "redlock/options.hpp"
+
+namespace redlock { inline namespace v0_3 { namespace detail {
+
+/// The size of a jump of a node's wall clock, and when we noticed it.
+struct ClockJump {
+    std::chrono::microseconds by{0};  ///< the midpoint of the possible range; negative if it went back
+    TimePoint noticed{};
+    bool is_of_another_server = false;  ///< a failover brought in another machine with its own clock
+};
+
+/// Compares a node's replies to TIME with our lease clock. This machine's wall clock plays no part.
+///
+/// The node reads its clock between our send and our read, so each reply bounds its time at one moment of
+/// ours. Between replies the bounds advance by the elapsed time, and widen by the allowed drift. A reply
+/// outside them is a jump, so a slow reply is only less precise. If the readings of our clock differ, as
+/// after a system suspend, the bounds cover both.
+class ClockWatch {
+   public:
+    /// Returns true if it is time to ask again: once a second, or ten minutes after a permanent refusal, and
+    /// never while a reply is outstanding.
+    [[nodiscard]] bool is_due(TimePoint now) const noexcept {
+        const std::chrono::nanoseconds pause =
+            is_refused_ ? std::chrono::seconds{600} : std::chrono::seconds{1};
+        if (is_asked_) return false;
+        return !asked_at_ || now - *asked_at_ >= pause;
+    }
+
+    void on_asked(TimePoint now) noexcept {
+        is_asked_ = true;
+        asked_at_ = now;
+    }
+
+    /// Keeps the known bounds, because the clock belongs to the machine, not to the server process.
+    void on_connection_changed() noexcept {
+        is_asked_ = false;
+        if (!is_refused_) asked_at_.reset();
+    }
+
+    /// Notes that another server now answers for the node. Its clock must continue from the old server's,
+    /// because a replica stores expiry as absolute times.
+    void on_other_server() noexcept { is_of_another_server_ = true; }
+
+    /// Notes that the node did not give its time. After a permanent refusal, it is not asked for a while.
+    void on_refused(bool is_permanent) noexcept {
+        is_asked_ = false;
+        is_refused_ = is_permanent;
+    }
+
+    /// Records the node's time, in microseconds since 1970, requested after `sent` and received at `read`.
+    /// Returns the jump, if there was one.
+    std::optional<ClockJump> on_time(std::int64_t node_us, TimePoint sent, TimePoint read,
+                                     const Options& options) {
+        is_asked_ = false;
+        const bool is_of_another_server = std::exchange(is_of_another_server_, false);
+        const Bounds heard{node_us, moved({node_us, node_us}, sent, read, options).most};
+        if (!known_) {
+            known_ = {heard, read};
+            return std::nullopt;
+        }
+        const Bounds expected = moved(known_->bounds, known_->at, read, options);
+        const std::int64_t floor_us =
+            std::chrono::ceil<std::chrono::microseconds>(options.drift_floor).count();
+        const std::int64_t ahead_us = heard.least - expected.most - floor_us;
+        const std::int64_t behind_us = expected.least - heard.most - floor_us;
+        const bool is_jump = ahead_us > 0 || behind_us > 0;
+        const Bounds both{std::max(heard.least, expected.least), std::min(heard.most, expected.most)};
+        // The floor applies once, not once per reply, so a clock that leaves the bounds in small steps also
+        // counts as a jump.
+        known_ = {is_jump ? heard : both.most < both.least ? expected : both, read};
+        if (!is_jump) return std::nullopt;
+        // One second back may be a leap second. That only lengthens ttls, which does not harm a holder.
+        constexpr std::int64_t leap_us = 1'100'000;
+        if (ahead_us > 0) jumped_us_ += heard.most - expected.least;
+        if (behind_us > leap_us) jumped_us_ += expected.most - heard.least;
+        last_jump_ = ClockJump{std::chrono::microseconds{heard.middle() - expected.middle()}, read,
+                               is_of_another_server};
+        return last_jump_;
+    }
+
+    /// Returns an upper bound on the sum of all jumps, in either direction. They made keys expire early or
+    /// late.
+    [[nodiscard]] std::chrono::microseconds jumped() const noexcept {
+        return std::chrono::microseconds{jumped_us_};
+    }
+    [[nodiscard]] const std::optional<ClockJump>& last_jump() const noexcept { return last_jump_; }
+
+   private:
+    /// Bounds the node's time at one moment of ours.
+    struct Bounds {
+        std::int64_t least = 0;
+        std::int64_t most = 0;
+        [[nodiscard]] std::int64_t middle() const noexcept { return least + (most - least) / 2; }
+    };
+    struct Known {
+        Bounds bounds;
+        TimePoint at{};
+    };
+
+    /// Advances the bounds to a later moment.
+    [[nodiscard]] static Bounds moved(Bounds bounds, TimePoint from, TimePoint to, const Options& options) {
+        using std::chrono::nanoseconds;
+        const nanoseconds longest = std::max<nanoseconds>(nanoseconds{0}, to - from);
+        const nanoseconds shortest = std::max<nanoseconds>(nanoseconds{0}, -(from - to));
+        constexpr double least_drift = 0.001;  // slewing alone is 500 ppm
+        const double factor = std::max(options.drift_factor, least_drift);
+        const nanoseconds drift{static_cast<std::int64_t>(static_cast<double>(longest.count()) * factor) + 1};
+        bounds.least += std::chrono::floor<std::chrono::microseconds>(shortest - drift).count();
+        bounds.most += std::chrono::ceil<std::chrono::microseconds>(longest + drift).count();
+        return bounds;
+    }
+
+    std::optional<Known> known_;
+    std::optional<TimePoint> asked_at_;  ///< a new connection resets it, unless the node refused
+    bool is_asked_ = false;
+    bool is_refused_ = false;
+    bool is_of_another_server_ = false;  ///< applies to the next reply
+    std::int64_t jumped_us_ = 0;
+    std::optional<ClockJump> last_jump_;
+};
+
+[[nodiscard]] inline std::string describe_jump(std::chrono::microseconds by, bool is_of_another_server) {
+    if (is_of_another_server) return joined({"another server with another clock (", signed_time(by), ")"});
+    return joined({"its clock has jumped by ", signed_time(by)});
+}
+
+}}}  // namespace redlock::detail

@@ -1,0 +1,60 @@
+// SPDX-License-Identifier: Apache-2.0
+// What every part of one Redlock may use.
+#pragma once
+
+#include <array>
+#include <cstddef>
+#include <memory>
+#include <utility>
+
+#include "redlock/detail/base/clock_base.hpp"
+#include "redlock/detail/base/ref.hpp"
+#include "redlock/detail/base/time_point.hpp"
+#include "redlock/detail/nodes/event_queue.hpp"
+#include "redlock/detail/nodes/round.hpp"
+#include "redlock/detail/nodes/transport.hpp"
+#include "redlock/options.hpp"
+
+namespace redlock { inline namespace v0_3 { namespace detail {
+
+/// Holds the options and the two seams. It outlives all parts. Thread-safe, except as TransportBase says.
+class Context {
+   public:
+    Context(std::unique_ptr<TransportBase> transport, std::unique_ptr<const ClockBase> clock, Options options)
+        : transport_{std::move(transport)},
+          clock_{std::move(clock)},
+          options_{std::move(options)},
+          events_{options_.observer ? make_ref<EventQueue>(options_.observer) : nullptr} {}
+
+    [[nodiscard]] TransportBase& transport() const noexcept { return *transport_; }
+    [[nodiscard]] const ClockBase& clock() const noexcept { return *clock_; }
+    [[nodiscard]] const Options& options() const noexcept { return options_; }
+    /// Returns null without an observer.
+    [[nodiscard]] EventQueue* events() const noexcept { return events_.get(); }
+
+    [[nodiscard]] TimePoint now() const { return clock_->now(); }
+    /// Returns the number of nodes.
+    [[nodiscard]] std::size_t size() const noexcept { return size_; }
+
+    [[nodiscard]] RoundPtr make_round(Command&& command, TimePoint started, TimePoint deadline) const {
+        return make_ref<Round>(std::move(command), size_, started, deadline);
+    }
+
+    /// Returns a random number from 0 to 1, for jitter.
+    [[nodiscard]] double random_fraction() const {
+        std::array<unsigned char, 4> bytes{};
+        transport_->random(bytes);
+        double fraction = 0;
+        for (const unsigned char byte : bytes) fraction = (fraction + byte) / 256;
+        return fraction;
+    }
+
+   private:
+    const std::unique_ptr<TransportBase> transport_;
+    const std::unique_ptr<const ClockBase> clock_;
+    const Options options_;
+    const Ref<EventQueue> events_;
+    const std::size_t size_ = transport_->size();
+};
+
+}}}  // namespace redlock::detail

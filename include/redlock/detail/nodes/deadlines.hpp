@@ -1,0 +1,154 @@
+// SPDX-License-Identifier: Apache-2.0
+// Fits the deadline of a round to the distance and the health of the nodes (R54).
+#pragma once
+
+#include <algorithm>
+#include <atomic>
+#include <chrono>
+#include <cstddef>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "redlock/detail/base/format.hpp"
+#include "redlock/detail/base/time_point.hpp"
+#include "redlock/detail/base/times.hpp"
+#include "redlock/detail/nodes/context.hpp"
+#include "redlock/detail/nodes/node.hpp"
+#include "redlock/detail/nodes/nodes_events.hpp"
+#include "redlock/detail/nodes/patience.hpp"
+#include "redlock/detail/nodes/round.hpp"
+#include "redlock/detail/protocol/quorum.hpp"
+
+namespace redlock { inline namespace v0_3 { namespace detail {
+
+/// A call gives its round a limit, which allows for the farthest node. The round then waits only as long as
+/// the nearest quorum may need. Once a quorum has answered, the others get what healthy nodes need.
+class Deadlines {
+   public:
+    Deadlines(const Context& context, const std::vector<Node>& nodes, NodesEvents& events)
+        : context_{context}, nodes_{nodes}, events_{events} {}
+
+    // ---- for any thread ----------------------------------------------------------------------------
+
+    /// Returns the best recent round trip to a quorum, or 0 if it is unknown.
+    [[nodiscard]] std::chrono::nanoseconds round_trip() const noexcept {
+        return to_quorum_.load(std::memory_order_relaxed);
+    }
+
+    /// Returns the longest time that a round may wait.
+    [[nodiscard]] std::chrono::nanoseconds limit(Patience patience) const noexcept {
+        return patience.for_quorum(to_farthest_.load(std::memory_order_relaxed), options());
+    }
+
+    /// Returns the time that a round may need on healthy nodes.
+    [[nodiscard]] std::chrono::nanoseconds round_time(Patience patience = {}) const noexcept {
+        return patience.round_time(to_farthest_.load(std::memory_order_relaxed), options());
+    }
+
+    /// Returns the least time in which an attempt of this many rounds can succeed: with an arbiter and a
+    /// commit, or for a permit, after it has met rivals twice.
+    [[nodiscard]] std::chrono::nanoseconds attempt_time(int rounds, Patience patience) const noexcept {
+        return std::clamp<std::chrono::nanoseconds>(
+            (2 * rounds + 1) * to_farthest_.load(std::memory_order_relaxed), rounds * options().node_timeout,
+            rounds * round_time(patience));
+    }
+
+    // ---- for the driver ----------------------------------------------------------------------------
+
+    /// Call it when a node's round trip or connection has changed.
+    void on_distance_changed() {
+        const Trips trips = round_trips_of([](std::size_t /*i*/) { return true; });
+        if (trips.empty()) return;
+        to_quorum_.store(trips[std::min(quorum(), trips.size()) - 1], std::memory_order_relaxed);
+        to_farthest_.store(trips[trips.size() - 1], std::memory_order_relaxed);
+    }
+
+    /// Call it when the round has gone to all nodes, and when one of them has failed. If no quorum can be
+    /// expected to answer, the round gets just enough to notice a recovery. So only the first calls of an
+    /// outage wait long.
+    void wait_for_quorum(Round& round) {
+        const bool follows_quorum = round.command.kind() == Command::Kind::commit;
+        if (!may_be_shortened(round) || follows_quorum || round.tally.answered() >= quorum()) return;
+        const Trips trips = round_trips_of([&](std::size_t i) {
+            const Node& node = nodes_[i];
+            const auto patience = round.patience->for_quorum(node.round_trip.best(), options());
+            if (round.ballots[i].vote != Vote::pending) return is_answer(round.ballots[i].vote);
+            return !node.in_flight.has_waited(patience, round.started);
+        });
+        auto patience = std::max<std::chrono::nanoseconds>(options().node_timeout, 2 * round_trip());
+        if (trips.size() >= quorum()) patience = round.patience->for_quorum(trips[quorum() - 1], options());
+        events_.on_new_deadline(round, first_of(round.limit, round.started + patience));
+    }
+
+    /// A quorum has said yes or no, but that may not decide the round.
+    void wait_for_others(Round& round, TimePoint now) {
+        if (!may_be_shortened(round)) return;
+        const auto enough = std::max<std::chrono::nanoseconds>(round_time(*round.patience),
+                                                               round_trips_per_round * (now - round.started));
+        events_.on_new_deadline(round, first_of(round.limit, round.started + enough));
+    }
+
+    /// Says what to do if connected nodes were too slow for the round. Returns an empty string otherwise.
+    [[nodiscard]] std::string advice_on(const Round& round) const {
+        std::size_t answered = round.tally.answered();
+        if (round.verdict != Verdict::timed_out || !round.patience || answered >= quorum()) return {};
+        for (std::size_t i = 0; i < context_.size(); ++i) {
+            if (round.ballots[i].vote == Vote::timeout && nodes_[i].is_up) ++answered;
+        }
+        if (answered < quorum()) return {};
+        const std::chrono::nanoseconds waited = round.deadline - round.started;
+        return joined({"no quorum answered within ",
+                       std::chrono::round<std::chrono::milliseconds>(waited).count(),
+                       " ms, and the best recent round trip is ",
+                       in_ms(std::chrono::ceil<std::chrono::microseconds>(round_trip())), ": check the nodes",
+                       remedy_for(round, waited)});
+    }
+
+   private:
+    using Trips = PerNode<std::chrono::nanoseconds>;
+
+    [[nodiscard]] const Options& options() const noexcept { return context_.options(); }
+    [[nodiscard]] std::size_t quorum() const noexcept { return quorum_of(context_.size()); }
+
+    [[nodiscard]] bool may_be_shortened(const Round& round) const {
+        return round.patience && !round.decided && round.limit - round.started > options().node_timeout;
+    }
+
+    /// Names what has limited the wait. A round that did not use up its limit was one of an outage.
+    [[nodiscard]] std::string_view remedy_for(const Round& round, std::chrono::nanoseconds waited) const {
+        const auto [ttl, has_own_time] = *round.patience;
+        if (waited < round.patience->for_quorum(round_trip(), options())) {
+            if (!has_passed(round.limit, round.deadline)) return ", which were silent before this call";
+            const bool is_waiter = has_own_time && round.command.kind() != Command::Kind::extend;
+            return is_waiter ? ", or raise LockOptions::wait or wait_unreachable" : "";
+        }
+        const bool is_chosen = !options().quorum_timeout && options().node_timeout != default_node_timeout;
+        if (is_chosen) return ", or raise Options::node_timeout";
+        if (ttl / 10 > std::chrono::ceil<std::chrono::milliseconds>(waited))
+            return ", or raise Options::quorum_timeout";
+        if (waited < Patience{forever, has_own_time}.for_quorum(round_trip(), options()))
+            return ", or raise the ttl, of which a round gets a tenth";
+        return ", or raise Options::quorum_timeout, and the ttl to ten times that";
+    }
+
+    /// Returns the round trips of the connected nodes that `counts` accepts, the shortest first.
+    template <class Predicate>
+    [[nodiscard]] Trips round_trips_of(const Predicate& counts) const {
+        Trips trips;
+        for (std::size_t i = 0; i < context_.size(); ++i) {
+            const Node& node = nodes_[i];
+            if (node.is_up && counts(i)) trips.push_back(node.round_trip.best());
+        }
+        std::sort(trips.begin(), trips.end());
+        return trips;
+    }
+
+    const Context& context_;
+    const std::vector<Node>& nodes_;
+    NodesEvents& events_;
+    std::atomic<std::chrono::nanoseconds> to_quorum_{};
+    std::atomic<std::chrono::nanoseconds> to_farthest_{};
+};
+
+}}}  // namespace redlock::detail

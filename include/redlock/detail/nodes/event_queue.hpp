@@ -1,0 +1,238 @@
+// SPDX-License-Identifier: Apache-2.0
+// Delivers a Redlock's events to its observer.
+#pragma once
+
+#include <atomic>
+#include <chrono>
+#include <condition_variable>
+#include <cstddef>
+#include <exception>
+#include <functional>
+#include <list>
+#include <memory>
+#include <mutex>
+#include <optional>
+#include <thread>
+#include <utility>
+#include <vector>
+
+#include "redlock/detail/base/fork.hpp"
+#include "redlock/detail/base/ignore_exceptions.hpp"
+#include "redlock/detail/base/ref.hpp"
+#include "redlock/detail/base/threads.hpp"
+#include "redlock/detail/protocol/claim.hpp"
+#include "redlock/events.hpp"
+
+namespace redlock { inline namespace v0_3 { namespace detail {
+
+[[nodiscard]] inline std::chrono::microseconds in_us(std::chrono::nanoseconds time) noexcept {
+    return std::chrono::duration_cast<std::chrono::microseconds>(time);
+}
+
+/// Queues events for a separate thread, which calls the observer. Events arise inside the engine, where user
+/// code must not call the library, and an observer may be slow. Thread-safe.
+class EventQueue final : public Counted {
+   public:
+    using Instant = std::chrono::steady_clock::time_point;
+
+    explicit EventQueue(std::shared_ptr<Observer> observer) : observer_{std::move(observer)} {}
+
+    // ---- the state that events report --------------------------------------------------------------
+
+    void add_waiting(int change) noexcept { waiting_.fetch_add(static_cast<std::size_t>(change)); }
+
+    /// Counts one lease as held for as long as it exists.
+    class HeldMark final : public Counted {
+       public:
+        explicit HeldMark(Ref<EventQueue> queue) : queue_{std::move(queue)} {
+            if (queue_->wants_status_) {
+                const std::lock_guard lock{queue_->mutex_};
+                since_ =
+                    queue_->held_since_.insert(queue_->held_since_.end(), std::chrono::steady_clock::now());
+            }
+            ++queue_->held_;
+        }
+        HeldMark(const HeldMark&) = delete;
+        HeldMark& operator=(const HeldMark&) = delete;
+        ~HeldMark() override {
+            --queue_->held_;
+            // A forked child destroys its leases too, and may have inherited a locked mutex.
+            if (!queue_->wants_status_ || queue_->fork_mark_.is_forked()) return;
+            const std::lock_guard lock{queue_->mutex_};
+            queue_->held_since_.erase(since_);
+        }
+
+       private:
+        const Ref<EventQueue> queue_;
+        std::list<Instant>::iterator since_;
+    };
+
+    /// Changes what the status says about node `i`. Call it before post(), so that a status is never older
+    /// than the events delivered before it.
+    template <class Change>
+    void update_node(std::size_t i, const Change& change) noexcept {
+        if (!wants_status_) return;
+        try {
+            const std::lock_guard lock{mutex_};
+            if (nodes_.size() <= i) nodes_.resize(i + 1);
+            change(nodes_[i]);
+        } catch (const std::exception&) {  // out of memory: the status omits the node
+        }
+    }
+
+    // ---- delivery -----------------------------------------------------------------------------------
+
+    /// Queues a call of `function` with the event that `make` returns. A ResourceEvent refers to the names in
+    /// `claim`, and goes to its observer too. If the queue is full or memory runs out, the event counts as
+    /// missed.
+    template <class E, class Make>
+    void post(void (Observer::*function)(const E&), const Make& make, ClaimPtr claim = nullptr) noexcept {
+        try {
+            E event = make();
+            std::unique_lock lock{mutex_};
+            if (queue_.size() >= most) {
+                ++missed_;
+                return;
+            }
+            stamp(event);  // under the mutex, so that stamps follow the order of delivery
+            queue_.push_back(
+                [function, event = std::move(event), claim = std::move(claim)](Observer& observer) {
+                    ignore_exceptions([&] { (observer.*function)(event); });
+                    if (claim && claim->observer) (*claim->observer.*function)(event);
+                });
+            wake(lock);
+        } catch (const std::exception&) {
+            const std::lock_guard lock{mutex_};
+            ++missed_;
+        }
+    }
+
+    /// Waits until all events are delivered, but no longer than `longest`.
+    void close(std::chrono::nanoseconds longest) noexcept {
+        std::unique_lock lock{mutex_};
+        is_closed_ = true;
+        changed_.notify_all();
+        if (!thread_.joinable()) return;
+        if (thread_.get_id() == std::this_thread::get_id()) return thread_.detach();
+        const bool is_done = changed_.wait_for(lock, longest, [this] { return is_done_; });
+        lock.unlock();
+        is_done ? thread_.join() : thread_.detach();
+    }
+
+   private:
+    using Delivery = std::function<void(Observer&)>;
+
+    static constexpr std::size_t most = 10'000;
+    /// Events come in bursts. The thread waits this long before it goes idle, so the rest need not wake it.
+    static constexpr std::chrono::milliseconds burst{5};
+    static constexpr std::chrono::seconds status_interval{1};
+
+    void stamp(Event& event) const noexcept {
+        event.at = std::chrono::steady_clock::now();
+        event.redlock = this;
+        event.waiting = waiting_;
+        event.held = held_;
+    }
+
+    /// Starts or wakes the thread, and unlocks the mutex.
+    void wake(std::unique_lock<std::mutex>& lock) noexcept {
+        if (!thread_.joinable() && !is_closed_) start();
+        const bool was_idle = std::exchange(is_idle_, false);
+        lock.unlock();
+        if (was_idle) changed_.notify_all();
+    }
+
+    void start() noexcept {
+        try {
+            thread_ = start_thread([self = Ref<EventQueue>{this}] { self->run(); });
+        } catch (const std::exception&) {  // no thread or no memory: the next event tries again
+        }
+    }
+
+    void run() noexcept {
+        std::vector<Delivery> batch;
+        std::unique_lock lock{mutex_};
+        while (wait(lock)) {
+            batch.swap(queue_);
+            MissedEvent missed;
+            missed.count = std::exchange(missed_, 0);
+            stamp(missed);
+            const auto status = missed.count > 0 || is_status_due() ? take_status() : std::nullopt;
+            lock.unlock();
+            for (const Delivery& delivery : batch) deliver(delivery);
+            batch.clear();
+            if (missed.count > 0) deliver([&](Observer& observer) { observer.on_missed(missed); });
+            if (status) deliver([&](Observer& observer) { observer.on_status(*status); });
+            lock.lock();
+        }
+        lock.unlock();
+        Event last;
+        stamp(last);
+        deliver([&](Observer& observer) { observer.on_closed(last); });
+        lock.lock();
+        is_done_ = true;
+        changed_.notify_all();
+    }
+
+    /// Waits until there is something to deliver. Returns false if the queue is closed and empty.
+    [[nodiscard]] bool wait(std::unique_lock<std::mutex>& lock) {
+        const auto has_work = [this] { return !queue_.empty() || missed_ > 0 || is_status_due(); };
+        if (!has_work()) changed_.wait_for(lock, burst, [this] { return is_closed_; });
+        while (!has_work() && !is_closed_) {
+            is_idle_ = true;
+            if (wants_status_) {
+                changed_.wait_until(lock, next_status_);
+            } else {
+                changed_.wait(lock);
+            }
+        }
+        is_idle_ = false;
+        return has_work();
+    }
+
+    // The next two need the mutex.
+    [[nodiscard]] bool is_status_due() const noexcept {
+        return wants_status_ && !is_closed_ && std::chrono::steady_clock::now() >= next_status_;
+    }
+
+    [[nodiscard]] std::optional<StatusEvent> take_status() noexcept {
+        if (!wants_status_) return std::nullopt;
+        StatusEvent status;
+        stamp(status);
+        next_status_ = status.at + status_interval;
+        if (!held_since_.empty()) status.oldest_lock_age = in_us(status.at - held_since_.front());
+        try {
+            for (const StatusEvent::Node& node : nodes_) {
+                if (!node.endpoint.empty()) status.nodes.push_back(node);
+            }
+        } catch (const std::exception&) {  // out of memory: the next status makes up for it
+            return std::nullopt;
+        }
+        return status;
+    }
+
+    template <class Function>
+    void deliver(const Function& function) noexcept {
+        ignore_exceptions([&] { function(*observer_); });
+    }
+
+    const std::shared_ptr<Observer> observer_;
+    const bool wants_status_ = observer_->wants_status();
+    ForkMark fork_mark_;
+    std::atomic<std::size_t> held_{0};
+    std::atomic<std::size_t> waiting_{0};
+
+    std::mutex mutex_;
+    std::condition_variable changed_;
+    std::vector<Delivery> queue_;
+    std::size_t missed_ = 0;
+    std::list<Instant> held_since_;  ///< when each held lease began, oldest first
+    std::vector<StatusEvent::Node> nodes_;
+    Instant next_status_{};
+    bool is_idle_ = false;  ///< the thread waits until it is notified
+    bool is_closed_ = false;
+    bool is_done_ = false;
+    std::thread thread_;  ///< starts with the first event
+};
+
+}}}  // namespace redlock::detail

@@ -1,0 +1,125 @@
+// SPDX-License-Identifier: Apache-2.0
+// Tracks how long our keys may exist on each node (R34).
+#pragma once
+
+#include <algorithm>
+#include <atomic>
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+
+#include "redlock/detail/base/ref.hpp"
+#include "redlock/detail/base/time_point.hpp"
+#include "redlock/detail/nodes/ceiling.hpp"
+#include "redlock/detail/nodes/presence.hpp"
+#include "redlock/detail/protocol/quorum.hpp"
+#include "redlock/detail/protocol/reply.hpp"
+
+namespace redlock { inline namespace v0_3 { namespace detail {
+
+/// What a lease keeps of a round. The rest of the round is freed.
+struct RoundSummary final : Counted {
+    explicit RoundSummary(std::size_t node_count) : ballots(node_count) {}
+
+    Ballots ballots;
+    std::chrono::milliseconds ttl{0};   ///< what the round asked for
+    std::chrono::nanoseconds drift{0};  ///< how far the clocks may differ by the end of the lease
+    std::chrono::nanoseconds took{0};   ///< how long the acquisition took
+};
+
+/// A node's current or most recent connection.
+struct Link {
+    std::uint32_t number = 0;
+    TimePoint since{};  ///< when it came up; requests on earlier connections cannot run after this (R20)
+};
+
+/// Tracks the keys of one token, with one record per node. All rounds of the token share it. Driver only.
+///
+/// A reply that may have created or extended the keys raises the record, however late it arrives. An
+/// unanswered request may run at any time, until it is answered or a new connection replaces the one that it
+/// was sent on. A confirmed release clears the record.
+class KeyRecords final : public Counted {
+   public:
+    explicit KeyRecords(std::size_t node_count) : presence{node_count}, records_(node_count) {}
+
+    /// Set by the release or the hand-over: no request may create keys any more. Any thread may set it.
+    std::atomic<bool> is_unwanted{false};
+
+    Ceiling ceiling;
+    Presence presence;
+    bool is_refilling = false;  ///< the Refiller is at work
+    /// The votes on the last extension that a quorum confirmed, if any (R35).
+    Ref<const RoundSummary> last_extension;
+
+    /// Records a request that creates or extends keys. They expire `lifetime` after it runs.
+    void on_sent(std::size_t node, const Link& link, std::chrono::nanoseconds lifetime) {
+        Record& record = refreshed(node, link);
+        record.link = link.number;
+        record.lifetime = std::max(record.lifetime, lifetime);
+        ++record.unanswered;
+    }
+
+    /// Records the answer to such a request. `until` is when its keys expire, or empty if it did nothing.
+    void on_answered(std::size_t node, std::optional<TimePoint> until) {
+        Record& record = records_[node];
+        if (record.unanswered > 0 && --record.unanswered == 0) record.lifetime = {};
+        if (until) record.raise(*until);
+    }
+
+    /// Records that another client may have created keys with this token.
+    void expect(std::size_t node, TimePoint until) { records_[node].raise(until); }
+
+    /// Records that the node has none of the keys. No earlier request can still run, because a connection
+    /// keeps requests in order.
+    void on_released(std::size_t node, const Link& link) {
+        Record& record = refreshed(node, link);
+        if (record.unanswered == 0) record.until.reset();
+    }
+
+    /// Returns true if an unanswered request may still run, at some unknown time.
+    [[nodiscard]] bool may_yet_run(std::size_t node, const Link& link) {
+        return refreshed(node, link).unanswered > 0;
+    }
+
+    /// Returns when the keys of answered requests expire, if there are any.
+    [[nodiscard]] std::optional<TimePoint> known_expiry(std::size_t node, const Link& link) {
+        return refreshed(node, link).until;
+    }
+
+    /// Returns until when a release matters: keys may exist, or a request would create them if it ran now.
+    [[nodiscard]] std::optional<TimePoint> release_needed_until(std::size_t node, const Link& link,
+                                                                TimePoint now) {
+        Record& record = refreshed(node, link);
+        std::optional<TimePoint> end = record.until;
+        if (record.unanswered > 0) end = last_of(end.value_or(now), now + record.lifetime);
+        if (end && (*end - now).count() <= 0) return std::nullopt;
+        return end;
+    }
+
+   private:
+    struct Record {
+        std::optional<TimePoint> until;        ///< when the keys of answered requests expire, if any
+        std::chrono::nanoseconds lifetime{0};  ///< the longest duration in an unanswered request
+        std::uint32_t unanswered = 0;          ///< counts the requests without a reply
+        std::uint32_t link = 0;                ///< the connection that they were sent on
+
+        void raise(TimePoint end) { until = until ? last_of(*until, end) : end; }
+    };
+
+    /// Returns the node's record, brought up to date. A request on an earlier connection ran before the
+    /// current one came up, or never will.
+    [[nodiscard]] Record& refreshed(std::size_t node, const Link& link) {
+        Record& record = records_[node];
+        if (record.unanswered > 0 && record.link != link.number) {
+            record.raise(link.since + record.lifetime);
+            record.unanswered = 0;
+            record.lifetime = {};
+        }
+        return record;
+    }
+
+    PerNode<Record> records_;
+};
+
+}}}  // namespace redlock::detail

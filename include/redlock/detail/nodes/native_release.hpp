@@ -1,0 +1,60 @@
+// SPDX-License-Identifier: Apache-2.0
+// Decides whether a node gets a conditional delete in place of the release script (R41).
+#pragma once
+
+#include <cstdint>
+#include <string>
+
+#include "redlock/detail/nodes/transport.hpp"
+#include "redlock/detail/protocol/command.hpp"
+
+namespace redlock { inline namespace v0_3 { namespace detail {
+
+/// A server's version says that it has the command, but not that our user or a proxy allows it. So each
+/// connection's first simple release is the script, and the command follows as a trial that finds nothing to
+/// delete. If the trial fails, this server process gets only the script. Driver only.
+class NativeRelease {
+   public:
+    void on_up(const NodeInfo& info) {
+        const bool has_failed =
+            state_ == State::on_trial || state_ == State::failed;  // a proxy may just hang up
+        state_ = has_failed && info.run_id == run_id_ ? State::failed : State::untried;
+        run_id_ = info.run_id;
+        how_ = info.conditional_delete;
+    }
+
+    /// Returns true if the node gets replacement_of() this command.
+    [[nodiscard]] bool replaces(const Command& command) const noexcept {
+        return state_ == State::works && is_simple_release(command);
+    }
+
+    /// Returns true if replacement_of() this command must follow it, as the trial.
+    [[nodiscard]] bool begin_trial(const Command& command) noexcept {
+        if (how_ == ConditionalDelete::none || state_ != State::untried || !is_simple_release(command))
+            return false;
+        state_ = State::on_trial;
+        return true;
+    }
+
+    /// The trial compares with a value that no key has. If the script gets NOSCRIPT, it is resent and runs
+    /// after the trial. It must still find the key then, or the lock would count as lost.
+    [[nodiscard]] Command replacement_of(const Command& release) const {
+        return conditional_delete_command(release, how_, state_ == State::on_trial ? " (trial)" : "");
+    }
+
+    /// Takes the answer to a release or to the trial. A refused release is repeated, then with the script.
+    void on_answer(const Command& command, Vote vote) noexcept {
+        const bool is_trial = command.script() == nullptr;
+        if (is_trial) state_ = vote == Vote::refused ? State::failed : State::works;
+        if (vote == Vote::refused && replaces(command)) state_ = State::failed;
+    }
+
+   private:
+    enum class State : std::uint8_t { untried, on_trial, works, failed };
+
+    State state_ = State::untried;
+    ConditionalDelete how_ = ConditionalDelete::none;
+    std::string run_id_;
+};
+
+}}}  // namespace redlock::detail

@@ -1,0 +1,499 @@
+// SPDX-License-Identifier: Apache-2.0
+// One node: what it was sent, what it answered, and which of our keys it may still have.
+//
+// A late SET is undone here. Requests to a node stay in order, so the release runs after the SET. If the
+// connection breaks first, add_pending() saves the release for the next connection, for as long as the
+// token's KeyRecords say that the key may exist.
+#pragma once
+
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <new>
+#include <optional>
+#include <span>
+#include <string>
+#include <utility>
+
+#include "redlock/detail/base/format.hpp"
+#include "redlock/detail/base/time_point.hpp"
+#include "redlock/detail/nodes/clock_watch.hpp"
+#include "redlock/detail/nodes/context.hpp"
+#include "redlock/detail/nodes/eligibility.hpp"
+#include "redlock/detail/nodes/key_records.hpp"
+#include "redlock/detail/nodes/node_owner.hpp"
+#include "redlock/detail/nodes/node_reporter.hpp"
+#include "redlock/detail/nodes/pending_releases.hpp"
+#include "redlock/detail/nodes/request_forms.hpp"
+#include "redlock/detail/nodes/request_queue.hpp"
+#include "redlock/detail/nodes/round.hpp"
+#include "redlock/detail/nodes/round_trip.hpp"
+#include "redlock/detail/nodes/transport.hpp"
+#include "redlock/detail/protocol/command.hpp"
+#include "redlock/detail/protocol/info.hpp"
+#include "redlock/detail/protocol/reply.hpp"
+
+namespace redlock { inline namespace v0_3 { namespace detail {
+
+/// Sends requests to one node, in order and up to a limit, and repeats those that are safe to repeat. Driver
+/// only.
+class Node {
+   public:
+    /// With an observer, the node must not move afterwards.
+    Node(const Context& context, NodeOwner& owner, std::size_t index)
+        : context_{context}, owner_{owner}, index_{index} {
+        if (context.events()) reporter = std::make_unique<NodeReporter>(context, owner, eligibility, index);
+    }
+
+    bool is_up = false;
+    Link link;
+    RequestQueue in_flight;  ///< given to the transport; replies come in this order
+    RequestQueue unsent;     ///< waiting for a connection
+    /// Counts the requests in flight for which Round::may_need_resend() is true.
+    std::size_t resendable_in_flight = 0;
+    PendingReleases pending_releases;
+    Eligibility eligibility;
+    ClockWatch clock_watch;
+    RoundTrip round_trip;
+    /// Another node leads to the same server. This one gets no more requests and disconnects when idle (R24).
+    bool is_duplicate = false;
+
+    // These only serve reports.
+    std::optional<std::size_t> same_server_as;  ///< the node that this one last duplicated
+    std::optional<CertificateDates> certificate;
+    Placement placement;
+    std::string last_fault;                  ///< why the last connection ended
+    std::unique_ptr<NodeReporter> reporter;  ///< null without an observer
+
+    /// Returns why the node must not vote on an acquire now, if it must not (R25).
+    [[nodiscard]] std::optional<Quarantine> quarantine() const {
+        return eligibility.quarantine(context_.clock());
+    }
+
+    /// Returns the state of the connection, and starts to connect if needed. The transport does not report
+    /// the end of an idle connection, so this is where it shows.
+    Sent ensure_connected() {
+        const bool is_in_use = is_up && !in_flight.empty();
+        // The driver has just read a connection in use (R57). With seeds, its server may need confirming.
+        if (is_in_use && !eligibility.is_replaceable()) return Sent::accepted;
+        const Sent state = transport().connect(index_);
+        if (state != Sent::accepted && !is_in_use) is_up = false;
+        return state;
+    }
+
+    /// Sends the round, queues it for the next connection, or records why the node cannot vote.
+    void offer(const RoundPtr& round) {
+        round->ballots[index_].clock_jumped = clock_watch.jumped();
+        if (!is_up && round->reconnect_within.count() > 0)
+            transport().shorten_backoff(index_, round->reconnect_within);
+        const Sent state = ensure_connected();
+        const bool must_wait = state != Sent::accepted && !round->traits().is_release;
+        if (must_wait && state != Sent::connecting) {
+            if (reporter) reporter->on_down(transport().fault(index_).text);
+            return fail(round, transport().fault(index_));
+        }
+        if (!has_room_for(*round)) return fail(round, {Vote::timeout, backlog_full});
+        must_wait ? unsent.push(round) : send(round);
+    }
+
+    /// Sends a request of the node's own, which nobody awaits. Returns false if there is no connection.
+    bool send_own(Command command) {
+        const TimePoint now = context_.now();
+        const RoundPtr round = context_.make_round(std::move(command), now, now);
+        if (transport().send(index_, round->command.bytes()) != Sent::accepted) return false;
+        if (round->command.kind() == Command::Kind::time) clock_watch.on_asked(now);
+        expect_reply(round);
+        return true;
+    }
+
+    /// Returns how long this node may take to answer while it is healthy.
+    [[nodiscard]] std::chrono::nanoseconds round_time() const noexcept {
+        return Patience{}.round_time(round_trip.best(), options());
+    }
+
+    /// Returns true if an answer was already overdue at `time`, or no connection can be expected.
+    [[nodiscard]] bool was_hung_at(TimePoint time) const {
+        const bool is_overdue = (is_up ? in_flight : unsent).has_waited(round_time(), time);
+        return is_overdue || (!is_up && !transport().is_promising(index_));
+    }
+
+    /// Returns why the node would not vote on an acquire now. The vote is pending if it would.
+    [[nodiscard]] Ballot expected_vote() {
+        if (ensure_connected() != Sent::accepted) {
+            const Fault fault = transport().fault(index_);
+            return {fault.vote, std::string{fault.text}};
+        }
+        if (const auto reason = quarantine()) return {Vote::quarantined, reason->text()};
+        return {was_hung_at(context_.now()) ? Vote::timeout : Vote::pending};
+    }
+
+    /// If a connect hangs after an earlier one failed, gives that failure as the reason for the timeout.
+    void explain_timeout(Ballot& ballot) const noexcept {
+        if (is_up || transport().is_promising(index_)) return;
+        try {
+            ballot.text = transport().fault(index_).text;
+        } catch (const std::bad_alloc&) {  // leave the reason empty
+        }
+    }
+
+    /// Resends the releases that the node refused, once their pause is over.
+    void repeat_releases() {
+        if (!pending_releases.are_paused() || !pending_releases.end_pause(context_.now())) return;
+        if (ensure_connected() == Sent::accepted) send_pending();
+    }
+
+    /// Drops the pending releases whose keys have expired.
+    void expire_releases() {
+        if (!pending_releases.are_urgent()) return;
+        pending_releases.expire(index_, link, context_.now());
+        keep_trying();
+    }
+
+    // ---- what the transport reports ----------------------------------------------------------------
+
+    /// A connection survives REPLICAOF and REPLICAOF NO ONE. So a vote waits for the reply to the
+    /// role_request that follows it, which reveals any earlier promotion (R25).
+    void on_reply(const Reply& reply) {
+        if (!reply.came_with_previous) arrived_by_.reset();
+        if (held_) return on_role(reply, *std::exchange(held_, std::nullopt));
+        Ballot answer = read_reply(in_flight.front().command, reply);
+        if (!checks_role(in_flight.front())) return complete(reply, answer);
+        held_ = HeldReply{reply.kind, std::string{reply.text}, std::move(answer)};
+    }
+
+    void on_up(const NodeInfo& info) {
+        if (!info.is_master) return disconnect(not_a_master);
+        if (info.scripts == Scripts::never) {
+            const std::string text = joined({no_release, info.scripts_refusal});
+            return disconnect({Vote::refused, text});
+        }
+        // If two nodes lead to one server, the later one in the list disconnects and looks its address up
+        // again. If the other's connection is old, the other yields instead, because its address may have
+        // moved (R24).
+        if (Node* const found = owner_.other_at(server_of(info.run_id), index_)) {
+            Node& other = *found;
+            if (other.index_ < index_ && context_.now() - other.link.since < std::chrono::seconds{10}) {
+                same_server_as = other.index_;
+                return disconnect(same_server);
+            }
+            other.same_server_as = index_;
+            other.is_duplicate = true;
+            other.disconnect_duplicate();
+        }
+        is_up = true;
+        if (in_flight.empty()) begin_link(info);
+        if (reporter) reporter->on_up();
+        send_pending();
+        for (auto queued = unsent.take_all(); !queued.empty();) send(queued.pop());
+        owner_.on_connection_changed();
+    }
+
+    void on_down(const Fault& fault) {
+        is_up = is_duplicate = false;
+        pending_releases.on_connection_changed();
+        clock_watch.on_connection_changed();
+        resendable_in_flight = 0;
+        held_.reset();
+        const std::string text{fault.text};  // a copy: a coroutine that resumes below may overwrite the fault
+        last_fault = text;
+        if (reporter) reporter->on_down(text);
+        auto lost = in_flight.take_all();
+        auto queued = unsent.take_all();
+        while (!lost.empty()) fail(lost.pop(), {fault.vote, text});
+        while (!queued.empty()) fail(queued.pop(), {fault.vote, text});
+        owner_.on_connection_changed();
+    }
+
+   private:
+    /// The reply to the first request in flight, while it waits for the reply to role_request.
+    struct HeldReply {
+        Reply::Kind kind{};
+        std::string text;
+        Ballot answer;
+    };
+
+    static constexpr std::size_t unanswered_bytes_max = std::size_t{16} << 20U;
+
+    [[nodiscard]] TransportBase& transport() const noexcept { return context_.transport(); }
+    [[nodiscard]] const Options& options() const noexcept { return context_.options(); }
+
+    // ---- connections -------------------------------------------------------------------------------
+
+    /// A new connection is up. Its login has killed the previous one, whose requests have run or never will
+    /// (R20).
+    void begin_link(const NodeInfo& info) {
+        // Expire against the old connection, which carried the acquires.
+        pending_releases.expire(index_, link, context_.now());
+        link = {link.number + 1, context_.now()};
+        certificate = info.certificate;
+        placement = info.placement;
+        round_trip = RoundTrip{info.round_trip};
+        forms_.on_up(info);
+        pending_releases.on_connection_changed();
+        pending_releases.on_link(index_, link, context_.now());
+        clock_watch.on_connection_changed();
+        if (eligibility.is_replaced_by(info)) clock_watch.on_other_server();
+        eligibility.on_up(info, quarantine_of(options()), context_.now());
+        owner_.on_login(index_, info);
+    }
+
+    /// Ends a connection on which the node cannot vote, or contradicts what it said at login (R29).
+    void disconnect(const Fault& fault) {
+        transport().drop(index_, fault);
+        on_down(fault);
+    }
+
+    void shorten_backoff(std::chrono::milliseconds longest) {
+        if constexpr (requires { transport().shorten_backoff(index_, longest); })
+            transport().shorten_backoff(index_, longest);
+    }
+
+    void disconnect_duplicate() {
+        if (in_flight.empty()) disconnect(same_server);
+    }
+
+    /// With seeds, a request waits until they confirm the master. A release does not, because it is
+    /// harmless on a former master.
+    [[nodiscard]] Sent confirm_master(const CommandTraits& traits) {
+        if (traits.is_release || !eligibility.is_replaceable()) return Sent::accepted;
+        return ensure_connected();
+    }
+
+    // ---- sending -----------------------------------------------------------------------------------
+
+    [[nodiscard]] bool fits_backlog(const Load& load) const noexcept {
+        return load.count < options().backlog && load.bytes < unanswered_bytes_max;
+    }
+
+    /// Releases have a backlog of their own, or extensions would queue behind thousands of them. Releases
+    /// beyond it stay pending, without a limit, so they count against new keys. New keys also leave an eighth
+    /// of the backlog free for extensions.
+    [[nodiscard]] bool has_room_for(const Round& round) {
+        const Load others = in_flight.others() + unsent.others();
+        const Load kept_free{options().backlog / 8, unanswered_bytes_max / 8};
+        if (round.traits().makes_keys) return fits_backlog(others + pending_releases.load() + kept_free);
+        if (!round.traits().is_release) return fits_backlog(others);
+        const Load releases = in_flight.releases() + unsent.releases();
+        if (fits_backlog(releases + others)) return true;
+        const bool may_have_keys =
+            !round.keys || round.keys->release_needed_until(index_, link, context_.now()).has_value();
+        return may_have_keys && fits_backlog(releases);
+    }
+
+    /// The node did not get the request, or its answer is lost.
+    void fail(const RoundPtr& round, const Fault& fault) {
+        if (round->traits().is_release) add_pending(round);
+        owner_.on_no_answer(index_, round, fault);
+    }
+
+    /// Gives the request to the transport, or queues it until the node is connected.
+    void send(const RoundPtr& round) {
+        const CommandTraits& traits = round->traits();
+        if (round->is_unwanted()) return fail(round, {Vote::unreachable, "it was never sent"});
+        if (is_duplicate) return fail(round, same_server);
+        if (const auto reason = eligibility.applies_to(traits) ? quarantine() : std::nullopt) {
+            const std::string text = reason->text();
+            return fail(round, {Vote::quarantined, text});
+        }
+        if (!traits.is_release && owner_.has_asked_server(*round, index_)) return fail(round, same_server);
+
+        bool by_text = false;
+        Sent sent = confirm_master(traits);
+        if (sent == Sent::accepted) {
+            // TIME goes in the same write, so it costs no round trip, and is answered before the vote.
+            if (options().ask_nodes && clock_watch.is_due(round->started)) send_own(time_command());
+            if (forms_.needs_load_first(round->command)) send_own(load_command(*round->command.script()));
+            by_text = forms_.needs_text(round->command);
+            sent = forms_.write(round->command, by_text,
+                                [this](std::string_view bytes) { return transport().send(index_, bytes); });
+        }
+        if (sent == Sent::connecting) return unsent.push(round);
+        if (sent != Sent::accepted) return fail(round, transport().fault(index_));
+        round->ballots[index_].server = eligibility.server();
+        if (by_text) round->ballots[index_].knows_script = false;
+        expect_reply(round);
+        NativeRelease& native = forms_.native_release;
+        if (native.begin_trial(round->command)) send_own(native.replacement_of(round->command));
+        owner_.on_sent(index_, *round);
+    }
+
+    [[nodiscard]] bool checks_role(const Round& round) const noexcept {
+        return eligibility.reports_promotions() && round.traits().checks_role;
+    }
+
+    void expect_reply(const RoundPtr& round) {
+        if (round->keys && round->key_lifetime.count() > 0)
+            round->keys->on_sent(index_, link, round->key_lifetime);
+        if (round->is_first_of_token) round->keys->presence.on_asked(index_, link.number);
+        if (round->may_need_resend()) ++resendable_in_flight;
+        in_flight.push(round);
+        if (checks_role(*round)) transport().send(index_, role_request);
+    }
+
+    /// The node did not run a script by its SHA, so this sends the text. Returns false if the script must not
+    /// run after later requests: it creates keys that were released since, or extends in a round that is
+    /// over.
+    bool resend_with_text(const RoundPtr& round) {
+        const Script* const script = round->command.script();
+        if (!std::exchange(round->ballots[index_].knows_script, false) || script == nullptr) return false;
+        const CommandTraits& traits = round->traits();
+        const bool is_too_late =
+            traits.makes_keys ? round->is_unwanted() : !traits.may_run_late && round->decided;
+        if (is_too_late) {
+            if (forms_.needs_load()) send_own(load_command(*script));
+            return false;
+        }
+        if (confirm_master(traits) != Sent::accepted) return false;
+        if (transport().send(index_, round->command.with_script_text()) != Sent::accepted) return false;
+        expect_reply(round);
+        return true;
+    }
+
+    // ---- pending releases --------------------------------------------------------------------------
+
+    /// If the node may have the keys, keeps the release for the next connection or a later retry (R20).
+    void add_pending(const RoundPtr& round) {
+        if (!round->keys) return;
+        const auto until = round->keys->release_needed_until(index_, link, context_.now());
+        if (!until) return;
+        round->ballots[index_].knows_script = true;
+        pending_releases.add(round, *until);
+        keep_trying();
+    }
+
+    /// Fills at most an eighth of the backlog, because later requests queue behind these. One release may
+    /// always replace one that was just answered, or steady traffic would starve them.
+    void send_pending(bool replaces_one = false) {
+        constexpr std::size_t portions = 8;
+        std::size_t share = replaces_one ? 1 : portions;
+        for (std::size_t left = pending_releases.sendable(); left > 0; --left) {
+            const Load& load = in_flight.releases();
+            if (!fits_backlog({share * load.count, share * load.bytes})) break;
+            send(pending_releases.pop_random());
+            share = portions;
+        }
+        keep_trying();
+    }
+
+    /// The cause may pass before the keys expire: read-only, no replicas, no memory, no permission.
+    void on_release_refused(const RoundPtr& round) {
+        add_pending(round);
+        pending_releases.on_refused(context_.clock(), options().reconnect_max);
+    }
+
+    /// Tells the transport to reconnect by itself while releases are urgent.
+    void keep_trying() { transport().keep_trying(index_, pending_releases.are_urgent()); }
+
+    // ---- replies -----------------------------------------------------------------------------------
+
+    void on_role(const Reply& role, HeldReply held) {
+        const bool is_info = role.kind == Reply::Kind::text;
+        if (is_info && is_master(role.text)) {
+            eligibility.on_promotion(promotion_of(role.text), quarantine_of(options()), context_.now());
+            if (reporter) reporter->check_quarantine();
+        } else if (held.answer.vote == Vote::granted) {
+            return disconnect(is_info ? not_a_master : role_unconfirmed);
+        }
+        complete({held.kind, 0, held.text, {}}, held.answer);
+    }
+
+    /// Completes the oldest request in flight.
+    void complete(const Reply& reply, Ballot& answer) {
+        const RoundPtr round = in_flight.pop();
+        if (round->may_need_resend()) --resendable_in_flight;
+        if (round->command.kind() == Command::Kind::time) note_time(*round, answer, reply);
+        note_keys(*round, answer, reply.kind == Reply::Kind::error);
+
+        // Read the reply now: what follows may end the connection, which frees the reply.
+        const bool is_contradicted = is_contradiction(reply) && !round->traits().may_be_refused;
+        if (forms_.asks_for_text(reply) && resend_with_text(round)) return;
+
+        if (round->traits().is_release) forms_.native_release.on_answer(round->command, answer.vote);
+        if (reporter && !is_contradicted) reporter->on_answer(*round, answer);
+        apply_quarantine(*round, answer);
+        apply_clock_jump(*round, answer);
+        apply_raise(*round, answer);
+        owner_.on_answer(index_, round, answer);
+        if (round->traits().is_release && answer.vote == Vote::refused) on_release_refused(round);
+        if (is_contradicted) return disconnect({answer.vote, answer.text});
+        if (is_duplicate) return disconnect_duplicate();
+        if (!pending_releases.empty()) send_pending(round->traits().is_release);
+    }
+
+    /// Updates the key records (R34). After an error the command did nothing; after an unreadable reply it
+    /// may have run.
+    void note_keys(const Round& round, const Ballot& answer, bool is_error) {
+        if (!round.keys) return;
+        if (round.traits().is_release && answer.vote != Vote::refused) {
+            round.keys->on_released(index_, link);
+            pending_releases.on_confirmed();
+        }
+        if (round.key_lifetime.count() == 0) return;
+        const bool may_be_partial = round.command.kind() == Command::Kind::put_back;
+        const bool may_have_run =
+            answer.vote == Vote::granted || (!is_error && (answer.vote == Vote::refused || may_be_partial));
+        std::optional<TimePoint> until;
+        if (may_have_run && !arrived_by_) arrived_by_ = context_.now();
+        if (may_have_run) until = *arrived_by_ + round.key_lifetime_after(answer, options());
+        round.keys->on_answered(index_, until);
+        std::span<const std::int64_t> drawn;
+        if (round.command.kind() == Command::Kind::acquire) drawn = answer.values;
+        round.keys->presence.on_answer(index_, link.number, answer.vote == Vote::granted, drawn);
+    }
+
+    void note_time(const Round& round, const Ballot& answer, const Reply& reply) {
+        if (answer.vote != Vote::granted) {
+            return clock_watch.on_refused(reply.kind != Reply::Kind::error ||
+                                          forbids(reply, {"time", "TIME"}));
+        }
+        const auto jump =
+            clock_watch.on_time(answer.values.front(), round.started, context_.now(), options());
+        if (!reporter) return;
+        reporter->on_time(answer.values.front(), round.started);
+        if (jump)
+            reporter->on_clock_jumped(jump->by,
+                                      [&] { return describe_jump(jump->by, jump->is_of_another_server); });
+    }
+
+    /// In quarantine, neither a grant nor "there is no such key" counts (R25).
+    void apply_quarantine(const Round& round, Ballot& answer) const {
+        const bool has_no_key = round.command.kind() == Command::Kind::peek && answer.text.empty();
+        if (answer.vote != Vote::granted || !(has_no_key || round.traits().obeys_quarantine)) return;
+        const auto reason = quarantine();
+        if (!reason) return;
+        answer.vote = Vote::quarantined;
+        answer.text = reason->text();
+    }
+
+    /// A yes does not count if the node's clock has jumped by more than the drift since the lease was granted
+    /// or last extended. A no still counts, because the key is gone (R35).
+    void apply_clock_jump(const Round& round, Ballot& answer) const {
+        round.ballots[index_].clock_jumped = clock_watch.jumped();
+        if (!round.granted_by || answer.vote != Vote::granted) return;
+        const RoundSummary& granted =
+            round.keys->last_extension ? *round.keys->last_extension : *round.granted_by;
+        if (clock_watch.jumped() - granted.ballots[index_].clock_jumped <= granted.drift) return;
+        answer.vote = Vote::refused;
+        answer.text =
+            describe_jump(clock_watch.last_jump()->by, clock_watch.last_jump()->is_of_another_server);
+    }
+
+    void apply_raise(const Round& round, Ballot& answer) const {
+        if (round.raise_to == 0 || answer.vote != Vote::granted ||
+            round.keys->presence.counts_in_raise(index_))
+            return;
+        answer.vote = Vote::refused;
+        answer.text = "it had not granted the lock when its ceiling was raised";
+    }
+
+    const Context& context_;
+    NodeOwner& owner_;
+    const std::size_t index_;
+    std::optional<HeldReply> held_;
+    /// The current reply had arrived by then. The clock is read once for all replies that came together.
+    std::optional<TimePoint> arrived_by_;
+    RequestForms forms_;
+};
+
+}}}  // namespace redlock::detail

@@ -1,0 +1,39 @@
+// SPDX-License-Identifier: Apache-2.0
+// The calls that run upwards from a Node.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+
+#include "redlock/detail/nodes/round.hpp"
+#include "redlock/detail/nodes/transport.hpp"
+#include "redlock/detail/protocol/reply.hpp"
+
+namespace redlock { inline namespace v0_3 { namespace detail {
+
+class Node;
+
+/// What a node reports to the set of nodes, and asks it about the others. Nodes implements it. `i` is the
+/// node's index. Driver only.
+struct NodeOwner {
+    /// The node has a new connection.
+    virtual void on_login(std::size_t i, const NodeInfo& info) = 0;
+    virtual void on_connection_changed() = 0;
+    virtual void on_sent(std::size_t i, const Round& round) = 0;
+    virtual void on_answer(std::size_t i, const RoundPtr& round, const Ballot& answer) = 0;
+    /// The node did not get the request, or its answer is lost.
+    virtual void on_no_answer(std::size_t i, const RoundPtr& round, const Fault& fault) = 0;
+
+    /// Returns another node that is connected to `server` and still votes, or null (R24).
+    [[nodiscard]] virtual Node* other_at(std::uint64_t server, std::size_t i) = 0;
+    /// Returns true if the round already reached the node's server through another node, which has since gone
+    /// down (R24).
+    [[nodiscard]] virtual bool has_asked_server(const Round& round, std::size_t i) const = 0;
+    /// Returns true if a quorum of nodes has logged in at some time, see Nodes::settle_marks().
+    [[nodiscard]] virtual bool knows_quorum() const = 0;
+
+   protected:
+    ~NodeOwner() = default;
+};
+
+}}}  // namespace redlock::detail

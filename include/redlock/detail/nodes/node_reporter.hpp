@@ -1,0 +1,185 @@
+// SPDX-License-Identifier: Apache-2.0
+// Turns what happens to one node into the observer's events.
+#pragma once
+
+#include <algorithm>
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <utility>
+
+#include "redlock/detail/base/format.hpp"
+#include "redlock/detail/base/time_point.hpp"
+#include "redlock/detail/nodes/context.hpp"
+#include "redlock/detail/nodes/eligibility.hpp"
+#include "redlock/detail/nodes/event_queue.hpp"
+#include "redlock/detail/nodes/node_lists.hpp"
+#include "redlock/detail/nodes/node_owner.hpp"
+#include "redlock/detail/nodes/round.hpp"
+#include "redlock/detail/protocol/command.hpp"
+#include "redlock/detail/protocol/reply.hpp"
+#include "redlock/events.hpp"
+
+namespace redlock { inline namespace v0_3 { namespace detail {
+
+/// Reports each change of a node once. Exists only if there is an observer. Driver only.
+class NodeReporter {
+   public:
+    NodeReporter(const Context& context, const NodeOwner& owner, const Eligibility& eligibility,
+                 std::size_t index)
+        : context_{context},
+          owner_{owner},
+          eligibility_{eligibility},
+          queue_{*context.events()},
+          index_{index} {}
+
+    /// A new connection to the same server is not reported, because idle connections come and go.
+    void on_up() {
+        if (server_ != eligibility_.server()) {
+            server_ = eligibility_.server();
+            quarantine_.reset();
+            failed_at_.reset();
+            report_state(true, {});
+        }
+        check_quarantine();
+    }
+
+    /// Repeated connects that fail for the same reason are reported once.
+    void on_down(std::string_view why) {
+        if (!server_ && fault_ == why) return;
+        server_.reset();
+        fault_ = why;
+        report_state(false, fault_);
+    }
+
+    /// Reports each quarantine once while the node stays up.
+    void check_quarantine() {
+        if (quarantine_ == eligibility_.quarantines()) return;
+        const auto quarantine = eligibility_.quarantine(context_.clock());
+        if (quarantine && quarantine->is_for_mark && !owner_.knows_quorum()) return;
+        quarantine_ = eligibility_.quarantines();
+        if (!quarantine) return;
+        queue_.update_node(index_, [&](StatusEvent::Node& status) {
+            status.quarantined_until = quarantine->left.count() > 0
+                                           ? std::chrono::steady_clock::now() + quarantine->left
+                                           : EventQueue::Instant::max();
+        });
+        queue_.post(&Observer::on_node_quarantined, [&] {
+            auto event = make_event<QuarantinedEvent>(quarantine->text());
+            event.remaining = std::chrono::ceil<std::chrono::milliseconds>(quarantine->left);
+            return event;
+        });
+    }
+
+    /// A connected node counts as down from a refusal until it votes on a later request. An error about one
+    /// key's value, or about the script cache, says nothing about the node.
+    void on_answer(const Round& round, const Ballot& answer) {
+        if (!server_ || !asks_for_lease(round.command)) return;
+        if (answer.vote == Vote::refused) {
+            for (const std::string_view code : {"FOREIGN", "WRONGTYPE", "NOSCRIPT"}) {
+                if (has_code(answer.text, code)) return;
+            }
+            return on_failing(round.started, answer.text);
+        }
+        if (!failed_at_ || !has_passed(*failed_at_, round.started)) return;
+        server_.reset();
+        on_up();
+    }
+
+    /// A connected node also counts as down if an answer is overdue, even in a round that the others have
+    /// decided.
+    void on_silent(TimePoint now) {
+        if (server_) on_failing(now, "it does not answer within node_timeout");
+    }
+
+    /// The node has voted in a round that is already decided. `before` is what its ballot said until now.
+    void on_late_vote(const Round& round, Vote before) const noexcept {
+        const bool is_late = before == Vote::pending || before == Vote::timeout;
+        if (!is_late || round.command.kind() != Command::Kind::acquire) return;
+        queue_.post(&Observer::on_late_vote, [&] {
+            const Ballot& ballot = round.ballots[index_];
+            LateVoteEvent event;
+            event.node = {std::string{context_.transport().endpoint(index_)}, ballot.vote, ballot.text,
+                          ballot.latency};
+            event.had_timed_out = before == Vote::timeout;
+            return event;
+        });
+    }
+
+    /// Estimates the clock offset from a reply to TIME. The node read its clock between `sent` and now. That
+    /// can be minutes if the node hung or nobody read the reply, so a late reply changes the estimate only as
+    /// far as it proves it wrong.
+    void on_time(std::int64_t node_us, TimePoint sent) {
+        using std::chrono::microseconds;
+        constexpr std::chrono::milliseconds prompt{20};
+        const microseconds least{node_us - context_.clock().wall_us()};
+        const microseconds took = std::max(in_us(context_.now() - sent), microseconds{0});
+        queue_.update_node(index_, [&](StatusEvent::Node& status) {
+            const microseconds before = status.clock_offset.value_or(microseconds{0});
+            status.clock_offset = took <= prompt ? least + took / 2 : std::clamp(before, least, least + took);
+            status.clock_read_at = std::chrono::steady_clock::now() - took;
+        });
+    }
+
+    template <class Describe>
+    void on_clock_jumped(std::chrono::microseconds by, const Describe& describe) {
+        queue_.post(&Observer::on_clock_jumped, [&] {
+            auto event = make_event<ClockJumpedEvent>(describe());
+            event.by = by;
+            return event;
+        });
+    }
+
+    void on_other_list(const OtherList& other) {
+        queue_.post(&Observer::on_other_list, [&] {
+            auto event = make_event<OtherListEvent>(joined({other.text(), ": ", other.consequence()}));
+            event.client = other.client;
+            event.node_count = other.size;
+            event.allows_two_holders = other.allows_two_holders;
+            return event;
+        });
+    }
+
+   private:
+    void on_failing(TimePoint at, std::string_view why) {
+        if (!std::exchange(failed_at_, at)) report_state(false, why);
+    }
+
+    void report_state(bool is_up, std::string_view detail) {
+        queue_.update_node(index_, [&](StatusEvent::Node& status) {
+            status.endpoint = context_.transport().endpoint(index_);
+            status.is_up = is_up;
+            status.quarantined_until = {};
+            if (!is_up) status.clock_offset.reset();
+        });
+        queue_.post(is_up ? &Observer::on_node_up : &Observer::on_node_down,
+                    [&] { return make_event<NodeEvent>(detail); });
+    }
+
+    template <class E>
+    [[nodiscard]] E make_event(std::string_view detail) const {
+        E event;
+        event.node = index_;
+        event.endpoint = context_.transport().endpoint(index_);
+        event.detail = detail;
+        return event;
+    }
+
+    const Context& context_;
+    const NodeOwner& owner_;
+    const Eligibility& eligibility_;
+    EventQueue& queue_;
+    const std::size_t index_;
+
+    // What was last reported.
+    std::optional<std::uint64_t> server_;  ///< the connected server, if any
+    std::string fault_;                    ///< why the node is down
+    /// Set if the node is connected but counts as down. Votes on earlier requests do not change that.
+    std::optional<TimePoint> failed_at_;
+    std::optional<std::uint64_t> quarantine_;  ///< see Eligibility::quarantines()
+};
+
+}}}  // namespace redlock::detail

@@ -1,0 +1,343 @@
+// SPDX-License-Identifier: Apache-2.0
+// All nodes: sends a round to them, counts their votes, and decides the round as early as possible.
+#pragma once
+
+#include <algorithm>
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "redlock/detail/base/hash.hpp"
+#include "redlock/detail/base/time_point.hpp"
+#include "redlock/detail/nodes/context.hpp"
+#include "redlock/detail/nodes/deadlines.hpp"
+#include "redlock/detail/nodes/list_watch.hpp"
+#include "redlock/detail/nodes/node.hpp"
+#include "redlock/detail/nodes/node_owner.hpp"
+#include "redlock/detail/nodes/nodes_events.hpp"
+#include "redlock/detail/nodes/round.hpp"
+#include "redlock/detail/nodes/transport.hpp"
+#include "redlock/detail/protocol/quorum.hpp"
+#include "redlock/result.hpp"
+
+namespace redlock { inline namespace v0_3 { namespace detail {
+
+/// Driver only.
+class Nodes final : private NodeOwner {
+   public:
+    Nodes(const Context& context, NodesEvents& events) : context_{context}, events_{events} {
+        NodeOwner& owner = *this;
+        nodes_.reserve(context.size());
+        for (std::size_t i = 0; i < context.size(); ++i) nodes_.emplace_back(context, owner, i);
+    }
+    Nodes(const Nodes&) = delete;
+    Nodes& operator=(const Nodes&) = delete;
+
+    [[nodiscard]] Node& operator[](std::size_t i) noexcept { return nodes_[i]; }
+    [[nodiscard]] ListWatch& lists() noexcept { return lists_; }
+    /// Any thread may call this.
+    [[nodiscard]] const Deadlines& deadlines() const noexcept { return deadlines_; }
+
+    // ---- rounds ------------------------------------------------------------------------------------
+
+    void send(const RoundPtr& round) {
+        round->limit = round->deadline;
+        if (round->arbiter) return nodes_[*round->arbiter].offer(round);
+        offer_to_all(round);
+        deadlines_.wait_for_quorum(*round);
+    }
+
+    /// The round has its verdict. After a timeout, the missing votes become Vote::timeout.
+    void on_decided(Round& round) {
+        if (round.verdict == Verdict::success) ++successful_rounds_;
+        if (round.verdict != Verdict::timed_out) return;
+        for (std::size_t i = 0; i < nodes_.size(); ++i) {
+            if (round.ballots[i].vote != Vote::pending) continue;
+            round.set_vote(i, Vote::timeout);
+            nodes_[i].explain_timeout(round.ballots[i]);
+        }
+    }
+
+    [[nodiscard]] std::uint64_t successful_rounds() const noexcept { return successful_rounds_; }
+
+    /// Returns when a node last deleted the key of a try that a holder had denied, if ever.
+    [[nodiscard]] const std::optional<TimePoint>& undone_at() const noexcept { return undone_at_; }
+
+    /// Returns the ballots in the form that users see.
+    [[nodiscard]] std::vector<NodeReport> reports(const Ballots& ballots) const {
+        std::vector<NodeReport> list(nodes_.size());
+        for (std::size_t i = 0; i < list.size(); ++i) {
+            const Ballot& ballot = ballots[i];
+            list[i] = {std::string{context_.transport().endpoint(i)}, ballot.vote, ballot.text,
+                       ballot.latency};
+        }
+        return list;
+    }
+
+    // ---- connections and servers -------------------------------------------------------------------
+
+    /// Returns true if less than a quorum is connected, but a quorum soon may be.
+    [[nodiscard]] bool lacks_connections() {
+        std::size_t connected = 0;
+        std::size_t promised = 0;
+        for (std::size_t i = 0; i < nodes_.size(); ++i) {
+            const Sent state = nodes_[i].ensure_connected();
+            if (state == Sent::accepted) ++connected;
+            if (state == Sent::connecting && context_.transport().is_promising(i)) ++promised;
+        }
+        const std::size_t quorum = quorum_of(nodes_.size());
+        return connected < quorum && connected + promised >= quorum;
+    }
+
+    /// Returns true if a quorum is connected, and has no overdue answer.
+    [[nodiscard]] bool has_healthy_quorum() const {
+        const TimePoint now = context_.now();
+        return has_quorum([&](const Node& node) { return node.is_up && !node.was_hung_at(now); });
+    }
+
+    /// Returns true if so many nodes have left a request unanswered for this long that the rest is no quorum.
+    [[nodiscard]] bool have_been_silent(std::chrono::nanoseconds time) const {
+        const TimePoint now = context_.now();
+        return !has_quorum([&](const Node& node) { return !node.in_flight.has_waited(time, now); });
+    }
+
+    /// Returns the node that all contenders for `resource` ask first. A hash of resource and server picks it
+    /// from the nodes that are connected, answer, may vote, and are not to be avoided.
+    [[nodiscard]] std::optional<std::size_t> arbiter_for(std::string_view resource,
+                                                         const std::vector<bool>& avoid) {
+        std::optional<std::size_t> arbiter;
+        std::uint64_t highest = 0;
+        const TimePoint now = context_.now();
+        for (std::size_t i = 0; i < nodes_.size(); ++i) {
+            if (avoid[i] || nodes_[i].ensure_connected() != Sent::accepted) continue;
+            if (nodes_[i].quarantine() || nodes_[i].was_hung_at(now)) continue;
+            const std::string_view run_id = nodes_[i].eligibility.run_id();
+            const std::uint64_t rank =
+                hash_of(run_id.empty() ? context_.transport().endpoint(i) : run_id, hash_of(resource));
+            if (arbiter && rank <= highest) continue;
+            arbiter = i;
+            highest = rank;
+        }
+        return arbiter;
+    }
+
+    // ---- for each turn of the engine ---------------------------------------------------------------
+
+    /// The transport is about to report what has arrived by `now`.
+    void on_awake(TimePoint now) noexcept { awake_at_ = now; }
+    [[nodiscard]] TimePoint awake_at() const noexcept { return awake_at_; }
+
+    /// Returns true if no node has an urgent release, or a request whose reply may call for another. An
+    /// unread reply to an announcement would also hide the end of an idle connection from the next call.
+    [[nodiscard]] bool are_idle() const {
+        for (std::size_t i = 0; i < nodes_.size(); ++i) {
+            const Node& node = nodes_[i];
+            if (node.pending_releases.are_urgent() || node.resendable_in_flight != 0) return false;
+            if (!node.in_flight.empty() && lists_.awaits_answer(i)) return false;
+        }
+        return true;
+    }
+
+    [[nodiscard]] bool have_unanswered() const {
+        for (const Node& node : nodes_) {
+            if (!node.in_flight.empty()) return true;
+        }
+        return false;
+    }
+
+    /// Returns true if replies may have arrived while no thread was reading. The end of a connection would
+    /// come after them.
+    [[nodiscard]] bool may_have_unread() const {
+        constexpr std::chrono::milliseconds recently{5};
+        return have_unanswered() && context_.now() - awake_at_ >= recently;
+    }
+
+    /// Returns when repeat_releases() or expire_releases() has work to do.
+    [[nodiscard]] std::optional<TimePoint> next_due() const {
+        std::optional<TimePoint> next;
+        for (const Node& node : nodes_) {
+            const std::optional<TimePoint> due = node.pending_releases.next_due();
+            if (due) next = next ? first_of(*next, *due) : *due;
+        }
+        return next;
+    }
+
+    void repeat_releases() {
+        for (Node& node : nodes_) node.repeat_releases();
+    }
+    void expire_releases() {
+        for (Node& node : nodes_) node.expire_releases();
+    }
+
+    /// Requires an observer.
+    void report_silence() {
+        for (const Node& node : nodes_) {
+            // All replies that had arrived by then have been read.
+            const std::chrono::nanoseconds timeout = node.round_time();
+            if (awake_at_ - node.link.since >= timeout && node.in_flight.has_waited(timeout, awake_at_))
+                node.reporter->on_silent(awake_at_);
+        }
+    }
+
+   private:
+    // ---- NodeOwner ---------------------------------------------------------------------------------
+
+    void on_login(std::size_t i, const NodeInfo& info) override {
+        lists_.on_login(i, info);
+        if (needs_run_id(context_.options())) settle_marks(i);
+    }
+
+    void on_connection_changed() override {
+        deadlines_.on_distance_changed();
+        lists_.on_connection_changed();
+        events_.on_connection_changed();
+    }
+
+    void on_sent(std::size_t i, const Round& round) override { lists_.on_sent(i, round); }
+
+    void on_answer(std::size_t i, const RoundPtr& round, const Ballot& answer) override {
+        if (round->command.kind() == Command::Kind::announce) lists_.on_answer(i, answer);
+        Ballot& ballot = round->ballots[i];
+        const auto latency = std::max(std::chrono::nanoseconds{0}, awake_at_ - round->started);
+        ballot.latency = std::chrono::duration_cast<std::chrono::microseconds>(latency);
+        const bool was_awaited =
+            round->decided ? round->verdict == Verdict::timed_out : round->continuation != nullptr;
+        if (nodes_[i].round_trip.note(round->asked_at, awake_at_, was_awaited))
+            deadlines_.on_distance_changed();
+        if (!round->decided) ballot.values = answer.values;  // nobody reads late values
+        record(i, round, answer.vote, answer.text);
+    }
+
+    void on_no_answer(std::size_t i, const RoundPtr& round, const Fault& fault) override {
+        Ballot& ballot = round->ballots[i];
+        ballot.latency = {};
+        ballot.values.clear();
+        record(i, round, fault.vote, fault.text);
+    }
+
+    [[nodiscard]] Node* other_at(std::uint64_t server, std::size_t i) override {
+        for (std::size_t other = 0; other < nodes_.size(); ++other) {
+            Node& node = nodes_[other];
+            const bool is_same = node.is_up && !node.is_duplicate && node.eligibility.server() == server;
+            if (server != 0 && other != i && is_same) return &node;
+        }
+        return nullptr;
+    }
+
+    [[nodiscard]] bool has_asked_server(const Round& round, std::size_t i) const override {
+        const std::uint64_t server = nodes_[i].eligibility.server();
+        if (server == 0) return false;
+        for (std::size_t other = 0; other < nodes_.size(); ++other) {
+            if (other != i && round.ballots[other].server == server) return true;
+        }
+        return false;
+    }
+
+    [[nodiscard]] bool knows_quorum() const override {
+        return has_quorum([](const Node& node) { return !node.eligibility.run_id().empty(); });
+    }
+
+    // ---- counting votes ----------------------------------------------------------------------------
+
+    template <class Predicate>
+    [[nodiscard]] bool has_quorum(const Predicate& holds) const {
+        const auto count = std::count_if(nodes_.begin(), nodes_.end(), holds);
+        return static_cast<std::size_t>(count) >= quorum_of(nodes_.size());
+    }
+
+    /// The first client that keeps marks finds none, although the nodes have forgotten nothing. So a young
+    /// mark is excused if a quorum of the nodes got theirs at the same time (R43).
+    void settle_marks(std::size_t newest) {
+        const TimePoint now = context_.now();
+        for (Node& node : nodes_) {
+            const auto is_alike = [&](const auto& other) {
+                return other.eligibility.was_marked_with(node.eligibility, now);
+            };
+            if (has_quorum(is_alike)) node.eligibility.excuse_mark();
+            if (node.reporter && node.is_up && &node != &nodes_[newest]) node.reporter->check_quarantine();
+        }
+    }
+
+    void offer_to_all(const RoundPtr& round) {
+        for (std::size_t i = 0; i < nodes_.size(); ++i) {
+            if (round->ballots[i].vote == Vote::pending) nodes_[i].offer(round);
+        }
+        conclude(*round);
+    }
+
+    void record(std::size_t i, const RoundPtr& round, Vote vote, std::string_view text) {
+        Ballot& ballot = round->ballots[i];
+        const Vote before = std::exchange(ballot.vote, vote);
+        const bool is_first = before == Vote::pending;  // a release may be sent, and answered, again
+        if (ballot.text != text) ballot.text = text;    // both are usually empty
+        if (round->decided && nodes_[i].reporter) nodes_[i].reporter->on_late_vote(*round, before);
+        if (round->undoes_try && vote == Vote::granted) undone_at_ = awake_at_;
+        if (round->extended && vote != Vote::granted) events_.on_denied_late(*round);
+        if (round->decided || !is_first) return;
+        round->tally.count(vote);
+        if (is_answer(vote) && round->tally.answered() == round->tally.quorum())
+            deadlines_.wait_for_others(*round, awake_at_);
+        if (round->arbiter) return follow_arbiter(round, vote);
+        if (!is_answer(vote)) deadlines_.wait_for_quorum(*round);
+        conclude(*round);
+    }
+
+    /// The arbiter has voted. Unless it said no, the other nodes are asked next.
+    void follow_arbiter(const RoundPtr& round, Vote vote) {
+        round->arbiter.reset();
+        if (vote == Vote::denied) return events_.on_verdict(*round, Verdict::no_quorum);
+        round->asked_at = context_.now();
+        offer_to_all(round);
+    }
+
+    /// Decides the round if its votes suffice (R5).
+    void conclude(Round& round) {
+        if (round.waits_for_all && round.tally.pending() > 0) return;
+        if (round.waits_for_holder && round.tally.pending() > 0 && may_be_split(round)) {
+            if (awaits_only_hung_nodes(round)) events_.on_verdict(round, Verdict::timed_out);
+            return;
+        }
+        if (round.tally.has_quorum()) return events_.on_verdict(round, Verdict::success);
+        if (round.waits_for_denial && (round.tally.may_reach_quorum() || round.tally.may_be_denied())) return;
+        if (round.tally.may_reach_quorum()) {
+            if (awaits_only_hung_nodes(round)) events_.on_verdict(round, Verdict::timed_out);
+            return;
+        }
+        events_.on_verdict(round, Verdict::no_quorum);
+    }
+
+    [[nodiscard]] static bool may_be_split(const Round& round) noexcept {
+        if (round.tally.has_quorum()) return false;
+        return round.tally.reason() == errc::contended &&
+               denials_for_one(round.ballots) < round.tally.quorum();
+    }
+
+    /// Returns true if a quorum has voted, and the other nodes were already hung when the round started.
+    /// Waiting for them would stall the call. A tie-break does not wait for a node that still connects
+    /// either, because nobody knows how far away that is.
+    [[nodiscard]] bool awaits_only_hung_nodes(const Round& round) const {
+        if (round.tally.answered() < round.tally.quorum()) return false;
+        for (std::size_t i = 0; i < nodes_.size(); ++i) {
+            if (round.ballots[i].vote != Vote::pending || (round.waits_for_holder && !nodes_[i].is_up))
+                continue;
+            if (!nodes_[i].was_hung_at(round.started)) return false;
+        }
+        return true;
+    }
+
+    const Context& context_;
+    NodesEvents& events_;
+    std::vector<Node> nodes_;
+    Deadlines deadlines_{context_, nodes_, events_};
+    ListWatch lists_{context_, nodes_};
+    std::uint64_t successful_rounds_ = 0;
+    std::optional<TimePoint> undone_at_;
+    TimePoint awake_at_{};  ///< only for latencies; deadlines and leases read the clock themselves
+};
+
+}}}  // namespace redlock::detail

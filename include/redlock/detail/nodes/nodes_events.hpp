@@ -1,0 +1,24 @@
+// SPDX-License-Identifier: Apache-2.0
+// The calls that run upwards from the nodes to the engine.
+#pragma once
+
+#include "redlock/detail/base/time_point.hpp"
+#include "redlock/detail/nodes/round.hpp"
+
+namespace redlock { inline namespace v0_3 { namespace detail {
+
+/// Scheduler implements it. Driver only.
+struct NodesEvents {
+    /// The votes have decided the round.
+    virtual void on_verdict(Round& round, Verdict verdict) = 0;
+    /// The round is to wait until `deadline` instead.
+    virtual void on_new_deadline(Round& round, TimePoint deadline) = 0;
+    /// A node has said no to an extension that a quorum had confirmed.
+    virtual void on_denied_late(const Round& round) = 0;
+    virtual void on_connection_changed() = 0;
+
+   protected:
+    ~NodesEvents() = default;
+};
+
+}}}  // namespace redlock::detail

@@ -1,0 +1,74 @@
+// SPDX-License-Identifier: Apache-2.0
+// Chooses the form in which one node gets a command: a script's SHA, its text, or a native release.
+#pragma once
+
+#include <cstdint>
+#include <utility>
+
+#include "redlock/detail/nodes/native_release.hpp"
+#include "redlock/detail/nodes/transport.hpp"
+#include "redlock/detail/protocol/command.hpp"
+#include "redlock/detail/protocol/reply.hpp"
+
+namespace redlock { inline namespace v0_3 { namespace detail {
+
+class RequestForms {
+   public:
+    NativeRelease native_release;
+
+    void on_up(const NodeInfo& info) {
+        scripts_ = info.scripts;
+        loads_scripts_ = info.loads_scripts;
+        sent_ = 0;
+        native_release.on_up(info);
+    }
+
+    /// If the login could not load the scripts, the first use of each sends its text. Waiting for NOSCRIPT
+    /// and resending would let later requests overtake it.
+    [[nodiscard]] bool needs_text(const Command& command) noexcept {
+        if (command.script() == nullptr || native_release.replaces(command)) return false;
+        if (scripts_ == Scripts::by_text) return true;
+        return !loads_scripts_ && is_first_use(*command.script());
+    }
+
+    /// The login loads only the scripts of exclusive locks. Returns true if this one must be loaded first.
+    [[nodiscard]] bool needs_load_first(const Command& command) noexcept {
+        const Script* const script = command.script();
+        if (script == nullptr || script->index < loaded_scripts.size()) return false;
+        return scripts_ == Scripts::by_name && loads_scripts_ && is_first_use(*script);
+    }
+
+    /// Calls `send` with the request's bytes.
+    template <class Send>
+    [[nodiscard]] Sent write(const Command& command, bool by_text, const Send& send) const {
+        if (by_text) return send(command.with_script_text());
+        if (!native_release.replaces(command)) return send(command.bytes());
+        return send(native_release.replacement_of(command).bytes());
+    }
+
+    /// Returns true if the node did not run a script because it got only the SHA.
+    [[nodiscard]] bool asks_for_text(const Reply& reply) {
+        // The login did not test EVALSHA, or the permission was withdrawn since.
+        if (is_evalsha_refused(reply)) scripts_ = Scripts::by_text;
+        return is_unknown_script(reply) || is_evalsha_refused(reply);
+    }
+
+    /// Call if the node has forgotten a script that is not resent. Returns true if the caller must load it.
+    [[nodiscard]] bool needs_load() noexcept {
+        if (scripts_ != Scripts::by_name) return false;
+        if (!loads_scripts_) sent_ = 0;
+        return loads_scripts_;
+    }
+
+   private:
+    [[nodiscard]] bool is_first_use(const Script& script) noexcept {
+        const std::uint32_t bit = 1U << script.index;
+        return (std::exchange(sent_, sent_ | bit) & bit) == 0;
+    }
+
+    Scripts scripts_ = Scripts::by_name;
+    bool loads_scripts_ = true;  ///< see NodeInfo
+    std::uint32_t sent_ = 0;     ///< one bit for each script whose text this connection has carried
+};
+
+}}}  // namespace redlock::detail

@@ -1,0 +1,70 @@
+// SPDX-License-Identifier: Apache-2.0
+// A queue of the rounds that one node was sent, or is about to be sent.
+#pragma once
+
+#include <array>
+#include <chrono>
+#include <cstddef>
+#include <utility>
+
+#include "redlock/detail/base/ref.hpp"
+#include "redlock/detail/base/ring.hpp"
+#include "redlock/detail/base/time_point.hpp"
+#include "redlock/detail/nodes/round.hpp"
+
+namespace redlock { inline namespace v0_3 { namespace detail {
+
+/// A number of requests, and their total size.
+struct Load {
+    std::size_t count = 0;
+    std::size_t bytes = 0;
+
+    [[nodiscard]] friend Load operator+(const Load& one, const Load& other) noexcept {
+        return {one.count + other.count, one.bytes + other.bytes};
+    }
+};
+
+/// Keeps rounds in order, and counts their load.
+class RequestQueue {
+   public:
+    [[nodiscard]] bool empty() const noexcept { return rounds_.empty(); }
+    [[nodiscard]] const Load& releases() const noexcept { return loads_[1]; }
+    [[nodiscard]] const Load& others() const noexcept { return loads_[0]; }
+
+    /// Returns true if the oldest acquire or extension has waited for this long by `now`.
+    [[nodiscard]] bool has_waited(std::chrono::nanoseconds time, TimePoint now) const {
+        if (others().count == 0) return false;
+        for (std::size_t i = 0; i < rounds_.size(); ++i) {
+            if (asks_for_lease(rounds_[i]->command)) return now - rounds_[i]->asked_at >= time;
+        }
+        return false;
+    }
+
+    void push(RoundPtr round) {
+        Load& load = loads_[round->traits().is_release ? 1 : 0];
+        const std::size_t bytes = round->command.bytes().size();
+        rounds_.push_back(std::move(round));
+        load = load + Load{1, bytes};
+    }
+
+    /// The queue must not be empty.
+    [[nodiscard]] const Round& front() const noexcept { return *rounds_[0]; }
+
+    /// Removes and returns the oldest round. The queue must not be empty.
+    [[nodiscard]] RoundPtr pop() {
+        RoundPtr round = rounds_.pop_front();
+        Load& load = loads_[round->traits().is_release ? 1 : 0];
+        --load.count;
+        load.bytes -= round->command.bytes().size();
+        return round;
+    }
+
+    /// Removes and returns all rounds.
+    [[nodiscard]] RequestQueue take_all() { return std::exchange(*this, RequestQueue{}); }
+
+   private:
+    Ring<RoundPtr> rounds_;
+    std::array<Load, 2> loads_;  ///< [0] counts other requests, [1] releases
+};
+
+}}}  // namespace redlock::detail

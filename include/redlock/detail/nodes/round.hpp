@@ -1,0 +1,179 @@
+// SPDX-License-Identifier: Apache-2.0
+// What a coroutine awaits. Most often that is a round, which is one command sent to all nodes.
+#pragma once
+
+#include <algorithm>
+#include <chrono>
+#include <coroutine>
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <utility>
+
+#include "redlock/detail/base/ref.hpp"
+#include "redlock/detail/base/time_point.hpp"
+#include "redlock/detail/base/timers.hpp"
+#include "redlock/detail/nodes/key_records.hpp"
+#include "redlock/detail/nodes/patience.hpp"
+#include "redlock/detail/protocol/command.hpp"
+#include "redlock/detail/protocol/quorum.hpp"
+#include "redlock/detail/protocol/reply.hpp"
+#include "redlock/options.hpp"
+#include "redlock/result.hpp"
+
+namespace redlock { inline namespace v0_3 { namespace detail {
+
+struct Call;  // see engine/call.hpp; the algorithm only passes it on
+
+/// The outcome that resumes a coroutine.
+enum class Verdict : std::uint8_t {
+    success,    ///< a quorum said yes; for other waits, the awaited event happened
+    no_quorum,  ///< a quorum can no longer say yes
+    timed_out,  ///< the deadline came first
+    cancelled,  ///< a stop was requested
+    deferred,   ///< the round was not sent, see IfUnconnected::defer
+};
+
+/// A suspended coroutine and what it waits for. The engine resumes it by the deadline at the latest.
+struct Suspended : Timer {
+    enum class Kind : std::uint8_t {
+        time,         ///< waits for the deadline, or for Scheduler::resume()
+        turn,         ///< waits for the driver's next turn
+        round,        ///< waits for the votes; the object is a Round
+        connections,  ///< waits until a quorum is connected, or no more connections are expected
+        slot,         ///< waits for Admission
+        holder_slot,  ///< waits for Admission, for a call that holds a lock
+    };
+
+    explicit Suspended(TimePoint until, Kind what = Kind::time) : Timer{until}, kind{what} {}
+    Suspended(const Suspended&) = delete;
+    Suspended& operator=(const Suspended&) = delete;
+    ~Suspended() override = default;
+
+    const Kind kind;
+    bool has_deadline = true;
+    bool decided = false;
+    Verdict verdict = Verdict::timed_out;
+    Call* call = nullptr;                  ///< the call that may cancel the wait, if any
+    std::coroutine_handle<> continuation;  ///< empty if nobody waits; then the deadline is ignored
+
+    // These belong to the Inbox, under the engine's mutex.
+    bool is_submitted = false;
+    bool was_resumed = false;  ///< another thread resumed it before it was submitted
+    bool is_resuming = false;
+    Ref<Suspended> next_resumed{};
+};
+
+using SuspendedPtr = Ref<Suspended>;
+
+/// Returns the largest number of denials that name the same holder. Denials that name nobody count as one
+/// holder's.
+[[nodiscard]] inline std::size_t denials_for_one(const Ballots& ballots) noexcept {
+    std::size_t most = 0;
+    for (const Ballot& one : ballots) {
+        std::size_t same = 0;
+        for (const Ballot& other : ballots) {
+            if (other.vote == Vote::denied && other.holder() == one.holder()) ++same;
+        }
+        most = std::max(most, same);
+    }
+    return most;
+}
+
+/// Returns true if a quorum names the same holder.
+[[nodiscard]] inline bool names_holder(const Ballots& ballots) noexcept {
+    for (const Ballot& ballot : ballots) {
+        if (ballot.holder()) return denials_for_one(ballots) >= quorum_of(ballots.size());
+    }
+    return false;
+}
+
+/// What happens to a round that starts while a quorum is still connecting (R22).
+enum class IfUnconnected : std::uint8_t {
+    send,             ///< it goes to the connected nodes and keeps its deadline
+    defer,            ///< it ends with Verdict::deferred; the caller waits for connections and starts again
+    extend_deadline,  ///< it gets connect_timeout more
+};
+
+/// One command sent to all nodes. Late votes still go into the ballots, but do not change the verdict.
+struct Round final : Suspended {
+    Round(Command&& what, std::size_t node_count, TimePoint start, TimePoint until)
+        : Suspended{until, Suspended::Kind::round},
+          started{start},
+          asked_at{start},
+          tally{node_count},
+          summary{make_ref<RoundSummary>(node_count)},
+          command{std::move(what)} {}
+
+    TimePoint started;
+    TimePoint asked_at;  ///< later than `started` if an arbiter or an earlier round came first
+    /// If this is set, Deadlines may shorten the wait. `limit` keeps the deadline that the call has set.
+    std::optional<Patience> patience;
+    TimePoint limit{};
+    Tally tally;
+    const Ref<RoundSummary> summary;
+    Ballots& ballots = summary->ballots;
+
+    IfUnconnected if_unconnected = IfUnconnected::send;
+    std::optional<std::size_t> arbiter;  ///< the node to ask first; if empty, all are asked at once
+    bool is_first_of_token = false;      ///< it asks for the lease
+    bool undoes_try = false;             ///< it releases a last attempt that a holder has denied
+    bool waits_for_all = false;          ///< wait for every vote
+    bool waits_for_denial = false;       ///< if no quorum can say yes, wait for a quorum's no (R11)
+    bool waits_for_holder = false;       ///< if denied, wait until the votes show a holder or a split (R39)
+
+    Ref<KeyRecords> keys;                      ///< the keys that the round creates, extends or deletes
+    std::chrono::nanoseconds key_lifetime{0};  ///< how long the keys last at least, once the command runs
+    /// The votes that granted the lease which this round extends. A yes does not count if the node's clock
+    /// has jumped by more than the drift since then, or since KeyRecords::last_extension (R35).
+    Ref<const RoundSummary> granted_by;
+
+    /// The lease, once a quorum has confirmed its extension, so that a late no starts a refill.
+    Ref<Counted> extended;
+    std::int64_t raise_to = 0;  ///< if a quorum says yes, this is the token's ceiling (R52)
+    /// If this is not 0, the round cuts a longer reconnect delay down to it (R22).
+    std::chrono::milliseconds reconnect_within{0};
+
+    Command command;  ///< last, so that its bytes do not separate the fields that each reply reads
+
+    /// Records a vote on behalf of a node that is not asked, or has not answered.
+    void set_vote(std::size_t node, Vote vote) {
+        ballots[node].vote = vote;
+        tally.count(vote);
+    }
+
+    /// Frees the values; a lease keeps only the votes.
+    void forget_values() noexcept {
+        for (Ballot& ballot : ballots) ballot.values.clear();
+    }
+
+    /// Returns how long the keys may last after this answer. An extension may find a longer ttl than it asked
+    /// for.
+    [[nodiscard]] std::chrono::nanoseconds key_lifetime_after(const Ballot& answer,
+                                                              const Options& options) const {
+        std::chrono::nanoseconds longest = key_lifetime;
+        if (command.kind() != Command::Kind::extend) return longest;
+        for (const std::int64_t left_ms : answer.values) {
+            const std::chrono::milliseconds left{std::min<std::int64_t>(left_ms, longest_ttl.count())};
+            longest = std::max<std::chrono::nanoseconds>(longest, left + drift_of(left, options));
+        }
+        return longest;
+    }
+
+    [[nodiscard]] const CommandTraits& traits() const noexcept { return traits_of(command.kind()); }
+
+    /// Returns true if the round would create keys that were already released or handed over.
+    [[nodiscard]] bool is_unwanted() const noexcept {
+        return traits().makes_keys && (!keys || keys->is_unwanted);
+    }
+
+    /// Returns true if a reply may call for another request even after the verdict: the script's text, or the
+    /// release once more.
+    [[nodiscard]] bool may_need_resend() const noexcept {
+        return command.script() != nullptr && (traits().may_run_late || traits().makes_keys);
+    }
+};
+
+using RoundPtr = Ref<Round>;
+
+}}}  // namespace redlock::detail

@@ -1,0 +1,45 @@
+// SPDX-License-Identifier: Apache-2.0
+// Measures how far away a node is.
+#pragma once
+
+#include <algorithm>
+#include <chrono>
+
+#include "redlock/detail/base/time_point.hpp"
+
+namespace redlock { inline namespace v0_3 { namespace detail {
+
+/// A node's best recent round trip. It falls at once. It rises only after several slower round trips that
+/// follow one another, so a stall counts once, however many requests it delays.
+class RoundTrip {
+   public:
+    explicit RoundTrip(std::chrono::nanoseconds at_login = {}) noexcept : best_{at_login} {}
+
+    [[nodiscard]] std::chrono::nanoseconds best() const noexcept { return best_; }
+
+    /// Notes an answer, and returns true if best() has changed. If no call was waiting for the answer, it may
+    /// have been read late, so it `is_exact` only as an upper bound.
+    bool note(TimePoint asked, TimePoint answered, bool is_exact) noexcept {
+        const std::chrono::nanoseconds took = std::max(std::chrono::nanoseconds{0}, answered - asked);
+        if (took <= best_) return set(took);
+        best_of_slower_ = std::min(best_of_slower_, took);
+        if (!is_exact || (slower_ > 0 && (asked - last_answered_).count() < 0)) return false;
+        last_answered_ = answered;
+        return ++slower_ == slower_to_rise && set(best_of_slower_);
+    }
+
+   private:
+    static constexpr int slower_to_rise = 4;
+
+    bool set(std::chrono::nanoseconds best) noexcept {
+        *this = RoundTrip{best};
+        return true;
+    }
+
+    std::chrono::nanoseconds best_;
+    std::chrono::nanoseconds best_of_slower_ = std::chrono::nanoseconds::max();
+    int slower_ = 0;
+    TimePoint last_answered_{};  ///< the end of the last slower round trip that counted
+};
+
+}}}  // namespace redlock::detail

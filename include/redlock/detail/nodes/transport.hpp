@@ -1,0 +1,204 @@
+// SPDX-License-Identifier: Apache-2.0
+// The interface to the network: what the engine asks of a transport, and what the transport reports.
+#pragma once
+
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <span>
+#include <string>
+#include <string_view>
+
+#include "redlock/detail/protocol/command.hpp"
+#include "redlock/detail/protocol/reply.hpp"
+#include "redlock/result.hpp"
+#include "redlock/tls/session.hpp"
+
+namespace redlock { inline namespace v0_3 { namespace detail {
+
+/// How a node accepts scripts.
+enum class Scripts : std::uint8_t {
+    by_name,  ///< EVALSHA
+    by_text,  ///< EVAL only
+    never,    ///< neither, so a lock that it grants could not be extended or released
+};
+
+/// Where the seeds have found a node's master. It serves only reports.
+struct Placement {
+    std::string master{};                 ///< host:port; empty if the URI names the server itself
+    std::optional<std::int64_t> epoch{};  ///< of the master's configuration
+    std::optional<std::uint16_t> slot{};  ///< set only in a cluster
+    std::string detour{};                 ///< why an address that was tried before `master` did not work
+};
+
+/// What a node reports about itself at login. It holds until a reply contradicts it (R29).
+struct NodeInfo {
+    std::string run_id;              ///< identifies the server process; empty if we may not ask
+    std::chrono::seconds uptime{0};  ///< a difference of two truncated seconds on its wall clock
+    bool is_master = true;
+    Scripts scripts = Scripts::by_name;
+    std::string scripts_refusal{};  ///< the node's error, if `scripts` is never
+    bool loads_scripts = true;      ///< SCRIPT LOAD worked for all scripts
+    /// Identifies the history of the node's data, and changes with each failover: the sentinels'
+    /// config-epoch, a cluster's mark, or else Redis' master_replid. It is set only if a failover can replace
+    /// the node's server, and is an empty string if we may not ask.
+    std::optional<std::string> history{};
+    /// See promotion_of(). It is unset if the server does not report promotions.
+    std::optional<std::string> promotion{};
+    bool is_promotion_recent = false;                                ///< the promotion may have just happened
+    std::optional<CertificateDates> certificate{};                   ///< see TlsSession::peer_certificate()
+    ConditionalDelete conditional_delete = ConditionalDelete::none;  ///< what its version has
+    bool was_promoted = false;                                       ///< it shows a promotion, however old
+    /// The age of its mark (R43), truncated like the uptime. It is unset if the node keeps no mark.
+    std::optional<std::chrono::seconds> marked_for{};
+    std::string lists_key{};  ///< where clients announce their lists (R44); empty if they do not
+    Placement placement{};
+    std::chrono::nanoseconds round_trip{0};  ///< as the login measured it; 0 if unknown
+    /// False if the sentinels still name the run ID of its predecessor. It then gets no new keys (R58).
+    bool is_identified = true;
+};
+
+/// The result of send() or connect().
+enum class Sent : std::uint8_t {
+    accepted,    ///< it will be written in order; a reply or on_down() follows
+    connecting,  ///< not sent: wait for on_up() or on_down()
+    down,        ///< not sent, and no connect is in progress: see fault()
+};
+
+/// What the user must fix if there is no connection.
+enum class Cause : std::uint8_t {
+    other,
+    tls,          ///< the TLS settings, or their absence
+    credentials,  ///< Options::credentials
+    seeds,        ///< the sentinels or cluster members that should name the master
+};
+
+/// Why there is no connection to a node, as a vote and as text.
+struct Fault {
+    Vote vote = Vote::unreachable;
+    std::string_view text;
+    Cause cause = Cause::other;
+};
+
+/// A replica has no vote.
+inline constexpr Fault not_a_master{Vote::refused, "it is a replica, not a master"};
+/// Neither has a sentinel.
+inline constexpr Fault a_sentinel{Vote::refused, "it is a sentinel: use redis+sentinel://HOST:PORT/NAME"};
+/// These join a master's address and the seed that named it, after a reason.
+inline constexpr std::string_view named_by_sentinel = ", the master according to sentinel ";
+inline constexpr std::string_view named_by_seed = ", the master according to seed ";
+/// One of these follows the seed, and says which of the master's addresses it is.
+namespace address_origin {
+inline constexpr std::string_view ip = ", by its IP address";
+inline constexpr std::string_view hostname = ", by its host name";
+inline constexpr std::string_view no_hostname = ", for lack of a host name by its IP address";
+inline constexpr std::string_view seed_host = ", by the host of the seed";
+}  // namespace address_origin
+/// Follows the error of a seed that does not know CLUSTER NODES.
+inline constexpr std::string_view no_cluster = " (it shows no cluster: use redis:// or rediss://)";
+/// Another server has taken the master's address (R58).
+inline constexpr Fault a_stranger{Vote::refused, "another server answers at the master's address"};
+inline constexpr std::string_view backlog_full = "it has too many unanswered requests";
+/// These start the reason if a node runs no scripts. The node's own error follows.
+inline constexpr std::string_view no_release = "it cannot run the script that releases locks: ";
+inline constexpr std::string_view no_scripts = "it runs no scripts: ";
+
+/// A transport calls these, and only from within poll().
+struct TransportEvents {
+    /// The transport starts to wait. Until on_awake() it touches none of its state, except what it waits on.
+    virtual void on_waiting() = 0;
+    /// The wait is over, and the reports follow. Returns false if another thread has taken over; this poll()
+    /// then returns without reporting.
+    [[nodiscard]] virtual bool on_awake() = 0;
+    virtual void on_reply(std::size_t node, const Reply& reply) = 0;
+    /// A connection that connect() announced is ready. It is either new, with nothing in flight, or the
+    /// existing one, now confirmed.
+    virtual void on_up(std::size_t node, const NodeInfo& info) = 0;
+    /// The connection is gone. Requests in flight may or may not have run.
+    virtual void on_down(std::size_t node, const Fault& fault) = 0;
+    /// A message was published on the channel given to listen().
+    virtual void on_message(std::size_t node, std::string_view payload) = 0;
+
+   protected:
+    ~TransportEvents() = default;
+};
+
+/// The seam between the library and its connections to N nodes. Any thread may call wake(); the rest allow
+/// one thread at a time, unless noted. Only poll() blocks. Only std::bad_alloc is thrown.
+class TransportBase {
+   public:
+    using Timeout = std::optional<std::chrono::nanoseconds>;
+
+    TransportBase() = default;
+    TransportBase(const TransportBase&) = delete;
+    TransportBase& operator=(const TransportBase&) = delete;
+    virtual ~TransportBase() = default;
+
+    [[nodiscard]] virtual std::size_t size() const = 0;
+    [[nodiscard]] virtual std::string_view endpoint(std::size_t node) const = 0;
+    /// Returns the hash tag that all names must have, or an empty string. Thread-safe.
+    [[nodiscard]] virtual std::string_view tag() const { return {}; }
+
+    // ---- one node ----------------------------------------------------------------------------------
+
+    /// Submits one request. Without a connection it starts to connect, unless the backoff forbids that.
+    virtual Sent send(std::size_t node, std::string_view request) = 0;
+    /// Like send(), but without a request. `accepted` means that the node is connected to a server that may
+    /// vote. If that needs confirming first (is it still the master?), connect() does not accept until then.
+    /// send() does not wait for the confirmation, so meanwhile use it only for requests that are safe on any
+    /// server.
+    virtual Sent connect(std::size_t node) = 0;
+    [[nodiscard]] virtual Fault fault(std::size_t node) const = 0;
+    /// Returns what is wrong with the node's seeds, or an empty string.
+    [[nodiscard]] virtual std::string seed_faults(std::size_t /*node*/) const { return {}; }
+    /// Returns true if a connect is in progress and the node has no known trouble: this is the first connect,
+    /// or the first since a healthy connection ended.
+    [[nodiscard]] virtual bool is_promising(std::size_t node) const = 0;
+    /// Ends a useless connection without reporting it; fault() then gives the reason. The next connect waits
+    /// for the backoff, and looks up the node's name, address and role again.
+    virtual void drop(std::size_t node, const Fault& fault) = 0;
+    /// While `is_wanted`, poll() connects to the node by itself, as often as the backoff allows.
+    virtual void keep_trying(std::size_t node, bool is_wanted) = 0;
+    /// Cuts the node's current reconnect delay down to `longest`.
+    virtual void shorten_backoff(std::size_t /*node*/, std::chrono::milliseconds /*longest*/) {}
+
+    // ---- all nodes ---------------------------------------------------------------------------------
+
+    /// Returns true if accepted bytes are still unwritten, or a connect is in progress.
+    [[nodiscard]] virtual bool unfinished() const = 0;
+    /// Writes as many accepted bytes as it can without blocking. Reports nothing.
+    virtual void flush() = 0;
+    /// Flushes, waits for an event, wake() or the timeout (if any), and reports what happened. Returns false,
+    /// without reporting, if another thread has taken over.
+    [[nodiscard]] virtual bool poll(TransportEvents& events, Timeout timeout) = 0;
+    virtual void wake() = 0;
+    /// A second thread calls this if the thread in poll() does not return despite an event or its timeout.
+    /// That poll() will then return without reporting. Returns false if it has no reason to return yet.
+    [[nodiscard]] virtual bool take_over() = 0;
+    /// Subscribes to a channel on all nodes, on separate connections, and stays subscribed. An empty name
+    /// unsubscribes.
+    virtual void listen(std::string_view channel) = 0;
+    /// Returns the number of nodes with a live subscription.
+    [[nodiscard]] virtual std::size_t listening() const = 0;
+    /// Closes a forked child's copies of the sockets, without sending anything.
+    virtual void abandon() = 0;
+    /// Fills `bytes` with random data for tokens and jitter. Thread-safe.
+    virtual void random(std::span<unsigned char> bytes) const = 0;
+
+    // ---- for the application's event loop; any thread may call the last three ----------------------
+
+    /// Returns a descriptor that is readable when poll() has work, or -1. It never changes. Throws
+    /// std::system_error if the process is out of descriptors.
+    [[nodiscard]] virtual int native_handle() { return -1; }
+    /// Makes the descriptor readable on the next event or after the timeout. Returns the timeout, shortened
+    /// if the transport's own timers are due earlier.
+    [[nodiscard]] virtual Timeout arm(Timeout timeout) { return timeout; }
+    /// Until the next arm(), only signal() makes the descriptor readable.
+    virtual void disarm() {}
+    /// Makes the descriptor readable until clear_signal().
+    virtual void signal() {}
+    virtual void clear_signal() {}
+};
+
+}}}  // namespace redlock::detail

@@ -1,0 +1,148 @@
+// SPDX-License-Identifier: Apache-2.0
+// The system calls that only Linux has. posix.hpp defines the same names without them.
+#pragma once
+
+#include <poll.h>
+#include <sys/epoll.h>
+#include <sys/eventfd.h>
+#include <sys/socket.h>
+#include <sys/timerfd.h>
+#include <sys/types.h>
+#include <time.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <chrono>
+#include <cstdint>
+#include <mutex>
+#include <optional>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "redlock/detail/platform/descriptor.hpp"
+
+namespace redlock { inline namespace v0_3 { namespace detail { namespace on_linux {
+
+[[nodiscard]] inline timespec timespec_of(std::chrono::nanoseconds time) noexcept {
+    timespec split{};
+    split.tv_sec = time.count() / 1'000'000'000;
+    split.tv_nsec = time.count() % 1'000'000'000;
+    return split;
+}
+
+/// Waits for an event or the timeout, and fills in `revents`. It may return earlier.
+inline void wait(std::vector<pollfd>& watched, std::optional<std::chrono::nanoseconds> timeout) noexcept {
+    const timespec limit = timeout ? timespec_of(*timeout) : timespec{};
+    ::ppoll(watched.data(), watched.size(), timeout ? &limit : nullptr, nullptr);
+}
+
+/// Like ::send(), but never raises SIGPIPE.
+[[nodiscard]] inline ssize_t send(int socket, std::string_view bytes) noexcept {
+    return ::send(socket, bytes.data(), bytes.size(), MSG_NOSIGNAL);
+}
+
+/// A file descriptor that becomes readable when wake() is called, from any thread.
+class WakeUp {
+   public:
+    [[nodiscard]] int fd() const noexcept { return counter_.get(); }
+
+    void wake() const noexcept {
+        const std::uint64_t one = 1;
+        [[maybe_unused]] const auto written = ::write(fd(), &one, sizeof one);  // a full one is readable too
+    }
+
+    void clear() const noexcept {
+        std::uint64_t count = 0;
+        [[maybe_unused]] const auto size = ::read(fd(), &count, sizeof count);
+    }
+
+   private:
+    Descriptor counter_{checked(::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK), "redlock: eventfd")};
+};
+
+/// One descriptor that stands for all of a transport's sockets and timers, for the application's event loop.
+class OuterHandle {
+   public:
+    OuterHandle() {
+        control(EPOLL_CTL_ADD, timer_.get(), POLLIN);
+        control(EPOLL_CTL_ADD, signal_.fd(), POLLIN);
+    }
+
+    [[nodiscard]] int fd() const noexcept { return epoll_.get(); }
+
+    /// Makes fd() readable until clear(). Thread-safe.
+    void signal() const noexcept { signal_.wake(); }
+    void clear() const noexcept { signal_.clear(); }
+
+    /// Makes fd() readable when a socket is ready or at `until`. It may become readable earlier.
+    void watch(const std::vector<pollfd>& sockets,
+               std::optional<std::chrono::steady_clock::time_point> until) {
+        const std::lock_guard lock{mutex_};
+        for (Watched& known : watched_) known.is_wanted = false;
+        for (const pollfd& socket : sockets) {
+            if (socket.fd >= 0) watch(socket);
+        }
+        std::erase_if(watched_, [&](const Watched& known) {
+            if (!known.is_wanted) control(EPOLL_CTL_DEL, known.fd, 0);
+            return !known.is_wanted;
+        });
+        set_timer(until);
+    }
+
+    /// Stops watching a socket. Call it before closing one: if a forked child has a copy, the kernel would
+    /// keep watching it, and there would be no way to remove it.
+    void forget(int fd) noexcept {
+        const std::lock_guard lock{mutex_};
+        const auto has_fd = [fd](const Watched& known) { return known.fd == fd; };
+        if (std::erase_if(watched_, has_fd) > 0) control(EPOLL_CTL_DEL, fd, 0);
+    }
+
+   private:
+    using SteadyTime = std::chrono::steady_clock::time_point;
+
+    struct Watched {
+        int fd;
+        short events;
+        bool is_wanted;
+    };
+
+    void watch(const pollfd& socket) {
+        for (Watched& known : watched_) {
+            if (known.fd != socket.fd) continue;
+            known.is_wanted = true;
+            if (std::exchange(known.events, socket.events) != socket.events) {
+                control(EPOLL_CTL_MOD, socket.fd, socket.events);
+            }
+            return;
+        }
+        watched_.push_back({socket.fd, socket.events, true});
+        control(EPOLL_CTL_ADD, socket.fd, socket.events);
+    }
+
+    void control(int operation, int fd, short events) const noexcept {
+        epoll_event event{};
+        event.events = static_cast<std::uint32_t>(events);  // epoll uses the same bits as poll()
+        ::epoll_ctl(epoll_.get(), operation, fd, &event);
+    }
+
+    /// Leaves the timer alone if it is set for an earlier time; it is set again after it fires.
+    void set_timer(std::optional<SteadyTime> until) noexcept {
+        const SteadyTime now = std::chrono::steady_clock::now();
+        if (set_for_ ? *set_for_ > now && (!until || *set_for_ <= *until) : !until) return;
+        set_for_ = until ? std::max(*until, now + std::chrono::nanoseconds{1}) : until;
+        itimerspec when{};  // zero disarms the timer and makes it unreadable
+        when.it_value = timespec_of(set_for_.value_or(SteadyTime{}).time_since_epoch());
+        ::timerfd_settime(timer_.get(), TFD_TIMER_ABSTIME, &when, nullptr);
+    }
+
+    std::mutex mutex_;  ///< the driver closes sockets, and another thread may call watch()
+    WakeUp signal_;
+    Descriptor epoll_{checked(::epoll_create1(EPOLL_CLOEXEC), "redlock: epoll")};
+    Descriptor timer_{
+        checked(::timerfd_create(CLOCK_MONOTONIC, TFD_CLOEXEC | TFD_NONBLOCK), "redlock: timerfd")};
+    std::vector<Watched> watched_;
+    std::optional<SteadyTime> set_for_;  ///< when the timer fires
+};
+
+}}}}  // namespace redlock::detail::on_linux

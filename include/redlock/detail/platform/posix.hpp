@@ -1,0 +1,163 @@
+// SPDX-License-Identifier: Apache-2.0
+// What linux.hpp provides, built from poll(), pipes and a thread. That header documents the functions.
+#pragma once
+
+#include <poll.h>
+#include <sys/socket.h>
+#include <sys/types.h>
+#include <unistd.h>
+#ifdef __APPLE__
+#include <sys/random.h>  // getentropy()
+#endif
+
+#include <algorithm>
+#include <array>
+#include <chrono>
+#include <climits>
+#include <condition_variable>
+#include <mutex>
+#include <optional>
+#include <string_view>
+#include <thread>
+#include <vector>
+
+#include "redlock/detail/base/threads.hpp"
+#include "redlock/detail/platform/descriptor.hpp"
+#include "redlock/detail/platform/no_sigpipe.hpp"
+
+namespace redlock { inline namespace v0_3 { namespace detail { namespace on_posix {
+
+/// poll() counts whole milliseconds, so this may return up to one late.
+inline void wait(std::vector<pollfd>& watched, std::optional<std::chrono::nanoseconds> timeout) noexcept {
+    using std::chrono::milliseconds;
+    milliseconds limit{-1};
+    if (timeout) {
+        const std::chrono::nanoseconds longest = milliseconds{INT_MAX};
+        limit = std::chrono::ceil<milliseconds>(std::clamp(*timeout, std::chrono::nanoseconds{0}, longest));
+    }
+    ::poll(watched.data(), watched.size(), static_cast<int>(limit.count()));
+}
+
+[[nodiscard]] inline ssize_t send(int socket, std::string_view bytes) noexcept {
+#ifdef SO_NOSIGPIPE  // macOS sends the signal to the process, so blocking it on one thread is not enough
+    const int on = 1;
+    if (::setsockopt(socket, SOL_SOCKET, SO_NOSIGPIPE, &on, sizeof on) != 0) return -1;
+#else
+    const NoSigpipe no_sigpipe;
+#endif
+    return ::send(socket, bytes.data(), bytes.size(), 0);
+}
+
+class WakeUp {
+   public:
+    WakeUp() {
+        std::array<int, 2> ends{};
+        checked(::pipe(ends.data()), "redlock: pipe");
+        reader_ = Descriptor::nonblocking(ends[0]);
+        writer_ = Descriptor::nonblocking(ends[1]);
+    }
+
+    [[nodiscard]] int fd() const noexcept { return reader_.get(); }
+
+    void wake() const noexcept {
+        [[maybe_unused]] const auto written = ::write(writer_.get(), "", 1);  // a full pipe is readable too
+    }
+
+    void clear() const noexcept {
+        std::array<char, 256> bytes{};
+        while (::read(reader_.get(), bytes.data(), bytes.size()) == std::ssize(bytes)) {
+        }
+    }
+
+   private:
+    Descriptor reader_;
+    Descriptor writer_;
+};
+
+/// POSIX has no descriptor that stands for others. So a thread polls the sockets, and makes a pipe readable
+/// until the next watch().
+class OuterHandle {
+   public:
+    OuterHandle() = default;
+    OuterHandle(const OuterHandle&) = delete;
+    OuterHandle& operator=(const OuterHandle&) = delete;
+    ~OuterHandle() {
+        {
+            const std::lock_guard lock{mutex_};
+            is_closed_ = true;
+            interrupt();
+        }
+        thread_.join();
+    }
+
+    [[nodiscard]] int fd() const noexcept { return readable_.fd(); }
+
+    void signal() noexcept {
+        const std::lock_guard lock{mutex_};
+        set(is_signalled_, true);
+    }
+    void clear() noexcept {
+        const std::lock_guard lock{mutex_};
+        set(is_signalled_, false);
+    }
+
+    void watch(const std::vector<pollfd>& sockets,
+               std::optional<std::chrono::steady_clock::time_point> until) {
+        const std::lock_guard lock{mutex_};
+        next_.reserve(sockets.size() + 1);
+        next_.assign(sockets.begin(), sockets.end());
+        next_.push_back({interruption_.fd(), POLLIN, 0});
+        until_ = until;
+        set(has_fired_, false);
+        interrupt();
+    }
+
+    /// Ends the thread's poll(), which would keep the socket open. The loop then calls watch() again.
+    void forget(int /*fd*/) const noexcept { interruption_.wake(); }
+
+   private:
+    void run() noexcept {
+        std::vector<pollfd> sockets;
+        std::unique_lock lock{mutex_};
+        for (;;) {
+            changed_.wait(lock, [this] { return !next_.empty() || is_closed_; });
+            if (is_closed_) return;
+            sockets.swap(next_);
+            next_.clear();
+            interruption_.clear();
+            std::optional<std::chrono::nanoseconds> timeout;
+            if (until_) timeout = *until_ - std::chrono::steady_clock::now();
+            lock.unlock();
+            wait(sockets, timeout);
+            lock.lock();
+            if (next_.empty()) set(has_fired_, true);
+        }
+    }
+
+    // The next two need the mutex.
+    void interrupt() noexcept {
+        interruption_.wake();
+        changed_.notify_one();
+    }
+
+    /// Sets one of the two reasons why fd() is readable.
+    void set(bool& reason, bool value) noexcept {
+        const bool was_readable = is_signalled_ || has_fired_;
+        reason = value;
+        if (was_readable == (is_signalled_ || has_fired_)) return;
+        was_readable ? readable_.clear() : readable_.wake();
+    }
+
+    WakeUp readable_;
+    WakeUp interruption_;  ///< ends the thread's poll()
+    std::mutex mutex_;
+    std::condition_variable changed_;
+    std::vector<pollfd> next_;  ///< what the thread polls next; empty once it has begun
+    std::optional<std::chrono::steady_clock::time_point> until_;
+    bool is_signalled_ = false;
+    bool has_fired_ = false;
+    bool is_closed_ = false;
+    std::thread thread_ = start_thread([this] { run(); });  // last, because it uses the other members
+};
+
+}}}}  // namespace redlock::detail::on_posix

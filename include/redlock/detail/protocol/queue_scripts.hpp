@@ -1,0 +1,116 @@
+// SPDX-License-Identifier: Apache-2.0
+// The Lua scripts of waiters: they join and leave the queues, and look for a free permit.
+#pragma once
+
+#include <string_view>
+
+#include "redlock/detail/protocol/lua.hpp"
+
+namespace redlock { inline namespace v0_3 { namespace detail {
+
+/// KEYS: resources, then their queues. ARGV: "channel number", when the waiter began to wait, and the queue's
+/// ttl, and the modes if it reads any. Returns 0 if all resources are free for it, so the waiter should try
+/// at once. Otherwise it queues the waiter and returns {1, PTTL, rank, holder}: the resource is held for at
+/// most PTTL (2^53 - 1 if it has no ttl), `rank` waiters are ahead, and `holder` is a digest of the holder's
+/// token.
+///
+/// A reader that waits behind a writer does not prolong the queue, so a writer that hangs keeps readers out
+/// only until the queue expires.
+inline constexpr std::string_view enlist_text = R"(
+local k = #KEYS / 2
+local lefts, behind_writer = {}, {}
+for i = 1, k do
+  local is_held = redis.call('EXISTS', KEYS[i]) == 1
+  if ARGV[4] and string.byte(ARGV[4], i) == 49 and (not is_held or reading_in(ask('GET', KEYS[i]))) then
+    behind_writer[i] = writer_ahead(KEYS[k + i], tonumber(ARGV[2]), not is_held and KEYS[i])
+    is_held = behind_writer[i]
+  end
+  if is_held then
+    lefts[i] = left_of(KEYS[k + i])
+    if not lefts[i] then
+      return redis.error_reply('FOREIGN the queue of resource ' .. i .. ' is not one of ours')
+    end
+  end
+end
+if not next(lefts) then return 0 end
+local longest, last, holders = 0, 0, ''
+for i = 1, k do
+  if lefts[i] then
+    redis.call('ZADD', KEYS[k + i], ARGV[2], ARGV[1])
+    if not behind_writer[i] and lefts[i] < tonumber(ARGV[3]) then
+      redis.call('PEXPIRE', KEYS[k + i], ARGV[3])
+    end
+    local left = behind_writer[i] or redis.call('PTTL', KEYS[i])
+    longest = math.max(longest, left < 0 and 9007199254740991 or left)
+    local rank = redis.pcall('ZRANK', KEYS[k + i], ARGV[1])
+    if type(rank) == 'number' then last = math.max(last, rank) end
+    local holder = ask('GET', KEYS[i])
+    if holder and not reading_in(holder) then holders = holders .. string.sub(holder, 1, 1024) end
+  end
+end
+return {1, longest, last, tonumber(string.sub(redis.sha1hex(holders), 1, 12), 16)})";
+inline constexpr Script enlist_script{7, Joined<lua::ask, lua::waiters, lua::queues, lua::clock,
+                                                lua::writer_ahead, lua::reading_in, enlist_text>::text};
+
+/// KEYS: resources, then their queues. ARGV: "channel number" of the waiter that leaves. If the waiter was
+/// notified and the resource is still free, the notice went unused, so the next waiter is notified. If the
+/// resource is read, the readers are notified that no writer keeps out any more.
+inline constexpr std::string_view delist_text = R"(
+local k = #KEYS / 2
+for i = 1, k do
+  local queue = KEYS[k + i]
+  if (left_of(queue) or -2) >= 0 then
+    local value = ask('GET', KEYS[i])
+    local last = value == false and redis.call('ZRANGE', queue, -1, -1, 'WITHSCORES') or {}
+    local was_called = last[1] == ARGV[1] and tonumber(last[2]) >= called
+    local was_notified = redis.call('ZREM', queue, ARGV[1]) == 0 or was_called
+    local is_read = reading_in(value)
+    if (is_read or value == false and was_notified) and not writer_ahead(queue, -math.huge) then
+      notify_next(queue, KEYS[i], is_read)
+    end
+  end
+end
+return 1)";
+inline constexpr Script delist_script{
+    8, Joined<lua::ask, lua::waiters, lua::queues, lua::notify_next, lua::clock, lua::writer_ahead,
+              lua::reading_in, delist_text>::text};
+
+/// KEYS: the permits. Returns {1, rank, the time in ms until each permit is free}. With the ARGV of enlist,
+/// the last key is the permits' queue, and the waiter joins it.
+inline constexpr std::string_view vacancies_text = R"(
+local reply, k = {1, 0}, ARGV[1] and #KEYS - 1 or #KEYS
+for i = 1, k do
+  local left = redis.call('PTTL', KEYS[i])
+  reply[2 + i] = left == -2 and 0 or left == -1 and 9007199254740991 or math.max(left, 1)
+end
+if not ARGV[1] then return reply end
+local queue = KEYS[#KEYS]
+local life = left_of(queue)
+if not life then return redis.error_reply('FOREIGN the queue of the permits is not one of ours') end
+redis.call('ZADD', queue, ARGV[2], ARGV[1])
+if life < tonumber(ARGV[3]) then redis.call('PEXPIRE', queue, ARGV[3]) end
+local rank = redis.pcall('ZRANK', queue, ARGV[1])
+if type(rank) == 'number' then reply[2] = rank end
+return reply)";
+inline constexpr Script vacancies_script{10,
+                                         Joined<lua::ask, lua::waiters, lua::queues, vacancies_text>::text};
+
+/// KEYS: any number of permits, then their queue. ARGV as for delist. If the waiter was notified and one of
+/// these permits is free, the next waiter is notified. If ARGV[2] says when the waiter began to wait, that is
+/// the next one that began later.
+inline constexpr std::string_view permit_delist_text = R"(
+local queue = KEYS[#KEYS]
+if (left_of(queue) or -2) < 0 or redis.call('ZREM', queue, ARGV[1]) == 1 then return 1 end
+local skipped, list = 0, ARGV[2] and redis.call('ZRANGE', queue, 0, 1023, 'WITHSCORES') or {}
+while (tonumber(list[2 * skipped + 2]) or math.huge) <= (tonumber(ARGV[2]) or 0) do skipped = skipped + 1 end
+for i = 1, #KEYS - 1 do
+  if redis.call('EXISTS', KEYS[i]) == 0 then
+    notify_next(queue, KEYS[i], false, skipped)
+    break
+  end
+end
+return 1)";
+inline constexpr Script permit_delist_script{
+    11, Joined<lua::ask, lua::waiters, lua::queues, lua::notify_next, permit_delist_text>::text};
+
+}}}  // namespace redlock::detail

@@ -1,0 +1,92 @@
+// SPDX-License-Identifier: Apache-2.0
+// Counts votes, and computes how long a lease is valid.
+#pragma once
+
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+
+#include "redlock/detail/base/small_vector.hpp"
+#include "redlock/options.hpp"
+#include "redlock/result.hpp"
+
+namespace redlock { inline namespace v0_3 { namespace detail {
+
+/// Returns a majority of the configured nodes, so any two quorums share a node.
+[[nodiscard]] constexpr std::size_t quorum_of(std::size_t node_count) noexcept { return node_count / 2 + 1; }
+
+/// Holds one T for each node. The usual five need no allocation.
+template <class T>
+using PerNode = SmallVector<T, 5>;
+
+/// The limit for any ttl: one year.
+inline constexpr std::chrono::milliseconds longest_ttl = std::chrono::hours{8'760};
+
+/// Returns how much to subtract from a ttl, because the nodes' clocks and ours may run at different speeds.
+[[nodiscard]] inline std::chrono::nanoseconds drift_of(std::chrono::milliseconds ttl,
+                                                       const Options& options) noexcept {
+    const std::chrono::nanoseconds exact = ttl;
+    const double part = static_cast<double>(exact.count()) * options.drift_factor;
+    return std::chrono::nanoseconds{static_cast<std::int64_t>(part) + 1} + options.drift_floor;
+}
+
+/// Returns ttl − elapsed − drift. Measure `elapsed` from before the first byte was sent.
+[[nodiscard]] inline std::chrono::nanoseconds validity_of(std::chrono::milliseconds ttl,
+                                                          std::chrono::nanoseconds elapsed,
+                                                          const Options& options) noexcept {
+    return ttl - elapsed - drift_of(ttl, options);
+}
+
+/// Returns true if a call may get an existing lease with this validity `left`: at least three quarters of
+/// what it asked for, and no more than all of it.
+[[nodiscard]] inline bool suits(std::chrono::nanoseconds left, std::chrono::milliseconds asked_for,
+                                const Options& options) noexcept {
+    const std::chrono::nanoseconds full = validity_of(asked_for, {}, options);
+    return 3 * (full / 4) <= left && left <= full;
+}
+
+/// Returns true for a yes or a no.
+[[nodiscard]] constexpr bool is_answer(Vote vote) noexcept {
+    return vote == Vote::granted || vote == Vote::denied || vote == Vote::absent;
+}
+
+/// Counts the votes of one round as they arrive.
+class Tally {
+   public:
+    explicit constexpr Tally(std::size_t node_count) noexcept
+        : pending_{node_count}, quorum_{quorum_of(node_count)} {}
+
+    constexpr void count(Vote vote) noexcept {
+        --pending_;
+        if (vote == Vote::granted) ++granted_;
+        if (vote == Vote::denied || vote == Vote::absent) ++denied_;
+    }
+
+    [[nodiscard]] constexpr bool has_quorum() const noexcept { return granted_ >= quorum_; }
+    [[nodiscard]] constexpr bool may_reach_quorum() const noexcept { return granted_ + pending_ >= quorum_; }
+
+    /// Returns true if a quorum has not said no yet, but still can.
+    [[nodiscard]] constexpr bool may_be_denied() const noexcept {
+        return denied_ < quorum_ && denied_ + pending_ >= quorum_;
+    }
+
+    [[nodiscard]] constexpr std::size_t granted() const noexcept { return granted_; }
+    [[nodiscard]] constexpr std::size_t denied() const noexcept { return denied_; }
+    [[nodiscard]] constexpr std::size_t answered() const noexcept { return granted_ + denied_; }
+    [[nodiscard]] constexpr std::size_t pending() const noexcept { return pending_; }
+    [[nodiscard]] constexpr std::size_t quorum() const noexcept { return quorum_; }
+
+    /// Returns why the round failed: `contended` if a node denied it and a quorum is working, else
+    /// `unreachable`.
+    [[nodiscard]] constexpr errc reason() const noexcept {
+        return denied_ > 0 && granted_ + denied_ + pending_ >= quorum_ ? errc::contended : errc::unreachable;
+    }
+
+   private:
+    std::size_t pending_;
+    std::size_t granted_ = 0;
+    std::size_t denied_ = 0;
+    std::size_t quorum_;
+};
+
+}}}  // namespace redlock::detail

@@ -1,0 +1,306 @@
+// SPDX-License-Identifier: Apache-2.0
+// The Lua scripts of locks that read some of their resources (R45, R46).
+//
+// While a resource is read, its value is "redlock:readers <floor>". That is nobody's token, so every other
+// Redlock client is refused. The *floor* is the fencing counter when this reading began. A sorted set has
+// each reader's token, with its end in ms on the node's clock. Both keys expire with the last reader.
+//
+// As long as a reading has had only one reader, its token follows the floor, and there is no set. So an
+// uncontended read costs about as much as an exclusive lock.
+//
+// KEYS are the resources, then (with fencing) their counters, then their sets. ARGV[1] is the token. ARGV[2]
+// has the *modes*: one digit per resource, 1 if the lock reads it and 0 if it writes it.
+#pragma once
+
+#include <string_view>
+
+#include "redlock/detail/protocol/lua.hpp"
+
+namespace redlock { inline namespace v0_3 { namespace detail {
+
+namespace lua {
+
+/// look() describes resource `i`. time_left() returns the ms that our token has left as a reader, or nothing
+/// if it is not one. A reader that has expired is none, although it may still be in the set.
+///
+/// A full node lets a script finish if its first write takes no memory. So a holder's scripts begin with
+/// go_on_if_full(), which changes nothing.
+inline constexpr std::string_view resources = R"(
+local token, k = ARGV[1], #ARGV[2]
+local fenced = #KEYS == 3 * k
+local function look(i)
+  local value = ask('GET', KEYS[i])
+  local floor, sole = reading_in(value)
+  return {key = KEYS[i], set = KEYS[#KEYS - k + i], reads = string.byte(ARGV[2], i) == 49, value = value,
+    floor = floor, sole = sole}
+end
+local function time_left(r)
+  if r.sole == token then return redis.call('PTTL', r.key) end
+  local rank = r.floor and not r.sole and ask('ZRANK', r.set, token)
+  local left = rank and redis.call('ZRANGE', r.set, rank, rank, 'WITHSCORES')[2] - now_ms()
+  return left and left >= 0 and left or nil
+end
+local function go_on_if_full(r) redis.pcall('ZREM', r.set, '') end
+local function holds(r)
+  if r.reads then return time_left(r) ~= nil end
+  return r.value == token
+end
+local function digits(number) return string.format('%.0f', number) end)";
+
+/// set_end() lets our token read for `ms` from now, or leave if that is 0. It also removes one reader that
+/// has expired. Returns false if the reading is over. enter() only raises our end, and may begin a reading.
+/// A set is ours if it expires with its last score.
+inline constexpr std::string_view readers = R"(
+local function set_end(r, ms)
+  if r.sole == token then
+    redis.call(unpack(ms > 0 and {'PEXPIRE', r.key, digits(ms)} or {'DEL', r.key}))
+    return ms > 0
+  end
+  if r.sole then
+    local left = math.max(redis.call('PTTL', r.key), 0) + 1
+    if r.set_left ~= -2 then redis.call('DEL', r.set) end
+    redis.call('ZADD', r.set, digits(now_ms() + left), r.sole, digits(now_ms() + ms), token)
+    left = digits(math.max(left, ms))
+    redis.call('PEXPIRE', r.set, left)
+    redis.call('SET', r.key, 'redlock:readers ' .. digits(r.floor), 'PX', left)
+    return true
+  end
+  redis.call(unpack(ms > 0 and {'ZADD', r.set, digits(now_ms() + ms), token} or {'ZREM', r.set, token}))
+  local first = redis.call('ZRANGE', r.set, 0, 0, 'WITHSCORES')
+  if first[1] and tonumber(first[2]) < now_ms() then redis.call('ZREM', r.set, first[1]) end
+  local left = (redis.call('ZRANGE', r.set, -1, -1, 'WITHSCORES')[2] or 0) - now_ms()
+  if left <= 0 then
+    redis.call('DEL', r.key, r.set)
+    return false
+  end
+  redis.call('PEXPIRE', r.key, digits(left))
+  redis.call('PEXPIRE', r.set, digits(left))
+  return true
+end
+local function enter(r, floor, ms)
+  if not r.floor then
+    redis.call('SET', r.key, 'redlock:readers ' .. digits(floor) .. ' ' .. token, 'PX', digits(ms))
+  elseif (time_left(r) or 0) < ms then
+    set_end(r, ms)
+  end
+end
+local function has_foreign_set(r)
+  if not r.floor or r.sole == token then return false end
+  local left = redis.call('PTTL', r.set)
+  r.set_left = left
+  if left < 0 then return left == -1 end
+  local last = ask('ZRANGE', r.set, -1, -1, 'WITHSCORES')
+  return not last or last[2] and math.abs(last[2] - now_ms() - left) > 1000
+end
+local function foreign_set(i)
+  return redis.error_reply('FOREIGN the set of readers of resource ' .. i .. ' is not one of ours')
+end)";
+
+/// Takes a fencing value for each resource, and notes its previous counter. A reader that joins a reading
+/// gets the counter as it is, unless that is not above the floor. The arguments are those of next_values().
+inline constexpr std::string_view take_values = R"(
+local function take_values(all, at, fence_ttl)
+  if not fenced then return {1} end
+  local values, lefts = next_values(k, at, 1, all)
+  if not values then return foreign(lefts) end
+  for i, r in ipairs(all) do
+    if r.floor then values[i] = r.counter > r.floor and r.counter or math.max(values[i], r.floor + 1) end
+    set_counter(KEYS[k + i], lefts[i], digits(values[i]), fence_ttl)
+  end
+  return {1, unpack(values)}
+end)";
+
+/// Notifies the waiters for a resource that is free or read, unless a writer was called. With `calls`, a
+/// writer that it notifies is called; see writer_ahead.
+inline constexpr std::string_view wake = R"(
+local function wake(queue, resource, is_read, calls)
+  if not queue or writer_ahead(queue, -math.huge) then return end
+  local notified, writer, life = notify_next(queue, resource, is_read)
+  if calls and writer then
+    redis.pcall('ZADD', queue, digits(called + now_us()), writer)
+    redis.pcall('PEXPIRE', queue, math.max(life, 100))
+  end
+  return notified
+end)";
+
+inline constexpr std::string_view reader_basics = Joined<ask, clock, reading_in, resources>::text;
+
+}  // namespace lua
+
+/// The fast path of the next script, as usual_acquire_text: one resource that nobody holds or waits for.
+inline constexpr std::string_view usual_read_text = R"(
+if #KEYS == 3 and ARGV[2] == '1' and not (ARGV[8] and redis.pcall('EXISTS', ARGV[8]) == 1) then
+  local text, proposal = redis.pcall('GET', KEYS[2]), tonumber(ARGV[7])
+  local counter = type(text) == 'string' and string.find(text, '^%d+$') and tonumber(text)
+  if counter and counter >= tonumber(ARGV[6]) and counter < proposal
+      and redis.call('SET', KEYS[1], 'redlock:readers ' .. text .. ' ' .. ARGV[1], 'NX', 'PX', ARGV[3]) then
+    if not redis.pcall('SET', KEYS[2], ARGV[7], 'KEEPTTL').err then return {1, proposal} end
+    redis.call('DEL', KEYS[1])
+  end
+end)";
+
+/// ARGV: token, modes, ttl, fence_ttl, since when the caller has waited, FenceRequest::renewed_since, with
+/// fencing a proposal per resource, and the queues. Replies like an acquire. With a ttl of 0 it is a probe.
+inline constexpr std::string_view read_text = R"(
+local all, ttl = {}, tonumber(ARGV[3])
+for i = 1, k do
+  local r, queue = look(i), ARGV[6 + (fenced and k or 0) + i]
+  if r.value ~= false and not (r.reads and r.floor) then return denial(i) end
+  if r.reads and queue and writer_ahead(queue, tonumber(ARGV[5]), not r.value and r.key) then
+    return {0, i, math.max(redis.call('PTTL', r.key), 0), 0}
+  end
+  if has_foreign_set(r) then return foreign_set(i) end
+  all[i] = r
+end
+if ttl == 0 then return {1} end
+local reply = take_values(all, 6, ARGV[4])
+if reply.err then return reply end
+for _, r in ipairs(all) do
+  if r.reads then enter(r, r.counter or 0, ttl) else redis.call('SET', r.key, token, 'PX', ARGV[3]) end
+end
+return reply)";
+inline constexpr Script read_script{
+    12, Joined<usual_read_text, lua::reader_basics, lua::readers, lua::denial, lua::counters,
+               lua::next_values, lua::take_values, lua::waiters, lua::writer_ahead, read_text>::text};
+
+/// ARGV: token, modes, fence_ttl, a proposal per resource. See adopt_text.
+inline constexpr std::string_view reader_adopt_text = R"(
+local all = {}
+for i = 1, k do
+  all[i] = look(i)
+  if not holds(all[i]) then return {0, i, redis.call('PTTL', KEYS[i])} end
+end
+return take_values(all, 3, ARGV[3]))";
+inline constexpr Script reader_adopt_script{
+    13,
+    Joined<lua::reader_basics, lua::counters, lua::next_values, lua::take_values, reader_adopt_text>::text};
+
+/// ARGV: token, the modes so far, fence_ttl, with fencing a proposal and then our ceiling per resource,
+/// and the queues. Each resource that we write becomes one that we read, for the time that it has left and
+/// with a new fencing value. Replies like an adoption.
+inline constexpr std::string_view share_text = R"(
+local all, values, lefts = {}, {}, {}
+if fenced then values, lefts = next_values(k, 3, 1) end
+if not values then return foreign(lefts) end
+for i = 1, k do
+  local r, fence = look(i), fenced and tonumber(ARGV[3 + k + i])
+  r.counter = fenced and counter_at(KEYS[k + i]) or 0
+  if not holds(r) or fenced and (r.floor or r.counter) > fence then
+    return {0, i, redis.call('PTTL', r.key)}
+  end
+  if fenced and r.reads then values[i] = fence end
+  all[i] = r
+end
+go_on_if_full(all[1])
+for i, r in ipairs(all) do
+  if fenced then set_counter(KEYS[k + i], lefts[i], digits(math.max(values[i], r.counter)), ARGV[3]) end
+  if not r.reads then
+    enter(r, r.counter, math.max(redis.call('PTTL', r.key), 1))
+    wake(ARGV[3 + (fenced and 2 * k or 0) + i], r.key, true)
+  end
+end
+return {1, unpack(values)})";
+inline constexpr Script share_script{
+    14, Joined<lua::reader_basics, lua::readers, lua::counters, lua::next_values, lua::waiters,
+               lua::notify_next, lua::writer_ahead, lua::wake, share_text>::text};
+
+/// ARGV: token, modes, then as for commit_text. A reader's value must be above the floor. The counter may be
+/// higher, because other readers commit too.
+inline constexpr std::string_view reader_commit_text = R"(
+local above = ARGV[#ARGV] == 'above' and 1 or 0
+local counters, lefts = {}, {}
+for i = 1, k do
+  local r, fence = look(i), tonumber(ARGV[3 + i])
+  if not holds(r) then return 0 end
+  counters[i], lefts[i] = counter_at(KEYS[k + i])
+  if not counters[i] or fence > largest then return foreign(i) end
+  if (r.reads and r.floor + 1 or counters[i] + above) > fence then return 0 end
+  go_on_if_full(r)
+end
+for i = 1, k do set_counter(KEYS[k + i], lefts[i], digits(math.max(counters[i], ARGV[3 + i])), ARGV[3]) end
+return 1)";
+inline constexpr Script reader_commit_script{
+    15, Joined<lua::reader_basics, lua::counters, reader_commit_text>::text};
+
+/// ARGV: token, modes, ttl, fence_ttl, with fencing our ceiling per resource and perhaps the number to raise
+/// it to, and optionally 'exactly' or 'restore'. Extends like extend_text, or with 'restore' puts back like
+/// put_back_text. A reader compares its ceiling with the floor, and its end is never lowered, because other
+/// threads may rely on it. If the node has missed our share(), 'restore' replaces the writer's key.
+inline constexpr std::string_view reader_extend_text = R"(
+local how, ttl, raised = ARGV[#ARGV], tonumber(ARGV[3]), fenced and tonumber(ARGV[5 + k])
+local restores = how == 'restore'
+local all, absent, above, rival = {}, false, 0, nil
+for i = 1, k do
+  local r = look(i)
+  r.index, r.ceiling, r.counter = i, fenced and tonumber(ARGV[4 + i]) or 0, 0
+  if fenced then r.counter, r.counter_left = counter_at(KEYS[k + i]) end
+  local bar = r.floor or r.counter
+  if r.value ~= false and r.value ~= token and not (r.reads and r.floor) then
+    rival = rival or {0, i, redis.call('PTTL', r.key)}
+  elseif not r.counter or r.ceiling > largest then
+    return foreign(i)
+  elseif fenced and bar > r.ceiling and (r.reads or bar ~= raised) then
+    above = math.max(above, bar)
+  elseif has_foreign_set(r) then
+    return foreign_set(i)
+  else
+    absent = absent or not holds(r)
+    all[#all + 1] = r
+  end
+end
+if not restores then
+  if #all < k then return 0 end
+  if absent then return -1 end
+  go_on_if_full(all[1])
+end
+local longest = 0
+for _, r in ipairs(all) do
+  if fenced then
+    set_counter(KEYS[k + r.index], r.counter_left, digits(math.max(r.counter, raised or r.ceiling)), ARGV[4])
+  end
+  local left = r.reads and (time_left(r) or 0) or redis.call('PTTL', r.key)
+  if left >= ttl and (r.reads or how ~= 'exactly') then
+    longest = math.max(longest, left)
+  elseif r.reads then
+    enter(r, r.counter, ttl)
+  else
+    redis.call('SET', r.key, token, 'PX', ARGV[3])
+  end
+end
+if above > 0 then return {-1, above} end
+if longest > 0 and not restores then return {1, longest} end
+return rival or 1)";
+inline constexpr Script reader_extend_script{
+    16, Joined<lua::reader_basics, lua::readers, lua::counters, reader_extend_text>::text};
+
+/// The fast path of the next script: the sole reader leaves a resource that nobody waits for.
+inline constexpr std::string_view usual_leave_text = R"(
+if ARGV[2] == '1' and ARGV[3] == '0' and not (ARGV[4] and redis.pcall('EXISTS', ARGV[4]) == 1) then
+  local value = redis.pcall('GET', KEYS[1])
+  if type(value) == 'string' and string.match(value, '^redlock:readers %d+ (.*)$') == ARGV[1] then
+    return redis.call('DEL', KEYS[1])
+  end
+end)";
+
+/// KEYS: the resources, then their sets if any is read. ARGV: token, modes, the ms that the lock must still
+/// last, and the queues. Releases the token whether it reads or writes, because a node may have missed a
+/// share. If the lock must still last, this only shortens it (R49). Replies like release_text.
+inline constexpr std::string_view leave_text = R"(
+local rest, freed, notified = tonumber(ARGV[3]), 0, nil
+for i = 1, k do
+  local r = look(i)
+  local left = r.value == token and redis.call('PTTL', r.key) or #KEYS > k and time_left(r)
+  if left then freed = freed + 1 end
+  if left and (rest == 0 or left > rest) then
+    if r.value == token then r.sole = token end  -- a writer's key ends like a sole reader's
+    if rest > 0 and not r.sole then go_on_if_full(r) end
+    if not set_end(r, rest) then notified = wake(ARGV[3 + i], r.key, false, r.floor) or notified end
+  end
+end
+if freed < k then return 0 end
+return notified and 2 or 1)";
+inline constexpr Script leave_script{
+    17, Joined<usual_leave_text, lua::reader_basics, lua::readers, lua::waiters, lua::notify_next,
+               lua::writer_ahead, lua::wake, leave_text>::text};
+
+}}}  // namespace redlock::detail

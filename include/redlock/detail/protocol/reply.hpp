@@ -1,0 +1,250 @@
+// SPDX-License-Identifier: Apache-2.0
+// A node's reply, the ballot that it becomes, and the tests that classify error replies.
+#pragma once
+
+#include <algorithm>
+#include <array>
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <initializer_list>
+#include <optional>
+#include <span>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "redlock/detail/protocol/command.hpp"
+
+#include "redlock/detail/base/scrub.hpp"
+#include "redlock/detail/base/small_vector.hpp"
+#include "redlock/detail/protocol/quorum.hpp"
+#include "redlock/result.hpp"
+
+namespace redlock { inline namespace v0_3 { namespace detail {
+
+/// One reply from a node. It is valid only during the call that delivers it.
+struct Reply {
+    enum class Kind : std::uint8_t { nil, integer, text, error, array };
+    Kind kind = Kind::nil;
+    std::int64_t integer = 0;
+    std::string_view text;            ///< set for a text or an error
+    std::span<const Reply> elements;  ///< set for an array
+    /// The login's secrets, which an error text may repeat.
+    std::span<const std::string_view> secrets{};
+    /// It was read together with the node's previous reply, so it had arrived when that one was reported.
+    bool came_with_previous = false;
+};
+
+/// Every ballot has these, and few have more than three.
+using Numbers = SmallVector<std::int64_t, 3>;
+
+/// What one node said in one round.
+struct Ballot {
+    Vote vote = Vote::pending;
+    std::string text{};
+    /// The numbers in the reply:
+    ///   - acquire, adopt or share, granted: the fencing value of each resource;
+    ///   - acquire, adopt or probe, denied: the resource's index from 1, its PTTL in ms, and (except for
+    ///     adopt) a digest of the holder's token;
+    ///   - extend, if the keys already last long enough: their PTTL in ms;
+    ///   - put-back, denied: the resource's index from 1 and its PTTL; absent: the counter above the ceiling;
+    ///   - release: one number if it notified a waiter;
+    ///   - enlist: the holder's PTTL in ms, the waiter's rank, a digest of the holder's token;
+    ///   - vacancies: the waiter's rank, then the time in ms until each permit is free;
+    ///   - peek: PTTL in ms and counter, or -1 for a foreign counter; `text` names the holder;
+    ///   - TIME: microseconds since 1970.
+    Numbers values{};
+
+    // The node fills in the rest.
+    bool knows_script = true;  ///< false once the script's text had to be sent
+    std::uint64_t server = 0;  ///< the server that was asked, see server_of(); 0 if none or unknown
+    std::chrono::microseconds latency{0};
+    /// ClockWatch::jumped() when the node answered or, until then, when it was asked (R35).
+    std::chrono::microseconds clock_jumped{0};
+
+    /// Returns a digest of the token that denied an acquire or a probe. A plain SET names no holder.
+    [[nodiscard]] std::optional<std::int64_t> holder() const noexcept {
+        if (vote != Vote::denied || values.size() != 3) return std::nullopt;
+        return values[2];
+    }
+};
+
+using Ballots = PerNode<Ballot>;
+
+[[nodiscard]] inline bool is_unknown_script(const Reply& reply) noexcept {
+    return reply.kind == Reply::Kind::error && reply.text.starts_with("NOSCRIPT");
+}
+
+/// Returns true if the error has this code. Before Redis 7, an error inside a script has its code in the
+/// middle of the text.
+[[nodiscard]] inline bool has_code(std::string_view error, std::string_view code) {
+    const auto is_at = [&](std::size_t at) {
+        const std::string_view rest = error.substr(at);
+        return rest.starts_with(code) && (rest.size() == code.size() || rest[code.size()] == ' ');
+    };
+    if (is_at(0)) return true;
+    for (std::size_t at = error.find(" -"); at != std::string_view::npos; at = error.find(" -", at + 1)) {
+        if (is_at(at + 2)) return true;
+    }
+    return false;
+}
+
+/// Returns true if the error contains this whole word. The user name, which follows "User " since Redis 7,
+/// does not count.
+[[nodiscard]] inline bool has_word(std::string_view error, std::string_view word) {
+    constexpr std::string_view mark = "User ";
+    const std::size_t user = std::min(error.find(mark), error.size());
+    const std::size_t end_of_user = std::min(error.find(' ', user + mark.size()), error.size());
+    const auto ends_at = [&](std::size_t at) {
+        constexpr std::string_view beside_words = " '`\",:.()";
+        return at >= error.size() || beside_words.find(error[at]) != std::string_view::npos;
+    };
+    for (std::size_t at = error.find(word); at != std::string_view::npos; at = error.find(word, at + 1)) {
+        const bool is_user = at >= user && at < end_of_user;
+        if (!is_user && at > 0 && ends_at(at - 1) && ends_at(at + word.size())) return true;
+    }
+    return false;
+}
+
+/// Returns true if the reply says that one of these commands is forbidden or unknown.
+[[nodiscard]] inline bool forbids(const Reply& reply, std::initializer_list<std::string_view> commands) {
+    if (reply.kind != Reply::Kind::error) return false;
+    if (!has_code(reply.text, "NOPERM") && reply.text.find("unknown command") == std::string_view::npos) {
+        return false;
+    }
+    return std::any_of(commands.begin(), commands.end(),
+                       [&](std::string_view command) { return has_word(reply.text, command); });
+}
+
+/// Returns true if DELIFEQ or DELEX has found a key that is not a string. Such a key is not ours.
+[[nodiscard]] inline bool is_about_type(std::string_view error) noexcept {
+    return error.starts_with("WRONGTYPE") || error.starts_with("ERR Key should be of string type");
+}
+
+/// Returns true if the node refuses EVALSHA. EVAL may still work.
+[[nodiscard]] inline bool is_evalsha_refused(const Reply& reply) {
+    return forbids(reply, {"evalsha", "EVALSHA"});
+}
+
+/// Returns true if the reply contradicts what the login found out about the node or our permissions (R29).
+[[nodiscard]] inline bool is_contradiction(const Reply& reply) {
+    if (reply.kind != Reply::Kind::error) return false;
+    for (const std::string_view code : {"READONLY", "MOVED", "ASK", "NOAUTH", "DENIED"}) {
+        if (has_code(reply.text, code)) return true;
+    }
+    return forbids(reply, {"eval", "EVAL", "evalsha", "EVALSHA"});
+}
+
+[[nodiscard]] inline Ballot read_acquire_reply(const Reply& reply) {
+    if (reply.kind == Reply::Kind::text && reply.text == "OK") return {Vote::granted, {}, {}};
+    if (reply.kind == Reply::Kind::nil) return {Vote::denied, {}, {}};
+    Ballot answer{Vote::refused};
+    if (reply.kind == Reply::Kind::array && !reply.elements.empty()) {
+        const std::int64_t verdict = reply.elements.front().integer;
+        for (const Reply& element : reply.elements) {
+            if (element.kind != Reply::Kind::integer) return {Vote::refused, "an unexpected reply", {}};
+            if (&element != &reply.elements.front()) answer.values.push_back(element.integer);
+        }
+        if (verdict == 1) answer.vote = Vote::granted;
+        constexpr std::int64_t no_such_key = -2;  // PTTL's value for a missing key, which denies nothing
+        if (verdict == 0 && (answer.values.size() == 2 || answer.values.size() == 3)) {
+            answer.vote = answer.values[1] == no_such_key ? Vote::absent : Vote::denied;
+        }
+    }
+    if (answer.vote == Vote::refused) answer.text = "an unexpected reply";
+    return answer;
+}
+
+/// Reads the array with which a put-back says what is in its way.
+[[nodiscard]] inline Ballot read_put_back_reply(const Reply& reply) {
+    Ballot answer = read_acquire_reply(reply);
+    if (answer.vote == Vote::denied && answer.values.size() == 2) return answer;
+    const bool has_counter =
+        answer.values.size() == 1 && reply.elements[0].integer == -1 && answer.values[0] > 0;
+    if (has_counter) return {Vote::absent, {}, std::move(answer.values)};
+    return {Vote::refused, "an unexpected reply", {}};
+}
+
+/// Any well-formed reply to a peek counts as granted.
+[[nodiscard]] inline Ballot read_peek_reply(const Reply& reply) {
+    Ballot answer{Vote::granted, {}, {}};
+    if (reply.kind != Reply::Kind::array || reply.elements.empty() || reply.elements.size() % 3 != 0) {
+        return {Vote::refused, "an unexpected reply", {}};
+    }
+    for (const Reply& element : reply.elements) {
+        if (element.kind == Reply::Kind::text) answer.text.append(element.text);
+        if (element.kind == Reply::Kind::integer) answer.values.push_back(element.integer);
+    }
+    if (answer.values.size() * 3 != reply.elements.size() * 2) answer.vote = Vote::refused;
+    return answer;
+}
+
+/// TIME returns two integers: the seconds, and the microseconds within that second.
+[[nodiscard]] inline Ballot read_time_reply(const Reply& reply) {
+    constexpr std::uint64_t seconds_max = 100'000'000'000;  // about three thousand years after 1970
+    std::uint64_t seconds = 0;
+    std::uint64_t microseconds = 0;
+    const bool is_time = reply.kind == Reply::Kind::array && reply.elements.size() == 2 &&
+                         read_number(reply.elements[0].text, seconds) && seconds < seconds_max &&
+                         read_number(reply.elements[1].text, microseconds) && microseconds < 1'000'000;
+    if (!is_time) return {Vote::refused, "an unexpected reply", {}};
+    return {Vote::granted, {}, {static_cast<std::int64_t>(seconds * 1'000'000 + microseconds)}};
+}
+
+/// Returns the reply as text, with one line for each element of an array.
+[[nodiscard]] inline Ballot read_question_reply(const Reply& reply) {
+    Ballot answer{Vote::granted, std::string{reply.text}, {}};
+    if (reply.kind == Reply::Kind::integer) answer.text = joined({reply.integer});
+    for (const Reply& element : reply.elements) answer.text.append(element.text).append("\n");
+    return answer;
+}
+
+/// Turns a reply into a ballot. Only an explicit yes is granted. An error is a refusal with the node's own
+/// text.
+[[nodiscard]] inline Ballot read_reply(Command::Kind kind, const Reply& reply) {
+    if (reply.kind == Reply::Kind::error) return {Vote::refused, std::string{reply.text}, {}};
+    if (kind == Command::Kind::acquire || kind == Command::Kind::adopt || kind == Command::Kind::probe ||
+        kind == Command::Kind::share || kind == Command::Kind::vacancies) {
+        return read_acquire_reply(reply);
+    }
+    if (kind == Command::Kind::put_back && reply.kind == Reply::Kind::array)
+        return read_put_back_reply(reply);
+    if (kind == Command::Kind::peek) return read_peek_reply(reply);
+    if (kind == Command::Kind::time) return read_time_reply(reply);
+    if (kind == Command::Kind::question || kind == Command::Kind::announce) return read_question_reply(reply);
+    const std::size_t values = kind == Command::Kind::extend ? 1 : kind == Command::Kind::enlist ? 3 : 0;
+    if (values != 0 && reply.kind == Reply::Kind::array) {
+        Ballot answer = read_acquire_reply(reply);
+        if (answer.vote == Vote::granted && answer.values.size() == values) return answer;
+    }
+    if (reply.kind == Reply::Kind::integer) {
+        if (reply.integer == 1) return {Vote::granted, {}, {}};
+        if (reply.integer == 2 && kind == Command::Kind::release) return {Vote::granted, {}, {1}};
+        if (reply.integer == 0) return {Vote::denied, {}, {}};
+        if (reply.integer == -1) return {Vote::absent, {}, {}};
+    }
+    return {Vote::refused, "an unexpected reply", {}};
+}
+
+/// Some managed services forbid TIME in scripts. Their error does not name the command, so we add this.
+[[nodiscard]] inline bool is_forbidden_in_scripts(std::string_view error) noexcept {
+    return error.find("not allowed from script") != std::string_view::npos;
+}
+inline constexpr std::string_view no_time_in_scripts =
+    " (its scripts may not call TIME: set fencing = false and, in a cluster, restart_quarantine = 0, and use "
+    "no readers)";
+
+/// Like the overload above, but removes the secrets of the request and the login from an error text.
+[[nodiscard]] inline Ballot read_reply(const Command& command, const Reply& reply) {
+    if (reply.kind != Reply::Kind::error) return read_reply(command.kind(), reply);
+    if (command.kind() == Command::Kind::release && is_about_type(reply.text)) return {Vote::denied, {}, {}};
+    if (is_unknown_script(reply)) return {Vote::refused, "NOSCRIPT it does not know the script", {}};
+    std::vector<std::string_view> secrets = command.secrets();
+    secrets.insert(secrets.end(), reply.secrets.begin(), reply.secrets.end());
+    Ballot answer{Vote::refused, scrubbed(reply.text, secrets), {}};
+    if (is_forbidden_in_scripts(reply.text)) answer.text += no_time_in_scripts;
+    return answer;
+}
+
+}}}  // namespace redlock::detail

@@ -1,0 +1,207 @@
+// SPDX-License-Identifier: Apache-2.0
+// The Lua scripts of exclusive locks. Each runs atomically on its node.
+#pragma once
+
+#include <string_view>
+
+#include "redlock/detail/protocol/lua.hpp"
+
+namespace redlock { inline namespace v0_3 { namespace detail {
+
+// Unless noted, KEYS are the resources, followed (with fencing) by their counters in the same order, and
+// ARGV[1] is the token. Each script runs atomically on its node, for all its resources or for none.
+
+/// ARGV: token, ttl. Grants all the resources or names the first that is held. Without ARGV it is a probe,
+/// which gives the same reply and sets nothing.
+inline constexpr std::string_view acquire_text = R"(
+for i = 1, #KEYS do
+  if redis.call('EXISTS', KEYS[i]) == 1 then return denial(i) end
+end
+if #ARGV == 0 then return {1} end
+for i = 1, #KEYS do redis.call('SET', KEYS[i], ARGV[1], 'NX', 'PX', ARGV[2]) end
+return {1})";
+inline constexpr Script acquire_script{0, Joined<lua::denial, acquire_text>::text};
+
+/// The fast path of the next script, which saves a third of the time. It handles one resource whose counter
+/// is below the proposal and at least ARGV[6], which means that its ttl was renewed recently.
+inline constexpr std::string_view usual_acquire_text = R"(
+if #KEYS == 2 then
+  local text, proposal = redis.pcall('GET', KEYS[2]), tonumber(ARGV[4])
+  local counter = type(text) == 'string' and string.find(text, '^%d+$') and tonumber(text)
+  if counter and counter >= tonumber(ARGV[6]) and counter + ARGV[5] <= proposal then
+    if not redis.call('SET', KEYS[1], ARGV[1], 'NX', 'PX', ARGV[2]) then return denial(1) end
+    if not redis.pcall('SET', KEYS[2], ARGV[4], 'KEEPTTL').err then return {1, proposal} end
+    redis.call('DEL', KEYS[1])  -- the rest can do without KEEPTTL, which Redis 5 does not know
+  end
+end)";
+
+/// ARGV: token, ttl, fence_ttl, a proposal per resource, how many fencing numbers to take from each counter,
+/// and FenceRequest::renewed_since. A grant returns the last of those numbers for each resource. The counter
+/// is written first, so a failure between the two writes only skips numbers.
+inline constexpr std::string_view fenced_acquire_text = R"(
+local k = #KEYS / 2
+for i = 1, k do
+  if redis.call('EXISTS', KEYS[i]) == 1 then return denial(i) end
+end
+local values, lefts = next_values(k, 3, tonumber(ARGV[4 + k]))
+if not values then return foreign(lefts) end
+for i = 1, k do
+  set_counter(KEYS[k + i], lefts[i], string.format('%.0f', values[i]), ARGV[3])
+  redis.call('SET', KEYS[i], ARGV[1], 'NX', 'PX', ARGV[2])
+end
+return {1, unpack(values)})";
+inline constexpr Script fenced_acquire_script{
+    1, Joined<lua::denial, usual_acquire_text, lua::ask, lua::counters, lua::next_values,
+              fenced_acquire_text>::text};
+
+/// ARGV: token, fence_ttl, a proposal per resource. Works like an acquire, but for resources that this token
+/// already holds. The adopter gets its own fencing value, above the previous holder's.
+inline constexpr std::string_view adopt_text = R"(
+local k = #KEYS / 2
+for i = 1, k do
+  if ask('GET', KEYS[i]) ~= ARGV[1] then return {0, i, redis.call('PTTL', KEYS[i])} end
+end
+local values, lefts = next_values(k, 2, 1)
+if not values then return foreign(lefts) end
+for i = 1, k do set_counter(KEYS[k + i], lefts[i], string.format('%.0f', values[i]), ARGV[2]) end
+return {1, unpack(values)})";
+inline constexpr Script adopt_script{2, Joined<lua::ask, lua::counters, lua::next_values, adopt_text>::text};
+
+/// ARGV: token, fence_ttl, the agreed fencing value per resource, and optionally 'above'. Raises the counters
+/// to those values if the resources are still ours and nothing larger was given out.
+///
+/// With 'above', the counters must be strictly lower. A client with its own token may find the value already
+/// there, as its own grant. If several clients adopt one token, that grant may be another's.
+inline constexpr std::string_view commit_text = R"(
+local k = #KEYS / 2
+local above = ARGV[#ARGV] == 'above' and 1 or 0
+local lefts = {}
+for i = 1, k do
+  if ask('GET', KEYS[i]) ~= ARGV[1] then return 0 end
+  local counter, left = counter_at(KEYS[k + i])
+  if not counter or tonumber(ARGV[2 + i]) > largest then return foreign(i) end
+  if counter + above > tonumber(ARGV[2 + i]) then return 0 end
+  lefts[i] = left
+end
+for i = 1, k do set_counter(KEYS[k + i], lefts[i], ARGV[2 + i], ARGV[2]) end
+return 1)";
+inline constexpr Script commit_script{3, Joined<lua::ask, lua::counters, commit_text>::text};
+
+/// ARGV: token, ttl, with fencing also fence_ttl, our ceiling per resource and perhaps the number to raise it
+/// to (R52), and optionally 'exactly'. Only 'exactly' may shorten the ttl, because a request may arrive after
+/// an adopter has extended the lease further. PEXPIRE comes first, because a full node lets a script finish
+/// if its first write takes no memory. Returns:
+///   - 1 if it extended the keys;
+///   - {1, PTTL} if that much was already left, and still is;
+///   - 0 if a key is not ours, or a larger fencing value was given out since;
+///   - -1 if a key is missing.
+inline constexpr std::string_view extend_text = R"(
+local exactly = ARGV[#ARGV] == 'exactly'
+local fenced = #ARGV > (exactly and 3 or 2)
+local k = fenced and #KEYS / 2 or #KEYS
+local raised = fenced and tonumber(ARGV[4 + k])
+local absent = false
+local lefts = {}
+for i = 1, k do
+  local owner = ask('GET', KEYS[i])
+  if owner ~= false and owner ~= ARGV[1] then return 0 end
+  if fenced then
+    local counter, left = counter_at(KEYS[k + i])
+    if not counter or tonumber(ARGV[3 + i]) > largest then return foreign(i) end
+    if counter > tonumber(ARGV[3 + i]) and counter ~= raised then return 0 end
+    lefts[i] = left
+  end
+  absent = absent or not owner
+end
+if absent then return -1 end
+local longest = 0
+for i = 1, k do
+  local left = redis.call('PTTL', KEYS[i])
+  if exactly or left < tonumber(ARGV[2]) then
+    redis.call('PEXPIRE', KEYS[i], ARGV[2])
+  else
+    redis.call('PEXPIRE', KEYS[i], string.format('%.0f', left))
+    longest = math.max(longest, left)
+  end
+  if fenced then set_counter(KEYS[k + i], lefts[i], ARGV[raised and 4 + k or 3 + i], ARGV[3]) end
+end
+if longest > 0 then return {1, longest} end
+return 1)";
+inline constexpr Script extend_script{4, Joined<lua::ask, lua::counters, extend_text>::text};
+
+/// ARGV as for extend, but never a raise or 'exactly'. Restores a lease on a node that lacks it while a
+/// quorum has it, and prolongs a key that has missed an extension. It takes each resource that it can,
+/// because rivals may never leave all free at once. Returns:
+///   - 1 if the node has all keys now;
+///   - {-1, the counter} if that is above our ceiling;
+///   - otherwise {0, i, its PTTL} if someone else has resource `i`.
+inline constexpr std::string_view put_back_text = R"(
+local fenced = #ARGV > 2
+local k = fenced and #KEYS / 2 or #KEYS
+local lefts, above, rival = {}, 0, nil
+for i = 1, k do
+  local owner, counter, left = ask('GET', KEYS[i]), 0, -2
+  if fenced then counter, left = counter_at(KEYS[k + i]) end
+  local ceiling = fenced and tonumber(ARGV[3 + i]) or 0
+  if owner ~= false and owner ~= ARGV[1] then
+    rival = rival or {0, i, redis.call('PTTL', KEYS[i])}
+  elseif not counter or ceiling > largest then
+    return foreign(i)
+  elseif counter > ceiling then
+    above = math.max(above, counter)
+  else
+    lefts[i] = left
+  end
+end
+for i = 1, k do
+  if lefts[i] and fenced then set_counter(KEYS[k + i], lefts[i], ARGV[3 + i], ARGV[3]) end
+  if lefts[i] and redis.call('PTTL', KEYS[i]) < tonumber(ARGV[2]) then
+    redis.call('SET', KEYS[i], ARGV[1], 'PX', ARGV[2])
+  end
+end
+if above > 0 then return {-1, above} end
+return rival or 1)";
+inline constexpr Script put_back_script{5, Joined<lua::ask, lua::counters, put_back_text>::text};
+
+/// ARGV: token, then the resources' queues if waiters are to be notified. The queues are not KEYS, because a
+/// client without permission for them must still be able to release. Deletes only the keys that are ours, and
+/// notifies the first waiter for each. Returns 1 if all were ours, 2 if it also notified a waiter, and 0
+/// otherwise.
+inline constexpr std::string_view release_text = R"(
+local called
+local freed = 0
+for i = 1, #KEYS do
+  if ask('GET', KEYS[i]) == ARGV[1] then
+    freed = freed + redis.call('DEL', KEYS[i])
+    if ARGV[1 + i] then called = notify_next(ARGV[1 + i], KEYS[i]) or called end
+  end
+end
+if freed < #KEYS then return 0 end
+return called and 2 or 1)";
+inline constexpr Script release_script{6,
+                                       Joined<lua::ask, lua::waiters, lua::notify_next, release_text>::text};
+
+/// KEYS: a resource and its counter. ARGV: its set of readers. Changes nothing, and returns:
+///   - a digest of the holder's token ('' if free), then a space and the owner if the token names one; or
+///     'readers', a space and their number, up to 1,000;
+///   - the PTTL;
+///   - the counter, or -1 if it is not in our format.
+inline constexpr std::string_view peek_text = R"(
+local token = redis.call('GET', KEYS[1])
+token = token and string.sub(token, 1, 1024)
+local name, random = string.match(token or '', '^(%S+):(%x+)$')
+name = random and #random == 40 and ' ' .. name or ''
+local holder = token and string.sub(redis.sha1hex(token), 1, 8) .. name or ''
+local floor, sole = reading_in(token)
+if floor then
+  local count, list = 0, sole and {} or redis.pcall('ZRANGE', ARGV[1], -1000, -1, 'WITHSCORES')
+  for i = 2, #list, 2 do
+    if list[i] * 1000 > now_us() then count = count + 1 end
+  end
+  holder = 'readers ' .. math.max(count, 1)
+end
+return {holder, redis.call('PTTL', KEYS[1]), counter_at(KEYS[2]) or -1})";
+inline constexpr Script peek_script{
+    9, Joined<lua::ask, lua::counters, lua::clock, lua::reading_in, peek_text>::text};
+
+}}}  // namespace redlock::detail

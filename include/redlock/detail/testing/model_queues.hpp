@@ -1,0 +1,144 @@
+// SPDX-License-Identifier: Apache-2.0
+// Does in C++ what the Lua scripts in protocol/queue_scripts.hpp do.
+#pragma once
+
+#include <algorithm>
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <span>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "redlock/detail/protocol/queue_scripts.hpp"
+#include "redlock/detail/testing/model_channels.hpp"
+#include "redlock/detail/testing/model_store.hpp"
+#include "redlock/detail/testing/resp.hpp"
+
+namespace redlock { inline namespace v0_3 { namespace detail {
+
+/// One call of such a script.
+class ModelQueues {
+   public:
+    using Words = std::span<const std::string_view>;
+
+    ModelQueues(ModelStore& store, ModelChannels& channels, Words keys, Words arguments) noexcept
+        : store_{store}, channels_{channels}, keys_{keys}, arguments_{arguments} {}
+
+    [[nodiscard]] static bool runs(const Script& script) noexcept {
+        return &script == &enlist_script || &script == &delist_script || &script == &vacancies_script ||
+               &script == &permit_delist_script;
+    }
+
+    ModelReply run(const Script& script) {
+        const bool is_of_permits = &script == &vacancies_script || &script == &permit_delist_script;
+        const bool enlists =
+            &script == &enlist_script || (&script == &vacancies_script && !arguments_.empty());
+        const std::size_t needed = enlists ? 3 : &script == &vacancies_script ? 0 : 1;
+        if (arguments_.size() < needed || (is_of_permits ? keys_.empty() : keys_.size() % 2 != 0))
+            return ModelReply::wrong_arguments();
+        if (is_of_permits) return &script == &vacancies_script ? vacancies() : permit_delist();
+        return enlists ? enlist() : delist();
+    }
+
+   private:
+    [[nodiscard]] std::size_t count() const noexcept { return keys_.size() / 2; }
+    [[nodiscard]] std::string_view queue_of(std::size_t i) const noexcept { return keys_[count() + i]; }
+    [[nodiscard]] std::string_view waiter() const noexcept { return arguments_[0]; }
+
+    /// Returns the waiter's rank.
+    std::int64_t join(std::string_view queue, bool prolongs) {
+        store_.add_member(queue, ModelStore::number(arguments_[1]), waiter());
+        if (prolongs && store_.pttl(queue) < ModelStore::number(arguments_[2]))
+            store_.expire(queue, store_.in_ms(arguments_[2]));
+        return store_.rank_of(queue, waiter());
+    }
+
+    ModelReply enlist() {
+        const std::string_view modes = arguments_.size() > 3 ? arguments_[3] : "";
+        std::vector<std::pair<std::size_t, std::optional<std::int64_t>>> held;
+        for (std::size_t i = 0; i < count(); ++i) {
+            bool is_held = store_.exists(keys_[i]);
+            std::optional<std::int64_t> behind_writer;
+            if (i < modes.size() && modes[i] == '1' && (!is_held || store_.reading_at(keys_[i]))) {
+                behind_writer =
+                    channels_.writer_ahead(store_, queue_of(i), keys_[i], ModelStore::number(arguments_[1]));
+                is_held = behind_writer.has_value();
+            }
+            if (!is_held) continue;
+            if (!store_.queue_left(queue_of(i))) return ModelReply::foreign();
+            held.emplace_back(i, behind_writer);
+        }
+        if (held.empty()) return ModelReply::number(0);
+        store_.before_write();
+        std::int64_t longest = 0;
+        std::int64_t rank = 0;
+        std::string holders;
+        for (const auto& [i, behind_writer] : held) {
+            rank = std::max(rank, join(queue_of(i), !behind_writer));
+            const std::int64_t left = behind_writer.value_or(store_.pttl(keys_[i]));
+            longest = std::max(longest, left < 0 ? ModelStore::largest_counter : left);
+            const ModelStore::Entry* holder = store_.find(keys_[i]);
+            if (holder != nullptr && !ModelStore::reading_in(holder)) holders += holder->value;
+        }
+        return ModelReply::numbers({1, longest, rank, ModelStore::digest_of(holders)});
+    }
+
+    ModelReply delist() {
+        bool has_begun = false;
+        for (std::size_t i = 0; i < count(); ++i) {
+            const std::string_view queue = queue_of(i);
+            if (store_.queue_left(queue).value_or(-2) < 0) continue;
+            if (!std::exchange(has_begun, true)) store_.before_write();
+            const ModelStore::Member last = store_.members_of(queue).back();
+            const bool was_called = last.name == waiter() && last.score >= ModelChannels::called;
+            const bool was_notified = !store_.erase_member(queue, waiter()) || was_called;
+            const bool is_read = store_.reading_at(keys_[i]).has_value();
+            if (!is_read && (!was_notified || store_.exists(keys_[i]))) continue;
+            if (!channels_.writer_ahead(store_, queue))
+                channels_.notify_next(store_, queue, keys_[i], is_read);
+        }
+        return ModelReply::number(1);
+    }
+
+    ModelReply vacancies() {
+        ModelReply reply = ModelReply::numbers({1, 0});
+        for (const std::string_view permit : keys_.first(keys_.size() - (arguments_.empty() ? 0 : 1))) {
+            const std::int64_t left = store_.pttl(permit);
+            reply.elements.push_back(left == -2   ? 0
+                                     : left == -1 ? ModelStore::largest_counter
+                                                  : std::max<std::int64_t>(left, 1));
+        }
+        if (arguments_.empty()) return reply;
+        if (!store_.queue_left(keys_.back())) return ModelReply::foreign();
+        store_.before_write();
+        reply.elements[1] = join(keys_.back(), true);
+        return reply;
+    }
+
+    ModelReply permit_delist() {
+        const std::string_view queue = keys_.back();
+        if (store_.queue_left(queue).value_or(-2) < 0) return ModelReply::number(1);
+        store_.before_write();
+        if (store_.erase_member(queue, waiter())) return ModelReply::number(1);
+        std::size_t skipped = 0;
+        for (const ModelStore::Member& member : store_.members_of(queue)) {
+            if (arguments_.size() > 1 && member.score <= ModelStore::number(arguments_[1])) ++skipped;
+        }
+        for (const std::string_view permit : keys_.first(keys_.size() - 1)) {
+            if (store_.exists(permit)) continue;
+            channels_.notify_next(store_, queue, permit, false, false, std::min<std::size_t>(skipped, 1024));
+            break;
+        }
+        return ModelReply::number(1);
+    }
+
+    ModelStore& store_;
+    ModelChannels& channels_;
+    const Words keys_;
+    const Words arguments_;
+};
+
+}}}  // namespace redlock::detail

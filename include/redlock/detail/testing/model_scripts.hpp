@@ -1,0 +1,283 @@
+// SPDX-License-Identifier: Apache-2.0
+// Does in C++ what the Lua scripts in protocol/scripts.hpp do.
+#pragma once
+
+#include <algorithm>
+#include <charconv>
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <span>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "redlock/detail/base/sha1.hpp"
+#include "redlock/detail/protocol/every_script.hpp"
+#include "redlock/detail/testing/model_channels.hpp"
+#include "redlock/detail/testing/model_queues.hpp"
+#include "redlock/detail/testing/model_readers.hpp"
+#include "redlock/detail/testing/model_store.hpp"
+#include "redlock/detail/testing/resp.hpp"
+
+namespace redlock { inline namespace v0_3 { namespace detail {
+
+class ModelScripts {
+   public:
+    using Words = std::span<const std::string_view>;
+
+    ModelScripts(ModelStore& store, ModelChannels& channels, bool may_use_queues) noexcept
+        : store_{store}, channels_{channels}, may_use_queues_{may_use_queues} {}
+
+    /// `words` are the number of keys, the keys and the arguments.
+    ModelReply run(const Script& script, Words words) {
+        const auto key_count = static_cast<std::size_t>(ModelStore::number(words[0]));
+        if (key_count >= words.size()) return ModelReply::error("ERR wrong number of keys");
+        Scope scope{words.subspan(1, key_count), {}, words.subspan(1 + key_count)};
+        if (ModelQueues::runs(script))
+            return ModelQueues{store_, channels_, scope.resources, scope.arguments}.run(script);
+        if (script.index >= read_script.index) {
+            return ModelReaders{store_, may_use_queues_ ? &channels_ : nullptr, scope.resources,
+                                scope.arguments}
+                .run(script);
+        }
+        const bool is_extend = &script == &extend_script;
+        const std::string_view last = scope.arguments.empty() ? "" : scope.arguments.back();
+        scope.is_exact = is_extend && last == "exactly";
+        scope.is_above = &script == &commit_script && last == "above";
+        if (scope.is_exact || scope.is_above) {
+            scope.arguments = scope.arguments.first(scope.arguments.size() - 1);
+        }
+
+        // For an extend or a put-back, the number of arguments shows whether there are counters.
+        const bool holds = is_extend || &script == &put_back_script;
+        const bool is_adopt = &script == &adopt_script;
+        if (&script == &fenced_acquire_script || &script == &commit_script || is_adopt ||
+            &script == &peek_script || (holds && scope.arguments.size() > 2)) {
+            scope.companions = scope.resources.subspan(key_count / 2);
+            scope.resources = scope.resources.first(key_count / 2);
+        }
+        if (!is_complete(script, scope)) return ModelReply::wrong_arguments();
+        if (&script == &peek_script) return peek(scope);
+        if (is_adopt) return adopt(scope);
+        if (&script == &commit_script) return commit(scope);
+        if (is_extend) return extend(scope);
+        if (&script == &put_back_script) return put_back(scope);
+        return &script == &release_script ? release(scope) : acquire(scope);
+    }
+
+   private:
+    using Entry = ModelStore::Entry;
+
+    /// The inputs of a script call: the resources, their counters and the
+    /// arguments.
+    struct Scope {
+        Words resources;
+        Words companions;
+        Words arguments;
+        bool is_exact = false;  ///< the extension may shorten the ttl
+        bool is_above = false;  ///< the commit must exceed the counters
+    };
+
+    /// Returns true if the script has all the keys and arguments that it reads.
+    [[nodiscard]] static bool is_complete(const Script& script, const Scope& scope) noexcept {
+        const std::size_t count = scope.arguments.size();
+        const std::size_t k = scope.companions.size();
+        if (k != 0 && k != scope.resources.size()) return false;
+        if (&script == &acquire_script) return count != 1;
+        if (&script == &fenced_acquire_script) return count >= 4 + k;
+        if (&script == &adopt_script || &script == &commit_script) return count >= 2 + k;
+        if (&script == &extend_script || &script == &put_back_script) return count >= (k == 0 ? 2 : 3 + k);
+        if (&script == &peek_script) return k == 1 && count == 1;
+        return count >= 1;
+    }
+
+    ModelReply acquire(const Scope& scope) {
+        for (std::size_t i = 0; i < scope.resources.size(); ++i) {
+            if (!store_.exists(scope.resources[i])) continue;
+            const auto place = static_cast<std::int64_t>(i) + 1;
+            const std::int64_t holder = store_.holder_of(scope.resources[i]);
+            return {ModelReply::Kind::array, 0, {}, {0, place, store_.pttl(scope.resources[i]), holder}};
+        }
+        if (scope.arguments.empty()) return {ModelReply::Kind::array, 0, {}, {1}};  // a probe
+        store_.before_write();
+        const bool is_fenced = !scope.companions.empty();
+        ModelReply reply = count_on(
+            scope, 2, is_fenced ? ModelStore::number(scope.arguments[3 + scope.resources.size()]) : 1);
+        if (reply.kind == ModelReply::Kind::error) return reply;
+        for (const std::string_view resource : scope.resources) {
+            store_.put(resource, scope.arguments[0], store_.in_ms(scope.arguments[1]));
+        }
+        return reply;
+    }
+
+    ModelReply adopt(const Scope& scope) {
+        for (std::size_t i = 0; i < scope.resources.size(); ++i) {
+            if (store_.has(scope.resources[i], scope.arguments[0])) continue;
+            const auto place = static_cast<std::int64_t>(i) + 1;
+            return {ModelReply::Kind::array, 0, {}, {0, place, store_.pttl(scope.resources[i])}};
+        }
+        store_.before_write();
+        return count_on(scope, 1, 1);
+    }
+
+    /// Advances each counter by at least `numbers` and returns the new values. `ttl` is the index of the
+    /// argument that holds the counters' ttl. The proposals follow that argument.
+    ModelReply count_on(const Scope& scope, std::size_t ttl, std::int64_t numbers) {
+        ModelReply reply{ModelReply::Kind::array, 0, {}, {1}};
+        for (std::size_t i = 0; i < scope.companions.size(); ++i) {
+            const auto value = store_.next_value(scope.companions[i], scope.arguments[ttl + 1 + i], numbers);
+            if (!value) return ModelReply::foreign();
+            reply.elements.push_back(*value);
+        }
+        for (std::size_t i = 0; i < scope.companions.size(); ++i) {
+            const std::string value = std::to_string(reply.elements[1 + i]);
+            if (keeps_ttl(scope, numbers)) {
+                store_.find(scope.companions[i])->value = value;
+            } else {
+                store_.put_counter(scope.companions[i], value, store_.in_ms(scope.arguments[ttl]));
+            }
+        }
+        return reply;
+    }
+
+    /// Returns true if this acquires a single resource whose counter had its ttl renewed recently.
+    [[nodiscard]] bool keeps_ttl(const Scope& scope, std::int64_t numbers) {
+        constexpr std::size_t renewed_since = 5;
+        if (scope.companions.size() != 1 || scope.arguments.size() <= renewed_since) return false;
+        const auto counter = store_.counter_at(scope.companions[0]);
+        return store_.exists(scope.companions[0]) &&
+               *counter >= ModelStore::number(scope.arguments[renewed_since]) &&
+               *counter + numbers <= ModelStore::number(scope.arguments[3]);
+    }
+
+    ModelReply commit(const Scope& scope) {
+        for (std::size_t i = 0; i < scope.resources.size(); ++i) {
+            if (!store_.has(scope.resources[i], scope.arguments[0])) return ModelReply::number(0);
+            const auto counter = store_.counter_at(scope.companions[i]);
+            const std::int64_t fence = ModelStore::number(scope.arguments[2 + i]);
+            if (!counter || fence > ModelStore::largest_counter) return ModelReply::foreign();
+            if (*counter + (scope.is_above ? 1 : 0) > fence) return ModelReply::number(0);
+        }
+        store_.before_write();
+        for (std::size_t i = 0; i < scope.companions.size(); ++i) {
+            store_.put_counter(scope.companions[i], scope.arguments[2 + i], store_.in_ms(scope.arguments[1]));
+        }
+        return ModelReply::number(1);
+    }
+
+    /// Returns the number that an extension raises the ceiling to, or 0.
+    [[nodiscard]] static std::int64_t raised_to(const Scope& scope) noexcept {
+        const std::size_t at = 3 + scope.companions.size();
+        return !scope.companions.empty() && at < scope.arguments.size()
+                   ? ModelStore::number(scope.arguments[at])
+                   : 0;
+    }
+
+    /// Returns the refusal if the key belongs to another client or its counter is above the ceiling, in the
+    /// form that a put-back gives it.
+    [[nodiscard]] std::optional<ModelReply> refusal(const Scope& scope, std::size_t i) {
+        const std::string_view key = scope.resources[i];
+        if (!store_.has(key, scope.arguments[0]) && store_.exists(key))
+            return ModelReply::numbers({0, static_cast<std::int64_t>(i) + 1, store_.pttl(key)});
+        if (scope.companions.empty()) return std::nullopt;
+        const auto counter = store_.counter_at(scope.companions[i]);
+        const std::int64_t fence = ModelStore::number(scope.arguments[3 + i]);
+        if (!counter || fence > ModelStore::largest_counter) return ModelReply::foreign();
+        if (*counter <= fence || *counter == raised_to(scope)) return std::nullopt;
+        return ModelReply::numbers({-1, *counter});
+    }
+
+    void raise_counter(const Scope& scope, std::size_t i) {
+        if (scope.companions.empty()) return;
+        const std::size_t at = 3 + (raised_to(scope) != 0 ? scope.companions.size() : i);
+        store_.put_counter(scope.companions[i], scope.arguments[at], store_.in_ms(scope.arguments[2]));
+    }
+
+    ModelReply extend(const Scope& scope) {
+        for (std::size_t i = 0; i < scope.resources.size(); ++i) {
+            const auto refused = refusal(scope, i);
+            if (refused) return refused->kind == ModelReply::Kind::error ? *refused : ModelReply::number(0);
+        }
+        for (const std::string_view resource : scope.resources) {
+            if (!store_.exists(resource)) return ModelReply::number(-1);
+        }
+        store_.before_write();
+        std::int64_t longest = 0;
+        for (const std::string_view resource : scope.resources) {
+            const std::int64_t left = store_.pttl(resource);
+            if (scope.is_exact || left < ModelStore::number(scope.arguments[1])) {
+                store_.expire(resource, store_.in_ms(scope.arguments[1]));
+            } else {
+                longest = std::max(longest, left);
+            }
+        }
+        for (std::size_t i = 0; i < scope.resources.size(); ++i) raise_counter(scope, i);
+        if (longest > 0) return {ModelReply::Kind::array, 0, {}, {1, longest}};
+        return ModelReply::number(1);
+    }
+
+    ModelReply put_back(const Scope& scope) {
+        ModelReply reply = ModelReply::number(1);
+        std::vector<std::size_t> open;
+        for (std::size_t i = 0; i < scope.resources.size(); ++i) {
+            const auto refused = refusal(scope, i);
+            if (refused && refused->kind == ModelReply::Kind::error) return *refused;
+            refused ? reply.add_obstacle(*refused) : open.push_back(i);
+        }
+        if (!open.empty()) store_.before_write();
+        for (const std::size_t i : open) {
+            raise_counter(scope, i);
+            if (store_.pttl(scope.resources[i]) >= ModelStore::number(scope.arguments[1])) continue;
+            store_.put(scope.resources[i], scope.arguments[0], store_.in_ms(scope.arguments[1]));
+        }
+        return reply;
+    }
+
+    ModelReply release(const Scope& scope) {
+        std::size_t freed = 0;
+        bool has_called = false;
+        for (std::size_t i = 0; i < scope.resources.size(); ++i) {
+            if (!store_.has(scope.resources[i], scope.arguments[0])) continue;
+            freed += static_cast<std::size_t>(store_.del(scope.resources[i]));
+            if (scope.arguments.size() <= 1 + i || !may_use_queues_) continue;
+            has_called |= channels_.notify_next(store_, scope.arguments[1 + i], scope.resources[i]);
+        }
+        if (freed < scope.resources.size()) return ModelReply::number(0);
+        return ModelReply::number(has_called ? 2 : 1);
+    }
+
+    ModelReply peek(const Scope& scope) {
+        const Entry* holder = store_.find(scope.resources[0]);
+        if (holder != nullptr && !ModelStore::is_string(*holder)) return ModelReply::wrong_type();
+        const std::int64_t counter = store_.counter_at(scope.companions[0]).value_or(-1);
+        ModelReply reply{ModelReply::Kind::array, 0, {}, {store_.pttl(scope.resources[0]), counter}};
+        reply.has_text = true;
+        if (holder == nullptr) return reply;
+        if (const auto reading = ModelStore::reading_in(holder)) {
+            std::size_t count = 0;
+            for (const auto& reader : store_.members_of(scope.arguments[0])) {
+                if (reading->sole.empty() && reader.score * 1000 > store_.now_us()) ++count;
+            }
+            reply.text = "readers " + std::to_string(std::clamp<std::size_t>(count, 1, 1000));
+            return reply;
+        }
+        const std::string_view token = std::string_view{holder->value}.substr(0, 1024);
+        reply.text.assign(sha1_hex(token).data(), 8);
+        constexpr std::size_t random_size = 40;  // a token with an owner is "<owner>:<random>"
+        if (token.size() < random_size + 2) return reply;
+        const std::size_t colon = token.size() - random_size - 1;
+        const bool has_owner =
+            token[colon] == ':' && token.find_first_of(" \t\n\v\f\r") == std::string_view::npos &&
+            token.find_first_not_of("0123456789abcdefABCDEF", colon + 1) == std::string_view::npos;
+        if (has_owner) reply.text.append(" ").append(token.substr(0, colon));
+        return reply;
+    }
+
+    ModelStore& store_;
+    ModelChannels& channels_;
+    const bool may_use_queues_;
+};
+
+}}}  // namespace redlock::detail

@@ -1,0 +1,109 @@
+// SPDX-License-Identifier: Apache-2.0
+// Interprets what the nodes tell a waiter that joins their queues, and parses notices.
+#pragma once
+
+#include <algorithm>
+#include <charconv>
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string_view>
+#include <system_error>
+#include <vector>
+
+#include "redlock/detail/nodes/round.hpp"
+#include "redlock/detail/protocol/vacancies.hpp"
+#include "redlock/result.hpp"
+
+namespace redlock { inline namespace v0_3 { namespace detail {
+
+/// A timer may fire this late.
+inline constexpr std::chrono::nanoseconds timer_lateness = std::chrono::milliseconds{1};
+
+struct QueueReport {
+    std::chrono::nanoseconds free_in{0};  ///< the time until a quorum is free, unless the holder extends
+    std::int64_t rank = 0;                ///< how many waiters are ahead
+    std::vector<std::int64_t> holders;    ///< identifies the holder on each node; -1 if unknown
+};
+
+/// Summarizes the ballots of an enlist. Every node counts as free after `longest` at the latest, even if it
+/// gave no time.
+[[nodiscard]] inline QueueReport queue_report_of(const Ballots& ballots, std::size_t quorum,
+                                                 std::chrono::milliseconds longest) {
+    QueueReport report;
+    std::vector<std::int64_t> lefts;
+    std::vector<std::int64_t> ranks;
+    for (const Ballot& ballot : ballots) {
+        const bool is_held = ballot.vote == Vote::granted && ballot.values.size() == 3;
+        report.holders.push_back(is_held ? ballot.values[2] : -1);
+        if (is_held) ranks.push_back(ballot.values[1]);
+        const std::int64_t left =
+            is_held ? std::min<std::int64_t>(ballot.values[0], longest.count()) : longest.count();
+        lefts.push_back(ballot.vote == Vote::denied ? 0 : left);
+    }
+    std::sort(lefts.begin(), lefts.end());
+    std::sort(ranks.begin(), ranks.end());
+    report.free_in = std::chrono::milliseconds{lefts[quorum - 1]};
+    if (!ranks.empty()) report.rank = ranks[ranks.size() / 2];
+    return report;
+}
+
+/// Like queue_report_of(), for a waiter that needs one of several permits.
+[[nodiscard]] inline QueueReport permit_report_of(const Ballots& ballots, std::size_t permits,
+                                                  std::chrono::milliseconds longest) {
+    QueueReport report;
+    report.free_in = time_to_vacancy(ballots, permits, longest);
+    for (const Ballot& ballot : ballots) {
+        if (lists_permits(ballot, permits)) report.rank = std::max(report.rank, ballot.values[0]);
+    }
+    return report;
+}
+
+/// Returns the holder that a quorum names, or -1 if there is none.
+[[nodiscard]] inline std::int64_t holder_of(const QueueReport& report, std::size_t quorum) noexcept {
+    for (const std::int64_t holder : report.holders) {
+        std::size_t agreeing = 0;
+        for (const std::int64_t other : report.holders) agreeing += other == holder ? 1 : 0;
+        if (holder != -1 && agreeing >= quorum) return holder;
+    }
+    return -1;
+}
+
+/// Returns true if a quorum names a different holder than before, although the waiter has not moved up.
+/// Attempts that split the vote do not count as holders.
+[[nodiscard]] inline bool holder_has_changed(const QueueReport& before, const QueueReport& now,
+                                             std::size_t quorum) noexcept {
+    if (now.rank < before.rank) return false;
+    const std::int64_t old_holder = holder_of(before, quorum);
+    const std::int64_t holder = holder_of(now, quorum);
+    return old_holder != -1 && holder != -1 && old_holder != holder;
+}
+
+/// Returns how long after joining the queues a waiter retries if the lease expires without a release. Waiters
+/// retry one after another, in queue order. `round_trip` is how long an attempt takes.
+[[nodiscard]] inline std::chrono::nanoseconds delay_to_end_of_lease(
+    const QueueReport& report, std::chrono::nanoseconds round_trip) noexcept {
+    constexpr std::int64_t staggered_max = 32;  // waiters further back all retry together
+    const std::int64_t ahead = std::min(report.rank, staggered_max);
+    return report.free_in + 2 * timer_lateness + ahead * (round_trip + timer_lateness);
+}
+
+/// Returns the waiter's number from a notice of the form "number resource", or 0 if it is malformed.
+[[nodiscard]] inline std::uint64_t number_in_notice(std::string_view payload) noexcept {
+    std::uint64_t number = 0;
+    const char* end = payload.data() + payload.size();
+    const auto [stop, error] = std::from_chars(payload.data(), end, number);
+    return error != std::errc{} || stop == end || *stop != ' ' ? 0 : number;
+}
+
+/// Returns the number of the permit that a notice names, if it names one.
+[[nodiscard]] inline std::optional<std::size_t> permit_in_notice(std::string_view payload) noexcept {
+    std::uint16_t number = 0;
+    const std::string_view digits = payload.substr(payload.rfind('/') + 1);
+    const char* end = digits.data() + digits.size();
+    const auto [stop, error] = std::from_chars(digits.data(), end, number);
+    return error == std::errc{} && stop == end ? std::optional<std::size_t>{number} : std::nullopt;
+}
+
+}}}  // namespace redlock::detail

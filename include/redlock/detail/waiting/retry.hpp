@@ -1,0 +1,95 @@
+// SPDX-License-Identifier: Apache-2.0
+// Decides how long a call keeps trying, and how long it pauses between attempts.
+#pragma once
+
+#include <algorithm>
+#include <chrono>
+#include <cstdint>
+#include <optional>
+#include <vector>
+
+#include "redlock/detail/base/time_point.hpp"
+#include "redlock/options.hpp"
+#include "redlock/result.hpp"
+
+namespace redlock { inline namespace v0_3 { namespace detail {
+
+/// The time that a waiting call may take.
+struct TimeBudget {
+    TimePoint began;
+    std::chrono::nanoseconds wait;
+    std::chrono::nanoseconds attempt_time;  ///< see Deadlines::attempt_time()
+    std::chrono::nanoseconds connect_timeout;
+
+    /// Attempts wait for connections until this time.
+    [[nodiscard]] TimePoint connect_by() const { return began + std::min(connect_timeout, wait); }
+
+    /// Attempts end by this time. The first always gets the full attempt_time.
+    [[nodiscard]] TimePoint end() const { return began + std::max(wait, attempt_time); }
+
+    /// Returns true if the call is no more than a try that may wait for its turn.
+    [[nodiscard]] bool is_short() const noexcept { return wait <= attempt_time; }
+
+    /// Returns true if no further attempt may start.
+    [[nodiscard]] bool is_over(TimePoint now) const { return has_passed(began + wait, now); }
+
+    /// Returns the last time at which an attempt can start and still be likely to finish within the wait.
+    /// `round_trip` is how long the nodes take to answer, or 0 if unknown.
+    [[nodiscard]] TimePoint last_start(std::chrono::nanoseconds round_trip) const {
+        constexpr std::chrono::nanoseconds least = std::chrono::milliseconds{1};
+        return began + (wait - std::min(attempt_time, 2 * round_trip + least));
+    }
+
+    /// Returns when the next attempt starts: after the delay, but by last_start(). Returns nothing if that
+    /// has passed.
+    [[nodiscard]] std::optional<TimePoint> next_attempt(std::chrono::nanoseconds delay,
+                                                        std::chrono::nanoseconds round_trip,
+                                                        TimePoint now) const {
+        const std::chrono::nanoseconds left = time_until(last_start(round_trip), now);
+        if (left.count() <= 0) return std::nullopt;
+        return now + std::min(delay, left);
+    }
+};
+
+/// Returns true if another attempt may follow `attempts` failed ones, the last of which gave `failure`.
+[[nodiscard]] inline bool may_retry(const RetryPolicy& retry, const Failure& failure,
+                                    std::uint32_t attempts) noexcept {
+    if (failure == errc::cancelled || failure == errc::invalid_argument) return false;
+    return retry.max_attempts == 0 || attempts < retry.max_attempts;
+}
+
+/// [15] [16] Returns a delay with full jitter: `fraction` (0 to 1) of a bound that starts well above one
+/// round and grows with each attempt.
+[[nodiscard]] inline std::chrono::nanoseconds delay_after(std::uint32_t attempts, const RetryPolicy& retry,
+                                                          std::chrono::nanoseconds round_trip,
+                                                          double fraction) {
+    const auto cap = static_cast<double>(std::chrono::nanoseconds{retry.cap}.count());
+    double bound =
+        static_cast<double>(std::max<std::chrono::nanoseconds>(retry.base, 2 * round_trip).count());
+    // This avoids std::pow, because <cmath> is large and every user of the header would compile it.
+    for (std::uint32_t i = 1; i < attempts && bound < cap; ++i) bound *= retry.multiplier;
+    bound = std::min(bound, cap);
+    return std::chrono::nanoseconds{static_cast<std::int64_t>(bound * fraction)};
+}
+
+/// Returns the delay that the user's own policy chooses, or nothing if it gives up.
+[[nodiscard]] inline std::optional<std::chrono::nanoseconds> decided_delay(const RetryPolicy& retry,
+                                                                           const Failure& failure,
+                                                                           std::uint32_t attempts) {
+    const std::optional<std::chrono::milliseconds> delay = retry.decide(attempts, failure);
+    if (!delay) return std::nullopt;
+    return std::clamp(*delay, std::chrono::milliseconds{0}, max_duration);
+}
+
+/// Returns true if some nodes granted an attempt and others denied it.
+[[nodiscard]] inline bool has_mixed_votes(const std::vector<NodeReport>& nodes) noexcept {
+    bool is_granted = false;
+    bool is_denied = false;
+    for (const NodeReport& node : nodes) {
+        is_granted = is_granted || node.vote == Vote::granted;
+        is_denied = is_denied || node.vote == Vote::denied;
+    }
+    return is_granted && is_denied;
+}
+
+}}}  // namespace redlock::detail
