@@ -19,7 +19,7 @@ namespace {
 namespace core = redlock::detail;
 
 using Engine = core::Engine;
-using Algorithm = core::Algorithm<Engine>;
+using Algorithm = core::Algorithm;
 using LeasePtr = core::LeasePtr;
 
 // Starts any number of tasks, and drives until all have ended.
@@ -97,13 +97,14 @@ class Flight : public testing::Test {
     }
 
     Cluster cluster{5};
-    core::Upcalls upcalls;
+    core::EngineEvents events;
     const core::Context context{
         std::make_unique<hiredis::Transport>(Endpoints{cluster.uris()}.list(), generous()),
         core::clock_of(LeaseClock{}), generous()};
-    Engine engine{context, upcalls};
-    core::RoundFactory<Engine> rounds{engine};
-    Algorithm algorithm{engine, rounds};
+    Engine engine{context, events};
+    core::RoundFactory rounds{context, engine.deadlines()};
+    core::LeaseEvents lease_events;
+    Algorithm algorithm{engine, rounds, lease_events, nullptr};
 };
 
 TEST_F(Flight, ten_thousand_rounds_at_once_are_all_granted_and_all_released) {

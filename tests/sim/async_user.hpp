@@ -146,6 +146,7 @@ class AsyncUser {
 
     [[nodiscard]] Engine& engine() noexcept { return engine_; }
     [[nodiscard]] detail::AsyncCalls& calls() noexcept { return calls_; }
+    [[nodiscard]] const detail::Reporter* reporter() const noexcept { return locker_.reporter(); }
     [[nodiscard]] TimePoint now() const { return engine_.now(); }
     [[nodiscard]] static bool is_forked() noexcept { return false; }
     static void drop_without_waiting(const std::shared_ptr<AsyncUser>& /*impl*/) noexcept {}

@@ -153,10 +153,10 @@ TEST(Closing, a_call_that_is_cancelled_from_two_sides_is_not_touched_after_its_e
         detail::Engine& engine;
     };
     World world{3};
-    detail::Upcalls upcalls;
+    detail::EngineEvents events;
     const detail::Context context{std::make_unique<ScriptedTransport>(world), detail::clock_of(world.clock),
                                   plain_options()};
-    detail::Engine engine{context, upcalls};
+    detail::Engine engine{context, events};
     Caller caller{engine};
     auto task = long_nap(engine, &caller);
     task.start(caller);

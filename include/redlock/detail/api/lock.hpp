@@ -33,8 +33,7 @@ template <class ImplPtr>
 
 /// Collects the node reports. The zero-length sleep resumes on the driver, after it has read the votes that
 /// have arrived.
-template <class Engine>
-Task<std::vector<NodeReport>> gather_reports(Engine& engine, Ref<const RoundSummary> summary) {
+inline Task<std::vector<NodeReport>> gather_reports(Engine& engine, Ref<const RoundSummary> summary) {
     co_await engine.after_io();
     co_return engine.nodes().reports(summary->ballots);
 }

@@ -235,23 +235,23 @@ void BasicRedlock<Transport, Clock>::run_for(detail::AnyDuration time) {
 template <class Transport, class Clock>
 void BasicRedlock<Transport, Clock>::poll() {
     const auto impl = impl_;
-    if (impl && !impl->is_forked()) impl->engine().outer_loop().poll();
+    if (impl && !impl->is_forked()) impl->outer_loop().poll();
 }
 
 template <class Transport, class Clock>
 void BasicRedlock<Transport, Clock>::end_polling() noexcept {
-    if (impl_ && !impl_->is_forked()) impl_->engine().outer_loop().end_polling();
+    if (impl_ && !impl_->is_forked()) impl_->outer_loop().end_polling();
 }
 
 template <class Transport, class Clock>
 int BasicRedlock<Transport, Clock>::native_handle() {
-    return impl_ && !impl_->is_forked() ? impl_->engine().outer_loop().native_handle() : -1;
+    return impl_ && !impl_->is_forked() ? impl_->outer_loop().native_handle() : -1;
 }
 
 template <class Transport, class Clock>
 std::optional<std::chrono::steady_clock::time_point> BasicRedlock<Transport, Clock>::next_deadline() const {
     if (!impl_ || impl_->is_forked()) return std::nullopt;
-    return impl_->engine().outer_loop().next_deadline();
+    return impl_->outer_loop().next_deadline();
 }
 
 template <class Transport, class Clock>

@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "redlock/detail/base/format.hpp"
+#include "redlock/detail/engine/scheduler.hpp"
 #include "redlock/detail/lock/round_factory.hpp"
 #include "redlock/detail/nodes/round.hpp"
 #include "redlock/detail/protocol/quorum.hpp"
@@ -93,17 +94,17 @@ inline void conclude(Inspection& inspection) {
 }
 
 /// Asks all nodes about a resource, and waits for every answer.
-template <class Engine>
-Task<Inspection> gather_inspection(Engine& engine, const RoundFactory<Engine>& rounds, std::string resource) {
-    const auto connect_by = engine.now() + engine.options().connect_timeout;
+inline Task<Inspection> gather_inspection(Scheduler& scheduler, const RoundFactory& rounds,
+                                          std::string resource) {
+    const auto connect_by = scheduler.now() + scheduler.options().connect_timeout;
     auto round = rounds.peek(resource);
     round->if_unconnected = IfUnconnected::defer;
-    if (co_await engine.verdict_of(round, nullptr) == Verdict::deferred) {
-        co_await engine.connections_until(connect_by, nullptr);
+    if (co_await scheduler.verdict_of(round, nullptr) == Verdict::deferred) {
+        co_await scheduler.connections_until(connect_by, nullptr);
         round = rounds.peek(resource);
-        co_await engine.verdict_of(round, nullptr);
+        co_await scheduler.verdict_of(round, nullptr);
     }
-    co_return inspection_of(engine.nodes().reports(round->ballots), round->ballots, engine.options());
+    co_return inspection_of(scheduler.nodes().reports(round->ballots), round->ballots, scheduler.options());
 }
 
 }}}  // namespace redlock::detail

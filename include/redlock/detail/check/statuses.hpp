@@ -8,6 +8,7 @@
 #include <string_view>
 #include <vector>
 
+#include "redlock/detail/engine/scheduler.hpp"
 #include "redlock/detail/nodes/round.hpp"
 #include "redlock/detail/nodes/transport.hpp"
 #include "redlock/node_status.hpp"
@@ -22,13 +23,12 @@ namespace redlock { inline namespace v0_3 { namespace detail {
 }
 
 /// `ballot` is the node's answer to TIME. Only the driver may call this.
-template <class Engine>
-[[nodiscard]] NodeStatus status_of(Engine& engine, std::size_t i, const Ballot& ballot) {
+[[nodiscard]] inline NodeStatus status_of(Scheduler& scheduler, std::size_t i, const Ballot& ballot) {
     using State = NodeStatus::State;
-    const auto& node = engine.nodes()[i];
-    const std::string fault{engine.transport().fault(i).text};
+    const auto& node = scheduler.nodes()[i];
+    const std::string fault{scheduler.transport().fault(i).text};
     NodeStatus status;
-    status.endpoint = engine.transport().endpoint(i);
+    status.endpoint = scheduler.transport().endpoint(i);
     status.latency = ballot.latency;
     status.unanswered = node.in_flight.others().count + node.in_flight.releases().count;
     status.pending_releases = node.pending_releases.load().count;
@@ -56,19 +56,19 @@ template <class Engine>
 }
 
 /// Asks all nodes for their time, unless Options::ask_nodes forbids it, and returns their statuses.
-template <class Engine>
-Task<std::vector<NodeStatus>> gather_statuses(Engine& engine) {
-    const auto connect_by = engine.now() + engine.options().connect_timeout;
-    co_await engine.next_turn(nullptr);
-    if (engine.nodes().lacks_connections()) co_await engine.connections_until(connect_by, nullptr);
-    const auto started = engine.now();
-    auto round = engine.context().make_round(time_command(), started, started + engine.deadlines().limit({}));
+inline Task<std::vector<NodeStatus>> gather_statuses(Scheduler& scheduler) {
+    const auto connect_by = scheduler.now() + scheduler.options().connect_timeout;
+    co_await scheduler.next_turn(nullptr);
+    if (scheduler.nodes().lacks_connections()) co_await scheduler.connections_until(connect_by, nullptr);
+    const auto started = scheduler.now();
+    auto round =
+        scheduler.context().make_round(time_command(), started, started + scheduler.deadlines().limit({}));
     round->patience.emplace();
     round->waits_for_all = true;
-    if (engine.options().ask_nodes) co_await engine.verdict_of(round, nullptr);
+    if (scheduler.options().ask_nodes) co_await scheduler.verdict_of(round, nullptr);
     std::vector<NodeStatus> statuses;
-    for (std::size_t i = 0; i < engine.size(); ++i)
-        statuses.push_back(status_of(engine, i, round->ballots[i]));
+    for (std::size_t i = 0; i < scheduler.size(); ++i)
+        statuses.push_back(status_of(scheduler, i, round->ballots[i]));
     co_return statuses;
 }
 

@@ -15,7 +15,7 @@
 #include "redlock/detail/base/time_point.hpp"
 #include "redlock/detail/check/questions.hpp"
 #include "redlock/detail/check/report.hpp"
-#include "redlock/detail/engine/engine.hpp"
+#include "redlock/detail/engine/scheduler.hpp"
 #include "redlock/detail/lock/round_factory.hpp"
 #include "redlock/detail/protocol/claim.hpp"
 #include "redlock/detail/protocol/command.hpp"
@@ -31,9 +31,9 @@ namespace redlock { inline namespace v0_3 { namespace detail {
 class Survey {
    public:
     /// If `resource` is not empty, the rights to its keys are probed too.
-    Survey(Engine& engine, const Token& random, const std::string& resource)
-        : engine_{engine},
-          unused_key_{unused_key(random, resource, engine.transport().tag())},
+    Survey(Scheduler& scheduler, const Token& random, const std::string& resource)
+        : scheduler_{scheduler},
+          unused_key_{unused_key(random, resource, scheduler.transport().tag())},
           probes_{right_probes(unused_key_, "redlock:" + random.str(), options())} {
         if (resource.empty()) return;
         keys_.push_back(resource);
@@ -45,16 +45,16 @@ class Survey {
     /// Sends TIME to make the connections, then sends the questions to the nodes that answered, in batches
     /// that fit the backlog. Takes at most connect_timeout + node_timeout.
     Task<CheckReport> run() {
-        const TimePoint began = engine_.now();
+        const TimePoint began = scheduler_.now();
         const TimePoint connect_by = began + options().connect_timeout;
-        const RoundPtr contact = engine_.context().make_round(time_command(), began, connect_by);
+        const RoundPtr contact = scheduler_.context().make_round(time_command(), began, connect_by);
         contact->waits_for_all = true;
-        co_await engine_.verdict_of(contact, nullptr);
+        co_await scheduler_.verdict_of(contact, nullptr);
         contact_ = contact;
-        absent_since_.resize(engine_.size());
+        absent_since_.resize(scheduler_.size());
         note_absent(contact);
-        asked_at_ = engine_.now();
-        wall_us_ = engine_.clock().wall_us();
+        asked_at_ = scheduler_.now();
+        wall_us_ = scheduler_.clock().wall_us();
         until_ = connect_by + options().node_timeout;
         const std::vector<Words> questions = all_questions();
         // Nodes answer in order, so it is enough to wait for the last question of a batch.
@@ -65,26 +65,26 @@ class Survey {
             if (answers_.size() % batch == 0) {
                 // A hung node must not use up the time of the others.
                 const RoundPtr end_of_batch = answers_.back();
-                const TimePoint batch_until = engine_.now() + engine_.deadlines().round_time();
+                const TimePoint batch_until = scheduler_.now() + scheduler_.deadlines().round_time();
                 if ((until_ - batch_until).count() > 0) end_of_batch->deadline = batch_until;
-                co_await engine_.verdict_of(end_of_batch, nullptr);
+                co_await scheduler_.verdict_of(end_of_batch, nullptr);
                 note_absent(end_of_batch);
             } else {
-                engine_.submit(answers_.back());
+                scheduler_.submit(answers_.back());
             }
         }
         ask_each_its_own();
         last_ = round_of(time_command());
-        co_await engine_.verdict_of(last_, nullptr);
+        co_await scheduler_.verdict_of(last_, nullptr);
         note_absent(last_);
-        co_await engine_.verdict_of(late_connects(), nullptr);
+        co_await scheduler_.verdict_of(late_connects(), nullptr);
         co_return report_of(facts(), probes_, options(), wall_us_);
     }
 
    private:
     using Words = std::vector<std::string>;
 
-    [[nodiscard]] const Options& options() const noexcept { return engine_.options(); }
+    [[nodiscard]] const Options& options() const noexcept { return scheduler_.options(); }
 
     /// Returns a key that does not exist, and that the ACL pattern for `resource` probably covers.
     [[nodiscard]] static std::string unused_key(const Token& random, const std::string& resource,
@@ -95,7 +95,7 @@ class Survey {
 
     /// Marks the nodes that did not answer `round`, so that they are not asked again.
     void note_absent(const RoundPtr& round) {
-        for (std::size_t i = 0; i < engine_.size(); ++i) {
+        for (std::size_t i = 0; i < scheduler_.size(); ++i) {
             if (!absent_since_[i] && !has_answered(*round, i)) absent_since_[i] = round;
         }
     }
@@ -106,13 +106,14 @@ class Survey {
     [[nodiscard]] bool has_answered(const Round& time, std::size_t node) const {
         const Vote vote = time.ballots[node].vote;
         if (vote == Vote::granted) return true;
-        return vote == Vote::refused && engine_.nodes()[node].is_up && !engine_.nodes()[node].is_duplicate;
+        return vote == Vote::refused && scheduler_.nodes()[node].is_up &&
+               !scheduler_.nodes()[node].is_duplicate;
     }
 
     [[nodiscard]] RoundPtr round_of(Command command) {
-        RoundPtr round = engine_.context().make_round(std::move(command), asked_at_, until_);
+        RoundPtr round = scheduler_.context().make_round(std::move(command), asked_at_, until_);
         round->waits_for_all = true;
-        for (std::size_t i = 0; i < engine_.size(); ++i) {
+        for (std::size_t i = 0; i < scheduler_.size(); ++i) {
             if (absent_since_[i]) round->set_vote(i, Vote::unreachable);
         }
         return round;
@@ -120,17 +121,17 @@ class Survey {
     /// Waits for the connects still in progress. They started slightly after the survey, so they time out
     /// later, and only then is the reason known.
     [[nodiscard]] RoundPtr late_connects() {
-        RoundPtr round = engine_.context().make_round(time_command(), asked_at_, until_);
+        RoundPtr round = scheduler_.context().make_round(time_command(), asked_at_, until_);
         round->waits_for_all = true;
-        for (std::size_t i = 0; i < engine_.size(); ++i) {
-            const bool is_late = absent_since_[i] == contact_ && engine_.transport().is_promising(i);
+        for (std::size_t i = 0; i < scheduler_.size(); ++i) {
+            const bool is_late = absent_since_[i] == contact_ && scheduler_.transport().is_promising(i);
             if (!is_late) round->set_vote(i, Vote::unreachable);
         }
         return round;
     }
     [[nodiscard]] RoundPtr ask(Command command) {
         RoundPtr round = round_of(std::move(command));
-        engine_.submit(round);
+        scheduler_.submit(round);
         return round;
     }
 
@@ -138,21 +139,21 @@ class Survey {
     void ask_each_its_own() {
         const auto ask_only = [this](std::size_t node, const Words& words) {
             RoundPtr round = round_of(question_command(words));
-            for (std::size_t i = 0; i < engine_.size(); ++i) {
+            for (std::size_t i = 0; i < scheduler_.size(); ++i) {
                 if (i != node && !absent_since_[i]) round->set_vote(i, Vote::unreachable);
             }
-            engine_.submit(round);
+            scheduler_.submit(round);
             return round;
         };
-        const auto& lists = engine_.nodes().lists();
-        lists_.resize(engine_.size());
-        cluster_nodes_.resize(engine_.size());
-        cluster_timeouts_.resize(engine_.size());
-        replica_lags_.resize(engine_.size());
-        for (std::size_t i = 0; i < engine_.size(); ++i) {
+        const auto& lists = scheduler_.nodes().lists();
+        lists_.resize(scheduler_.size());
+        cluster_nodes_.resize(scheduler_.size());
+        cluster_timeouts_.resize(scheduler_.size());
+        replica_lags_.resize(scheduler_.size());
+        for (std::size_t i = 0; i < scheduler_.size(); ++i) {
             if (!lists.key(i).empty())
                 lists_[i] = ask_only(i, {"EVAL", std::string{lists_text}, "1", lists.key(i), lists.digest()});
-            if (!engine_.nodes()[i].placement.slot) continue;
+            if (!scheduler_.nodes()[i].placement.slot) continue;
             cluster_nodes_[i] = ask_only(i, {"CLUSTER", "NODES"});
             cluster_timeouts_[i] = ask_only(i, {"CONFIG", "GET", "cluster-node-timeout"});
             replica_lags_[i] = ask_only(i, {"CONFIG", "GET", "min-replicas-max-lag"});
@@ -202,7 +203,7 @@ class Survey {
 
     [[nodiscard]] std::vector<NodeFacts> facts() const {
         std::vector<NodeFacts> all;
-        for (std::size_t i = 0; i < engine_.size(); ++i) {
+        for (std::size_t i = 0; i < scheduler_.size(); ++i) {
             all.push_back(absent_since_[i] ? facts_of_absent(i) : facts_of(i));
         }
         return all;
@@ -210,13 +211,13 @@ class Survey {
 
     [[nodiscard]] NodeFacts facts_of_absent(std::size_t i) const {
         const Ballot& ballot = absent_since_[i]->ballots[i];
-        NodeFacts facts{std::string{engine_.transport().endpoint(i)}, false, ballot.vote, ballot.text};
+        NodeFacts facts{std::string{scheduler_.transport().endpoint(i)}, false, ballot.vote, ballot.text};
         if (facts.vote == Vote::timeout && facts.fault.empty()) {
             const auto waited = std::chrono::duration_cast<std::chrono::milliseconds>(
-                engine_.now() - (absent_since_[i] == contact_ ? contact_->started : asked_at_));
+                scheduler_.now() - (absent_since_[i] == contact_ ? contact_->started : asked_at_));
             facts.fault = joined({"no answer within ", waited.count(), " ms"});
         }
-        facts.same_server_as = engine_.nodes()[i].same_server_as;
+        facts.same_server_as = scheduler_.nodes()[i].same_server_as;
         add_cause(i, facts);
         add_jump(i, facts);
         return facts;
@@ -224,15 +225,15 @@ class Survey {
 
     /// Replaces a bare timeout by the connection's own fault, if that is more specific.
     void add_cause(std::size_t i, NodeFacts& facts) const {
-        const Fault fault = engine_.transport().fault(i);
-        if (engine_.nodes()[i].is_up || fault.cause == Cause::other) return;
+        const Fault fault = scheduler_.transport().fault(i);
+        if (scheduler_.nodes()[i].is_up || fault.cause == Cause::other) return;
         facts.vote = fault.vote;
         facts.fault = fault.text;
         facts.cause = fault.cause;
     }
 
     [[nodiscard]] NodeFacts facts_of(std::size_t i) const {
-        NodeFacts facts{std::string{engine_.transport().endpoint(i)}, true, Vote::granted, {}};
+        NodeFacts facts{std::string{scheduler_.transport().endpoint(i)}, true, Vote::granted, {}};
         facts.server = reply_text(answer_on_self(SelfQuestion::server), i);
         facts.memory = reply_text(answer_on_self(SelfQuestion::memory), i);
         facts.persistence = reply_text(answer_on_self(SelfQuestion::persistence), i);
@@ -252,15 +253,15 @@ class Survey {
         add_write_refusal(i, facts);
         const Ballot& time = time_->ballots[i];
         facts.latency = std::min({contact_->ballots[i].latency, time.latency, last_->ballots[i].latency});
-        facts.round_trip = engine_.nodes()[i].round_trip.best();
+        facts.round_trip = scheduler_.nodes()[i].round_trip.best();
         if (time.vote == Vote::granted && !time.values.empty()) {
             const std::chrono::microseconds ahead{time.values.front() - wall_us_};
             facts.clock_offset = ahead - time.latency / 2;
         }
         add_jump(i, facts);
-        facts.quarantine = engine_.nodes()[i].quarantine();
-        facts.certificate = engine_.nodes()[i].certificate;
-        facts.placement = engine_.nodes()[i].placement;
+        facts.quarantine = scheduler_.nodes()[i].quarantine();
+        facts.certificate = scheduler_.nodes()[i].certificate;
+        facts.placement = scheduler_.nodes()[i].placement;
         if (cluster_nodes_[i]) add_cluster(i, facts);
         if (lists_[i]) add_other_lists(i, facts);
         return facts;
@@ -276,11 +277,11 @@ class Survey {
         };
         if (const auto ms = number_in(cluster_timeouts_[i])) facts.cluster_timeout.emplace(*ms);
         if (const auto seconds = number_in(replica_lags_[i])) facts.replica_lag.emplace(*seconds);
-        facts.seed_faults = engine_.transport().seed_faults(i);
+        facts.seed_faults = scheduler_.transport().seed_faults(i);
     }
 
     void add_other_lists(std::size_t i, NodeFacts& facts) const {
-        const auto& lists = engine_.nodes().lists();
+        const auto& lists = scheduler_.nodes().lists();
         const Ballot& ballot = lists_[i]->ballots[i];
         if (ballot.vote == Vote::granted) facts.other_lists = lists.others_in(ballot.text);
         facts.lists_key = lists.key(i);
@@ -303,14 +304,14 @@ class Survey {
     }
 
     void add_jump(std::size_t i, NodeFacts& facts) const {
-        const auto& jump = engine_.nodes()[i].clock_watch.last_jump();
+        const auto& jump = scheduler_.nodes()[i].clock_watch.last_jump();
         if (!jump) return;
         facts.jump = jump->by;
         facts.jump_is_of_another_server = jump->is_of_another_server;
-        facts.jump_age = engine_.now() - jump->noticed;
+        facts.jump_age = scheduler_.now() - jump->noticed;
     }
 
-    Engine& engine_;
+    Scheduler& scheduler_;
     std::string unused_key_;
     std::vector<RightProbe> probes_;
     std::vector<std::string> keys_;  ///< the resource's keys

@@ -28,7 +28,7 @@ namespace redlock { inline namespace v0_3 { namespace detail {
 /// CallbackThreads, so that it is always on time. Thread-safe.
 class BackgroundThread final {
    public:
-    BackgroundThread(Engine& engine, Renewer<Engine>& renewer) : engine_{engine}, renewer_{renewer} {}
+    BackgroundThread(Engine& engine, Renewer& renewer) : engine_{engine}, renewer_{renewer} {}
     BackgroundThread(const BackgroundThread&) = delete;
     BackgroundThread& operator=(const BackgroundThread&) = delete;
     ~BackgroundThread() = default;  // join() has already run
@@ -228,7 +228,7 @@ class BackgroundThread final {
     static constexpr std::chrono::nanoseconds quiet_period = std::chrono::milliseconds{5};
 
     Engine& engine_;
-    Renewer<Engine>& renewer_;
+    Renewer& renewer_;
     std::weak_ptr<void> owner_;
     Ref<CallbackThreads> callback_threads_;  ///< created by this thread for its first callback
 

@@ -17,6 +17,7 @@
 #include "redlock/detail/client/io_thread.hpp"
 #include "redlock/detail/client/locker.hpp"
 #include "redlock/detail/client/transport_of.hpp"
+#include "redlock/detail/engine/outer_loop.hpp"
 #include "redlock/fwd.hpp"
 #include "redlock/options.hpp"
 #include "redlock/result.hpp"
@@ -44,6 +45,7 @@ class RedlockImpl final : public Locker {
     [[nodiscard]] bool is_forked() const noexcept { return fork_mark_.is_forked(); }
 
     [[nodiscard]] AsyncCalls& calls() noexcept { return calls_; }
+    [[nodiscard]] OuterLoop& outer_loop() noexcept { return outer_loop_; }
 
     /// Drives, and resumes coroutines, until a stop is requested, `until` has passed or the Redlock is
     /// destroyed.
@@ -72,7 +74,7 @@ class RedlockImpl final : public Locker {
             return renewer().watch(lease);
         }
         try {
-            if (engine().reporter() && renewer().add(lease)) background_thread_.wake_by(lease->valid_until());
+            if (reporter() && renewer().add(lease)) background_thread_.wake_by(lease->valid_until());
         } catch (const std::bad_alloc&) {  // the release will report the loss
         }
     }
@@ -112,7 +114,7 @@ class RedlockImpl final : public Locker {
         calls_.close();
         calls_.end(/*waits_for_coroutines=*/true);
         engine().let_any_run_callbacks();  // for the calls that could not end here
-        engine().outer_loop().end_polling();
+        outer_loop().end_polling();
     }
 
     /// Drops one ownership. If it is the last, another thread runs the destructor.
@@ -135,7 +137,7 @@ class RedlockImpl final : public Locker {
         background_thread_.join(until);
         engine().drain(until);
         engine().end_waits();
-        if (engine().reporter()) engine().reporter()->queue().close(options().node_timeout);
+        if (EventQueue* const events = engine().context().events()) events->close(options().node_timeout);
     }
 
     /// The deleter. The last owner may be a callback on one of our threads, or a thread that such a callback
@@ -184,6 +186,7 @@ class RedlockImpl final : public Locker {
     void on_lost(Lease& lease) override { background_thread_.trigger(lease.lost_source()); }
 
     BackgroundThread background_thread_{engine(), renewer()};
+    OuterLoop outer_loop_{engine()};
     AsyncCalls calls_{engine()};
     IoThread io_thread_{calls_};
     std::optional<TimePoint> end_by_;  ///< set by the last owner

@@ -14,14 +14,16 @@
 #include "redlock/detail/base/ref.hpp"
 #include "redlock/detail/base/time_point.hpp"
 #include "redlock/detail/engine/engine.hpp"
-#include "redlock/detail/engine/upcalls.hpp"
+#include "redlock/detail/engine/engine_events.hpp"
 #include "redlock/detail/lock/adoption.hpp"
 #include "redlock/detail/lock/algorithm.hpp"
 #include "redlock/detail/lock/lease.hpp"
+#include "redlock/detail/lock/lease_events.hpp"
 #include "redlock/detail/lock/permits.hpp"
 #include "redlock/detail/lock/pools.hpp"
 #include "redlock/detail/lock/refiller.hpp"
 #include "redlock/detail/lock/renewer.hpp"
+#include "redlock/detail/lock/reporter.hpp"
 #include "redlock/detail/lock/round_factory.hpp"
 #include "redlock/detail/lock/sharing.hpp"
 #include "redlock/detail/nodes/context.hpp"
@@ -36,7 +38,7 @@ namespace redlock { inline namespace v0_3 { namespace detail {
 
 /// A blocking call runs one of these tasks with Engine::run(), and an asynchronous call with a RunningCall.
 /// Locker starts no thread, so the simulators use it as it is. Thread-safe.
-class Locker : public Upcalls {
+class Locker : public EngineEvents, public LeaseEvents {
    public:
     using Acquiring = Task<Result<LeasePtr>>;
 
@@ -45,9 +47,11 @@ class Locker : public Upcalls {
         : context_{std::move(transport), std::move(clock), options} {}
 
     [[nodiscard]] Engine& engine() noexcept { return engine_; }
-    [[nodiscard]] RoundFactory<Engine>& rounds() noexcept { return rounds_; }
-    [[nodiscard]] LocalQueues<Engine>& queues() noexcept { return queues_; }
-    [[nodiscard]] Renewer<Engine>& renewer() noexcept { return renewer_; }
+    [[nodiscard]] RoundFactory& rounds() noexcept { return rounds_; }
+    [[nodiscard]] LocalQueues& queues() noexcept { return queues_; }
+    [[nodiscard]] Renewer& renewer() noexcept { return renewer_; }
+    /// Returns null without an observer.
+    [[nodiscard]] const Reporter* reporter() const noexcept { return reporter_.get(); }
     [[nodiscard]] TimePoint now() const { return engine_.now(); }
     [[nodiscard]] const Options& options() const noexcept { return engine_.options(); }
 
@@ -70,7 +74,7 @@ class Locker : public Upcalls {
     [[nodiscard]] LeasePtr join(const ClaimPtr& claim, const LockOptions& how) {
         if (!claim->is_joinable() || how.stop.stop_requested()) return nullptr;
         LeasePtr lease = queues_.join_reading(claim, how.ttl);
-        if (lease && engine_.reporter()) engine_.reporter()->on_joined(*lease);
+        if (lease && reporter_) reporter_->on_joined(*lease);
         return lease;
     }
 
@@ -101,7 +105,7 @@ class Locker : public Upcalls {
         const TimePoint left_at = now();
         if (!lease.leave_to_others(left_at)) return false;
         renewer_.forget(lease);
-        if (engine_.reporter()) engine_.reporter()->on_unlocked(lease, left_at, {});
+        if (reporter_) reporter_->on_unlocked(lease, left_at, {});
         return true;
     }
 
@@ -140,7 +144,7 @@ class Locker : public Upcalls {
         co_return token;
     }
 
-    // ---- upcalls -----------------------------------------------------------------------------------
+    // ---- the calls that run upwards ----------------------------------------------------------------
 
     void on_notice(std::size_t node, std::string_view payload) final {
         waiting_.node_queue().on_notice(node, payload);
@@ -170,7 +174,7 @@ class Locker : public Upcalls {
     }
 
    protected:
-    [[nodiscard]] const Algorithm<Engine>& algorithm() const noexcept { return algorithm_; }
+    [[nodiscard]] const Algorithm& algorithm() const noexcept { return algorithm_; }
 
    private:
     void use_queues() noexcept {
@@ -190,22 +194,25 @@ class Locker : public Upcalls {
     }
 
     [[nodiscard]] Acquiring observed(const ClaimPtr& claim, AcquiredEvent::Way way, Acquiring task) {
-        if (engine_.reporter() == nullptr) return task;
-        return engine_.reporter()->observe(claim, way, std::move(task));
+        if (reporter_ == nullptr) return task;
+        return reporter_->observe(claim, way, std::move(task));
     }
 
     const Context context_;
     Engine engine_{context_, *this};
-    RoundFactory<Engine> rounds_{engine_};
-    Algorithm<Engine> algorithm_{engine_, rounds_};
-    Adoption<Engine> adoption_{engine_, rounds_};
-    Sharing<Engine> sharing_{engine_, rounds_, algorithm_};
+    /// Null without an observer.
+    const std::unique_ptr<const Reporter> reporter_ =
+        context_.events() ? std::make_unique<const Reporter>(context_, engine_.nodes()) : nullptr;
+    RoundFactory rounds_{context_, engine_.deadlines()};
+    Algorithm algorithm_{engine_, rounds_, *this, reporter()};
+    Adoption adoption_{engine_, rounds_, reporter()};
+    Sharing sharing_{engine_, rounds_, algorithm_, *this, reporter()};
     Pools pools_;
-    Permits<Engine> permits_{engine_, rounds_, algorithm_, pools_};
-    LocalQueues<Engine> queues_{engine_, pools_};
-    Waiting<Engine> waiting_{engine_, algorithm_, permits_, queues_};
-    Refiller<Engine> refiller_{engine_, rounds_, algorithm_};
-    Renewer<Engine> renewer_{engine_, algorithm_, refiller_};
+    Permits permits_{engine_, rounds_, algorithm_, pools_};
+    LocalQueues queues_{engine_, pools_, reporter()};
+    Waiting waiting_{engine_, algorithm_, permits_, queues_, *this, reporter()};
+    Refiller refiller_{engine_, rounds_, algorithm_};
+    Renewer renewer_{engine_, algorithm_, refiller_, *this, reporter()};
     /// Until a call has waited or read, or a release has notified a rival, nothing in waiting/ runs.
     std::atomic<bool> uses_queues_{false};
 };

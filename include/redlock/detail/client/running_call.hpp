@@ -245,7 +245,7 @@ class RunningCall final : public AsyncCall<CallResult<Impl, Value>>,
         if (impl_->is_forked()) return;
         if (!is_adoption_) return static_cast<void>(impl_->release_in_background(lease));
         const auto now = impl_->now();
-        auto* const reporter = impl_->engine().reporter();
+        auto* const reporter = impl_->reporter();
         if (lease->begin_hand_over(now) == LeaseState::held && reporter)
             reporter->on_handed_over(*lease, now);
     }

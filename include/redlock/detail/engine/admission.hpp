@@ -4,15 +4,12 @@
 
 #include <algorithm>
 #include <chrono>
-#include <coroutine>
 #include <cstdint>
-#include <optional>
 #include <utility>
 
 #include "redlock/detail/base/ref.hpp"
 #include "redlock/detail/base/ring.hpp"
 #include "redlock/detail/base/time_point.hpp"
-#include "redlock/detail/engine/call.hpp"
 #include "redlock/detail/nodes/round.hpp"
 #include "redlock/options.hpp"
 
@@ -75,49 +72,6 @@ class Admission {
     std::uint32_t count_ = 0;
     Ring<SuspendedPtr> holders_;
     Ring<SuspendedPtr> others_;
-};
-
-/// A call's permission to send. `co_await slot` gives Verdict::success once the call has it, and the
-/// destructor frees it. A blocking call needs no permission, and does not suspend.
-template <class Engine>
-class Slot {
-   public:
-    using Kind = Suspended::Kind;
-
-    /// Without `until` it waits as long as it takes.
-    Slot(Engine& engine, Kind kind, Call* call, std::optional<TimePoint> until)
-        : engine_{engine}, kind_{kind}, call_{call}, until_{until} {}
-    Slot(const Slot&) = delete;
-    Slot& operator=(const Slot&) = delete;
-    ~Slot() { free(); }
-
-    void free() {
-        if (admitted_at_) engine_.admission().leave(engine_.nodes().awake_at() - *admitted_at_);
-        admitted_at_.reset();
-    }
-
-    [[nodiscard]] bool await_ready() const noexcept { return call_ == nullptr || call_->is_blocking(); }
-
-    /// Not inlined: see Scheduler::Awaitable.
-    [[gnu::noinline]] void await_suspend(std::coroutine_handle<> continuation) {
-        suspended_ = make_ref<Suspended>(until_.value_or(TimePoint{}), kind_);
-        suspended_->has_deadline = until_.has_value();
-        engine_.suspend(suspended_, call_).await_suspend(continuation);
-    }
-
-    Verdict await_resume() {
-        if (!suspended_) return Verdict::success;
-        if (suspended_->verdict == Verdict::success) admitted_at_ = engine_.admission().admitted_at;
-        return suspended_->verdict;
-    }
-
-   private:
-    Engine& engine_;
-    const Kind kind_;
-    Call* const call_;
-    const std::optional<TimePoint> until_;
-    SuspendedPtr suspended_;
-    std::optional<TimePoint> admitted_at_;
 };
 
 }}}  // namespace redlock::detail

@@ -29,9 +29,8 @@
 #include "redlock/detail/base/time_point.hpp"
 #include "redlock/detail/engine/call.hpp"
 #include "redlock/detail/engine/driver_election.hpp"
-#include "redlock/detail/engine/outer_loop.hpp"
+#include "redlock/detail/engine/loop_handle.hpp"
 #include "redlock/detail/engine/scheduler.hpp"
-#include "redlock/detail/engine/upcalls.hpp"
 #include "redlock/detail/nodes/round.hpp"
 #include "redlock/options.hpp"
 #include "redlock/task.hpp"
@@ -41,8 +40,6 @@ namespace redlock { inline namespace v0_3 { namespace detail {
 class Engine final : public Scheduler {
    public:
     using Scheduler::Scheduler;
-
-    [[nodiscard]] OuterLoop<Engine>& outer_loop() noexcept { return outer_loop_; }
 
     // ---- for any thread ----------------------------------------------------------------------------
 
@@ -155,7 +152,7 @@ class Engine final : public Scheduler {
     /// Returns true if some thread or event loop resumes the coroutines that have no executor.
     [[nodiscard]] bool has_runner() const {
         const Lock lock{mutex_};
-        return options().io_thread || election_.runners > 0 || outer_loop_.is_active();
+        return options().io_thread || election_.runners > 0 || loop_.is_active;
     }
 
     /// Takes one turn without blocking. Returns false, and does nothing, if another thread drives.
@@ -209,7 +206,7 @@ class Engine final : public Scheduler {
     }
 
    private:
-    friend OuterLoop<Engine>;
+    friend class OuterLoop;
     using Lock = std::unique_lock<std::mutex>;
 
     [[nodiscard]] bool is_over(const std::optional<TimePoint>& until) const {
@@ -236,11 +233,11 @@ class Engine final : public Scheduler {
         lock.unlock();
 
         nodes().repeat_releases();
-        upcalls().on_turn();
+        events().on_turn();
         const bool drives =
             transport().poll(*this, may_block ? time_left(until) : std::chrono::nanoseconds{0});
         if (drives) {
-            if (reporter()) nodes().report_silence();
+            if (context().events() != nullptr) nodes().report_silence();
             fire_timers();
             admit_waiting();
             election_.unpark_finished();
@@ -384,12 +381,12 @@ class Engine final : public Scheduler {
             if (inbox_.empty()) break;
         }
         if (election_.elect_next(lock)) return;
-        if (outer_loop_.is_active()) return outer_loop_.take_over(lock);
+        if (loop_.is_active) return leave_to_loop(lock);
         wake_runner();
         const bool has_more = !was_idle || !inbox_.empty() || election_.has_callback_for_any();
         if (!has_more || election_.has_free_runner()) return;
         lock.unlock();
-        upcalls().on_unfinished();
+        events().on_unfinished();
         lock.lock();
     }
 
@@ -410,7 +407,17 @@ class Engine final : public Scheduler {
             if (election_.has_parked()) break;  // the next driver sends the rest
         }
         election_.unpark_finished();
-        if (!election_.elect_next(lock) && outer_loop_.is_active()) outer_loop_.take_over(lock);
+        if (!election_.elect_next(lock) && loop_.is_active) leave_to_loop(lock);
+    }
+
+    /// Leaves the next turn to the event loop: at once if work is queued, otherwise on I/O or a timer. The
+    /// mutex stays locked until the descriptor is armed, so a concurrent poll() finds it up to date.
+    void leave_to_loop(Lock& lock) {
+        loop_.arm(time_left(std::nullopt));
+        must_wake_driver_ = true;
+        if (!has_queued_work()) return;
+        wake_driver(lock);
+        if (!lock.owns_lock()) lock.lock();
     }
 
     /// Wakes the driver if it is blocked. In that case it unlocks first.
@@ -421,7 +428,7 @@ class Engine final : public Scheduler {
     }
 
     void wake_runner() {
-        if (election_.has_callback_for_runners() && !election_.unpark_runner()) outer_loop_.signal();
+        if (election_.has_callback_for_runners() && !election_.unpark_runner()) loop_.signal();
     }
 
     void queue_callback(const Call& call, Callback& callback, Lock& lock) {
@@ -450,7 +457,7 @@ class Engine final : public Scheduler {
     mutable std::mutex mutex_;
     Inbox inbox_;
     DriverElection election_;
-    OuterLoop<Engine> outer_loop_{*this};
+    LoopHandle loop_{transport()};
     bool must_wake_driver_ = false;  ///< the driver may block, and has not been woken yet
 };
 

@@ -9,23 +9,20 @@
 #include <utility>
 
 #include "redlock/detail/engine/call.hpp"
-#include "redlock/detail/nodes/transport.hpp"
+#include "redlock/detail/engine/engine.hpp"
 #include "redlock/task.hpp"
 
 namespace redlock { inline namespace v0_3 { namespace detail {
 
-/// The part of the engine that only an event loop needs. The engine's mutex guards its fields.
-template <class Engine>
+/// The part of the engine that only an event loop calls. Thread-safe.
 class OuterLoop {
    public:
     explicit OuterLoop(Engine& engine) noexcept : engine_{engine} {}
 
-    // ---- for the application; these lock the mutex -------------------------------------------------
-
     /// Returns the transport's descriptor, or -1. From now on the engine expects calls of poll().
     [[nodiscard]] int native_handle() {
         Lock lock{engine_.mutex_};
-        const bool was_active = std::exchange(is_active_, true);
+        const bool was_active = std::exchange(engine_.loop_.is_active, true);
         lock.unlock();
         const int opened = handle_;
         if (was_active && opened >= 0) return opened;  // some loops ask in every iteration
@@ -41,19 +38,19 @@ class OuterLoop {
     void poll() noexcept {
         engine_.transport().clear_signal();
         Lock lock{engine_.mutex_};
-        is_active_ = true;
-        is_signalled_ = false;
+        engine_.loop_.on_poll();
         ++engine_.election_.runners;
         const bool is_done = take_turns(lock);
         --engine_.election_.runners;
-        if (!is_active_) return engine_.leave_to_others(lock);  // a coroutine has called end_polling()
-        if (!is_done || engine_.election_.has_callback_for_runners()) signal();
+        if (!engine_.loop_.is_active)
+            return engine_.leave_to_others(lock);  // a coroutine has called end_polling()
+        if (!is_done || engine_.election_.has_callback_for_runners()) engine_.loop_.signal();
     }
 
     /// The loop stops calling poll(), so other threads take over the remaining work.
     void end_polling() noexcept {
         Lock lock{engine_.mutex_};
-        if (std::exchange(is_active_, false)) engine_.leave_to_others(lock);
+        if (std::exchange(engine_.loop_.is_active, false)) engine_.leave_to_others(lock);
     }
 
     /// Returns the latest time for the next poll(), as of the previous one.
@@ -61,31 +58,7 @@ class OuterLoop {
         const Lock lock{engine_.mutex_};
         if (!engine_.election_.has_driver() && engine_.has_queued_work())
             return std::chrono::steady_clock::now();
-        return next_turn_;
-    }
-
-    // ---- for the engine, which holds the mutex -----------------------------------------------------
-
-    [[nodiscard]] bool is_active() const noexcept { return is_active_; }
-
-    /// Makes the descriptor readable. This is needed even during a poll(), because a coroutine may run a
-    /// nested event loop.
-    void signal() {
-        if (!is_active_ || std::exchange(is_signalled_, true)) return;
-        engine_.transport().signal();
-    }
-
-    /// Leaves the next turn to the loop: at once if work is queued, otherwise on I/O or a timer. The mutex
-    /// stays locked until the descriptor is armed, so a concurrent poll() finds it up to date.
-    void take_over(std::unique_lock<std::mutex>& lock) {
-        std::optional<std::chrono::nanoseconds> left = engine_.time_left(std::nullopt);
-        left = engine_.transport().arm(left);
-        next_turn_.reset();
-        if (left) next_turn_ = std::chrono::steady_clock::now() + *left;
-        engine_.must_wake_driver_ = true;
-        if (!engine_.has_queued_work()) return;
-        engine_.wake_driver(lock);
-        if (!lock.owns_lock()) lock.lock();
+        return engine_.loop_.next_turn();
     }
 
    private:
@@ -106,8 +79,7 @@ class OuterLoop {
             while (callbacks > 0 && engine_.run_next_callback(call, lock)) --callbacks;
             if (callbacks == 0) return false;
             if (engine_.election_.has_driver()) {  // the loop can rest until that driver leaves
-                next_turn_.reset();
-                engine_.transport().disarm();
+                engine_.loop_.disarm();
                 return true;
             }
             if (turns > 0 && engine_.inbox_.empty()) return true;
@@ -118,9 +90,6 @@ class OuterLoop {
 
     Engine& engine_;
     std::atomic<int> handle_{-1};  ///< negative until somebody asks for it
-    bool is_active_ = false;
-    bool is_signalled_ = false;
-    std::optional<std::chrono::steady_clock::time_point> next_turn_;
 };
 
 }}}  // namespace redlock::detail

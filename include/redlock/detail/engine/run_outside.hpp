@@ -10,6 +10,7 @@
 #include "redlock/detail/base/ref.hpp"
 #include "redlock/detail/base/time_point.hpp"
 #include "redlock/detail/engine/call.hpp"
+#include "redlock/detail/engine/engine.hpp"
 #include "redlock/detail/nodes/round.hpp"
 #include "redlock/options.hpp"
 
@@ -18,7 +19,7 @@ namespace redlock { inline namespace v0_3 { namespace detail {
 /// `co_await RunOutside{engine, call, work}` runs `work` outside the engine, on the call's own thread or its
 /// executor, and then resumes on the driver. It rethrows what `work` throws. Without a call, `work` runs at
 /// once.
-template <class Engine, class Work>
+template <class Work>
 class RunOutside final : private Callback {
    public:
     RunOutside(Engine& engine, Call* call, Work work)

@@ -9,7 +9,6 @@
 #include <chrono>
 #include <coroutine>
 #include <cstddef>
-#include <memory>
 #include <optional>
 #include <string_view>
 #include <utility>
@@ -21,8 +20,7 @@
 #include "redlock/detail/base/timers.hpp"
 #include "redlock/detail/engine/admission.hpp"
 #include "redlock/detail/engine/call.hpp"
-#include "redlock/detail/engine/upcalls.hpp"
-#include "redlock/detail/lock/reporter.hpp"
+#include "redlock/detail/engine/engine_events.hpp"
 #include "redlock/detail/nodes/context.hpp"
 #include "redlock/detail/nodes/deadlines.hpp"
 #include "redlock/detail/nodes/nodes.hpp"
@@ -37,10 +35,7 @@ class Scheduler : protected TransportEvents, private NodesEvents {
    public:
     using Kind = Suspended::Kind;
 
-    Scheduler(const Context& context, Upcalls& upcalls)
-        : context_{context},
-          upcalls_{upcalls},
-          reporter_{context.events() != nullptr ? std::make_unique<Reporter<Scheduler>>(*this) : nullptr} {}
+    Scheduler(const Context& context, EngineEvents& events) : context_{context}, events_{events} {}
     Scheduler(const Scheduler&) = delete;
     Scheduler& operator=(const Scheduler&) = delete;
 
@@ -52,10 +47,7 @@ class Scheduler : protected TransportEvents, private NodesEvents {
     [[nodiscard]] std::size_t size() const noexcept { return context_.size(); }
     [[nodiscard]] TransportBase& transport() const noexcept { return context_.transport(); }
 
-    [[nodiscard]] Upcalls& upcalls() const noexcept { return upcalls_; }
     [[nodiscard]] const Deadlines& deadlines() const noexcept { return nodes_.deadlines(); }
-    /// Returns null without an observer.
-    [[nodiscard]] Reporter<Scheduler>* reporter() const noexcept { return reporter_.get(); }
 
     /// Queues a round or a wait for the driver, from any thread. A round that nobody awaits is sent anyway.
     virtual void submit(SuspendedPtr suspended) = 0;
@@ -119,14 +111,6 @@ class Scheduler : protected TransportEvents, private NodesEvents {
         return {*this, std::move(suspended)};
     }
 
-    /// A call awaits a Slot before it sends. Calls that hold a lock go first.
-    [[nodiscard]] Slot<Scheduler> slot(Call* call, std::optional<TimePoint> until) {
-        return {*this, Kind::slot, call, until};
-    }
-    [[nodiscard]] Slot<Scheduler> holder_slot(Call* call, std::optional<TimePoint> until) {
-        return {*this, Kind::holder_slot, call, until};
-    }
-
     /// Stands for all asynchronous work that nobody awaits. It is never cancelled.
     [[nodiscard]] Call* detached_call() noexcept { return &detached_call_; }
 
@@ -181,6 +165,8 @@ class Scheduler : protected TransportEvents, private NodesEvents {
 
    protected:
     ~Scheduler() = default;
+
+    [[nodiscard]] EngineEvents& events() const noexcept { return events_; }
 
     /// Starts a wait. If it is a round, sends it.
     void start(SuspendedPtr suspended) {
@@ -242,7 +228,7 @@ class Scheduler : protected TransportEvents, private NodesEvents {
 
     void on_verdict(Round& round, Verdict verdict) override { resume(round, verdict); }
     void on_new_deadline(Round& round, TimePoint deadline) override { move_deadline(round, deadline); }
-    void on_denied_late(const Round& round) override { upcalls_.on_denied_late(round); }
+    void on_denied_late(const Round& round) override { events_.on_denied_late(round); }
     void on_connection_changed() override {
         if (awaiting_connections_.empty() || nodes_.lacks_connections()) return;
         for (const SuspendedPtr& suspended : std::exchange(awaiting_connections_, {})) resume(*suspended);
@@ -253,11 +239,10 @@ class Scheduler : protected TransportEvents, private NodesEvents {
     void on_reply(std::size_t i, const Reply& reply) override { nodes_[i].on_reply(reply); }
     void on_up(std::size_t i, const NodeInfo& info) override { nodes_[i].on_up(info); }
     void on_down(std::size_t i, const Fault& fault) override { nodes_[i].on_down(fault); }
-    void on_message(std::size_t i, std::string_view payload) override { upcalls_.on_notice(i, payload); }
+    void on_message(std::size_t i, std::string_view payload) override { events_.on_notice(i, payload); }
 
     const Context& context_;
-    Upcalls& upcalls_;
-    const std::unique_ptr<Reporter<Scheduler>> reporter_;
+    EngineEvents& events_;
 
     // These belong to the driver.
     Admission admission_{options()};

@@ -11,9 +11,12 @@
 
 #include "redlock/detail/base/ref.hpp"
 #include "redlock/detail/base/time_point.hpp"
+#include "redlock/detail/engine/scheduler.hpp"
+#include "redlock/detail/engine/slot.hpp"
 #include "redlock/detail/lock/failures.hpp"
 #include "redlock/detail/lock/fences.hpp"
 #include "redlock/detail/lock/lease.hpp"
+#include "redlock/detail/lock/reporter.hpp"
 #include "redlock/detail/lock/round_factory.hpp"
 #include "redlock/detail/protocol/quorum.hpp"
 #include "redlock/options.hpp"
@@ -23,16 +26,16 @@
 
 namespace redlock { inline namespace v0_3 { namespace detail {
 
-template <class Engine>
 class Adoption {
    public:
-    Adoption(Engine& engine, RoundFactory<Engine>& rounds) : engine_{engine}, rounds_{rounds} {}
+    Adoption(Scheduler& scheduler, RoundFactory& rounds, const Reporter* reporter)
+        : scheduler_{scheduler}, rounds_{rounds}, reporter_{reporter} {}
 
     /// Succeeds if a quorum has the token. If no fencing tokens were handed over, it takes new ones, like an
     /// acquire: the values in the counters may be another holder's.
     Task<Result<LeasePtr>> adopt(ClaimPtr claim, Token token, Fences fences, std::chrono::milliseconds ttl,
                                  Call* call = nullptr) {
-        auto slot = engine_.slot(call, std::nullopt);
+        Slot slot = Slot::for_new_lock(scheduler_, call, std::nullopt);
         const Verdict admitted = co_await slot;
         if (admitted != Verdict::success) co_return not_admitted(*claim, admitted);
         Request request{*claim, token, fences, ttl, claim->is_fenced() && fences.empty(), call};
@@ -43,7 +46,7 @@ class Adoption {
             if (fences.empty()) {
                 fences = above(*request.round, claim->counter_count());
                 request.round = rounds_.commit(*claim, token, *request.round, fences, true);
-                const Verdict verdict = co_await engine_.verdict_of(request.round, call);
+                const Verdict verdict = co_await scheduler_.verdict_of(request.round, call);
                 if (verdict != Verdict::success) co_return failure_of(request, verdict);
             }
             rounds_.note_fences(fences);
@@ -53,15 +56,15 @@ class Adoption {
         if (!extended) co_return std::move(extended).error();
         const RoundPtr& round = request.round;
         const TimePoint sent = round->started;
-        const auto validity = validity_of(ttl, engine_.now() - sent, engine_.options());
+        const auto validity = validity_of(ttl, scheduler_.now() - sent, scheduler_.options());
         if (validity.count() <= 0) {
-            co_return Failure{errc::too_slow, describe(*claim), engine_.nodes().reports(round->ballots)};
+            co_return Failure{errc::too_slow, describe(*claim), scheduler_.nodes().reports(round->ballots)};
         }
-        round->summary->took = engine_.now() - sent;
+        round->summary->took = scheduler_.now() - sent;
         expect_keys(*round, ttl);
         auto lease = make_ref<Lease>(std::move(claim), std::move(token), std::move(fences), round, sent,
-                                     sent + (ttl - drift_of(ttl, engine_.options())));
-        if (auto* reporter = engine_.reporter()) reporter->count_as_held(*lease);
+                                     sent + (ttl - drift_of(ttl, scheduler_.options())));
+        if (reporter_) reporter_->count_as_held(*lease);
         co_return lease;
     }
 
@@ -79,14 +82,14 @@ class Adoption {
     /// Sends the request, and fails unless a quorum says yes. A deferred round restarts with a fresh clock
     /// (R1, R5, R22) once a quorum is connected or no more connections are expected.
     Task<Result<void>> ask(Request& request) {
-        const TimePoint connect_by = engine_.now() + engine_.options().connect_timeout;
+        const TimePoint connect_by = scheduler_.now() + scheduler_.options().connect_timeout;
         request.round = round_for(request);
         request.round->if_unconnected = IfUnconnected::defer;
-        Verdict verdict = co_await engine_.verdict_of(request.round, request.call);
+        Verdict verdict = co_await scheduler_.verdict_of(request.round, request.call);
         if (verdict == Verdict::deferred) {
-            co_await engine_.connections_until(connect_by, request.call);
+            co_await scheduler_.connections_until(connect_by, request.call);
             request.round = round_for(request);
-            verdict = co_await engine_.verdict_of(request.round, request.call);
+            verdict = co_await scheduler_.verdict_of(request.round, request.call);
         }
         if (verdict != Verdict::success) co_return failure_of(request, verdict);
         co_return Result<void>{};
@@ -100,8 +103,8 @@ class Adoption {
     [[nodiscard]] Failure failure_of(const Request& request, Verdict verdict) const {
         if (verdict == Verdict::cancelled) return Failure{errc::cancelled, describe(request.claim)};
         const Round& round = *request.round;
-        return advised(engine_, round,
-                       unconfirmed(request.claim, round.tally, engine_.nodes().reports(round.ballots)));
+        return advised(scheduler_, round,
+                       unconfirmed(request.claim, round.tally, scheduler_.nodes().reports(round.ballots)));
     }
 
     /// Returns numbers above all that the nodes gave. Other clients may adopt the same token, so a number
@@ -120,12 +123,13 @@ class Adoption {
                 ttl = std::max(ttl, std::min(std::chrono::milliseconds{left}, longest_ttl));
             }
         }
-        const TimePoint end = engine_.now() + (ttl + drift_of(ttl, engine_.options()));
-        for (std::size_t i = 0; i < engine_.size(); ++i) round.keys->expect(i, end);
+        const TimePoint end = scheduler_.now() + (ttl + drift_of(ttl, scheduler_.options()));
+        for (std::size_t i = 0; i < scheduler_.size(); ++i) round.keys->expect(i, end);
     }
 
-    Engine& engine_;
-    RoundFactory<Engine>& rounds_;
+    Scheduler& scheduler_;
+    RoundFactory& rounds_;
+    const Reporter* const reporter_;  ///< null without an observer
 };
 
 }}}  // namespace redlock::detail

@@ -2,15 +2,15 @@
 // Ends an extension's turn.
 #pragma once
 
+#include "redlock/detail/engine/scheduler.hpp"
 #include "redlock/detail/lock/lease.hpp"
 
 namespace redlock { inline namespace v0_3 { namespace detail {
 
 /// Lets the next extension run when this one ends. A resumed extension may have timed out or may not need
 /// to run, so the guard resumes one after another until one begins.
-template <class Engine>
 struct ExtensionGuard {
-    Engine& engine;
+    Scheduler& scheduler;
     Lease& lease;
     bool was_sent = false;  ///< stays false if memory runs out first
 
@@ -19,7 +19,7 @@ struct ExtensionGuard {
             lease.abandon_extension();
             return;
         }
-        while (const auto next = lease.next_extension()) engine.resume(*next);
+        while (const auto next = lease.next_extension()) scheduler.resume(*next);
     }
 };
 

@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "redlock/detail/base/format.hpp"
+#include "redlock/detail/engine/scheduler.hpp"
 #include "redlock/detail/lock/lease.hpp"
 #include "redlock/detail/nodes/round.hpp"
 #include "redlock/detail/protocol/claim.hpp"
@@ -72,9 +73,8 @@ namespace redlock { inline namespace v0_3 { namespace detail {
 }
 
 /// Adds what to do if the nodes were too slow for the round.
-template <class Engine>
-[[nodiscard]] Failure advised(Engine& engine, const Round& round, Failure failure) {
-    failure.set_advice(engine.deadlines().advice_on(round));
+[[nodiscard]] inline Failure advised(Scheduler& scheduler, const Round& round, Failure failure) {
+    failure.set_advice(scheduler.deadlines().advice_on(round));
     return failure;
 }
 

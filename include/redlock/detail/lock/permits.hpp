@@ -14,6 +14,7 @@
 #include "redlock/detail/base/ref.hpp"
 #include "redlock/detail/base/scope_exit.hpp"
 #include "redlock/detail/base/time_point.hpp"
+#include "redlock/detail/engine/scheduler.hpp"
 #include "redlock/detail/lock/algorithm.hpp"
 #include "redlock/detail/lock/failures.hpp"
 #include "redlock/detail/lock/pools.hpp"
@@ -37,11 +38,10 @@ namespace redlock { inline namespace v0_3 { namespace detail {
 }
 
 /// Thread-safe.
-template <class Engine>
 class Permits {
    public:
-    Permits(Engine& engine, RoundFactory<Engine>& rounds, Algorithm<Engine>& algorithm, Pools& pools)
-        : engine_{engine}, rounds_{rounds}, algorithm_{algorithm}, pools_{pools} {}
+    Permits(Scheduler& scheduler, RoundFactory& rounds, Algorithm& algorithm, Pools& pools)
+        : scheduler_{scheduler}, rounds_{rounds}, algorithm_{algorithm}, pools_{pools} {}
 
     /// Makes one attempt, like Algorithm::acquire(). If the first permit is held, it asks which are free, and
     /// tries those.
@@ -49,7 +49,8 @@ class Permits {
                                    RoundPtr* failed_round = nullptr) {
         const Pools::Visit visit{pools_, *pool};
         const bool is_last = std::exchange(attempt.is_last, attempt.is_last && pool->permits == 1);
-        const Pools::Choice first = pools_.choose(*pool, attempt.permit, engine_.context().random_fraction());
+        const Pools::Choice first =
+            pools_.choose(*pool, attempt.permit, scheduler_.context().random_fraction());
         std::size_t permit = first.permit;
         RoundPtr own;
         RoundPtr& failed = failed_round != nullptr ? *failed_round : own;
@@ -57,25 +58,25 @@ class Permits {
         if (result && first.is_blind) pools_.note_vacancies(*pool, Ballots{});  // others may be free too
         if (result || result.error() != errc::contended || pool->permits == 1) co_return result;
 
-        const TimePoint now = engine_.now();
-        const auto whole = pool->rounds_per_attempt() * engine_.deadlines().limit(attempt.patience());
+        const TimePoint now = scheduler_.now();
+        const auto whole = pool->rounds_per_attempt() * scheduler_.deadlines().limit(attempt.patience());
         AttemptTiming rest{first_of(timing.latest, now + (whole - timing.took)), now};
         Failure failure = all_held(*pool, result.error());
         std::vector<bool> taken(pool->permits);
         std::vector<std::size_t> split;  // the permits that all contenders may have given up
         bool has_met_rival = attempt.arbiter.has_value();
         for (unsigned tries = 0, doubts = 0;
-             (is_last || tries < tries_max) && !has_passed(rest.latest, engine_.now()); ++tries) {
+             (is_last || tries < tries_max) && !has_passed(rest.latest, scheduler_.now()); ++tries) {
             taken[permit] = attempt.is_last || names_holder(failed->ballots);
             if (is_last && !taken[permit]) split.push_back(permit);
             std::erase_if(split, [&](std::size_t each) { return taken[each]; });
 
             const auto answered = make_ref<Suspended>(rest.latest);
             const Ref<const Look> look = join_look(pool, attempt.patience(), answered);
-            const Verdict verdict = co_await engine_.suspend(answered, call);
+            const Verdict verdict = co_await scheduler_.suspend(answered, call);
             const Round& round = *look->round;
             if (verdict == Verdict::cancelled) co_return failure_of(errc::cancelled, *pool, round);
-            if (verdict != Verdict::success || has_passed(rest.latest, engine_.now())) break;
+            if (verdict != Verdict::success || has_passed(rest.latest, scheduler_.now())) break;
             if (round.verdict != Verdict::success) {
                 failed = look->round;
                 co_return failure_of(errc::unreachable, *pool, round);
@@ -94,7 +95,7 @@ class Permits {
             result = co_await ask_for(pool, permit, attempt, rest, call, failed);
             if (result || result.error() == errc::cancelled) co_return result;
             // A round that was cut short says nothing about the nodes.
-            if (result.error() != errc::contended && !has_passed(rest.latest, engine_.now()))
+            if (result.error() != errc::contended && !has_passed(rest.latest, scheduler_.now()))
                 co_return result;
         }
         co_return failure;
@@ -131,7 +132,7 @@ class Permits {
     /// twice.
     [[nodiscard]] std::size_t choose_next(const Claim& pool, std::vector<std::size_t> free, std::size_t last,
                                           const Round& failed) {
-        const double fraction = engine_.context().random_fraction();
+        const double fraction = scheduler_.context().random_fraction();
         if (failed.tally.granted() > 0 && std::erase(free, last) > 0) {
             const auto first = std::find_if(failed.ballots.begin(), failed.ballots.end(),
                                             [](const Ballot& ballot) { return is_answer(ballot.vote); });
@@ -142,7 +143,7 @@ class Permits {
     }
 
     [[nodiscard]] std::optional<std::size_t> arbiter_for(const Claim& pool) const {
-        return engine_.nodes().arbiter_for(pool.resources.front(), std::vector<bool>(engine_.size()));
+        return scheduler_.nodes().arbiter_for(pool.resources.front(), std::vector<bool>(scheduler_.size()));
     }
 
     /// Returns the look that is in progress, or else a new one. It resumes `answered` when it ends.
@@ -159,19 +160,20 @@ class Permits {
     }
 
     Task<> finish_look(ClaimPtr pool, Ref<Look> look) {
-        const Verdict verdict = co_await engine_.verdict_of(look->round, nullptr);
+        const Verdict verdict = co_await scheduler_.verdict_of(look->round, nullptr);
         const auto entry = looks_.find(*pool);
         if (entry != looks_.end() && entry->second == look) looks_.erase(entry);
         if (verdict == Verdict::success) {
             pools_.note_vacancies(*pool, look->round->ballots);
             look->free_in = time_to_vacancy(look->round->ballots, pool->permits, longest_ttl);
         }
-        for (const auto& call : look->calls) engine_.resume(*call);
+        for (const auto& call : look->calls) scheduler_.resume(*call);
     }
 
     [[nodiscard]] Failure failure_of(errc reason, const Claim& pool, const Round& round) const {
-        return advised(engine_, round,
-                       attempt_failure(reason, pool, round.ballots, engine_.nodes().reports(round.ballots)));
+        return advised(
+            scheduler_, round,
+            attempt_failure(reason, pool, round.ballots, scheduler_.nodes().reports(round.ballots)));
     }
 
     [[nodiscard]] static Failure all_held(const Claim& pool, const Failure& first) {
@@ -180,9 +182,9 @@ class Permits {
         return failure;
     }
 
-    Engine& engine_;
-    RoundFactory<Engine>& rounds_;
-    Algorithm<Engine>& algorithm_;
+    Scheduler& scheduler_;
+    RoundFactory& rounds_;
+    Algorithm& algorithm_;
     Pools& pools_;
     std::map<ClaimName, Ref<Look>, ByClaimName> looks_;  ///< driver only: those in progress
 };

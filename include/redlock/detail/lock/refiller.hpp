@@ -13,6 +13,8 @@
 #include "redlock/detail/base/ref.hpp"
 #include "redlock/detail/base/scope_exit.hpp"
 #include "redlock/detail/base/time_point.hpp"
+#include "redlock/detail/engine/scheduler.hpp"
+#include "redlock/detail/engine/slot.hpp"
 #include "redlock/detail/lock/algorithm.hpp"
 #include "redlock/detail/lock/lease.hpp"
 #include "redlock/detail/lock/round_factory.hpp"
@@ -45,11 +47,10 @@ struct Obstacles {
 
 /// A node lacks the keys if it has restarted, hung for a ttl, or voted for a rival. Without them there, the
 /// lock would end with the next node that fails. Driver only, unless noted.
-template <class Engine>
 class Refiller {
    public:
-    Refiller(Engine& engine, RoundFactory<Engine>& rounds, Algorithm<Engine>& algorithm)
-        : engine_{engine}, rounds_{rounds}, algorithm_{algorithm} {}
+    Refiller(Scheduler& scheduler, RoundFactory& rounds, Algorithm& algorithm)
+        : scheduler_{scheduler}, rounds_{rounds}, algorithm_{algorithm} {}
 
     /// Call it when a quorum has confirmed the lease. It does nothing if all nodes that answer have the keys.
     void start(const LeasePtr& lease) noexcept {
@@ -62,7 +63,7 @@ class Refiller {
 
     /// Like start(), but from any thread, and after the answers that have arrived are read.
     Task<> start_after_io(LeasePtr lease) {
-        co_await engine_.after_io();
+        co_await scheduler_.after_io();
         start(lease);
     }
 
@@ -73,29 +74,29 @@ class Refiller {
     /// attempt ends within a round time; a key that stays longer is left to the next extension.
     Task<> refill(LeasePtr lease) {
         lease->keys->is_refilling = true;
-        ++engine_.chores;
+        ++scheduler_.chores;
         const ScopeExit on_end{[&] {
             lease->keys->is_refilling = false;
-            --engine_.chores;
+            --scheduler_.chores;
         }};
-        const TimePoint began = engine_.now();
+        const TimePoint began = scheduler_.now();
         TimePoint rival_since = began;
         for (Obstacles before;;) {
-            const Obstacles found = co_await overcome(lease, before, engine_.now() - began);
+            const Obstacles found = co_await overcome(lease, before, scheduler_.now() - began);
             const bool has_new_rival = found.has_new_rival(std::exchange(before, found));
             if (found.counter != 0) continue;
             if (!found.rival_ms) co_return;
-            if (has_new_rival) rival_since = engine_.now();
-            const std::chrono::nanoseconds waited = engine_.now() - rival_since;
-            if (waited > engine_.deadlines().round_time()) co_return;
-            co_await engine_.sleep_until(engine_.now() + pause_after(waited), nullptr);
+            if (has_new_rival) rival_since = scheduler_.now();
+            const std::chrono::nanoseconds waited = scheduler_.now() - rival_since;
+            if (waited > scheduler_.deadlines().round_time()) co_return;
+            co_await scheduler_.sleep_until(scheduler_.now() + pause_after(waited), nullptr);
         }
     }
 
     /// Raises the ceiling if `known` calls for it, and puts the keys back. Returns no obstacle if it is of no
     /// use to go on. It takes a slot, because a node that has restarted lacks the keys of all locks at once.
     Task<Obstacles> overcome(LeasePtr lease, Obstacles known, std::chrono::nanoseconds elapsed) {
-        auto slot = engine_.holder_slot(engine_.detached_call(), lease->valid_until());
+        Slot slot = Slot::for_holder(scheduler_, scheduler_.detached_call(), lease->valid_until());
         const Verdict admitted = co_await slot;
         if (admitted != Verdict::success) co_return Obstacles{};
         if (known.counter != 0) {
@@ -104,12 +105,12 @@ class Refiller {
             const bool is_raised = co_await algorithm_.raise(lease, number);
             if (!is_raised) co_return Obstacles{};
         }
-        if (!lease->may_put_back(engine_.now())) co_return Obstacles{};
+        if (!lease->may_put_back(scheduler_.now())) co_return Obstacles{};
         const auto round = rounds_.put_back(*lease);
-        for (std::size_t i = 0; i < engine_.size(); ++i) {
+        for (std::size_t i = 0; i < scheduler_.size(); ++i) {
             if (!is_lacking(*lease, i)) round->set_vote(i, Vote::denied);
         }
-        co_await engine_.verdict_of(round, nullptr);
+        co_await scheduler_.verdict_of(round, nullptr);
         co_return Obstacles{round->ballots};
     }
 
@@ -123,39 +124,39 @@ class Refiller {
         const std::int64_t largest =
             std::max({counter, lease.ceiling_range().second, lease.keys->presence.prepare_raise()});
         const auto margin = std::chrono::ceil<std::chrono::microseconds>(
-            shortest_pause + 2 * std::min(elapsed, engine_.deadlines().round_time()));
+            shortest_pause + 2 * std::min(elapsed, scheduler_.deadlines().round_time()));
         constexpr auto room = static_cast<std::int64_t>(fencing_token_max - (std::uint64_t{1} << 32U));
         return largest < room - margin.count() ? largest + margin.count() : 0;
     }
 
     /// The pause is random, so that it falls out of step with a rival that polls.
     [[nodiscard]] std::chrono::nanoseconds pause_after(std::chrono::nanoseconds waited) const {
-        const double jitter = 1 + engine_.context().random_fraction();
+        const double jitter = 1 + scheduler_.context().random_fraction();
         return std::chrono::duration_cast<std::chrono::nanoseconds>(jitter *
                                                                     std::max(shortest_pause, waited));
     }
 
     /// A node that is down or hung gets nothing. An extension finds out when it is back.
     [[nodiscard]] bool is_lacking(const Lease& lease, std::size_t i) const {
-        auto& node = engine_.nodes()[i];
+        auto& node = scheduler_.nodes()[i];
         if (!node.is_up) node.ensure_connected();
         const bool is_first_connect = node.link.number == 0;  // the acquire is still to be sent
         if ((node.is_up || is_first_connect) &&
             !lease.keys->presence.may_lack(i, node.link.number, lease.ceiling_range().first))
             return false;
-        return !node.was_hung_at(engine_.now());
+        return !node.was_hung_at(scheduler_.now());
     }
 
     [[nodiscard]] bool is_lacking_anywhere(const Lease& lease) const {
-        for (std::size_t i = 0; i < engine_.size(); ++i) {
+        for (std::size_t i = 0; i < scheduler_.size(); ++i) {
             if (is_lacking(lease, i)) return true;
         }
         return false;
     }
 
-    Engine& engine_;
-    RoundFactory<Engine>& rounds_;
-    Algorithm<Engine>& algorithm_;
+    Scheduler& scheduler_;
+    RoundFactory& rounds_;
+    Algorithm& algorithm_;
 };
 
 }}}  // namespace redlock::detail

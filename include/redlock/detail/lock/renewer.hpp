@@ -13,26 +13,33 @@
 #include "redlock/detail/base/ref.hpp"
 #include "redlock/detail/base/time_point.hpp"
 #include "redlock/detail/base/timers.hpp"
+#include "redlock/detail/engine/scheduler.hpp"
 #include "redlock/detail/lock/algorithm.hpp"
 #include "redlock/detail/lock/lease.hpp"
+#include "redlock/detail/lock/lease_events.hpp"
 #include "redlock/detail/lock/refiller.hpp"
 #include "redlock/detail/lock/renewal_line.hpp"
+#include "redlock/detail/lock/reporter.hpp"
 #include "redlock/result.hpp"
 #include "redlock/task.hpp"
 
 namespace redlock { inline namespace v0_3 { namespace detail {
 
 /// Thread-safe. The mutex is not held during I/O, callbacks or events.
-template <class Engine>
 class Renewer {
    public:
-    Renewer(Engine& engine, Algorithm<Engine>& algorithm, Refiller<Engine>& refiller)
-        : engine_{engine}, algorithm_{algorithm}, refiller_{refiller} {}
+    Renewer(Scheduler& scheduler, Algorithm& algorithm, Refiller& refiller, LeaseEvents& events,
+            const Reporter* reporter)
+        : scheduler_{scheduler},
+          algorithm_{algorithm},
+          refiller_{refiller},
+          events_{events},
+          reporter_{reporter} {}
 
     /// Triggers lost() when the lease's validity ends, and renews the lease before that if it has a Renewal.
     /// This lasts until the lease is forgotten or lost.
     void watch(const LeasePtr& lease) {
-        if (add(lease)) engine_.upcalls().on_due_changed();
+        if (add(lease)) events_.on_due_changed();
     }
 
     /// Like watch(), but the caller must see that run_due() runs in time. Returns false if the lease is
@@ -41,11 +48,11 @@ class Renewer {
         const std::lock_guard lock{mutex_};
         if (leases_.has(*lease)) return false;
         if (lease->renewal && !lease->keys->presence.is_granted_by_all()) {
-            const auto wait = std::min<std::chrono::nanoseconds>(engine_.deadlines().round_time(),
+            const auto wait = std::min<std::chrono::nanoseconds>(scheduler_.deadlines().round_time(),
                                                                  lease->renewal->ttl / 16);
             lease->look_at = lease->granted_at + wait;
         }
-        lease->watched_since = engine_.now();
+        lease->watched_since = scheduler_.now();
         lease->deadline = due_time(*lease, lease->watched_since);
         leases_.add(lease);
         return true;
@@ -55,9 +62,9 @@ class Renewer {
         {
             const std::lock_guard lock{mutex_};
             if (!leases_.has(lease)) return;
-            reschedule(lease, engine_.now());
+            reschedule(lease, scheduler_.now());
         }
-        engine_.upcalls().on_due_changed();
+        events_.on_due_changed();
     }
 
     void forget(Lease& lease) {
@@ -77,7 +84,7 @@ class Renewer {
                 continue;
             }
             if (leases_.empty()) return std::nullopt;
-            const TimePoint now = engine_.now();
+            const TimePoint now = scheduler_.now();
             LeasePtr lease = leases_.due(now);
             if (!lease && has_renewed) lease = almost_due(now);
             if (!lease) return leases_.next_due();
@@ -112,8 +119,8 @@ class Renewer {
         lease->expire_if_due(now);
         // The extension that finds a lease revoked reports the loss itself, after its own event.
         const bool is_reported = lease->was_revoked() && !lease->has_followed_revocation;
-        if (engine_.reporter() && !is_reported) engine_.reporter()->on_lost(*lease, now);
-        engine_.upcalls().on_lost(*lease);
+        if (reporter_ && !is_reported) reporter_->on_lost(*lease, now);
+        events_.on_lost(*lease);
         lock.lock();
     }
 
@@ -140,14 +147,14 @@ class Renewer {
         const auto& renewals = lease.reading->renewals;
         if (std::exchange(lease.renewals_seen, renewals.count) == renewals.count) {
             if (!renewals.is_in_progress) return false;
-            const auto pause =
-                std::min<std::chrono::nanoseconds>(lease.remaining(now) / 16, engine_.options().node_timeout);
+            const auto pause = std::min<std::chrono::nanoseconds>(lease.remaining(now) / 16,
+                                                                  scheduler_.options().node_timeout);
             lease.deadline = first_of(lease.valid_until(), now + std::max(soonest, pause));
             leases_.update(lease);
             return true;
         }
         if (const auto& success = renewals.last_success)
-            lease.follow_renewal(success->started, success->valid_until, now, engine_.options());
+            lease.follow_renewal(success->started, success->valid_until, now, scheduler_.options());
         if (renewals.last_failure) lease.note_failure(renewals.last_failure);
         note_lateness(lease, now);
         lease.has_failed_renewal = renewals.last_failure != nullptr;
@@ -155,16 +162,16 @@ class Renewer {
             lease.has_followed_revocation = true;
             lease.revoke();
         }
-        if (auto* const reporter = engine_.reporter())
-            reporter->on_extended(lease, {std::nullopt, renewals.last_started}, renewals.last_failure.get(),
-                                  renewals.last_ended);
+        if (reporter_)
+            reporter_->on_extended(lease, {std::nullopt, renewals.last_started}, renewals.last_failure.get(),
+                                   renewals.last_ended);
         reschedule(lease, renewals.last_ended);
         return true;
     }
 
     /// Returns true if the lease is to be renewed right now. It may have to wait in the line instead.
     [[nodiscard]] bool takes_renewal(const LeasePtr& lease, TimePoint now) {
-        const bool should_renew = !lease->is_renewing && lease->renewal_ttl(now, engine_.options());
+        const bool should_renew = !lease->is_renewing && lease->renewal_ttl(now, scheduler_.options());
         if (should_renew) {
             lease->is_renewing = true;
             if (lease->reading) lease->reading->renewals.is_in_progress = true;
@@ -179,14 +186,14 @@ class Renewer {
         ++tasks_;
         lock.unlock();
         start_detached(algorithm_.extend(lease, std::nullopt),
-                       [this, lease, started = engine_.now()](const Task<Result<void>>& /*ended*/) {
+                       [this, lease, started = scheduler_.now()](const Task<Result<void>>& /*ended*/) {
                            on_renewed(*lease, started);
                        });
         lock.lock();
     }
 
     void on_renewed(Lease& lease, TimePoint started) noexcept {
-        const TimePoint now = engine_.now();
+        const TimePoint now = scheduler_.now();
         const std::shared_ptr<const Failure> failure = lease.failure();
         const bool is_held = lease.remaining(now).count() > 0;
         Lock lock{mutex_};
@@ -213,7 +220,7 @@ class Renewer {
     void end_task(Lock& lock) noexcept {
         --tasks_;
         lock.unlock();
-        engine_.upcalls().on_due_changed();
+        events_.on_due_changed();
     }
 
     // ---- when a lease is due -----------------------------------------------------------------------
@@ -226,10 +233,10 @@ class Renewer {
         if (lease.look_at) return first_of(*lease.look_at, lease.valid_until());
         const std::chrono::nanoseconds left = lease.remaining(from);
         if (!lease.renewal) return lease.valid_until();
-        const std::chrono::nanoseconds full = validity_of(lease.renewal->ttl, {}, engine_.options());
+        const std::chrono::nanoseconds full = validity_of(lease.renewal->ttl, {}, scheduler_.options());
         const TimePoint next = from + std::max(soonest, left - 2 * (std::min(left, full) / 3));
         const bool can_gain =
-            !lease.is_renewing && left > soonest && lease.renewal_ttl(next, engine_.options());
+            !lease.is_renewing && left > soonest && lease.renewal_ttl(next, scheduler_.options());
         return can_gain ? next : lease.valid_until();
     }
 
@@ -237,22 +244,22 @@ class Renewer {
     /// has left. Leases that are renewed together stay together, so a batch must not grow beyond a small part
     /// of the backlog.
     [[nodiscard]] LeasePtr almost_due(TimePoint now) const {
-        if (tasks_ >= engine_.options().backlog / 16 || !line_.has_room()) return nullptr;
+        if (tasks_ >= scheduler_.options().backlog / 16 || !line_.has_room()) return nullptr;
         LeasePtr next = leases_.earliest();
         const auto early_max =
             std::min<std::chrono::nanoseconds>(std::chrono::milliseconds{10}, next->remaining(now) / 512);
         const bool is_near = time_until(next->deadline, now) <= early_max;
         const bool is_own = !next->is_renewing && !next->look_at &&
                             !(next->reading && next->reading->renewals.is_in_progress);
-        return is_near && is_own && next->renewal_ttl(now, engine_.options()) ? next : nullptr;
+        return is_near && is_own && next->renewal_ttl(now, scheduler_.options()) ? next : nullptr;
     }
 
     /// A renewal is late if the previous one failed and less than a third of a renewal's validity is left.
     void note_lateness(Lease& lease, TimePoint now) noexcept {
-        const std::chrono::nanoseconds full = validity_of(lease.renewal->ttl, {}, engine_.options());
+        const std::chrono::nanoseconds full = validity_of(lease.renewal->ttl, {}, scheduler_.options());
         const bool is_late = lease.has_failed_renewal && lease.remaining(now) < full / 3;
         const bool was_late = std::exchange(lease.is_late, is_late);
-        if (engine_.reporter() && is_late && !was_late) engine_.reporter()->on_renewal_late(lease, now);
+        if (reporter_ && is_late && !was_late) reporter_->on_renewal_late(lease, now);
     }
 
     void reschedule(Lease& lease, TimePoint from) {
@@ -260,13 +267,14 @@ class Renewer {
         leases_.update(lease);
     }
 
-    Engine& engine_;
-    Algorithm<Engine>& algorithm_;
-
-    Refiller<Engine>& refiller_;
+    Scheduler& scheduler_;
+    Algorithm& algorithm_;
+    Refiller& refiller_;
+    LeaseEvents& events_;
+    const Reporter* const reporter_;  ///< null without an observer
     mutable std::mutex mutex_;
     Timers<Lease> leases_;
-    RenewalLine line_{engine_.options()};
+    RenewalLine line_{scheduler_.options()};
     std::size_t tasks_ = 0;
 };
 

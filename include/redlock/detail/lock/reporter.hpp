@@ -11,7 +11,9 @@
 #include "redlock/detail/base/ref.hpp"
 #include "redlock/detail/base/time_point.hpp"
 #include "redlock/detail/lock/lease.hpp"
+#include "redlock/detail/nodes/context.hpp"
 #include "redlock/detail/nodes/event_queue.hpp"
+#include "redlock/detail/nodes/nodes.hpp"
 #include "redlock/detail/protocol/claim.hpp"
 #include "redlock/detail/protocol/quorum.hpp"
 #include "redlock/detail/protocol/reply.hpp"
@@ -22,20 +24,18 @@
 namespace redlock { inline namespace v0_3 { namespace detail {
 
 /// Exists only if there is an observer. Thread-safe. If memory runs out, an event counts as missed.
-template <class Engine>
 class Reporter {
    public:
     using Acquired = Result<LeasePtr>;
 
-    explicit Reporter(Engine& engine) : engine_{engine}, queue_{engine.context().events()} {}
-
-    [[nodiscard]] EventQueue& queue() const noexcept { return *queue_; }
+    Reporter(const Context& context, const Nodes& nodes)
+        : context_{context}, nodes_{nodes}, queue_{context.events()} {}
 
     // ---- acquiring ---------------------------------------------------------------------------------
 
     /// Runs a task that acquires or adopts a lock, and reports its result.
-    Task<Acquired> observe(ClaimPtr claim, AcquiredEvent::Way way, Task<Acquired> task) {
-        const TimePoint began = engine_.now();
+    Task<Acquired> observe(ClaimPtr claim, AcquiredEvent::Way way, Task<Acquired> task) const {
+        const TimePoint began = context_.now();
         try {
             Acquired result = co_await task;
             result ? on_acquired(**result, way, began) : on_not_acquired(claim, &result.error(), began);
@@ -51,7 +51,7 @@ class Reporter {
                     std::chrono::nanoseconds took) const noexcept {
         post(&Observer::on_attempt, claim, [&](AttemptEvent& event) {
             event.failure = failure;
-            event.nodes = engine_.nodes().reports(ballots);
+            event.nodes = nodes_.reports(ballots);
             event.took = in_us(took);
         });
     }
@@ -90,13 +90,13 @@ class Reporter {
             }
             event.is_renewal = !extension.requested_ttl;
             event.took = in_us(ended - extension.requested_at);
-            event.remaining = left_in_us(lease.remaining(engine_.now()));
+            event.remaining = left_in_us(lease.remaining(context_.now()));
         });
     }
 
     void on_shared(const Lease& lease, TimePoint began) const noexcept {
         post(&Observer::on_shared, lease, [&](SharedEvent& event) {
-            event.took = in_us(engine_.now() - began);
+            event.took = in_us(context_.now() - began);
             event.fencing_token = lease.fencing_token(0);
         });
     }
@@ -155,7 +155,7 @@ class Reporter {
     }
 
     void on_acquired(const Lease& lease, AcquiredEvent::Way way, TimePoint began) const noexcept {
-        const TimePoint now = engine_.now();
+        const TimePoint now = context_.now();
         post(&Observer::on_acquired, lease, [&](AcquiredEvent& event) {
             event.way = way;
             if (lease.was_passed_on())
@@ -171,7 +171,7 @@ class Reporter {
         post(&Observer::on_not_acquired, claim, [&](NotAcquiredEvent& event) {
             event.failure =
                 failure != nullptr ? *failure : Failure{errc::unknown, "the call ended without a result"};
-            event.took = in_us(engine_.now() - began);
+            event.took = in_us(context_.now() - began);
         });
     }
 
@@ -190,11 +190,12 @@ class Reporter {
         // The last renewal asks only for the time up to the limit, and its validity is shorter by the drift.
         const std::chrono::nanoseconds to_limit = -(valid_until - lease.renewal->limit);
         const bool is_at_limit =
-            to_limit <= drift_of(lease.renewal->ttl, engine_.options()) + std::chrono::milliseconds{1};
+            to_limit <= drift_of(lease.renewal->ttl, context_.options()) + std::chrono::milliseconds{1};
         return is_at_limit ? LostEvent::Reason::renew_limit : LostEvent::Reason::expired;
     }
 
-    Engine& engine_;
+    const Context& context_;
+    const Nodes& nodes_;
     const Ref<EventQueue> queue_;
 };
 

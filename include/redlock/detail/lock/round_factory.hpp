@@ -24,6 +24,8 @@
 
 #include "redlock/detail/base/ref.hpp"
 #include "redlock/detail/base/time_point.hpp"
+#include "redlock/detail/nodes/context.hpp"
+#include "redlock/detail/nodes/deadlines.hpp"
 #include "redlock/detail/protocol/reader_commands.hpp"
 #include "redlock/options.hpp"
 #include "redlock/result.hpp"
@@ -70,27 +72,27 @@ struct AttemptTiming {
 };
 
 /// Builds the round for each step of the algorithm. Thread-safe.
-template <class Engine>
 class RoundFactory {
    public:
-    explicit RoundFactory(Engine& engine) : engine_{engine} {}
+    RoundFactory(const Context& context, const Deadlines& deadlines)
+        : context_{context}, deadlines_{deadlines} {}
 
     /// Returns the latest end of a round.
     [[nodiscard]] TimePoint end_of(TimePoint started, Patience patience) const {
-        return started + engine_.deadlines().limit(patience);
+        return started + deadlines_.limit(patience);
     }
 
     /// A lease that was extended beyond the ttl of its acquire has more patience.
     [[nodiscard]] Patience patience_for(const Lease& lease) const {
         if (!lease.summary) return {};
-        const auto left = time_until(lease.valid_until(), engine_.now());
+        const auto left = time_until(lease.valid_until(), context_.now());
         return {std::max(lease.summary->ttl, std::chrono::floor<std::chrono::milliseconds>(left))};
     }
 
     /// Returns a round that starts now, and waits for as long as its patience allows.
     [[nodiscard]] RoundPtr patient_round(Command&& command, Patience patience) const {
-        const TimePoint started = engine_.now();
-        RoundPtr round = engine_.context().make_round(std::move(command), started, end_of(started, patience));
+        const TimePoint started = context_.now();
+        RoundPtr round = context_.make_round(std::move(command), started, end_of(started, patience));
         round->patience = patience;
         return round;
     }
@@ -99,7 +101,7 @@ class RoundFactory {
     /// keys.
     [[nodiscard]] Token fresh_token() const {
         std::array<unsigned char, Token::byte_count> bytes{};  // [6]
-        engine_.transport().random(bytes);
+        context_.transport().random(bytes);
         return Token{bytes, owner_};
     }
 
@@ -108,19 +110,19 @@ class RoundFactory {
     /// Until `timing.connect_by`, the round is deferred if a quorum is still connecting.
     [[nodiscard]] RoundPtr acquire(const Claim& claim, const Token& token, const Attempt& attempt,
                                    const AttemptTiming& timing) const {
-        const Options& options = engine_.options();
+        const Options& options = context_.options();
         const std::chrono::milliseconds ttl = attempt.ttl;
-        const TimePoint started = engine_.now();  // [8] before the first byte is sent
-        const std::int64_t wall_us = claim.is_fenced() ? engine_.clock().wall_us() : 0;
+        const TimePoint started = context_.now();  // [8] before the first byte is sent
+        const std::int64_t wall_us = claim.is_fenced() ? context_.clock().wall_us() : 0;
         const std::int64_t proposal = highest_fence_.proposal(wall_us, attempt.tokens_to_reserve);
         const Fences proposals(claim.counter_count(), proposal);
         const FenceRequest fence{counter_ttl(), proposals, attempt.tokens_to_reserve,
                                  proposal == wall_us ? renewed_since(wall_us) : FenceRequest::never};
         // If the arbiter stalls, the next attempt asks another node.
-        const auto limit = std::min(attempt.arbiter ? engine_.deadlines().round_time(attempt.patience())
-                                                    : engine_.deadlines().limit(attempt.patience()),
+        const auto limit = std::min(attempt.arbiter ? deadlines_.round_time(attempt.patience())
+                                                    : deadlines_.limit(attempt.patience()),
                                     validity_of(ttl, {}, options));
-        RoundPtr round = engine_.context().make_round(
+        RoundPtr round = context_.make_round(
             claim.has_readers() ? read_command(claim, token.str(), ttl, fence, attempt.since_us)
                                 : acquire_command(claim, token, ttl, fence, attempt.is_tie_break),
             started, first_of(started + limit, timing.latest));
@@ -136,10 +138,10 @@ class RoundFactory {
 
     [[nodiscard]] RoundPtr probe(const Claim& claim, const Attempt& attempt, TimePoint deadline) const {
         const Fences proposals(claim.counter_count(), 0);
-        RoundPtr round = engine_.context().make_round(
+        RoundPtr round = context_.make_round(
             claim.has_readers() ? read_command(claim, "0", {}, {{}, proposals}, attempt.since_us)
                                 : probe_command(claim),
-            engine_.now(), deadline);
+            context_.now(), deadline);
         round->waits_for_holder = true;
         return round;
     }
@@ -150,9 +152,9 @@ class RoundFactory {
                                   const Fences& fences, bool above = false) const {
         const auto build = claim.has_readers() ? reader_commit_command : commit_command;
         Command command = build(claim, token, counter_ttl(), fences, above);
-        RoundPtr commit = engine_.context().make_round(std::move(command), granted.started, granted.limit);
+        RoundPtr commit = context_.make_round(std::move(command), granted.started, granted.limit);
         commit->patience = granted.patience;
-        commit->asked_at = engine_.now();
+        commit->asked_at = context_.now();
         for (std::size_t i = 0; i < granted.ballots.size(); ++i) {
             Ballot known = known_commit_vote(granted.ballots[i], fences);
             if (known.vote == Vote::pending) continue;
@@ -204,7 +206,7 @@ class RoundFactory {
 
     /// Turns a writer into a reader.
     [[nodiscard]] RoundPtr share(const Lease& lease) const {
-        const std::int64_t proposal = highest_fence_.proposal(engine_.clock().wall_us(), 1);
+        const std::int64_t proposal = highest_fence_.proposal(context_.clock().wall_us(), 1);
         RoundPtr round =
             patient_round(share_command(*lease.claim, lease.token, counter_ttl(), proposal, lease.ceilings()),
                           patience_for(lease));
@@ -229,7 +231,7 @@ class RoundFactory {
     /// Takes new fencing tokens for a token that another client held.
     [[nodiscard]] RoundPtr adopt(const Claim& claim, const Token& token,
                                  std::chrono::milliseconds ttl) const {
-        const Fences proposals(claim.counter_count(), highest_fence_.proposal(engine_.clock().wall_us(), 1));
+        const Fences proposals(claim.counter_count(), highest_fence_.proposal(context_.clock().wall_us(), 1));
         const auto build = claim.has_readers() ? reader_adopt_command : adopt_command;
         return patient_round(build(claim, token, counter_ttl(), proposals), {ttl});
     }
@@ -248,7 +250,7 @@ class RoundFactory {
     }
 
     [[nodiscard]] RoundPtr peek(const std::string& resource) const {
-        const Claim claim{{resource}, engine_.options().fence_suffix};
+        const Claim claim{{resource}, context_.options().fence_suffix};
         RoundPtr round = patient_round(peek_command(claim), {});
         round->waits_for_all = true;
         return round;
@@ -257,10 +259,10 @@ class RoundFactory {
    private:
     /// To save work, only the first acquire in each such period renews a counter's ttl.
     [[nodiscard]] std::chrono::milliseconds renewal_period() const {
-        return std::min<std::chrono::milliseconds>(engine_.options().fence_ttl / 16, std::chrono::hours{1});
+        return std::min<std::chrono::milliseconds>(context_.options().fence_ttl / 16, std::chrono::hours{1});
     }
     [[nodiscard]] std::chrono::milliseconds counter_ttl() const {
-        return engine_.options().fence_ttl + renewal_period();
+        return context_.options().fence_ttl + renewal_period();
     }
     /// Returns the start of the current period. A counter at or above it was used in this period.
     [[nodiscard]] std::int64_t renewed_since(std::int64_t wall_us) const {
@@ -296,21 +298,22 @@ class RoundFactory {
 
     /// Returns the ttl that keeps a key until `end` even on a fast clock, or 0 if `end` has passed.
     [[nodiscard]] std::chrono::milliseconds ttl_until(TimePoint end) const {
-        const auto left = std::chrono::ceil<std::chrono::milliseconds>(end - engine_.now());
+        const auto left = std::chrono::ceil<std::chrono::milliseconds>(end - context_.now());
         if (left.count() <= 0) return {};
-        return left + std::chrono::ceil<std::chrono::milliseconds>(drift_of(left, engine_.options()));
+        return left + std::chrono::ceil<std::chrono::milliseconds>(drift_of(left, context_.options()));
     }
 
     void set_key_lifetime(Round& round, std::chrono::milliseconds ttl) const {
         round.summary->ttl = ttl;
-        round.summary->drift = drift_of(ttl, engine_.options());
+        round.summary->drift = drift_of(ttl, context_.options());
         round.key_lifetime = ttl + round.summary->drift;
     }
 
-    [[nodiscard]] Ref<KeyRecords> new_records() const { return make_ref<KeyRecords>(engine_.size()); }
+    [[nodiscard]] Ref<KeyRecords> new_records() const { return make_ref<KeyRecords>(context_.size()); }
 
-    Engine& engine_;
-    const std::string owner_ = owner_in_token(engine_.options().owner);
+    const Context& context_;
+    const Deadlines& deadlines_;
+    const std::string owner_ = owner_in_token(context_.options().owner);
     HighestFence highest_fence_;
 };
 

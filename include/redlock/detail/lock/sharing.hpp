@@ -10,11 +10,15 @@
 
 #include "redlock/detail/base/ref.hpp"
 #include "redlock/detail/base/time_point.hpp"
+#include "redlock/detail/engine/scheduler.hpp"
+#include "redlock/detail/engine/slot.hpp"
 #include "redlock/detail/lock/algorithm.hpp"
 #include "redlock/detail/lock/extension_guard.hpp"
 #include "redlock/detail/lock/failures.hpp"
 #include "redlock/detail/lock/fences.hpp"
 #include "redlock/detail/lock/lease.hpp"
+#include "redlock/detail/lock/lease_events.hpp"
+#include "redlock/detail/lock/reporter.hpp"
 #include "redlock/detail/lock/round_factory.hpp"
 #include "redlock/result.hpp"
 #include "redlock/task.hpp"
@@ -22,11 +26,15 @@
 
 namespace redlock { inline namespace v0_3 { namespace detail {
 
-template <class Engine>
 class Sharing {
    public:
-    Sharing(Engine& engine, RoundFactory<Engine>& rounds, Algorithm<Engine>& algorithm)
-        : engine_{engine}, rounds_{rounds}, algorithm_{algorithm} {}
+    Sharing(Scheduler& scheduler, RoundFactory& rounds, Algorithm& algorithm, LeaseEvents& events,
+            const Reporter* reporter)
+        : scheduler_{scheduler},
+          rounds_{rounds},
+          algorithm_{algorithm},
+          events_{events},
+          reporter_{reporter} {}
 
     /// Turns the lease into a reader's, with new fencing tokens. If a quorum does not confirm that, the lease
     /// is lost: the old tokens may be too low, and other readers may be in (R46). If no quorum can be asked,
@@ -37,24 +45,24 @@ class Sharing {
             co_return Failure{errc::invalid_argument,
                               joined({describe(claim), " is a permit, which cannot be shared"})};
         if (claim.only_reads()) {
-            const bool is_held = lease->remaining(engine_.now()).count() > 0;
+            const bool is_held = lease->remaining(scheduler_.now()).count() > 0;
             co_return algorithm_.unsent(is_held ? ExtensionStart::needless : ExtensionStart::over, *lease);
         }
-        auto slot = engine_.holder_slot(call, lease->valid_until());
+        Slot slot = Slot::for_holder(scheduler_, call, lease->valid_until());
         if (co_await slot == Verdict::cancelled) co_return Failure{errc::cancelled, describe(claim)};
-        const TimePoint asked = engine_.now();
+        const TimePoint asked = scheduler_.now();
         Extension turn{.requested_ttl = std::nullopt,
                        .deadline = rounds_.end_of(asked, rounds_.patience_for(*lease)),
                        .only_takes_turn = true};
-        ExtensionStart start = lease->begin_extension(turn, asked, engine_.options());
+        ExtensionStart start = lease->begin_extension(turn, asked, scheduler_.options());
         if (start == ExtensionStart::busy) start = co_await algorithm_.wait_for_turn(*lease, turn);
         if (start != ExtensionStart::begun) co_return algorithm_.unsent(start, *lease);
 
         // A cancelled round would cost the lease, so from here on the call runs to its end.
-        ExtensionGuard<Engine> guard{engine_, *lease};
+        ExtensionGuard guard{scheduler_, *lease};
         const auto as_reader = make_ref<AsReader>(claim);
         std::optional<Result<void>> unsent = co_await prepare(lease, turn.deadline);
-        if (!unsent && !lease->begin_share(as_reader, engine_.now()))
+        if (!unsent && !lease->begin_share(as_reader, scheduler_.now()))
             unsent = algorithm_.unsent(ExtensionStart::over, *lease);
         if (unsent) {
             guard.was_sent = true;
@@ -63,65 +71,63 @@ class Sharing {
         }
         RoundPtr round = rounds_.share(*lease);
         const RoundPtr first = round;
-        Verdict verdict = co_await engine_.verdict_of(round, nullptr);
+        Verdict verdict = co_await scheduler_.verdict_of(round, nullptr);
         Fences fences = agreed_fences(round->ballots, claim.counter_count());
         if (verdict == Verdict::success && claim.is_fenced() && fences.empty()) {
             fences = largest_fences(round->ballots, claim.counter_count());
             round = rounds_.commit(*as_reader->claim, lease->token, *round, fences);
-            verdict = co_await engine_.verdict_of(round, nullptr);
+            verdict = co_await scheduler_.verdict_of(round, nullptr);
         }
         const auto failure = [&] {
             return Failure{errc::lost, joined({describe(claim), " could not be shared"}),
-                           engine_.nodes().reports(round->ballots)};
+                           scheduler_.nodes().reports(round->ballots)};
         };
         if (verdict != Verdict::success) lease->note_failure(std::make_shared<const Failure>(failure()));
         guard.was_sent = true;
         rounds_.note_fences(fences);
-        auto* const reporter = engine_.reporter();
         const bool is_shared =
-            lease->end_share(verdict == Verdict::success, std::move(fences), engine_.now());
-        engine_.upcalls().on_lease_cut_short(*lease);
+            lease->end_share(verdict == Verdict::success, std::move(fences), scheduler_.now());
+        events_.on_lease_cut_short(*lease);
         if (is_shared) {
-            if (reporter) reporter->on_shared(*lease, asked);
+            if (reporter_) reporter_->on_shared(*lease, asked);
             note_missed(*lease, first->ballots);
-            engine_.upcalls().on_lease_confirmed(lease);
+            events_.on_lease_confirmed(lease);
             co_return Result<void>{};
         }
-        if (lease->expire_if_due(engine_.now()) && reporter) reporter->on_lost(*lease, engine_.now());
+        if (lease->expire_if_due(scheduler_.now()) && reporter_) reporter_->on_lost(*lease, scheduler_.now());
         co_return failure();
     }
 
     /// Hands over a lease whose token other readers use. The adopter would release that token under them, so
     /// it gets a new one (R48). If no quorum confirms that, this returns nothing, and the lease stays.
     Task<std::optional<Token>> hand_over(LeasePtr lease) {
-        if (lease->remaining(engine_.now()).count() <= 0) {
+        if (lease->remaining(scheduler_.now()).count() <= 0) {
             static_cast<void>(co_await algorithm_.release(lease, IfUnconnected::send, nullptr));
             co_return std::nullopt;
         }
         Token own = rounds_.fresh_token();
         const RoundPtr round = rounds_.copy(*lease, own);
-        Verdict verdict = co_await engine_.verdict_of(round, nullptr);
+        Verdict verdict = co_await scheduler_.verdict_of(round, nullptr);
         if (verdict == Verdict::success) {  // the copy must not bring back a lock that was lost
             const RoundPtr check = rounds_.confirm(*lease);
-            verdict = co_await engine_.verdict_of(check, nullptr);
+            verdict = co_await scheduler_.verdict_of(check, nullptr);
             if (check->tally.denied() >= check->tally.quorum()) lease->revoke();
         }
-        const TimePoint now = engine_.now();
+        const TimePoint now = scheduler_.now();
         const LeaseState before = verdict == Verdict::success || lease->was_revoked()
                                       ? lease->begin_release(now)
                                       : LeaseState::released;
-        if (before != LeaseState::held) engine_.submit(rounds_.release(*lease->claim, own, round->keys));
+        if (before != LeaseState::held) scheduler_.submit(rounds_.release(*lease->claim, own, round->keys));
         if (before == LeaseState::released) co_return std::nullopt;
         if (!lease->has_left_token()) {  // the others have left meanwhile
-            engine_.submit(rounds_.release(*lease));
-            engine_.upcalls().on_lease_ended(*lease);
+            scheduler_.submit(rounds_.release(*lease));
+            events_.on_lease_ended(*lease);
         }
-        auto* const reporter = engine_.reporter();
         if (before == LeaseState::lost) {
-            if (reporter) reporter->on_lost(*lease, now);
+            if (reporter_) reporter_->on_lost(*lease, now);
             co_return std::nullopt;
         }
-        if (reporter) reporter->on_handed_over(*lease, now);
+        if (reporter_) reporter_->on_handed_over(*lease, now);
         round->keys->is_unwanted = true;  // queued requests must not create keys any more
         co_return own;
     }
@@ -133,16 +139,16 @@ class Sharing {
     /// If some nodes are out, one more fault may leave too few. So a quorum of the others must first confirm
     /// the lease, by `deadline`. That also completes a pending raise.
     Task<std::optional<Result<void>>> prepare(LeasePtr lease, TimePoint deadline) {
-        const TimePoint began = engine_.now();
-        co_await engine_.after_io();  // an unread reply would hide the end of a connection
+        const TimePoint began = scheduler_.now();
+        co_await scheduler_.after_io();  // an unread reply would hide the end of a connection
         if (lease->current_claim().only_reads()) co_return Result<void>{};
-        co_await engine_.connections_until(began + engine_.options().connect_timeout, nullptr);
+        co_await scheduler_.connections_until(began + scheduler_.options().connect_timeout, nullptr);
         const RoundPtr round = rounds_.confirm(*lease);
-        round->deadline = first_of(round->deadline, deadline + (engine_.now() - began));
+        round->deadline = first_of(round->deadline, deadline + (scheduler_.now() - began));
         exclude_non_voters(*lease, *round);
-        if (round->tally.pending() == engine_.size() && round->raise_to == 0) co_return std::nullopt;
+        if (round->tally.pending() == scheduler_.size() && round->raise_to == 0) co_return std::nullopt;
         if (round->tally.may_reach_quorum()) {
-            const Verdict verdict = co_await engine_.verdict_of(round, nullptr);
+            const Verdict verdict = co_await scheduler_.verdict_of(round, nullptr);
             if (verdict == Verdict::success) {
                 lease->keys->ceiling.confirm(round->raise_to);
                 co_return std::nullopt;
@@ -150,13 +156,13 @@ class Sharing {
         }
         co_return Result<void>{Failure{errc::unreachable,
                                        joined({describe(*lease->claim), " was not shared, and still writes"}),
-                                       engine_.nodes().reports(round->ballots)}};
+                                       scheduler_.nodes().reports(round->ballots)}};
     }
 
     /// Votes for each node that would not say yes to a share.
     void exclude_non_voters(const Lease& lease, Round& round) const {
-        for (std::size_t i = 0; i < engine_.size(); ++i) {
-            Ballot ballot = engine_.nodes()[i].expected_vote();
+        for (std::size_t i = 0; i < scheduler_.size(); ++i) {
+            Ballot ballot = scheduler_.nodes()[i].expected_vote();
             if (ballot.vote == Vote::pending && lease.keys->presence.has_said_no(i))
                 ballot.vote = Vote::absent;
             if (ballot.vote == Vote::pending) continue;
@@ -173,9 +179,11 @@ class Sharing {
         }
     }
 
-    Engine& engine_;
-    RoundFactory<Engine>& rounds_;
-    Algorithm<Engine>& algorithm_;
+    Scheduler& scheduler_;
+    RoundFactory& rounds_;
+    Algorithm& algorithm_;
+    LeaseEvents& events_;
+    const Reporter* const reporter_;  ///< null without an observer
 };
 
 }}}  // namespace redlock::detail

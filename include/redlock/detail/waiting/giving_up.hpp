@@ -9,6 +9,7 @@
 
 #include "redlock/detail/base/format.hpp"
 #include "redlock/detail/base/time_point.hpp"
+#include "redlock/detail/engine/engine.hpp"
 #include "redlock/detail/lock/failures.hpp"
 #include "redlock/detail/waiting/local_queues.hpp"
 #include "redlock/detail/waiting/waiter.hpp"
@@ -16,10 +17,9 @@
 
 namespace redlock { inline namespace v0_3 { namespace detail {
 
-template <class Engine>
 class GivingUp {
    public:
-    GivingUp(Engine& engine, LocalQueues<Engine>& queues) : engine_{engine}, queues_{queues} {}
+    GivingUp(Engine& engine, LocalQueues& queues) : engine_{engine}, queues_{queues} {}
 
     struct FailedAttempt {
         TimePoint started;
@@ -136,7 +136,7 @@ class GivingUp {
     }
 
     Engine& engine_;
-    LocalQueues<Engine>& queues_;
+    LocalQueues& queues_;
 };
 
 }}}  // namespace redlock::detail

@@ -14,7 +14,9 @@
 #include "redlock/detail/base/list.hpp"
 #include "redlock/detail/base/ref.hpp"
 #include "redlock/detail/base/time_point.hpp"
+#include "redlock/detail/engine/engine.hpp"
 #include "redlock/detail/lock/lease.hpp"
+#include "redlock/detail/lock/reporter.hpp"
 #include "redlock/detail/waiting/waiter.hpp"
 #include "redlock/options.hpp"
 
@@ -163,11 +165,11 @@ struct LocalQueue {
     }
 
     /// Gives a queued waiter a lease in the latest reading, if it can have one.
-    template <class Engine>
-    [[nodiscard]] bool lets_join(Waiter& waiter, Engine& engine) const noexcept try {
+    [[nodiscard]] bool lets_join(Waiter& waiter, const Engine& engine,
+                                 const Reporter* reporter) const noexcept try {
         if (!joinable || waiter.state != WaiterState::queued || waiter.is_cancelled) return false;
         if (has_passed(waiter.end(), engine.now())) return false;
-        waiter.lease = join_reading(waiter.claim, waiter.how.ttl, waiter.ticket, engine);
+        waiter.lease = join_reading(waiter.claim, waiter.how.ttl, waiter.ticket, engine, reporter);
         return static_cast<bool>(waiter.lease);
     } catch (const std::bad_alloc&) {  // it asks the nodes
         return false;
@@ -183,24 +185,22 @@ struct LocalQueue {
     }
 
     /// Returns a new lease in the latest reading, or null. No reader joins ahead of a local writer (R48).
-    template <class Engine>
     [[nodiscard]] LeasePtr join_reading(const ClaimPtr& claim, std::chrono::milliseconds ttl,
-                                        std::uint64_t ticket, Engine& engine) const {
+                                        std::uint64_t ticket, const Engine& engine,
+                                        const Reporter* reporter) const {
         if (!joinable || !claim->is_joinable() || has_older_twin(ticket)) return nullptr;
         auto lease = joinable->join(claim, ttl, engine.now(), engine.options());
-        if (lease && engine.reporter()) engine.reporter()->count_as_held(*lease);
+        if (lease && reporter) reporter->count_as_held(*lease);
         return lease;
     }
 
     /// Driver only, because the mutex is held.
-    template <class Engine>
     void wake_all(Engine& engine) const {
         for (const Waiter* each = waiters.first(); each != nullptr; each = each->next)
             each->wakeup.notify(engine);
     }
 
     /// Returns how to wake the first waiter if it is queued, unless it will wake in time by itself.
-    template <class Engine>
     [[nodiscard]] Wakeup wakeup_of_first(const Engine& engine) const noexcept {
         const Waiter* const first = waiters.first();
         if (first == nullptr || first->state != WaiterState::queued) return {};

@@ -20,8 +20,10 @@
 #include "redlock/detail/base/parking.hpp"
 #include "redlock/detail/base/ref.hpp"
 #include "redlock/detail/base/time_point.hpp"
+#include "redlock/detail/engine/engine.hpp"
 #include "redlock/detail/lock/lease.hpp"
 #include "redlock/detail/lock/pools.hpp"
+#include "redlock/detail/lock/reporter.hpp"
 #include "redlock/detail/nodes/round.hpp"
 #include "redlock/detail/protocol/claim.hpp"
 #include "redlock/detail/waiting/local_queue.hpp"
@@ -32,10 +34,10 @@
 namespace redlock { inline namespace v0_3 { namespace detail {
 
 /// Thread-safe.
-template <class Engine>
 class LocalQueues {
    public:
-    LocalQueues(Engine& engine, Pools& pools) : engine_{engine}, pools_{pools} {}
+    LocalQueues(Engine& engine, Pools& pools, const Reporter* reporter)
+        : engine_{engine}, pools_{pools}, reporter_{reporter} {}
 
     [[nodiscard]] Pools& pools() const noexcept { return pools_; }
 
@@ -88,7 +90,7 @@ class LocalQueues {
         if (has_no_blocking_) return false;
         Lock lock{mutex_};
         if (may_proceed(waiter)) return false;  // no lease can have come yet
-        waiter.begin_wait(engine_.reporter());
+        waiter.begin_wait(reporter_);
         const bool is_near = waiter.queue->count <= spinning_max;
         lock.unlock();
         const auto was_passed = [&] {
@@ -132,7 +134,7 @@ class LocalQueues {
         const Lock lock{mutex_};
         waiter.wakeup.suspended.reset();
         if (may_proceed(waiter)) return nullptr;
-        waiter.begin_wait(engine_.reporter());
+        waiter.begin_wait(reporter_);
         return waiter.wakeup.suspended = make_ref<Suspended>(waiter.wakes_at);
     }
 
@@ -254,7 +256,7 @@ class LocalQueues {
         if (!claim->is_joinable() || table_.empty()) return nullptr;
         const Lock lock{mutex_};
         const LocalQueue* const queue = table_.find(*claim);
-        return queue != nullptr ? queue->join_reading(claim, ttl, ticket, engine_) : nullptr;
+        return queue != nullptr ? queue->join_reading(claim, ttl, ticket, engine_, reporter_) : nullptr;
     }
 
     /// Lets other readers join a lease that was acquired without waiting.
@@ -293,9 +295,9 @@ class LocalQueues {
         if (!queue->may_pass_on(lease.since_grant(now), engine_.options())) return false;
         next->lease = lease.pass_on(next->claim, next->how.ttl, now, engine_.options());
         if (!next->lease) return false;
-        if (auto* reporter = engine_.reporter()) {
-            reporter->count_as_held(*next->lease);
-            reporter->on_passed_on(lease, now);
+        if (reporter_) {
+            reporter_->count_as_held(*next->lease);
+            reporter_->on_passed_on(lease, now);
         }
         ++queue->passes;
         queue->held = next->lease;
@@ -432,7 +434,7 @@ class LocalQueues {
     void let_ask(LocalQueue* queue, const Claim& claim, Lock& lock) noexcept {
         for (; queue != nullptr; queue = table_.find(claim)) {
             Waiter* const next = queue->first_idle();
-            if (next != nullptr && queue->lets_join(*next, engine_)) {
+            if (next != nullptr && queue->lets_join(*next, engine_, reporter_)) {
                 const Wakeup wakeup = queue->dismiss(*next);
                 lock.unlock();
                 wakeup.notify(engine_);
@@ -478,6 +480,7 @@ class LocalQueues {
 
     Engine& engine_;
     Pools& pools_;
+    const Reporter* const reporter_;  ///< null without an observer
     mutable std::mutex mutex_;
     QueueTable table_;
     std::uint64_t last_ticket_ = 0;

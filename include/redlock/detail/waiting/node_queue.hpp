@@ -19,6 +19,9 @@
 #include <vector>
 
 #include "redlock/detail/base/time_point.hpp"
+#include "redlock/detail/engine/engine.hpp"
+#include "redlock/detail/lock/lease_events.hpp"
+#include "redlock/detail/lock/reporter.hpp"
 #include "redlock/detail/lock/tie_break.hpp"
 #include "redlock/detail/protocol/command.hpp"
 #include "redlock/detail/protocol/quorum.hpp"
@@ -31,11 +34,10 @@
 namespace redlock { inline namespace v0_3 { namespace detail {
 
 /// Driver only.
-template <class Engine>
 class NodeQueue {
    public:
-    NodeQueue(Engine& engine, LocalQueues<Engine>& local_queues)
-        : engine_{engine}, local_queues_{local_queues} {}
+    NodeQueue(Engine& engine, LocalQueues& local_queues, LeaseEvents& events, const Reporter* reporter)
+        : engine_{engine}, local_queues_{local_queues}, events_{events}, reporter_{reporter} {}
 
     /// Adds the waiter to the queues on all nodes, unless the resources turn out to be free. Returns true if
     /// it joined. Set its `next_attempt` first: this postpones it if the waiter joins, and brings it forward
@@ -95,7 +97,7 @@ class NodeQueue {
         enlisted_.erase(number);
         const TimePoint now = engine_.now();
         used_at_ = now;
-        engine_.upcalls().request_turn_at(now + idle_max);
+        events_.request_turn_at(now + idle_max);
         const Claim& claim = *waiter.claim;
         const std::string name = name_of(claim, number);
         engine_.submit(engine_.context().make_round(
@@ -112,7 +114,7 @@ class NodeQueue {
         if (waiter.permit >= waiter.claim->permits) pass_notice(waiter, node);
         if (waiter.notified_by[node]) return;
         waiter.notified_by[node] = true;
-        if (++waiter.notices == 1 && waiter.is_reported) engine_.reporter()->on_notified(waiter.claim);
+        if (++waiter.notices == 1 && waiter.is_reported) reporter_->on_notified(waiter.claim);
         const auto suspended = waiter.wakeup.suspended;
         if (!suspended || suspended->decided) return;
         if (waiter.notices >= quorum_of(engine_.size())) return engine_.resume(*suspended);
@@ -237,7 +239,9 @@ class NodeQueue {
     }
 
     Engine& engine_;
-    LocalQueues<Engine>& local_queues_;
+    LocalQueues& local_queues_;
+    LeaseEvents& events_;
+    const Reporter* const reporter_;             ///< null without an observer
     std::map<std::uint64_t, Waiter*> enlisted_;  ///< keyed by Waiter::number
     std::uint64_t last_number_ = 0;
     std::string channel_;

@@ -16,7 +16,9 @@
 #include "redlock/detail/base/ref.hpp"
 #include "redlock/detail/base/time_point.hpp"
 #include "redlock/detail/engine/call.hpp"
+#include "redlock/detail/engine/engine.hpp"
 #include "redlock/detail/lock/lease.hpp"
+#include "redlock/detail/lock/reporter.hpp"
 #include "redlock/detail/nodes/round.hpp"
 #include "redlock/detail/protocol/claim.hpp"
 #include "redlock/detail/waiting/queue_report.hpp"
@@ -51,7 +53,6 @@ struct Wakeup {
 
     [[nodiscard]] bool is_set() const noexcept { return spot != nullptr || suspended; }
 
-    template <class Engine>
     void notify(Engine& engine) const {
         if (spot != nullptr) spot->notify_one();
         if (suspended) engine.resume_soon(suspended);
@@ -116,7 +117,6 @@ struct Waiter {
     std::chrono::nanoseconds interval = first_interval;  ///< until it checks again without a notice
 
     /// The call does not get the lock at once. `reporter` may be null.
-    template <class Reporter>
     void begin_wait(const Reporter* reporter) noexcept {
         if (reporter != nullptr && !std::exchange(is_reported, true)) reporter->on_waiting(claim);
     }

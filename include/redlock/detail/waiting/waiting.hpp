@@ -16,12 +16,16 @@
 #include "redlock/detail/base/scope_exit.hpp"
 #include "redlock/detail/base/time_point.hpp"
 #include "redlock/detail/engine/call.hpp"
+#include "redlock/detail/engine/engine.hpp"
 #include "redlock/detail/engine/run_outside.hpp"
+#include "redlock/detail/engine/slot.hpp"
 #include "redlock/detail/lock/algorithm.hpp"
 #include "redlock/detail/lock/failures.hpp"
 #include "redlock/detail/lock/lease.hpp"
+#include "redlock/detail/lock/lease_events.hpp"
 #include "redlock/detail/lock/permits.hpp"
 #include "redlock/detail/lock/pools.hpp"
+#include "redlock/detail/lock/reporter.hpp"
 #include "redlock/detail/waiting/giving_up.hpp"
 #include "redlock/detail/waiting/local_queues.hpp"
 #include "redlock/detail/waiting/node_queue.hpp"
@@ -33,19 +37,18 @@
 
 namespace redlock { inline namespace v0_3 { namespace detail {
 
-template <class Engine>
 class Waiting {
    public:
-    Waiting(Engine& engine, Algorithm<Engine>& algorithm, Permits<Engine>& permits,
-            LocalQueues<Engine>& queues)
+    Waiting(Engine& engine, Algorithm& algorithm, Permits& permits, LocalQueues& queues, LeaseEvents& events,
+            const Reporter* reporter)
         : engine_{engine},
           algorithm_{algorithm},
           permits_{permits},
           queues_{queues},
-          node_queue_{engine, queues},
-          giving_up_{engine, queues} {}
+          events_{events},
+          reporter_{reporter} {}
 
-    [[nodiscard]] NodeQueue<Engine>& node_queue() noexcept { return node_queue_; }
+    [[nodiscard]] NodeQueue& node_queue() noexcept { return node_queue_; }
 
     /// Waits until the call has the lock, its wait is over, or a stop is requested.
     Task<Result<LeasePtr>> acquire(ClaimPtr claim, LockOptions how, Call* call) {
@@ -77,7 +80,7 @@ class Waiting {
     }
 
    private:
-    using Turn = typename LocalQueues<Engine>::Turn;
+    using Turn = LocalQueues::Turn;
 
     /// Blocks the caller's thread, on which the coroutine is still running. See
     /// LocalQueues::block_until_passed().
@@ -91,8 +94,8 @@ class Waiting {
     /// If an exception ended the wait, the waiter may have a lease that nobody collects. That is released.
     void end_wait(Waiter& waiter) noexcept {
         queues_.leave(waiter);
-        if (waiter.lease) engine_.upcalls().on_lease_unclaimed(waiter.lease);
-        if (waiter.is_reported) engine_.reporter()->on_wait_ended();
+        if (waiter.lease) events_.on_lease_unclaimed(waiter.lease);
+        if (waiter.is_reported) reporter_->on_wait_ended();
     }
 
     /// Makes an attempt whenever it is the waiter's turn in this process. Ends with its lease or its failure
@@ -122,7 +125,7 @@ class Waiting {
                 co_return;
             }
             if (joins_reading(waiter)) co_return;
-            auto slot = engine_.slot(waiter.call, latest_admission(waiter));
+            Slot slot = Slot::for_new_lock(engine_, waiter.call, latest_admission(waiter));
             verdict = co_await slot;
             if (verdict != Verdict::success) {
                 if (!waiter.failure || verdict == Verdict::cancelled)
@@ -154,7 +157,7 @@ class Waiting {
                                          {started, timing.took, has_asked_only_arbiter}))
                 co_return;
             if (!co_await plan_next_attempt(waiter)) co_return;
-            waiter.begin_wait(engine_.reporter());
+            waiter.begin_wait(reporter_);
         }
     }
 
@@ -343,11 +346,13 @@ class Waiting {
     }
 
     Engine& engine_;
-    Algorithm<Engine>& algorithm_;
-    Permits<Engine>& permits_;
-    LocalQueues<Engine>& queues_;
-    NodeQueue<Engine> node_queue_;
-    GivingUp<Engine> giving_up_;
+    Algorithm& algorithm_;
+    Permits& permits_;
+    LocalQueues& queues_;
+    LeaseEvents& events_;
+    const Reporter* const reporter_;  ///< null without an observer
+    NodeQueue node_queue_{engine_, queues_, events_, reporter_};
+    GivingUp giving_up_{engine_, queues_};
 };
 
 }}}  // namespace redlock::detail

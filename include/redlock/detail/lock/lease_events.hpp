@@ -1,33 +1,19 @@
 // SPDX-License-Identifier: Apache-2.0
-// How one part of the library reaches another that it must not include.
+// The calls that run upwards from the parts that acquire, renew and release leases.
 #pragma once
-
-#include <cstddef>
-#include <string_view>
 
 #include "redlock/detail/base/time_point.hpp"
 #include "redlock/detail/lock/lease.hpp"
 
 namespace redlock { inline namespace v0_3 { namespace detail {
 
-/// Locker passes these events on to the waiters and the renewer, and RedlockImpl to its threads. The caller
-/// holds no mutex. The defaults suit an engine that has neither waiters nor threads.
-struct Upcalls {
-    Upcalls() = default;
-    Upcalls(const Upcalls&) = delete;
-    Upcalls& operator=(const Upcalls&) = delete;
-    virtual ~Upcalls() = default;
-
-    /// A notice for a waiter has arrived. Driver only.
-    virtual void on_notice(std::size_t /*node*/, std::string_view /*payload*/) {}
-    /// See NodesEvents.
-    virtual void on_denied_late(const Round& /*round*/) {}
-    /// The driver starts a turn.
-    virtual void on_turn() {}
-    /// The last caller leaves the engine, which is not idle yet: another thread must drive.
-    virtual void on_unfinished() noexcept {}
-    /// A turn is needed at `when`, even if nobody calls. Replaces the previous request. Driver only.
-    virtual void request_turn_at(TimePoint /*when*/) noexcept {}
+/// Locker passes these on to the waiters and the renewer, and RedlockImpl to its background thread. The
+/// caller holds no mutex. The defaults suit a client that has none of them.
+struct LeaseEvents {
+    LeaseEvents() = default;
+    LeaseEvents(const LeaseEvents&) = delete;
+    LeaseEvents& operator=(const LeaseEvents&) = delete;
+    virtual ~LeaseEvents() = default;
 
     /// A quorum has confirmed an extension or a share(). Driver only.
     virtual void on_lease_confirmed(const LeasePtr& /*lease*/) noexcept {}
@@ -46,6 +32,8 @@ struct Upcalls {
     virtual void on_due_changed() {}
     /// The renewer has found the lease lost: trigger Lock::lost().
     virtual void on_lost(Lease& lease) { lease.lost_source().request_stop(); }
+    /// A turn is needed at `when`, even if nobody calls. Replaces the previous request. Driver only.
+    virtual void request_turn_at(TimePoint /*when*/) noexcept {}
 };
 
 }}}  // namespace redlock::detail

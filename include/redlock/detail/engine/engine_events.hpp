@@ -1,0 +1,30 @@
+// SPDX-License-Identifier: Apache-2.0
+// The calls that run upwards from the engine.
+#pragma once
+
+#include <cstddef>
+#include <string_view>
+
+#include "redlock/detail/nodes/round.hpp"
+
+namespace redlock { inline namespace v0_3 { namespace detail {
+
+/// Locker passes these on to the waiters and the refiller, and RedlockImpl to its background thread. The
+/// caller holds no mutex. The defaults suit an engine that has none of them.
+struct EngineEvents {
+    EngineEvents() = default;
+    EngineEvents(const EngineEvents&) = delete;
+    EngineEvents& operator=(const EngineEvents&) = delete;
+    virtual ~EngineEvents() = default;
+
+    /// A notice for a waiter has arrived. Driver only.
+    virtual void on_notice(std::size_t /*node*/, std::string_view /*payload*/) {}
+    /// A node has said no to an extension that a quorum had confirmed. Driver only.
+    virtual void on_denied_late(const Round& /*round*/) {}
+    /// The driver starts a turn.
+    virtual void on_turn() {}
+    /// The last caller leaves the engine, which is not idle yet: another thread must drive.
+    virtual void on_unfinished() noexcept {}
+};
+
+}}}  // namespace redlock::detail
