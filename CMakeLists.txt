@@ -41,7 +41,10 @@ target_include_directories(
   redlock INTERFACE "$<BUILD_INTERFACE:${CMAKE_CURRENT_SOURCE_DIR}/include>"
                     "$<INSTALL_INTERFACE:${CMAKE_INSTALL_INCLUDEDIR}>")
 target_link_libraries(redlock INTERFACE hiredis::hiredis Threads::Threads)
-include(cmake/RedlockOncePerTarget.cmake)
+
+# This variable has no effect. Reading it keeps CMake from warning a project that still sets it.
+if(REDLOCK_ONCE_PER_TARGET)
+endif()
 
 if(REDLOCK_TLS STREQUAL "AUTO")
   find_package(OpenSSL 3.0 QUIET)

@@ -8,9 +8,6 @@ option(REDLOCK_UNITY "Use unity builds for the tests and the command, which is s
 option(REDLOCK_POSIX "Use the portable system calls in redlock's own programs, instead of those of Linux" OFF)
 option(REDLOCK_WERROR "Treat warnings in redlock's own programs as errors" OFF)
 
-# Our programs either link the compiled library or test and measure the plain headers.
-set(REDLOCK_ONCE_PER_TARGET OFF)
-
 find_program(REDLOCK_CCACHE ccache)
 mark_as_advanced(REDLOCK_CCACHE)
 if(PROJECT_IS_TOP_LEVEL

@@ -33,8 +33,7 @@ export(
 
 # redlock-config.cmake expects these files in its own directory.
 set(redlock_package_files cmake/Findhiredis.cmake cmake/RedlockAsio.cmake cmake/RedlockHiredis.cmake
-                          cmake/RedlockOncePerTarget.cmake cmake/RedlockOpenTelemetry.cmake
-                          cmake/RedlockPrometheus.cmake)
+                          cmake/RedlockOpenTelemetry.cmake cmake/RedlockPrometheus.cmake)
 
 if(TARGET redlock_compiled)
   list(APPEND redlock_package_files cmake/RedlockModule.cmake src/redlock.cppm)

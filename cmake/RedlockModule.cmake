@@ -24,10 +24,21 @@ function(redlock_add_module directory error)
   endif()
 endfunction()
 
+# Lists the targets of a directory and its subdirectories.
+function(redlock_list_targets directory result)
+  get_directory_property(targets DIRECTORY "${directory}" BUILDSYSTEM_TARGETS)
+  get_directory_property(children DIRECTORY "${directory}" SUBDIRECTORIES)
+  foreach(child IN LISTS children)
+    redlock_list_targets("${child}" more)
+    list(APPEND targets ${more})
+  endforeach()
+  set(${result} "${targets}" PARENT_SCOPE)
+endfunction()
+
 # Gives the module the standard and the extensions of the first target that links it, directly or through interface
 # libraries.
 function(redlock_match_module_dialect)
-  redlock_list_targets("${CMAKE_SOURCE_DIR}" targets) # from RedlockOncePerTarget.cmake
+  redlock_list_targets("${CMAKE_SOURCE_DIR}" targets)
   foreach(target IN LISTS targets)
     get_property(pending TARGET ${target} PROPERTY LINK_LIBRARIES)
     get_property(features TARGET ${target} PROPERTY COMPILE_FEATURES)

@@ -183,7 +183,7 @@ class Operation {
     using allocator_type = net::associated_allocator_t<Handler>;
     using executor_type = net::associated_executor_t<Handler, net::any_io_executor>;
     // NOLINTEND(readability-identifier-naming)
-    using CallPtr = redlock::detail::Ref<redlock::detail::AsyncCall<T>>;
+    using CallPtr = redlock::detail::Ref<redlock::detail::CallFor<T>>;
 
     template <class Given>
     Operation(Pump::WorkGuard&& work, CallPtr call, Given&& handler)
@@ -245,7 +245,7 @@ class Operation {
     /// Turns exceptions into failures, because the handler must be called.
     [[nodiscard]] T take() const {
         try {
-            return call_->take();
+            return redlock::detail::take_from<T>(*call_);
         } catch (const std::exception& error) {
             return Failure{errc::unknown, error.what()};
         } catch (...) {

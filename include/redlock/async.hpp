@@ -6,10 +6,13 @@
 #include "redlock/version.hpp"  // first, because it reports what the compiler lacks
 
 #include <coroutine>
+#include <memory>
+#include <type_traits>
 #include <utility>
 
-#include "redlock/detail/base/async_call.hpp"
+#include "redlock/detail/api/door.hpp"
 #include "redlock/detail/base/ref.hpp"
+#include "redlock/detail/client/async_call.hpp"
 #include "redlock/fwd.hpp"
 #include "redlock/redlock.hpp"
 #include "redlock/result.hpp"
@@ -24,9 +27,23 @@ inline constexpr bool holds_lock = false;
 template <class T>
 inline constexpr bool holds_lock<Result<T>> = is_held_by_scope<T>;
 
+/// The call behind an Async<T>. The library knows no BasicLock, so it gives a lease instead.
+template <class T>
+using CallFor = AsyncCall<std::conditional_t<holds_lock<T>, Result<LeasePtr>, T>>;
+
+template <class T>
+[[nodiscard]] T take_from(CallFor<T>& call) {
+    if constexpr (holds_lock<T>) {
+        using Lock = std::remove_reference_t<decltype(*std::declval<T>())>;
+        return lock_of<Lock>(std::static_pointer_cast<Door>(call.door()), call.take());
+    } else {
+        return call.take();
+    }
+}
+
 /// Unwraps the call, for event loops that use callbacks.
 template <class T>
-[[nodiscard]] Ref<AsyncCall<T>> call_of(Async<T>&& call) {
+[[nodiscard]] Ref<CallFor<T>> call_of(Async<T>&& call) {
     return std::exchange(call.call_, {});
 }
 
@@ -46,7 +63,7 @@ class [[nodiscard]] Async {
     /// Waits for the call, and abandons it if the awaiter is destroyed first.
     class Awaiter {
        public:
-        explicit Awaiter(detail::Ref<detail::AsyncCall<T>>&& call) noexcept : call_{std::move(call)} {}
+        explicit Awaiter(detail::Ref<detail::CallFor<T>>&& call) noexcept : call_{std::move(call)} {}
         Awaiter(const Awaiter&) = delete;
         Awaiter& operator=(const Awaiter&) = delete;
         ~Awaiter() { call_->abandon(); }
@@ -56,17 +73,19 @@ class [[nodiscard]] Async {
         [[nodiscard, gnu::noinline]] bool await_suspend(std::coroutine_handle<> coroutine) {
             return call_->start(detail::resuming(coroutine));
         }
-        T await_resume() requires(!detail::holds_lock<T>) { return call_->take(); }
+        T await_resume() requires(!detail::holds_lock<T>) { return detail::take_from<T>(*call_); }
         /// Returns the lock. If you discard it, it is released at once.
-        [[nodiscard]] T await_resume() requires(detail::holds_lock<T>) { return call_->take(); }
+        [[nodiscard]] T await_resume() requires(detail::holds_lock<T>) {
+            return detail::take_from<T>(*call_);
+        }
 
        private:
-        detail::Ref<detail::AsyncCall<T>> call_;
+        detail::Ref<detail::CallFor<T>> call_;
     };
 
    public:
     /// Wraps a call. Only the library uses this constructor.
-    explicit Async(detail::Ref<detail::AsyncCall<T>> call) noexcept : call_{std::move(call)} {}
+    explicit Async(detail::Ref<detail::CallFor<T>> call) noexcept : call_{std::move(call)} {}
     Async(Async&&) noexcept = default;
     Async& operator=(Async&&) noexcept = default;
 
@@ -74,30 +93,16 @@ class [[nodiscard]] Async {
     [[nodiscard]] Awaiter operator co_await() && noexcept { return Awaiter{std::move(call_)}; }
 
    private:
-    friend detail::Ref<detail::AsyncCall<T>> detail::call_of<T>(Async&&);
+    friend detail::Ref<detail::CallFor<T>> detail::call_of<T>(Async&&);
 
-    detail::Ref<detail::AsyncCall<T>> call_;
+    detail::Ref<detail::CallFor<T>> call_;
 };
 
 namespace detail {
 
-/// A call that failed before it started.
-template <class T>
-class FailedCall final : public AsyncCall<T> {
-   public:
-    explicit FailedCall(Failure&& failure) : failure_{std::move(failure)} {}
-    [[nodiscard]] bool start(Continuation /*continuation*/) override { return false; }
-    void cancel() noexcept override {}
-    void abandon() noexcept override {}
-    [[nodiscard]] T take() override { return std::move(failure_); }
-
-   private:
-    Failure failure_;
-};
-
 template <class T>
 [[nodiscard]] Async<T> failed_call(Failure failure) {
-    return Async<T>{make_ref<FailedCall<T>>(std::move(failure))};
+    return Async<T>{failed<decltype(std::declval<CallFor<T>>().take())>(std::move(failure))};
 }
 
 /// Starts the task, and blocks until it has ended; see sync_wait().
@@ -139,4 +144,5 @@ inline void spawn(Task<> task) {
 
 #ifndef REDLOCK_COMPILED
 #include "redlock/detail/api/async.hpp"
+#include "redlock/detail/client/task_waiter.hpp"
 #endif

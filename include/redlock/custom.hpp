@@ -8,11 +8,7 @@
 #include "redlock/redlock.hpp"
 
 #include "redlock/detail/api/async.hpp"
-#include "redlock/detail/api/check.hpp"
-#include "redlock/detail/api/endpoint.hpp"
-#include "redlock/detail/api/handoff.hpp"
+#include "redlock/detail/api/binding.hpp"
 #include "redlock/detail/api/lock.hpp"
 #include "redlock/detail/api/mutex.hpp"
-#include "redlock/detail/api/options.hpp"
 #include "redlock/detail/api/redlock.hpp"
-#include "redlock/detail/api/result.hpp"

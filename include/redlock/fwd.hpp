@@ -62,8 +62,7 @@ using SharedMutex = BasicSharedMutex<hiredis::Transport, LeaseClock>;
 using Lock = BasicLock<hiredis::Transport, LeaseClock>;
 
 namespace detail {
-template <class Transport, class Clock>
-class RedlockImpl;
+class Door;
 class Lease;
 }  // namespace detail
 

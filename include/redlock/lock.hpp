@@ -51,15 +51,13 @@ inline constexpr bool is_held_by_scope<BasicLock<Transport, Clock>> = true;
 /// nothing, and its calls fail with errc::invalid_argument.
 template <class Transport, class Clock>
 class BasicLock {
-    using ImplPtr = std::shared_ptr<detail::RedlockImpl<Transport, Clock>>;
-
    public:
     /// A time point on the lease clock.
     using time_point = typename Clock::time_point;
 
     /// Creates a Lock that owns nothing. The two-argument constructor is internal.
     BasicLock() noexcept;
-    BasicLock(ImplPtr impl, detail::Ref<detail::Lease> lease) noexcept;
+    BasicLock(std::shared_ptr<detail::Door> door, detail::Ref<detail::Lease> lease) noexcept;
     BasicLock(BasicLock&&) noexcept;
     BasicLock& operator=(BasicLock&& other) noexcept;
     BasicLock(const BasicLock&) = delete;
@@ -176,7 +174,7 @@ class BasicLock {
     friend bool detail::is_driven_by<Transport, Clock>(const BasicLock&,
                                                        const BasicRedlock<Transport, Clock>&) noexcept;
 
-    ImplPtr impl_;
+    std::shared_ptr<detail::Door> door_;
     detail::Ref<detail::Lease> lease_;
 };
 

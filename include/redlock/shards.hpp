@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "redlock/async.hpp"
+#include "redlock/detail/base/lazy.hpp"
 #include "redlock/redlock.hpp"
 
 namespace redlock { inline namespace v0_3 {
@@ -69,6 +70,7 @@ class Shards {
     /// Creates a Redlock for each shard; each connects on first use. Throws what Redlock's constructor
     /// throws, and std::invalid_argument unless there are 1 to 4,096 shards with distinct names, of which all
     /// or none have clusters.
+    template <class = detail::Lazy>
     explicit Shards(const std::vector<Shard>& shards, const Options& options = Options::defaults());
 
     Shards(Shards&&) noexcept = default;
@@ -82,6 +84,7 @@ class Shards {
     /// Creates `count` shards on the same clusters. If the URIs have the tag `locks`, the shards have the
     /// names and tags `locks-0`, `locks-1` and so on. Throws std::invalid_argument if a node is not a
     /// cluster.
+    template <class = detail::Lazy>
     [[nodiscard]] static Shards over_tags(const Endpoints& clusters, std::size_t count,
                                           const Options& options = Options::defaults());
 
@@ -103,6 +106,7 @@ class Shards {
 
     /// Checks one shard after another, and joins their reports. This also connects them all, which starts the
     /// quarantine of new tags.
+    template <class = detail::Lazy>
     [[nodiscard]] Result<CheckReport> check();
 
     /// Coroutine versions of try_lock(), lock() and adopt(). They need a thread in run(), or an io_thread.

@@ -15,11 +15,29 @@
 #include "redlock/redlock.hpp"
 #include "redlock/shards.hpp"
 
-// With REDLOCK_COMPILED, headers do not include their definitions. custom.hpp includes all the others.
+// With REDLOCK_COMPILED, headers do not include their definitions. custom.hpp includes the templates.
+#include "redlock/detail/api/check.hpp"
+#include "redlock/detail/api/client_door.hpp"
+#include "redlock/detail/api/endpoint.hpp"
+#include "redlock/detail/api/handoff.hpp"
 #include "redlock/detail/api/observer.hpp"
+#include "redlock/detail/api/options.hpp"
+#include "redlock/detail/api/result.hpp"
 #include "redlock/detail/api/shards.hpp"
 
-template class redlock::BasicRedlock<redlock::hiredis::Transport, redlock::LeaseClock>;
-template class redlock::BasicLock<redlock::hiredis::Transport, redlock::LeaseClock>;
-template class redlock::BasicMutex<redlock::hiredis::Transport, redlock::LeaseClock>;
-template class redlock::BasicSharedMutex<redlock::hiredis::Transport, redlock::LeaseClock>;
+namespace redlock { inline namespace v0_3 {
+
+template detail::Door::Owner detail::open_door<>(std::unique_ptr<TransportBase>,
+                                                 std::unique_ptr<const ClockBase>, const Options&);
+template Task<CheckReport> detail::survey_nodes<>(Scheduler&, Token, std::string);
+
+template class BasicRedlock<hiredis::Transport, LeaseClock>;
+template class BasicLock<hiredis::Transport, LeaseClock>;
+template class BasicMutex<hiredis::Transport, LeaseClock>;
+template class BasicSharedMutex<hiredis::Transport, LeaseClock>;
+
+template Shards::Shards(const std::vector<Shard>&, const Options&);
+template Shards Shards::over_tags<>(const Endpoints&, std::size_t, const Options&);
+template Result<CheckReport> Shards::check<>();
+
+}}  // namespace redlock

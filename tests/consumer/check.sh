@@ -186,34 +186,23 @@ find_package)
         -DREDLOCK_WANTED="$minor_version" -DCMAKE_CXX_STANDARD=23
     expect_mismatch_detected "$scratch/build/consumer"
     ;;
-several_targets)
-    # Each target that benefits compiles the library once, and the user's own objects do not contain it.
-    "$cmake" -S "$here/several_targets" -B "$scratch/build" -DCMAKE_PREFIX_PATH="$REDLOCK_PREFIX" \
-        -DCMAKE_CXX_FLAGS="${strict[*]}"
-    diff <(printf '%s: objects program exported with_objects opted_in\n' source macro) "$scratch/build/chosen.txt" ||
-        fail 'the wrong targets instantiate the library'
-    # Build in two steps, so that the second target finds the instances in the compiler cache.
-    "$cmake" --build "$scratch/build" --target objects
-    "$cmake" --build "$scratch/build" --target program
-    "$scratch/build/program"
-    for name in main other; do
-        symbols=$(find "$scratch/build" -name "$name.cpp.o" -exec nm -C {} +)
-        grep -q ' U .*BasicRedlock<.*>::try_lock(' <<<"$symbols" || fail "$name.cpp has its own try_lock()"
-        if grep ' [TW] redlock::[^ (<]*\(Engine\|Algorithm\|Transport\|Connection\)\b' <<<"$symbols"; then
-            fail "$name.cpp contains the library"
-        fi
-    done
-    # A file that changes the standard library's classes cannot use the target's instances.
-    declares_instances() {
-        local text
-        text=$("$CXX" -std=c++20 -E -I"$REDLOCK_PREFIX/include" -DREDLOCK_EXTERN_TEMPLATES "$@" \
-            -include cstddef -x c++ - <<<'#include <redlock/detail/api/instances.hpp>') || fail 'cannot preprocess'
-        [[ $text == *'extern template BasicRedlock'* ]]
+doors)
+    # Only the file that constructs a Redlock contains the library. The variable of 0.3 causes no warning.
+    output=$("$cmake" -S "$here/doors" -B "$scratch/build" -DCMAKE_PREFIX_PATH="$REDLOCK_PREFIX" \
+        -DCMAKE_CXX_FLAGS="${strict[*]}" -DREDLOCK_ONCE_PER_TARGET=OFF 2>&1) || fail "$output"
+    [[ $output != *REDLOCK_ONCE_PER_TARGET* ]] || fail "$output"
+    "$cmake" --build "$scratch/build"
+    run_with_node "$scratch/build/program"
+    library_in() {
+        find "$scratch/build" -name "$1.cpp.o" -exec nm -C {} + |
+            grep -cE ' [TtW] redlock::[^ (<]*::(Engine|Scheduler|Algorithm|Node|Connection|Survey)\b' || true
     }
-    declares_instances || fail 'an ordinary file does not use the instances'
-    for macro in _GLIBCXX_DEBUG _GLIBCXX_USE_CXX11_ABI=0; do
-        ! declares_instances -D"$macro" || fail "a file with $macro uses the instances"
+    [[ $(library_in main) -gt 100 ]] || fail 'library_in does not find the library in main.cpp'
+    for name in face plugin; do
+        [[ $(library_in $name) -eq 0 ]] || fail "$name.cpp contains the library"
     done
+    headers=$("$CXX" -std=c++20 "-I$source_dir/include" -M "$here/doors/face.cpp")
+    if grep -E 'hiredis|/detail/(engine|lock|nodes)/' <<<"$headers"; then fail 'interface.hpp includes the library'; fi
     ;;
 tls)
     # Works with either library. Also tests pkg-config if it is installed.
@@ -363,10 +352,8 @@ mixed)
 by_hand)
     # Without CMake, a user defines the macro for the whole program and adds one source file.
     printf '#include <redlock/src.hpp>\n' >"$scratch/redlock.cpp"
-    # instances.hpp defines nothing: it only serves header-only targets.
     headers() {
-        "$CXX" -std=c++20 "-I$source_dir/include" "$@" -MM "$scratch/redlock.cpp" | grep -o '[^ ]*[.]hpp' |
-            grep -v '/api/instances[.]hpp$' | sort -u
+        "$CXX" -std=c++20 "-I$source_dir/include" "$@" -MM "$scratch/redlock.cpp" | grep -o '[^ ]*[.]hpp' | sort -u
     }
     diff <(headers) <(headers -DREDLOCK_COMPILED) || fail 'with REDLOCK_COMPILED src.hpp lacks the definitions above'
     for source in "$scratch/redlock.cpp" "$frozen"; do

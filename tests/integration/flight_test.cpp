@@ -19,7 +19,7 @@ namespace {
 namespace core = redlock::detail;
 
 using Engine = core::Engine;
-using Algorithm = core::Algorithm;
+using Algorithm = core::Algorithm<>;
 using LeasePtr = core::LeasePtr;
 
 // Starts any number of tasks, and drives until all have ended.

@@ -24,18 +24,16 @@
 
 namespace redlock::sim {
 
-/// Stands in for RedlockImpl in a RunningCall.
-template <class Transport>
-class AsyncUser {
+/// Stands in for the library's Client. The simulator renews and watches its leases itself.
+class AsyncUser final : private detail::CallHost {
    public:
-    using Locker = detail::Locker;
+    using Locker = detail::Locker<>;
     using Engine = detail::Engine;
     using LeasePtr = SimLeasePtr;
-    using LockType = SimLeasePtr;
     using TimePoint = SimTime;
 
-    AsyncUser(Locker& locker, Random random)
-        : locker_{locker}, engine_{locker.engine()}, calls_{engine_}, random_{random} {}
+    AsyncUser(Locker& its_locker, Random random)
+        : CallHost{its_locker}, engine_{its_locker.engine()}, random_{random} {}
     AsyncUser(const AsyncUser&) = delete;
     AsyncUser& operator=(const AsyncUser&) = delete;
 
@@ -81,23 +79,23 @@ class AsyncUser {
 
     [[nodiscard]] Locking acquire(detail::Ref<const detail::Claim> claim, const LockOptions& how,
                                   std::optional<TimePoint> give_up_at) {
-        const auto task = [&](detail::Call* call) { return locker_.join_or_acquire(claim, how, call); };
+        const auto task = [&](detail::Call* call) { return locker().join_or_acquire(claim, how, call); };
         return {*this, make<LeasePtr>(task, how), give_up_at};
     }
     [[nodiscard]] Locking adopt(detail::Ref<const detail::Claim> claim, Token token, detail::Numbers fences,
                                 const LockOptions& how, std::optional<TimePoint> give_up_at) {
         const auto task = [&](detail::Call* call) {
-            return locker_.adopt(claim, token, fences, how.ttl, call);
+            return locker().adopt(claim, token, fences, how.ttl, call);
         };
         return {*this, make<LeasePtr>(task, how, /*is_adoption=*/true), give_up_at};
     }
     [[nodiscard]] Changing extend(LeasePtr lease, std::chrono::milliseconds ttl,
                                   std::optional<TimePoint> give_up_at) {
-        const auto task = [&](detail::Call* call) { return locker_.extend(lease, ttl, call); };
+        const auto task = [&](detail::Call* call) { return locker().extend(lease, ttl, call); };
         return {*this, make<void>(task), give_up_at};
     }
     [[nodiscard]] Changing unlock(LeasePtr lease, std::optional<TimePoint> give_up_at) {
-        const auto task = [&](detail::Call* call) { return locker_.release(lease, call); };
+        const auto task = [&](detail::Call* call) { return locker().release(lease, call); };
         return {*this, make<void>(task), give_up_at};
     }
 
@@ -139,25 +137,15 @@ class AsyncUser {
     /// The Redlock is destroyed.
     void end() {
         is_over_ = true;
-        calls_.close();
-    }
-
-    // ---- what RunningCall needs ---------------------------------------------------------------------
-
-    [[nodiscard]] Engine& engine() noexcept { return engine_; }
-    [[nodiscard]] detail::AsyncCalls& calls() noexcept { return calls_; }
-    [[nodiscard]] const detail::Reporter* reporter() const noexcept { return locker_.reporter(); }
-    [[nodiscard]] TimePoint now() const { return engine_.now(); }
-    [[nodiscard]] static bool is_forked() noexcept { return false; }
-    static void drop_without_waiting(const std::shared_ptr<AsyncUser>& /*impl*/) noexcept {}
-    static void end_calls_if_closed() noexcept {}
-    [[nodiscard]] auto& queues() noexcept { return locker_.queues(); }
-    static void prepare(const LockOptions& /*how*/) noexcept {}
-    bool release_in_background(const LeasePtr& lease) noexcept {
-        return locker_.release_in_background(lease);
+        calls().close();
     }
 
    private:
+    [[nodiscard]] bool is_forked() const noexcept override { return false; }
+    void prepare(const LockOptions& /*how*/) override {}
+    void hold(const LeasePtr& /*lease*/, const LockOptions& /*how*/) override {}
+    void end_calls_if_closed() noexcept override {}
+
     struct Item {
         TimePoint at;
         std::function<void()> work;
@@ -165,12 +153,14 @@ class AsyncUser {
     };
 
     template <class Value, class MakeTask>
-    [[nodiscard]] auto make(const MakeTask& task, const LockOptions& how = {}, bool is_adoption = false) {
-        using Call = detail::RunningCall<AsyncUser, Value>;
-        std::shared_ptr<AsyncUser> self{std::shared_ptr<void>{}, this};  // owns nothing
+    [[nodiscard]] detail::Ref<detail::AsyncCall<Result<Value>>> make(const MakeTask& task,
+                                                                     const LockOptions& how = {},
+                                                                     bool is_adoption = false) {
+        CallHost& host = *this;
         AsyncOptions options;
         if (random_.chance(60)) options.executor = draw_executor();
-        return detail::make_ref<Call>(std::move(self), task, std::move(options), how, is_adoption);
+        return detail::make_ref<detail::RunningCall<Value>>(host, nullptr, task, std::move(options), how,
+                                                            is_adoption);
     }
 
     [[nodiscard]] Executor draw_executor() {
@@ -193,21 +183,12 @@ class AsyncUser {
         std::erase_if(items_, [owner](const Item& item) { return item.owner == owner; });
     }
 
-    Locker& locker_;
     Engine& engine_;
-    detail::AsyncCalls calls_;
     Random random_;
     std::vector<Item> items_;
     std::chrono::nanoseconds lateness_{0};
     bool is_calm_ = false;
     bool is_over_ = false;
 };
-
-/// RunningCall calls this to make a Lock. The simulator keeps the lease itself.
-template <class Transport>
-[[nodiscard]] Result<SimLeasePtr> lock_of(const std::shared_ptr<AsyncUser<Transport>>& /*client*/,
-                                          Result<SimLeasePtr>&& lease, const LockOptions& /*how*/) {
-    return std::move(lease);
-}
 
 }  // namespace redlock::sim

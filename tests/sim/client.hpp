@@ -676,10 +676,10 @@ class SimClient final {
     Claims claims_{plan_, index_};
     ClientTime time_;
 
-    using Locker = detail::Locker;
+    using Locker = detail::Locker<>;
     Locker locker_;
     Engine& engine_ = locker_.engine();
-    AsyncUser<Transport> async_;
+    AsyncUser async_;
 
     std::deque<Worker> workers_;
     std::vector<ActiveCall> calls_;

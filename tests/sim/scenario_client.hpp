@@ -198,7 +198,7 @@ class ScenarioClient final {
     Instant zero_;
     ClientTime time_;
 
-    using Locker = detail::Locker;
+    using Locker = detail::Locker<>;
     Locker locker_;
     detail::Engine& engine_ = locker_.engine();
 

@@ -17,7 +17,7 @@ namespace redlock::test {
 
 class HandDriven final {
    public:
-    using Locker = detail::Locker;
+    using Locker = detail::Locker<>;
     using LeasePtr = detail::LeasePtr;
     using TimePoint = detail::TimePoint;
 

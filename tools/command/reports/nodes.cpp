@@ -6,21 +6,25 @@
 #include <stdexcept>
 #include <utility>
 
-#include <redlock/custom.hpp>
+#include <redlock/detail/api/binding.hpp>
+#include <redlock/detail/check/inspection.hpp>
+#include <redlock/detail/check/questions.hpp>
+#include <redlock/detail/check/statuses.hpp>
+#include <redlock/detail/client/arguments.hpp>
+#include <redlock/detail/client/client.hpp>
 
 namespace command {
 namespace {
 
 namespace detail = redlock::detail;
+using detail::Engine;
 using redlock::Vote;
-using Client = detail::RedlockImpl<redlock::hiredis::Transport, redlock::LeaseClock>;
-using Engine = Client::EngineType;
-using Rounds = std::vector<Engine::RoundPtr>;
+using Rounds = std::vector<detail::RoundPtr>;
 using detail::Ballots;
 
-Engine::RoundPtr round_of(Engine& engine, detail::Command command) {
+detail::RoundPtr round_of(Engine& engine, detail::Command command) {
     const auto now = engine.now();
-    auto round = engine.make_round(std::move(command), now, now + engine.options().node_timeout);
+    auto round = engine.context().make_round(std::move(command), now, now + engine.options().node_timeout);
     round->waits_for_all = true;
     return round;
 }
@@ -35,7 +39,7 @@ void give_up(const Rounds& rounds, std::size_t node, const std::string& reason) 
 }
 
 /// A node answers in order, so the reply to this request follows its replies to the rounds.
-Engine::RoundPtr barrier_after(Engine& engine, const Rounds& rounds) {
+detail::RoundPtr barrier_after(Engine& engine, const Rounds& rounds) {
     auto barrier = round_of(engine, detail::question_command(Nodes::Request{"TIME"}));
     for (std::size_t i = 0; i < engine.size(); ++i) {
         const auto is_open = [i](const auto& round) { return round->ballots[i].vote == Vote::pending; };
@@ -76,6 +80,10 @@ redlock::Task<bool> disconnect(Engine& engine) {
 
 }  // namespace
 
+struct Nodes::Client final : detail::Client<> {
+    using detail::Client<>::Client;
+};
+
 Nodes::Nodes(const Settings& settings) {
     const redlock::Endpoints nodes = nodes_of(settings);
     connect_to(nodes, options_of(settings, nodes));
@@ -86,7 +94,8 @@ Nodes::Nodes(const redlock::Endpoints& nodes, const redlock::Options& options) {
 void Nodes::connect_to(const redlock::Endpoints& nodes, const redlock::Options& options) {
     auto transport =
         std::make_unique<redlock::hiredis::Transport>(detail::validated(nodes.list(), options), options);
-    client_ = Client::make(std::move(transport), {}, options);
+    client_ =
+        std::make_unique<Client>(std::move(transport), detail::clock_of(redlock::LeaseClock{}), options);
     left_out_.resize(nodes.list().size());
     role_requests_.assign(size(), Request{"INFO", "replication"});
 }
@@ -153,7 +162,7 @@ std::vector<redlock::NodeReport> Nodes::ask(const std::vector<Request>& requests
     return engine.nodes().reports(answers);
 }
 
-std::string_view Nodes::tag() const noexcept { return client_->engine().tag(); }
+std::string_view Nodes::tag() const noexcept { return client_->engine().transport().tag(); }
 
 void Nodes::validate_name(const std::string& name) const {
     if (const auto bad = detail::check_names({name}, tag())) throw std::invalid_argument{bad->message()};

@@ -46,7 +46,9 @@ class Nodes {
    private:
     void connect_to(const redlock::Endpoints& nodes, const redlock::Options& options);
 
-    std::shared_ptr<redlock::detail::RedlockImpl<redlock::hiredis::Transport, redlock::LeaseClock>> client_;
+    struct Client;
+
+    std::unique_ptr<Client> client_;
     std::vector<Request> role_requests_;  ///< empty for a node that has denied it
     std::vector<std::string> left_out_;   ///< the reason for each node; empty if the node answers
 };

@@ -123,6 +123,11 @@ inline void OccupancyDeleter::operator()(Occupancy* occupancy) const noexcept {
     return all;
 }
 
+[[nodiscard]] inline std::optional<Failure> check_call(const Door::Owner& door, const Resources& resources,
+                                                       const LockOptions& how) {
+    return door ? door->check_call(resources, how) : moved_from();
+}
+
 }  // namespace detail
 
 template <class Transport, class Clock>
@@ -132,7 +137,7 @@ BasicMutex<Transport, Clock>::BasicMutex(BasicRedlock<Transport, Clock>& locks, 
       resources_{std::move(resources)},
       how_{std::move(how)},
       occupancy_{new detail::Occupancy} {
-    if (const auto bad = detail::check_call(locks_.impl_, resources_, how_)) {
+    if (const auto bad = detail::check_call(locks_.door_, resources_, how_)) {
         throw std::invalid_argument{"redlock: Mutex: " + bad->message()};
     }
 }
@@ -170,10 +175,10 @@ Result<void> BasicMutex<Transport, Clock>::enter(const Resources& what, LockOpti
     const bool reads = &what != &resources_;
     const std::thread::id thread = std::this_thread::get_id();
     if (const auto guard = occupancy_->guard(); readers_.contains(thread)) {
-        return detail::invalid("this thread already holds the SharedMutex as a reader");
+        return Failure{errc::invalid_argument, "this thread already holds the SharedMutex as a reader"};
     }
     if (reads && occupancy_->is_written_by_this_thread()) {
-        return detail::invalid("this thread already holds the SharedMutex as the writer");
+        return Failure{errc::invalid_argument, "this thread already holds the SharedMutex as the writer"};
     }
     for (;;) {
         how.wait = end ? std::chrono::ceil<std::chrono::milliseconds>(detail::left_until(*end)) : forever;
@@ -192,7 +197,7 @@ template <class Transport, class Clock>
 auto BasicMutex<Transport, Clock>::attempt_for(const Resources& what, Nanoseconds left) -> Outcome {
     check();
     LockOptions how = how_;
-    const auto began = locks_.impl_->now();
+    const auto began = locks_.door_->clock().now();
     const Result<void> result = enter(what, how, std::chrono::steady_clock::now() + left);
     if (result) {
         occupancy_->set_last_failure(std::nullopt);
@@ -202,9 +207,9 @@ auto BasicMutex<Transport, Clock>::attempt_for(const Resources& what, Nanosecond
     occupancy_->set_last_failure(failure);
     if (failure == errc::invalid_argument) throw Error{failure};
     if (failure == errc::cancelled) return Outcome::gave_up;
-    const bool was_short = locks_.impl_->now() - began < left;
+    const bool was_short = locks_.door_->clock().now() - began < left;
     // The user's options can end a wait early.
-    const RetryPolicy& retry = locks_.impl_->options().retry;
+    const RetryPolicy& retry = locks_.door_->options().retry;
     const bool may_give_up = retry.decide || retry.max_attempts != 0 || how_.wait_unreachable != forever;
     return was_short && may_give_up ? Outcome::gave_up : Outcome::timed_out;
 }
@@ -212,7 +217,7 @@ auto BasicMutex<Transport, Clock>::attempt_for(const Resources& what, Nanosecond
 /// Rejects a bad call up front, so that a forked child does not wait for one of its parent's threads.
 template <class Transport, class Clock>
 void BasicMutex<Transport, Clock>::check() const {
-    if (auto bad = detail::check_call(locks_.impl_, resources_, how_)) throw Error{*std::move(bad)};
+    if (auto bad = detail::check_call(locks_.door_, resources_, how_)) throw Error{*std::move(bad)};
 }
 
 template <class Transport, class Clock>

@@ -15,12 +15,12 @@
 #include <utility>
 #include <vector>
 
+#include "redlock/detail/api/door.hpp"
 #include "redlock/detail/base/format.hpp"
 #include "redlock/detail/base/hash.hpp"
 #include "redlock/detail/base/inline.hpp"
 #include "redlock/detail/base/scope_exit.hpp"
 #include "redlock/detail/client/arguments.hpp"
-#include "redlock/detail/client/client.hpp"
 #include "redlock/detail/platform/platform.hpp"
 
 namespace redlock { inline namespace v0_3 {
@@ -63,7 +63,8 @@ inline void check_shard_count(std::size_t count) {
 
 }  // namespace detail
 
-REDLOCK_INLINE Shards::Shards(const std::vector<Shard>& shards, const Options& options) {
+template <class>
+Shards::Shards(const std::vector<Shard>& shards, const Options& options) {
     detail::check_shard_count(shards.size());
     shards_.reserve(shards.size());
     for (const Shard& shard : shards) {
@@ -94,26 +95,23 @@ REDLOCK_INLINE Shards& Shards::operator=(Shards&& other) noexcept {
 /// Ends the calls of all shards before it destroys any. A resumed coroutine may go on to a shard that has
 /// already been waited for, so this repeats until no call has started meanwhile.
 REDLOCK_INLINE Shards::~Shards() {
-    const auto for_each_shard = [this](const auto& act) {
-        for (Entry& shard : shards_) {
-            if (shard.locks.impl_ && !shard.locks.impl_->is_forked()) act(*shard.locks.impl_);
-        }
+    const auto cancel_calls = [this] {
+        std::size_t late = 0;
+        for (Entry& shard : shards_) late += shard.locks.door_ ? shard.locks.door_->cancel_calls() : 0;
+        return late;
     };
-    const auto late_calls = [&] {
-        std::size_t count = 0;
-        for_each_shard([&](auto& impl) { count += impl.calls().late_calls(); });
-        return count;
-    };
-    for_each_shard([](auto& impl) { impl.calls().close(); });
+    cancel_calls();
     for (bool is_quiet = false; !is_quiet;) {
-        const std::size_t before = late_calls();
-        for_each_shard([](auto& impl) { impl.close(); });
-        is_quiet = late_calls() == before;
+        const std::size_t before = cancel_calls();
+        for (Entry& shard : shards_) {
+            if (shard.locks.door_) shard.locks.door_->close();
+        }
+        is_quiet = cancel_calls() == before;
     }
 }
 
-REDLOCK_INLINE Shards Shards::over_tags(const Endpoints& clusters, std::size_t count,
-                                        const Options& options) {
+template <class>
+Shards Shards::over_tags(const Endpoints& clusters, std::size_t count, const Options& options) {
     detail::check_shard_count(count);
     std::vector<Shard> shards;
     shards.reserve(count);
@@ -207,7 +205,8 @@ REDLOCK_INLINE Result<Inspection> Shards::inspect(std::string_view resource) {
     return found->locks.inspect(found->resources.names().front());
 }
 
-REDLOCK_INLINE Result<CheckReport> Shards::check() {
+template <class>
+Result<CheckReport> Shards::check() {
     if (shards_.empty()) return detail::invalid("this Shards was moved from");
     CheckReport all;
     for (Entry& shard : shards_) {

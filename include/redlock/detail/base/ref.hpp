@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // Intrusive reference counting.
 //
-// std::shared_ptr generates a control block for each type, and inlines the code that drops a reference into
-// every function that holds one. With Ref, a file that takes a lock compiles a few percent faster.
+// Unlike std::shared_ptr, a Ref can be made from a raw pointer, and its object comes from the Recycler. It
+// also needs no control block for each type, which makes it cheaper to compile.
 #pragma once
 
 #include <atomic>
@@ -41,49 +41,62 @@ class Counted : public Recycled {
     mutable std::atomic<std::uint32_t> references_{0};
 };
 
-/// Shares ownership of a T, or is null. As with std::shared_ptr, threads may use different Refs to one object
-/// concurrently, but not the same Ref.
-template <class T>
-class Ref {
+/// The part of a Ref that does not depend on the type.
+class AnyRef {
    public:
-    Ref() = default;
-    Ref(std::nullptr_t) noexcept {}  // NOLINT(google-explicit-constructor): converts like a pointer
-    explicit Ref(T* object) noexcept : object_{object} {
-        if (object != nullptr) object->add_reference();
-    }
-    Ref(const Ref& other) noexcept : Ref{other.object_} {}
-    Ref(Ref&& other) noexcept : object_{std::exchange(other.object_, nullptr)} {}
-    template <class U>
-    Ref(const Ref<U>& other) noexcept : Ref{other.get()} {}  // NOLINT(google-explicit-constructor)
-    template <class U>
-    // NOLINTNEXTLINE(google-explicit-constructor)
-    Ref(Ref<U>&& other) noexcept : object_{std::exchange(other.object_, nullptr)} {}
-    Ref& operator=(Ref other) noexcept {
-        std::swap(object_, other.object_);
+    AnyRef() = default;
+    AnyRef(const AnyRef& other) noexcept : AnyRef{other.object_} {}
+    AnyRef(AnyRef&& other) noexcept : object_{std::exchange(other.object_, nullptr)} {}
+    // NOLINTNEXTLINE(bugprone-unhandled-self-assignment): it copies first
+    AnyRef& operator=(const AnyRef& other) noexcept { return *this = AnyRef{other}; }
+    AnyRef& operator=(AnyRef&& other) noexcept {
+        AnyRef{std::move(other)}.swap(*this);
         return *this;
     }
-    ~Ref() {
+    ~AnyRef() {
         if (object_ != nullptr) object_->drop_reference();
     }
 
-    [[nodiscard]] T* get() const noexcept { return object_; }
-    [[nodiscard]] T& operator*() const noexcept { return *object_; }
-    [[nodiscard]] T* operator->() const noexcept { return object_; }
     [[nodiscard]] explicit operator bool() const noexcept { return object_ != nullptr; }
-    /// Returns the number of owners. It is exact only if no other thread changes it.
-    [[nodiscard]] std::size_t use_count() const noexcept {
-        return object_ != nullptr ? object_->references() : 0;
-    }
-    void swap(Ref& other) noexcept { std::swap(object_, other.object_); }
-    void reset() noexcept { *this = Ref{}; }
+    void reset() noexcept { *this = AnyRef{}; }
 
-    friend bool operator==(const Ref&, const Ref&) = default;
+   protected:
+    explicit AnyRef(const Counted* object) noexcept : object_{object} {
+        if (object != nullptr) object->add_reference();
+    }
+
+    // NOLINTNEXTLINE(*-const-cast): Ref<const T> adds it again
+    [[nodiscard]] Counted* object() const noexcept { return const_cast<Counted*>(object_); }
+    void swap(AnyRef& other) noexcept { std::swap(object_, other.object_); }
+
+   private:
+    const Counted* object_ = nullptr;
+};
+
+/// Shares ownership of a T, or is null. As with std::shared_ptr, threads may use different Refs to one object
+/// concurrently, but not the same Ref. Copying, moving and destroying need no definition of T.
+template <class T>
+class Ref : private AnyRef {
+   public:
+    Ref() = default;
+    Ref(std::nullptr_t) noexcept {}  // NOLINT(google-explicit-constructor): converts like a pointer
+    explicit Ref(T* object) noexcept : AnyRef{object} {}
+    template <class U, class = decltype(std::declval<T*&>() = std::declval<U*>())>
+    Ref(Ref<U> other) noexcept
+        : AnyRef{static_cast<AnyRef&&>(other)} {}  // NOLINT(google-explicit-constructor)
+
+    [[nodiscard]] T* get() const noexcept { return static_cast<T*>(object()); }
+    [[nodiscard]] T& operator*() const noexcept { return static_cast<T&>(*object()); }
+    [[nodiscard]] T* operator->() const noexcept { return &**this; }
+    using AnyRef::operator bool;
+    using AnyRef::reset;
+    void swap(Ref& other) noexcept { AnyRef::swap(other); }
+
+    friend bool operator==(const Ref& a, const Ref& b) noexcept { return a.object() == b.object(); }
 
    private:
     template <class U>
     friend class Ref;
-
-    T* object_ = nullptr;
 };
 
 template <class T, class... Arguments>

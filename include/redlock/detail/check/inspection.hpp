@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "redlock/detail/base/format.hpp"
+#include "redlock/detail/base/lazy.hpp"
 #include "redlock/detail/engine/scheduler.hpp"
 #include "redlock/detail/lock/round_factory.hpp"
 #include "redlock/detail/nodes/round.hpp"
@@ -94,8 +95,8 @@ inline void conclude(Inspection& inspection) {
 }
 
 /// Asks all nodes about a resource, and waits for every answer.
-inline Task<Inspection> gather_inspection(Scheduler& scheduler, const RoundFactory& rounds,
-                                          std::string resource) {
+template <class = Lazy>
+Task<Inspection> gather_inspection(Scheduler& scheduler, const RoundFactory& rounds, std::string resource) {
     const auto connect_by = scheduler.now() + scheduler.options().connect_timeout;
     auto round = rounds.peek(resource);
     round->if_unconnected = IfUnconnected::defer;

@@ -8,6 +8,7 @@
 #include <string_view>
 #include <vector>
 
+#include "redlock/detail/base/lazy.hpp"
 #include "redlock/detail/engine/scheduler.hpp"
 #include "redlock/detail/nodes/round.hpp"
 #include "redlock/detail/nodes/transport.hpp"
@@ -56,7 +57,8 @@ namespace redlock { inline namespace v0_3 { namespace detail {
 }
 
 /// Asks all nodes for their time, unless Options::ask_nodes forbids it, and returns their statuses.
-inline Task<std::vector<NodeStatus>> gather_statuses(Scheduler& scheduler) {
+template <class = Lazy>
+Task<std::vector<NodeStatus>> gather_statuses(Scheduler& scheduler) {
     const auto connect_by = scheduler.now() + scheduler.options().connect_timeout;
     co_await scheduler.next_turn(nullptr);
     if (scheduler.nodes().lacks_connections()) co_await scheduler.connections_until(connect_by, nullptr);

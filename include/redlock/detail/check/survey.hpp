@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "redlock/check.hpp"
+#include "redlock/detail/base/lazy.hpp"
 #include "redlock/detail/base/time_point.hpp"
 #include "redlock/detail/check/questions.hpp"
 #include "redlock/detail/check/report.hpp"
@@ -28,6 +29,7 @@
 namespace redlock { inline namespace v0_3 { namespace detail {
 
 /// Runs one check(). Changes nothing on the nodes.
+template <class = Lazy>
 class Survey {
    public:
     /// If `resource` is not empty, the rights to its keys are probed too.

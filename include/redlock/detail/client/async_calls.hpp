@@ -89,7 +89,7 @@ class AsyncCalls {
                                                   engine_.options().async_calls, ") are in progress"})};
     }
 
-    /// Wraps the user's executor, so that end() waits for it and its work. The work must own the RedlockImpl.
+    /// Wraps the user's executor, so that end() waits for it and its work. The work must own the Client.
     [[nodiscard]] Executor tracked(Executor executor) {
         return [this, executor = std::move(executor)](std::function<void()> work) {
             const Resumed inside{*this};
@@ -104,6 +104,14 @@ class AsyncCalls {
     void close() noexcept { closing_.request_stop(); }
     /// Returns how many calls have started after close().
     [[nodiscard]] std::size_t late_calls() const noexcept { return late_calls_; }
+
+    /// Lets a thread in sync_wait() drive.
+    [[nodiscard]] Drivable drivable(std::shared_ptr<void> owner) {
+        return {std::move(owner), this,
+                [](void* self, const std::stop_token& stop, std::chrono::nanoseconds limit) {
+                    return static_cast<AsyncCalls*>(self)->run_for_task(stop, limit);
+                }};
+    }
 
     /// Drives on behalf of a thread that waits for a task. Returns false once the Redlock is destroyed and
     /// all calls have ended.
@@ -154,7 +162,7 @@ class AsyncCalls {
             const std::size_t resumed = resumed_;  // read first: a poster leaves this count last
             const bool may_give_up = !waits_for_coroutines || resumed <= here + Resumed::posting_here(*this);
             if (may_give_up && has_passed(until, engine_.now())) break;
-            TaskWaiter::run_one_of(this);
+            if (WorkQueue* const queue = sync_waits_here().of_thread) queue->run_one_of(this);
             drive(engine_.now() + std::chrono::milliseconds{1}, true);
         }
         engine_.run_callbacks();
@@ -179,7 +187,7 @@ class AsyncCalls {
 
         void run() {
             if (!is_queued_.exchange(false)) return;
-            // Move the work out, so that an executor that keeps finished work does not keep the RedlockImpl
+            // Move the work out, so that an executor that keeps finished work does not keep the Client
             // alive.
             const std::function<void()> work = std::exchange(work_, {});
             const Resumed resumed{calls_, poster_ == std::this_thread::get_id() ? nullptr : &posters_};

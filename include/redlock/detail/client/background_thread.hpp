@@ -14,6 +14,7 @@
 #include <thread>
 #include <utility>
 
+#include "redlock/detail/base/lazy.hpp"
 #include "redlock/detail/base/ref.hpp"
 #include "redlock/detail/base/threads.hpp"
 #include "redlock/detail/base/time_point.hpp"
@@ -26,15 +27,17 @@ namespace redlock { inline namespace v0_3 { namespace detail {
 /// Runs the renewer when a lease is due, and finishes what callers have left unfinished. The engine treats it
 /// like any other waiting caller. The thread starts when it first has work. It leaves user code to
 /// CallbackThreads, so that it is always on time. Thread-safe.
+template <class = Lazy>
 class BackgroundThread final {
    public:
-    BackgroundThread(Engine& engine, Renewer& renewer) : engine_{engine}, renewer_{renewer} {}
+    BackgroundThread(Engine& engine, Renewer<>& renewer) : engine_{engine}, renewer_{renewer} {}
     BackgroundThread(const BackgroundThread&) = delete;
     BackgroundThread& operator=(const BackgroundThread&) = delete;
     ~BackgroundThread() = default;  // join() has already run
 
     /// Call this before anything else. The owner keeps the engine alive.
     void set_owner(std::weak_ptr<void> owner) noexcept { owner_ = std::move(owner); }
+    [[nodiscard]] const std::weak_ptr<void>& owner() const noexcept { return owner_; }
 
     /// Starts the thread now. Throws std::system_error if that fails, so that no caller relies on a thread
     /// that does not exist.
@@ -228,7 +231,7 @@ class BackgroundThread final {
     static constexpr std::chrono::nanoseconds quiet_period = std::chrono::milliseconds{5};
 
     Engine& engine_;
-    Renewer& renewer_;
+    Renewer<>& renewer_;
     std::weak_ptr<void> owner_;
     Ref<CallbackThreads> callback_threads_;  ///< created by this thread for its first callback
 

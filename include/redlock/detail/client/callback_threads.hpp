@@ -80,7 +80,7 @@ class CallbackThreads final : public Counted {
             }
             if (!queue_.empty()) changed_.notify_one();
             lock.unlock();
-            std::exchange(callback, {})();  // also destroys its captures, which may own the RedlockImpl
+            std::exchange(callback, {})();  // also destroys its captures, which may own the Client
             --running_;
             lock.lock();
         }

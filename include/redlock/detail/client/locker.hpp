@@ -11,6 +11,7 @@
 #include <string_view>
 #include <utility>
 
+#include "redlock/detail/base/lazy.hpp"
 #include "redlock/detail/base/ref.hpp"
 #include "redlock/detail/base/time_point.hpp"
 #include "redlock/detail/engine/engine.hpp"
@@ -38,6 +39,7 @@ namespace redlock { inline namespace v0_3 { namespace detail {
 
 /// A blocking call runs one of these tasks with Engine::run(), and an asynchronous call with a RunningCall.
 /// Locker starts no thread, so the simulators use it as it is. Thread-safe.
+template <class = Lazy>
 class Locker : public EngineEvents, public LeaseEvents {
    public:
     using Acquiring = Task<Result<LeasePtr>>;
@@ -49,7 +51,7 @@ class Locker : public EngineEvents, public LeaseEvents {
     [[nodiscard]] Engine& engine() noexcept { return engine_; }
     [[nodiscard]] RoundFactory& rounds() noexcept { return rounds_; }
     [[nodiscard]] LocalQueues& queues() noexcept { return queues_; }
-    [[nodiscard]] Renewer& renewer() noexcept { return renewer_; }
+    [[nodiscard]] Renewer<>& renewer() noexcept { return renewer_; }
     /// Returns null without an observer.
     [[nodiscard]] const Reporter* reporter() const noexcept { return reporter_.get(); }
     [[nodiscard]] TimePoint now() const { return engine_.now(); }
@@ -174,7 +176,7 @@ class Locker : public EngineEvents, public LeaseEvents {
     }
 
    protected:
-    [[nodiscard]] const Algorithm& algorithm() const noexcept { return algorithm_; }
+    [[nodiscard]] const Algorithm<>& algorithm() const noexcept { return algorithm_; }
 
    private:
     void use_queues() noexcept {
@@ -204,15 +206,15 @@ class Locker : public EngineEvents, public LeaseEvents {
     const std::unique_ptr<const Reporter> reporter_ =
         context_.events() ? std::make_unique<const Reporter>(context_, engine_.nodes()) : nullptr;
     RoundFactory rounds_{context_, engine_.deadlines()};
-    Algorithm algorithm_{engine_, rounds_, *this, reporter()};
-    Adoption adoption_{engine_, rounds_, reporter()};
-    Sharing sharing_{engine_, rounds_, algorithm_, *this, reporter()};
+    Algorithm<> algorithm_{engine_, rounds_, *this, reporter()};
+    Adoption<> adoption_{engine_, rounds_, reporter()};
+    Sharing<> sharing_{engine_, rounds_, algorithm_, *this, reporter()};
     Pools pools_;
-    Permits permits_{engine_, rounds_, algorithm_, pools_};
+    Permits<> permits_{engine_, rounds_, algorithm_, pools_};
     LocalQueues queues_{engine_, pools_, reporter()};
-    Waiting waiting_{engine_, algorithm_, permits_, queues_, *this, reporter()};
-    Refiller refiller_{engine_, rounds_, algorithm_};
-    Renewer renewer_{engine_, algorithm_, refiller_, *this, reporter()};
+    Waiting<> waiting_{engine_, algorithm_, permits_, queues_, *this, reporter()};
+    Refiller<> refiller_{engine_, rounds_, algorithm_};
+    Renewer<> renewer_{engine_, algorithm_, refiller_, *this, reporter()};
     /// Until a call has waited or read, or a release has notified a rival, nothing in waiting/ runs.
     std::atomic<bool> uses_queues_{false};
 };

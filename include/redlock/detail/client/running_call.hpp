@@ -13,8 +13,10 @@
 #include <type_traits>
 #include <utility>
 
-#include "redlock/detail/base/async_call.hpp"
 #include "redlock/detail/base/ref.hpp"
+#include "redlock/detail/client/async_call.hpp"
+#include "redlock/detail/client/call_host.hpp"
+#include "redlock/detail/client/ownership.hpp"
 #include "redlock/detail/client/task_waiter.hpp"
 #include "redlock/detail/engine/call.hpp"
 #include "redlock/detail/lock/failures.hpp"
@@ -24,32 +26,18 @@
 
 namespace redlock { inline namespace v0_3 { namespace detail {
 
-/// Wraps a RedlockImpl so that a thread in sync_wait() can drive it.
-template <class Impl>
-[[nodiscard]] Drivable drivable(const std::shared_ptr<Impl>& impl) {
-    return {impl, [](void* self, const std::stop_token& stop, std::chrono::nanoseconds limit) {
-                return static_cast<Impl*>(self)->calls().run_for_task(stop, limit);
-            }};
-}
-
-/// What the user gets from a task that gives a Result<Value>.
-template <class Impl, class Value>
-using CallResult = Result<std::conditional_t<std::is_void_v<Value>, void, typename Impl::LockType>>;
-
 /// Runs one of Locker's tasks without a waiting thread. `Value` is a lease, or void for an extension or a
 /// release. The awaiter owns the call, and so does the engine until the coroutine has been resumed.
-template <class Impl, class Value>
-class RunningCall final : public AsyncCall<CallResult<Impl, Value>>,
-                          private Call,
-                          private TaskDone,
-                          private Callback {
+template <class Value>
+class RunningCall final : public AsyncCall<Result<Value>>, private Call, private TaskDone, private Callback {
    public:
     /// `make_task(call)` returns the task. `is_adoption` says that other clients may hold the same token.
     template <class MakeTask>
-    RunningCall(std::shared_ptr<Impl> impl, MakeTask make_task, AsyncOptions how,
+    RunningCall(CallHost& host, std::shared_ptr<void> door, MakeTask make_task, AsyncOptions how,
                 LockOptions lock_options = {}, bool is_adoption = false)
         : Call{how.executor ? CallbackThread::any : CallbackThread::runner},
-          impl_{std::move(impl)},
+          host_{host},
+          door_{std::move(door)},
           lock_options_{std::move(lock_options)},
           is_adoption_{is_adoption},
           task_{make_task(static_cast<Call*>(this))} {
@@ -57,75 +45,76 @@ class RunningCall final : public AsyncCall<CallResult<Impl, Value>>,
         // Unwrap the Member, or std::function would store it as a callable and never be empty.
         if (how.executor)
             this->executor = std::make_shared<const Executor>(
-                impl_->calls().tracked(static_cast<Executor&&>(how.executor)));
+                host_.calls().tracked(static_cast<Executor&&>(how.executor)));
     }
 
     [[nodiscard]] bool start(Continuation continuation) override {
-        if (impl_->is_forked()) return false;
-        impl_->queues().end_blocking();
+        if (host_.is_forked()) return false;
+        host_.locker().queues().end_blocking();
         // A holder must always be able to extend and release, so only new locks count against the limit.
-        is_admitted_ = impl_->calls().admit(/*is_bounded=*/gives_lock);
+        is_admitted_ = host_.calls().admit(/*is_bounded=*/gives_lock);
         if (!is_admitted_) {
-            impl_->engine().finish(*this, nullptr);  // cancel() may still be called
+            host_.locker().engine().finish(*this, nullptr);  // cancel() may still be called
             return false;
         }
         try {
             prepare(continuation);
         } catch (...) {
             error_ = std::current_exception();
-            impl_->calls().on_ended();
-            impl_->engine().finish(*this, nullptr);
+            host_.calls().on_ended();
+            host_.locker().engine().finish(*this, nullptr);
             return false;
         }
         this->add_reference();
         task_.start(*this);
-        impl_->end_calls_if_closed();  // after close(), no other thread drives
+        host_.end_calls_if_closed();  // after close(), no other thread drives
         State expected = State::starting;
         return state_.compare_exchange_strong(expected, State::waiting);
     }
 
     void cancel() noexcept override {
-        if (!impl_->is_forked()) impl_->engine().cancel(*this);
+        if (!host_.is_forked()) host_.locker().engine().cancel(*this);
     }
 
     void abandon() noexcept override {
-        if (impl_->is_forked()) return;
+        if (host_.is_forked()) return;
         const State before = state_.exchange(State::abandoned);
         if (before == State::waiting) {
             cancel();
-            impl_->engine().flush_inbox();
+            host_.locker().engine().flush_inbox();
         } else if (before == State::ended) {
             discard();
         }
     }
 
-    [[nodiscard]] CallResult<Impl, Value> take() override {
+    [[nodiscard]] Result<Value> take() override {
         on_stop_.reset();
         on_closing_.reset();
         if (error_) std::rethrow_exception(error_);
-        if (impl_->is_forked()) return after_fork();
-        if (!is_admitted_) return impl_->calls().too_many();
+        if (host_.is_forked()) return after_fork();
+        if (!is_admitted_) return host_.calls().too_many();
         has_result_ = false;
         Result<Value> result = task_.take();
         if constexpr (gives_lock) {
             if (result &&
-                (*result)->remaining(impl_->now()).count() <= 0) {  // the coroutine resumed too late
+                (*result)->remaining(host_.locker().now()).count() <= 0) {  // the coroutine resumed too late
                 give_up(*result);
                 result = seen_too_late(*(*result)->claim);
             }
             if (result) (*result)->is_asynchronous = true;
-            return lock_of(impl_, std::move(result), lock_options_);
-        } else {
-            return result;
+            if (result) host_.hold(*result, lock_options_);
         }
+        return result;
     }
+
+    [[nodiscard]] std::shared_ptr<void> door() const noexcept override { return door_; }
 
    private:
     static constexpr bool gives_lock = !std::is_void_v<Value>;
 
     enum class State : std::uint8_t { starting, waiting, ended, abandoned };
 
-    using Resumed = typename std::remove_reference_t<decltype(std::declval<Impl&>().calls())>::Resumed;
+    using Resumed = AsyncCalls::Resumed;
 
     struct Cancel {
         RunningCall& call;
@@ -133,19 +122,19 @@ class RunningCall final : public AsyncCall<CallResult<Impl, Value>>,
     };
 
     ~RunningCall() override {
-        on_stop_.reset();  // these callbacks use impl_
+        on_stop_.reset();  // these callbacks use the host
         on_closing_.reset();
         discard();
         static_cast<void>(
             Task<Result<Value>>{std::move(task_)});  // destroys the frame, which refers to the engine
-        Impl::drop_without_waiting(std::move(impl_));
+        drop_without_waiting(std::move(door_));
     }
 
     void prepare(Continuation continuation) {
         continuation_ = continuation;
-        impl_->prepare(lock_options_);
-        if (WorkQueue::current() != nullptr) join_sync_wait();
-        on_closing_.emplace(impl_->calls().closing(), Cancel{*this});
+        host_.prepare(lock_options_);
+        if (continuation_.sync_waits().of_task != nullptr) join_sync_wait();
+        on_closing_.emplace(host_.calls().closing(), Cancel{*this});
         on_stop_.emplace(lock_options_.stop.itself(), Cancel{*this});
     }
 
@@ -153,35 +142,36 @@ class RunningCall final : public AsyncCall<CallResult<Impl, Value>>,
     /// call has no executor, unless an earlier executor has moved the coroutine to another thread and the
     /// Redlock has a runner.
     void join_sync_wait() {
-        waiting_thread_ = Ref<WorkQueue>{WorkQueue::current()};
-        resumes_on_waiting_thread_ = this->executor == nullptr && (TaskWaiter::waits_here(*waiting_thread_) ||
-                                                                   !impl_->engine().has_runner());
+        waiting_thread_ = Ref<WorkQueue>{continuation_.sync_waits().of_task};
+        resumes_on_waiting_thread_ =
+            this->executor == nullptr && (continuation_.sync_waits().of_thread == waiting_thread_.get() ||
+                                          !host_.locker().engine().has_runner());
         if (resumes_on_waiting_thread_) {
             this->executor = std::make_shared<const Executor>(
-                [queue = waiting_thread_, owner = &impl_->calls()](const std::function<void()>& work) {
+                [queue = waiting_thread_, owner = &host_.calls()](const std::function<void()>& work) {
                     if (!queue->add(owner, work)) work();
                 });
             this->callback_thread = CallbackThread::any;
         }
-        waiting_thread_->on_call_begun(drivable(impl_));
+        waiting_thread_->on_call_begun(host_.calls().drivable(door_));
     }
 
     /// Runs on the driver, or inside start().
     void on_task_done() noexcept override {
-        if (waiting_thread_) waiting_thread_->on_call_ended(impl_.get());
+        if (waiting_thread_) waiting_thread_->on_call_ended(&host_.calls());
         has_result_ = true;
         State before = State::waiting;
         while (!state_.compare_exchange_weak(before, before == State::abandoned ? before : State::ended)) {
         }
         if (before == State::starting) {
-            impl_->calls().on_ended();
-            impl_->engine().finish(*this, nullptr);
+            host_.calls().on_ended();
+            host_.locker().engine().finish(*this, nullptr);
             return this->drop_reference();
         }
         // An abandoned call needs the callback too, so that the user's objects are not destroyed inside the
         // engine.
         if (before == State::abandoned) this->callback_thread = CallbackThread::any;
-        impl_->engine().finish(*this, this);
+        host_.locker().engine().finish(*this, this);
     }
 
     /// Resumes the coroutine on the right thread, after the call has ended.
@@ -189,14 +179,14 @@ class RunningCall final : public AsyncCall<CallResult<Impl, Value>>,
         const Ref<RunningCall> call{this};
         const auto go_on = [call] { call->go_on(); };
         if (state_ == State::abandoned) {
-            impl_->calls().on_ended();
+            host_.calls().on_ended();
         } else if (resumes_on_waiting_thread_) {
-            if (!waiting_thread_->add(&impl_->calls(), [call] { call->end_here(); })) {
+            if (!waiting_thread_->add(&host_.calls(), [call] { call->end_here(); })) {
                 return leave_to_runners();
             }
         } else if (this->executor) {
-            const Resumed resumed{impl_->calls()};
-            impl_->calls().on_ended();
+            const Resumed resumed{host_.calls()};
+            host_.calls().on_ended();
             run_by(this->executor, go_on);
         } else {
             end_here();
@@ -206,17 +196,17 @@ class RunningCall final : public AsyncCall<CallResult<Impl, Value>>,
 
     /// Resumes the coroutine on this thread. The Redlock's destructor waits until it suspends again.
     void end_here() noexcept {
-        const Resumed resumed{impl_->calls()};
-        impl_->calls().on_ended();
+        const Resumed resumed{host_.calls()};
+        host_.calls().on_ended();
         go_on();
     }
 
     /// If this is inlined, g++ 12 warns at -O3 about a reference that may be null.
     [[gnu::noinline]] void go_on() const noexcept {
-        WorkQueue* const outer = WorkQueue::current();
-        if (waiting_thread_) WorkQueue::current() = waiting_thread_.get();
+        WorkQueue* const outer = continuation_.sync_waits().of_task;
+        if (waiting_thread_) continuation_.sync_waits().of_task = waiting_thread_.get();
         if (state_ != State::abandoned) continuation_();
-        WorkQueue::current() = outer;
+        continuation_.sync_waits().of_task = outer;
     }
 
     /// Lets a runner resume the coroutine, because the thread that should have done so has left sync_wait().
@@ -225,7 +215,7 @@ class RunningCall final : public AsyncCall<CallResult<Impl, Value>>,
         waiting_thread_.reset();
         this->executor.reset();
         this->callback_thread = CallbackThread::runner;
-        impl_->engine().run_outside(*this, *this);
+        host_.locker().engine().run_outside(*this, *this);
     }
 
     /// Gives up a lock that nobody has collected.
@@ -242,15 +232,16 @@ class RunningCall final : public AsyncCall<CallResult<Impl, Value>>,
     /// Releases a new lease. An adopted one keeps its keys, so that the adoption can be retried.
 
     void give_up(const LeasePtr& lease) noexcept {
-        if (impl_->is_forked()) return;
-        if (!is_adoption_) return static_cast<void>(impl_->release_in_background(lease));
-        const auto now = impl_->now();
-        auto* const reporter = impl_->reporter();
+        if (host_.is_forked()) return;
+        if (!is_adoption_) return static_cast<void>(host_.locker().release_in_background(lease));
+        const auto now = host_.locker().now();
+        auto* const reporter = host_.locker().reporter();
         if (lease->begin_hand_over(now) == LeaseState::held && reporter)
             reporter->on_handed_over(*lease, now);
     }
 
-    std::shared_ptr<Impl> impl_;
+    CallHost& host_;
+    std::shared_ptr<void> door_;  ///< keeps the host alive
     const LockOptions lock_options_;
     const bool is_adoption_;
     Continuation continuation_;
@@ -264,5 +255,8 @@ class RunningCall final : public AsyncCall<CallResult<Impl, Value>>,
     bool is_admitted_ = false;
     bool resumes_on_waiting_thread_ = false;
 };
+
+using LockingCall = RunningCall<LeasePtr>;
+using ChangingCall = RunningCall<void>;
 
 }}}  // namespace redlock::detail

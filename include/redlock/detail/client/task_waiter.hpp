@@ -18,15 +18,17 @@
 #include "redlock/detail/base/inline.hpp"
 #include "redlock/detail/base/recycler.hpp"
 #include "redlock/detail/base/ref.hpp"
+#include "redlock/detail/client/async_call.hpp"
 #include "redlock/task.hpp"
 
 namespace redlock { inline namespace v0_3 { namespace detail {
 
-/// A type-erased RedlockImpl for the waiting thread to drive.
+/// A Redlock for the waiting thread to drive.
 struct Drivable {
-    std::shared_ptr<void> impl;
+    std::shared_ptr<void> owner;
+    void* self;  ///< its AsyncCalls
     /// Drives until a stop is requested or the limit has passed. Returns false if the Redlock is gone.
-    bool (*drive)(void* impl, const std::stop_token& stop, std::chrono::nanoseconds limit);
+    bool (*drive)(void* self, const std::stop_token& stop, std::chrono::nanoseconds limit);
     std::size_t calls = 0;  ///< counts the task's calls in progress
 };
 
@@ -34,27 +36,20 @@ struct Drivable {
 /// threads may still use the queue after sync_wait() has returned.
 class WorkQueue final : public Counted {
    public:
-    /// Returns the queue of the sync_wait() whose task is running on this thread, or null. This thread may be
-    /// an executor's.
-    [[nodiscard]] static WorkQueue*& current() noexcept {
-        thread_local WorkQueue* queue = nullptr;
-        return queue;
-    }
-
     void on_call_begun(Drivable engine) {
         const std::lock_guard lock{mutex_};
         if (is_closed_) return;
-        Drivable* known = find(engine.impl.get());
+        Drivable* known = find(engine.self);
         if (known == nullptr) known = &engines_.emplace_back(std::move(engine));
         if (known->calls++ == 0) change_.request_stop();
     }
-    void on_call_ended(const void* impl) noexcept {
+    void on_call_ended(const void* self) noexcept {
         const std::lock_guard lock{mutex_};
-        if (Drivable* known = find(impl)) --known->calls;
+        if (Drivable* known = find(self)) --known->calls;
     }
     /// Returns the Redlocks on which the task has calls in progress, and forgets the others.
     [[nodiscard]] std::vector<Drivable> busy_engines() {
-        std::vector<Drivable> all;  // outlives the lock, because it may be a RedlockImpl's last owner
+        std::vector<Drivable> all;  // outlives the lock, because it may be a Client's last owner
         const std::lock_guard lock{mutex_};
         all = engines_;
         std::erase_if(engines_, [](const Drivable& engine) { return engine.calls == 0; });
@@ -107,9 +102,9 @@ class WorkQueue final : public Counted {
         std::function<void()> work;
     };
 
-    [[nodiscard]] Drivable* find(const void* impl) noexcept {
+    [[nodiscard]] Drivable* find(const void* self) noexcept {
         for (Drivable& engine : engines_) {
-            if (engine.impl.get() == impl) return &engine;
+            if (engine.self == self) return &engine;
         }
         return nullptr;
     }
@@ -133,30 +128,10 @@ class WorkQueue final : public Counted {
 /// Drives for a task's calls, and resumes the task after each call that has no executor.
 class TaskWaiter final : private TaskDone {
    public:
-    TaskWaiter()
-        : outer_{std::exchange(current(), this)},
-          outer_queue_{std::exchange(WorkQueue::current(), queue_.get())} {}
+    TaskWaiter() : outer_{std::exchange(sync_waits_here(), {queue_.get(), queue_.get()})} {}
     TaskWaiter(const TaskWaiter&) = delete;
     TaskWaiter& operator=(const TaskWaiter&) = delete;
-    ~TaskWaiter() {
-        current() = outer_;
-        WorkQueue::current() = outer_queue_;
-    }
-
-    /// Returns this thread's waiter, or null if the thread is not waiting for a task.
-    [[nodiscard]] static TaskWaiter*& current() noexcept {
-        thread_local TaskWaiter* waiter = nullptr;
-        return waiter;
-    }
-
-    /// Runs one piece of this owner's work, if this thread is waiting for a task.
-    static void run_one_of(const void* owner) {
-        if (current() != nullptr) current()->queue_->run_one_of(owner);
-    }
-
-    [[nodiscard]] static bool waits_here(const WorkQueue& queue) noexcept {
-        return current() != nullptr && current()->queue_.get() == &queue;
-    }
+    ~TaskWaiter() { sync_waits_here() = outer_; }
 
     /// Starts the task, and blocks until it has ended.
     void wait_for(TaskBase& task) {
@@ -172,9 +147,8 @@ class TaskWaiter final : private TaskDone {
             }
             if (engines.empty()) sleep(changed);
             const auto limit = engines.size() == 1 ? long_time : short_time;
-            std::erase_if(engines, [&](const Drivable& engine) {
-                return !engine.drive(engine.impl.get(), changed, limit);
-            });
+            std::erase_if(engines,
+                          [&](const Drivable& engine) { return !engine.drive(engine.self, changed, limit); });
         }
     }
 
@@ -196,8 +170,7 @@ class TaskWaiter final : private TaskDone {
     }
 
     const Ref<WorkQueue> queue_ = make_ref<WorkQueue>();
-    TaskWaiter* const outer_;
-    WorkQueue* const outer_queue_;
+    const SyncWaits outer_;
 };
 
 REDLOCK_INLINE void wait_for(TaskBase& task) { TaskWaiter{}.wait_for(task); }

@@ -206,6 +206,7 @@ class Engine final : public Scheduler {
     }
 
    private:
+    template <class>
     friend class OuterLoop;
     using Lock = std::unique_lock<std::mutex>;
 

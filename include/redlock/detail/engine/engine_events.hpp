@@ -9,7 +9,7 @@
 
 namespace redlock { inline namespace v0_3 { namespace detail {
 
-/// Locker passes these on to the waiters and the refiller, and RedlockImpl to its background thread. The
+/// Locker passes these on to the waiters and the refiller, and Client to its background thread. The
 /// caller holds no mutex. The defaults suit an engine that has none of them.
 struct EngineEvents {
     EngineEvents() = default;

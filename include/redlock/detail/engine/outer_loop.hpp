@@ -8,6 +8,7 @@
 #include <optional>
 #include <utility>
 
+#include "redlock/detail/base/lazy.hpp"
 #include "redlock/detail/engine/call.hpp"
 #include "redlock/detail/engine/engine.hpp"
 #include "redlock/task.hpp"
@@ -15,6 +16,7 @@
 namespace redlock { inline namespace v0_3 { namespace detail {
 
 /// The part of the engine that only an event loop calls. Thread-safe.
+template <class = Lazy>
 class OuterLoop {
    public:
     explicit OuterLoop(Engine& engine) noexcept : engine_{engine} {}

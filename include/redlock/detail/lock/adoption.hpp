@@ -9,6 +9,7 @@
 #include <optional>
 #include <utility>
 
+#include "redlock/detail/base/lazy.hpp"
 #include "redlock/detail/base/ref.hpp"
 #include "redlock/detail/base/time_point.hpp"
 #include "redlock/detail/engine/scheduler.hpp"
@@ -26,6 +27,7 @@
 
 namespace redlock { inline namespace v0_3 { namespace detail {
 
+template <class = Lazy>
 class Adoption {
    public:
     Adoption(Scheduler& scheduler, RoundFactory& rounds, const Reporter* reporter)

@@ -17,6 +17,7 @@
 #include <vector>
 
 #include "redlock/detail/base/format.hpp"
+#include "redlock/detail/base/lazy.hpp"
 #include "redlock/detail/base/ref.hpp"
 #include "redlock/detail/base/time_point.hpp"
 #include "redlock/detail/engine/scheduler.hpp"
@@ -38,6 +39,7 @@
 
 namespace redlock { inline namespace v0_3 { namespace detail {
 
+template <class = Lazy>
 class Algorithm {
    public:
     Algorithm(Scheduler& scheduler, RoundFactory& rounds, LeaseEvents& events, const Reporter* reporter)

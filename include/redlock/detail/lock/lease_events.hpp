@@ -7,7 +7,7 @@
 
 namespace redlock { inline namespace v0_3 { namespace detail {
 
-/// Locker passes these on to the waiters and the renewer, and RedlockImpl to its background thread. The
+/// Locker passes these on to the waiters and the renewer, and Client to its background thread. The
 /// caller holds no mutex. The defaults suit a client that has none of them.
 struct LeaseEvents {
     LeaseEvents() = default;

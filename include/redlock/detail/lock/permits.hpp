@@ -11,6 +11,7 @@
 #include <utility>
 #include <vector>
 
+#include "redlock/detail/base/lazy.hpp"
 #include "redlock/detail/base/ref.hpp"
 #include "redlock/detail/base/scope_exit.hpp"
 #include "redlock/detail/base/time_point.hpp"
@@ -38,9 +39,10 @@ namespace redlock { inline namespace v0_3 { namespace detail {
 }
 
 /// Thread-safe.
+template <class = Lazy>
 class Permits {
    public:
-    Permits(Scheduler& scheduler, RoundFactory& rounds, Algorithm& algorithm, Pools& pools)
+    Permits(Scheduler& scheduler, RoundFactory& rounds, Algorithm<>& algorithm, Pools& pools)
         : scheduler_{scheduler}, rounds_{rounds}, algorithm_{algorithm}, pools_{pools} {}
 
     /// Makes one attempt, like Algorithm::acquire(). If the first permit is held, it asks which are free, and
@@ -184,7 +186,7 @@ class Permits {
 
     Scheduler& scheduler_;
     RoundFactory& rounds_;
-    Algorithm& algorithm_;
+    Algorithm<>& algorithm_;
     Pools& pools_;
     std::map<ClaimName, Ref<Look>, ByClaimName> looks_;  ///< driver only: those in progress
 };

@@ -10,6 +10,7 @@
 #include <optional>
 #include <utility>
 
+#include "redlock/detail/base/lazy.hpp"
 #include "redlock/detail/base/ref.hpp"
 #include "redlock/detail/base/scope_exit.hpp"
 #include "redlock/detail/base/time_point.hpp"
@@ -47,9 +48,10 @@ struct Obstacles {
 
 /// A node lacks the keys if it has restarted, hung for a ttl, or voted for a rival. Without them there, the
 /// lock would end with the next node that fails. Driver only, unless noted.
+template <class = Lazy>
 class Refiller {
    public:
-    Refiller(Scheduler& scheduler, RoundFactory& rounds, Algorithm& algorithm)
+    Refiller(Scheduler& scheduler, RoundFactory& rounds, Algorithm<>& algorithm)
         : scheduler_{scheduler}, rounds_{rounds}, algorithm_{algorithm} {}
 
     /// Call it when a quorum has confirmed the lease. It does nothing if all nodes that answer have the keys.
@@ -156,7 +158,7 @@ class Refiller {
 
     Scheduler& scheduler_;
     RoundFactory& rounds_;
-    Algorithm& algorithm_;
+    Algorithm<>& algorithm_;
 };
 
 }}}  // namespace redlock::detail

@@ -10,6 +10,7 @@
 #include <optional>
 #include <utility>
 
+#include "redlock/detail/base/lazy.hpp"
 #include "redlock/detail/base/ref.hpp"
 #include "redlock/detail/base/time_point.hpp"
 #include "redlock/detail/base/timers.hpp"
@@ -26,9 +27,10 @@
 namespace redlock { inline namespace v0_3 { namespace detail {
 
 /// Thread-safe. The mutex is not held during I/O, callbacks or events.
+template <class = Lazy>
 class Renewer {
    public:
-    Renewer(Scheduler& scheduler, Algorithm& algorithm, Refiller& refiller, LeaseEvents& events,
+    Renewer(Scheduler& scheduler, Algorithm<>& algorithm, Refiller<>& refiller, LeaseEvents& events,
             const Reporter* reporter)
         : scheduler_{scheduler},
           algorithm_{algorithm},
@@ -268,8 +270,8 @@ class Renewer {
     }
 
     Scheduler& scheduler_;
-    Algorithm& algorithm_;
-    Refiller& refiller_;
+    Algorithm<>& algorithm_;
+    Refiller<>& refiller_;
     LeaseEvents& events_;
     const Reporter* const reporter_;  ///< null without an observer
     mutable std::mutex mutex_;

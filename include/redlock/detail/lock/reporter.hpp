@@ -8,6 +8,7 @@
 #include <optional>
 #include <vector>
 
+#include "redlock/detail/base/lazy.hpp"
 #include "redlock/detail/base/ref.hpp"
 #include "redlock/detail/base/time_point.hpp"
 #include "redlock/detail/lock/lease.hpp"
@@ -34,6 +35,7 @@ class Reporter {
     // ---- acquiring ---------------------------------------------------------------------------------
 
     /// Runs a task that acquires or adopts a lock, and reports its result.
+    template <class = Lazy>
     Task<Acquired> observe(ClaimPtr claim, AcquiredEvent::Way way, Task<Acquired> task) const {
         const TimePoint began = context_.now();
         try {

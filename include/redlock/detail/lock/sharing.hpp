@@ -8,6 +8,7 @@
 #include <string>
 #include <utility>
 
+#include "redlock/detail/base/lazy.hpp"
 #include "redlock/detail/base/ref.hpp"
 #include "redlock/detail/base/time_point.hpp"
 #include "redlock/detail/engine/scheduler.hpp"
@@ -26,9 +27,10 @@
 
 namespace redlock { inline namespace v0_3 { namespace detail {
 
+template <class = Lazy>
 class Sharing {
    public:
-    Sharing(Scheduler& scheduler, RoundFactory& rounds, Algorithm& algorithm, LeaseEvents& events,
+    Sharing(Scheduler& scheduler, RoundFactory& rounds, Algorithm<>& algorithm, LeaseEvents& events,
             const Reporter* reporter)
         : scheduler_{scheduler},
           rounds_{rounds},
@@ -181,7 +183,7 @@ class Sharing {
 
     Scheduler& scheduler_;
     RoundFactory& rounds_;
-    Algorithm& algorithm_;
+    Algorithm<>& algorithm_;
     LeaseEvents& events_;
     const Reporter* const reporter_;  ///< null without an observer
 };

@@ -17,6 +17,7 @@
 #include <optional>
 #include <utility>
 
+#include "redlock/detail/base/lazy.hpp"
 #include "redlock/detail/base/parking.hpp"
 #include "redlock/detail/base/ref.hpp"
 #include "redlock/detail/base/time_point.hpp"
@@ -139,6 +140,7 @@ class LocalQueues {
     }
 
     /// Pauses between attempts. A local release ends the pause, even one that came during the last attempt.
+    template <class = Lazy>
     Task<Verdict> pause(Waiter& waiter, TimePoint until) {
         const SuspendedPtr suspended = make_ref<Suspended>(until);
         {

@@ -18,6 +18,7 @@
 #include <utility>
 #include <vector>
 
+#include "redlock/detail/base/lazy.hpp"
 #include "redlock/detail/base/time_point.hpp"
 #include "redlock/detail/engine/engine.hpp"
 #include "redlock/detail/lock/lease_events.hpp"
@@ -34,6 +35,7 @@
 namespace redlock { inline namespace v0_3 { namespace detail {
 
 /// Driver only.
+template <class = Lazy>
 class NodeQueue {
    public:
     NodeQueue(Engine& engine, LocalQueues& local_queues, LeaseEvents& events, const Reporter* reporter)

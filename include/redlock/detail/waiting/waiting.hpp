@@ -13,6 +13,7 @@
 #include <utility>
 #include <vector>
 
+#include "redlock/detail/base/lazy.hpp"
 #include "redlock/detail/base/scope_exit.hpp"
 #include "redlock/detail/base/time_point.hpp"
 #include "redlock/detail/engine/call.hpp"
@@ -37,10 +38,11 @@
 
 namespace redlock { inline namespace v0_3 { namespace detail {
 
+template <class = Lazy>
 class Waiting {
    public:
-    Waiting(Engine& engine, Algorithm& algorithm, Permits& permits, LocalQueues& queues, LeaseEvents& events,
-            const Reporter* reporter)
+    Waiting(Engine& engine, Algorithm<>& algorithm, Permits<>& permits, LocalQueues& queues,
+            LeaseEvents& events, const Reporter* reporter)
         : engine_{engine},
           algorithm_{algorithm},
           permits_{permits},
@@ -48,7 +50,7 @@ class Waiting {
           events_{events},
           reporter_{reporter} {}
 
-    [[nodiscard]] NodeQueue& node_queue() noexcept { return node_queue_; }
+    [[nodiscard]] NodeQueue<>& node_queue() noexcept { return node_queue_; }
 
     /// Waits until the call has the lock, its wait is over, or a stop is requested.
     Task<Result<LeasePtr>> acquire(ClaimPtr claim, LockOptions how, Call* call) {
@@ -346,12 +348,12 @@ class Waiting {
     }
 
     Engine& engine_;
-    Algorithm& algorithm_;
-    Permits& permits_;
+    Algorithm<>& algorithm_;
+    Permits<>& permits_;
     LocalQueues& queues_;
     LeaseEvents& events_;
     const Reporter* const reporter_;  ///< null without an observer
-    NodeQueue node_queue_{engine_, queues_, events_, reporter_};
+    NodeQueue<> node_queue_{engine_, queues_, events_, reporter_};
     GivingUp giving_up_{engine_, queues_};
 };
 

@@ -1,0 +1,62 @@
+// SPDX-License-Identifier: Apache-2.0
+// Defines the members of BasicRedlock that name code of the library: the constructors and check().
+#pragma once
+
+#include <memory>
+#include <stdexcept>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "redlock/detail/api/door.hpp"
+#include "redlock/detail/api/transport_of.hpp"
+#include "redlock/detail/base/clock_base.hpp"
+#include "redlock/detail/base/format.hpp"
+#include "redlock/detail/hiredis/transport.hpp"
+#include "redlock/interface.hpp"
+
+namespace redlock { inline namespace v0_3 {
+
+namespace detail {
+
+/// Throws std::invalid_argument if the settings can never work, or a required one is missing.
+inline const std::vector<Endpoint>& validated(const std::vector<Endpoint>& nodes, const Options& options) {
+    options.validate();
+    for (const Endpoint& node : nodes) {
+        if (options.credentials && !node.password().empty()) {
+            throw std::invalid_argument{joined({"redlock: Options::credentials is set, but the URI of ",
+                                                node.display(), " has a password: use only one of them"})};
+        }
+        if (!node.seeds().empty() && !options.restart_quarantine) {
+            constexpr std::string_view why =
+                ": after a failover the new master may have forgotten locks, so it must not vote for the "
+                "longest ttl in use plus ";
+            throw std::invalid_argument{
+                joined({"redlock: Options::restart_quarantine must be set with ", node.display(), why,
+                        node.tag().empty() ? "5 s" : "a margin, by default 23.5 s",
+                        "; set 0 explicitly to accept that two clients may hold the same lock"})};
+        }
+    }
+    return nodes;
+}
+
+}  // namespace detail
+
+template <class Transport, class Clock>
+BasicRedlock<Transport, Clock>::BasicRedlock(const Endpoints& nodes, const Options& options)
+    : BasicRedlock{std::make_unique<Transport>(detail::validated(nodes.list(), options), options), options} {}
+
+template <class Transport, class Clock>
+BasicRedlock<Transport, Clock>::BasicRedlock(std::unique_ptr<Transport> transport, const Options& options,
+                                             Clock clock)
+    : door_{detail::open_door(detail::transport_of(std::move(transport)), detail::clock_of(std::move(clock)),
+                              options)} {}
+
+template <class Transport, class Clock>
+Result<CheckReport> BasicRedlock<Transport, Clock>::check(std::string_view resource) {
+    const detail::Door::Owner door = door_;
+    if (!door) return detail::moved_from();
+    return door->check(resource, &detail::survey_nodes<>);
+}
+
+}}  // namespace redlock

@@ -1,0 +1,322 @@
+// SPDX-License-Identifier: Apache-2.0
+// The library's side of the Door: it checks the arguments of each call, and runs the call's task.
+#pragma once
+
+#include <algorithm>
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <new>
+#include <optional>
+#include <span>
+#include <stop_token>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "redlock/check.hpp"
+#include "redlock/detail/api/door.hpp"
+#include "redlock/detail/base/lazy.hpp"
+#include "redlock/detail/check/inspection.hpp"
+#include "redlock/detail/check/statuses.hpp"
+#include "redlock/detail/check/survey.hpp"
+#include "redlock/detail/client/arguments.hpp"
+#include "redlock/detail/client/client.hpp"
+#include "redlock/detail/client/ownership.hpp"
+#include "redlock/detail/client/running_call.hpp"
+#include "redlock/handoff.hpp"
+#include "redlock/inspect.hpp"
+#include "redlock/resources.hpp"
+
+namespace redlock { inline namespace v0_3 { namespace detail {
+
+template <class = Lazy>
+class ClientDoor final : public Door {
+   public:
+    [[nodiscard]] static Owner open(std::unique_ptr<TransportBase> transport,
+                                    std::unique_ptr<const ClockBase> clock, const Options& options) {
+        options.validate();
+        auto* const door = new ClientDoor{std::move(transport), std::move(clock), options};
+        Owner owner{static_cast<Door*>(door), &destroy};
+        door->client_.set_owner(owner);
+        return owner;
+    }
+
+    [[nodiscard]] const Options& options() const noexcept override { return client_.options(); }
+    [[nodiscard]] const ClockBase& clock() const noexcept override { return engine_.clock(); }
+
+    [[nodiscard]] std::optional<Failure> check_call(const Resources& resources,
+                                                    const LockOptions& how) const override {
+        if (client_.is_forked()) return after_fork();
+        if (auto bad = check_resources(resources, engine_.transport().tag())) return bad;
+        if (auto bad = check_lock_options(how)) return bad;
+        return check_ttl(how.ttl, options());
+    }
+
+    // ---- the calls of a Redlock --------------------------------------------------------------------
+
+    [[nodiscard]] Result<LeasePtr> try_lock(const Resources& resources,
+                                            std::chrono::milliseconds ttl) override {
+        const LockOptions how{.ttl = ttl};
+        if (auto bad = check_call(resources, how)) return *std::move(bad);
+        const ClaimPtr claim = claim_of(resources, how, options());
+        if (LeasePtr joined = client_.join(claim, how)) return held(std::move(joined), how);
+        return held(engine_.run(client_.try_acquire(claim, ttl, nullptr)), how);
+    }
+
+    [[nodiscard]] Result<LeasePtr> lock(const Resources& resources, const LockOptions& how) override {
+        if (auto bad = check_call(resources, how)) return *std::move(bad);
+        client_.prepare(how);
+        const ClaimPtr claim = claim_of(resources, how, options());
+        if (LeasePtr joined = client_.join(claim, how)) return held(std::move(joined), how);
+        Call call;
+        call.stop = how.stop.itself();
+        if (how.wait.count() != 0) call.closing = client_.calls().closing();
+        return held(engine_.run(call, client_.acquire(claim, how, &call)), how);
+    }
+
+    [[nodiscard]] Result<LeasePtr> adopt(const Resources& resources, const Token& token,
+                                         const FencingTokens& fencing_tokens,
+                                         const LockOptions& how) override {
+        Numbers fences;
+        if (auto bad = check_adoption(resources, token, fencing_tokens, how, fences)) return *std::move(bad);
+        client_.prepare(how);
+        const ClaimPtr claim = claim_of(resources, how, options());
+        return held(engine_.run(client_.adopt(claim, token, std::move(fences), how.ttl, nullptr)), how);
+    }
+
+    [[nodiscard]] Locking async_lock(const Owner& self, const Resources& resources, const LockOptions& how,
+                                     AsyncOptions&& async) override {
+        if (auto bad = check_call(resources, how)) return failed<Result<LeasePtr>>(*std::move(bad));
+        const ClaimPtr claim = claim_of(resources, how, options());
+        const auto acquire = [&](Call* call) {
+            return claim->is_joinable() ? client_.join_or_acquire(claim, how, call)
+                                        : client_.acquire(claim, how, call);
+        };
+        return make_ref<LockingCall>(client_, self, acquire, std::move(async), how);
+    }
+
+    [[nodiscard]] Locking async_adopt(const Owner& self, const Resources& resources, const Token& token,
+                                      const FencingTokens& fencing_tokens, const LockOptions& how,
+                                      AsyncOptions&& async) override {
+        Numbers fences;
+        if (auto bad = check_adoption(resources, token, fencing_tokens, how, fences))
+            return failed<Result<LeasePtr>>(*std::move(bad));
+        const ClaimPtr claim = claim_of(resources, how, options());
+        const auto task = [&](Call* call) {
+            return client_.adopt(claim, token, std::move(fences), how.ttl, call);
+        };
+        return make_ref<LockingCall>(client_, self, task, std::move(async), how, /*is_adoption=*/true);
+    }
+
+    [[nodiscard]] Result<Inspection> inspect(std::string_view resource) override {
+        if (client_.is_forked()) return after_fork();
+        if (auto bad = check_name(resource)) return *std::move(bad);
+        return engine_.run(gather_inspection(engine_, client_.rounds(), std::string{resource}));
+    }
+
+    [[nodiscard]] std::vector<NodeStatus> nodes() override {
+        if (client_.is_forked()) return {};
+        return engine_.run(gather_statuses(engine_));
+    }
+
+    [[nodiscard]] Result<CheckReport> check(std::string_view resource, Surveyor survey) override {
+        if (client_.is_forked()) return after_fork();
+        if (auto bad = resource.empty() ? std::nullopt : check_name(resource)) return *std::move(bad);
+        return engine_.run(survey(engine_, client_.rounds().fresh_token(), std::string{resource}));
+    }
+
+    void run(const std::stop_token& stop, std::optional<std::chrono::nanoseconds> time) override {
+        client_.run(stop, time ? std::optional{client_.now() + *time} : std::nullopt);
+    }
+    void poll() override {
+        if (!client_.is_forked()) client_.outer_loop().poll();
+    }
+    void end_polling() noexcept override {
+        if (!client_.is_forked()) client_.outer_loop().end_polling();
+    }
+    [[nodiscard]] int native_handle() override {
+        return client_.is_forked() ? -1 : client_.outer_loop().native_handle();
+    }
+    [[nodiscard]] std::optional<std::chrono::steady_clock::time_point> next_deadline() const override {
+        return client_.is_forked() ? std::nullopt : client_.outer_loop().next_deadline();
+    }
+
+    std::size_t cancel_calls() noexcept override {
+        if (client_.is_forked()) return 0;
+        client_.calls().close();
+        return client_.calls().late_calls();
+    }
+    void close() noexcept override { client_.close(); }
+
+    // ---- the calls of a Lock -----------------------------------------------------------------------
+
+    [[nodiscard]] std::span<const std::string> resources(const LeasePtr& lease) const noexcept override {
+        return lease->claim->resources;
+    }
+    [[nodiscard]] std::string_view modes(const LeasePtr& lease) const noexcept override {
+        return lease->current_claim().modes;
+    }
+    [[nodiscard]] std::optional<std::size_t> permit(const LeasePtr& lease) const noexcept override {
+        return lease->claim->pool ? std::optional{lease->claim->permit} : std::nullopt;
+    }
+    [[nodiscard]] const Token& token(const LeasePtr& lease) const noexcept override { return lease->token; }
+    [[nodiscard]] std::uint64_t fencing_token(const LeasePtr& lease,
+                                              std::size_t resource) const noexcept override {
+        return lease->fencing_token(resource);
+    }
+    [[nodiscard]] std::chrono::nanoseconds remaining(const LeasePtr& lease) const noexcept override {
+        if (client_.is_forked()) return std::chrono::nanoseconds{0};
+        return std::max(std::chrono::nanoseconds{0}, lease->remaining(client_.now()));
+    }
+    [[nodiscard]] std::optional<TimePoint> valid_until(const LeasePtr& lease) const noexcept override {
+        return client_.is_forked() ? std::nullopt : std::optional{lease->valid_until()};
+    }
+
+    [[nodiscard]] std::stop_token lost(const LeasePtr& lease) override {
+        if (client_.is_forked()) return {};
+        lease->expire_if_due(client_.now());  // so that an expired lease's first token is already stopped
+        std::stop_token stop = lease->lost_token();
+        // If the lease was lost between those two calls, the renewer triggers lost().
+        if (!stop.stop_requested() && lease->state() != LeaseState::released) client_.watch(lease);
+        return stop;
+    }
+
+    [[nodiscard]] std::vector<NodeReport> votes(const LeasePtr& lease) override {
+        if (client_.is_forked() || !lease->summary) return {};
+        return engine_.run(gather_reports(lease->summary));
+    }
+
+    [[nodiscard]] Result<void> extend(const LeasePtr& lease, std::chrono::milliseconds ttl) override {
+        if (auto bad = check_extension(ttl)) return *std::move(bad);
+        return engine_.run(client_.extend(lease, ttl, nullptr));
+    }
+
+    [[nodiscard]] Result<void> share(const LeasePtr& lease) override {
+        if (client_.is_forked()) return after_fork();
+        return engine_.run(client_.share(lease, nullptr));
+    }
+
+    [[nodiscard]] Result<void> unlock(const LeasePtr& lease) noexcept override try {
+        if (client_.is_forked()) return after_fork();
+        if (client_.leave_reading(*lease)) return {};
+        return engine_.run(client_.release(lease, nullptr));
+    } catch (const std::bad_alloc&) {
+        if (!client_.is_forked()) lease->abandon(client_.now());
+        return out_of_memory();
+    }
+
+    [[nodiscard]] Changing async_extend(const Owner& self, const LeasePtr& lease,
+                                        std::chrono::milliseconds ttl, AsyncOptions&& async) override {
+        if (auto bad = check_extension(ttl)) return failed<Result<void>>(*std::move(bad));
+        const auto task = [&](Call* call) { return client_.extend(lease, ttl, call); };
+        return make_ref<ChangingCall>(client_, self, task, std::move(async));
+    }
+
+    [[nodiscard]] Changing async_share(const Owner& self, const LeasePtr& lease,
+                                       AsyncOptions&& async) override {
+        if (client_.is_forked()) return failed<Result<void>>(after_fork());
+        const auto task = [&](Call* call) { return client_.share(lease, call); };
+        return make_ref<ChangingCall>(client_, self, task, std::move(async));
+    }
+
+    [[nodiscard]] Changing async_unlock(const Owner& self, const LeasePtr& lease,
+                                        AsyncOptions&& async) override {
+        if (client_.is_forked()) return failed<Result<void>>(after_fork());
+        const auto task = [&](Call* call) { return client_.release(lease, call); };
+        return make_ref<ChangingCall>(client_, self, task, std::move(async));
+    }
+
+    [[nodiscard]] Handoff detach(const LeasePtr& lease) override {
+        Handoff handoff;
+        if (client_.is_forked()) return handoff;
+        std::optional<Token> proof = engine_.run(client_.hand_over(lease));
+        if (!proof) return handoff;
+        // From here on, no other thread extends or shortens the lease.
+        const std::chrono::nanoseconds left = time_until(lease->valid_until(), client_.now());
+        handoff.resources = lease->claim->resources;
+        for (const char mode : lease->current_claim().modes) handoff.shared.push_back(mode == '1');
+        handoff.token = *std::move(proof);
+        if (lease->hands_over_fences()) {
+            handoff.fencing_tokens.assign(lease->current_fences().begin(), lease->current_fences().end());
+        }
+        handoff.remaining = std::max(std::chrono::milliseconds{0},
+                                     std::chrono::duration_cast<std::chrono::milliseconds>(left));
+        return handoff;
+    }
+
+    void on_lock_destroyed(Owner& self, const LeasePtr& lease) noexcept override {
+        if (client_.is_forked()) return;
+        if (!lease->is_asynchronous) return client_.on_lock_destroyed(lease);
+        client_.release_in_background(lease);
+        drop_without_waiting(std::move(self));
+    }
+
+   private:
+    ClientDoor(std::unique_ptr<TransportBase> transport, std::unique_ptr<const ClockBase> clock,
+               const Options& options)
+        : client_{std::move(transport), std::move(clock), options} {}
+    ~ClientDoor() = default;
+
+    /// Runs when the last owner is gone; see "What happens at the end" in docs/internals/architecture.md.
+    static void destroy(Door* door) noexcept {
+        auto* const last = static_cast<ClientDoor*>(door);
+        if (last->client_.is_forked()) return last->engine_.transport().abandon();
+        if (must_not_wait() || !last->client_.stop_threads()) return run_detached([last] { delete last; });
+        delete last;
+    }
+
+    /// Starts the renewals of a new lease.
+    [[nodiscard]] Result<LeasePtr> held(Result<LeasePtr>&& lease, const LockOptions& how) {
+        if (lease) client_.hold(*lease, how);
+        return std::move(lease);
+    }
+
+    [[nodiscard]] std::optional<Failure> check_name(std::string_view resource) const {
+        return check_names({std::string{resource}}, engine_.transport().tag());
+    }
+
+    [[nodiscard]] std::optional<Failure> check_extension(std::chrono::milliseconds ttl) const {
+        return client_.is_forked() ? after_fork() : check_ttl(ttl, options());
+    }
+
+    /// Like check_call(). Sets `fences` to the fencing tokens that the adoption continues with.
+    [[nodiscard]] std::optional<Failure> check_adoption(const Resources& resources, const Token& token,
+                                                        const FencingTokens& fencing_tokens,
+                                                        const LockOptions& how, Numbers& fences) const {
+        if (auto bad = check_call(resources, how)) return bad;
+        if (resources.permits())
+            return invalid("to adopt a permit, name its own resource instead of one_of()");
+        if (auto bad = check_token(token, fencing_tokens)) return bad;
+        for (const std::uint64_t fence : fencing_tokens) {
+            if (options().fencing) fences.push_back(static_cast<std::int64_t>(fence));
+        }
+        if (fences.empty() || fences.size() == resources.names().size()) return std::nullopt;
+        return invalid("each resource needs exactly one fencing token");
+    }
+
+    /// The zero-length sleep resumes on the driver, after it has read the votes that have arrived.
+    Task<std::vector<NodeReport>> gather_reports(Ref<const RoundSummary> summary) {
+        co_await engine_.after_io();
+        co_return engine_.nodes().reports(summary->ballots);
+    }
+
+    Client<> client_;
+    Engine& engine_ = client_.engine();
+};
+
+template <class>
+Door::Owner open_door(std::unique_ptr<TransportBase> transport, std::unique_ptr<const ClockBase> clock,
+                      const Options& options) {
+    return ClientDoor<>::open(std::move(transport), std::move(clock), options);
+}
+
+template <class>
+Task<CheckReport> survey_nodes(Scheduler& scheduler, Token random, std::string resource) {
+    Survey<> survey{scheduler, random, resource};
+    co_return co_await survey.run();
+}
+
+}}}  // namespace redlock::detail

@@ -1,0 +1,78 @@
+// SPDX-License-Identifier: Apache-2.0
+// The interface between an asynchronous call and the code that awaits it.
+#pragma once
+
+#include <coroutine>
+#include <memory>
+#include <utility>
+
+#include "redlock/detail/base/ref.hpp"
+#include "redlock/result.hpp"
+
+namespace redlock { inline namespace v0_3 { namespace detail {
+
+class WorkQueue;
+
+/// The queues of the sync_wait() calls that concern one thread. Both may be null.
+struct SyncWaits {
+    WorkQueue* of_task = nullptr;    ///< its task is running on this thread, which may be an executor's
+    WorkQueue* of_thread = nullptr;  ///< it blocks this thread
+};
+
+[[nodiscard]] inline SyncWaits& sync_waits_here() noexcept {
+    thread_local SyncWaits waits;
+    return waits;
+}
+
+/// A function to run when a call has ended.
+struct Continuation {
+    void (*function)(void*) noexcept = nullptr;
+    void* argument = nullptr;
+    /// A shared library that hides its symbols has a thread-local of its own, so the awaiter names the one to
+    /// use.
+    SyncWaits& (*sync_waits)() noexcept = &sync_waits_here;
+
+    void operator()() const noexcept { function(argument); }
+};
+
+[[nodiscard]] inline Continuation resuming(std::coroutine_handle<> coroutine) noexcept {
+    return {[](void* address) noexcept { std::coroutine_handle<>::from_address(address).resume(); },
+            coroutine.address()};
+}
+
+template <class T>
+class AsyncCall : public Counted {
+   public:
+    /// Starts the call. Returns false if it has already ended; the continuation is then not called.
+    [[nodiscard]] virtual bool start(Continuation continuation) = 0;
+    /// Ends the call with errc::cancelled, unless it is too late. Thread-safe once the call has started.
+    virtual void cancel() noexcept = 0;
+    /// Tells the call that nobody awaits it any more.
+    virtual void abandon() noexcept = 0;
+
+    /// Returns the result, or rethrows the exception. Call it once, after the call has ended.
+    [[nodiscard]] virtual T take() = 0;
+    /// Returns the Door of the call's Redlock, or null if the call has failed before it started.
+    [[nodiscard]] virtual std::shared_ptr<void> door() const noexcept { return nullptr; }
+};
+
+/// A call that failed before it started.
+template <class T>
+class FailedCall final : public AsyncCall<T> {
+   public:
+    explicit FailedCall(Failure&& failure) : failure_{std::move(failure)} {}
+    [[nodiscard]] bool start(Continuation /*continuation*/) override { return false; }
+    void cancel() noexcept override {}
+    void abandon() noexcept override {}
+    [[nodiscard]] T take() override { return std::move(failure_); }
+
+   private:
+    Failure failure_;
+};
+
+template <class T>
+[[nodiscard]] Ref<AsyncCall<T>> failed(Failure failure) {
+    return make_ref<FailedCall<T>>(std::move(failure));
+}
+
+}}}  // namespace redlock::detail

@@ -1,0 +1,38 @@
+// SPDX-License-Identifier: Apache-2.0
+// What an asynchronous call needs of its Redlock.
+#pragma once
+
+#include "redlock/detail/client/async_calls.hpp"
+#include "redlock/detail/client/locker.hpp"
+#include "redlock/options.hpp"
+
+namespace redlock { inline namespace v0_3 { namespace detail {
+
+/// Client implements it with threads, and the simulators without. Thread-safe.
+class CallHost {
+   public:
+    CallHost(const CallHost&) = delete;
+    CallHost& operator=(const CallHost&) = delete;
+
+    [[nodiscard]] Locker<>& locker() noexcept { return locker_; }
+    [[nodiscard]] AsyncCalls& calls() noexcept { return calls_; }
+
+    /// A forked child must not touch anything else: a thread of the parent may have been changing it.
+    [[nodiscard]] virtual bool is_forked() const noexcept = 0;
+    /// Call it before acquiring: if there is no thread for the renewals, it throws while nothing is held.
+    virtual void prepare(const LockOptions& how) = 0;
+    /// Starts the renewals of a new lease.
+    virtual void hold(const LeasePtr& lease, const LockOptions& how) = 0;
+    /// Ends the calls on this thread if the Redlock is destroyed, because no other thread drives then.
+    virtual void end_calls_if_closed() noexcept = 0;
+
+   protected:
+    explicit CallHost(Locker<>& locker) : locker_{locker}, calls_{locker.engine()} {}
+    ~CallHost() = default;
+
+   private:
+    Locker<>& locker_;
+    AsyncCalls calls_;
+};
+
+}}}  // namespace redlock::detail

@@ -1,0 +1,36 @@
+// SPDX-License-Identifier: Apache-2.0
+// Lets an owner of a Client leave without waiting for its destructor.
+#pragma once
+
+#include <exception>
+#include <functional>
+#include <memory>
+#include <utility>
+
+#include "redlock/detail/base/threads.hpp"
+
+namespace redlock { inline namespace v0_3 { namespace detail {
+
+/// Is set while this thread is in drop_without_waiting(). A deleter takes no arguments, so it asks here.
+[[nodiscard]] inline bool& must_not_wait() noexcept {
+    thread_local bool is_set = false;
+    return is_set;
+}
+
+/// Drops one ownership. If it is the last, another thread runs the destructor.
+inline void drop_without_waiting(std::shared_ptr<void> owner) noexcept {
+    const bool before = std::exchange(must_not_wait(), true);
+    owner.reset();
+    must_not_wait() = before;
+}
+
+/// Does nothing if no thread can be started.
+template <class Work>
+void run_detached(Work work) noexcept {
+    try {
+        start_thread(work).detach();
+    } catch (const std::exception&) {
+    }
+}
+
+}}}  // namespace redlock::detail

@@ -1,0 +1,251 @@
+// SPDX-License-Identifier: Apache-2.0
+// The class Redlock, without the library behind it. Include this in files that only use a `Redlock&` or a
+// Lock: it compiles several times as fast. A file that constructs a Redlock needs <redlock/redlock.hpp>.
+#pragma once
+
+#include <chrono>
+#include <concepts>
+#include <initializer_list>
+#include <memory>
+#include <optional>
+#include <stop_token>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "redlock/check.hpp"
+#include "redlock/clock.hpp"
+#include "redlock/endpoint.hpp"
+#include "redlock/fwd.hpp"
+#include "redlock/handoff.hpp"
+#include "redlock/inspect.hpp"
+#include "redlock/lock.hpp"
+#include "redlock/node_status.hpp"
+#include "redlock/options.hpp"
+#include "redlock/resources.hpp"
+#include "redlock/result.hpp"
+#include "redlock/version.hpp"
+
+namespace redlock { inline namespace v0_3 {
+
+namespace detail {
+/// True if `lock` came from `locks` or is empty. Used by <redlock/asio.hpp>.
+template <class Transport, class Clock>
+[[nodiscard]] bool is_driven_by(const BasicLock<Transport, Clock>& lock,
+                                const BasicRedlock<Transport, Clock>& locks) noexcept {
+    return !lock.door_ || lock.door_ == locks.door_;
+}
+}  // namespace detail
+
+/// Provides mutual exclusion between processes over N independent Redis or Valkey masters.
+///
+/// Thread-safe, except for moving and destroying: one Redlock serves all threads of a process. It connects on
+/// first use. As long as a quorum answers, a node that is down or hung loses its vote but causes no delay.
+///
+///   | call       | blocks at most                      | errors besides invalid_argument |
+///   |------------|-------------------------------------|---------------------------------|
+///   | try_lock() | the patience                        | contended, unreachable, too_slow |
+///   | lock()     | the larger of wait and node_timeout | the same, and cancelled         |
+///   | adopt()    | the patience; twice that by token   | lost, unknown, too_slow         |
+///   | inspect()  | the patience                        | –                               |
+///   | nodes()    | the patience                        | –                               |
+///   | check()    | connect_timeout + node_timeout      | –                               |
+///   | destructor | node_timeout; twice that with an observer; see ~BasicRedlock() | –    |
+///
+/// Options::quorum_timeout defines the patience; on near nodes it is node_timeout by default. For one_of(),
+/// read three of each in place of one. However short its wait, lock() gets three round trips, or seven for
+/// one_of().
+///
+/// The async_…() calls never block. They fail in the same ways and take as long, or longer if thousands are
+/// queued (see docs/guide/async.md).
+///
+/// If fewer than a quorum of nodes are connected, a call first waits for connects in progress to nodes with
+/// no known problem. That happens on first use and after the nodes have closed idle connections. It takes at
+/// most connect_timeout, and in lock() at most `wait`. The limits above and the validity count from the end
+/// of that wait. The destructor does not wait for connects.
+///
+/// - A moved-from Redlock fails every call with errc::invalid_argument.
+/// - So does a Redlock in a forked child: create a new one there. Its calls touch nothing, and its destructor
+///   closes the child's copies of the sockets.
+/// - If Locks outlive their Redlock, the destructor of the last Lock does the final waiting instead.
+///
+/// There is no I/O thread unless you set Options::io_thread: one of the waiting threads runs the I/O for all.
+/// A thread that is stopped while it processes replies or holds a library mutex delays the others until it
+/// resumes. Cancelling a thread (pthread_cancel) inside a call terminates the process.
+///
+/// `Clock` measures time, and `Transport` reaches the nodes. If memory runs out, a call throws std::bad_alloc
+/// and leaves any granted keys to expire; Lock::unlock() and destructors give up instead of throwing. If it
+/// runs out while a thread runs the I/O or waits for the thread that does, the process terminates
+/// (std::terminate), because other calls would be stranded.
+template <class Transport, class Clock>
+class BasicRedlock {
+   public:
+    using lock_type = BasicLock<Transport, Clock>;
+
+    /// Creates a client for `nodes`: Redlock{{"redis://a", "redis://b"}}, Redlock{"redis://a,redis://b"} or
+    /// any range of URIs. Does not connect yet, and never blocks. Throws:
+    /// - std::invalid_argument: no nodes, a duplicate node, a bad URI or an option out of range.
+    /// - std::system_error: the process is out of file descriptors.
+    /// - std::logic_error: the hiredis headers do not match the hiredis library.
+    explicit BasicRedlock(const Endpoints& nodes, const Options& options = Options::defaults());
+
+    /// Accepts Redlock({"redis://a", "redis://b"}), which would otherwise try to copy a temporary Redlock.
+    /// The empty pack stops this from being an initializer-list constructor. Overload resolution tries those
+    /// first, and g++ 12 would then read options such as `{.client_name = "x"}` as a URI.
+    template <class... Nothing>
+    // NOLINTNEXTLINE(google-explicit-constructor): it is explicit
+    requires(sizeof...(Nothing) == 0) explicit BasicRedlock(std::initializer_list<Endpoints::Item> nodes,
+                                                            const Nothing&... /*unused*/)
+        : BasicRedlock{Endpoints{nodes}, Options::defaults()} {}
+
+    /// Combines several strings or ranges into one list of nodes: Redlock{"redis://a", "redis://b"}.
+    template <detail::NodesLike... More>
+    requires(sizeof...(More) > 0) explicit BasicRedlock(const Endpoints& nodes, const More&... more)
+        : BasicRedlock{Endpoints::all_of({nodes, Endpoints{more}...}), Options::defaults()} {}
+
+    /// Uses a custom transport, for example in tests.
+    explicit BasicRedlock(std::unique_ptr<Transport> transport, const Options& options = Options::defaults(),
+                          Clock clock = {});
+
+    BasicRedlock(BasicRedlock&&) noexcept = default;
+    BasicRedlock& operator=(BasicRedlock&& other) noexcept;
+    BasicRedlock(const BasicRedlock&) = delete;
+    BasicRedlock& operator=(const BasicRedlock&) = delete;
+    /// Cancels asynchronous calls and waiting lock() calls with errc::cancelled. Other calls in progress on
+    /// other threads run to completion, and existing Locks stay valid.
+    ///
+    /// Waits until the cancelled coroutines have suspended again or finished, and until no other thread is
+    /// inside an executor. Work that an executor does not start within node_timeout stays queued and may run
+    /// later. Does not wait for lost() callbacks. If thousands of releases are queued, keeps sending them
+    /// while a quorum confirms them, for up to 20 more node_timeouts or 40 round trips.
+    ~BasicRedlock();
+
+    /// Tries once to acquire the lock. Takes one round trip, however many nodes there are; none for a reader
+    /// that joins another of this Redlock; three for a permit if its first choice is held. If simultaneous
+    /// clients split the vote, the call continues within its patience and one of them wins.
+    [[nodiscard]] Result<lock_type> try_lock(const Resources& resources, std::chrono::milliseconds ttl);
+
+    /// Acquires the lock, retrying until `wait` has elapsed or a stop is requested. Between attempts it waits
+    /// for a release notice, or else for the delay that Options::retry sets. A slow RetryPolicy::decide can
+    /// make it overrun `wait`. Throws:
+    /// - whatever RetryPolicy::decide throws.
+    /// - std::system_error: `renew` is set and the renewal thread cannot be started.
+    [[nodiscard]] Result<lock_type> lock(const Resources& resources, const LockOptions& how = {});
+
+    /// Takes over a lock that was given up with Lock::detach(), in this process or another. Verifies that a
+    /// quorum still has the token, and extends the lease to `ttl` from now. Takes one round trip and blocks
+    /// at most for its patience.
+    /// - errc::lost: a quorum says that this token does not hold the lock.
+    /// - errc::unknown: too few nodes answered.
+    [[nodiscard]] Result<lock_type> adopt(const Handoff& handoff, std::chrono::milliseconds ttl);
+
+    /// Like the overload above, and also renews the lease if LockOptions::renew is set. Uses only ttl, renew,
+    /// renew_limit and at_least of `how`. Throws std::system_error if the renewal thread cannot be started.
+    [[nodiscard]] Result<lock_type> adopt(const Handoff& handoff, const LockOptions& how);
+
+    /// Takes over a lock by its token alone, for example from another Redlock library. If fencing is on, the
+    /// lock gets a new fencing token. Name a permit by its resource. Takes at most three round trips and
+    /// blocks at most for twice its patience.
+    [[nodiscard]] Result<lock_type> adopt(const Resources& resources, const Token& token,
+                                          std::chrono::milliseconds ttl);
+    [[nodiscard]] Result<lock_type> adopt(const Resources& resources, const Token& token,
+                                          const LockOptions& how);
+
+    /// Returns the current state of a resource on the nodes. Takes no lock and changes nothing. Waits for
+    /// every connected node, at most for its patience.
+    [[nodiscard]] Result<Inspection> inspect(std::string_view resource);
+
+    /// Returns the current health of each node, in configuration order. Sends TIME to every connected node
+    /// and waits at most for its patience. Unlike check(), it does not query their roles again. To see what
+    /// happens between calls, use Options::observer. The result is empty if moved-from or in a forked child.
+    [[nodiscard]] std::vector<NodeStatus> nodes();
+
+    /// Returns the options given to the constructor, or the defaults if moved-from.
+    [[nodiscard]] const Options& options() const noexcept;
+
+    /// Checks that the nodes are set up correctly: connections, roles, eviction, durability, clocks,
+    /// versions, permissions and latencies. Given a `resource`, also checks the permissions on its keys.
+    /// Problems are listed in the report, so test CheckReport::is_fit(); the call itself fails only with
+    /// errc::invalid_argument.
+    ///
+    /// Takes no lock, and changes nothing but the mark that each login keeps. It probes permissions with
+    /// no-op requests on random key and channel names, so each missing permission shows up in the server's
+    /// ACL LOG. Pipelines about thirty requests per node. Takes two round trips if all nodes answer, and
+    /// blocks at most connect_timeout + node_timeout. May run concurrently with any other call.
+    [[nodiscard]] Result<CheckReport> check(std::string_view resource = {});
+
+    // ---- asynchronous: these need <redlock/async.hpp>, which describes them ------------------------
+
+    /// Coroutine versions of try_lock(), lock() and adopt(): `co_await locks.async_lock("a", how)`. They copy
+    /// the names. The destructor of a Lock that they return never blocks. An abandoned adoption leaves the
+    /// keys in place, so you can retry it. Additional errors:
+    /// - errc::unreachable: too many calls are in progress (Options::async_calls).
+    /// - errc::too_slow: the validity ran out before the coroutine resumed, or the wait before the call's
+    /// turn.
+    [[nodiscard]] Async<Result<lock_type>> async_try_lock(const Resources& resources,
+                                                          std::chrono::milliseconds ttl,
+                                                          AsyncOptions options = {});
+    [[nodiscard]] Async<Result<lock_type>> async_lock(const Resources& resources, const LockOptions& how = {},
+                                                      AsyncOptions options = {});
+    [[nodiscard]] Async<Result<lock_type>> async_adopt(const Handoff& handoff, const LockOptions& how,
+                                                       AsyncOptions options = {});
+    [[nodiscard]] Async<Result<lock_type>> async_adopt(const Resources& resources, const Token& token,
+                                                       const LockOptions& how, AsyncOptions options = {});
+
+    // ---- running the I/O ---------------------------------------------------------------------------
+
+    /// Runs the I/O and resumes coroutines whose calls have finished, until a stop is requested or the
+    /// Redlock is destroyed. Several threads may call it at once. Coroutines need one of run(), run_for(),
+    /// poll(), sync_wait() or Options::io_thread. Otherwise they resume only if they have an executor and a
+    /// blocking call runs the I/O; their locks expire unless they are renewed, and lost() still fires on
+    /// time.
+    void run(const std::stop_token& stop);
+    /// Like run(), but returns after `time` at the latest. Accepts any duration, including `forever`.
+    void run_for(detail::AnyDuration time);
+
+    /// Does the I/O that is ready and resumes coroutines whose calls have finished, without ever waiting.
+    void poll();
+    /// Tells the library that you have stopped calling poll(), so that it finishes the remaining work itself.
+    /// You may resume polling later.
+    void end_polling() noexcept;
+    /// Returns a file descriptor that is readable whenever poll() has work, or -1 if the Transport has none.
+    /// It stays the same across reconnects. The Redlock owns it: only wait on it. Blocks briefly if another
+    /// thread is running the I/O. Throws std::system_error if the process is out of file descriptors.
+    [[nodiscard]] int native_handle();
+    /// Returns the latest time for the next poll(), as computed by the previous one, or nothing if there is
+    /// no deadline. Meant for loops with their own timers; native_handle() also becomes readable by then.
+    [[nodiscard]] std::optional<std::chrono::steady_clock::time_point> next_deadline() const;
+
+   private:
+    friend class BasicMutex<Transport, Clock>;
+    friend class Shards;
+    friend bool detail::is_driven_by<Transport, Clock>(const lock_type&, const BasicRedlock&) noexcept;
+
+    std::shared_ptr<detail::Door> door_;
+};
+
+/// Deduces the type from a custom transport.
+template <class Transport>
+BasicRedlock(std::unique_ptr<Transport>, const Options& = {}) -> BasicRedlock<Transport, LeaseClock>;
+
+#ifdef REDLOCK_0_1_NAMES
+// This is a class because clang++ before 19 deduces no arguments for an alias template.
+template <class Transport, class Clock>
+class Redlock : public BasicRedlock<Transport, Clock> {
+   public:
+    using BasicRedlock<Transport, Clock>::BasicRedlock;
+};
+Redlock(const Endpoints&, const Options& = {})->Redlock<>;
+template <detail::NodesLike... More>
+Redlock(const Endpoints&, const More&...) -> Redlock<>;
+template <class Transport, class Clock = LeaseClock>
+Redlock(std::unique_ptr<Transport>, const Options& = {}, Clock = {}) -> Redlock<Transport, Clock>;
+#endif
+
+}}  // namespace redlock
+
+#ifdef REDLOCK_COMPILED
+extern template class redlock::BasicRedlock<redlock::hiredis::Transport, redlock::LeaseClock>;
+#else
+#include "redlock/detail/api/redlock.hpp"
+#endif
