@@ -159,7 +159,7 @@ class RawNodes {
 
     void load(const detail::Script& script) {
         detail::RequestWriter request{3};
-        request.arg("SCRIPT").arg("LOAD").arg(script.text);
+        request.arg("SCRIPT").arg("LOAD").arg(text_of(script));
         for (auto& node : nodes_) send(node, request.bytes(), 1);
         settle(0);
     }

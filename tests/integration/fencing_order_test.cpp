@@ -432,7 +432,7 @@ TEST_F(FencingOrder, the_counters_expire_fence_ttl_after_their_last_use) {
 // The acquire script avoids KEEPTTL if the server lacks it, as Redis 5 does.
 TEST(FencedAcquire, needs_no_KEEPTTL) {
     RedisServer node;
-    std::string script{core::fenced_acquire_script.text};
+    std::string script{core::text_of(core::fenced_acquire_script)};
     const std::size_t option = script.find("'KEEPTTL'");
     ASSERT_NE(option, std::string::npos);
     script.replace(option, 9, "'UNKNOWN'");

@@ -37,7 +37,7 @@ class WatchedTransport : public hiredis::Transport {
    private:
     static bool runs(std::string_view request, const core::Script& script) {
         return request.find(core::sha1_of(script)) != std::string_view::npos ||
-               request.find(script.text) != std::string_view::npos;
+               request.find(text_of(script)) != std::string_view::npos;
     }
 
     std::shared_ptr<SentRequests> sent_;
@@ -48,7 +48,7 @@ void teach(Cluster& nodes) {
         if (!node.reachable()) continue;
         for (const core::Script& script : {core::fenced_acquire_script, core::acquire_script,
                                            core::commit_script, core::extend_script, core::release_script}) {
-            node.query({"SCRIPT", "LOAD", std::string{script.text}});
+            node.query({"SCRIPT", "LOAD", std::string{text_of(script)}});
         }
     }
 }

@@ -125,7 +125,7 @@ TEST(ForeignKeys, R30_one_foreign_queue_key_keeps_a_waiter_out_of_the_queues_of_
     for (const char* key : {"a", "b"}) node.query({"SET", key, "theirs"});
     const auto run = [&](const core::Command& command) {
         std::string keys;
-        Query query{"EVAL", std::string{command.script()->text}, "4", "a", "b"};
+        Query query{"EVAL", std::string{text_of(*command.script())}, "4", "a", "b"};
         query.insert(query.end(), {queue_key("a"), queue_key("b")});
         query.push_back(member + "1");
         if (command.kind() == core::Command::Kind::enlist) query.insert(query.end(), {"17", "60000"});
@@ -236,7 +236,7 @@ TEST_F(ForeignCounter, R30_is_not_written_by_a_commit_or_when_a_key_is_put_back)
         for (const core::Script* script : {&core::commit_script, &core::put_back_script}) {
             const bool is_commit = script == &core::commit_script;
             node().query(is_commit ? Query{"SET", "name", "ours"} : Query{"DEL", "name"});
-            Query query{"EVAL", std::string{script->text}, "2", "name", fence_key("name"), "ours"};
+            Query query{"EVAL", std::string{text_of(*script)}, "2", "name", fence_key("name"), "ours"};
             if (!is_commit) query.emplace_back("60000");
             query.insert(query.end(), {"3600000", "9007199254740991"});
             const auto reply = node().query(query);

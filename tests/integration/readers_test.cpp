@@ -176,8 +176,8 @@ TEST_F(Readers, R46_a_commit_must_be_above_the_floor) {
     cluster[0].query({"SET", "name", "redlock:readers 7 ours", "PX", "60000"});
     const auto commit = [&](const char* token, const char* fence) {
         return cluster[0]
-            .query({"EVAL", std::string{redlock::detail::reader_commit_script.text}, "3", "name",
-                    "{name}:redlock-fence", "{name}:redlock-readers", token, "1", "60000", fence})
+            .query({"EVAL", std::string{redlock::detail::text_of(redlock::detail::reader_commit_script)}, "3",
+                    "name", "{name}:redlock-fence", "{name}:redlock-readers", token, "1", "60000", fence})
             .number();
     };
     EXPECT_EQ(commit("ours", "7"), 0);

@@ -194,7 +194,7 @@ class SimNode {
     if (words[1] == detail::mark_text) return "mark";
     if (words[1] == detail::lists_text) return "announce";
     const auto is = [&](const detail::Script& script) {
-        return words[1] == script.text || words[1] == detail::sha1_of(script);
+        return words[1] == text_of(script) || words[1] == detail::sha1_of(script);
     };
     const bool has_only_keys = words.size() > 2 && std::ssize(words) == 3 + ModelStore::number(words[2]);
     if (is(detail::acquire_script) && has_only_keys) return "probe";
@@ -218,7 +218,8 @@ class SimNode {
 [[nodiscard]] inline bool needs_memory(ModelRedis::Words words) noexcept {
     const std::string_view what = name_of(words);
     if (what == "commit")
-        return words[1] == detail::commit_script.text || words[1] == detail::sha1_of(detail::commit_script);
+        return words[1] == detail::text_of(detail::commit_script) ||
+               words[1] == detail::sha1_of(detail::commit_script);
     return what != "release" && what != "leave" && what != "extend" && what != "share" && what != "delist" &&
            !is_native_delete(what);
 }

@@ -280,7 +280,7 @@ TEST(TestNodes, survive_our_scripts_with_any_number_of_arguments) {
     RedisClient client = client_of(nodes[0]);
     for (const redlock::detail::Script* script : redlock::detail::every_script) {
         for (int keys = -1; keys <= 5; ++keys) {
-            std::vector<std::string> words{"EVAL", std::string{script->text}, std::to_string(keys)};
+            std::vector<std::string> words{"EVAL", std::string{text_of(*script)}, std::to_string(keys)};
             for (int count = 0; count < 12; ++count, words.emplace_back("50000")) {
                 for (const char* command : {"DEL", "SET"}) {
                     client.query({command, "50000", "50000"});

@@ -89,7 +89,7 @@ TEST(Command, the_eval_form_replaces_only_the_sha1_with_the_script_text) {
     for (const Command& command : commands) {
         Request expected = words_of(command.bytes());
         expected[0] = "EVAL";
-        expected[1] = command.script()->text;
+        expected[1] = text_of(*command.script());
         EXPECT_EQ(words_of(command.with_script_text()), expected);
     }
 }
@@ -98,7 +98,7 @@ TEST(Command, a_script_is_named_by_the_sha1_of_its_text) {
     for (std::size_t i = 0; i < every_script.size(); ++i) {
         const Script& script = *every_script[i];
         EXPECT_EQ(script.index, i);
-        const auto hex = sha1_hex(script.text);
+        const auto hex = sha1_hex(text_of(script));
         EXPECT_EQ(sha1_of(script), (std::string_view{hex.data(), hex.size()}));
     }
 }

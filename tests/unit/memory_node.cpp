@@ -54,7 +54,7 @@ static std::string script_of(const Request& request) {
     };
     for (const auto& [script, name] : known) {
         const std::string_view sha1 = detail::sha1_of(*script);
-        if (request.at(1) == sha1 || request.at(1) == script->text) return name;
+        if (request.at(1) == sha1 || request.at(1) == text_of(*script)) return name;
     }
     return "an unknown script";
 }

@@ -88,7 +88,7 @@ class Pair {
 };
 
 const Command& load_release() {
-    static const Command command{"SCRIPT", "LOAD", std::string{detail::release_script.text}};
+    static const Command command{"SCRIPT", "LOAD", std::string{detail::text_of(detail::release_script)}};
     return command;
 }
 Command by_name(const detail::Script& script, const Command& rest) {
@@ -97,7 +97,7 @@ Command by_name(const detail::Script& script, const Command& rest) {
     return command;
 }
 Command by_text(const detail::Script& script, const Command& rest) {
-    Command command{"EVAL", std::string{script.text}};
+    Command command{"EVAL", std::string{text_of(script)}};
     command.insert(command.end(), rest.begin(), rest.end());
     return command;
 }

@@ -5,10 +5,12 @@
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
+#include <cstring>
 #include <initializer_list>
 #include <memory>
 #include <new>
 #include <span>
+#include <type_traits>
 #include <utility>
 
 namespace redlock { inline namespace v0_3 { namespace detail {
@@ -89,18 +91,26 @@ class SmallVector {
         if (capacity > UINT32_MAX) throw std::bad_alloc{};
         T* const larger = std::allocator<T>{}.allocate(capacity);
         const std::uint32_t size = size_;
-        std::uninitialized_move_n(data_, size, larger);
+        move_elements_to(larger);
         clear();
         data_ = larger;
         size_ = size;
         capacity_ = static_cast<std::uint32_t>(capacity);
     }
 
+    void move_elements_to(T* place) noexcept {
+        if constexpr (std::is_trivially_copyable_v<T>) {
+            std::memcpy(static_cast<void*>(place), data_, size() * sizeof(T));
+        } else {
+            for (T& element : *this) ::new (place++) T(std::move(element));
+        }
+    }
+
     /// Requires that this vector was cleared.
     void take(SmallVector& other) noexcept {
         size_ = other.size_;
         if (other.capacity_ == InPlace) {
-            std::uninitialized_move_n(other.data_, size_, data_);
+            other.move_elements_to(data_);
             return other.clear();
         }
         data_ = other.data_;

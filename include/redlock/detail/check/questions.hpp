@@ -81,7 +81,7 @@ inline constexpr std::string_view no_second_reader = "readers cannot share a res
          "scripts fail if the server has not cached them, for example after SCRIPT FLUSH"},
         {"script|load",
          Severity::warning,
-         {"SCRIPT", "LOAD", std::string{release_script.text}},
+         {"SCRIPT", "LOAD", std::string{text_of(release_script)}},
          "the first use of each script on a connection sends its text"},
         {"client|id", Severity::warning, {"CLIENT", "ID"}, late_request},
         {"client|kill", Severity::warning, {"CLIENT", "KILL", "ID", "0"}, late_request},  // ids begin at 1

@@ -7,8 +7,8 @@
 #include <chrono>
 #include <condition_variable>
 #include <cstddef>
-#include <deque>
 #include <functional>
+#include <list>
 #include <memory>
 #include <mutex>
 #include <stop_token>
@@ -109,7 +109,7 @@ class WorkQueue final : public Counted {
         return nullptr;
     }
 
-    void run(const std::deque<Item>::iterator& item, std::unique_lock<std::mutex>& lock) {
+    void run(const std::list<Item>::iterator& item, std::unique_lock<std::mutex>& lock) {
         std::function<void()> next = std::move(item->work);
         work_.erase(item);
         lock.unlock();
@@ -118,7 +118,7 @@ class WorkQueue final : public Counted {
     }
 
     std::mutex mutex_;
-    std::deque<Item> work_;
+    std::list<Item> work_;
     std::vector<Drivable> engines_;
     std::stop_source change_;
     bool has_ended_ = false;

@@ -228,7 +228,8 @@ class Login {
         if (refusals_.forbid(Question::by_name, now_)) info_.scripts = detail::Scripts::by_text;
         info_.loads_scripts = may_ask(Question::scripts) && may_ask(Question::load);
         if (!may_ask(Question::scripts)) return;
-        if (info_.loads_scripts) send(out, Step::load, {"SCRIPT", "LOAD", detail::release_script.text});
+        if (info_.loads_scripts)
+            send(out, Step::load, {"SCRIPT", "LOAD", detail::text_of(detail::release_script)});
         // Without keys, both probes do nothing and need no key permissions. Some proxies need an argument.
         if (info_.scripts == detail::Scripts::by_name)
             send(out, Step::by_name, {"EVALSHA", detail::sha1_of(detail::release_script), "0", "-"});

@@ -7,7 +7,6 @@
 #include <condition_variable>
 #include <cstddef>
 #include <exception>
-#include <functional>
 #include <list>
 #include <memory>
 #include <mutex>
@@ -88,19 +87,7 @@ class EventQueue final : public Counted {
     template <class E, class Make>
     void post(void (Observer::*function)(const E&), const Make& make, ClaimPtr claim = nullptr) noexcept {
         try {
-            E event = make();
-            std::unique_lock lock{mutex_};
-            if (queue_.size() >= most) {
-                ++missed_;
-                return;
-            }
-            stamp(event);  // under the mutex, so that stamps follow the order of delivery
-            queue_.push_back(
-                [function, event = std::move(event), claim = std::move(claim)](Observer& observer) {
-                    ignore_exceptions([&] { (observer.*function)(event); });
-                    if (claim && claim->observer) (*claim->observer.*function)(event);
-                });
-            wake(lock);
+            enqueue(Delivery{new Typed<E>{function, make(), std::move(claim)}});
         } catch (const std::exception&) {
             const std::lock_guard lock{mutex_};
             ++missed_;
@@ -120,12 +107,49 @@ class EventQueue final : public Counted {
     }
 
    private:
-    using Delivery = std::function<void(Observer&)>;
+    /// One event on its way to the observers.
+    struct Queued {
+        explicit Queued(ClaimPtr of) noexcept : claim{std::move(of)} {}
+        Queued(const Queued&) = delete;
+        Queued& operator=(const Queued&) = delete;
+        virtual ~Queued() = default;
+
+        [[nodiscard]] virtual Event& event() noexcept = 0;
+        virtual void deliver_to(Observer& observer) const = 0;
+
+        const ClaimPtr claim;  ///< may be null
+    };
+    using Delivery = std::unique_ptr<Queued>;
+
+    template <class E>
+    struct Typed final : Queued {
+        using Function = void (Observer::*)(const E&);
+
+        Typed(Function which, E&& what, ClaimPtr of)
+            : Queued{std::move(of)}, function{which}, value{std::move(what)} {}
+
+        [[nodiscard]] Event& event() noexcept override { return value; }
+        void deliver_to(Observer& observer) const override { (observer.*function)(value); }
+
+        const Function function;
+        E value;
+    };
 
     static constexpr std::size_t most = 10'000;
     /// Events come in bursts. The thread waits this long before it goes idle, so the rest need not wake it.
     static constexpr std::chrono::milliseconds burst{5};
     static constexpr std::chrono::seconds status_interval{1};
+
+    void enqueue(Delivery delivery) {
+        std::unique_lock lock{mutex_};
+        if (queue_.size() >= most) {
+            ++missed_;
+            return;
+        }
+        stamp(delivery->event());  // under the mutex, so that stamps follow the order of delivery
+        queue_.push_back(std::move(delivery));
+        wake(lock);
+    }
 
     void stamp(Event& event) const noexcept {
         event.at = std::chrono::steady_clock::now();
@@ -159,7 +183,12 @@ class EventQueue final : public Counted {
             stamp(missed);
             const auto status = missed.count > 0 || is_status_due() ? take_status() : std::nullopt;
             lock.unlock();
-            for (const Delivery& delivery : batch) deliver(delivery);
+            for (const Delivery& delivery : batch) {
+                const Claim* const claim = delivery->claim.get();
+                deliver([&](Observer& observer) { delivery->deliver_to(observer); });
+                if (claim && claim->observer)
+                    ignore_exceptions([&] { delivery->deliver_to(*claim->observer); });
+            }
             batch.clear();
             if (missed.count > 0) deliver([&](Observer& observer) { observer.on_missed(missed); });
             if (status) deliver([&](Observer& observer) { observer.on_status(*status); });

@@ -104,8 +104,8 @@ class Command {
     /// Returns the request as an EVAL with the script's text, for a node that does not know the SHA.
     [[nodiscard]] std::string with_script_text() const {
         const std::string_view sha = sha1_of(*script_);
-        return joined({bytes().substr(0, bytes().find('$')), "$4\r\nEVAL\r\n$", script_->text.size(), "\r\n",
-                       script_->text, bytes().substr(bytes().find(sha) + sha.size())});
+        return joined({bytes().substr(0, bytes().find('$')), "$4\r\nEVAL\r\n$", text_of(*script_).size(),
+                       "\r\n", text_of(*script_), bytes().substr(bytes().find(sha) + sha.size())});
     }
 
     /// Returns the command's name and arguments, as views of its bytes.
@@ -357,7 +357,7 @@ enum class ConditionalDelete : std::uint8_t {
 /// Loads a script without running it.
 [[nodiscard]] inline Command load_command(const Script& script) {
     RequestWriter writer{3};
-    writer.arg("SCRIPT").arg("LOAD").arg(script.text);
+    writer.arg("SCRIPT").arg("LOAD").arg(text_of(script));
     return {Command::Kind::load, std::move(writer)};
 }
 

@@ -33,15 +33,49 @@ static_assert(
 inline constexpr std::span<const Script* const> loaded_scripts =
     std::span{every_script}.first<peek_script.index>();
 
-/// Returns the script's SHA for EVALSHA, as 40 hex digits. The first call computes them all; doing so at
-/// compile time would cost every user of the header a second. Thread-safe.
-[[nodiscard]] inline std::string_view sha1_of(const Script& script) {
-    static const auto names = [] {
-        std::array<std::array<char, 40>, every_script.size()> all{};
-        for (const Script* one : every_script) all[one->index] = sha1_hex(one->text);
-        return all;
+/// The text and the SHA of every script. Making them at compile time would cost each file that includes this
+/// two seconds.
+class JoinedScripts {
+   public:
+    /// The first call joins and hashes them all, and allocates nothing. Thread-safe.
+    [[nodiscard]] static const JoinedScripts& all() noexcept {
+        static const JoinedScripts joined;
+        return joined;
+    }
+
+    std::array<std::string_view, every_script.size()> texts{};
+    std::array<std::array<char, 40>, every_script.size()> shas{};
+
+   private:
+    static constexpr std::size_t total_size = [] {
+        std::size_t size = 0;
+        for (const Script* script : every_script) {
+            for (const std::string_view& part : script->parts) size += part.size();
+        }
+        return size;
     }();
-    return {names[script.index].data(), names[script.index].size()};
+
+    JoinedScripts() noexcept {
+        char* end = characters_.data();
+        for (const Script* script : every_script) {
+            const char* const begin = end;
+            for (const std::string_view part : script->parts) end += part.copy(end, part.size());
+            texts[script->index] = {begin, static_cast<std::size_t>(end - begin)};
+            shas[script->index] = sha1_hex(texts[script->index]);
+        }
+    }
+
+    std::array<char, total_size> characters_{};
+};
+
+[[nodiscard]] inline std::string_view text_of(const Script& script) noexcept {
+    return JoinedScripts::all().texts[script.index];
+}
+
+/// Returns the script's SHA for EVALSHA, as 40 hex digits.
+[[nodiscard]] inline std::string_view sha1_of(const Script& script) noexcept {
+    const auto& sha = JoinedScripts::all().shas[script.index];
+    return {sha.data(), sha.size()};
 }
 
 }}}  // namespace redlock::detail

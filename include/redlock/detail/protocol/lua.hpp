@@ -2,7 +2,6 @@
 // The Lua functions that the scripts share, and how a script is put together from them.
 #pragma once
 
-#include <algorithm>
 #include <array>
 #include <cstddef>
 #include <cstdint>
@@ -10,22 +9,10 @@
 
 namespace redlock { inline namespace v0_3 { namespace detail {
 
-/// A Lua script, and its index in `every_script`.
+/// A Lua script, and its index in `every_script`. text_of() joins its parts.
 struct Script {
     std::size_t index;
-    std::string_view text;
-};
-
-/// Concatenates texts at compile time.
-template <const std::string_view&... Parts>
-struct Joined {
-    static constexpr auto characters = [] {
-        std::array<char, (Parts.size() + ...)> joined{};
-        auto end = joined.begin();
-        ((end = std::copy(Parts.begin(), Parts.end(), end)), ...);
-        return joined;
-    }();
-    static constexpr std::string_view text{characters.data(), characters.size()};
+    std::array<std::string_view, 16> parts;
 };
 
 /// In place of a digest, a denial names readers or a waiting writer with these.

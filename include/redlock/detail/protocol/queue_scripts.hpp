@@ -49,8 +49,8 @@ for i = 1, k do
   end
 end
 return {1, longest, last, tonumber(string.sub(redis.sha1hex(holders), 1, 12), 16)})";
-inline constexpr Script enlist_script{7, Joined<lua::ask, lua::waiters, lua::queues, lua::clock,
-                                                lua::writer_ahead, lua::reading_in, enlist_text>::text};
+inline constexpr Script enlist_script{
+    7, {lua::ask, lua::waiters, lua::queues, lua::clock, lua::writer_ahead, lua::reading_in, enlist_text}};
 
 /// KEYS: resources, then their queues. ARGV: "channel number" of the waiter that leaves. If the waiter was
 /// notified and the resource is still free, the notice went unused, so the next waiter is notified. If the
@@ -71,9 +71,9 @@ for i = 1, k do
   end
 end
 return 1)";
-inline constexpr Script delist_script{
-    8, Joined<lua::ask, lua::waiters, lua::queues, lua::notify_next, lua::clock, lua::writer_ahead,
-              lua::reading_in, delist_text>::text};
+inline constexpr Script delist_script{8,
+                                      {lua::ask, lua::waiters, lua::queues, lua::notify_next, lua::clock,
+                                       lua::writer_ahead, lua::reading_in, delist_text}};
 
 /// KEYS: the permits. Returns {1, rank, the time in ms until each permit is free}. With the ARGV of enlist,
 /// the last key is the permits' queue, and the waiter joins it.
@@ -92,8 +92,7 @@ if life < tonumber(ARGV[3]) then redis.call('PEXPIRE', queue, ARGV[3]) end
 local rank = redis.pcall('ZRANK', queue, ARGV[1])
 if type(rank) == 'number' then reply[2] = rank end
 return reply)";
-inline constexpr Script vacancies_script{10,
-                                         Joined<lua::ask, lua::waiters, lua::queues, vacancies_text>::text};
+inline constexpr Script vacancies_script{10, {lua::ask, lua::waiters, lua::queues, vacancies_text}};
 
 /// KEYS: any number of permits, then their queue. ARGV as for delist. If the waiter was notified and one of
 /// these permits is free, the next waiter is notified. If ARGV[2] says when the waiter began to wait, that is
@@ -111,6 +110,6 @@ for i = 1, #KEYS - 1 do
 end
 return 1)";
 inline constexpr Script permit_delist_script{
-    11, Joined<lua::ask, lua::waiters, lua::queues, lua::notify_next, permit_delist_text>::text};
+    11, {lua::ask, lua::waiters, lua::queues, lua::notify_next, permit_delist_text}};
 
 }}}  // namespace redlock::detail

@@ -123,8 +123,6 @@ local function wake(queue, resource, is_read, calls)
   return notified
 end)";
 
-inline constexpr std::string_view reader_basics = Joined<ask, clock, reading_in, resources>::text;
-
 }  // namespace lua
 
 /// The fast path of the next script, as usual_acquire_text: one resource that nobody holds or waits for.
@@ -160,8 +158,9 @@ for _, r in ipairs(all) do
 end
 return reply)";
 inline constexpr Script read_script{
-    12, Joined<usual_read_text, lua::reader_basics, lua::readers, lua::denial, lua::counters,
-               lua::next_values, lua::take_values, lua::waiters, lua::writer_ahead, read_text>::text};
+    12,
+    {usual_read_text, lua::ask, lua::clock, lua::reading_in, lua::resources, lua::readers, lua::denial,
+     lua::counters, lua::next_values, lua::take_values, lua::waiters, lua::writer_ahead, read_text}};
 
 /// ARGV: token, modes, fence_ttl, a proposal per resource. See adopt_text.
 inline constexpr std::string_view reader_adopt_text = R"(
@@ -173,7 +172,8 @@ end
 return take_values(all, 3, ARGV[3]))";
 inline constexpr Script reader_adopt_script{
     13,
-    Joined<lua::reader_basics, lua::counters, lua::next_values, lua::take_values, reader_adopt_text>::text};
+    {lua::ask, lua::clock, lua::reading_in, lua::resources, lua::counters, lua::next_values, lua::take_values,
+     reader_adopt_text}};
 
 /// ARGV: token, the modes so far, fence_ttl, with fencing a proposal and then our ceiling per resource,
 /// and the queues. Each resource that we write becomes one that we read, for the time that it has left and
@@ -201,8 +201,9 @@ for i, r in ipairs(all) do
 end
 return {1, unpack(values)})";
 inline constexpr Script share_script{
-    14, Joined<lua::reader_basics, lua::readers, lua::counters, lua::next_values, lua::waiters,
-               lua::notify_next, lua::writer_ahead, lua::wake, share_text>::text};
+    14,
+    {lua::ask, lua::clock, lua::reading_in, lua::resources, lua::readers, lua::counters, lua::next_values,
+     lua::waiters, lua::notify_next, lua::writer_ahead, lua::wake, share_text}};
 
 /// ARGV: token, modes, then as for commit_text. A reader's value must be above the floor. The counter may be
 /// higher, because other readers commit too.
@@ -220,7 +221,7 @@ end
 for i = 1, k do set_counter(KEYS[k + i], lefts[i], digits(math.max(counters[i], ARGV[3 + i])), ARGV[3]) end
 return 1)";
 inline constexpr Script reader_commit_script{
-    15, Joined<lua::reader_basics, lua::counters, reader_commit_text>::text};
+    15, {lua::ask, lua::clock, lua::reading_in, lua::resources, lua::counters, reader_commit_text}};
 
 /// ARGV: token, modes, ttl, fence_ttl, with fencing our ceiling per resource and perhaps the number to raise
 /// it to, and optionally 'exactly' or 'restore'. Extends like extend_text, or with 'restore' puts back like
@@ -271,7 +272,8 @@ if above > 0 then return {-1, above} end
 if longest > 0 and not restores then return {1, longest} end
 return rival or 1)";
 inline constexpr Script reader_extend_script{
-    16, Joined<lua::reader_basics, lua::readers, lua::counters, reader_extend_text>::text};
+    16,
+    {lua::ask, lua::clock, lua::reading_in, lua::resources, lua::readers, lua::counters, reader_extend_text}};
 
 /// The fast path of the next script: the sole reader leaves a resource that nobody waits for.
 inline constexpr std::string_view usual_leave_text = R"(
@@ -300,7 +302,8 @@ end
 if freed < k then return 0 end
 return notified and 2 or 1)";
 inline constexpr Script leave_script{
-    17, Joined<usual_leave_text, lua::reader_basics, lua::readers, lua::waiters, lua::notify_next,
-               lua::writer_ahead, lua::wake, leave_text>::text};
+    17,
+    {usual_leave_text, lua::ask, lua::clock, lua::reading_in, lua::resources, lua::readers, lua::waiters,
+     lua::notify_next, lua::writer_ahead, lua::wake, leave_text}};
 
 }}}  // namespace redlock::detail

@@ -20,7 +20,7 @@ end
 if #ARGV == 0 then return {1} end
 for i = 1, #KEYS do redis.call('SET', KEYS[i], ARGV[1], 'NX', 'PX', ARGV[2]) end
 return {1})";
-inline constexpr Script acquire_script{0, Joined<lua::denial, acquire_text>::text};
+inline constexpr Script acquire_script{0, {lua::denial, acquire_text}};
 
 /// The fast path of the next script, which saves a third of the time. It handles one resource whose counter
 /// is below the proposal and at least ARGV[6], which means that its ttl was renewed recently.
@@ -51,8 +51,7 @@ for i = 1, k do
 end
 return {1, unpack(values)})";
 inline constexpr Script fenced_acquire_script{
-    1, Joined<lua::denial, usual_acquire_text, lua::ask, lua::counters, lua::next_values,
-              fenced_acquire_text>::text};
+    1, {lua::denial, usual_acquire_text, lua::ask, lua::counters, lua::next_values, fenced_acquire_text}};
 
 /// ARGV: token, fence_ttl, a proposal per resource. Works like an acquire, but for resources that this token
 /// already holds. The adopter gets its own fencing value, above the previous holder's.
@@ -65,7 +64,7 @@ local values, lefts = next_values(k, 2, 1)
 if not values then return foreign(lefts) end
 for i = 1, k do set_counter(KEYS[k + i], lefts[i], string.format('%.0f', values[i]), ARGV[2]) end
 return {1, unpack(values)})";
-inline constexpr Script adopt_script{2, Joined<lua::ask, lua::counters, lua::next_values, adopt_text>::text};
+inline constexpr Script adopt_script{2, {lua::ask, lua::counters, lua::next_values, adopt_text}};
 
 /// ARGV: token, fence_ttl, the agreed fencing value per resource, and optionally 'above'. Raises the counters
 /// to those values if the resources are still ours and nothing larger was given out.
@@ -85,7 +84,7 @@ for i = 1, k do
 end
 for i = 1, k do set_counter(KEYS[k + i], lefts[i], ARGV[2 + i], ARGV[2]) end
 return 1)";
-inline constexpr Script commit_script{3, Joined<lua::ask, lua::counters, commit_text>::text};
+inline constexpr Script commit_script{3, {lua::ask, lua::counters, commit_text}};
 
 /// ARGV: token, ttl, with fencing also fence_ttl, our ceiling per resource and perhaps the number to raise it
 /// to (R52), and optionally 'exactly'. Only 'exactly' may shorten the ttl, because a request may arrive after
@@ -127,7 +126,7 @@ for i = 1, k do
 end
 if longest > 0 then return {1, longest} end
 return 1)";
-inline constexpr Script extend_script{4, Joined<lua::ask, lua::counters, extend_text>::text};
+inline constexpr Script extend_script{4, {lua::ask, lua::counters, extend_text}};
 
 /// ARGV as for extend, but never a raise or 'exactly'. Restores a lease on a node that lacks it while a
 /// quorum has it, and prolongs a key that has missed an extension. It takes each resource that it can,
@@ -161,7 +160,7 @@ for i = 1, k do
 end
 if above > 0 then return {-1, above} end
 return rival or 1)";
-inline constexpr Script put_back_script{5, Joined<lua::ask, lua::counters, put_back_text>::text};
+inline constexpr Script put_back_script{5, {lua::ask, lua::counters, put_back_text}};
 
 /// ARGV: token, then the resources' queues if waiters are to be notified. The queues are not KEYS, because a
 /// client without permission for them must still be able to release. Deletes only the keys that are ours, and
@@ -178,8 +177,7 @@ for i = 1, #KEYS do
 end
 if freed < #KEYS then return 0 end
 return called and 2 or 1)";
-inline constexpr Script release_script{6,
-                                       Joined<lua::ask, lua::waiters, lua::notify_next, release_text>::text};
+inline constexpr Script release_script{6, {lua::ask, lua::waiters, lua::notify_next, release_text}};
 
 /// KEYS: a resource and its counter. ARGV: its set of readers. Changes nothing, and returns:
 ///   - a digest of the holder's token ('' if free), then a space and the owner if the token names one; or
@@ -201,7 +199,6 @@ if floor then
   holder = 'readers ' .. math.max(count, 1)
 end
 return {holder, redis.call('PTTL', KEYS[1]), counter_at(KEYS[2]) or -1})";
-inline constexpr Script peek_script{
-    9, Joined<lua::ask, lua::counters, lua::clock, lua::reading_in, peek_text>::text};
+inline constexpr Script peek_script{9, {lua::ask, lua::counters, lua::clock, lua::reading_in, peek_text}};
 
 }}}  // namespace redlock::detail

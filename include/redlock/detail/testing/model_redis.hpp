@@ -205,7 +205,7 @@ class ModelRedis {
             if (words[1] == lists_text) return meta.lists(words.subspan(4));
         }
         for (std::size_t i = 0; i < every_script.size(); ++i) {
-            if (words[1] != every_script[i]->text) continue;
+            if (words[1] != text_of(*every_script[i])) continue;
             known_[i] = true;
             return ModelScripts{store_, channels_, may_use_queues_}.run(*every_script[i], words.subspan(2));
         }
@@ -214,7 +214,7 @@ class ModelRedis {
 
     ModelReply load(std::string_view text) {
         for (std::size_t i = 0; i < every_script.size(); ++i) {
-            if (text != every_script[i]->text) continue;
+            if (text != text_of(*every_script[i])) continue;
             known_[i] = true;
             return ModelReply::words(std::string{sha1_of(*every_script[i])});
         }

@@ -114,8 +114,8 @@ class ModelServer {
         const std::string ttl_ms = joined({std::min<std::int64_t>(ttl.count(), ModelStore::largest_counter)});
         const std::string proposal = joined({fence});
         const std::array<std::string_view, 13> request{
-            "EVAL", read_script.text, "3",        resource, counter,  set,     token,
-            "1",    ttl_ms,           "86400000", "0",      proposal, proposal};
+            "EVAL", text_of(read_script), "3", resource, counter, set, token, "1",
+            ttl_ms, "86400000",           "0", proposal, proposal};
         redis_.execute(request, now_us_);
         return fence;
     }
