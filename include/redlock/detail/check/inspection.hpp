@@ -15,6 +15,7 @@
 
 #include "redlock/detail/base/format.hpp"
 #include "redlock/detail/base/lazy.hpp"
+#include "redlock/detail/engine/deferred_round.hpp"
 #include "redlock/detail/engine/scheduler.hpp"
 #include "redlock/detail/lock/round_factory.hpp"
 #include "redlock/detail/nodes/round.hpp"
@@ -101,9 +102,8 @@ Task<Inspection> gather_inspection(Scheduler& scheduler, const RoundFactory& rou
     auto round = rounds.peek(resource);
     round->if_unconnected = IfUnconnected::defer;
     if (co_await scheduler.verdict_of(round, nullptr) == Verdict::deferred) {
-        co_await scheduler.connections_until(connect_by, nullptr);
-        round = rounds.peek(resource);
-        co_await scheduler.verdict_of(round, nullptr);
+        const auto rebuild = [&](Verdict /*waited*/) { return rounds.peek(resource); };
+        co_await send_when_connected(scheduler, round, connect_by, nullptr, rebuild);
     }
     co_return inspection_of(scheduler.nodes().reports(round->ballots), round->ballots, scheduler.options());
 }

@@ -2,7 +2,6 @@
 // Wires the parts together, and defines each call once, as a task.
 #pragma once
 
-#include <atomic>
 #include <chrono>
 #include <cstddef>
 #include <memory>
@@ -18,6 +17,7 @@
 #include "redlock/detail/engine/engine_events.hpp"
 #include "redlock/detail/lock/adoption.hpp"
 #include "redlock/detail/lock/algorithm.hpp"
+#include "redlock/detail/lock/attempts.hpp"
 #include "redlock/detail/lock/lease.hpp"
 #include "redlock/detail/lock/lease_events.hpp"
 #include "redlock/detail/lock/permits.hpp"
@@ -57,17 +57,14 @@ class Locker : public EngineEvents, public LeaseEvents {
     [[nodiscard]] TimePoint now() const { return engine_.now(); }
     [[nodiscard]] const Options& options() const noexcept { return engine_.options(); }
 
-    /// Separate from acquire(), so that a program that never waits does not instantiate Waiting::acquire().
     [[nodiscard]] Acquiring try_acquire(const ClaimPtr& claim, std::chrono::milliseconds ttl, Call* call) {
-        return observed(claim, AcquiredEvent::Way::granted,
-                        claim->permits != 0    ? algorithm_.try_acquire(permits_, claim, ttl, call)
-                        : claim->is_joinable() ? try_read(claim, ttl, call)
-                                               : algorithm_.try_acquire(algorithm_, claim, ttl, call));
+        return observed(
+            claim, AcquiredEvent::Way::granted,
+            claim->is_joinable() ? try_read(claim, ttl, call) : attempts_.try_once(claim, ttl, call));
     }
 
     [[nodiscard]] Acquiring acquire(const ClaimPtr& claim, const LockOptions& how, Call* call) {
         if (how.wait.count() == 0) return try_acquire(claim, how.ttl, call);
-        use_queues();
         return observed(claim, AcquiredEvent::Way::granted, waiting_.acquire(claim, how, call));
     }
 
@@ -115,7 +112,8 @@ class Locker : public EngineEvents, public LeaseEvents {
     /// neither for connections, nor for longer than node_timeout.
     Task<Result<void>> release(LeasePtr lease, Call* call, bool is_destructor = false) {
         renewer_.forget(*lease);
-        if (pass_on(*lease, /*may_sleep=*/call == nullptr && !is_destructor)) co_return Result<void>{};
+        if (queues_.pass_on(*lease, /*may_sleep=*/call == nullptr && !is_destructor))
+            co_return Result<void>{};
         const auto if_unconnected = is_destructor ? IfUnconnected::send : IfUnconnected::extend_deadline;
         co_return co_await algorithm_.release(std::move(lease), if_unconnected, call, is_destructor);
     }
@@ -125,7 +123,7 @@ class Locker : public EngineEvents, public LeaseEvents {
         try {
             if (lease->state() == LeaseState::released) return true;
             renewer_.forget(*lease);
-            if (pass_on(*lease, /*may_sleep=*/false)) return true;
+            if (queues_.pass_on(*lease, /*may_sleep=*/false)) return true;
             algorithm_.release_in_background(lease);
             return engine_.flush_inbox();
         } catch (const std::bad_alloc&) {
@@ -155,7 +153,6 @@ class Locker : public EngineEvents, public LeaseEvents {
         refiller_.start(LeasePtr{static_cast<Lease*>(round.extended.get())});
     }
     void on_turn() final {
-        if (!uses_queues_) return;
         queues_.forget_expired();
         waiting_.node_queue().close_idle();
     }
@@ -163,36 +160,26 @@ class Locker : public EngineEvents, public LeaseEvents {
 
     void on_lease_cut_short(Lease& lease) final {
         renewer_.on_lease_cut_short(lease);
-        if (uses_queues_) queues_.on_lease_cut_short(lease);
+        queues_.on_lease_cut_short(lease);
     }
     void on_lease_ended(const Lease& lease) noexcept final {
         if (lease.claim->pool) pools_.on_released(*lease.claim);
-        if (uses_queues_) queues_.on_lease_ended(lease);
+        queues_.on_lease_ended(lease);
     }
     void on_lease_unclaimed(const LeasePtr& lease) noexcept final { release_in_background(lease); }
     void on_release_answered(const Lease& lease, bool has_notified) final {
-        if (has_notified) use_queues();
-        if (uses_queues_) queues_.on_release_answered(lease, has_notified);
+        queues_.on_release_answered(lease, has_notified);
     }
 
    protected:
     [[nodiscard]] const Algorithm<>& algorithm() const noexcept { return algorithm_; }
 
    private:
-    void use_queues() noexcept {
-        if (!uses_queues_) uses_queues_ = true;
-    }
-
     /// Makes a single attempt, and lets other readers join its lease.
     Acquiring try_read(ClaimPtr claim, std::chrono::milliseconds ttl, Call* call) {
-        use_queues();
-        Result<LeasePtr> lease = co_await algorithm_.try_acquire(algorithm_, std::move(claim), ttl, call);
+        Result<LeasePtr> lease = co_await attempts_.try_once(std::move(claim), ttl, call);
         if (lease) queues_.open_reading(*lease);
         co_return lease;
-    }
-
-    [[nodiscard]] bool pass_on(Lease& lease, bool may_sleep) {
-        return uses_queues_ && queues_.pass_on(lease, may_sleep);
     }
 
     [[nodiscard]] Acquiring observed(const ClaimPtr& claim, AcquiredEvent::Way way, Acquiring task) {
@@ -211,12 +198,11 @@ class Locker : public EngineEvents, public LeaseEvents {
     Sharing<> sharing_{engine_, rounds_, algorithm_, *this, reporter()};
     Pools pools_;
     Permits<> permits_{engine_, rounds_, algorithm_, pools_};
+    Attempts<> attempts_{engine_, algorithm_, permits_};
     LocalQueues queues_{engine_, pools_, reporter()};
-    Waiting<> waiting_{engine_, algorithm_, permits_, queues_, *this, reporter()};
+    Waiting<> waiting_{engine_, attempts_, queues_, *this, reporter()};
     Refiller<> refiller_{engine_, rounds_, algorithm_};
     Renewer<> renewer_{engine_, algorithm_, refiller_, *this, reporter()};
-    /// Until a call has waited or read, or a release has notified a rival, nothing in waiting/ runs.
-    std::atomic<bool> uses_queues_{false};
 };
 
 }}}  // namespace redlock::detail

@@ -12,8 +12,10 @@
 #include "redlock/detail/base/lazy.hpp"
 #include "redlock/detail/base/ref.hpp"
 #include "redlock/detail/base/time_point.hpp"
+#include "redlock/detail/engine/deferred_round.hpp"
 #include "redlock/detail/engine/scheduler.hpp"
 #include "redlock/detail/engine/slot.hpp"
+#include "redlock/detail/lock/commit.hpp"
 #include "redlock/detail/lock/failures.hpp"
 #include "redlock/detail/lock/fences.hpp"
 #include "redlock/detail/lock/lease.hpp"
@@ -46,9 +48,8 @@ class Adoption {
             if (!taken) co_return std::move(taken).error();
             fences = agreed_fences(request.round->ballots, claim->counter_count());
             if (fences.empty()) {
-                fences = above(*request.round, claim->counter_count());
-                request.round = rounds_.commit(*claim, token, *request.round, fences, true);
-                const Verdict verdict = co_await scheduler_.verdict_of(request.round, call);
+                const Verdict verdict = co_await commit_largest(scheduler_, rounds_, *claim, token,
+                                                                request.round, fences, call, /*above=*/true);
                 if (verdict != Verdict::success) co_return failure_of(request, verdict);
             }
             rounds_.note_fences(fences);
@@ -81,17 +82,16 @@ class Adoption {
         RoundPtr round{};
     };
 
-    /// Sends the request, and fails unless a quorum says yes. A deferred round restarts with a fresh clock
-    /// (R1, R5, R22) once a quorum is connected or no more connections are expected.
+    /// Sends the request, and fails unless a quorum says yes.
     Task<Result<void>> ask(Request& request) {
         const TimePoint connect_by = scheduler_.now() + scheduler_.options().connect_timeout;
         request.round = round_for(request);
         request.round->if_unconnected = IfUnconnected::defer;
         Verdict verdict = co_await scheduler_.verdict_of(request.round, request.call);
         if (verdict == Verdict::deferred) {
-            co_await scheduler_.connections_until(connect_by, request.call);
-            request.round = round_for(request);
-            verdict = co_await scheduler_.verdict_of(request.round, request.call);
+            const auto rebuild = [&](Verdict /*waited*/) { return round_for(request); };
+            verdict =
+                co_await send_when_connected(scheduler_, request.round, connect_by, request.call, rebuild);
         }
         if (verdict != Verdict::success) co_return failure_of(request, verdict);
         co_return Result<void>{};
@@ -107,14 +107,6 @@ class Adoption {
         const Round& round = *request.round;
         return advised(scheduler_, round,
                        unconfirmed(request.claim, round.tally, scheduler_.nodes().reports(round.ballots)));
-    }
-
-    /// Returns numbers above all that the nodes gave. Other clients may adopt the same token, so a number
-    /// that one of them already received cannot be reused.
-    [[nodiscard]] static Fences above(const Round& round, std::size_t count) {
-        Fences fences = largest_fences(round.ballots, count);
-        for (std::size_t r = 0; r < count; ++r) ++fences[r];
-        return fences;
     }
 
     /// Records how long the keys may exist. They may outlast the lease, because another client created them

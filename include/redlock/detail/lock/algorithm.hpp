@@ -20,8 +20,10 @@
 #include "redlock/detail/base/lazy.hpp"
 #include "redlock/detail/base/ref.hpp"
 #include "redlock/detail/base/time_point.hpp"
+#include "redlock/detail/engine/deferred_round.hpp"
 #include "redlock/detail/engine/scheduler.hpp"
 #include "redlock/detail/engine/slot.hpp"
+#include "redlock/detail/lock/commit.hpp"
 #include "redlock/detail/lock/extension_guard.hpp"
 #include "redlock/detail/lock/failures.hpp"
 #include "redlock/detail/lock/fences.hpp"
@@ -47,89 +49,49 @@ class Algorithm {
 
     // ---- acquire -----------------------------------------------------------------------------------
 
-    /// Makes a single attempt, starting now. `source` has its acquire(): this object, or Permits.
-    template <class Source>
-    Task<Result<LeasePtr>> try_acquire(Source& source, ClaimPtr claim, std::chrono::milliseconds ttl,
-                                       Call* call) {
-        Slot slot = Slot::for_new_lock(scheduler_, call, std::nullopt);
-        const Verdict admitted = co_await slot;
-        if (admitted != Verdict::success) co_return not_admitted(*claim, admitted);
-        const TimePoint now = scheduler_.now();
-        const Attempt attempt{.ttl = ttl, .is_last = true};
-        AttemptTiming timing{now + least_time(*claim, attempt), now + scheduler_.options().connect_timeout};
-        Result<LeasePtr> result = co_await source.acquire(std::move(claim), attempt, timing, call);
-        if (!result && result.error() == errc::contended && is_in_holders_way(now)) {
-            slot.free();
-            const auto pause = std::chrono::duration_cast<std::chrono::nanoseconds>(
-                (1 + 2 * scheduler_.context().random_fraction()) * timing.took);
-            co_await scheduler_.sleep_until(first_of(scheduler_.now() + pause, timing.latest), call);
-        }
-        co_return result;
-    }
-
-    /// Makes one attempt [8]–[14]. If it fails, `failed_round` receives its last round.
+    /// Makes one attempt. If it fails, `failed_round` receives its last round.
     Task<Result<LeasePtr>> acquire(ClaimPtr claim, Attempt attempt, AttemptTiming& timing, Call* call,
                                    RoundPtr* failed_round = nullptr) {
-        const Options& options = scheduler_.options();
         Token token = rounds_.fresh_token();
 
+        // [8] Note the time. [9] [10] Ask all nodes, and wait for each much less than the ttl.
         RoundPtr round = rounds_.acquire(*claim, token, attempt, timing);
-        Verdict verdict = co_await scheduler_.verdict_of(round, call);  // [9] [10]
-        if (verdict == Verdict::deferred) {  // nothing was sent: connect, then restart the clock
-            verdict = co_await scheduler_.connections_until(timing.connect_by, call);
-            if (verdict == Verdict::cancelled) co_return failed_attempt(errc::cancelled, *claim, *round);
-            timing.connect_by = scheduler_.now();
-            // The logins have measured how far away the nodes are.
-            const TimePoint full = timing.connect_by + least_time(claim->awaited(), attempt);
-            if (has_passed(timing.latest, full)) timing.latest = full;
-            attempt.arbiter.reset();
-            round = rounds_.acquire(*claim, token, attempt, timing);
-            verdict = co_await scheduler_.verdict_of(round, call);
-        }
+        Verdict verdict = co_await scheduler_.verdict_of(round, call);
+        if (verdict == Verdict::deferred)
+            verdict = co_await ask_when_connected(round, *claim, token, attempt, timing, call);
+        if (verdict == Verdict::deferred) co_return failed_attempt(errc::cancelled, *claim, *round);
 
-        // If no quorum returned the same fencing token, a second round commits the largest.
-        const TimePoint started = round->started;
+        // A quorum must also agree on the fencing tokens.
         RoundPtr last = round;
-        Fences fences;
-        if (verdict == Verdict::success && claim->is_fenced()) {
-            fences = agreed_fences(round->ballots, claim->counter_count());
-            if (fences.empty()) {
-                fences = largest_fences(round->ballots, claim->counter_count());
-                last = rounds_.commit(*claim, token, *round, fences);
-                verdict = co_await scheduler_.verdict_of(last, call);
-            }
+        Fences fences = agreed_fences(round->ballots, claim->counter_count());
+        if (needs_commit(verdict, *claim, fences))
+            verdict = co_await commit_largest(scheduler_, rounds_, *claim, token, last, fences, call);
+
+        // [11] We have the lock if a quorum has granted it in time. [12] It is valid for the rest of the ttl.
+        timing.took = scheduler_.now() - round->started;
+        const auto validity = validity_of(attempt.ttl, timing.took, scheduler_.options());
+        if (verdict == Verdict::success && validity.count() > 0) {
+            report_attempt(claim, *last, std::nullopt, timing);
+            co_return make_lease(std::move(claim), std::move(token), std::move(fences), round, attempt,
+                                 timing);
         }
 
-        timing.took = scheduler_.now() - started;
-        const auto validity = validity_of(attempt.ttl, timing.took, options);  // [12]
-        if (verdict == Verdict::success && validity.count() > 0) {             // [11]
-            if (reporter_) reporter_->on_attempt(claim, last->ballots, std::nullopt, timing.took);
-            rounds_.note_fences(fences);
-            round->forget_values();
-            round->summary->took = timing.took;
-            std::int64_t passes_left =
-                claim->is_fenced() ? attempt.tokens_to_reserve - 1 : Lease::passes_unlimited;
-            if (!claim->is_passable()) passes_left = 0;
-            auto lease =
-                make_ref<Lease>(std::move(claim), std::move(token), std::move(fences), round, started,
-                                started + (attempt.ttl - drift_of(attempt.ttl, options)), passes_left);
-            if (lease->claim->is_joinable()) lease->reading = make_ref<Reading>(lease->valid_until());
-            if (reporter_) reporter_->count_as_held(*lease);
-            co_return lease;
-        }
-
+        // [14] [18] Otherwise release it on all nodes, also on those that failed or have not answered.
         const errc reason = reason_of(*last, verdict);
-        if (reporter_) reporter_->on_attempt(claim, last->ballots, reason, timing.took);
-        // [14] [18] Release at once on all nodes, also on those that failed or have not answered.
-        RoundPtr undo = rounds_.release(*claim, token, round->keys);
-        undo->undoes_try = attempt.is_last && names_holder(last->ballots);
-        scheduler_.submit(std::move(undo));
+        report_attempt(claim, *last, reason, timing);
+        undo(*claim, token, *round, attempt.is_last && names_holder(last->ballots));
         if (failed_round != nullptr) *failed_round = last;
-        if (attempt.is_last && !attempt.is_tie_break && last == round && reason == errc::contended &&
-            !names_holder(last->ballots)) {
+        if (last == round && is_open_tie(attempt, *round, reason))
             co_return co_await break_tie(std::move(claim), attempt, std::move(last), call);
-        }
         co_return failed_attempt(reason, *claim, *last);
+    }
+
+    /// Returns the time that a try gets, or that an attempt gets however short the call's wait is.
+    [[nodiscard]] std::chrono::nanoseconds least_time(const Claim& claim,
+                                                      const Attempt& attempt) const noexcept {
+        const int rounds = claim.rounds_per_attempt();
+        return attempt.has_own_time ? scheduler_.deadlines().attempt_time(rounds, attempt.patience())
+                                    : rounds * scheduler_.deadlines().limit(attempt.patience());
     }
 
     // ---- extend ------------------------------------------------------------------------------------
@@ -158,12 +120,13 @@ class Algorithm {
         if (!has_passed(connect_by, extension.started)) round->if_unconnected = IfUnconnected::defer;
         Verdict verdict = co_await scheduler_.verdict_of(round, call);
         if (verdict == Verdict::deferred) {
-            co_await scheduler_.connections_until(first_of(connect_by, extension.valid_until), call);
-            extension.deadline = rounds_.end_of(first_of(scheduler_.now(), connect_by), patience);
-            if (lease->remaining(scheduler_.now()).count() > 0) {
-                round = rounds_.extend(*lease, extension);
-                verdict = co_await scheduler_.verdict_of(round, call);
-            }
+            const auto rebuild = [&](Verdict /*waited*/) {
+                extension.deadline = rounds_.end_of(first_of(scheduler_.now(), connect_by), patience);
+                return lease->remaining(scheduler_.now()).count() > 0 ? rounds_.extend(*lease, extension)
+                                                                      : nullptr;
+            };
+            const TimePoint until = first_of(connect_by, extension.valid_until);
+            verdict = co_await send_when_connected(scheduler_, round, until, call, rebuild);
         }
         guard.was_sent = true;
         Result<void> result = end_extension(lease, extension, round, verdict);
@@ -321,12 +284,54 @@ class Algorithm {
 
     // ---- helpers of acquire() ----------------------------------------------------------------------
 
-    /// Returns the time that a try gets, or that an attempt gets however short the call's wait is.
-    [[nodiscard]] std::chrono::nanoseconds least_time(const Claim& claim,
-                                                      const Attempt& attempt) const noexcept {
-        const int rounds = claim.rounds_per_attempt();
-        return attempt.has_own_time ? scheduler_.deadlines().attempt_time(rounds, attempt.patience())
-                                    : rounds * scheduler_.deadlines().limit(attempt.patience());
+    /// Sends a deferred round, unless the call is cancelled first.
+    Task<Verdict> ask_when_connected(RoundPtr& round, const Claim& claim, const Token& token,
+                                     Attempt& attempt, AttemptTiming& timing, Call* call) {
+        const auto rebuild = [&](Verdict waited) -> RoundPtr {
+            if (waited == Verdict::cancelled) return nullptr;
+            timing.connect_by = scheduler_.now();
+            // The logins have measured how far away the nodes are.
+            const TimePoint full = timing.connect_by + least_time(claim.awaited(), attempt);
+            if (has_passed(timing.latest, full)) timing.latest = full;
+            attempt.arbiter.reset();
+            return rounds_.acquire(claim, token, attempt, timing);
+        };
+        co_return co_await send_when_connected(scheduler_, round, timing.connect_by, call, rebuild);
+    }
+
+    void report_attempt(const ClaimPtr& claim, const Round& round, std::optional<errc> failure,
+                        const AttemptTiming& timing) const noexcept {
+        if (reporter_) reporter_->on_attempt(claim, round.ballots, failure, timing.took);
+    }
+
+    [[nodiscard]] LeasePtr make_lease(ClaimPtr claim, Token&& token, Fences&& fences, const RoundPtr& round,
+                                      const Attempt& attempt, const AttemptTiming& timing) {
+        rounds_.note_fences(fences);
+        round->forget_values();
+        round->summary->took = timing.took;
+        std::int64_t passes_left =
+            claim->is_fenced() ? attempt.tokens_to_reserve - 1 : Lease::passes_unlimited;
+        if (!claim->is_passable()) passes_left = 0;
+        const TimePoint valid_until =
+            round->started + (attempt.ttl - drift_of(attempt.ttl, scheduler_.options()));
+        auto lease = make_ref<Lease>(std::move(claim), std::move(token), std::move(fences), round,
+                                     round->started, valid_until, passes_left);
+        if (lease->claim->is_joinable()) lease->reading = make_ref<Reading>(valid_until);
+        if (reporter_) reporter_->count_as_held(*lease);
+        return lease;
+    }
+
+    /// Releases what `round` may have been granted, and waits for nothing. See Round::undoes_try.
+    void undo(const Claim& claim, const Token& token, const Round& round, bool undoes_try) {
+        RoundPtr undoing = rounds_.release(claim, token, round.keys);
+        undoing->undoes_try = undoes_try;
+        scheduler_.submit(std::move(undoing));
+    }
+
+    /// Returns true if the votes are split, and no later attempt will settle that.
+    [[nodiscard]] static bool is_open_tie(const Attempt& attempt, const Round& round, errc reason) noexcept {
+        return attempt.is_last && !attempt.is_tie_break && reason == errc::contended &&
+               !names_holder(round.ballots);
     }
 
     [[nodiscard]] std::chrono::nanoseconds round_time(const Attempt& attempt) const noexcept {
@@ -383,13 +388,6 @@ class Algorithm {
         }
         if (tie.suggests_holder()) failure.set_split(false);
         co_return failure;
-    }
-
-    /// A loop of tries has the key nearly all the time on a node that the holder lacks, so that the holder
-    /// never gets it back. If an earlier try has just had such a key, a failed one ends with a pause (R12).
-    [[nodiscard]] bool is_in_holders_way(TimePoint began) const {
-        const std::optional<TimePoint>& undone_at = scheduler_.nodes().undone_at();
-        return undone_at && !has_passed(*undone_at + scheduler_.deadlines().round_time(), began);
     }
 
     /// Returns why an attempt failed.

@@ -14,6 +14,7 @@
 #include "redlock/detail/engine/scheduler.hpp"
 #include "redlock/detail/engine/slot.hpp"
 #include "redlock/detail/lock/algorithm.hpp"
+#include "redlock/detail/lock/commit.hpp"
 #include "redlock/detail/lock/extension_guard.hpp"
 #include "redlock/detail/lock/failures.hpp"
 #include "redlock/detail/lock/fences.hpp"
@@ -75,10 +76,9 @@ class Sharing {
         const RoundPtr first = round;
         Verdict verdict = co_await scheduler_.verdict_of(round, nullptr);
         Fences fences = agreed_fences(round->ballots, claim.counter_count());
-        if (verdict == Verdict::success && claim.is_fenced() && fences.empty()) {
-            fences = largest_fences(round->ballots, claim.counter_count());
-            round = rounds_.commit(*as_reader->claim, lease->token, *round, fences);
-            verdict = co_await scheduler_.verdict_of(round, nullptr);
+        if (needs_commit(verdict, claim, fences)) {
+            verdict = co_await commit_largest(scheduler_, rounds_, *as_reader->claim, lease->token, round,
+                                              fences, nullptr);
         }
         const auto failure = [&] {
             return Failure{errc::lost, joined({describe(claim), " could not be shared"}),

@@ -20,11 +20,10 @@
 #include "redlock/detail/engine/engine.hpp"
 #include "redlock/detail/engine/run_outside.hpp"
 #include "redlock/detail/engine/slot.hpp"
-#include "redlock/detail/lock/algorithm.hpp"
+#include "redlock/detail/lock/attempts.hpp"
 #include "redlock/detail/lock/failures.hpp"
 #include "redlock/detail/lock/lease.hpp"
 #include "redlock/detail/lock/lease_events.hpp"
-#include "redlock/detail/lock/permits.hpp"
 #include "redlock/detail/lock/pools.hpp"
 #include "redlock/detail/lock/reporter.hpp"
 #include "redlock/detail/waiting/giving_up.hpp"
@@ -41,14 +40,9 @@ namespace redlock { inline namespace v0_3 { namespace detail {
 template <class = Lazy>
 class Waiting {
    public:
-    Waiting(Engine& engine, Algorithm<>& algorithm, Permits<>& permits, LocalQueues& queues,
-            LeaseEvents& events, const Reporter* reporter)
-        : engine_{engine},
-          algorithm_{algorithm},
-          permits_{permits},
-          queues_{queues},
-          events_{events},
-          reporter_{reporter} {}
+    Waiting(Engine& engine, Attempts<>& attempts, LocalQueues& queues, LeaseEvents& events,
+            const Reporter* reporter)
+        : engine_{engine}, attempts_{attempts}, queues_{queues}, events_{events}, reporter_{reporter} {}
 
     [[nodiscard]] NodeQueue<>& node_queue() noexcept { return node_queue_; }
 
@@ -197,9 +191,7 @@ class Waiting {
                               .since_us = waiter.since_us,
                               .permit = std::exchange(waiter.permit, std::nullopt),
                               .has_own_time = true};
-        if (waiter.claim->permits != 0)
-            return permits_.acquire(waiter.claim, attempt, timing, waiter.call, &failed);
-        return algorithm_.acquire(waiter.claim, attempt, timing, waiter.call, &failed);
+        return attempts_.make(waiter.claim, attempt, timing, waiter.call, &failed);
     }
 
     /// If the resources are free after such a round, their holder has left, so another attempt is worth it.
@@ -348,8 +340,7 @@ class Waiting {
     }
 
     Engine& engine_;
-    Algorithm<>& algorithm_;
-    Permits<>& permits_;
+    Attempts<>& attempts_;
     LocalQueues& queues_;
     LeaseEvents& events_;
     const Reporter* const reporter_;  ///< null without an observer
