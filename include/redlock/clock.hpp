@@ -90,7 +90,7 @@ class LeaseClock {
 
     /// Returns the wall clock in microseconds since 1970. It proposes fencing tokens, orders waiters, dates
     /// spans, reports on clock offsets and certificates, and is the time of the test nodes. It never measures
-    /// a lease (R27).
+    /// a lease.
     [[nodiscard]] static std::int64_t wall_us() noexcept {
         return std::chrono::duration_cast<std::chrono::microseconds>(read(CLOCK_REALTIME)).count();
     }

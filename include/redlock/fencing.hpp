@@ -6,7 +6,7 @@
 // seen. The check and the write must be one atomic step, and the remembered token must be durable.
 //
 // For readers, a resource also remembers the largest token that wrote. It refuses a read below that token,
-// and a write below the largest token that read or wrote (R50).
+// and a write below the largest token that read or wrote.
 #pragma once
 
 #include "redlock/fence_guard.hpp"

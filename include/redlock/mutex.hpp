@@ -79,13 +79,13 @@ class BasicMutex {
     /// try_lock() if that is longer.
     template <class Rep, class Period>
     [[nodiscard]] bool try_lock_for(const std::chrono::duration<Rep, Period>& timeout) {
-        return attempt_until(resources_, deadline_after(timeout));
+        return attempt_until(Mode::write, deadline_after(timeout));
     }
 
     /// Like try_lock_for(), with a deadline on any clock. Reads that clock again before it gives up.
     template <class AnyClock, class Duration>
     [[nodiscard]] bool try_lock_until(const std::chrono::time_point<AnyClock, Duration>& when) {
-        return attempt_until(resources_, when);
+        return attempt_until(Mode::write, when);
     }
 
     /// Returns why the most recent try function, on any thread, returned false. Empty if it succeeded or
@@ -103,6 +103,7 @@ class BasicMutex {
 
     using Nanoseconds = std::chrono::nanoseconds;
     using SteadyTime = std::chrono::steady_clock::time_point;
+    enum class Mode : std::uint8_t { write, read };
     enum class Outcome : std::uint8_t { acquired, timed_out, gave_up };
 
     template <class Rep, class Period>
@@ -111,24 +112,22 @@ class BasicMutex {
         return left == Nanoseconds::zero() ? SteadyTime{} : std::chrono::steady_clock::now() + left;
     }
 
-    // `what` is resources_, or their shared form for a reader.
     template <class AnyClock, class Duration>
-    [[nodiscard]] bool attempt_until(const Resources& what,
-                                     const std::chrono::time_point<AnyClock, Duration>& when) {
+    [[nodiscard]] bool attempt_until(Mode mode, const std::chrono::time_point<AnyClock, Duration>& when) {
         for (;;) {
-            const Outcome outcome = attempt_for(what, detail::left_until(when));
+            const Outcome outcome = attempt_for(mode, detail::left_until(when));
             if (outcome == Outcome::timed_out && detail::left_until(when) > Nanoseconds::zero()) continue;
             return outcome == Outcome::acquired;
         }
     }
-    void lock_or_throw(const Resources& what);
-    [[nodiscard]] Result<void> enter(const Resources& what, LockOptions& how,
-                                     const std::optional<SteadyTime>& end);
-    [[nodiscard]] Outcome attempt_for(const Resources& what, Nanoseconds left);
+    void lock_or_throw(Mode mode);
+    [[nodiscard]] Result<void> enter(Mode mode, LockOptions& how, const std::optional<SteadyTime>& end);
+    [[nodiscard]] Outcome attempt_for(Mode mode, Nanoseconds left);
     void check() const;
 
     BasicRedlock<Transport, Clock>& locks_;
     const Resources resources_;
+    std::optional<Resources> to_read_;  ///< of a SharedMutex: the same, as its readers name them
     const LockOptions how_;
     const std::unique_ptr<detail::Occupancy, detail::OccupancyDeleter> occupancy_;
     std::optional<lock_type> lock_;                 ///< belongs to the thread that has locked the mutex
@@ -160,23 +159,20 @@ class BasicSharedMutex : private BasicMutex<Transport, Clock> {
 
     /// The same for a reader. lock_shared() and the try functions throw redlock::Error with
     /// errc::invalid_argument if this thread already holds the mutex.
-    void lock_shared() { Base::lock_or_throw(to_read_); }
+    void lock_shared() { Base::lock_or_throw(Base::Mode::read); }
     [[nodiscard]] bool try_lock_shared() { return try_lock_shared_for(std::chrono::seconds{0}); }
     template <class Rep, class Period>
     [[nodiscard]] bool try_lock_shared_for(const std::chrono::duration<Rep, Period>& timeout) {
-        return Base::attempt_until(to_read_, Base::deadline_after(timeout));
+        return Base::attempt_until(Base::Mode::read, Base::deadline_after(timeout));
     }
     template <class AnyClock, class Duration>
     [[nodiscard]] bool try_lock_shared_until(const std::chrono::time_point<AnyClock, Duration>& when) {
-        return Base::attempt_until(to_read_, when);
+        return Base::attempt_until(Base::Mode::read, when);
     }
     void unlock_shared() noexcept;
 
     /// Returns this thread's lock, as a reader or as the writer. Valid only while it holds the mutex.
     [[nodiscard]] lock_type& held() noexcept;
-
-   private:
-    const Resources to_read_;
 };
 
 #ifdef REDLOCK_0_1_NAMES

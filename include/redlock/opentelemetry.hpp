@@ -186,7 +186,7 @@ class CallTracer final : public Observer {
     const SpanContext caller_ =
         ::opentelemetry::trace::GetSpan(::opentelemetry::context::RuntimeContext::GetCurrent())->GetContext();
     const Instant called_at_ = std::chrono::steady_clock::now();
-    const std::chrono::microseconds called_at_wall_{LeaseClock::wall_us()};  ///< only dates the spans (R27)
+    const std::chrono::microseconds called_at_wall_{LeaseClock::wall_us()};  ///< only dates the spans
     SpanContext acquire_ = SpanContext::GetInvalid();
     std::optional<Instant> waited_from_;
     Instant lease_began_{};  ///< `held_for` counts from here: the start of the round that granted the lock

@@ -6,12 +6,12 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
-#include <new>
 #include <optional>
 #include <stop_token>
 #include <string>
 #include <utility>
 
+#include "redlock/detail/base/gcc12.hpp"
 #include "redlock/fwd.hpp"
 #include "redlock/result.hpp"
 
@@ -19,57 +19,6 @@ namespace redlock { inline namespace v0_3 {
 
 /// Means "no limit". As LockOptions::wait: wait until the lock is acquired or a stop is requested.
 inline constexpr std::chrono::milliseconds forever = std::chrono::milliseconds::max();
-
-namespace detail {
-
-/// Wraps an option member to work around two g++ 12 bugs with brace-initialized options. At -O3 it warns that
-/// an inlined std::function destructor uses uninitialized memory. Inside a co_await expression it copies
-/// members bitwise and then destroys both copies, so a Member that has changed address must own nothing.
-template <class T>
-struct Member : T {
-    using T::T;
-    using T::operator=;
-    Member() = default;
-    Member(const Member& other) : T(static_cast<const T&>(other)) {}
-    Member(Member&& other) noexcept : T(static_cast<T&&>(other)) {}
-    // NOLINTNEXTLINE(bugprone-unhandled-self-assignment): T handles it
-    Member& operator=(const Member& other) {
-        T::operator=(static_cast<const T&>(other));
-        return *this;
-    }
-    Member& operator=(Member&& other) noexcept {
-        T::operator=(static_cast<T&&>(other));
-        return *this;
-    }
-    // Without these, a T or a non-const Member would be wrapped as a callable and never be empty.
-    Member(const T& other) : T(other) {}                  // NOLINT(google-explicit-*)
-    Member(T& other) : T(std::as_const(other)) {}         // NOLINT(google-explicit-*)
-    Member(T&& other) noexcept : T(std::move(other)) {}   // NOLINT(google-explicit-*)
-    Member(const T&& other) : T(std::as_const(other)) {}  // NOLINT(google-explicit-*)
-    Member(Member& other) : T(static_cast<const T&>(other)) {}
-    // NOLINTNEXTLINE(performance-noexcept-move-constructor): it copies
-    Member(const Member&& other) : T(static_cast<const T&>(other)) {}
-    // NOLINTNEXTLINE(misc-unconventional-assign-operator, bugprone-unhandled-self-assignment)
-    Member& operator=(Member& other) {
-        *this = std::as_const(other);
-        return *this;
-    }
-    // NOLINTNEXTLINE(misc-unconventional-assign-operator, performance-noexcept-move-constructor): it copies
-    Member& operator=(const Member&& other) {
-        *this = std::as_const(other);
-        return *this;
-    }
-    [[gnu::noinline]] ~Member() {
-        if (constructed_at_ != this) ::new (static_cast<T*>(this)) T{};
-    }
-
-    [[nodiscard]] const T& itself() const noexcept { return *this; }
-
-   private:
-    const void* constructed_at_ = this;
-};
-
-}  // namespace detail
 
 /// The user and password for logging in to a node. Each has at most 16,384 bytes and no NUL.
 struct Credentials {
@@ -265,23 +214,6 @@ struct AsyncOptions {
 };
 
 }}  // namespace redlock
-
-// std::function takes a derived class for an ordinary callable, so its copy of an empty Member would not be
-// empty. The standard has no hook for that, and plain std::function members bring back the bugs of g++ 12. So
-// we specialize the test that libstdc++ uses, in the releases that are known to have it.
-#if defined(_GLIBCXX_RELEASE) && _GLIBCXX_RELEASE <= 15
-#define REDLOCK_COPY_KEEPS_EMPTY(option)                                                     \
-    template <>                                                                              \
-    template <>                                                                              \
-    inline bool std::_Function_base::_Base_manager<decltype(option)>::_M_not_empty_function( \
-        const decltype(option)& function) noexcept(noexcept(_M_not_empty_function(0))) {     \
-        return static_cast<bool>(function);                                                  \
-    }
-REDLOCK_COPY_KEEPS_EMPTY(redlock::RetryPolicy::decide)
-REDLOCK_COPY_KEEPS_EMPTY(redlock::Options::credentials)
-REDLOCK_COPY_KEEPS_EMPTY(redlock::AsyncOptions::executor)
-#undef REDLOCK_COPY_KEEPS_EMPTY
-#endif
 
 #ifndef REDLOCK_COMPILED
 #include "redlock/detail/api/options.hpp"

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# Checks that no await_suspend() can be inlined; engine/awaitable.hpp explains why. Task's is exempt, because no other
+# Checks that no await_suspend() can be inlined; Scheduler::Awaitable explains why. Task's is exempt, because no other
 # thread can resume the task yet. Call it with -DROOT=<include/redlock>.
 
 set(of_a_task "std::coroutine_handle<> await_suspend\\(std::coroutine_handle<> continuation\\) noexcept {$")

@@ -147,11 +147,11 @@ BasicMutex<Transport, Clock>::~BasicMutex() = default;
 
 template <class Transport, class Clock>
 void BasicMutex<Transport, Clock>::lock() {
-    lock_or_throw(resources_);
+    lock_or_throw(Mode::write);
 }
 
 template <class Transport, class Clock>
-void BasicMutex<Transport, Clock>::lock_or_throw(const Resources& what) {
+void BasicMutex<Transport, Clock>::lock_or_throw(Mode mode) {
     constexpr std::chrono::milliseconds patience = std::chrono::seconds{1};
     check();
     const bool is_bounded = how_.wait.count() != 0 && how_.wait != forever;
@@ -159,7 +159,7 @@ void BasicMutex<Transport, Clock>::lock_or_throw(const Resources& what) {
     if (is_bounded) end = std::chrono::steady_clock::now() + how_.wait;
     LockOptions how = how_;
     if (how_.wait.count() == 0) how.wait_unreachable = std::min(how.wait_unreachable, patience);
-    auto lock = enter(what, how, end);
+    auto lock = enter(mode, how, end);
     if (!lock) throw Error{lock.error()};
 }
 
@@ -170,9 +170,9 @@ bool BasicMutex<Transport, Clock>::try_lock() {
 
 /// Acquires the lock by `end`, and enters once no other thread of this process is inside.
 template <class Transport, class Clock>
-Result<void> BasicMutex<Transport, Clock>::enter(const Resources& what, LockOptions& how,
+Result<void> BasicMutex<Transport, Clock>::enter(Mode mode, LockOptions& how,
                                                  const std::optional<SteadyTime>& end) {
-    const bool reads = &what != &resources_;
+    const bool reads = mode == Mode::read;
     const std::thread::id thread = std::this_thread::get_id();
     if (const auto guard = occupancy_->guard(); readers_.contains(thread)) {
         return Failure{errc::invalid_argument, "this thread already holds the SharedMutex as a reader"};
@@ -184,7 +184,7 @@ Result<void> BasicMutex<Transport, Clock>::enter(const Resources& what, LockOpti
         how.wait = end ? std::chrono::ceil<std::chrono::milliseconds>(detail::left_until(*end)) : forever;
         // With no time to wait, Redlock::lock() would ask the nodes instead of queueing.
         if (how.wait.count() == 0 && occupancy_->is_taken(reads)) return detail::held_here(resources_, how_);
-        auto lock = locks_.lock(what, how);
+        auto lock = locks_.lock(reads ? *to_read_ : resources_, how);
         if (!lock) return std::move(lock).error();
         const auto store = [&] { (reads ? readers_[thread] : lock_.emplace()) = *std::move(lock); };
         if (occupancy_->try_enter(reads, store)) return {};
@@ -194,11 +194,11 @@ Result<void> BasicMutex<Transport, Clock>::enter(const Resources& what, LockOpti
 }
 
 template <class Transport, class Clock>
-auto BasicMutex<Transport, Clock>::attempt_for(const Resources& what, Nanoseconds left) -> Outcome {
+auto BasicMutex<Transport, Clock>::attempt_for(Mode mode, Nanoseconds left) -> Outcome {
     check();
     LockOptions how = how_;
     const auto began = locks_.door_->clock().now();
-    const Result<void> result = enter(what, how, std::chrono::steady_clock::now() + left);
+    const Result<void> result = enter(mode, how, std::chrono::steady_clock::now() + left);
     if (result) {
         occupancy_->set_last_failure(std::nullopt);
         return Outcome::acquired;
@@ -235,7 +235,9 @@ void BasicMutex<Transport, Clock>::unlock() noexcept {
 template <class Transport, class Clock>
 BasicSharedMutex<Transport, Clock>::BasicSharedMutex(BasicRedlock<Transport, Clock>& locks,
                                                      const Resources& resources, LockOptions how)
-    : Base{locks, resources, std::move(how)}, to_read_{detail::for_readers(resources)} {}
+    : Base{locks, resources, std::move(how)} {
+    this->to_read_ = detail::for_readers(resources);
+}
 
 template <class Transport, class Clock>
 void BasicSharedMutex<Transport, Clock>::unlock_shared() noexcept {

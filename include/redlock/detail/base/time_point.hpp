@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <chrono>
 #include <cstddef>
+#include <optional>
 
 #include "redlock/clock.hpp"
 
@@ -60,6 +61,13 @@ class TimePoint {
 /// Returns the point that has passed as soon as `a` or `b` has. It may equal neither.
 [[nodiscard]] constexpr TimePoint first_of(TimePoint a, TimePoint b) noexcept {
     return {std::min(a.reading(0), b.reading(0)), std::min(a.reading(1), b.reading(1))};
+}
+
+/// Like the overload above. A missing deadline never passes.
+[[nodiscard]] constexpr std::optional<TimePoint> first_of(const std::optional<TimePoint>& a,
+                                                          const std::optional<TimePoint>& b) noexcept {
+    if (!a || !b) return a ? a : b;
+    return first_of(*a, *b);
 }
 
 /// Returns a point that is no earlier than `a` or `b` by any reading.

@@ -68,7 +68,7 @@ class Survey {
                 // A hung node must not use up the time of the others.
                 const RoundPtr end_of_batch = answers_.back();
                 const TimePoint batch_until = scheduler_.now() + scheduler_.deadlines().round_time();
-                if ((until_ - batch_until).count() > 0) end_of_batch->deadline = batch_until;
+                if (!is_no_later(until_, batch_until)) end_of_batch->deadline = batch_until;
                 co_await scheduler_.verdict_of(end_of_batch, nullptr);
                 note_absent(end_of_batch);
             } else {
@@ -116,7 +116,7 @@ class Survey {
         RoundPtr round = scheduler_.context().make_round(std::move(command), asked_at_, until_);
         round->waits_for_all = true;
         for (std::size_t i = 0; i < scheduler_.size(); ++i) {
-            if (absent_since_[i]) round->set_vote(i, Vote::unreachable);
+            if (absent_since_[i]) round->skip(i);
         }
         return round;
     }
@@ -127,7 +127,7 @@ class Survey {
         round->waits_for_all = true;
         for (std::size_t i = 0; i < scheduler_.size(); ++i) {
             const bool is_late = absent_since_[i] == contact_ && scheduler_.transport().is_promising(i);
-            if (!is_late) round->set_vote(i, Vote::unreachable);
+            if (!is_late) round->skip(i);
         }
         return round;
     }
@@ -142,7 +142,7 @@ class Survey {
         const auto ask_only = [this](std::size_t node, const Words& words) {
             RoundPtr round = round_of(question_command(words));
             for (std::size_t i = 0; i < scheduler_.size(); ++i) {
-                if (i != node && !absent_since_[i]) round->set_vote(i, Vote::unreachable);
+                if (i != node && !absent_since_[i]) round->skip(i);
             }
             scheduler_.submit(round);
             return round;

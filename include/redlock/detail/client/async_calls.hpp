@@ -117,20 +117,19 @@ class AsyncCalls {
     /// all calls have ended.
     [[nodiscard]] bool run_for_task(const std::stop_token& stop, std::chrono::nanoseconds limit) {
         if (!closing().stop_requested()) {
-            run(stop, engine_.now() + limit, false);
+            run(stop, engine_.now() + limit, Role::caller);
             return true;
         }
-        drive(engine_.now() + std::chrono::milliseconds{1}, false);
+        drive(engine_.now() + std::chrono::milliseconds{1}, Role::caller);
         return count_ > 0;
     }
 
     /// Drives until a stop is requested, the Redlock is destroyed, or `until` has passed. A runner also
     /// resumes the coroutines of all calls; see Call::run_callback.
-    void run(const std::stop_token& stop, const std::optional<TimePoint>& until, bool is_runner,
+    void run(const std::stop_token& stop, const std::optional<TimePoint>& until, Role role,
              std::function<void(Callback&)> run_callback = {}) {
         Recycler recycler;
-        Call call;
-        call.is_runner = is_runner;
+        Call call{role};
         call.run_callback = std::move(run_callback);
         const auto end = [&] { engine_.interrupt(call); };
         const std::stop_callback on_stop{stop, end};
@@ -141,29 +140,25 @@ class AsyncCalls {
     /// Drives until all calls have ended, or no call has ended for a node_timeout. Call it after close().
     ///
     /// The Redlock's destructor also waits for the coroutines, because they may use objects that are
-    /// destroyed after the Redlock. It waits without a limit for those that run on other threads. The limit
-    /// above applies to those that an executor has queued, and to those whose executor is still posting this
-    /// thread's work, because the executor may need this thread. No other caller waits for coroutines, or two
-    /// of them would wait for each other.
+    /// destroyed after the Redlock. No other caller does, or two of them would wait for each other. "What
+    /// happens at the end" in docs/internals/architecture.md lists the cases.
     void end(bool waits_for_coroutines) noexcept {
         thread_local const AsyncCalls* ending = nullptr;
         if (ending == this) return;  // a coroutine that resumed below has started another call
         const AsyncCalls* const before = std::exchange(ending, this);
-        const std::size_t here = Resumed::here(*this);
         std::size_t left = 0;
         TimePoint until{};
         for (;;) {
             std::size_t now_left = count_;  // read first: a call is unsettled before it leaves count_
-            if (waits_for_coroutines) now_left += unsettled_ - here;
+            if (waits_for_coroutines) now_left += unsettled_elsewhere();
             if (now_left == 0) break;
             if (std::exchange(left, now_left) != now_left) {
                 until = engine_.now() + engine_.options().node_timeout;
             }
-            const std::size_t resumed = resumed_;  // read first: a poster leaves this count last
-            const bool may_give_up = !waits_for_coroutines || resumed <= here + Resumed::posting_here(*this);
+            const bool may_give_up = !waits_for_coroutines || !has_independent_coroutine();
             if (may_give_up && has_passed(until, engine_.now())) break;
             if (WorkQueue* const queue = sync_waits_here().of_thread) queue->run_one_of(this);
-            drive(engine_.now() + std::chrono::milliseconds{1}, true);
+            drive(engine_.now() + std::chrono::milliseconds{1}, Role::runner);
         }
         engine_.run_callbacks();
         ending = before;
@@ -203,9 +198,20 @@ class AsyncCalls {
         std::atomic<bool> is_queued_{true};
     };
 
-    void drive(TimePoint until, bool is_runner) noexcept {
-        Call call;
-        call.is_runner = is_runner;
+    /// Counts the coroutines that run on other threads, or that an executor has queued.
+    [[nodiscard]] std::size_t unsettled_elsewhere() const noexcept {
+        return unsettled_ - Resumed::here(*this);
+    }
+
+    /// Returns true if another thread runs a coroutine or is inside an executor, and cannot be waiting for
+    /// this thread. It will end, so it is worth waiting for without a limit.
+    [[nodiscard]] bool has_independent_coroutine() const noexcept {
+        const std::size_t resumed = resumed_;  // read first: a poster leaves this count last
+        return resumed > Resumed::here(*this) + Resumed::posting_here(*this);
+    }
+
+    void drive(TimePoint until, Role role) noexcept {
+        Call call{role};
         engine_.drive_or_park(call, until);
     }
 

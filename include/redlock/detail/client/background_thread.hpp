@@ -80,7 +80,7 @@ class BackgroundThread final {
     /// once per lock.
     void wake_by(TimePoint when) noexcept {
         const std::lock_guard lock{mutex_};
-        if (is_running_ && wake_by_ && (*wake_by_ - when).count() <= 0) return;
+        if (is_running_ && wake_by_ && is_no_later(*wake_by_, when)) return;
         wake_by_ = first_of(when, engine_.now() + longest_wait);
         wake();
     }
@@ -168,17 +168,17 @@ class BackgroundThread final {
                 wake_by_.reset();
                 continue;  // a lease may have been added since run_due()
             }
-            if (wake_by_) due = due ? first_of(*due, *wake_by_) : *wake_by_;
-            if (reminder_) due = due ? first_of(*due, *reminder_) : *reminder_;
+            due = first_of(due, wake_by_);
+            due = first_of(due, reminder_);
             if (is_renewing) {
-                wait_in_engine(lock, due, false);
+                wait_in_engine(lock, due, Role::caller);
             } else if (has_unfinished_ && unfinished_before == unfinished_count_) {
                 // No caller came for a quiet period, so finish the work here.
                 has_unfinished_ = false;
-                wait_in_engine(lock, due, true);
+                wait_in_engine(lock, due, Role::finisher);
             } else {
                 const TimePoint soon = engine_.now() + quiet_period;
-                if (has_unfinished_) due = due ? first_of(*due, soon) : soon;
+                if (has_unfinished_) due = first_of(due, soon);
                 unfinished_before = unfinished_count_;
                 sleep(lock, due);
             }
@@ -186,16 +186,14 @@ class BackgroundThread final {
     }
 
     /// Waits on the engine like any caller: for renewals, or until nothing is unfinished.
-    void wait_in_engine(std::unique_lock<std::mutex>& lock, std::optional<TimePoint> due,
-                        bool returns_when_idle) {
+    void wait_in_engine(std::unique_lock<std::mutex>& lock, std::optional<TimePoint> due, Role role) {
         if (std::exchange(has_changed_, false)) {
-            has_unfinished_ = has_unfinished_ || returns_when_idle;
+            has_unfinished_ = has_unfinished_ || role == Role::finisher;
             return;
         }
-        if (stop_by_) due = due ? first_of(*due, *stop_by_) : *stop_by_;
+        due = first_of(due, stop_by_);
         if (due) due = first_of(*due, engine_.now() + longest_wait);
-        Call call;
-        call.returns_when_idle = returns_when_idle;
+        Call call{role};
         call.run_callback = [this](Callback& callback) { on_callback(callback); };
         call_ = &call;
         lock.unlock();

@@ -42,7 +42,7 @@ class Client : public Locker<>, public CallHost {
     /// destroyed.
     void run(const std::stop_token& stop, const std::optional<TimePoint>& until) {
         if (is_forked()) return;
-        calls().run(stop, until, /*is_runner=*/true);
+        calls().run(stop, until, Role::runner);
         end_calls_if_closed();  // this thread may have kept close() from ending them
     }
 
@@ -124,11 +124,9 @@ class Client : public Locker<>, public CallHost {
    private:
     [[nodiscard]] TimePoint end() const { return end_by_ ? *end_by_ : now() + options().node_timeout; }
 
-    /// Runs a task, but no callbacks of other calls: the code that destroys a Lock does not expect them.
     template <class T>
     void run_alone(Task<T> task) {
-        Call call;
-        call.runs_no_callbacks = true;
+        Call call{Role::alone};
         static_cast<void>(engine().run(call, std::move(task)));
     }
 

@@ -26,7 +26,7 @@ class IoThread final {
     void start() {
         const std::lock_guard lock{mutex_};
         thread_ = start_thread([this] {
-            calls_.run({}, std::nullopt, true, [this](Callback& callback) { on_callback(callback); });
+            calls_.run({}, std::nullopt, Role::runner, [this](Callback& callback) { on_callback(callback); });
             const std::lock_guard ending{mutex_};
             is_running_ = false;
             changed_.notify_all();

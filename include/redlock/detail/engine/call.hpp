@@ -39,15 +39,25 @@ enum class CallbackThread : std::uint8_t {
     any,     ///< any thread that drives, because the callbacks only post work to an executor
 };
 
+/// What the thread of a blocking call does besides waiting for it.
+enum class Role : std::uint8_t {
+    caller,    ///< it runs the callbacks of CallbackThread::any
+    runner,    ///< it runs all callbacks of asynchronous calls
+    alone,     ///< it runs no callbacks, because the code that destroys a Lock does not expect them
+    finisher,  ///< like a caller, but it returns once all is written, or another thread can drive
+};
+
 /// One call of the library, blocking or asynchronous. The engine's mutex guards the fields, unless a comment
 /// says otherwise.
 struct Call {
     Call() = default;
     explicit Call(CallbackThread who) : callback_thread{who} {}
+    explicit Call(Role its_role) : role{its_role} {}
     Call(const Call&) = delete;
     Call& operator=(const Call&) = delete;
 
     [[nodiscard]] bool is_blocking() const noexcept { return callback_thread == CallbackThread::own; }
+    [[nodiscard]] bool is_runner() const noexcept { return role == Role::runner; }
 
     CallbackThread callback_thread = CallbackThread::own;
     bool is_finished = false;
@@ -56,15 +66,13 @@ struct Call {
     Counted* current = nullptr;  ///< driver only: the Suspended that its coroutine waits on
 
     // A blocking call sets these before it starts.
-    std::stop_token stop{};          ///< cancels the call
-    std::stop_token closing{};       ///< also cancels it: the Redlock is destroyed
-    bool returns_when_idle = false;  ///< it returns once all is written, or another thread can drive
-    bool is_runner = false;          ///< it runs the callbacks of asynchronous calls
-    bool runs_no_callbacks = false;  ///< it does not even run those of CallbackThread::any
+    std::stop_token stop{};     ///< cancels the call
+    std::stop_token closing{};  ///< also cancels it: the Redlock is destroyed
+    Role role = Role::caller;
     std::function<void(Callback&)> run_callback{};  ///< if set, it is called in place of Callback::run()
 
     // The state of a blocking call's thread.
-    bool has_bypassed_engine = false;  ///< its task was passed a lease before it first suspended
+    bool has_bypassed_engine = false;  ///< see Engine::run()
     bool is_parked = false;            ///< whoever clears it notifies `spot`
     std::condition_variable* spot = nullptr;
     Call* previous = nullptr;

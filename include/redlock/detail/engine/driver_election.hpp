@@ -112,7 +112,7 @@ class DriverElection {
     /// Returns false if no runner is parked.
     [[nodiscard]] bool unpark_runner() noexcept {
         for (Call* call = parked_.first(); call != nullptr; call = call->next) {
-            if (!call->is_runner) continue;
+            if (!call->is_runner()) continue;
             unpark(*call);
             return true;
         }
@@ -129,8 +129,8 @@ class DriverElection {
         return !for_any_.empty() || (all_are_runners && has_callback_for_runners());
     }
     [[nodiscard]] bool has_callback_for(const Call& call) const noexcept {
-        if (call.runs_no_callbacks) return false;
-        return has_callback_for_any() || (call.is_runner && has_callback_for_runners());
+        if (call.role == Role::alone) return false;
+        return has_callback_for_any() || (call.is_runner() && has_callback_for_runners());
     }
 
     /// Requires has_callback_for() the calling thread.

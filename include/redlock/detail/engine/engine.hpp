@@ -45,6 +45,10 @@ class Engine final : public Scheduler {
 
     /// Runs a task to its end while this thread drives or parks, and returns its result. This is how every
     /// blocking call works.
+    ///
+    /// The task starts on this thread, and may block it before it first suspends: a waiter does so while
+    /// another thread of this process has the lock. If it ends that way, it sets Call::has_bypassed_engine,
+    /// and this returns without touching the engine's mutex.
     template <class T>
     [[nodiscard]] T run(Call& call, Task<T> task) {
         run_to_end(call, task);
@@ -62,23 +66,24 @@ class Engine final : public Scheduler {
         Lock lock{mutex_};
         const auto is_waiting = [&] { return !call.is_finished && !is_over(until); };
         const auto has_callback = [&] { return election_.has_callback_for(call) && is_waiting(); };
-        bool has_stepped_down = call.is_runner;
-        if (call.is_runner) ++election_.runners;
+        bool has_stepped_down = call.is_runner();
+        if (call.is_runner()) ++election_.runners;
         while (is_waiting()) {
             if (run_next_callback(call, lock)) continue;
             if (election_.has_driver() && !park(call, until, lock)) continue;
             election_.become_driver();
             while (is_waiting() && !election_.has_callback_for(call) && turn(lock, &call, until)) {
-                if (call.returns_when_idle && (is_idle() || election_.has_parked())) call.is_finished = true;
+                if (call.role == Role::finisher && (is_idle() || election_.has_parked()))
+                    call.is_finished = true;
             }
             if (!election_.is_driver()) continue;
             has_stepped_down = has_stepped_down || has_callback();
             has_callback() ? step_down(lock) : leave(lock);
         }
-        if (call.is_runner) --election_.runners;
-        while (!call.is_runner && run_next_callback(call, lock)) {
+        if (call.is_runner()) --election_.runners;
+        while (!call.is_runner() && run_next_callback(call, lock)) {
         }
-        if (call.is_runner) wake_runner();  // a wake-up may have been meant for this thread
+        if (call.is_runner()) wake_runner();  // a wake-up may have been meant for this thread
         // The inbox may have work from a task that ended without suspending.
         if (has_stepped_down || !inbox_.empty()) leave_to_others(lock);
     }
@@ -141,8 +146,7 @@ class Engine final : public Scheduler {
     /// Runs all queued callbacks on this thread, which must not be the driver. Returns false if there were
     /// none.
     bool run_callbacks() noexcept {
-        Call call;
-        call.is_runner = true;
+        Call call{Role::runner};
         Lock lock{mutex_};
         bool has_run = false;
         while (run_next_callback(call, lock)) has_run = true;
@@ -339,7 +343,7 @@ class Engine final : public Scheduler {
             if (takes_over || is_over(until)) break;
             // A healthy driver calls on_unfinished() if it leaves work, so the background thread need not
             // stay.
-            if (call.returns_when_idle && --checks == 0) {
+            if (call.role == Role::finisher && --checks == 0) {
                 call.is_finished = true;
                 break;
             }
@@ -442,11 +446,11 @@ class Engine final : public Scheduler {
         if (!election_.has_callback_for(call)) return false;
         Callback& callback = election_.take_callback();
         wake_runner();
-        if (call.is_runner) ++election_.busy_runners;
+        if (call.is_runner()) ++election_.busy_runners;
         lock.unlock();
         call.run_callback ? call.run_callback(callback) : callback.run();
         lock.lock();
-        if (call.is_runner) --election_.busy_runners;
+        if (call.is_runner()) --election_.busy_runners;
         return true;
     }
 

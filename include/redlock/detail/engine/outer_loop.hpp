@@ -75,8 +75,7 @@ class OuterLoop {
     [[nodiscard]] bool take_turns(Lock& lock) {
         constexpr int turns_max = 16;
         int callbacks = 1000;
-        Call call;
-        call.is_runner = true;
+        Call call{Role::runner};
         for (int turns = 0; turns < turns_max; ++turns) {
             while (callbacks > 0 && engine_.run_next_callback(call, lock)) --callbacks;
             if (callbacks == 0) return false;

@@ -151,14 +151,12 @@ class Scheduler : protected TransportEvents, private NodesEvents {
 
     [[nodiscard]] std::optional<TimePoint> next_timer() const {
         const std::optional<TimePoint> due = nodes_.next_due();
-        if (timers_.empty()) return due;
-        return due ? first_of(timers_.next_due(), *due) : timers_.next_due();
+        return timers_.empty() ? due : first_of(due, timers_.next_due());
     }
 
     /// Returns the time until the next timer or `until`, whichever comes first.
     [[nodiscard]] std::optional<std::chrono::nanoseconds> time_left(std::optional<TimePoint> until) const {
-        const std::optional<TimePoint> timer = next_timer();
-        if (timer) until = until ? first_of(*until, *timer) : *timer;
+        until = first_of(until, next_timer());
         if (!until) return std::nullopt;
         return std::max(std::chrono::nanoseconds{0}, time_until(*until, now()));
     }

@@ -309,7 +309,7 @@ class Lease : public RenewalState {
         const std::lock_guard lock{mutex_};
         const bool has_stable_ttl = extension_state_ == ExtensionState::free && !was_shortened_;
         if (state_ != LeaseState::held || !has_stable_ttl || passes_left == 0) return nullptr;
-        if (is_sharing_ || (keep_until && (*keep_until - now).count() > 0)) return nullptr;
+        if (is_sharing_ || (keep_until && !is_no_later(*keep_until, now))) return nullptr;
         if (!suits(time_until(valid_until_, now), asked_for, options)) return nullptr;
         auto next = make_ref<Lease>(*this, next_claim, now);
         leave_held(LeaseState::released);

@@ -18,6 +18,7 @@
 #include "redlock/detail/engine/scheduler.hpp"
 #include "redlock/detail/lock/algorithm.hpp"
 #include "redlock/detail/lock/failures.hpp"
+#include "redlock/detail/lock/permit_choice.hpp"
 #include "redlock/detail/lock/pools.hpp"
 #include "redlock/detail/lock/round_factory.hpp"
 #include "redlock/detail/lock/tie_break.hpp"
@@ -50,7 +51,8 @@ class Permits {
     Task<Result<LeasePtr>> acquire(ClaimPtr pool, Attempt attempt, AttemptTiming& timing, Call* call,
                                    RoundPtr* failed_round = nullptr) {
         const Pools::Visit visit{pools_, *pool};
-        const bool is_last = std::exchange(attempt.is_last, attempt.is_last && pool->permits == 1);
+        const bool is_last_of_call = attempt.is_last;
+        attempt.is_last = is_last_of_call && pool->permits == 1;  // otherwise another permit may follow
         const Pools::Choice first =
             pools_.choose(*pool, attempt.permit, scheduler_.context().random_fraction());
         std::size_t permit = first.permit;
@@ -64,14 +66,10 @@ class Permits {
         const auto whole = pool->rounds_per_attempt() * scheduler_.deadlines().limit(attempt.patience());
         AttemptTiming rest{first_of(timing.latest, now + (whole - timing.took)), now};
         Failure failure = all_held(*pool, result.error());
-        std::vector<bool> taken(pool->permits);
-        std::vector<std::size_t> split;  // the permits that all contenders may have given up
+        PermitChoice choice{pool->permits, is_last_of_call};
         bool has_met_rival = attempt.arbiter.has_value();
-        for (unsigned tries = 0, doubts = 0;
-             (is_last || tries < tries_max) && !has_passed(rest.latest, scheduler_.now()); ++tries) {
-            taken[permit] = attempt.is_last || names_holder(failed->ballots);
-            if (is_last && !taken[permit]) split.push_back(permit);
-            std::erase_if(split, [&](std::size_t each) { return taken[each]; });
+        while (choice.may_go_on() && !has_passed(rest.latest, scheduler_.now())) {
+            choice.note_failure(permit, /*is_taken=*/attempt.is_last || names_holder(failed->ballots));
 
             const auto answered = make_ref<Suspended>(rest.latest);
             const Ref<const Look> look = join_look(pool, attempt.patience(), answered);
@@ -85,15 +83,13 @@ class Permits {
             }
             if (look->free_in.count() > 0 && look->free_in < longest_ttl)
                 failure.set_holder_remaining(look->free_in);
-            Candidates found = candidates_of(round.ballots, taken);
-            if (found.permits.empty() || (found.are_doubtful && ++doubts > tries_max)) found = {split, true};
-            if (found.permits.empty()) break;
+            PermitChoice::Next next = choice.next(round.ballots);
+            if (next.permits.empty()) break;
 
-            // Contenders first spread over the free permits. If they meet, an arbiter or a tie-break decides.
-            attempt.is_last = is_last && (found.permits.size() == 1 || found.are_doubtful || tries > 0);
-            permit = choose_next(*pool, std::move(found.permits), permit, *failed);
+            attempt.is_last = next.breaks_tie;
+            permit = choose_next(*pool, std::move(next.permits), permit, *failed);
             has_met_rival = has_met_rival || failed->tally.granted() > 0;
-            attempt.arbiter = has_met_rival && !is_last ? arbiter_for(*pool) : std::nullopt;
+            attempt.arbiter = has_met_rival && !is_last_of_call ? arbiter_for(*pool) : std::nullopt;
             result = co_await ask_for(pool, permit, attempt, rest, call, failed);
             if (result || result.error() == errc::cancelled) co_return result;
             // A round that was cut short says nothing about the nodes.
@@ -111,10 +107,6 @@ class Permits {
         std::chrono::milliseconds free_in{0};
         std::vector<SuspendedPtr> calls;
     };
-
-    /// Limits the doubtful permits that an attempt tries, and all its tries if it can wait in the queue
-    /// instead.
-    static constexpr unsigned tries_max = 3;
 
     /// Asks for a permit that Pools has chosen. It stays in use only if it is granted.
     Task<Result<LeasePtr>> ask_for(const ClaimPtr& pool, std::size_t permit, const Attempt& attempt,

@@ -110,7 +110,7 @@ class Refiller {
         if (!lease->may_put_back(scheduler_.now())) co_return Obstacles{};
         const auto round = rounds_.put_back(*lease);
         for (std::size_t i = 0; i < scheduler_.size(); ++i) {
-            if (!is_lacking(*lease, i)) round->set_vote(i, Vote::denied);
+            if (!is_lacking(*lease, i)) round->skip(i);
         }
         co_await scheduler_.verdict_of(round, nullptr);
         co_return Obstacles{round->ballots};

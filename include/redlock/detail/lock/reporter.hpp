@@ -190,7 +190,7 @@ class Reporter {
     [[nodiscard]] LostEvent::Reason expiry_reason(const Lease& lease, TimePoint valid_until) const {
         if (!lease.renewal) return LostEvent::Reason::expired;
         // The last renewal asks only for the time up to the limit, and its validity is shorter by the drift.
-        const std::chrono::nanoseconds to_limit = -(valid_until - lease.renewal->limit);
+        const std::chrono::nanoseconds to_limit = time_until(lease.renewal->limit, valid_until);
         const bool is_at_limit =
             to_limit <= drift_of(lease.renewal->ttl, context_.options()) + std::chrono::milliseconds{1};
         return is_at_limit ? LostEvent::Reason::renew_limit : LostEvent::Reason::expired;

@@ -93,7 +93,7 @@ class KeyRecords final : public Counted {
         Record& record = refreshed(node, link);
         std::optional<TimePoint> end = record.until;
         if (record.unanswered > 0) end = last_of(end.value_or(now), now + record.lifetime);
-        if (end && (*end - now).count() <= 0) return std::nullopt;
+        if (end && is_no_later(*end, now)) return std::nullopt;
         return end;
     }
 

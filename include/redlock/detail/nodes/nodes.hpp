@@ -160,10 +160,7 @@ class Nodes final : private NodeOwner {
     /// Returns when repeat_releases() or expire_releases() has work to do.
     [[nodiscard]] std::optional<TimePoint> next_due() const {
         std::optional<TimePoint> next;
-        for (const Node& node : nodes_) {
-            const std::optional<TimePoint> due = node.pending_releases.next_due();
-            if (due) next = next ? first_of(*next, *due) : *due;
-        }
+        for (const Node& node : nodes_) next = first_of(next, node.pending_releases.next_due());
         return next;
     }
 

@@ -90,9 +90,7 @@ class PendingReleases {
 
     /// Returns when to call end_pause() or expire().
     [[nodiscard]] std::optional<TimePoint> next_due() const {
-        if (urgent_.empty()) return repeat_at_;
-        const TimePoint expiry = urgent_.next_due();
-        return repeat_at_ ? first_of(expiry, *repeat_at_) : expiry;
+        return urgent_.empty() ? repeat_at_ : first_of(repeat_at_, urgent_.next_due());
     }
 
     /// Drops the releases whose keys have certainly expired, but keeps those whose acquire may still run.

@@ -136,11 +136,14 @@ struct Round final : Suspended {
 
     Command command;  ///< last, so that its bytes do not separate the fields that each reply reads
 
-    /// Records a vote on behalf of a node that is not asked, or has not answered.
+    /// Records a vote on behalf of a node whose answer is known, or missing.
     void set_vote(std::size_t node, Vote vote) {
         ballots[node].vote = vote;
         tally.count(vote);
     }
+
+    /// Leaves a node out. It counts as a no, so that the round does not take it for one that has failed.
+    void skip(std::size_t node) { set_vote(node, Vote::denied); }
 
     /// Frees the values; a lease keeps only the votes.
     void forget_values() noexcept {

@@ -23,7 +23,7 @@ class RoundTrip {
         const std::chrono::nanoseconds took = std::max(std::chrono::nanoseconds{0}, answered - asked);
         if (took <= best_) return set(took);
         best_of_slower_ = std::min(best_of_slower_, took);
-        if (!is_exact || (slower_ > 0 && (asked - last_answered_).count() < 0)) return false;
+        if (!is_exact || (slower_ > 0 && !has_passed(last_answered_, asked))) return false;
         last_answered_ = answered;
         return ++slower_ == slower_to_rise && set(best_of_slower_);
     }

@@ -168,7 +168,7 @@ class NodeQueue {
             pass_notice_command(claim, name_of(claim, waiter.number), waiter.since_us, *waiter.permit), now,
             now);
         for (std::size_t i = 0; i < engine_.size(); ++i) {
-            if (i != node) round->set_vote(i, Vote::unreachable);
+            if (i != node) round->skip(i);
         }
         engine_.submit(round);
     }

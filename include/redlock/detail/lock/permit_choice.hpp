@@ -1,0 +1,56 @@
+// SPDX-License-Identifier: Apache-2.0
+// Which permits an attempt asks for, after its first choice was held.
+#pragma once
+
+#include <cstddef>
+#include <utility>
+#include <vector>
+
+#include "redlock/detail/protocol/reply.hpp"
+#include "redlock/detail/protocol/vacancies.hpp"
+
+namespace redlock { inline namespace v0_3 { namespace detail {
+
+/// Knows nothing but the votes.
+class PermitChoice {
+   public:
+    struct Next {
+        std::vector<std::size_t> permits;  ///< ask for one of these; if there is none, the attempt has failed
+        bool breaks_tie = false;           ///< if the vote on it is split, settle that instead of moving on
+    };
+
+    /// A call's last attempt cannot wait in the queue instead, so it goes on until it knows the answer.
+    PermitChoice(std::size_t permits, bool is_last_attempt)
+        : is_last_attempt_{is_last_attempt}, taken_(permits) {}
+
+    [[nodiscard]] bool may_go_on() const noexcept { return is_last_attempt_ || tries_ < tries_max; }
+
+    /// Call it when the round for `permit` has failed. Unless it `is_taken`, the vote was split.
+    void note_failure(std::size_t permit, bool is_taken) {
+        taken_[permit] = is_taken;
+        if (is_last_attempt_ && !is_taken) split_.push_back(permit);
+        std::erase_if(split_, [this](std::size_t each) { return taken_[each]; });
+    }
+
+    /// Takes the answers to a vacancies_command().
+    [[nodiscard]] Next next(const Ballots& vacancies) {
+        Candidates found = candidates_of(vacancies, taken_);
+        if (found.permits.empty() || (found.are_doubtful && ++doubts_ > tries_max)) found = {split_, true};
+        // Contenders first spread over the free permits. If they meet, an arbiter or a tie-break decides.
+        const bool may_meet = found.permits.size() == 1 || found.are_doubtful || tries_ > 0;
+        ++tries_;
+        return {std::move(found.permits), is_last_attempt_ && may_meet};
+    }
+
+   private:
+    /// Limits the doubtful permits that an attempt tries, and all its tries unless it is the last.
+    static constexpr unsigned tries_max = 3;
+
+    const bool is_last_attempt_;
+    std::vector<bool> taken_;
+    std::vector<std::size_t> split_;  ///< the permits that all contenders may have given up
+    unsigned tries_ = 0;
+    unsigned doubts_ = 0;
+};
+
+}}}  // namespace redlock::detail
