@@ -57,8 +57,8 @@ class BroadcastListener {
             client.query({"SCRIPT", "LOAD", std::string{broadcast_script}});
         }
         socket_ = test::connect_to(test::Address::parse(nodes.list().front().display()));
-        detail::RequestWriter subscribe{2};
-        const auto bytes = subscribe.arg("SUBSCRIBE").arg(resource).bytes();
+        detail::RequestWriter subscribe;
+        const auto bytes = subscribe.arg("SUBSCRIBE").arg(resource).finish();
         const auto sent = ::send(socket_.get(), bytes.data(), bytes.size(), MSG_NOSIGNAL);
         constexpr std::chrono::seconds patience{5};
         if (sent < 0 || !hears(patience)) throw std::runtime_error("cannot subscribe");

@@ -158,9 +158,9 @@ class RawNodes {
     }
 
     void load(const detail::Script& script) {
-        detail::RequestWriter request{3};
+        detail::RequestWriter request;
         request.arg("SCRIPT").arg("LOAD").arg(text_of(script));
-        for (auto& node : nodes_) send(node, request.bytes(), 1);
+        for (auto& node : nodes_) send(node, request.finish(), 1);
         settle(0);
     }
 

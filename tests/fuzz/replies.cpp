@@ -114,19 +114,19 @@ void must_be_sound(const Command& command, const redisReply& reply, const redloc
 
 void vote_on(const redisReply& reply) {
     std::vector<redlock::detail::Reply> elements;
-    const redlock::detail::Reply plain = hiredis::plain_of(reply, elements);
+    const redlock::detail::Reply plain = detail::plain_of(reply, elements);
     for (const Command& command : commands()) {
         must_be_sound(command, reply, redlock::detail::read_reply(command, plain));
         static_cast<void>(redlock::detail::is_contradiction(plain));
     }
-    static_cast<void>(hiredis::is_lasting_refusal(hiredis::text_of(reply)));
+    static_cast<void>(detail::is_lasting_refusal(hiredis::text_of(reply)));
 }
 
 void read_all(std::string_view bytes, std::size_t piece) {
-    using Next = hiredis::ReplyReader::Next;
+    using Next = detail::ReplyReader::Next;
     constexpr std::size_t stated = 2 << 20;  // 8,192 elements, and twice what hiredis may have buffered
     const std::size_t before = memory_in_use();
-    hiredis::ReplyReader reader;
+    detail::ReplyReader reader;
     std::string error;
     while (!bytes.empty()) {
         const std::string_view part = bytes.substr(0, piece);
@@ -139,7 +139,7 @@ void read_all(std::string_view bytes, std::size_t piece) {
             if (next == Next::malformed) return;
             must(memory_in_use() <= before + stated, "memory use stays within the documented limit");
             if (next == Next::none) break;
-            must(count_elements(*reply) <= hiredis::ReplyReader::max_elements,
+            must(count_elements(*reply) <= detail::ReplyReader::max_elements,
                  "a reply has no more elements than allowed");
             vote_on(*reply);
         }

@@ -246,7 +246,7 @@ TEST(ConnectionLogin, a_node_that_hangs_up_on_scripts_is_not_asked_about_them_ag
 // A host name may resolve to one server, then another, then the first again. Requests that still wait on the
 // first connection must not run later.
 TEST(ConnectionLogin, R20_the_connection_to_each_server_process_is_remembered) {
-    hiredis::FormerConnections former;
+    redlock::detail::FormerConnections former;
     EXPECT_TRUE(former.empty());
     former.add({7, "one"});
     former.add({8, "two"});
@@ -271,15 +271,15 @@ TEST(ConnectionLogin, a_request_is_sent_completely_despite_partial_writes) {
 
 // The limits apply to each reply, however long the connection lasts.
 TEST(ConnectionLogin, any_number_of_replies_is_read) {
-    hiredis::ReplyReader reader;
+    redlock::detail::ReplyReader reader;
     const redisReply* reply = nullptr;
     std::string error;
     const std::string bytes = "$1000\r\n" + std::string(1000, 'x') + "\r\n*2\r\n:1\r\n:2\r\n";
     for (int i = 0; i < 5000; ++i) {
         reader.feed(bytes);
-        ASSERT_EQ(reader.next(reply, error), hiredis::ReplyReader::Next::reply) << i << ": " << error;
-        ASSERT_EQ(reader.next(reply, error), hiredis::ReplyReader::Next::reply) << i << ": " << error;
-        ASSERT_EQ(reader.next(reply, error), hiredis::ReplyReader::Next::none) << i;
+        ASSERT_EQ(reader.next(reply, error), redlock::detail::ReplyReader::Next::reply) << i << ": " << error;
+        ASSERT_EQ(reader.next(reply, error), redlock::detail::ReplyReader::Next::reply) << i << ": " << error;
+        ASSERT_EQ(reader.next(reply, error), redlock::detail::ReplyReader::Next::none) << i;
     }
 }
 

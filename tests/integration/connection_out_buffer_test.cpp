@@ -11,7 +11,7 @@ namespace redlock::test {
 namespace {
 
 TEST(OutBuffer, gives_the_bytes_in_order) {
-    hiredis::OutBuffer buffer;
+    redlock::detail::OutBuffer buffer;
     EXPECT_TRUE(buffer.empty());
     buffer.append("abc");
     buffer.consume(2);
@@ -25,7 +25,7 @@ TEST(OutBuffer, gives_the_bytes_in_order) {
 TEST(OutBuffer, moves_no_more_bytes_than_it_was_given_however_small_the_pieces) {
     constexpr std::size_t backlog = std::size_t{32} << 20U;
     constexpr std::size_t piece = (std::size_t{1} << 16U) + 1;
-    hiredis::OutBuffer buffer;
+    redlock::detail::OutBuffer buffer;
     buffer.append(std::string(backlog, 'x'));
     std::size_t moved = 0;
     while (!buffer.empty()) {

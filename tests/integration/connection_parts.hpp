@@ -34,9 +34,9 @@ class DrivenTransport final : private redlock::detail::TransportEvents {
     hiredis::Transport& transport() { return transport_; }
     redlock::detail::Sent connect() { return transport_.connect(0); }
     redlock::detail::Sent send(std::initializer_list<std::string_view> arguments) {
-        redlock::detail::RequestWriter writer{arguments.size()};
+        redlock::detail::RequestWriter writer;
         for (const std::string_view argument : arguments) writer.arg(argument);
-        return transport_.send(0, writer.bytes());
+        return transport_.send(0, writer.finish());
     }
     void poll(std::chrono::nanoseconds timeout = 2ms) { EXPECT_TRUE(transport_.poll(*this, timeout)); }
 

@@ -11,7 +11,7 @@
 namespace redlock::test {
 namespace {
 
-using hiredis::Refusals;
+using redlock::detail::Refusals;
 
 // Returns how often the node has refused each command, according to INFO commandstats.
 std::map<std::string, int> refused_commands(RedisServer& node) {
@@ -123,18 +123,18 @@ TEST(RefusalText, R29_is_classified_as_a_missing_right_or_as_transient) {
          {"NOPERM this user has no permissions to run the 'info' command", "ERR unknown command 'INFO'",
           "ERR Unknown subcommand or wrong number of arguments for 'ID'", "ERR unsupported command",
           "ERR command not supported", "invalid request", "ERR command is disabled"}) {
-        EXPECT_TRUE(hiredis::is_about_rights(lasting)) << lasting;
+        EXPECT_TRUE(redlock::detail::is_about_rights(lasting)) << lasting;
     }
     for (const std::string_view passing :
          {"ERR max number of clients reached", "ERR Connection refused", "ERR Connection timed out",
           "ERR no upstream host", "BUSY Redis is busy running a script.", "LOADING unknown", "ERR", ""}) {
-        EXPECT_FALSE(hiredis::is_about_rights(passing)) << passing;
+        EXPECT_FALSE(redlock::detail::is_about_rights(passing)) << passing;
     }
 }
 
 TEST(RefusalMemory, R29_holds_for_a_while_and_for_one_server_process) {
     using Question = Refusals::Question;
-    const hiredis::SteadyTime now{1h};
+    const redlock::detail::SteadyTime now{1h};
     Refusals refusals;
     EXPECT_FALSE(refusals.forbid(Question::id, now));
     refusals.on_server("one");
@@ -153,7 +153,7 @@ TEST(RefusalMemory, R29_holds_for_a_while_and_for_one_server_process) {
 
 TEST(RefusalMemory, R29_holds_for_one_user) {
     using Question = Refusals::Question;
-    const hiredis::SteadyTime now{1h};
+    const redlock::detail::SteadyTime now{1h};
     Refusals refusals;
     refusals.on_user("poor");
     refusals.note(Question::scripts, now);

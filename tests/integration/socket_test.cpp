@@ -17,7 +17,7 @@
 namespace redlock::test {
 namespace {
 
-using redlock::hiredis::Socket;
+using redlock::detail::Socket;
 using namespace std::chrono_literals;
 
 constexpr const char* queue_is_full = "the server's queue of new connections is full";

@@ -370,9 +370,9 @@ TEST_F(ModelAgainstRedis, both_leave_foreign_queues_alone) {
     const Token token = Token::parse("ours");
     const std::string waiter = std::string{RequestSource::channels[2]} + " 7";
     const auto request = [](const std::vector<std::string>& words) {
-        detail::RequestWriter writer{words.size()};
+        detail::RequestWriter writer;
         for (const std::string& word : words) writer.arg(word);
-        return std::string{writer.bytes()};
+        return std::string{writer.finish()};
     };
     const std::vector<std::string> asked{
         detail::release_command(claim, token).with_script_text(),
@@ -425,18 +425,18 @@ TEST_F(ModelAgainstRedis, agrees_on_commits_above_the_counter) {
 
 TEST_F(ModelAgainstRedis, expires_at_the_same_millisecond) {
     for (int i = 0; i < 20; ++i) {
-        const std::string set{detail::RequestWriter{6}
+        const std::string set{detail::RequestWriter{}
                                   .arg("SET")
                                   .arg("red")
                                   .arg("x")
                                   .arg("NX")
                                   .arg("PX")
                                   .arg(1 + i % 4)
-                                  .bytes()};
+                                  .finish()};
         const std::string stored = words_of(ask({"SET", "red", "x", "NX", "PX", std::to_string(1 + i % 4)}));
         if (reset_if_ambiguous()) continue;
         ASSERT_TRUE(agrees(set, stored));
-        const std::string get{detail::RequestWriter{2}.arg("PTTL").arg("red").bytes()};
+        const std::string get{detail::RequestWriter{}.arg("PTTL").arg("red").finish()};
         for (std::string left; left != "-2";) {
             left = words_of(ask({"PTTL", "red"}));
             if (is_expiring_) continue;

@@ -161,9 +161,9 @@ class RequestSource {
     }
 
     [[nodiscard]] static std::string request(std::initializer_list<std::string_view> words) {
-        detail::RequestWriter writer{words.size()};
+        detail::RequestWriter writer;
         for (const std::string_view word : words) writer.arg(word);
-        return std::string{writer.bytes()};
+        return std::string{writer.finish()};
     }
 
     [[nodiscard]] std::string peek() {
@@ -185,10 +185,10 @@ class RequestSource {
     [[nodiscard]] std::string plain(milliseconds ttl) {
         const std::array<const char*, 6> names{"GET", "PTTL", "EXISTS", "DEL", "PEXPIRE", "ZCARD"};
         const std::string name = names[random_.below(names.size())];
-        detail::RequestWriter writer{name == "PEXPIRE" ? 3U : 2U};
+        detail::RequestWriter writer;
         writer.arg(name).arg(keys[random_.below(plain_keys_)]);
         if (name == "PEXPIRE") writer.arg(random_.one_in(5) ? milliseconds{0} : ttl);
-        return std::string{writer.bytes()};
+        return std::string{writer.finish()};
     }
 
     /// Generates a command that another application might run on our keys. Deletes are as frequent as writes,

@@ -46,8 +46,8 @@ class WireEnd {
         wire_->room -= size;
         return static_cast<std::ptrdiff_t>(size);
     }
-    [[nodiscard]] hiredis::Received receive(std::span<char> buffer) {
-        using Kind = hiredis::Received::Kind;
+    [[nodiscard]] redlock::detail::Received receive(std::span<char> buffer) {
+        using Kind = redlock::detail::Received::Kind;
         const std::size_t size = std::min({buffer.size(), wire_->piece, wire_->to_client.size()});
         if (size == 0) return {wire_->has_ended ? Kind::end : Kind::nothing, 0, wire_->error};
         std::copy_n(wire_->to_client.begin(), size, buffer.begin());

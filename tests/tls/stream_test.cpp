@@ -27,8 +27,8 @@ namespace redlock::test {
 namespace {
 
 using namespace std::chrono_literals;
-using Kind = hiredis::Received::Kind;
-using Stream = hiredis::TlsStream<WireEnd>;
+using Kind = redlock::detail::Received::Kind;
+using Stream = redlock::detail::TlsStream<WireEnd>;
 
 const CertificateAuthority& ca() {
     static const CertificateAuthority authority;

@@ -123,12 +123,12 @@ class ClusterSeeds : public testing::Test {
         answers.add({{std::to_string(cluster), 6379}, epoch, {}, {}, seed, {cluster}});
     }
     [[nodiscard]] std::string believed() {
-        const std::optional<hiredis::Master> master = answers.decide();
+        const std::optional<detail::Master> master = answers.decide();
         answers.begin();
         return master ? master->server.host : "";
     }
 
-    hiredis::SeedAnswers answers{3};
+    detail::SeedAnswers answers{3};
 };
 
 TEST_F(ClusterSeeds, R42_a_seed_of_another_cluster_is_not_trusted_whatever_its_epoch) {

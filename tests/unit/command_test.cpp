@@ -107,7 +107,7 @@ TEST(Command, a_script_is_named_by_the_sha1_of_its_text) {
 TEST(Command, numbers_are_written_with_all_their_digits) {
     const std::vector<std::int64_t> fences{(std::int64_t{1} << 53U) - 1};
     EXPECT_EQ(words_of(commit_command(fenced, some_token, 24h, fences).bytes()).back(), "9007199254740991");
-    EXPECT_EQ(words_of(RequestWriter{1}.arg(INT64_MIN).bytes()).front(), "-9223372036854775808");
+    EXPECT_EQ(words_of(RequestWriter{}.arg(INT64_MIN).finish()).front(), "-9223372036854775808");
 }
 
 TEST(FenceKey, is_on_the_hash_slot_of_its_resource) {

@@ -12,7 +12,7 @@
 namespace redlock::test {
 namespace {
 
-using hiredis::Master;
+using detail::Master;
 
 class SentinelAnswersOfThree : public ::testing::Test {
    protected:
@@ -32,7 +32,7 @@ class SentinelAnswersOfThree : public ::testing::Test {
         return master ? master->server.host : "";
     }
 
-    hiredis::SeedAnswers answers{3};
+    detail::SeedAnswers answers{3};
 };
 
 TEST_F(SentinelAnswersOfThree, R25_two_are_enough_and_the_newer_is_believed) {

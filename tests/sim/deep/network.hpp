@@ -36,7 +36,7 @@ namespace redlock::sim::deep {
 
 /// A host name lookup. An event completes it.
 struct Lookup {
-    using Outcome = hiredis::LookupOutcome;
+    using Outcome = detail::LookupOutcome;
     std::uint32_t client;
     std::uint32_t node;
     std::optional<std::uint32_t> member;  ///< set if the name is that of one member of a cluster
@@ -157,8 +157,8 @@ class Network {
         if (!connection.is_dead) post_to_server(id, {Piece::Kind::bytes, std::string{bytes.substr(0, size)}});
         return static_cast<std::ptrdiff_t>(size);
     }
-    [[nodiscard]] hiredis::Received receive(ConnectionId id, std::span<char> buffer) {
-        using Kind = hiredis::Received::Kind;
+    [[nodiscard]] detail::Received receive(ConnectionId id, std::span<char> buffer) {
+        using Kind = detail::Received::Kind;
         Connection& connection = connections_[id];
         const std::size_t size = std::min(buffer.size(), connection.inbound.size());
         if (size > 0) {

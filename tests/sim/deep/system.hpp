@@ -55,15 +55,15 @@ struct Machine {
     /// steady_clock's epoch lies far in the past.
     static constexpr std::chrono::nanoseconds since_boot = std::chrono::hours{1};
 
-    [[nodiscard]] hiredis::SteadyTime now() const {
-        return hiredis::SteadyTime{since_boot + time.slewed.at(network.now()) + time.skipped};
+    [[nodiscard]] detail::SteadyTime now() const {
+        return detail::SteadyTime{since_boot + time.slewed.at(network.now()) + time.skipped};
     }
-    [[nodiscard]] Instant true_time(hiredis::SteadyTime when) const {
+    [[nodiscard]] Instant true_time(detail::SteadyTime when) const {
         return time.slewed.when(when.time_since_epoch() - since_boot - time.skipped);
     }
 };
 
-/// See hiredis::IsByteStream.
+/// See detail::IsByteStream.
 class ByteStream {
    public:
     ByteStream(Machine& machine, std::string_view address)
@@ -91,7 +91,7 @@ class ByteStream {
             machine_->is_stopped = true;
         return machine_->is_stopped ? 0 : machine_->network.send(id_, bytes);
     }
-    [[nodiscard]] hiredis::Received receive(std::span<char> buffer) {
+    [[nodiscard]] detail::Received receive(std::span<char> buffer) {
         return machine_->network.receive(id_, buffer);
     }
     [[nodiscard]] bool has_news() const { return machine_->network.has_news(id_); }
@@ -105,15 +105,15 @@ class ByteStream {
     std::string error_;
 };
 
-/// See hiredis::IsSystem.
+/// See detail::IsSystem.
 class System {
    public:
     using ByteStream = deep::ByteStream;
     using LookupPtr = std::shared_ptr<Lookup>;
     /// The credentials are available immediately.
     struct Credentials {
-        hiredis::CredentialsAnswer answer;
-        [[nodiscard]] std::optional<hiredis::CredentialsAnswer> outcome() const { return answer; }
+        detail::CredentialsAnswer answer;
+        [[nodiscard]] std::optional<detail::CredentialsAnswer> outcome() const { return answer; }
         template <class WakeUp>
         void wake_when_done(const WakeUp& /*unused*/) const noexcept {}
     };
@@ -127,15 +127,15 @@ class System {
 
     explicit System(Machine& machine) : machine_{&machine} {}
 
-    [[nodiscard]] hiredis::SteadyTime now() const { return machine_->now(); }
-    [[nodiscard]] ByteStream connect(const hiredis::HostPort& server) { return {*machine_, server.host}; }
+    [[nodiscard]] detail::SteadyTime now() const { return machine_->now(); }
+    [[nodiscard]] ByteStream connect(const detail::HostPort& server) { return {*machine_, server.host}; }
     [[nodiscard]] LookupPtr look_up(const std::string& host) {
         return machine_->network.look_up(machine_->client, host);
     }
 
     [[nodiscard]] CredentialsPtr ask_for_credentials(const CredentialsFunction& credentials,
                                                      const Endpoint& endpoint) {
-        auto answer = hiredis::call_credentials(credentials, endpoint);
+        auto answer = detail::call_credentials(credentials, endpoint);
         answer.at = now();
         return std::make_shared<Credentials>(Credentials{std::move(answer)});
     }
@@ -168,6 +168,6 @@ class System {
     Machine* machine_;
 };
 
-static_assert(hiredis::IsSystem<System>);
+static_assert(detail::IsSystem<System>);
 
 }  // namespace redlock::sim::deep

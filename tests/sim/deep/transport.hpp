@@ -26,6 +26,9 @@ class Watch final : public detail::TransportEvents {
 
     void on_waiting() override { events_.on_waiting(); }
     [[nodiscard]] bool on_awake() override { return events_.on_awake(); }
+    [[nodiscard]] bool next_reply_counts(std::size_t node) override {
+        return events_.next_reply_counts(node);
+    }
     void on_reply(std::size_t node, const detail::Reply& reply) override {
         --machine_.in_flight[node];
         events_.on_reply(node, reply);
@@ -64,8 +67,8 @@ struct HasMachine {
     Machine machine;
 };
 
-class Transport : private HasMachine, public hiredis::BasicTransport<System> {
-    using Base = hiredis::BasicTransport<System>;
+class Transport : private HasMachine, public detail::BasicTransport<System> {
+    using Base = detail::BasicTransport<System>;
 
    public:
     Transport(Network& network, std::uint32_t client, const ClientTime& time)

@@ -234,6 +234,7 @@ class Scheduler : protected TransportEvents, private NodesEvents {
 
     // ---- what the transport reports ----------------------------------------------------------------
 
+    bool next_reply_counts(std::size_t i) override { return nodes_[i].next_reply_counts(); }
     void on_reply(std::size_t i, const Reply& reply) override { nodes_[i].on_reply(reply); }
     void on_up(std::size_t i, const NodeInfo& info) override { nodes_[i].on_up(info); }
     void on_down(std::size_t i, const Fault& fault) override { nodes_[i].on_down(fault); }

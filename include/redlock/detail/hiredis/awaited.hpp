@@ -10,9 +10,9 @@
 
 #include "redlock/detail/platform/platform.hpp"
 
-namespace redlock { inline namespace v0_3 { namespace hiredis {
+namespace redlock { inline namespace v0_3 { namespace detail {
 
-using detail::platform::WakeUp;
+using platform::WakeUp;
 
 /// A result that another thread computes, shared by that thread and the connections that wait for it.
 template <class Result>
@@ -50,4 +50,4 @@ class Awaited {
     std::vector<std::weak_ptr<WakeUp>> listeners_;
 };
 
-}}}  // namespace redlock::hiredis
+}}}  // namespace redlock::detail

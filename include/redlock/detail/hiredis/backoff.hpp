@@ -7,16 +7,9 @@
 #include <cstddef>
 #include <cstdint>
 
-#include "redlock/detail/protocol/reply.hpp"
+#include "redlock/version.hpp"
 
-namespace redlock { inline namespace v0_3 { namespace hiredis {
-
-/// A node that refuses locks still answers these, so they must not end the backoff (R22).
-[[nodiscard]] inline bool is_time_or_role(const detail::Reply& reply) noexcept {
-    if (reply.text.starts_with("# Replication")) return true;
-    const auto is_text = [&](std::size_t i) { return reply.elements[i].kind == detail::Reply::Kind::text; };
-    return reply.elements.size() == 2 && is_text(0) && is_text(1);
-}
+namespace redlock { inline namespace v0_3 { namespace detail {
 
 /// Doubles the reconnect delay with each failure, with jitter, until a request is answered (R22).
 class Backoff {
@@ -79,4 +72,4 @@ class Backoff {
     TimePoint until_{};
 };
 
-}}}  // namespace redlock::hiredis
+}}}  // namespace redlock::detail

@@ -27,7 +27,7 @@
 #include "redlock/endpoint.hpp"
 #include "redlock/options.hpp"
 
-namespace redlock { inline namespace v0_3 { namespace hiredis {
+namespace redlock { inline namespace v0_3 { namespace detail {
 
 /// Asks the seeds for the master first, if the node has any. Ends as `ready` or `failed` within
 /// connect_timeout. If an address fails, the next one is tried at once; a silent address gets its share of
@@ -57,12 +57,12 @@ class ConnectAttempt {
 
     [[nodiscard]] Stage stage() const noexcept { return stage_; }
     /// Returns the most informative fault. Precondition: the attempt has failed.
-    [[nodiscard]] detail::Fault fault() const noexcept { return fault_.view(); }
+    [[nodiscard]] Fault fault() const noexcept { return fault_.view(); }
     [[nodiscard]] const Login& login() const noexcept { return *login_; }
     /// Returns what the login found. For a master named by sentinels, the uptime is capped at the time for
     /// which they have known it as the master: it may have had its data no longer than that.
-    [[nodiscard]] detail::NodeInfo info() const {
-        detail::NodeInfo info = login_->info();
+    [[nodiscard]] NodeInfo info() const {
+        NodeInfo info = login_->info();
         info.certificate = stream_->peer_certificate();
         info.round_trip = round_trip_;
         if (!route_.discovery) {
@@ -74,14 +74,13 @@ class ConnectAttempt {
         if (has_fault_ && search_.has_tried_others()) info.placement.detour = fault_.text;
         if (master.epoch >= 0) info.placement.epoch = master.epoch;
         if (route_.discovery->is_cluster()) {  // the mark has set its history and uptime
-            info.placement.slot = detail::slot_of(route_.endpoint.tag());
+            info.placement.slot = slot_of(route_.endpoint.tag());
             if (!info.history) info.history = "";
             return info;
         }
         info.is_identified = !master.excludes(info.run_id);
         // Prefer the epoch: a server also changes its replication ID an hour after its last replica left.
-        info.history =
-            master.epoch >= 0 ? detail::joined({"epoch ", master.epoch}) : info.history.value_or("");
+        info.history = master.epoch >= 0 ? joined({"epoch ", master.epoch}) : info.history.value_or("");
         const auto since = std::chrono::floor<std::chrono::seconds>(master.since);
         info.uptime = std::min(info.uptime, since);
         return info;
@@ -140,7 +139,7 @@ class ConnectAttempt {
                 std::chrono::duration_cast<std::chrono::milliseconds>(address_until_ - opened_);
             const std::string& place =
                 stage_ == Stage::looking_up ? route_.addresses.server().host : route_.addresses.current();
-            note({Vote::timeout, detail::joined({within(share), " at ", place}), cause_of_timeout()});
+            note({Vote::timeout, joined({within(share), " at ", place}), cause_of_timeout()});
             try_next();
         }
     }
@@ -154,8 +153,7 @@ class ConnectAttempt {
                (stage_ == Stage::looking_up && route_.addresses.is_looking_up());
     }
 
-    [[nodiscard]] detail::Cause cause_of_timeout() const {
-        using detail::Cause;
+    [[nodiscard]] Cause cause_of_timeout() const {
         if (stage_ == Stage::preparing) return Cause::credentials;
         if (stage_ == Stage::asking) return Cause::seeds;
         if (stage_ == Stage::looking_up)
@@ -164,10 +162,10 @@ class ConnectAttempt {
     }
 
     [[nodiscard]] std::string within(std::chrono::milliseconds limit) const {
-        const detail::Cause cause = cause_of_timeout();
-        if (cause == detail::Cause::tls) return no_handshake_within(limit);
-        const char* what = cause == detail::Cause::credentials ? "credentials" : "connection";
-        return detail::joined({"no ", what, " within ", limit.count(), " ms"});
+        const Cause cause = cause_of_timeout();
+        if (cause == Cause::tls) return no_handshake_within(limit);
+        const char* what = cause == Cause::credentials ? "credentials" : "connection";
+        return joined({"no ", what, " within ", limit.count(), " ms"});
     }
 
     // ---- seeds -------------------------------------------------------------------------------------
@@ -220,8 +218,7 @@ class ConnectAttempt {
         std::string error;
         if (route_.addresses.is_looking_up()) {
             if (!route_.addresses.take(error)) return;
-            if (route_.addresses.left() == 0)
-                note({Vote::unreachable, detail::joined({"host name: ", error})});
+            if (route_.addresses.left() == 0) note({Vote::unreachable, joined({"host name: ", error})});
         }
         if (route_.addresses.left() == 0 || take_credentials()) try_next();
     }
@@ -231,7 +228,7 @@ class ConnectAttempt {
         std::string error;
         if (credentials_call_ && !route_.take_credentials(credentials_call_, error)) return false;
         if (error.empty()) return true;
-        note({Vote::unreachable, error, detail::Cause::credentials});
+        note({Vote::unreachable, error, Cause::credentials});
         fail();
         return false;
     }
@@ -261,7 +258,7 @@ class ConnectAttempt {
                                 route_.discovery ? search_.certified() : route_.addresses.server(), fault);
         }
         if (!fault.empty()) {
-            note({Vote::refused, fault, detail::Cause::tls});
+            note({Vote::refused, fault, Cause::tls});
             return false;
         }
         stream_ = std::make_unique<Stream<ByteStream>>(route_.system.connect(server_), std::move(session));
@@ -300,7 +297,7 @@ class ConnectAttempt {
         if (stream_->receive() != Received::Kind::bytes || stream_->next(reply) != ReplyReader::Next::reply)
             return false;
         if (reply->type != REDIS_REPLY_ERROR) return false;
-        hang_up({Vote::refused, route_.credentials.scrubbed(text_of(*reply))});
+        hang_up({Vote::refused, route_.credentials.scrubbed(hiredis::text_of(*reply))});
         return true;
     }
 
@@ -345,13 +342,12 @@ class ConnectAttempt {
 
     /// Rejects an unusable server, because another address may lead to a usable one. Always returns false.
     bool accept() {
-        const detail::NodeInfo& info = login_->info();
+        const NodeInfo& info = login_->info();
         const bool has_sentinels = route_.discovery && !route_.discovery->is_cluster();
-        if (has_sentinels && !search_.may_be(*route_.discovery->master(), info))
-            return refuse(detail::a_stranger);
-        if (!info.is_master) return refuse(detail::not_a_master);
-        if (info.scripts == detail::Scripts::never && route_.addresses.left() > 0) {
-            return refuse(detail::joined({detail::no_scripts, info.scripts_refusal}));
+        if (has_sentinels && !search_.may_be(*route_.discovery->master(), info)) return refuse(a_stranger);
+        if (!info.is_master) return refuse(not_a_master);
+        if (info.scripts == Scripts::never && route_.addresses.left() > 0) {
+            return refuse(joined({no_scripts, info.scripts_refusal}));
         }
         if (route_.discovery) search_.forgive();
         stage_ = Stage::ready;
@@ -359,28 +355,28 @@ class ConnectAttempt {
     }
 
     bool refuse(std::string_view text) { return refuse({Vote::refused, text.empty() ? empty_error : text}); }
-    bool refuse(const detail::Fault& fault) {
+    bool refuse(const Fault& fault) {
         note(fault);
         try_next();
         return false;
     }
 
     /// Prefers the error that the server sent just before it hung up, if there is one.
-    [[nodiscard]] detail::Fault last_error_or(const detail::Fault& otherwise) const {
+    [[nodiscard]] Fault last_error_or(const Fault& otherwise) const {
         if (!login_->text().empty()) return {Vote::refused, login_->text()};
         return otherwise;
     }
 
     void on_end() {
         const std::string text = server_.port != 0 ? stream_->error_with_tls_hint() : stream_->error();
-        const detail::Fault fault = stream_->fault_at_end(text);
-        hang_up(fault.cause == detail::Cause::tls ? fault : last_error_or(fault));
+        const Fault fault = stream_->fault_at_end(text);
+        hang_up(fault.cause == Cause::tls ? fault : last_error_or(fault));
     }
 
     /// If a server hangs up on the script probes, they are skipped for a while, and for the rest of this
     /// attempt even if it reaches a different server.
-    void hang_up(const detail::Fault& fault, bool was_connected = true) {
-        if (fault.text.starts_with(detail::tls_fault::other_name) && search_.next_name()) {
+    void hang_up(const Fault& fault, bool was_connected = true) {
+        if (fault.text.starts_with(tls_fault::other_name) && search_.next_name()) {
             if (open()) return;
         } else if (auto session = was_connected ? stream_->without_resumption() : nullptr) {
             if (open(std::move(session))) return;
@@ -396,11 +392,11 @@ class ConnectAttempt {
 
     /// Keeps the most informative fault: a refusal over a timeout, and a timeout over an unreachable address.
     /// A certificate for another name or a stranger says less than a refusal by the master itself.
-    [[gnu::noinline]] void note(const detail::Fault& fault) {
-        const auto weight = [](const detail::Fault& one) {
+    [[gnu::noinline]] void note(const Fault& fault) {
+        const auto weight = [](const Fault& one) {
             if (one.vote != Vote::refused) return one.vote == Vote::timeout ? 1 : 0;
-            const bool is_lesser = one.text.starts_with(detail::tls_fault::other_name) ||
-                                   one.text.starts_with(detail::a_stranger.text);
+            const bool is_lesser =
+                one.text.starts_with(tls_fault::other_name) || one.text.starts_with(a_stranger.text);
             return is_lesser ? 2 : 3;
         };
         if (has_fault_ && weight(fault) <= weight(fault_.view())) return;
@@ -435,4 +431,4 @@ class ConnectAttempt {
     StoredFault fault_;
 };
 
-}}}  // namespace redlock::hiredis
+}}}  // namespace redlock::detail

@@ -25,13 +25,14 @@
 #include "redlock/detail/hiredis/wire.hpp"
 #include "redlock/detail/nodes/eligibility.hpp"
 #include "redlock/detail/nodes/transport.hpp"
+#include "redlock/detail/protocol/errors.hpp"
 #include "redlock/endpoint.hpp"
 #include "redlock/options.hpp"
 
-namespace redlock { inline namespace v0_3 { namespace hiredis {
+namespace redlock { inline namespace v0_3 { namespace detail {
 
 /// Has a stream in use, a connect attempt, or neither. It has both if the stream has been silent for so long
-/// that it may be dead. detail::TransportBase documents the public functions.
+/// that it may be dead. TransportBase documents the public functions.
 template <class System>
 class Connection {
    public:
@@ -53,12 +54,12 @@ class Connection {
     [[nodiscard]] const std::string& name() const noexcept { return name_; }
     [[nodiscard]] const Route<System>& route() const noexcept { return route_; }
     [[nodiscard]] bool is_up() const noexcept { return stream_ != nullptr; }
-    [[nodiscard]] detail::Fault fault() const noexcept { return fault_.view(); }
+    [[nodiscard]] Fault fault() const noexcept { return fault_.view(); }
     [[nodiscard]] bool is_promising() const noexcept {
         return is_held_ || (attempt_ && !stream_ && backoff_.is_clear());
     }
 
-    void drop(const detail::Fault& fault) {
+    void drop(const Fault& fault) {
         fault_.set(fault);
         attempt_.reset();
         close_stream();
@@ -69,19 +70,19 @@ class Connection {
     void keep_trying(bool is_wanted) noexcept { is_wanted_ = is_wanted; }
     void shorten_backoff(std::chrono::milliseconds longest) noexcept { backoff_.shorten(longest); }
 
-    detail::Sent connect() {
+    Sent connect() {
         if (stream_ && (has_ended_idle() || needs_new_login())) end_stream();
-        if (is_held_) return detail::Sent::connecting;
-        if (stream_) return watch_ ? confirm_master() : detail::Sent::accepted;
+        if (is_held_) return Sent::connecting;
+        if (stream_) return watch_ ? confirm_master() : Sent::accepted;
         if (!attempt_ && now() >= next_try()) begin_attempt();
-        return attempt_ ? detail::Sent::connecting : detail::Sent::down;
+        return attempt_ ? Sent::connecting : Sent::down;
     }
 
-    detail::Sent send(std::string_view request) {
+    Sent send(std::string_view request) {
         if (!stream_) return connect();
         stream_->out().append(request);
         if (unanswered_++ == 0) asked_at_ = now();
-        return detail::Sent::accepted;
+        return Sent::accepted;
     }
 
     [[nodiscard]] bool unfinished() const noexcept {
@@ -122,7 +123,7 @@ class Connection {
 
     /// Makes progress without blocking, and reports events. The receiver may call drop(), connect() or send()
     /// at once, so any event may replace the stream or the attempt; the serial numbers detect that.
-    void advance(const pollfd* ready, detail::TransportEvents& events) {
+    void advance(const pollfd* ready, TransportEvents& events) {
         const bool is_readable = (ready[0].revents & ~POLLOUT) != 0;
         if (stream_ && watched_stream_ == stream_serial_ && (is_readable || stream_->is_broken()))
             receive(events);
@@ -169,7 +170,7 @@ class Connection {
 
     /// A node that refused to report its run ID may allow it by now. Only a new login can find out.
     [[nodiscard]] bool needs_new_login() const {
-        return is_idle() && detail::needs_run_id(route_.options) && info_.run_id.empty() &&
+        return is_idle() && needs_run_id(route_.options) && info_.run_id.empty() &&
                now() - up_since_ >= route_.options.reconnect_max;
     }
 
@@ -205,7 +206,7 @@ class Connection {
         backoff_.grow(now());
     }
 
-    void advance_attempt(short ready, SteadyTime when, detail::TransportEvents& events) {
+    void advance_attempt(short ready, SteadyTime when, TransportEvents& events) {
         attempt_->advance(ready, when);
         const bool is_replaced = stream_ && watch_ && attempt_->has_other_master(watch_->followed());
         if (is_replaced && !retire_stream(watch_->replaced(), events)) return;
@@ -215,10 +216,10 @@ class Connection {
         if (!stream_) report_down(events);
     }
 
-    void come_up(detail::TransportEvents& events) {
+    void come_up(TransportEvents& events) {
         if (stream_) {  // it was silent, and the new one replaces it
             const auto seconds = std::chrono::duration_cast<std::chrono::seconds>(now() - silent_since());
-            const std::string text = detail::joined({"no answer for ", seconds.count(), " s"});
+            const std::string text = joined({"no answer for ", seconds.count(), " s"});
             if (!retire_stream({Vote::timeout, text}, events)) return;
         }
         info_ = attempt_->info();
@@ -241,18 +242,18 @@ class Connection {
 
     /// If no thread has run the I/O for a while, the master may have changed. Holds requests back until a
     /// seed answers or all have failed to. Callers must wait, or no thread would read the answer.
-    detail::Sent confirm_master() {
-        if (is_subscription() || !watch_->is_stale(now())) return detail::Sent::accepted;
+    Sent confirm_master() {
+        if (is_subscription() || !watch_->is_stale(now())) return Sent::accepted;
         is_held_ = is_watching();
         if (is_held_) {
             watch_->ask(now());
-            return detail::Sent::connecting;
+            return Sent::connecting;
         }
         fault_.set(watch_->unconfirmed());
-        return detail::Sent::down;
+        return Sent::down;
     }
 
-    void advance_watch(short ready, SteadyTime when, detail::TransportEvents& events) {
+    void advance_watch(short ready, SteadyTime when, TransportEvents& events) {
         const MasterState state = watch_->advance(ready, when);
         if (state == MasterState::unknown) return;
         route_.refresh_credentials();
@@ -310,7 +311,7 @@ class Connection {
 
     // ---- reading -----------------------------------------------------------------------------------
 
-    void receive(detail::TransportEvents& events) {
+    void receive(TransportEvents& events) {
         do {
             const Received::Kind received = stream_->receive();
             if (received == Received::Kind::nothing) break;
@@ -322,14 +323,14 @@ class Connection {
     }
 
     /// A full server says so in its first reply and then hangs up (R29). Sent requests may have run.
-    void on_closed(std::string_view error, detail::TransportEvents& events) {
+    void on_closed(std::string_view error, TransportEvents& events) {
         fault_.set({Vote::unreachable, refusal_.empty() ? error : refusal_});
         end_stream();
         report_down(events);
     }
 
     /// Returns false if the stream ended along the way.
-    bool take_replies(detail::TransportEvents& events) {
+    bool take_replies(TransportEvents& events) {
         const std::uint64_t serial = stream_serial_;
         const redisReply* reply = nullptr;
         bool has_reported = false;
@@ -357,14 +358,14 @@ class Connection {
         return true;
     }
 
-    void take_answer(const redisReply& reply, bool came_with_previous, detail::TransportEvents& events) {
+    void take_answer(const redisReply& reply, bool came_with_previous, TransportEvents& events) {
         --unanswered_;
-        detail::Reply plain = plain_of(reply, elements_);
+        Reply plain = plain_of(reply, elements_);
         plain.came_with_previous = came_with_previous;
         refusal_.clear();
         const bool is_first = !std::exchange(has_spoken_, true);
-        if (plain.kind != detail::Reply::Kind::error) {
-            if (!is_time_or_role(plain)) note_answer();
+        if (plain.kind != Reply::Kind::error) {
+            if (events.next_reply_counts(node_)) note_answer();
             return events.on_reply(node_, plain);
         }
         // A master that is cut off says so, but a seed that is cut off with it goes on naming it (R60).
@@ -379,13 +380,13 @@ class Connection {
     void note_bad_reply(Next next, const redisReply* reply) {
         if (next == Next::malformed) return fault_.set({Vote::refused, stream_->error()});
         if (reply->type != REDIS_REPLY_ERROR) return fault_.set({Vote::refused, unexpected_reply});
-        fault_.set({Vote::refused, route_.credentials.scrubbed(text_of(*reply))});
+        fault_.set({Vote::refused, route_.credentials.scrubbed(hiredis::text_of(*reply))});
     }
 
     // ---- ending ------------------------------------------------------------------------------------
 
     /// Closes the stream without a backoff. Returns true if the attempt survives the report.
-    bool retire_stream(const detail::Fault& fault, detail::TransportEvents& events) {
+    bool retire_stream(const Fault& fault, TransportEvents& events) {
         fault_.set(fault);
         close_stream();
         const std::uint64_t serial = attempt_serial_;
@@ -393,7 +394,7 @@ class Connection {
         return attempt_ && attempt_serial_ == serial;
     }
 
-    void report_down(detail::TransportEvents& events) {
+    void report_down(TransportEvents& events) {
         if (is_subscription()) return;
         const StoredFault fault = fault_;  // the receiver may reconnect at once and overwrite fault_
         events.on_down(node_, fault.view());
@@ -436,12 +437,12 @@ class Connection {
     bool has_answered_ = false;                ///< this stream has had a useful reply
     bool has_spoken_ = false;                  ///< this stream has had any reply, even in the login
     std::string refusal_;                      ///< the stream's only reply, if that is an error
-    std::vector<detail::Reply> elements_;
-    detail::NodeInfo info_;  ///< what the stream's login found
+    std::vector<Reply> elements_;
+    NodeInfo info_;  ///< what the stream's login found
 
     std::optional<MasterWatch<System>> watch_;  ///< set if the node has seeds
     bool is_seed_watched_ = false;              ///< prepare() added a seed's socket
     bool is_held_ = false;                      ///< requests wait for confirm_master()
 };
 
-}}}  // namespace redlock::hiredis
+}}}  // namespace redlock::detail

@@ -20,7 +20,7 @@
 #include "redlock/endpoint.hpp"
 #include "redlock/options.hpp"
 
-namespace redlock { inline namespace v0_3 { namespace hiredis {
+namespace redlock { inline namespace v0_3 { namespace detail {
 
 /// The result of one call of Options::credentials.
 struct CredentialsAnswer {
@@ -31,7 +31,7 @@ struct CredentialsAnswer {
 
 /// Returns why the credentials are invalid, or an empty string.
 [[nodiscard]] inline std::string_view problem_with(const Credentials& credentials) noexcept {
-    constexpr std::size_t longest = detail::credential_max;
+    constexpr std::size_t longest = credential_max;
     if (credentials.user.size() > longest) return "the user has more than 16384 bytes";
     if (credentials.password.size() > longest) return "the password has more than 16384 bytes";
     if (credentials.user.find('\0') != std::string::npos) return "the user contains a NUL byte";
@@ -71,11 +71,11 @@ using CredentialsCall = Awaited<CredentialsAnswer>;
         ended.end(std::move(answer));
     };
     try {
-        detail::start_thread([call, credentials, endpoint, end] {
+        start_thread([call, credentials, endpoint, end] {
             end(*call, call_credentials(credentials, endpoint));
         }).detach();
     } catch (const std::exception& error) {
-        end(*call, {{}, detail::joined({"could not start a thread for the call: ", error.what()}), {}});
+        end(*call, {{}, joined({"could not start a thread for the call: ", error.what()}), {}});
     }
     return call;
 }
@@ -101,4 +101,4 @@ class KnownCredentials {
     Credentials before_;
 };
 
-}}}  // namespace redlock::hiredis
+}}}  // namespace redlock::detail

@@ -22,12 +22,13 @@
 #include "redlock/detail/nodes/transport.hpp"
 #include "redlock/detail/protocol/cluster_nodes.hpp"
 #include "redlock/detail/protocol/command.hpp"
+#include "redlock/detail/protocol/errors.hpp"
 #include "redlock/detail/protocol/info.hpp"
 #include "redlock/detail/protocol/meta_scripts.hpp"
 #include "redlock/endpoint.hpp"
 #include "redlock/options.hpp"
 
-namespace redlock { inline namespace v0_3 { namespace hiredis {
+namespace redlock { inline namespace v0_3 { namespace detail {
 
 /// Remembers the node's last established connection to each server process. The node's name may resolve to
 /// one server, then to another, and then to the first again.
@@ -104,7 +105,7 @@ class Login {
         if (may_ask(Question::id)) send(out, Step::id, {"CLIENT", "ID"});
         if (!member_.empty()) send(out, Step::member, {"CLUSTER", "NODES"});
         if (channel_.empty()) prepare_for_requests(out);
-        const bool marks_member = !member_.empty() && channel_.empty() && detail::needs_run_id(options_);
+        const bool marks_member = !member_.empty() && channel_.empty() && needs_run_id(options_);
         if ((former_.empty() && !marks_member) || is_over()) send_rest(out);
     }
 
@@ -113,20 +114,19 @@ class Login {
         const Step step = steps_[answered_++];
         text_.clear();
         if (step == Step::member && is_stranger(reply)) {
-            text_ = detail::a_stranger.text;
+            text_ = a_stranger.text;
             return Outcome::failed;
         }
         if (reply.type == REDIS_REPLY_ERROR) {
-            text_ = credentials_.scrubbed(text_of(reply));
-            if (step == Step::slot_mark && detail::is_forbidden_in_scripts(text_))
-                text_ += detail::no_time_in_scripts;
-            if (!may_be_refused(step, text_of(reply))) return fail(step, text_of(reply));
+            text_ = credentials_.scrubbed(hiredis::text_of(reply));
+            if (step == Step::slot_mark && is_forbidden_in_scripts(text_)) text_ += no_time_in_scripts;
+            if (!may_be_refused(step, hiredis::text_of(reply))) return fail(step, hiredis::text_of(reply));
         }
         note(step, reply);
         if (step == Step::info_replication && info_.is_promotion_recent)
             send(out, Step::info_stats, {"INFO", "stats"});
         if (is_sentinel_) {
-            text_ = detail::a_sentinel.text;
+            text_ = a_sentinel.text;
             return Outcome::failed;
         }
         if (is_over() && !has_sent_rest_) {
@@ -152,7 +152,7 @@ class Login {
     }
     /// Returns true if CLIENT KILL was sent for the most recent connection.
     [[nodiscard]] bool has_ended_previous() const noexcept { return has_ended_previous_; }
-    [[nodiscard]] const detail::NodeInfo& info() const noexcept { return info_; }
+    [[nodiscard]] const NodeInfo& info() const noexcept { return info_; }
     [[nodiscard]] FormerConnections::Identity identity() const { return {id_, info_.run_id}; }
 
    private:
@@ -197,7 +197,7 @@ class Login {
     }
     [[nodiscard]] bool may_ask(Question question) const noexcept {
         if (leaves_out_scripts_ && question == Question::scripts) return false;
-        const bool is_needed = question == Question::info && detail::needs_run_id(options_);
+        const bool is_needed = question == Question::info && needs_run_id(options_);
         return options_.ask_nodes && (is_needed || !refusals_.forbid(question, now_));
     }
 
@@ -208,54 +208,52 @@ class Login {
 
     /// A passing error, or one about our rights, says nothing about who the server is.
     [[nodiscard]] bool is_stranger(const redisReply& reply) const {
-        const std::string_view text = text_of(reply);
+        const std::string_view text = hiredis::text_of(reply);
         if (reply.type == REDIS_REPLY_ERROR) return is_about_rights(text) && !text.starts_with("NOPERM");
-        return !detail::is_view_of_master(text, member_, detail::slot_of(endpoint_.tag()));
+        return !is_view_of_master(text, member_, slot_of(endpoint_.tag()));
     }
 
     /// SELECT is confirmed before the first request goes out.
     void prepare_for_requests(OutBuffer& out) {
         if (!options_.client_name.empty() && may_ask(Question::set_name))
             send(out, Step::set_name, {"CLIENT", "SETNAME", options_.client_name});
-        if (endpoint_.db() != 0) send(out, Step::select, {"SELECT", detail::joined({endpoint_.db()})});
+        if (endpoint_.db() != 0) send(out, Step::select, {"SELECT", joined({endpoint_.db()})});
     }
 
     /// Sends the commands that must come after CLIENT KILL.
     void send_rest(OutBuffer& out) {
         has_sent_rest_ = true;
         if (!channel_.empty()) return send(out, Step::subscribe, {"SUBSCRIBE", channel_});
-        if (detail::needs_run_id(options_)) keep_mark(out);
-        if (refusals_.forbid(Question::by_name, now_)) info_.scripts = detail::Scripts::by_text;
+        if (needs_run_id(options_)) keep_mark(out);
+        if (refusals_.forbid(Question::by_name, now_)) info_.scripts = Scripts::by_text;
         info_.loads_scripts = may_ask(Question::scripts) && may_ask(Question::load);
         if (!may_ask(Question::scripts)) return;
-        if (info_.loads_scripts)
-            send(out, Step::load, {"SCRIPT", "LOAD", detail::text_of(detail::release_script)});
+        if (info_.loads_scripts) send(out, Step::load, {"SCRIPT", "LOAD", text_of(release_script)});
         // Without keys, both probes do nothing and need no key permissions. Some proxies need an argument.
-        if (info_.scripts == detail::Scripts::by_name)
-            send(out, Step::by_name, {"EVALSHA", detail::sha1_of(detail::release_script), "0", "-"});
+        if (info_.scripts == Scripts::by_name)
+            send(out, Step::by_name, {"EVALSHA", sha1_of(release_script), "0", "-"});
         send(out, Step::by_text, {"EVAL", "return 1", "0", "-"});
     }
 
     /// A cluster needs its mark, which names the replication ID; a plain node can do without (R43). Sentinels
     /// know their master's age.
     void keep_mark(OutBuffer& out) {
-        const std::string key = detail::meta_key(endpoint_.tag(), options_.meta_prefix, "since");
+        const std::string key = meta_key(endpoint_.tag(), options_.meta_prefix, "since");
         if (!endpoint_.tag().empty()) {
             const std::string id = std::exchange(info_.history, "").value_or("");
-            if (detail::fits_mark(id)) send(out, Step::slot_mark, {"EVAL", detail::mark_text, "1", key, id});
+            if (fits_mark(id)) send(out, Step::slot_mark, {"EVAL", mark_text, "1", key, id});
             return;
         }
         const bool is_wanted = endpoint_.seeds().empty() && !options_.meta_prefix.empty();
-        if (is_wanted && may_ask(Question::mark))
-            send(out, Step::mark, {"EVAL", detail::mark_text, "1", key, "any"});
+        if (is_wanted && may_ask(Question::mark)) send(out, Step::mark, {"EVAL", mark_text, "1", key, "any"});
     }
 
     /// Reads "now since history". A cluster whose reply is unreadable has no known history, and so no vote.
     void note_mark(Step step, std::string_view text) {
         std::uint64_t now = 0;
         std::uint64_t since = 0;
-        const bool is_read = detail::read_number(detail::take_field(text, ' '), now) &&
-                             detail::read_number(text.substr(0, text.find(' ')), since) && since <= now &&
+        const bool is_read = read_number(take_field(text, ' '), now) &&
+                             read_number(text.substr(0, text.find(' ')), since) && since <= now &&
                              now <= INT64_MAX;
         if (is_read) info_.marked_for = std::chrono::seconds{static_cast<std::int64_t>(now - since)};
         if (step != Step::slot_mark) return;
@@ -265,10 +263,10 @@ class Login {
 
     /// The login has loaded one script. This queues the others ahead of the first request, without waiting.
     void load_rest(OutBuffer& out) {
-        if (!has_loaded_ || info_.scripts != detail::Scripts::by_name) return;
-        for (const detail::Script* script : detail::loaded_scripts) {
-            if (script == &detail::release_script) continue;
-            out.append(detail::load_command(*script).bytes());
+        if (!has_loaded_ || info_.scripts != Scripts::by_name) return;
+        for (const Script* script : loaded_scripts) {
+            if (script == &release_script) continue;
+            out.append(load_command(*script).bytes());
             ++trailing_replies_;
         }
     }
@@ -284,7 +282,7 @@ class Login {
     void end_previous(OutBuffer& out) {
         const std::optional<std::int64_t> id = former_.id_at(info_.run_id);
         if (!id || !may_ask(Question::kill)) return;
-        send(out, Step::kill, {"CLIENT", "KILL", "ID", detail::joined({*id})});
+        send(out, Step::kill, {"CLIENT", "KILL", "ID", joined({*id})});
         has_ended_previous_ = former_.was_last_at(info_.run_id);
     }
 
@@ -301,7 +299,7 @@ class Login {
     }
 
     void note(Step step, const redisReply& reply) {
-        const std::string_view text = text_of(reply);
+        const std::string_view text = hiredis::text_of(reply);
         if (reply.type == REDIS_REPLY_ERROR) {
             note_refusal(step, text);
         } else if (step == Step::load) {
@@ -309,54 +307,50 @@ class Login {
         } else if (step == Step::mark || step == Step::slot_mark) {
             note_mark(step, text);
         } else if (step == Step::info_server) {
-            is_sentinel_ = detail::mode_of(text) == "sentinel";
-            info_.run_id = detail::info_field(text, "run_id");
+            is_sentinel_ = mode_of(text) == "sentinel";
+            info_.run_id = info_field(text, "run_id");
             refusals_.on_server(info_.run_id);
             if (!info_.run_id.empty() && !options_.meta_prefix.empty())
-                info_.lists_key = detail::meta_key(endpoint_.tag(), options_.meta_prefix, "lists");
+                info_.lists_key = meta_key(endpoint_.tag(), options_.meta_prefix, "lists");
             info_.conditional_delete = conditional_delete_of(text);
-            const std::string_view uptime = detail::info_field(text, "uptime_in_seconds");
+            const std::string_view uptime = info_field(text, "uptime_in_seconds");
             std::uint64_t seconds = 0;  // also for a negative uptime: the clock was set back
-            if (!detail::read_number(uptime, seconds)) seconds = 0;
+            if (!read_number(uptime, seconds)) seconds = 0;
             info_.uptime = std::chrono::seconds{static_cast<std::int64_t>(seconds)};
         } else if (step == Step::info_replication) {
-            info_.is_master = detail::is_master(text);
-            info_.history = detail::info_field(text, "master_replid");
-            info_.was_promoted = !detail::promotion_of(text).empty();
+            info_.is_master = is_master(text);
+            info_.history = info_field(text, "master_replid");
+            info_.was_promoted = !promotion_of(text).empty();
             note_promotion(text);
         } else if (step == Step::info_stats) {
             // A restart from a snapshot looks like a promotion, but such a process never read from a master.
-            if (detail::info_field(text, "total_net_repl_input_bytes") == "0")
-                info_.is_promotion_recent = false;
+            if (info_field(text, "total_net_repl_input_bytes") == "0") info_.is_promotion_recent = false;
         } else if (step == Step::id) {
             id_ = reply.integer;
         }
     }
 
     /// Valkey also reports a redis_version, which stays at 7.2.
-    [[nodiscard]] static detail::ConditionalDelete conditional_delete_of(std::string_view info) noexcept {
-        using detail::ConditionalDelete;
-        if (detail::is_at_least(detail::info_field(info, "valkey_version"), 9, 0))
-            return ConditionalDelete::delifeq;
-        return detail::is_at_least(detail::info_field(info, "redis_version"), 8, 4) ? ConditionalDelete::delex
-                                                                                    : ConditionalDelete::none;
+    [[nodiscard]] static ConditionalDelete conditional_delete_of(std::string_view info) noexcept {
+        if (is_at_least(info_field(info, "valkey_version"), 9, 0)) return ConditionalDelete::delifeq;
+        return is_at_least(info_field(info, "redis_version"), 8, 4) ? ConditionalDelete::delex
+                                                                    : ConditionalDelete::none;
     }
 
     /// A server does not report when it was promoted. With a backlog and no replicas, it drops the evidence
     /// after repl-backlog-ttl. Otherwise the evidence stays forever, and must not delay every new client.
     void note_promotion(std::string_view text) {
-        if (!detail::needs_run_id(options_) || detail::info_field(text, "second_repl_offset").empty()) return;
-        const std::string_view promotion = detail::promotion_of(text);
+        if (!needs_run_id(options_) || info_field(text, "second_repl_offset").empty()) return;
+        const std::string_view promotion = promotion_of(text);
         info_.promotion = promotion;
-        info_.is_promotion_recent = !promotion.empty() &&
-                                    detail::info_field(text, "repl_backlog_active") == "1" &&
-                                    detail::info_field(text, "connected_slaves") == "0";
+        info_.is_promotion_recent = !promotion.empty() && info_field(text, "repl_backlog_active") == "1" &&
+                                    info_field(text, "connected_slaves") == "0";
     }
 
     void note_refusal(Step step, std::string_view text) {
         if (step == Step::load) info_.loads_scripts = false;  // for whatever reason
         if (step == Step::by_name || step == Step::by_text) note_script_refusal(step, text);
-        const bool can_use_evalsha = step == Step::by_name && info_.scripts == detail::Scripts::by_name;
+        const bool can_use_evalsha = step == Step::by_name && info_.scripts == Scripts::by_name;
         const auto question = question_of(step);
         if (question && is_about_rights(text) && !can_use_evalsha)
             refused_[static_cast<std::size_t>(*question)] = true;
@@ -376,9 +370,9 @@ class Login {
         const bool is_refused = is_lasting_refusal(text) && (text.starts_with("NOPERM") || !is_about_form);
         if (!is_refused) return;
         if (step == Step::by_name) {
-            info_.scripts = detail::Scripts::by_text;
-        } else if (info_.scripts == detail::Scripts::by_text) {
-            info_.scripts = detail::Scripts::never;
+            info_.scripts = Scripts::by_text;
+        } else if (info_.scripts == Scripts::by_text) {
+            info_.scripts = Scripts::never;
             info_.scripts_refusal = text_;
         }
     }
@@ -393,7 +387,7 @@ class Login {
     std::array<Step, 14> steps_{};  ///< in the order sent; each step occurs at most once
     std::size_t sent_ = 0;
     std::size_t answered_ = 0;
-    detail::NodeInfo info_;
+    NodeInfo info_;
     std::int64_t id_ = 0;
     std::string member_;  ///< see expect_member()
     std::string text_;
@@ -406,4 +400,4 @@ class Login {
     std::array<bool, Refusals::question_count> refused_{};
 };
 
-}}}  // namespace redlock::hiredis
+}}}  // namespace redlock::detail

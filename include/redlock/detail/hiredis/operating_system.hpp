@@ -31,9 +31,7 @@
 #include "redlock/endpoint.hpp"
 #include "redlock/hiredis/api.hpp"
 
-namespace redlock { inline namespace v0_3 { namespace hiredis {
-
-using detail::platform::OuterHandle;
+namespace redlock { inline namespace v0_3 { namespace detail {
 
 /// Creates the OuterHandle on first use.
 class OuterHandleSlot {
@@ -44,15 +42,17 @@ class OuterHandleSlot {
     ~OuterHandleSlot() { delete get(); }
 
     /// Returns null before open(). Thread-safe.
-    [[nodiscard]] OuterHandle* get() const noexcept { return handle_.load(std::memory_order_acquire); }
+    [[nodiscard]] platform::OuterHandle* get() const noexcept {
+        return handle_.load(std::memory_order_acquire);
+    }
 
-    [[nodiscard]] OuterHandle& open() {
-        if (get() == nullptr) handle_.store(new OuterHandle, std::memory_order_release);
+    [[nodiscard]] platform::OuterHandle& open() {
+        if (get() == nullptr) handle_.store(new platform::OuterHandle, std::memory_order_release);
         return *get();
     }
 
    private:
-    std::atomic<OuterHandle*> handle_{nullptr};
+    std::atomic<platform::OuterHandle*> handle_{nullptr};
 };
 
 /// A non-blocking socket; see IsByteStream. hiredis only connects it, because the I/O functions of hiredis
@@ -83,7 +83,7 @@ class Socket {
     }
     ~Socket() {
         if (fd_ < 0) return;
-        if (OuterHandle* outer = outer_ != nullptr ? outer_->get() : nullptr) outer->forget(fd_);
+        if (platform::OuterHandle* outer = outer_ != nullptr ? outer_->get() : nullptr) outer->forget(fd_);
         ::close(fd_);
     }
 
@@ -101,22 +101,22 @@ class Socket {
     }
 
     [[nodiscard]] std::ptrdiff_t send(std::string_view bytes) noexcept {
-        const auto size = retry_on_eintr([&] { return detail::platform::send(fd_, bytes); });
-        return size < 0 && detail::would_block(errno) ? 0 : size;
+        const auto size = retry_on_eintr([&] { return platform::send(fd_, bytes); });
+        return size < 0 && would_block(errno) ? 0 : size;
     }
 
     [[nodiscard]] Received receive(std::span<char> buffer) noexcept {
         const auto size = retry_on_eintr([&] { return ::recv(fd_, buffer.data(), buffer.size(), 0); });
         if (size > 0) return {Received::Kind::bytes, static_cast<std::size_t>(size)};
         if (size == 0) return {Received::Kind::end};
-        if (detail::would_block(errno)) return {};
+        if (would_block(errno)) return {};
         return {Received::Kind::end, 0, errno};
     }
 
     [[nodiscard]] bool has_news() const noexcept {
         char byte = 0;
         const auto size = retry_on_eintr([&] { return ::recv(fd_, &byte, 1, MSG_PEEK); });
-        return size >= 0 || !detail::would_block(errno);
+        return size >= 0 || !would_block(errno);
     }
 
    private:
@@ -175,7 +175,7 @@ class Socket {
 /// See IsSystem.
 struct OperatingSystem {
     using ByteStream = Socket;
-    using WakeUp = hiredis::WakeUp;
+    using WakeUp = detail::WakeUp;
     using LookupPtr = Lookups::StatePtr;
     using CredentialsPtr = std::shared_ptr<CredentialsCall>;
 
@@ -198,7 +198,7 @@ struct OperatingSystem {
     }
 
     static void wait(std::vector<pollfd>& watched, std::optional<std::chrono::nanoseconds> timeout) noexcept {
-        detail::platform::wait(watched, timeout);
+        platform::wait(watched, timeout);
     }
 
     static void random(std::span<unsigned char> bytes) {
@@ -212,4 +212,4 @@ struct OperatingSystem {
 
 static_assert(IsSystem<OperatingSystem>);
 
-}}}  // namespace redlock::hiredis
+}}}  // namespace redlock::detail

@@ -2,49 +2,15 @@
 // Remembers the commands that a node refuses, so that not every login sends them again.
 #pragma once
 
-#include <algorithm>
 #include <array>
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
-#include <initializer_list>
 #include <string>
-#include <string_view>
 
 #include "redlock/detail/hiredis/system.hpp"
 
-namespace redlock { inline namespace v0_3 { namespace hiredis {
-
-[[nodiscard]] inline bool begins_with_any(std::string_view text,
-                                          std::initializer_list<std::string_view> codes) noexcept {
-    for (const std::string_view code : codes) {
-        if (text.starts_with(code) && (text.size() == code.size() || text[code.size()] == ' ')) return true;
-    }
-    return false;
-}
-
-/// Returns true for an error that means "not allowed" or "unknown", and so will recur. Other codes (BUSY,
-/// LOADING, MASTERDOWN) describe a passing state of the server. Proxies leave the code out.
-[[nodiscard]] inline bool is_lasting_refusal(std::string_view text) noexcept {
-    if (begins_with_any(text, {"NOPERM", "ERR"})) return true;
-    for (const char character : text.substr(0, text.find(' '))) {
-        if (character < 'A' || character > 'Z') return true;
-    }
-    return false;
-}
-
-/// Returns true if an error is about permissions, or about what the server or a proxy supports. Other errors
-/// may be transient even if their code is ERR: too many clients, or a proxy that cannot reach its server.
-[[nodiscard]] inline bool is_about_rights(std::string_view text) noexcept {
-    constexpr std::array<std::string_view, 9> phrases{"unknown",       "Unknown",       "unsupported",
-                                                      "not supported", "not allowed",   "not permitted",
-                                                      "disabled",      "no permission", "invalid request"};
-    if (!is_lasting_refusal(text) || text.find("max number of clients") != std::string_view::npos)
-        return false;
-    return text.starts_with("NOPERM") ||
-           std::any_of(phrases.begin(), phrases.end(),
-                       [=](std::string_view phrase) { return text.find(phrase) != std::string_view::npos; });
-}
+namespace redlock { inline namespace v0_3 { namespace detail {
 
 /// Shared by all connections of a node.
 class Refusals {
@@ -89,4 +55,4 @@ class Refusals {
     std::string user_;
 };
 
-}}}  // namespace redlock::hiredis
+}}}  // namespace redlock::detail

@@ -24,7 +24,7 @@
 #include "redlock/detail/hiredis/awaited.hpp"
 #include "redlock/detail/hiredis/system.hpp"
 
-namespace redlock { inline namespace v0_3 { namespace hiredis {
+namespace redlock { inline namespace v0_3 { namespace detail {
 
 struct LookupOutcome {
     std::vector<std::string> addresses{};  ///< numeric, in the system's order of preference
@@ -71,15 +71,14 @@ class Lookups {
         auto state = std::make_shared<LookupState>(host);
         in_progress_.push_back(state);
         try {
-            detail::start_thread([this, state] {
+            start_thread([this, state] {
                 LookupOutcome outcome = ask(state->host());
                 forget(state);
                 state->end(std::move(outcome));
             }).detach();
         } catch (const std::exception& error) {
             erase(state);
-            state->end(
-                {{}, detail::joined({"could not start a thread for the lookup: ", error.what()}), true});
+            state->end({{}, joined({"could not start a thread for the lookup: ", error.what()}), true});
         }
         return state;
     }
@@ -122,7 +121,7 @@ class Lookups {
 
     std::mutex mutex_;
     std::vector<StatePtr> in_progress_;
-    detail::ForkMark fork_mark_;
+    ForkMark fork_mark_;
 };
 
 /// The addresses of one server. Every connect resolves the name again and tries all addresses (R22). The one
@@ -158,7 +157,7 @@ class Addresses {
     [[gnu::noinline]] void begin() {
         found_.clear();
         tried_ = 0;
-        if (server_.port == 0 || detail::is_ip_address(server_.host)) {
+        if (server_.port == 0 || is_ip_address(server_.host)) {
             found_.push_back(server_.host);
         } else if (!lookup_) {
             // A lookup that was too slow for an earlier connect is reused: its answer is just as good.
@@ -226,4 +225,4 @@ class Addresses {
     std::vector<std::string> useless_;  ///< the most recent failure comes last
 };
 
-}}}  // namespace redlock::hiredis
+}}}  // namespace redlock::detail

@@ -20,7 +20,7 @@
 #include "redlock/endpoint.hpp"
 #include "redlock/options.hpp"
 
-namespace redlock { inline namespace v0_3 { namespace hiredis {
+namespace redlock { inline namespace v0_3 { namespace detail {
 
 /// Shared by both connections of a node: the one for requests and the subscription.
 template <class System>
@@ -107,7 +107,7 @@ struct Route {
         if (answer->error.empty()) {
             credentials.replace(answer->credentials);
         } else {
-            error = detail::joined({"credentials: ", credentials.scrubbed(answer->error)});
+            error = joined({"credentials: ", credentials.scrubbed(answer->error)});
         }
         return true;
     }
@@ -136,4 +136,4 @@ struct Route {
     typename System::CredentialsPtr refresh_{};
 };
 
-}}}  // namespace redlock::hiredis
+}}}  // namespace redlock::detail

@@ -21,20 +21,20 @@
 #include "redlock/detail/nodes/transport.hpp"
 #include "redlock/hiredis/api.hpp"
 
-namespace redlock { inline namespace v0_3 { namespace hiredis {
+namespace redlock { inline namespace v0_3 { namespace detail {
 
-/// Keeps a detail::Fault together with its text, which a Fault only points to.
+/// Keeps a Fault together with its text, which a Fault only points to.
 struct StoredFault {
     Vote vote = Vote::unreachable;
     std::string text{};
-    detail::Cause cause = detail::Cause::other;
+    Cause cause = Cause::other;
 
-    [[gnu::noinline]] void set(const detail::Fault& fault) {
+    [[gnu::noinline]] void set(const Fault& fault) {
         text = fault.text;
         vote = fault.vote;
         cause = fault.cause;
     }
-    [[nodiscard]] detail::Fault view() const noexcept { return {vote, text, cause}; }
+    [[nodiscard]] Fault view() const noexcept { return {vote, text, cause}; }
 };
 
 inline constexpr std::string_view closed_by_node = "the node closed the connection";
@@ -136,20 +136,20 @@ class Stream {
     /// Returns error(), plus a hint if a plain stream ended without a byte: most TLS servers just hang up.
     [[nodiscard]] std::string error_with_tls_hint() const {
         if (tls_ || first_byte_) return error_;
-        return detail::joined({error_, ", and said nothing: ", detail::tls_fault::silent_end});
+        return joined({error_, ", and said nothing: ", tls_fault::silent_end});
     }
 
     /// Returns the fault for a stream that has ended, with `text` as its text.
-    [[nodiscard]] detail::Fault fault_at_end(std::string_view text) const noexcept {
-        if (tls_ && tls_->is_refusal()) return {Vote::refused, text, detail::Cause::tls};
-        return {Vote::unreachable, text, is_in_handshake() ? detail::Cause::tls : detail::Cause::other};
+    [[nodiscard]] Fault fault_at_end(std::string_view text) const noexcept {
+        if (tls_ && tls_->is_refusal()) return {Vote::refused, text, Cause::tls};
+        return {Vote::unreachable, text, is_in_handshake() ? Cause::tls : Cause::other};
     }
 
     /// Returns the fault for a malformed reply, which may be the alert of a server that expects TLS.
-    [[nodiscard]] detail::Fault fault_of_malformed_reply() const noexcept {
+    [[nodiscard]] Fault fault_of_malformed_reply() const noexcept {
         constexpr char tls_alert = 0x15;
         if (first_byte_ != tls_alert) return {Vote::refused, error_};
-        return {Vote::refused, detail::tls_fault::plain_client, detail::Cause::tls};
+        return {Vote::refused, tls_fault::plain_client, Cause::tls};
     }
 
    private:
@@ -163,4 +163,4 @@ class Stream {
     bool may_hold_more_ = false;
 };
 
-}}}  // namespace redlock::hiredis
+}}}  // namespace redlock::detail

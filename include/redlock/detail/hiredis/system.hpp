@@ -19,7 +19,7 @@
 #include "redlock/options.hpp"
 #include "redlock/version.hpp"
 
-namespace redlock { inline namespace v0_3 { namespace hiredis {
+namespace redlock { inline namespace v0_3 { namespace detail {
 
 using SteadyTime = std::chrono::steady_clock::time_point;
 
@@ -78,4 +78,4 @@ concept IsSystem = requires(T& system, const T& view, const HostPort& server, co
     view.random(bytes);
 };
 
-}}}  // namespace redlock::hiredis
+}}}  // namespace redlock::detail

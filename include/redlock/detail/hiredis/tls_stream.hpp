@@ -20,7 +20,7 @@
 #include "redlock/options.hpp"
 #include "redlock/tls/session.hpp"
 
-namespace redlock { inline namespace v0_3 { namespace hiredis {
+namespace redlock { inline namespace v0_3 { namespace detail {
 
 /// Creates the session for a new connection to `peer`, or returns null if `node` does not use TLS. Sets
 /// `fault` on failure; the caller must then send nothing.
@@ -38,8 +38,7 @@ namespace redlock { inline namespace v0_3 { namespace hiredis {
 
 /// A server without TLS usually ignores the handshake, so the text suggests that cause.
 [[nodiscard]] inline std::string no_handshake_within(std::chrono::milliseconds limit) {
-    return detail::joined(
-        {"no TLS handshake within ", limit.count(), " ms: ", detail::tls_fault::plain_server});
+    return joined({"no TLS handshake within ", limit.count(), " ms: ", tls_fault::plain_server});
 }
 
 /// Encrypts a ByteStream, which must outlive it. send() always accepts all bytes: plaintext is buffered until
@@ -152,7 +151,7 @@ class TlsStream {
         if (session_->state() == State::failed) {
             error_ = session_->error();
         } else if (is_in_handshake()) {
-            error_ = detail::tls_fault::closed_in_handshake;
+            error_ = tls_fault::closed_in_handshake;
         } else if (session_->state() == State::open && end_->error == 0) {
             error_ = "the node closed the connection without a TLS close_notify";
         }
@@ -167,4 +166,4 @@ class TlsStream {
     std::string error_;
 };
 
-}}}  // namespace redlock::hiredis
+}}}  // namespace redlock::detail

@@ -21,20 +21,21 @@
 #include "redlock/detail/hiredis/connection.hpp"
 #include "redlock/detail/hiredis/operating_system.hpp"
 #include "redlock/detail/hiredis/system.hpp"
+#include "redlock/detail/hiredis/version_check.hpp"
 #include "redlock/detail/nodes/transport.hpp"
 #include "redlock/endpoint.hpp"
 #include "redlock/hiredis/api.hpp"
 #include "redlock/options.hpp"
 
-namespace redlock { inline namespace v0_3 { namespace hiredis {
+namespace redlock { inline namespace v0_3 { namespace detail {
 
 /// Keeps one non-blocking connection per node.
 template <class System>
-class BasicTransport : public detail::TransportBase {
+class BasicTransport : public TransportBase {
    public:
     BasicTransport(std::vector<Endpoint> nodes, Options options, System system = {})
         : system_{std::move(system)}, options_{with_one_callable(std::move(options))} {
-        detail::check_hiredis_version();
+        check_hiredis_version();
         for (Endpoint& node : nodes) {
             check(node);
             if (!node.tag().empty()) tag_ = node.tag();
@@ -48,20 +49,20 @@ class BasicTransport : public detail::TransportBase {
         return connections_[node]->name();
     }
     [[nodiscard]] std::string_view tag() const override { return tag_; }
-    [[nodiscard]] detail::Fault fault(std::size_t node) const override { return connections_[node]->fault(); }
+    [[nodiscard]] Fault fault(std::size_t node) const override { return connections_[node]->fault(); }
     [[nodiscard]] std::string seed_faults(std::size_t node) const override {
         const auto& discovery = connections_[node]->route().discovery;
         return discovery ? discovery->seed_faults() : "";
     }
 
-    detail::Sent send(std::size_t node, std::string_view request) override {
+    Sent send(std::size_t node, std::string_view request) override {
         return connections_[node]->send(request);
     }
-    detail::Sent connect(std::size_t node) override { return connections_[node]->connect(); }
+    Sent connect(std::size_t node) override { return connections_[node]->connect(); }
     [[nodiscard]] bool is_promising(std::size_t node) const override {
         return connections_[node]->is_promising();
     }
-    void drop(std::size_t node, const detail::Fault& fault) override { connections_[node]->drop(fault); }
+    void drop(std::size_t node, const Fault& fault) override { connections_[node]->drop(fault); }
     void keep_trying(std::size_t node, bool is_wanted) override {
         connections_[node]->keep_trying(is_wanted);
     }
@@ -80,7 +81,7 @@ class BasicTransport : public detail::TransportBase {
         for (const auto& connection : connections_) connection->flush();
     }
 
-    [[nodiscard]] bool poll(detail::TransportEvents& events,
+    [[nodiscard]] bool poll(TransportEvents& events,
                             std::optional<std::chrono::nanoseconds> timeout) override {
         if (channel_ != wanted_channel_) subscribe();
         const auto poll_set = poll_set_;  // a thread that takes over makes its own
@@ -155,9 +156,9 @@ class BasicTransport : public detail::TransportBase {
     void check(const Endpoint& node) const {
         if (!node.uses_tls() || options_.tls) return;
         throw std::invalid_argument{
-            detail::joined({"redlock: the node ", node.display(),
-                            " needs TLS: set Options::tls, for example to redlock::openssl_tls() from "
-                            "<redlock/tls.hpp>"})};
+            joined({"redlock: the node ", node.display(),
+                    " needs TLS: set Options::tls, for example to redlock::openssl_tls() from "
+                    "<redlock/tls.hpp>"})};
     }
 
     /// Makes all copies of Options::credentials call the same object.
@@ -212,8 +213,12 @@ class BasicTransport : public detail::TransportBase {
     std::shared_ptr<PollSet> poll_set_ = std::make_shared<PollSet>();
 };
 
+}}}  // namespace redlock::detail
+
+namespace redlock { inline namespace v0_3 { namespace hiredis {
+
 /// The transport over real sockets.
-class Transport : public BasicTransport<OperatingSystem> {
+class Transport : public detail::BasicTransport<detail::OperatingSystem> {
    public:
     using BasicTransport::BasicTransport;
 
@@ -223,23 +228,23 @@ class Transport : public BasicTransport<OperatingSystem> {
         std::optional<std::chrono::nanoseconds> timeout) override {
         std::vector<pollfd> sockets;
         timeout = prepare(sockets, timeout);
-        if (OuterHandle* outer = system().outer->get()) {
-            std::optional<SteadyTime> until;
-            if (timeout) until = OperatingSystem::now() + std::min(*timeout, longest_wait);
+        if (auto* outer = system().outer->get()) {
+            std::optional<detail::SteadyTime> until;
+            if (timeout) until = detail::OperatingSystem::now() + std::min(*timeout, longest_wait);
             outer->watch(sockets, until);
         }
         return timeout;
     }
 
     void disarm() override {
-        if (OuterHandle* outer = system().outer->get()) outer->watch({}, std::nullopt);
+        if (auto* outer = system().outer->get()) outer->watch({}, std::nullopt);
     }
 
     void signal() override {
-        if (OuterHandle* outer = system().outer->get()) outer->signal();
+        if (auto* outer = system().outer->get()) outer->signal();
     }
     void clear_signal() override {
-        if (OuterHandle* outer = system().outer->get()) outer->clear();
+        if (auto* outer = system().outer->get()) outer->clear();
     }
 };
 

@@ -21,7 +21,7 @@
 #include "redlock/detail/protocol/reply.hpp"
 #include "redlock/hiredis/api.hpp"
 
-namespace redlock { inline namespace v0_3 { namespace hiredis {
+namespace redlock { inline namespace v0_3 { namespace detail {
 
 /// A queue of bytes. The rest is moved to the front only after at least as much has been consumed, so a long
 /// backlog takes linear time however little the socket accepts per write.
@@ -35,9 +35,9 @@ class OutBuffer {
     void append(std::string_view bytes) { bytes_.append(bytes); }
 
     [[gnu::noinline]] void append_command(std::initializer_list<std::string_view> arguments) {
-        detail::RequestWriter writer{arguments.size()};
+        RequestWriter writer;
         for (const std::string_view argument : arguments) writer.arg(argument);
-        append(writer.bytes());
+        append(writer.finish());
     }
 
     void consume(std::size_t count) {
@@ -187,9 +187,9 @@ class ReplyReader {
     bool has_given_ = false;            ///< the last reply still occupies memory_
 };
 
-[[nodiscard]] inline detail::Reply plain_of(const redisReply& reply) noexcept {
-    using Kind = detail::Reply::Kind;
-    detail::Reply plain;
+[[nodiscard]] inline Reply plain_of(const redisReply& reply) noexcept {
+    using Kind = Reply::Kind;
+    Reply plain;
     switch (reply.type) {
         case REDIS_REPLY_INTEGER:
             plain.kind = Kind::integer;
@@ -211,18 +211,18 @@ class ReplyReader {
 [[nodiscard]] inline std::optional<std::string_view> payload_of(const redisReply& reply) noexcept {
     if (reply.type != REDIS_REPLY_ARRAY || reply.elements != 3 || reply.element[2]->str == nullptr)
         return std::nullopt;
-    return text_of(*reply.element[2]);
+    return hiredis::text_of(*reply.element[2]);
 }
 
 /// Converts a reply, and stores the elements of an array in `elements`.
-[[nodiscard]] inline detail::Reply plain_of(const redisReply& reply, std::vector<detail::Reply>& elements) {
-    detail::Reply plain = plain_of(reply);
+[[nodiscard]] inline Reply plain_of(const redisReply& reply, std::vector<Reply>& elements) {
+    Reply plain = plain_of(reply);
     elements.clear();
-    for (std::size_t i = 0; plain.kind == detail::Reply::Kind::array && i < reply.elements; ++i) {
+    for (std::size_t i = 0; plain.kind == Reply::Kind::array && i < reply.elements; ++i) {
         elements.push_back(plain_of(*reply.element[i]));
     }
     plain.elements = elements;
     return plain;
 }
 
-}}}  // namespace redlock::hiredis
+}}}  // namespace redlock::detail

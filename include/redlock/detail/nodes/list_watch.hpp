@@ -21,6 +21,7 @@
 #include "redlock/detail/nodes/round.hpp"
 #include "redlock/detail/nodes/transport.hpp"
 #include "redlock/detail/protocol/command.hpp"
+#include "redlock/detail/protocol/errors.hpp"
 #include "redlock/detail/protocol/reply.hpp"
 
 namespace redlock { inline namespace v0_3 { namespace detail {
@@ -89,9 +90,7 @@ class ListWatch {
     void on_answer(std::size_t i, const Ballot& answer) {
         --posts_[i].unanswered;
         if (answer.vote != Vote::granted) {
-            for (const std::string_view code : {"NOPERM", "ERR", "FOREIGN", "WRONGTYPE"}) {
-                if (answer.text.starts_with(code)) posts_[i].refused_at = context_.now();
-            }
+            if (refuses_announcements(answer.text)) posts_[i].refused_at = context_.now();
         } else if (const auto& reporter = nodes_[i].reporter; reporter && !answer.text.empty()) {
             for (const OtherList& other : others_in(answer.text)) {
                 if (is_news(other)) reporter->on_other_list(other);

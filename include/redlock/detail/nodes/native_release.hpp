@@ -25,12 +25,12 @@ class NativeRelease {
 
     /// Returns true if the node gets replacement_of() this command.
     [[nodiscard]] bool replaces(const Command& command) const noexcept {
-        return state_ == State::works && is_simple_release(command);
+        return state_ == State::works && command.is_simple_release;
     }
 
     /// Returns true if replacement_of() this command must follow it, as the trial.
     [[nodiscard]] bool begin_trial(const Command& command) noexcept {
-        if (how_ == ConditionalDelete::none || state_ != State::untried || !is_simple_release(command))
+        if (how_ == ConditionalDelete::none || state_ != State::untried || !command.is_simple_release)
             return false;
         state_ = State::on_trial;
         return true;

@@ -152,6 +152,10 @@ class Node {
 
     // ---- what the transport reports ----------------------------------------------------------------
 
+    [[nodiscard]] bool next_reply_counts() const {
+        return !held_ && !in_flight.front().traits().is_always_answered;
+    }
+
     /// A connection survives REPLICAOF and REPLICAOF NO ONE. So a vote waits for the reply to the
     /// role_request that follows it, which reveals any earlier promotion (R25).
     void on_reply(const Reply& reply) {
@@ -413,7 +417,7 @@ class Node {
         if (reporter && !is_contradicted) reporter->on_answer(*round, answer);
         apply_quarantine(*round, answer);
         apply_clock_jump(*round, answer);
-        apply_raise(*round, answer);
+        round->apply_raise(index_, answer);
         owner_.on_answer(index_, round, answer);
         if (round->traits().is_release && answer.vote == Vote::refused) on_release_refused(round);
         if (is_contradicted) return disconnect({answer.vote, answer.text});
@@ -477,14 +481,6 @@ class Node {
         answer.vote = Vote::refused;
         answer.text =
             describe_jump(clock_watch.last_jump()->by, clock_watch.last_jump()->is_of_another_server);
-    }
-
-    void apply_raise(const Round& round, Ballot& answer) const {
-        if (round.raise_to == 0 || answer.vote != Vote::granted ||
-            round.keys->presence.counts_in_raise(index_))
-            return;
-        answer.vote = Vote::refused;
-        answer.text = "it had not granted the lock when its ceiling was raised";
     }
 
     const Context& context_;

@@ -35,7 +35,7 @@ class RequestQueue {
     [[nodiscard]] bool has_waited(std::chrono::nanoseconds time, TimePoint now) const {
         if (others().count == 0) return false;
         for (std::size_t i = 0; i < rounds_.size(); ++i) {
-            if (asks_for_lease(rounds_[i]->command)) return now - rounds_[i]->asked_at >= time;
+            if (rounds_[i]->traits().asks_for_lease) return now - rounds_[i]->asked_at >= time;
         }
         return false;
     }

@@ -163,6 +163,13 @@ struct Round final : Suspended {
         return longest;
     }
 
+    /// In a raise, only the yes of a node that had granted the lease counts (R52).
+    void apply_raise(std::size_t node, Ballot& answer) const {
+        if (raise_to == 0 || answer.vote != Vote::granted || keys->presence.counts_in_raise(node)) return;
+        answer.vote = Vote::refused;
+        answer.text = "it had not granted the lock when its ceiling was raised";
+    }
+
     [[nodiscard]] const CommandTraits& traits() const noexcept { return traits_of(command.kind()); }
 
     /// Returns true if the round would create keys that were already released or handed over.

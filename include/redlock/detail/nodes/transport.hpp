@@ -111,6 +111,9 @@ struct TransportEvents {
     /// The wait is over, and the reports follow. Returns false if another thread has taken over; this poll()
     /// then returns without reporting.
     [[nodiscard]] virtual bool on_awake() = 0;
+    /// Returns false if even a node that refuses locks gives the reply that is due next. It must then not end
+    /// the backoff (R22).
+    [[nodiscard]] virtual bool next_reply_counts(std::size_t /*node*/) { return true; }
     virtual void on_reply(std::size_t node, const Reply& reply) = 0;
     /// A connection that connect() announced is ready. It is either new, with nothing in flight, or the
     /// existing one, now confirmed.

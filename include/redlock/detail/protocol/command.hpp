@@ -19,57 +19,10 @@
 #include "redlock/detail/protocol/claim.hpp"
 #include "redlock/detail/protocol/every_script.hpp"
 #include "redlock/detail/protocol/meta_scripts.hpp"
+#include "redlock/detail/protocol/request_writer.hpp"
 #include "redlock/token.hpp"
 
 namespace redlock { inline namespace v0_3 { namespace detail {
-
-/// Encodes one request in RESP.
-class RequestWriter {
-   public:
-    explicit RequestWriter(std::size_t argument_count) { header('*', argument_count); }
-
-    [[gnu::noinline]] RequestWriter& arg(std::string_view text) {
-        header('$', text.size());
-        bytes_.append(text);
-        bytes_.append(line_end);
-        return *this;
-    }
-
-    RequestWriter& arg(std::int64_t number) { return arg(Part{number}.text()); }
-
-    RequestWriter& arg(std::chrono::milliseconds duration) { return arg(std::int64_t{duration.count()}); }
-
-    /// Writes each resource's companion_key(), unless the suffix is empty.
-    [[gnu::noinline]] void companion_keys(const Claim& claim, std::string_view suffix) {
-        if (suffix.empty()) return;
-        for (const std::string& resource : claim.resources) {
-            const auto pieces = companion_key(resource, suffix);
-            header('$', pieces[0].size() + pieces[1].size() + pieces[2].size() + pieces[3].size());
-            for (const std::string_view piece : pieces) bytes_.append(piece);
-            bytes_.append(line_end);
-        }
-    }
-
-    [[nodiscard]] std::string_view bytes() const noexcept { return {bytes_.begin(), bytes_.size()}; }
-
-   private:
-    static constexpr std::array<char, 2> line_end{'\r', '\n'};
-
-    void header(char kind, std::size_t value) {
-        constexpr std::size_t two_digits_max = 99;
-        if (value <= two_digits_max) {  // nearly always, and several times as fast
-            const char tens = static_cast<char>('0' + value / 10);
-            const char ones = static_cast<char>('0' + value % 10);
-            if (value < 10) return bytes_.append(std::array{kind, ones, '\r', '\n'});
-            return bytes_.append(std::array{kind, tens, ones, '\r', '\n'});
-        }
-        bytes_.push_back(kind);
-        bytes_.append(Part{value}.text());
-        bytes_.append(line_end);
-    }
-
-    SmallVector<char, 320> bytes_;  ///< enough for one resource with a name of 40 bytes
-};
 
 /// One request, the same for every node.
 class Command {
@@ -95,7 +48,12 @@ class Command {
 
     /// If `script` is set, the request is an EVALSHA of it.
     Command(Kind kind, RequestWriter&& request, const Script* script = nullptr)
-        : kind_{kind}, script_{script}, request_{std::move(request)} {}
+        : kind_{kind}, script_{script}, request_{std::move(request)} {
+        request_.finish();
+    }
+
+    /// It releases one resource and notifies nobody, so a conditional delete does the same.
+    bool is_simple_release = false;
 
     [[nodiscard]] Kind kind() const noexcept { return kind_; }
     [[nodiscard]] std::string_view bytes() const noexcept { return request_.bytes(); }
@@ -130,24 +88,10 @@ class Command {
     /// Returns the keys, tokens and waiter names in the request, which no message may show (R31).
     [[nodiscard]] std::vector<std::string_view> secrets() const {
         const auto all = arguments();
-        std::vector<std::string_view> list{all.begin(), all.end()};
-        if (kind_ == Kind::load || kind_ == Kind::question || kind_ == Kind::announce || list.size() < 3)
-            return {};
-        if (script_ == nullptr && kind_ == Kind::release)
-            return {list[1], list.back()};                  // DELEX key IFEQ token
-        if (script_ == nullptr) return {list[1], list[2]};  // SET key token
-        // EVALSHA sha count keys... token-or-waiter..., then numbers and flags
-        std::uint64_t key_count = 0;
-        static_cast<void>(read_number(list[2], key_count));
-        list.erase(list.begin(), list.begin() + 3);
-        const std::size_t first_known = std::min<std::uint64_t>(key_count + 1, list.size());
-        const auto is_known = [](std::string_view argument) {
-            const bool is_number = argument.find_first_not_of("-0123456789") == std::string_view::npos;
-            return is_number || argument == "exactly" || argument == "above" || argument == "restore";
-        };
-        list.erase(
-            std::remove_if(list.begin() + static_cast<std::ptrdiff_t>(first_known), list.end(), is_known),
-            list.end());
+        std::vector<std::string_view> list;
+        for (std::size_t i = 0; i < all.size(); ++i) {
+            if (request_.is_secret(i)) list.push_back(all[i]);
+        }
         return list;
     }
 
@@ -157,9 +101,17 @@ class Command {
     RequestWriter request_;
 };
 
+/// Names the function that reads a reply; see read_reply().
+enum class ReplyForm : std::uint8_t { number, grant, put_back, peek, time, text };
+
 /// Tells a node how to treat a kind of command.
 struct CommandTraits {
     Command::Kind kind{};
+    ReplyForm reply = ReplyForm::number;
+    /// In place of a number, a yes may be an array with this many values.
+    std::size_t values_in_yes = 0;
+    /// Its answer shows whether the node is usable for locking.
+    bool asks_for_lease = false;
     /// It may create a lease's keys, so it is not sent once their release has started.
     bool makes_keys = false;
     /// A node that may have forgotten earlier locks must not run it (R25).
@@ -172,26 +124,33 @@ struct CommandTraits {
     bool may_be_refused = false;
     /// If a quarantine is configured, role_request follows it (R25).
     bool checks_role = false;
+    /// A node that refuses locks still answers it, so its answer must not end the backoff (R22).
+    bool is_always_answered = false;
 };
 
 /// Has one row per kind, in the order of Command::Kind.
 inline constexpr std::array<CommandTraits, 16> command_traits{{
-    {.kind = Command::Kind::acquire, .makes_keys = true, .obeys_quarantine = true, .checks_role = true},
-    {.kind = Command::Kind::adopt, .obeys_quarantine = true, .checks_role = true},
+    {.kind = Command::Kind::acquire,
+     .reply = ReplyForm::grant,
+     .asks_for_lease = true,
+     .makes_keys = true,
+     .obeys_quarantine = true,
+     .checks_role = true},
+    {.kind = Command::Kind::adopt, .reply = ReplyForm::grant, .obeys_quarantine = true, .checks_role = true},
     {.kind = Command::Kind::commit},
-    {.kind = Command::Kind::extend},
-    {.kind = Command::Kind::put_back, .makes_keys = true},
+    {.kind = Command::Kind::extend, .values_in_yes = 1, .asks_for_lease = true},
+    {.kind = Command::Kind::put_back, .reply = ReplyForm::put_back, .makes_keys = true},
     {.kind = Command::Kind::release, .is_release = true, .may_run_late = true},
-    {.kind = Command::Kind::peek, .checks_role = true},
-    {.kind = Command::Kind::enlist},
+    {.kind = Command::Kind::peek, .reply = ReplyForm::peek, .checks_role = true},
+    {.kind = Command::Kind::enlist, .values_in_yes = 3},
     {.kind = Command::Kind::delist, .may_run_late = true},
     {.kind = Command::Kind::load},
-    {.kind = Command::Kind::time, .checks_role = true},
-    {.kind = Command::Kind::question, .may_be_refused = true},
-    {.kind = Command::Kind::probe, .obeys_quarantine = true},
-    {.kind = Command::Kind::announce, .may_be_refused = true},
-    {.kind = Command::Kind::share, .obeys_quarantine = true, .checks_role = true},
-    {.kind = Command::Kind::vacancies, .obeys_quarantine = true},
+    {.kind = Command::Kind::time, .reply = ReplyForm::time, .checks_role = true, .is_always_answered = true},
+    {.kind = Command::Kind::question, .reply = ReplyForm::text, .may_be_refused = true},
+    {.kind = Command::Kind::probe, .reply = ReplyForm::grant, .obeys_quarantine = true},
+    {.kind = Command::Kind::announce, .reply = ReplyForm::text, .may_be_refused = true},
+    {.kind = Command::Kind::share, .reply = ReplyForm::grant, .obeys_quarantine = true, .checks_role = true},
+    {.kind = Command::Kind::vacancies, .reply = ReplyForm::grant, .obeys_quarantine = true},
 }};
 
 static_assert([] {
@@ -205,19 +164,14 @@ static_assert([] {
     return command_traits[static_cast<std::size_t>(kind)];
 }
 
-/// Returns true for the requests whose answers show whether a node is usable for locking.
-[[nodiscard]] inline bool asks_for_lease(const Command& command) noexcept {
-    return command.kind() == Command::Kind::acquire || command.kind() == Command::Kind::extend;
-}
-
 /// Writes the start of an EVALSHA: SHA, key count and keys. The keys are the resources and, if there is a
 /// suffix, their companion keys.
 [[nodiscard]] inline RequestWriter begin_script(const Script& script, const Claim& claim,
-                                                std::string_view suffix, std::size_t argument_count) {
+                                                std::string_view suffix) {
     const std::size_t key_count = claim.resources.size() * (suffix.empty() ? 1 : 2);
-    RequestWriter writer{3 + key_count + argument_count};
+    RequestWriter writer;
     writer.arg("EVALSHA").arg(sha1_of(script)).arg(static_cast<std::int64_t>(key_count));
-    for (const std::string& resource : claim.resources) writer.arg(resource);
+    for (const std::string& resource : claim.resources) writer.secret(resource);
     writer.companion_keys(claim, suffix);
     return writer;
 }
@@ -240,18 +194,17 @@ struct FenceRequest {
                                              bool by_script = false) {
     constexpr auto kind = Command::Kind::acquire;
     if (!claim.is_fenced() && claim.resources.size() == 1 && !by_script) {
-        RequestWriter writer{6};
-        writer.arg("SET").arg(claim.resources.front()).arg(token.str()).arg("NX").arg("PX").arg(ttl);
+        RequestWriter writer;
+        writer.arg("SET").secret(claim.resources.front()).secret(token.str()).arg("NX").arg("PX").arg(ttl);
         return {kind, std::move(writer)};
     }
     if (!claim.is_fenced()) {
-        RequestWriter writer = begin_script(acquire_script, claim, {}, 2);
-        writer.arg(token.str()).arg(ttl);
+        RequestWriter writer = begin_script(acquire_script, claim, {});
+        writer.secret(token.str()).arg(ttl);
         return {kind, std::move(writer), &acquire_script};
     }
-    RequestWriter writer =
-        begin_script(fenced_acquire_script, claim, claim.fence_suffix, 5 + fence.proposals.size());
-    writer.arg(token.str()).arg(ttl).arg(fence.ttl);
+    RequestWriter writer = begin_script(fenced_acquire_script, claim, claim.fence_suffix);
+    writer.secret(token.str()).arg(ttl).arg(fence.ttl);
     for (const std::int64_t proposal : fence.proposals) writer.arg(proposal);
     writer.arg(fence.numbers).arg(fence.renewed_since);
     return {kind, std::move(writer), &fenced_acquire_script};
@@ -259,15 +212,15 @@ struct FenceRequest {
 
 /// Asks whether the resources are free, and who holds them if not.
 [[nodiscard]] inline Command probe_command(const Claim& claim) {
-    RequestWriter writer = begin_script(acquire_script, claim, {}, 0);
+    RequestWriter writer = begin_script(acquire_script, claim, {});
     return {Command::Kind::probe, std::move(writer), &acquire_script};
 }
 
 [[nodiscard]] inline Command adopt_command(const Claim& claim, const Token& token,
                                            std::chrono::milliseconds fence_ttl,
                                            std::span<const std::int64_t> proposals) {
-    RequestWriter writer = begin_script(adopt_script, claim, claim.fence_suffix, 2 + proposals.size());
-    writer.arg(token.str()).arg(fence_ttl);
+    RequestWriter writer = begin_script(adopt_script, claim, claim.fence_suffix);
+    writer.secret(token.str()).arg(fence_ttl);
     for (const std::int64_t proposal : proposals) writer.arg(proposal);
     return {Command::Kind::adopt, std::move(writer), &adopt_script};
 }
@@ -275,9 +228,8 @@ struct FenceRequest {
 [[nodiscard]] inline Command commit_command(const Claim& claim, const Token& token,
                                             std::chrono::milliseconds fence_ttl,
                                             std::span<const std::int64_t> fences, bool above = false) {
-    const std::size_t count = 2 + fences.size() + (above ? 1 : 0);
-    RequestWriter writer = begin_script(commit_script, claim, claim.fence_suffix, count);
-    writer.arg(token.str()).arg(fence_ttl);
+    RequestWriter writer = begin_script(commit_script, claim, claim.fence_suffix);
+    writer.secret(token.str()).arg(fence_ttl);
     for (const std::int64_t fence : fences) writer.arg(fence);
     if (above) writer.arg("above");
     return {Command::Kind::commit, std::move(writer), &commit_script};
@@ -290,10 +242,8 @@ struct FenceRequest {
                                           std::span<const std::int64_t> fences, bool exactly = false,
                                           std::int64_t raise_to = 0) {
     const Script& script = kind == Command::Kind::put_back ? put_back_script : extend_script;
-    const std::size_t count =
-        (claim.is_fenced() ? 3 + fences.size() : 2) + (raise_to != 0 ? 1 : 0) + (exactly ? 1 : 0);
-    RequestWriter writer = begin_script(script, claim, claim.fence_suffix, count);
-    writer.arg(token.str()).arg(ttl);
+    RequestWriter writer = begin_script(script, claim, claim.fence_suffix);
+    writer.secret(token.str()).arg(ttl);
     if (claim.is_fenced()) writer.arg(fence_ttl);
     for (const std::int64_t fence : fences) writer.arg(fence);
     if (raise_to != 0) writer.arg(raise_to);
@@ -302,11 +252,12 @@ struct FenceRequest {
 }
 
 [[nodiscard]] inline Command release_command(const Claim& claim, const Token& token, bool notifies = true) {
-    const std::size_t queues = notifies && claim.has_queues() ? claim.resources.size() : 0;
-    RequestWriter writer = begin_script(release_script, claim, {}, 1 + queues);
-    writer.arg(token.str());
+    RequestWriter writer = begin_script(release_script, claim, {});
+    writer.secret(token.str());
     if (notifies) writer.companion_keys(claim.awaited(), claim.queue_suffix);
-    return {Command::Kind::release, std::move(writer), &release_script};
+    Command command{Command::Kind::release, std::move(writer), &release_script};
+    command.is_simple_release = claim.resources.size() == 1 && !(notifies && claim.has_queues());
+    return command;
 }
 
 /// A command with which a server deletes a key only if it has a given value.
@@ -316,54 +267,48 @@ enum class ConditionalDelete : std::uint8_t {
     delifeq,  ///< Valkey 9
 };
 
-/// Returns true for the release of one resource that notifies nobody. A conditional delete does the same.
-[[nodiscard]] inline bool is_simple_release(const Command& command) noexcept {
-    return command.script() == &release_script && command.bytes().starts_with("*5\r\n");
-}
-
 /// Builds the equivalent of a simple release. Its reply is the same, except for a key of the wrong type.
 [[nodiscard]] inline Command conditional_delete_command(const Command& release, ConditionalDelete how,
                                                         std::string_view token_suffix = {}) {
     const auto arguments = release.arguments();  // EVALSHA sha 1 resource token
     const bool is_delex = how == ConditionalDelete::delex;
-    RequestWriter writer{is_delex ? 4U : 3U};
-    writer.arg(is_delex ? "DELEX" : "DELIFEQ").arg(arguments[3]);
+    RequestWriter writer;
+    writer.arg(is_delex ? "DELEX" : "DELIFEQ").secret(arguments[3]);
     if (is_delex) writer.arg("IFEQ");
-    token_suffix.empty() ? writer.arg(arguments[4]) : writer.arg(joined({arguments[4], token_suffix}));
+    token_suffix.empty() ? writer.secret(arguments[4]) : writer.secret(joined({arguments[4], token_suffix}));
     return {Command::Kind::release, std::move(writer)};
 }
 
 [[nodiscard]] inline Command enlist_command(const Claim& claim, std::string_view waiter, std::int64_t since,
                                             std::chrono::milliseconds life) {
-    RequestWriter writer =
-        begin_script(enlist_script, claim, claim.queue_suffix, claim.has_readers() ? 4 : 3);
-    writer.arg(waiter).arg(since).arg(life);
+    RequestWriter writer = begin_script(enlist_script, claim, claim.queue_suffix);
+    writer.secret(waiter).arg(since).arg(life);
     if (claim.has_readers()) writer.arg(claim.modes);
     return {Command::Kind::enlist, std::move(writer), &enlist_script};
 }
 
 [[nodiscard]] inline Command delist_command(const Claim& claim, std::string_view waiter) {
-    RequestWriter writer = begin_script(delist_script, claim, claim.queue_suffix, 1);
-    writer.arg(waiter);
+    RequestWriter writer = begin_script(delist_script, claim, claim.queue_suffix);
+    writer.secret(waiter);
     return {Command::Kind::delist, std::move(writer), &delist_script};
 }
 
 [[nodiscard]] inline Command peek_command(const Claim& claim) {
-    RequestWriter writer = begin_script(peek_script, claim, claim.fence_suffix, 1);
+    RequestWriter writer = begin_script(peek_script, claim, claim.fence_suffix);
     writer.companion_keys(claim, readers_suffix);
     return {Command::Kind::peek, std::move(writer), &peek_script};
 }
 
 /// Loads a script without running it.
 [[nodiscard]] inline Command load_command(const Script& script) {
-    RequestWriter writer{3};
+    RequestWriter writer;
     writer.arg("SCRIPT").arg("LOAD").arg(text_of(script));
     return {Command::Kind::load, std::move(writer)};
 }
 
 /// Reads the node's wall clock.
 [[nodiscard]] inline Command time_command() {
-    RequestWriter writer{1};
+    RequestWriter writer;
     writer.arg("TIME");
     return {Command::Kind::time, std::move(writer)};
 }
@@ -371,7 +316,7 @@ enum class ConditionalDelete : std::uint8_t {
 /// Announces our list of nodes for `time`, and returns the other lists in use.
 [[nodiscard]] inline Command announce_command(std::string_view key, std::string_view list,
                                               std::chrono::milliseconds time, std::string_view description) {
-    RequestWriter writer{7};
+    RequestWriter writer;
     writer.arg("EVAL").arg(lists_text).arg("1").arg(key).arg(list).arg(time).arg(description);
     return {Command::Kind::announce, std::move(writer)};
 }
@@ -381,7 +326,7 @@ inline constexpr std::string_view role_request = "*2\r\n$4\r\nINFO\r\n$11\r\nrep
 
 /// Builds a command that changes nothing and whose reply is read as text. Its words are not secret.
 [[nodiscard]] inline Command question_command(std::span<const std::string> words) {
-    RequestWriter writer{words.size()};
+    RequestWriter writer;
     for (const std::string& word : words) writer.arg(word);
     return {Command::Kind::question, std::move(writer)};
 }

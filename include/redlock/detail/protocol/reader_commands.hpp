@@ -19,23 +19,19 @@ namespace redlock { inline namespace v0_3 { namespace detail {
 /// Stands for the time since which a call has waited, if it is in no queue. Every waiting writer is earlier.
 inline constexpr std::int64_t never_waited = fencing_token_max;
 
-[[nodiscard]] inline std::size_t queue_count(const Claim& claim) noexcept {
-    return claim.has_queues() ? claim.resources.size() : 0;
-}
-
-/// Writes the start of an EVALSHA, up to the modes. `more` arguments follow.
+/// Writes the start of an EVALSHA, up to the modes.
 [[nodiscard]] inline RequestWriter begin_reader_script(const Script& script, const Claim& claim,
-                                                       std::string_view token, std::size_t more,
-                                                       bool with_counters = true, bool with_sets = true) {
+                                                       std::string_view token, bool with_counters = true,
+                                                       bool with_sets = true) {
     const std::size_t count = claim.resources.size();
     const std::size_t key_count =
         count + (with_counters ? claim.counter_count() : 0) + (with_sets ? count : 0);
-    RequestWriter writer{5 + key_count + more};
+    RequestWriter writer;
     writer.arg("EVALSHA").arg(sha1_of(script)).arg(static_cast<std::int64_t>(key_count));
-    for (const std::string& resource : claim.resources) writer.arg(resource);
+    for (const std::string& resource : claim.resources) writer.secret(resource);
     if (with_counters) writer.companion_keys(claim, claim.fence_suffix);
     if (with_sets) writer.companion_keys(claim, readers_suffix);
-    writer.arg(token).arg(claim.has_readers() ? claim.modes : std::string(count, '0'));
+    writer.secret(token).arg(claim.has_readers() ? claim.modes : std::string(count, '0'));
     return writer;
 }
 
@@ -43,8 +39,7 @@ inline constexpr std::int64_t never_waited = fencing_token_max;
 [[nodiscard]] inline Command read_command(const Claim& claim, std::string_view token,
                                           std::chrono::milliseconds ttl, const FenceRequest& fence,
                                           std::int64_t since_us) {
-    RequestWriter writer =
-        begin_reader_script(read_script, claim, token, 4 + fence.proposals.size() + queue_count(claim));
+    RequestWriter writer = begin_reader_script(read_script, claim, token);
     writer.arg(ttl).arg(fence.ttl).arg(since_us).arg(fence.renewed_since);
     for (const std::int64_t proposal : fence.proposals) writer.arg(proposal);
     writer.companion_keys(claim, claim.queue_suffix);
@@ -55,7 +50,7 @@ inline constexpr std::int64_t never_waited = fencing_token_max;
 [[nodiscard]] inline Command reader_adopt_command(const Claim& claim, const Token& token,
                                                   std::chrono::milliseconds fence_ttl,
                                                   std::span<const std::int64_t> proposals) {
-    RequestWriter writer = begin_reader_script(reader_adopt_script, claim, token.str(), 1 + proposals.size());
+    RequestWriter writer = begin_reader_script(reader_adopt_script, claim, token.str());
     writer.arg(fence_ttl);
     for (const std::int64_t proposal : proposals) writer.arg(proposal);
     return {Command::Kind::adopt, std::move(writer), &reader_adopt_script};
@@ -65,8 +60,7 @@ inline constexpr std::int64_t never_waited = fencing_token_max;
 [[nodiscard]] inline Command share_command(const Claim& claim, const Token& token,
                                            std::chrono::milliseconds fence_ttl, std::int64_t proposal,
                                            std::span<const std::int64_t> fences) {
-    RequestWriter writer =
-        begin_reader_script(share_script, claim, token.str(), 1 + 2 * fences.size() + queue_count(claim));
+    RequestWriter writer = begin_reader_script(share_script, claim, token.str());
     writer.arg(fence_ttl);
     for (std::size_t i = 0; i < fences.size(); ++i) writer.arg(proposal);
     for (const std::int64_t fence : fences) writer.arg(fence);
@@ -77,8 +71,7 @@ inline constexpr std::int64_t never_waited = fencing_token_max;
 [[nodiscard]] inline Command reader_commit_command(const Claim& claim, const Token& token,
                                                    std::chrono::milliseconds fence_ttl,
                                                    std::span<const std::int64_t> fences, bool above) {
-    RequestWriter writer =
-        begin_reader_script(reader_commit_script, claim, token.str(), 1 + fences.size() + (above ? 1 : 0));
+    RequestWriter writer = begin_reader_script(reader_commit_script, claim, token.str());
     writer.arg(fence_ttl);
     for (const std::int64_t fence : fences) writer.arg(fence);
     if (above) writer.arg("above");
@@ -92,9 +85,7 @@ inline constexpr std::int64_t never_waited = fencing_token_max;
                                                  std::span<const std::int64_t> fences, bool exactly,
                                                  std::int64_t raise_to = 0) {
     const std::string_view how = kind == Command::Kind::put_back ? "restore" : exactly ? "exactly" : "";
-    RequestWriter writer =
-        begin_reader_script(reader_extend_script, claim, token.str(),
-                            2 + fences.size() + (raise_to != 0 ? 1 : 0) + (how.empty() ? 0 : 1));
+    RequestWriter writer = begin_reader_script(reader_extend_script, claim, token.str());
     writer.arg(ttl).arg(fence_ttl);
     for (const std::int64_t fence : fences) writer.arg(fence);
     if (raise_to != 0) writer.arg(raise_to);
@@ -105,7 +96,7 @@ inline constexpr std::int64_t never_waited = fencing_token_max;
 /// Builds the release of a lock that reads, or that must last for `rest`.
 [[nodiscard]] inline Command leave_command(const Claim& claim, const Token& token,
                                            std::chrono::milliseconds rest = {}) {
-    RequestWriter writer = begin_reader_script(leave_script, claim, token.str(), 1 + queue_count(claim),
+    RequestWriter writer = begin_reader_script(leave_script, claim, token.str(),
                                                /*with_counters=*/false, /*with_sets=*/claim.has_readers());
     writer.arg(rest);
     writer.companion_keys(claim.awaited(), claim.queue_suffix);

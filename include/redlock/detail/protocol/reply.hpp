@@ -18,6 +18,7 @@
 
 #include "redlock/detail/base/scrub.hpp"
 #include "redlock/detail/base/small_vector.hpp"
+#include "redlock/detail/protocol/errors.hpp"
 #include "redlock/detail/protocol/quorum.hpp"
 #include "redlock/result.hpp"
 
@@ -76,37 +77,6 @@ using Ballots = PerNode<Ballot>;
     return reply.kind == Reply::Kind::error && reply.text.starts_with("NOSCRIPT");
 }
 
-/// Returns true if the error has this code. Before Redis 7, an error inside a script has its code in the
-/// middle of the text.
-[[nodiscard]] inline bool has_code(std::string_view error, std::string_view code) {
-    const auto is_at = [&](std::size_t at) {
-        const std::string_view rest = error.substr(at);
-        return rest.starts_with(code) && (rest.size() == code.size() || rest[code.size()] == ' ');
-    };
-    if (is_at(0)) return true;
-    for (std::size_t at = error.find(" -"); at != std::string_view::npos; at = error.find(" -", at + 1)) {
-        if (is_at(at + 2)) return true;
-    }
-    return false;
-}
-
-/// Returns true if the error contains this whole word. The user name, which follows "User " since Redis 7,
-/// does not count.
-[[nodiscard]] inline bool has_word(std::string_view error, std::string_view word) {
-    constexpr std::string_view mark = "User ";
-    const std::size_t user = std::min(error.find(mark), error.size());
-    const std::size_t end_of_user = std::min(error.find(' ', user + mark.size()), error.size());
-    const auto ends_at = [&](std::size_t at) {
-        constexpr std::string_view beside_words = " '`\",:.()";
-        return at >= error.size() || beside_words.find(error[at]) != std::string_view::npos;
-    };
-    for (std::size_t at = error.find(word); at != std::string_view::npos; at = error.find(word, at + 1)) {
-        const bool is_user = at >= user && at < end_of_user;
-        if (!is_user && at > 0 && ends_at(at - 1) && ends_at(at + word.size())) return true;
-    }
-    return false;
-}
-
 /// Returns true if the reply says that one of these commands is forbidden or unknown.
 [[nodiscard]] inline bool forbids(const Reply& reply, std::initializer_list<std::string_view> commands) {
     if (reply.kind != Reply::Kind::error) return false;
@@ -115,11 +85,6 @@ using Ballots = PerNode<Ballot>;
     }
     return std::any_of(commands.begin(), commands.end(),
                        [&](std::string_view command) { return has_word(reply.text, command); });
-}
-
-/// Returns true if DELIFEQ or DELEX has found a key that is not a string. Such a key is not ours.
-[[nodiscard]] inline bool is_about_type(std::string_view error) noexcept {
-    return error.starts_with("WRONGTYPE") || error.starts_with("ERR Key should be of string type");
 }
 
 /// Returns true if the node refuses EVALSHA. EVAL may still work.
@@ -200,40 +165,38 @@ using Ballots = PerNode<Ballot>;
     return answer;
 }
 
-/// Turns a reply into a ballot. Only an explicit yes is granted. An error is a refusal with the node's own
-/// text.
-[[nodiscard]] inline Ballot read_reply(Command::Kind kind, const Reply& reply) {
-    if (reply.kind == Reply::Kind::error) return {Vote::refused, std::string{reply.text}, {}};
-    if (kind == Command::Kind::acquire || kind == Command::Kind::adopt || kind == Command::Kind::probe ||
-        kind == Command::Kind::share || kind == Command::Kind::vacancies) {
-        return read_acquire_reply(reply);
-    }
-    if (kind == Command::Kind::put_back && reply.kind == Reply::Kind::array)
-        return read_put_back_reply(reply);
-    if (kind == Command::Kind::peek) return read_peek_reply(reply);
-    if (kind == Command::Kind::time) return read_time_reply(reply);
-    if (kind == Command::Kind::question || kind == Command::Kind::announce) return read_question_reply(reply);
-    const std::size_t values = kind == Command::Kind::extend ? 1 : kind == Command::Kind::enlist ? 3 : 0;
-    if (values != 0 && reply.kind == Reply::Kind::array) {
+/// Reads the number with which most scripts answer.
+[[nodiscard]] inline Ballot read_number_reply(const CommandTraits& traits, const Reply& reply) {
+    if (traits.values_in_yes != 0 && reply.kind == Reply::Kind::array) {
         Ballot answer = read_acquire_reply(reply);
-        if (answer.vote == Vote::granted && answer.values.size() == values) return answer;
+        if (answer.vote == Vote::granted && answer.values.size() == traits.values_in_yes) return answer;
     }
     if (reply.kind == Reply::Kind::integer) {
         if (reply.integer == 1) return {Vote::granted, {}, {}};
-        if (reply.integer == 2 && kind == Command::Kind::release) return {Vote::granted, {}, {1}};
+        if (reply.integer == 2 && traits.is_release) return {Vote::granted, {}, {1}};
         if (reply.integer == 0) return {Vote::denied, {}, {}};
         if (reply.integer == -1) return {Vote::absent, {}, {}};
     }
     return {Vote::refused, "an unexpected reply", {}};
 }
 
-/// Some managed services forbid TIME in scripts. Their error does not name the command, so we add this.
-[[nodiscard]] inline bool is_forbidden_in_scripts(std::string_view error) noexcept {
-    return error.find("not allowed from script") != std::string_view::npos;
+/// Turns a reply into a ballot. Only an explicit yes is granted. An error is a refusal with the node's own
+/// text.
+[[nodiscard]] inline Ballot read_reply(Command::Kind kind, const Reply& reply) {
+    if (reply.kind == Reply::Kind::error) return {Vote::refused, std::string{reply.text}, {}};
+    const CommandTraits& traits = traits_of(kind);
+    switch (traits.reply) {
+        case ReplyForm::grant: return read_acquire_reply(reply);
+        case ReplyForm::peek: return read_peek_reply(reply);
+        case ReplyForm::time: return read_time_reply(reply);
+        case ReplyForm::text: return read_question_reply(reply);
+        case ReplyForm::put_back:
+            if (reply.kind == Reply::Kind::array) return read_put_back_reply(reply);
+            break;
+        case ReplyForm::number: break;
+    }
+    return read_number_reply(traits, reply);
 }
-inline constexpr std::string_view no_time_in_scripts =
-    " (its scripts may not call TIME: set fencing = false and, in a cluster, restart_quarantine = 0, and use "
-    "no readers)";
 
 /// Like the overload above, but removes the secrets of the request and the login from an error text.
 [[nodiscard]] inline Ballot read_reply(const Command& command, const Reply& reply) {

@@ -17,36 +17,37 @@
 
 namespace redlock { inline namespace v0_3 { namespace detail {
 
-/// Writes the start of an EVALSHA whose keys are the first `permits` of the pool and, if there are arguments,
-/// its queue.
+/// Writes the start of an EVALSHA whose keys are the first `permits` of the pool and, `with_queue`, its
+/// queue.
 [[nodiscard]] inline RequestWriter begin_pool_script(const Script& script, const Claim& pool,
-                                                     std::size_t permits, std::size_t argument_count) {
-    const std::size_t key_count = permits + (argument_count > 0 ? 1 : 0);
-    RequestWriter writer{3 + key_count + argument_count};
+                                                     std::size_t permits, bool with_queue) {
+    const std::size_t key_count = permits + (with_queue ? 1 : 0);
+    RequestWriter writer;
     writer.arg("EVALSHA").arg(sha1_of(script)).arg(static_cast<std::int64_t>(key_count));
-    for (std::size_t i = 0; i < permits; ++i) writer.arg(permit_name(pool.resources.front(), i));
-    if (argument_count > 0) writer.companion_keys(pool, pool.queue_suffix);
+    for (std::size_t i = 0; i < permits; ++i) writer.secret(permit_name(pool.resources.front(), i));
+    if (with_queue) writer.companion_keys(pool, pool.queue_suffix);
     return writer;
 }
 
 [[nodiscard]] inline Command vacancies_command(const Claim& pool) {
-    return {Command::Kind::vacancies, begin_pool_script(vacancies_script, pool, pool.permits, 0),
-            &vacancies_script};
+    return {Command::Kind::vacancies,
+            begin_pool_script(vacancies_script, pool, pool.permits, /*with_queue=*/false), &vacancies_script};
 }
 
 /// Like enlist_command(), with the reply of vacancies_command().
 [[nodiscard]] inline Command permit_enlist_command(const Claim& pool, std::string_view waiter,
                                                    std::int64_t since, std::chrono::milliseconds life) {
-    RequestWriter writer = begin_pool_script(vacancies_script, pool, pool.permits, 3);
-    writer.arg(waiter).arg(since).arg(life);
+    RequestWriter writer = begin_pool_script(vacancies_script, pool, pool.permits, /*with_queue=*/true);
+    writer.secret(waiter).arg(since).arg(life);
     return {Command::Kind::vacancies, std::move(writer), &vacancies_script};
 }
 
 /// With `passes_notice`, the next waiter gets this one's notice if a permit is free.
 [[nodiscard]] inline Command permit_delist_command(const Claim& pool, std::string_view waiter,
                                                    bool passes_notice) {
-    RequestWriter writer = begin_pool_script(permit_delist_script, pool, passes_notice ? pool.permits : 0, 1);
-    writer.arg(waiter);
+    RequestWriter writer =
+        begin_pool_script(permit_delist_script, pool, passes_notice ? pool.permits : 0, /*with_queue=*/true);
+    writer.secret(waiter);
     return {Command::Kind::delist, std::move(writer), &permit_delist_script};
 }
 
@@ -54,10 +55,10 @@ namespace redlock { inline namespace v0_3 { namespace detail {
 /// the front, two such waiters would pass it to each other for ever.
 [[nodiscard]] inline Command pass_notice_command(const Claim& pool, std::string_view waiter,
                                                  std::int64_t since, std::size_t permit) {
-    RequestWriter writer{7};
+    RequestWriter writer;
     writer.arg("EVALSHA").arg(sha1_of(permit_delist_script)).arg(std::int64_t{2});
-    writer.arg(permit_name(pool.resources.front(), permit)).companion_keys(pool, pool.queue_suffix);
-    writer.arg(waiter).arg(since);
+    writer.secret(permit_name(pool.resources.front(), permit)).companion_keys(pool, pool.queue_suffix);
+    writer.secret(waiter).arg(since);
     return {Command::Kind::delist, std::move(writer), &permit_delist_script};
 }
 

@@ -12,7 +12,7 @@
 
 #include "redlock/detail/hiredis/discovery/master.hpp"
 
-namespace redlock { inline namespace v0_3 { namespace hiredis {
+namespace redlock { inline namespace v0_3 { namespace detail {
 
 /// Collects the answers of a node's seeds, one query after another.
 ///
@@ -145,4 +145,4 @@ class SeedAnswers {
     Members members_;                  ///< of the last trusted answer
 };
 
-}}}  // namespace redlock::hiredis
+}}}  // namespace redlock::detail

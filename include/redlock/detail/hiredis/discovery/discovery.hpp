@@ -28,7 +28,7 @@
 #include "redlock/endpoint.hpp"
 #include "redlock/options.hpp"
 
-namespace redlock { inline namespace v0_3 { namespace hiredis {
+namespace redlock { inline namespace v0_3 { namespace detail {
 
 /// Asks one seed after another until SeedAnswers can decide.
 ///
@@ -74,7 +74,7 @@ class Discovery {
         left_ = order_.size();
         reorder();
         turn_to_next();
-        fault_.set({Vote::unreachable, {}, detail::Cause::seeds});
+        fault_.set({Vote::unreachable, {}, Cause::seeds});
         answers_.begin();
         begin_share();
         begin();
@@ -123,13 +123,13 @@ class Discovery {
     }
     /// Returns the result of the query. If it is empty, fault() says why.
     [[nodiscard]] const std::optional<Master>& master() const noexcept { return master_; }
-    [[nodiscard]] detail::Fault fault() const noexcept { return fault_.view(); }
+    [[nodiscard]] Fault fault() const noexcept { return fault_.view(); }
     /// Returns what was wrong with each seed when it was last asked.
     [[nodiscard]] std::string seed_faults() const {
         std::string text;
         for (const auto& seed : seeds_) {
             if (!seed->fault.empty())
-                text += detail::joined({text.empty() ? "" : "; ", seed->name(), ": ", seed->fault});
+                text += joined({text.empty() ? "" : "; ", seed->name(), ": ", seed->fault});
         }
         return text;
     }
@@ -237,8 +237,8 @@ class Discovery {
         const auto share = std::chrono::duration_cast<std::chrono::milliseconds>(share_until_ - share_began_);
         const bool is_tls = state_ == State::asking && stream()->is_in_handshake();
         const std::string text =
-            is_tls ? no_handshake_within(share) : detail::joined({"no answer within ", share.count(), " ms"});
-        const detail::Fault fault{Vote::timeout, text, is_tls ? detail::Cause::tls : detail::Cause::other};
+            is_tls ? no_handshake_within(share) : joined({"no answer within ", share.count(), " ms"});
+        const Fault fault{Vote::timeout, text, is_tls ? Cause::tls : Cause::other};
         const bool may_be_far = state_ == State::asking && !is_reused_ && current().addresses.left() == 0;
         if (!may_be_far) return leave_address(fault);
         note(fault);
@@ -268,7 +268,7 @@ class Discovery {
     void take_addresses() {
         std::string error;
         if (!current().addresses.take(error)) return;
-        if (current().addresses.left() == 0) connect_error_ = detail::joined({"host name: ", error});
+        if (current().addresses.left() == 0) connect_error_ = joined({"host name: ", error});
         connect_next();
     }
 
@@ -277,7 +277,7 @@ class Discovery {
             std::string fault;
             auto session = begin_tls(node_, options_, current().addresses.server(), fault);
             if (!fault.empty()) {
-                note({Vote::refused, fault, detail::Cause::tls});
+                note({Vote::refused, fault, Cause::tls});
                 return leave();
             }
             begin_part(seed_until_, current().addresses.left());
@@ -371,26 +371,26 @@ class Discovery {
 
     // ---- one after the other -----------------------------------------------------------------------
 
-    void leave_address(const detail::Fault& fault) {
+    void leave_address(const Fault& fault) {
         note(fault);
         stream().reset();
         if (current().addresses.left() > 0) return connect_next();
         leave();
     }
 
-    void note(const detail::Fault& fault) {
+    void note(const Fault& fault) {
         current().avoided_until = now() + avoidance;
         current().fault = fault.text;
         add_fault(current().name(), fault);
     }
 
     /// Adds one seed's fault to fault_. A refusal outranks a timeout, which outranks `unreachable`.
-    [[gnu::noinline]] void add_fault(std::string_view seed, const detail::Fault& fault) {
+    [[gnu::noinline]] void add_fault(std::string_view seed, const Fault& fault) {
         const bool is_first = fault_.text.empty();
-        fault_.text += detail::joined({is_first ? "" : "; ", seed, ": ", fault.text});
+        fault_.text += joined({is_first ? "" : "; ", seed, ": ", fault.text});
         are_unknown_ = (is_first || are_unknown_) && fault.text == SeedQuestion::unknown;
         if (fault_.vote != Vote::refused && fault.vote != Vote::unreachable) fault_.vote = fault.vote;
-        if (fault.cause == detail::Cause::tls) fault_.cause = detail::Cause::tls;
+        if (fault.cause == Cause::tls) fault_.cause = Cause::tls;
     }
 
     void leave() {
@@ -422,16 +422,14 @@ class Discovery {
                 is_cluster() ? "it is behind another seed" : "it is behind another sentinel";
             add_fault(answer.seed, {Vote::refused, answers_.is_foreign(answer) ? foreign : behind});
         }
-        fault_.text = detail::joined({summary(), ": ", fault_.text});
+        fault_.text = joined({summary(), ": ", fault_.text});
     }
 
     [[nodiscard]] std::string summary() const {
         if (fault_.vote != Vote::refused) return is_cluster() ? "no seed answers" : "no sentinel answers";
-        if (is_cluster())
-            return detail::joined({"no seed names the master of slot ", detail::slot_of(node_.tag())});
-        return detail::joined(
-            {are_unknown_ ? "no sentinel knows a master named " : "no sentinel names the master ",
-             detail::in_quotes(node_.master_name())});
+        if (is_cluster()) return joined({"no seed names the master of slot ", slot_of(node_.tag())});
+        return joined({are_unknown_ ? "no sentinel knows a master named " : "no sentinel names the master ",
+                       in_quotes(node_.master_name())});
     }
 
     System& system_;
@@ -464,4 +462,4 @@ class Discovery {
     bool are_unknown_ = false;  ///< every failure so far was "no such master"
 };
 
-}}}  // namespace redlock::hiredis
+}}}  // namespace redlock::detail

@@ -14,12 +14,12 @@
 #include "redlock/detail/base/uri.hpp"
 #include "redlock/detail/hiredis/system.hpp"
 
-namespace redlock { inline namespace v0_3 { namespace hiredis {
+namespace redlock { inline namespace v0_3 { namespace detail {
 
 using Members = std::vector<std::uint64_t>;  ///< see members_of()
 
 [[nodiscard]] inline std::string name_of(const HostPort& server) {
-    return detail::host_and_port(server.host, server.port);
+    return host_and_port(server.host, server.port);
 }
 
 /// Appends `word` unless it is empty or already there.
@@ -37,7 +37,7 @@ struct MasterAddress {
 
     HostPort server;
     Rank rank = Rank::preferred;
-    std::string_view origin{};  ///< one of detail::address_origin; empty for a sentinel
+    std::string_view origin{};  ///< one of address_origin; empty for a sentinel
     std::string seed{};         ///< who named it first
     /// Twice the number of seeds that name it. The master's own word counts only half, because it keeps its
     /// old IP address after a move.
@@ -101,4 +101,4 @@ struct Master {
     }
 };
 
-}}}  // namespace redlock::hiredis
+}}}  // namespace redlock::detail

@@ -13,7 +13,7 @@
 #include "redlock/detail/hiredis/route.hpp"
 #include "redlock/detail/nodes/transport.hpp"
 
-namespace redlock { inline namespace v0_3 { namespace hiredis {
+namespace redlock { inline namespace v0_3 { namespace detail {
 
 /// Tries each address once (R59). Those that have failed before come last, in rotation, so that one that
 /// uses up the whole time cannot hide the others.
@@ -60,7 +60,7 @@ class MasterSearch {
     /// Returns false if the server with this run ID cannot be the master that the sentinels name (R58). They
     /// may not know yet that it has restarted, so a young process may be, if we have met its predecessor
     /// there.
-    [[nodiscard]] bool may_be(const Master& master, const detail::NodeInfo& info) {
+    [[nodiscard]] bool may_be(const Master& master, const NodeInfo& info) {
         NodeMemory<System>& memory = *route_.memory;
         if (master.excludes(info.run_id)) {
             return info.uptime <= Master::identity_lag && memory.identified_at == current_.server &&
@@ -82,9 +82,8 @@ class MasterSearch {
     /// Returns the words that follow a fault at the current address.
     [[nodiscard]] std::string remark() const {
         const bool is_cluster = route_.discovery->is_cluster();
-        return detail::joined({" (", name_of(current_.server),
-                               is_cluster ? detail::named_by_seed : detail::named_by_sentinel, current_.seed,
-                               current_.origin, ")"});
+        return joined({" (", name_of(current_.server), is_cluster ? named_by_seed : named_by_sentinel,
+                       current_.seed, current_.origin, ")"});
     }
 
    private:
@@ -112,4 +111,4 @@ class MasterSearch {
     std::size_t name_ = 0;  ///< an index into names_
 };
 
-}}}  // namespace redlock::hiredis
+}}}  // namespace redlock::detail

@@ -14,7 +14,7 @@
 #include "redlock/detail/hiredis/system.hpp"
 #include "redlock/detail/nodes/transport.hpp"
 
-namespace redlock { inline namespace v0_3 { namespace hiredis {
+namespace redlock { inline namespace v0_3 { namespace detail {
 
 enum class MasterState : std::uint8_t {
     unknown,  ///< no query has just ended
@@ -32,7 +32,7 @@ class MasterWatch {
           time_limit_{std::min<std::chrono::milliseconds>(connect_timeout, interval)} {}
 
     /// Call after connecting to the master that the seeds have just named.
-    void begin(SteadyTime when, const detail::NodeInfo& info) {
+    void begin(SteadyTime when, const NodeInfo& info) {
         run_id_ = discovery_.is_cluster() ? "" : info.run_id;  // the login has identified a member
         is_identified_ = info.is_identified;
         is_doubted_ = false;
@@ -44,12 +44,12 @@ class MasterWatch {
     [[nodiscard]] const Master& followed() const noexcept { return followed_; }
 
     /// These return why the connection ends, or cannot be used yet.
-    [[nodiscard]] detail::Fault replaced() const noexcept {
+    [[nodiscard]] Fault replaced() const noexcept {
         return {Vote::unreachable, discovery_.is_cluster()
                                        ? "the slot has another master, or another epoch"
                                        : "the sentinels name another master, or there was a failover"};
     }
-    [[nodiscard]] detail::Fault unconfirmed() const noexcept {
+    [[nodiscard]] Fault unconfirmed() const noexcept {
         return {Vote::unreachable, discovery_.is_cluster()
                                        ? "waiting for a seed to confirm that it still has the slot"
                                        : "waiting for a sentinel to confirm that it is still the master"};
@@ -132,4 +132,4 @@ class MasterWatch {
     bool is_doubted_ = false;
 };
 
-}}}  // namespace redlock::hiredis
+}}}  // namespace redlock::detail

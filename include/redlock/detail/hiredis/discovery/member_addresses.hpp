@@ -13,7 +13,7 @@
 #include "redlock/detail/hiredis/wire.hpp"
 #include "redlock/detail/nodes/transport.hpp"
 
-namespace redlock { inline namespace v0_3 { namespace hiredis {
+namespace redlock { inline namespace v0_3 { namespace detail {
 
 /// Returns nothing unless the text can be a host, and the port is one. The host may be empty.
 [[nodiscard]] inline std::optional<HostPort> checked_address(std::string_view host, std::uint64_t port) {
@@ -35,8 +35,8 @@ namespace redlock { inline namespace v0_3 { namespace hiredis {
         if (range.elements < 3 || slot < range.element[0]->integer || slot > range.element[1]->integer)
             continue;
         const redisReply& master = *range.element[2];
-        if (master.elements < 2 || (master.elements > 2 && text_of(*master.element[2]) != id)) break;
-        return checked_address(text_of(*master.element[0]),
+        if (master.elements < 2 || (master.elements > 2 && hiredis::text_of(*master.element[2]) != id)) break;
+        return checked_address(hiredis::text_of(*master.element[0]),
                                static_cast<std::uint64_t>(master.element[1]->integer));
     }
     return std::nullopt;
@@ -53,7 +53,7 @@ struct MemberAddresses {
     /// If the preference is unknown, TLS prefers the host name, which is more often in a certificate.
     void add_to(Master& master, bool uses_tls) const {
         using Rank = MasterAddress::Rank;
-        namespace origin = detail::address_origin;
+        namespace origin = address_origin;
         const auto add = [&](const HostPort& server, Rank rank, std::string_view how) {
             for (const MasterAddress& known : master.addresses) {
                 if (known.server == server) return;
@@ -75,4 +75,4 @@ struct MemberAddresses {
     }
 };
 
-}}}  // namespace redlock::hiredis
+}}}  // namespace redlock::detail

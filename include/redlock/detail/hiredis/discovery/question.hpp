@@ -19,9 +19,10 @@
 #include "redlock/detail/hiredis/system.hpp"
 #include "redlock/detail/hiredis/wire.hpp"
 #include "redlock/detail/protocol/cluster_nodes.hpp"
+#include "redlock/detail/protocol/errors.hpp"
 #include "redlock/endpoint.hpp"
 
-namespace redlock { inline namespace v0_3 { namespace hiredis {
+namespace redlock { inline namespace v0_3 { namespace detail {
 
 /// One exchange with one seed, on an open connection.
 class SeedQuestion {
@@ -111,11 +112,13 @@ class SeedQuestion {
         return Outcome::failed;
     }
     /// An error may echo our arguments (R31).
-    [[nodiscard]] Outcome fail_with(const redisReply& error) { return fail(login_.scrubbed(text_of(error))); }
+    [[nodiscard]] Outcome fail_with(const redisReply& error) {
+        return fail(login_.scrubbed(hiredis::text_of(error)));
+    }
 
     [[nodiscard]] bool take_server(std::string_view host, std::string_view digits) {
         std::uint64_t port = 0;
-        const auto server = detail::read_number(digits, port) ? checked_address(host, port) : std::nullopt;
+        const auto server = read_number(digits, port) ? checked_address(host, port) : std::nullopt;
         if (server) master_.server = *server;
         return server.has_value();
     }
@@ -128,12 +131,12 @@ class SeedQuestion {
     }
 
     [[nodiscard]] Outcome take_cluster_nodes(const redisReply& reply) {
-        const std::string_view nodes = text_of(reply);
+        const std::string_view nodes = hiredis::text_of(reply);
         if (reply.type == REDIS_REPLY_ERROR) {
             if (nodes.starts_with("NOPERM") || !is_about_rights(nodes)) return fail_with(reply);
-            return fail(detail::joined({login_.scrubbed(nodes), detail::no_cluster}));
+            return fail(joined({login_.scrubbed(nodes), no_cluster}));
         }
-        const auto master = detail::master_of(detail::slot_of(node_.tag()), nodes);
+        const auto master = master_of(slot_of(node_.tag()), nodes);
         if (!master) return fail("it knows no master of that slot");
         if (!take_server(master->ip, master->port)) return fail(no_address);
         if (checked_address(master->hostname, 1)) master_.hostname = master->hostname;
@@ -143,21 +146,23 @@ class SeedQuestion {
             master_.server.host = addresses_.is_seed ? addresses_.seed.host : master_.hostname;
         master_.epoch = master->epoch;
         master_.run_id = master->id;
-        master_.members = detail::members_of(nodes);
+        master_.members = members_of(nodes);
         return Outcome::in_progress;
     }
 
     void take_slots(const redisReply& reply) {
-        if (reply.type == REDIS_REPLY_ERROR && is_about_rights(text_of(reply))) is_endpoint_refused_ = true;
-        addresses_.preferred = preferred_endpoint(reply, detail::slot_of(node_.tag()), master_.run_id);
+        if (reply.type == REDIS_REPLY_ERROR && is_about_rights(hiredis::text_of(reply)))
+            is_endpoint_refused_ = true;
+        addresses_.preferred = preferred_endpoint(reply, slot_of(node_.tag()), master_.run_id);
     }
 
     [[nodiscard]] Outcome take_address(const redisReply& reply) {
         if (reply.type == REDIS_REPLY_ERROR) return fail_with(reply);
         if (reply.type == REDIS_REPLY_NIL) return fail(unknown);
-        const bool is_read = reply.type == REDIS_REPLY_ARRAY && reply.elements == 2 &&
-                             !text_of(*reply.element[0]).empty() &&
-                             take_server(text_of(*reply.element[0]), text_of(*reply.element[1]));
+        const bool is_read =
+            reply.type == REDIS_REPLY_ARRAY && reply.elements == 2 &&
+            !hiredis::text_of(*reply.element[0]).empty() &&
+            take_server(hiredis::text_of(*reply.element[0]), hiredis::text_of(*reply.element[1]));
         return is_read ? Outcome::in_progress : fail(no_address);
     }
 
@@ -170,11 +175,11 @@ class SeedQuestion {
         std::string_view run_id;
         std::uint64_t since = 0;
         for (std::size_t i = 0; i + 1 < reply.elements; i += 2) {
-            const std::string_view name = text_of(*reply.element[i]);
-            const std::string_view value = text_of(*reply.element[i + 1]);
+            const std::string_view name = hiredis::text_of(*reply.element[i]);
+            const std::string_view value = hiredis::text_of(*reply.element[i + 1]);
             std::uint64_t number = 0;
             constexpr std::uint64_t most = std::uint64_t{1} << 53U;
-            const bool is_number = detail::read_number(value, number) && number <= most;
+            const bool is_number = read_number(value, number) && number <= most;
             if (name == "ip") server.host = value;
             if (name == "runid") run_id = value;
             if (name == "role-reported") role = value;
@@ -201,4 +206,4 @@ class SeedQuestion {
     std::string text_;
 };
 
-}}}  // namespace redlock::hiredis
+}}}  // namespace redlock::detail

@@ -1,0 +1,97 @@
+// SPDX-License-Identifier: Apache-2.0
+// Recognises a node's errors by their texts.
+#pragma once
+
+#include <algorithm>
+#include <array>
+#include <cstddef>
+#include <initializer_list>
+#include <string_view>
+
+#include "redlock/version.hpp"
+
+namespace redlock { inline namespace v0_3 { namespace detail {
+
+/// Returns true if the error's first word is one of these codes. Use it for commands that are no script.
+[[nodiscard]] inline bool begins_with_any(std::string_view error,
+                                          std::initializer_list<std::string_view> codes) noexcept {
+    for (const std::string_view code : codes) {
+        if (error.starts_with(code) && (error.size() == code.size() || error[code.size()] == ' '))
+            return true;
+    }
+    return false;
+}
+
+/// Returns true if the error has this code. Before Redis 7, an error inside a script has its code in the
+/// middle of the text.
+[[nodiscard]] inline bool has_code(std::string_view error, std::string_view code) {
+    if (begins_with_any(error, {code})) return true;
+    for (std::size_t at = error.find(" -"); at != std::string_view::npos; at = error.find(" -", at + 1)) {
+        if (begins_with_any(error.substr(at + 2), {code})) return true;
+    }
+    return false;
+}
+
+/// Returns true if the error contains this whole word. The user name, which follows "User " since Redis 7,
+/// does not count.
+[[nodiscard]] inline bool has_word(std::string_view error, std::string_view word) {
+    constexpr std::string_view mark = "User ";
+    const std::size_t user = std::min(error.find(mark), error.size());
+    const std::size_t end_of_user = std::min(error.find(' ', user + mark.size()), error.size());
+    const auto ends_at = [&](std::size_t at) {
+        constexpr std::string_view beside_words = " '`\",:.()";
+        return at >= error.size() || beside_words.find(error[at]) != std::string_view::npos;
+    };
+    for (std::size_t at = error.find(word); at != std::string_view::npos; at = error.find(word, at + 1)) {
+        const bool is_user = at >= user && at < end_of_user;
+        if (!is_user && at > 0 && ends_at(at - 1) && ends_at(at + word.size())) return true;
+    }
+    return false;
+}
+
+/// Returns true for an error that means "not allowed" or "unknown", and so will recur. Other codes (BUSY,
+/// LOADING, MASTERDOWN) describe a passing state of the server. Proxies leave the code out.
+[[nodiscard]] inline bool is_lasting_refusal(std::string_view text) noexcept {
+    if (begins_with_any(text, {"NOPERM", "ERR"})) return true;
+    for (const char character : text.substr(0, text.find(' '))) {
+        if (character < 'A' || character > 'Z') return true;
+    }
+    return false;
+}
+
+/// Returns true if an error is about permissions, or about what the server or a proxy supports. Other errors
+/// may be transient even if their code is ERR: too many clients, or a proxy that cannot reach its server.
+[[nodiscard]] inline bool is_about_rights(std::string_view text) noexcept {
+    constexpr std::array<std::string_view, 9> phrases{"unknown",       "Unknown",       "unsupported",
+                                                      "not supported", "not allowed",   "not permitted",
+                                                      "disabled",      "no permission", "invalid request"};
+    if (!is_lasting_refusal(text) || text.find("max number of clients") != std::string_view::npos)
+        return false;
+    return text.starts_with("NOPERM") ||
+           std::any_of(phrases.begin(), phrases.end(),
+                       [=](std::string_view phrase) { return text.find(phrase) != std::string_view::npos; });
+}
+
+/// Returns true if another announcement would be refused too. Nothing depends on one, so this takes any word
+/// that starts like such a code, as a proxy's "ERROR:" does.
+[[nodiscard]] inline bool refuses_announcements(std::string_view error) noexcept {
+    for (const std::string_view code : {"NOPERM", "ERR", "FOREIGN", "WRONGTYPE"}) {
+        if (error.starts_with(code)) return true;
+    }
+    return false;
+}
+
+/// Returns true if DELIFEQ or DELEX has found a key that is not a string. Such a key is not ours.
+[[nodiscard]] inline bool is_about_type(std::string_view error) noexcept {
+    return error.starts_with("WRONGTYPE") || error.starts_with("ERR Key should be of string type");
+}
+
+/// Some managed services forbid TIME in scripts. Their error does not name the command, so we add this.
+[[nodiscard]] inline bool is_forbidden_in_scripts(std::string_view error) noexcept {
+    return error.find("not allowed from script") != std::string_view::npos;
+}
+inline constexpr std::string_view no_time_in_scripts =
+    " (its scripts may not call TIME: set fencing = false and, in a cluster, restart_quarantine = 0, and use "
+    "no readers)";
+
+}}}  // namespace redlock::detail
