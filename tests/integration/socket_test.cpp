@@ -17,6 +17,7 @@
 namespace redlock::test {
 namespace {
 
+using redlock::detail::OuterHandleSlot;
 using redlock::detail::Socket;
 using namespace std::chrono_literals;
 
@@ -31,7 +32,8 @@ int option(const Socket& socket, int level, int name) {
 
 TEST(Sockets, requests_are_sent_at_once_and_a_vanished_peer_is_noticed) {
     const auto listener = listen_on(Address::loopback(0));
-    const Socket socket = Socket::to_address("127.0.0.1", local_port(listener.get()));
+    const OuterHandleSlot outer;
+    const Socket socket{{"127.0.0.1", static_cast<std::uint16_t>(local_port(listener.get()))}, outer};
     ASSERT_EQ(socket.error(), "");
     EXPECT_EQ(option(socket, IPPROTO_TCP, TCP_NODELAY), 1);
     EXPECT_EQ(option(socket, SOL_SOCKET, SO_KEEPALIVE), 1);
@@ -47,7 +49,8 @@ TEST(Sockets, a_unix_socket_with_a_full_backlog_is_reported) {
     } while (waiting.back());
     ASSERT_GT(waiting.size(), 1U);
 
-    EXPECT_EQ(Socket::to_path(address.path).error(), queue_is_full);
+    const OuterHandleSlot outer;
+    EXPECT_EQ(Socket({address.path, 0}, outer).error(), queue_is_full);
     Redlock locks{address.uri()};
     const auto lock = locks.try_lock("name", 1s);
     ASSERT_FALSE(lock);

@@ -31,22 +31,22 @@ struct Wire {
     int error = 0;                     // reported at the end of the stream
 };
 
-// The client's end: a ByteStream.
-class WireEnd {
+// The client's end.
+class WireEnd final : public redlock::detail::ByteStream {
    public:
     explicit WireEnd(Wire& wire) : wire_{&wire} {}
 
-    [[nodiscard]] const std::string& error() const noexcept { return error_; }
-    [[nodiscard]] static int fd() noexcept { return 7; }
-    [[nodiscard]] static int connect_error() noexcept { return 0; }
-    [[nodiscard]] std::ptrdiff_t send(std::string_view bytes) {
+    [[nodiscard]] const std::string& error() const noexcept override { return error_; }
+    [[nodiscard]] int fd() const noexcept override { return 7; }
+    [[nodiscard]] int connect_error() override { return 0; }
+    [[nodiscard]] std::ptrdiff_t send(std::string_view bytes) override {
         if (wire_->is_broken) return -1;
         const std::size_t size = std::min({bytes.size(), wire_->piece, wire_->room});
         wire_->to_server.append(bytes.substr(0, size));
         wire_->room -= size;
         return static_cast<std::ptrdiff_t>(size);
     }
-    [[nodiscard]] redlock::detail::Received receive(std::span<char> buffer) {
+    [[nodiscard]] redlock::detail::Received receive(std::span<char> buffer) override {
         using Kind = redlock::detail::Received::Kind;
         const std::size_t size = std::min({buffer.size(), wire_->piece, wire_->to_client.size()});
         if (size == 0) return {wire_->has_ended ? Kind::end : Kind::nothing, 0, wire_->error};
@@ -54,8 +54,10 @@ class WireEnd {
         wire_->to_client.erase(0, size);
         return {Kind::bytes, size};
     }
-    [[nodiscard]] bool has_news() const noexcept { return !wire_->to_client.empty() || wire_->has_ended; }
-    void abandon() const noexcept {}
+    [[nodiscard]] bool has_news() const noexcept override {
+        return !wire_->to_client.empty() || wire_->has_ended;
+    }
+    void abandon() const noexcept override {}
 
    private:
     Wire* wire_;

@@ -28,7 +28,7 @@ namespace {
 
 using namespace std::chrono_literals;
 using Kind = redlock::detail::Received::Kind;
-using Stream = redlock::detail::TlsStream<WireEnd>;
+using Stream = redlock::detail::TlsStream;
 
 const CertificateAuthority& ca() {
     static const CertificateAuthority authority;

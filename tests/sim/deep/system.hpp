@@ -63,39 +63,30 @@ struct Machine {
     }
 };
 
-/// See detail::IsByteStream.
-class ByteStream {
+class Socket final : public detail::ByteStream {
    public:
-    ByteStream(Machine& machine, std::string_view address)
+    Socket(Machine& machine, std::string_view address)
         : machine_{&machine}, error_{machine.is_shut ? "the world has ended" : ""} {
         if (error_.empty()) id_ = machine.network.connect(machine.client, address);
     }
-    ByteStream(ByteStream&& other) noexcept
-        : machine_{other.machine_}, id_{std::exchange(other.id_, none)}, error_{std::move(other.error_)} {}
-    ByteStream& operator=(ByteStream&& other) noexcept {
-        std::swap(machine_, other.machine_);
-        std::swap(id_, other.id_);
-        std::swap(error_, other.error_);
-        return *this;
-    }
-    ~ByteStream() {
+    ~Socket() override {
         if (id_ != none) machine_->network.close(id_, machine_->farewell);
     }
 
-    [[nodiscard]] const std::string& error() const noexcept { return error_; }
-    [[nodiscard]] int fd() const noexcept { return static_cast<int>(id_); }
-    [[nodiscard]] int connect_error() const { return machine_->network.connect_error(id_); }
+    [[nodiscard]] const std::string& error() const noexcept override { return error_; }
+    [[nodiscard]] int fd() const noexcept override { return static_cast<int>(id_); }
+    [[nodiscard]] int connect_error() override { return machine_->network.connect_error(id_); }
 
-    [[nodiscard]] std::ptrdiff_t send(std::string_view bytes) {
+    [[nodiscard]] std::ptrdiff_t send(std::string_view bytes) override {
         if (machine_->pause_after_sends > 0 && --machine_->pause_after_sends == 0)
             machine_->is_stopped = true;
         return machine_->is_stopped ? 0 : machine_->network.send(id_, bytes);
     }
-    [[nodiscard]] detail::Received receive(std::span<char> buffer) {
+    [[nodiscard]] detail::Received receive(std::span<char> buffer) override {
         return machine_->network.receive(id_, buffer);
     }
-    [[nodiscard]] bool has_news() const { return machine_->network.has_news(id_); }
-    void abandon() const noexcept {}
+    [[nodiscard]] bool has_news() const override { return machine_->network.has_news(id_); }
+    void abandon() const noexcept override {}
 
    private:
     static constexpr ConnectionId none = UINT32_MAX;
@@ -108,7 +99,6 @@ class ByteStream {
 /// See detail::IsSystem.
 class System {
    public:
-    using ByteStream = deep::ByteStream;
     using LookupPtr = std::shared_ptr<Lookup>;
     /// The credentials are available immediately.
     struct Credentials {
@@ -128,7 +118,9 @@ class System {
     explicit System(Machine& machine) : machine_{&machine} {}
 
     [[nodiscard]] detail::SteadyTime now() const { return machine_->now(); }
-    [[nodiscard]] ByteStream connect(const detail::HostPort& server) { return {*machine_, server.host}; }
+    [[nodiscard]] std::unique_ptr<detail::ByteStream> connect(const detail::HostPort& server) {
+        return std::make_unique<Socket>(*machine_, server.host);
+    }
     [[nodiscard]] LookupPtr look_up(const std::string& host) {
         return machine_->network.look_up(machine_->client, host);
     }

@@ -35,7 +35,6 @@ namespace redlock { inline namespace v0_3 { namespace detail {
 template <class System>
 class ConnectAttempt {
    public:
-    using ByteStream = typename System::ByteStream;
     enum class Stage : std::uint8_t { preparing, asking, looking_up, connecting, logging_in, ready, failed };
 
     explicit ConnectAttempt(Route<System>& route)
@@ -91,7 +90,7 @@ class ConnectAttempt {
                master.is_replaced_by(*route_.discovery->master());
     }
     /// Precondition: the attempt is ready.
-    [[nodiscard]] std::unique_ptr<Stream<ByteStream>> take_stream() noexcept { return std::move(stream_); }
+    [[nodiscard]] std::unique_ptr<Stream> take_stream() noexcept { return std::move(stream_); }
     /// Returns true if the login has already sent CLIENT KILL for the previous connection.
     [[nodiscard]] bool has_ended_previous() const noexcept {
         return stage_ >= Stage::logging_in && login_ && login_->has_ended_previous();
@@ -261,7 +260,7 @@ class ConnectAttempt {
             note({Vote::refused, fault, Cause::tls});
             return false;
         }
-        stream_ = std::make_unique<Stream<ByteStream>>(route_.system.connect(server_), std::move(session));
+        stream_ = std::make_unique<Stream>(route_.system.connect(server_), std::move(session));
         if (stream_->error().empty()) {
             stage_ = Stage::connecting;
             return true;
@@ -422,7 +421,7 @@ class ConnectAttempt {
     Stage stage_ = Stage::looking_up;
     HostPort server_;                      ///< the address being tried
     MasterSearch<System> search_{route_};  ///< used only if the node has seeds
-    std::unique_ptr<Stream<ByteStream>> stream_;
+    std::unique_ptr<Stream> stream_;
     std::optional<Login> login_;
     bool has_hung_up_at_scripts_ = false;
     bool has_heard_ = false;  ///< from the current address of the master

@@ -425,7 +425,7 @@ class Connection {
     std::uint64_t watched_attempt_ = 0;  ///< the serial number that prepare() saw
     StoredFault fault_{Vote::unreachable, "not connected yet"};
 
-    std::unique_ptr<Stream<typename System::ByteStream>> stream_;
+    std::unique_ptr<Stream> stream_;
     std::uint64_t stream_serial_ = 0;  ///< changes whenever a stream opens or closes
     std::uint64_t watched_stream_ = 0;
     SteadyTime up_since_{};

@@ -55,57 +55,40 @@ class OuterHandleSlot {
     std::atomic<platform::OuterHandle*> handle_{nullptr};
 };
 
-/// A non-blocking socket; see IsByteStream. hiredis only connects it, because the I/O functions of hiredis
-/// 0.14 raise SIGPIPE.
-class Socket {
+/// A non-blocking socket. hiredis only connects it, because the I/O functions of hiredis 0.14 raise SIGPIPE.
+class Socket final : public ByteStream {
    public:
-    [[nodiscard]] static Socket to_path(const std::string& path) {
-        errno = 0;  // not every error of hiredis sets it
-        Socket socket{redisConnectUnixNonBlock(path.c_str())};
-        // A unix socket connects at once or never, but some hiredis versions take EAGAIN for "in progress".
-        const bool is_refused = socket.fd() < 0 ? errno == EAGAIN : !socket.has_peer();
-        if (is_refused) socket.error_ = "the server's queue of new connections is full";
-        return socket;
+    /// Starts connecting. `outer` holds the OuterHandle that may watch this socket, and must outlive it.
+    Socket(const HostPort& server, const OuterHandleSlot& outer) : outer_{outer} {
+        if (server.port == 0) {
+            connect_to_path(server.host);
+        } else {
+            take_from(redisConnectNonBlock(server.host.c_str(), server.port));
+            if (error_.empty()) set_options(fd_);
+        }
     }
-    [[nodiscard]] static Socket to_address(const std::string& address, int port) {
-        Socket socket{redisConnectNonBlock(address.c_str(), port)};
-        if (socket.error().empty()) set_options(socket.fd());
-        return socket;
-    }
-
-    Socket(Socket&& other) noexcept
-        : fd_{std::exchange(other.fd_, -1)}, error_{std::move(other.error_)}, outer_{other.outer_} {}
-    Socket& operator=(Socket&& other) noexcept {
-        std::swap(fd_, other.fd_);
-        std::swap(error_, other.error_);
-        std::swap(outer_, other.outer_);
-        return *this;
-    }
-    ~Socket() {
+    ~Socket() override {
         if (fd_ < 0) return;
-        if (platform::OuterHandle* outer = outer_ != nullptr ? outer_->get() : nullptr) outer->forget(fd_);
+        if (platform::OuterHandle* outer = outer_.get()) outer->forget(fd_);
         ::close(fd_);
     }
 
-    /// `outer` holds the OuterHandle that may watch this socket. It must outlive the socket.
-    void set_outer(const OuterHandleSlot& outer) noexcept { outer_ = &outer; }
+    [[nodiscard]] const std::string& error() const noexcept override { return error_; }
+    [[nodiscard]] int fd() const noexcept override { return fd_; }
+    void abandon() const noexcept override { ::close(fd_); }
 
-    [[nodiscard]] const std::string& error() const noexcept { return error_; }
-    [[nodiscard]] int fd() const noexcept { return fd_; }
-    void abandon() const noexcept { ::close(fd_); }
-
-    [[nodiscard]] int connect_error() noexcept {
+    [[nodiscard]] int connect_error() noexcept override {
         int error = 0;
         socklen_t size = sizeof error;
         return ::getsockopt(fd_, SOL_SOCKET, SO_ERROR, &error, &size) != 0 ? errno : error;
     }
 
-    [[nodiscard]] std::ptrdiff_t send(std::string_view bytes) noexcept {
+    [[nodiscard]] std::ptrdiff_t send(std::string_view bytes) noexcept override {
         const auto size = retry_on_eintr([&] { return platform::send(fd_, bytes); });
         return size < 0 && would_block(errno) ? 0 : size;
     }
 
-    [[nodiscard]] Received receive(std::span<char> buffer) noexcept {
+    [[nodiscard]] Received receive(std::span<char> buffer) noexcept override {
         const auto size = retry_on_eintr([&] { return ::recv(fd_, buffer.data(), buffer.size(), 0); });
         if (size > 0) return {Received::Kind::bytes, static_cast<std::size_t>(size)};
         if (size == 0) return {Received::Kind::end};
@@ -113,14 +96,22 @@ class Socket {
         return {Received::Kind::end, 0, errno};
     }
 
-    [[nodiscard]] bool has_news() const noexcept {
+    [[nodiscard]] bool has_news() const noexcept override {
         char byte = 0;
         const auto size = retry_on_eintr([&] { return ::recv(fd_, &byte, 1, MSG_PEEK); });
         return size >= 0 || !would_block(errno);
     }
 
    private:
-    explicit Socket(redisContext* context) {
+    void connect_to_path(const std::string& path) {
+        errno = 0;  // not every error of hiredis sets it
+        take_from(redisConnectUnixNonBlock(path.c_str()));
+        // A unix socket connects at once or never, but some hiredis versions take EAGAIN for "in progress".
+        const bool is_refused = fd_ < 0 ? errno == EAGAIN : !has_peer();
+        if (is_refused) error_ = "the server's queue of new connections is full";
+    }
+
+    void take_from(redisContext* context) {
         if (context == nullptr) {
             error_ = "out of memory";
             return;
@@ -169,23 +160,19 @@ class Socket {
 
     int fd_ = -1;
     std::string error_;  ///< why the connect could not start
-    const OuterHandleSlot* outer_ = nullptr;
+    const OuterHandleSlot& outer_;
 };
 
 /// See IsSystem.
 struct OperatingSystem {
-    using ByteStream = Socket;
     using WakeUp = detail::WakeUp;
     using LookupPtr = Lookups::StatePtr;
     using CredentialsPtr = std::shared_ptr<CredentialsCall>;
 
     [[nodiscard]] static SteadyTime now() noexcept { return std::chrono::steady_clock::now(); }
 
-    [[nodiscard]] Socket connect(const HostPort& server) const {
-        Socket socket =
-            server.port == 0 ? Socket::to_path(server.host) : Socket::to_address(server.host, server.port);
-        socket.set_outer(*outer);
-        return socket;
+    [[nodiscard]] std::unique_ptr<ByteStream> connect(const HostPort& server) const {
+        return std::make_unique<Socket>(server, *outer);
     }
 
     [[nodiscard]] static LookupPtr look_up(const std::string& host) {

@@ -41,13 +41,12 @@ inline constexpr std::string_view closed_by_node = "the node closed the connecti
 inline constexpr std::string_view unexpected_reply = "it sent a reply that nobody asked for";
 inline constexpr std::string_view empty_error = "an error without a message";
 
-template <class ByteStream>
 class Stream {
    public:
     /// If `bytes` could not start connecting, error() says why. `session` is null without TLS.
-    [[gnu::noinline]] Stream(ByteStream bytes, std::unique_ptr<TlsSession> session)
-        : bytes_{std::move(bytes)}, error_{bytes_.error()} {
-        if (session) tls_ = std::make_unique<TlsStream<ByteStream>>(bytes_, std::move(session));
+    [[gnu::noinline]] Stream(std::unique_ptr<ByteStream> bytes, std::unique_ptr<TlsSession> session)
+        : bytes_{std::move(bytes)}, error_{bytes_->error()} {
+        if (session) tls_ = std::make_unique<TlsStream>(*bytes_, std::move(session));
         if (error_.empty() && !replies_.is_usable()) error_ = "out of memory";
     }
     Stream(const Stream&) = delete;
@@ -56,17 +55,17 @@ class Stream {
 
     /// Why the stream could not connect, why it ended, or why its last bytes are not a reply.
     [[nodiscard]] const std::string& error() const noexcept { return error_; }
-    void abandon() const noexcept { bytes_.abandon(); }
+    void abandon() const noexcept { bytes_->abandon(); }
 
     /// What poll() should wait for.
     [[nodiscard]] pollfd interest(bool is_connecting = false) const noexcept {
-        return {bytes_.fd(), static_cast<short>(is_connecting || has_unwritten() ? POLLIN | POLLOUT : POLLIN),
-                0};
+        return {bytes_->fd(),
+                static_cast<short>(is_connecting || has_unwritten() ? POLLIN | POLLOUT : POLLIN), 0};
     }
 
     /// Call when the socket first becomes writable. Returns true if it is connected.
     [[nodiscard]] bool finish_connect() {
-        const int error = bytes_.connect_error();
+        const int error = bytes_->connect_error();
         if (error != 0) error_ = std::strerror(error);
         return error == 0;
     }
@@ -83,7 +82,7 @@ class Stream {
     void flush() {
         if (tls_ && !is_broken_ && !tls_->flush()) is_broken_ = true;
         while (!out_.empty() && !is_broken_) {
-            const auto size = tls_ ? tls_->send(out_.pending()) : bytes_.send(out_.pending());
+            const auto size = tls_ ? tls_->send(out_.pending()) : bytes_->send(out_.pending());
             if (size == 0) return;
             if (size < 0) {
                 is_broken_ = true;
@@ -99,7 +98,7 @@ class Stream {
     [[nodiscard]] Received::Kind receive() {
         // Zeroing the buffer would cost more than the read.
         std::array<char, 16384> buffer;  // NOLINT(cppcoreguidelines-pro-type-member-init)
-        const Received received = tls_ ? tls_->receive(buffer) : bytes_.receive(buffer);
+        const Received received = tls_ ? tls_->receive(buffer) : bytes_->receive(buffer);
         may_hold_more_ = received.size == buffer.size() || received.holds_more;
         if (received.kind == Received::Kind::end) {
             error_ = received.error == 0 ? closed_by_node : std::strerror(received.error);
@@ -119,7 +118,7 @@ class Stream {
     [[nodiscard]] ReplyReader::Next next(const redisReply*& reply) { return replies_.next(reply, error_); }
 
     /// Returns true if the peer has sent something or closed the stream. Consumes no reply.
-    [[nodiscard]] bool has_news() { return tls_ ? tls_->has_news() : bytes_.has_news(); }
+    [[nodiscard]] bool has_news() { return tls_ ? tls_->has_news() : bytes_->has_news(); }
 
     // ---- diagnosing a failed connect ---------------------------------------------------------------
 
@@ -153,8 +152,8 @@ class Stream {
     }
 
    private:
-    ByteStream bytes_;
-    std::unique_ptr<TlsStream<ByteStream>> tls_;  ///< null without TLS
+    std::unique_ptr<ByteStream> bytes_;
+    std::unique_ptr<TlsStream> tls_;  ///< null without TLS
     OutBuffer out_;
     ReplyReader replies_;
     std::string error_;

@@ -40,22 +40,26 @@ struct Received {
 };
 
 /// A two-way connection, possibly still connecting. The destructor closes it. Nothing blocks or throws.
-template <class T>
-concept IsByteStream = std::movable<T> &&
-    requires(T& stream, const T& view, std::string_view bytes, std::span<char> buffer) {
+class ByteStream {
+   public:
+    ByteStream() = default;
+    ByteStream(const ByteStream&) = delete;
+    ByteStream& operator=(const ByteStream&) = delete;
+    virtual ~ByteStream() = default;
+
     /// Why the connect could not start; empty if it did.
-    { view.error() } -> std::convertible_to<const std::string&>;
+    [[nodiscard]] virtual const std::string& error() const noexcept = 0;
     /// The descriptor to pass to System::wait().
-    { view.fd() } -> std::same_as<int>;
+    [[nodiscard]] virtual int fd() const noexcept = 0;
     /// Call when the stream first becomes writable. Returns 0 if it is connected, or else an errno.
-    { stream.connect_error() } -> std::same_as<int>;
+    [[nodiscard]] virtual int connect_error() = 0;
     /// Returns how many bytes were accepted, or -1 if the stream is broken.
-    { stream.send(bytes) } -> std::same_as<std::ptrdiff_t>;
-    { stream.receive(buffer) } -> std::same_as<Received>;
+    [[nodiscard]] virtual std::ptrdiff_t send(std::string_view bytes) = 0;
+    [[nodiscard]] virtual Received receive(std::span<char> buffer) = 0;
     /// Returns true if the peer has sent something or closed the stream. Consumes nothing.
-    { stream.has_news() } -> std::same_as<bool>;
+    [[nodiscard]] virtual bool has_news() const = 0;
     /// Closes a forked child's copy.
-    view.abandon();
+    virtual void abandon() const noexcept = 0;
 };
 
 /// The machine that a transport runs on. Only wait() blocks.
@@ -64,10 +68,9 @@ concept IsSystem = requires(T& system, const T& view, const HostPort& server, co
                             const std::string& name, std::vector<pollfd>& watched,
                             std::optional<std::chrono::nanoseconds> timeout, std::span<unsigned char> bytes,
                             const CredentialsFunction& credentials) {
-    requires IsByteStream<typename T::ByteStream>;
     { view.now() } -> std::same_as<SteadyTime>;
     /// Starts connecting. The host is a numeric address or a path.
-    { system.connect(server) } -> std::same_as<typename T::ByteStream>;
+    { system.connect(server) } -> std::convertible_to<std::unique_ptr<ByteStream>>;
     /// Starts resolving a host name. The result's outcome() is empty until that ends.
     { system.look_up(name) } -> std::same_as<typename T::LookupPtr>;
     /// Starts a call of Options::credentials. The result's outcome() is empty until that ends.

@@ -43,10 +43,9 @@ namespace redlock { inline namespace v0_3 { namespace detail {
 
 /// Encrypts a ByteStream, which must outlive it. send() always accepts all bytes: plaintext is buffered until
 /// the handshake ends, and ciphertext until the socket takes it.
-template <IsByteStream Bytes>
 class TlsStream {
    public:
-    TlsStream(Bytes& bytes, std::unique_ptr<TlsSession> session)
+    TlsStream(ByteStream& bytes, std::unique_ptr<TlsSession> session)
         : bytes_{bytes}, session_{std::move(session)} {
         take_outgoing();
     }
@@ -157,7 +156,7 @@ class TlsStream {
         }
     }
 
-    Bytes& bytes_;
+    ByteStream& bytes_;
     std::unique_ptr<TlsSession> session_;
     std::string unencrypted_;      ///< waits for the end of the handshake
     std::string outgoing_;         ///< scratch space, kept to avoid allocations

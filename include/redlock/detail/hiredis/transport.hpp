@@ -46,28 +46,28 @@ class BasicTransport : public TransportBase {
 
     [[nodiscard]] std::size_t size() const override { return connections_.size(); }
     [[nodiscard]] std::string_view endpoint(std::size_t node) const override {
-        return connections_[node]->name();
+        return connection_to(node).name();
     }
     [[nodiscard]] std::string_view tag() const override { return tag_; }
-    [[nodiscard]] Fault fault(std::size_t node) const override { return connections_[node]->fault(); }
+    [[nodiscard]] Fault fault(std::size_t node) const override { return connection_to(node).fault(); }
     [[nodiscard]] std::string seed_faults(std::size_t node) const override {
-        const auto& discovery = connections_[node]->route().discovery;
+        const auto& discovery = connection_to(node).route().discovery;
         return discovery ? discovery->seed_faults() : "";
     }
 
     Sent send(std::size_t node, std::string_view request) override {
-        return connections_[node]->send(request);
+        return connection_to(node).send(request);
     }
-    Sent connect(std::size_t node) override { return connections_[node]->connect(); }
+    Sent connect(std::size_t node) override { return connection_to(node).connect(); }
     [[nodiscard]] bool is_promising(std::size_t node) const override {
-        return connections_[node]->is_promising();
+        return connection_to(node).is_promising();
     }
-    void drop(std::size_t node, const Fault& fault) override { connections_[node]->drop(fault); }
+    void drop(std::size_t node, const Fault& fault) override { connection_to(node).drop(fault); }
     void keep_trying(std::size_t node, bool is_wanted) override {
-        connections_[node]->keep_trying(is_wanted);
+        connection_to(node).keep_trying(is_wanted);
     }
     void shorten_backoff(std::size_t node, std::chrono::milliseconds longest) override {
-        connections_[node]->shorten_backoff(longest);
+        connection_to(node).shorten_backoff(longest);
     }
 
     [[nodiscard]] bool unfinished() const override {
@@ -152,6 +152,8 @@ class BasicTransport : public TransportBase {
 
    private:
     using WakeUp = typename System::WakeUp;
+
+    [[nodiscard]] Connection<System>& connection_to(std::size_t node) const { return *connections_[node]; }
 
     void check(const Endpoint& node) const {
         if (!node.uses_tls() || options_.tls) return;

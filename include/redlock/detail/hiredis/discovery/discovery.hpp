@@ -179,7 +179,7 @@ class Discovery {
     static constexpr std::chrono::minutes avoidance{1};
 
     enum class State : std::uint8_t { idle, looking_up, connecting, asking };
-    using StreamPtr = std::unique_ptr<Stream<typename System::ByteStream>>;
+    using StreamPtr = std::unique_ptr<Stream>;
     struct Peer {
         Peer(System& system, HostPort server, const std::shared_ptr<WakeUp>& wake_up)
             : addresses{system, std::move(server), wake_up} {}
@@ -288,8 +288,7 @@ class Discovery {
 
     [[nodiscard]] bool open(const HostPort& server, std::unique_ptr<TlsSession> session) {
         ++serial_;
-        stream() = std::make_unique<Stream<typename System::ByteStream>>(system_.connect(server),
-                                                                         std::move(session));
+        stream() = std::make_unique<Stream>(system_.connect(server), std::move(session));
         current().late_replies = 0;
         is_reused_ = false;
         state_ = State::connecting;
