@@ -31,6 +31,15 @@ template detail::Door::Owner detail::open_door<>(std::unique_ptr<TransportBase>,
                                                  std::unique_ptr<const ClockBase>, const Options&);
 template Task<CheckReport> detail::survey_nodes<>(Scheduler&, Token, std::string);
 
+// The tests and the simulators use these without a Redlock.
+template class detail::Algorithm<>;
+template class detail::Adoption<>;
+template class detail::Sharing<>;
+template class detail::Renewer<>;
+template class detail::Waiting<>;
+template class detail::Locker<>;
+template class detail::Client<>;
+
 template class BasicRedlock<hiredis::Transport, LeaseClock>;
 template class BasicLock<hiredis::Transport, LeaseClock>;
 template class BasicMutex<hiredis::Transport, LeaseClock>;

@@ -144,4 +144,8 @@ class Client : public Locker<>, public CallHost {
     ForkMark fork_mark_;
 };
 
+#ifdef REDLOCK_COMPILED
+extern template class Client<>;
+#endif
+
 }}}  // namespace redlock::detail

@@ -205,4 +205,8 @@ class Locker : public EngineEvents, public LeaseEvents {
     Renewer<> renewer_{engine_, algorithm_, refiller_, *this, reporter()};
 };
 
+#ifdef REDLOCK_COMPILED
+extern template class Locker<>;
+#endif
+
 }}}  // namespace redlock::detail

@@ -126,4 +126,8 @@ class Adoption {
     const Reporter* const reporter_;  ///< null without an observer
 };
 
+#ifdef REDLOCK_COMPILED
+extern template class Adoption<>;
+#endif
+
 }}}  // namespace redlock::detail

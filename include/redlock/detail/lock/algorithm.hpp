@@ -462,4 +462,8 @@ class Algorithm {
     std::atomic<std::size_t> background_releases_{0};
 };
 
+#ifdef REDLOCK_COMPILED
+extern template class Algorithm<>;
+#endif
+
 }}}  // namespace redlock::detail

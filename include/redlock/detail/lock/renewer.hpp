@@ -280,4 +280,8 @@ class Renewer {
     std::size_t tasks_ = 0;
 };
 
+#ifdef REDLOCK_COMPILED
+extern template class Renewer<>;
+#endif
+
 }}}  // namespace redlock::detail

@@ -188,4 +188,8 @@ class Sharing {
     const Reporter* const reporter_;  ///< null without an observer
 };
 
+#ifdef REDLOCK_COMPILED
+extern template class Sharing<>;
+#endif
+
 }}}  // namespace redlock::detail

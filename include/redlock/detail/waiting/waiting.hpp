@@ -348,4 +348,8 @@ class Waiting {
     GivingUp giving_up_{engine_, queues_};
 };
 
+#ifdef REDLOCK_COMPILED
+extern template class Waiting<>;
+#endif
+
 }}}  // namespace redlock::detail
