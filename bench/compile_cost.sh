@@ -7,7 +7,7 @@
 #   --runs N                 runs N times
 #   --compiler NAME          uses this compiler (may be repeated)
 #   --level OPTION           uses this optimisation level, such as -O0 (may be repeated)
-#   --program NAME           measures include_only, one_try_lock or many_uses (may be repeated)
+#   --program NAME           measures one program of bench/compile_cost/, such as second_file (may be repeated)
 #   --before DIR             also measures the older checkout DIR, alternating with ours, and prints our cost
 #                            divided by its cost. If it has no compiled mode, its header-only cost is used
 #   --at-most RATIO          with --before: fails if our header-only user time is more than RATIO times theirs
@@ -119,7 +119,7 @@ check_no_hiredis() {
 
 [[ $runs =~ ^[1-9][0-9]*$ ]] || refuse "--runs must be a positive integer, not '$runs'"
 [[ ${#levels[@]} -gt 0 ]] || levels=(-O0 -O2)
-[[ ${#programs[@]} -gt 0 ]] || programs=(include_only one_try_lock many_uses)
+[[ ${#programs[@]} -gt 0 ]] || programs=(include_only one_try_lock second_file interface_only many_uses)
 for program in "${programs[@]}"; do
     [[ $program != baseline && -e bench/compile_cost/$program.cpp ]] || refuse "unknown program $program (see --help)"
 done

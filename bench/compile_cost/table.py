@@ -16,6 +16,8 @@ PROGRAMS = {
     BASELINE: "baseline",
     "include_only": "the include",
     "one_try_lock": "one try_lock",
+    "second_file": "a second file",
+    "interface_only": "a second file with interface.hpp",
     "many_uses": "lock, renewal, two resources, Mutex",
 }
 
