@@ -23,10 +23,7 @@ TEST(WaitingNotices, the_release_notifies_a_waiter) {
         auto waiting = wait_in_thread(locks, "name");
         ASSERT_TRUE(are_queued(cluster, "name", 1));
         ASSERT_TRUE(held.unlock());
-        EXPECT_TRUE(is_soon_over(waiting));
-        auto lock = waiting.get();
-        ASSERT_TRUE(lock) << lock.error().message();
-        EXPECT_TRUE(lock->unlock());
+        ASSERT_TRUE(soon_locks_and_unlocks(waiting));
     }
     EXPECT_TRUE(is_clean(cluster));
 }
@@ -83,10 +80,7 @@ TEST(WaitingNotices, a_notice_that_is_lost_delays_a_waiter_no_longer_than_the_tt
         proxy.cut(i);
         proxy.resume(i);
     }
-    EXPECT_TRUE(is_soon_over(waiting));
-    auto lock = waiting.get();
-    ASSERT_TRUE(lock) << lock.error().message();
-    EXPECT_TRUE(lock->unlock());
+    ASSERT_TRUE(soon_locks_and_unlocks(waiting));
     EXPECT_TRUE(is_clean(cluster));
 }
 
@@ -113,10 +107,7 @@ TEST(WaitingNotices, a_waiter_polls_in_case_the_holder_sends_no_notice) {
         auto waiting = wait_in_thread(locks, "name");
         ASSERT_TRUE(are_queued(cluster, "name", 1));
         vacate(cluster, "name");
-        EXPECT_TRUE(is_soon_over(waiting));
-        auto lock = waiting.get();
-        ASSERT_TRUE(lock) << lock.error().message();
-        EXPECT_TRUE(lock->unlock());
+        ASSERT_TRUE(soon_locks_and_unlocks(waiting));
     }
     EXPECT_TRUE(is_clean(cluster));
 }

@@ -2,6 +2,8 @@
 // Shared by the tests of waiting: waiters in threads of their own, and access to the queues on the nodes.
 #pragma once
 
+#include <gtest/gtest.h>
+
 #include <algorithm>
 #include <chrono>
 #include <cstddef>
@@ -46,6 +48,14 @@ template <class Locks>
 template <class Future>
 [[nodiscard]] bool is_soon_over(const Future& waiting) {
     return waiting.wait_for(patience) == std::future_status::ready;
+}
+
+template <class Future>
+[[nodiscard]] ::testing::AssertionResult soon_locks_and_unlocks(Future& waiting) {
+    if (!is_soon_over(waiting)) return ::testing::AssertionFailure() << "the call still waits";
+    auto lock = waiting.get();
+    const Result<void> done = lock ? lock->unlock() : lock.error();
+    return done ? ::testing::AssertionSuccess() : ::testing::AssertionFailure() << done.error().message();
 }
 
 // The number of waiters in the queue of a resource on each node.

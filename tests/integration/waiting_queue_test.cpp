@@ -161,10 +161,7 @@ TEST(WaitingQueue, a_restarted_node_sends_notices_again) {
         ASSERT_TRUE(are_queued(cluster, "name", 1))
             << "the waiter must join the queue, which it does only while it is subscribed";
         ASSERT_TRUE(held.unlock());
-        EXPECT_TRUE(is_soon_over(waiting));
-        auto lock = waiting.get();
-        ASSERT_TRUE(lock) << lock.error().message();
-        EXPECT_TRUE(lock->unlock());
+        ASSERT_TRUE(soon_locks_and_unlocks(waiting));
     }
     EXPECT_TRUE(is_clean(cluster));
 }

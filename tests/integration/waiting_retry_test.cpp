@@ -107,10 +107,7 @@ TEST(WaitingRetry, a_waiter_killed_after_its_notice_delays_nobody_for_long) {
     victim.stop();  // its connections stay open, but it does not read from them
     ASSERT_TRUE(held.unlock());
     victim.kill();
-    EXPECT_TRUE(is_soon_over(waiting));
-    auto lock = waiting.get();
-    ASSERT_TRUE(lock) << lock.error().message();
-    EXPECT_TRUE(lock->unlock());
+    ASSERT_TRUE(soon_locks_and_unlocks(waiting));
     EXPECT_TRUE(is_clean(cluster));
 }
 

@@ -334,6 +334,19 @@ struct Plan {
     }
 };
 
+/// Draws when a fault starts, how long it lasts, and whom it hits.
+[[nodiscard]] inline Fault place_fault(Fault::Kind kind, const Plan& plan, Random& random) {
+    const Instant horizon = 3 * plan.ttl;
+    Fault fault;
+    fault.kind = kind;
+    fault.at =
+        random.chance(50) ? random.between(Instant{0}, horizon) : random.spread(Instant{100'000}, horizon);
+    fault.lasts = random.spread(Instant{milliseconds{1}}, Instant{2 * plan.ttl_max});
+    fault.client = static_cast<std::uint32_t>(random.below(plan.client_count));
+    fault.node = static_cast<std::uint32_t>(random.below(plan.node_count));
+    return fault;
+}
+
 /// Generates a random plan from a seed.
 class Planner {
    public:
@@ -522,14 +535,7 @@ class Planner {
     }
 
     [[nodiscard]] Fault draw_fault(Kind kind) {
-        const Instant horizon = 3 * plan_.ttl;
-        Fault fault;
-        fault.kind = kind;
-        fault.at = random_.chance(50) ? random_.between(Instant{0}, horizon)
-                                      : random_.spread(Instant{100'000}, horizon);
-        fault.lasts = random_.spread(Instant{milliseconds{1}}, Instant{2 * plan_.ttl_max});
-        fault.client = static_cast<std::uint32_t>(random_.below(plan_.client_count));
-        fault.node = static_cast<std::uint32_t>(random_.below(plan_.node_count));
+        Fault fault = place_fault(kind, plan_, random_);
         const bool is_of_links = kind == Kind::partition || kind == Kind::slow || kind == Kind::notice_lost ||
                                  kind == Kind::notice_late;
         if (is_of_links) fault.links = draw_links();

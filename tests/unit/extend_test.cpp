@@ -15,10 +15,7 @@ namespace {
 Nanoseconds validity_of(std::chrono::milliseconds ttl) { return ttl - detail::drift_of(ttl, Options{}); }
 
 TEST(Extend, R10_the_new_validity_counts_from_before_the_send) {
-    World world{5};
-    auto locks = connected_to(world);
-    auto lock = locks.try_lock("name", 10s);
-    ASSERT_TRUE(lock);
+    auto [world, locks, lock] = Holding{5};
     world.clock.advance(5s);
     world.cost_of_sending = 1ms;
     const auto before = world.clock.now();
@@ -32,10 +29,7 @@ TEST(Extend, R10_the_new_validity_counts_from_before_the_send) {
 }
 
 TEST(Extend, R10_one_script_goes_to_all_nodes_and_a_quorum_is_enough) {
-    World world{5};
-    auto locks = connected_to(world);
-    auto lock = locks.try_lock("name", 10s);
-    ASSERT_TRUE(lock);
+    auto [world, locks, lock] = Holding{5};
     world.hang(0);
     world.refuse(1);
     const auto before = world.clock.now();
@@ -99,10 +93,7 @@ TEST(Extend, R10_it_waits_no_longer_than_the_old_validity) {
 
 // The replies to an extension with a shorter ttl are lost.
 TEST(Extend, R10_a_shorter_ttl_lowers_the_deadline_before_the_send_whatever_comes_back) {
-    World world{3};
-    auto locks = connected_to(world);
-    auto lock = locks.try_lock("name", 10s);
-    ASSERT_TRUE(lock);
+    auto [world, locks, lock] = Holding{3};
     for (std::size_t i = 0; i < 3; ++i) world.hang(i);
     const auto before = world.clock.now();
     const auto extended = lock->extend(1s);
@@ -153,10 +144,7 @@ TEST(Extend, R11_waits_for_a_quorum_of_denials_if_no_quorum_can_grant) {
 }
 
 TEST(Extend, R11_waits_for_missing_denials_no_longer_than_node_timeout) {
-    World world{3};
-    auto locks = connected_to(world);
-    auto lock = locks.try_lock("name", 10s);
-    ASSERT_TRUE(lock);
+    auto [world, locks, lock] = Holding{3};
     world.let_arrive();
     world.erase(0, "name");
     world.hang(1);
@@ -168,10 +156,7 @@ TEST(Extend, R11_waits_for_missing_denials_no_longer_than_node_timeout) {
 
 // A bug in other libraries: they treat the lock as lost if one node is down during renewal.
 TEST(Extend, R11_nodes_that_say_nothing_make_it_unknown_and_the_old_deadline_stands) {
-    World world{5};
-    auto locks = connected_to(world);
-    auto lock = locks.try_lock("name", 10s);
-    ASSERT_TRUE(lock);
+    auto [world, locks, lock] = Holding{5};
     const auto until = lock->expires_at();
     world.hang(0);
     world.hang(1);
@@ -187,10 +172,7 @@ TEST(Extend, R11_nodes_that_say_nothing_make_it_unknown_and_the_old_deadline_sta
 }
 
 TEST(Extend, R12_a_key_that_vanished_on_a_minority_is_put_back_with_our_token) {
-    World world{5};
-    auto locks = connected_to(world);
-    auto lock = locks.try_lock("name", 10s);
-    ASSERT_TRUE(lock);
+    auto [world, locks, lock] = Holding{5};
     world.let_arrive();
     world.erase(0, "name");
     world.erase(3, "name");
@@ -204,10 +186,7 @@ TEST(Extend, R12_a_key_that_vanished_on_a_minority_is_put_back_with_our_token) {
 
 // A bug in other libraries: refreshing silently reacquires an expired lock.
 TEST(Extend, R12_a_key_missing_on_a_quorum_is_a_loss_and_nothing_is_put_back) {
-    World world{5};
-    auto locks = connected_to(world);
-    auto lock = locks.try_lock("name", 10s);
-    ASSERT_TRUE(lock);
+    auto [world, locks, lock] = Holding{5};
     world.let_arrive();
     for (std::size_t i = 0; i < 3; ++i) world.erase(i, "name");
     const auto extended = lock->extend(10s);
@@ -219,10 +198,7 @@ TEST(Extend, R12_a_key_missing_on_a_quorum_is_a_loss_and_nothing_is_put_back) {
 }
 
 TEST(Extend, R12_a_node_put_back_does_not_count_in_that_round) {
-    World world{5};
-    auto locks = connected_to(world);
-    auto lock = locks.try_lock("name", 10s);
-    ASSERT_TRUE(lock);
+    auto [world, locks, lock] = Holding{5};
     world.let_arrive();
     world.erase(0, "name");
     world.erase(1, "name");
@@ -236,10 +212,7 @@ TEST(Extend, R12_a_node_put_back_does_not_count_in_that_round) {
 }
 
 TEST(Extend, R12_another_clients_key_on_a_minority_is_left_alone) {
-    World world{5};
-    auto locks = connected_to(world);
-    auto lock = locks.try_lock("name", 10s);
-    ASSERT_TRUE(lock);
+    auto [world, locks, lock] = Holding{5};
     world.let_arrive();
     world.put(0, "name", "another");
     for (int i = 0; i < 2; ++i) {
@@ -251,10 +224,7 @@ TEST(Extend, R12_another_clients_key_on_a_minority_is_left_alone) {
 
 // A bug in other libraries: a renewal that races with unlock creates a lock that never expires.
 TEST(Extend, R13_after_unlock_nothing_extends) {
-    World world{3};
-    auto locks = connected_to(world);
-    auto lock = locks.try_lock("name", 10s);
-    ASSERT_TRUE(lock);
+    auto [world, locks, lock] = Holding{3};
     ASSERT_TRUE(lock->unlock());
     world.forget_handed();
     const auto extended = lock->extend(10s);
@@ -288,10 +258,7 @@ TEST(Extend, R13_a_renewal_in_progress_when_unlock_begins_leaves_nothing_behind)
 }
 
 TEST(Extend, a_ttl_that_leaves_no_validity_is_refused_and_changes_nothing) {
-    World world{3};
-    auto locks = connected_to(world);
-    auto lock = locks.try_lock("name", 10s);
-    ASSERT_TRUE(lock);
+    auto [world, locks, lock] = Holding{3};
     const auto until = lock->expires_at();
     world.forget_handed();
     for (const auto ttl : {0ms, -5ms, 2ms, std::chrono::milliseconds{8'761h}}) {

@@ -15,10 +15,7 @@ namespace redlock::test {
 namespace {
 
 TEST(Release, R16_one_script_to_all_nodes_and_never_a_plain_delete) {
-    World world{5};
-    auto locks = connected_to(world);
-    auto lock = locks.try_lock("name", 10s);
-    ASSERT_TRUE(lock);
+    auto [world, locks, lock] = Holding{5};
     ASSERT_TRUE(lock->unlock());
     world.let_arrive();
     EXPECT_EQ(world.handed("release").size(), 5U);
@@ -43,10 +40,7 @@ TEST(Release, R16_another_clients_lock_is_not_touched) {
 
 // A bug in other libraries: unlock stops at the first dead node and leaves keys on the rest.
 TEST(Release, R16_a_dead_node_does_not_block_the_release_on_other_nodes) {
-    World world{5};
-    auto locks = connected_to(world);
-    auto lock = locks.try_lock("name", 10s);
-    ASSERT_TRUE(lock);
+    auto [world, locks, lock] = Holding{5};
     world.let_arrive();
     world.refuse(0);
     world.hang(1);
@@ -56,10 +50,7 @@ TEST(Release, R16_a_dead_node_does_not_block_the_release_on_other_nodes) {
 }
 
 TEST(Release, R17_returns_when_a_quorum_has_answered) {
-    World world{5};
-    auto locks = connected_to(world);
-    auto lock = locks.try_lock("name", 10s);
-    ASSERT_TRUE(lock);
+    auto [world, locks, lock] = Holding{5};
     const Nanoseconds round_trips[] = {49ms, 1ms, 3ms, 2ms, 48ms};
     for (std::size_t i = 0; i < 5; ++i) world[i]->round_trip = round_trips[i];
     const auto before = world.clock.now();
@@ -68,10 +59,7 @@ TEST(Release, R17_returns_when_a_quorum_has_answered) {
 }
 
 TEST(Release, R17_the_result_is_unknown_if_no_quorum_confirms) {
-    World world{5};
-    auto locks = connected_to(world);
-    auto lock = locks.try_lock("name", 10s);
-    ASSERT_TRUE(lock);
+    auto [world, locks, lock] = Holding{5};
     for (std::size_t i = 0; i < 3; ++i) world.hang(i);
     const auto before = world.clock.now();
     const auto unlocked = lock->unlock();
@@ -98,10 +86,7 @@ TEST(Release, R17_an_expired_lock_is_released_and_called_lost) {
 }
 
 TEST(Release, R17_a_lock_that_is_not_ours_any_more_is_called_lost) {
-    World world{3};
-    auto locks = connected_to(world);
-    auto lock = locks.try_lock("name", 10s);
-    ASSERT_TRUE(lock);
+    auto [world, locks, lock] = Holding{3};
     world.let_arrive();
     for (std::size_t i = 0; i < 3; ++i) world.erase(i, "name");
     const auto unlocked = lock->unlock();
@@ -110,10 +95,7 @@ TEST(Release, R17_a_lock_that_is_not_ours_any_more_is_called_lost) {
 }
 
 TEST(Release, R17_unlocking_twice_is_a_status_and_sends_nothing) {
-    World world{3};
-    auto locks = connected_to(world);
-    auto lock = locks.try_lock("name", 10s);
-    ASSERT_TRUE(lock);
+    auto [world, locks, lock] = Holding{3};
     ASSERT_TRUE(lock->unlock());
     world.forget_handed();
     EXPECT_EQ(lock->unlock().error().code(), errc::lost);

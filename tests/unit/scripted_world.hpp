@@ -278,4 +278,13 @@ namespace redlock::test {
 // Returns a Redlock with all connections up and an empty request log, so the next requests are sent at once.
 [[nodiscard]] ScriptedRedlock connected_to(World& world, const Options& options = plain_options());
 
+// A client that holds "name" for 10 s. Write `auto [world, locks, lock] = Holding{5};`.
+struct Holding {
+    explicit Holding(std::size_t nodes) : world{nodes} { static_cast<void>(lock.value()); }
+
+    World world;
+    ScriptedRedlock locks = connected_to(world);
+    Result<ScriptedLock> lock = locks.try_lock("name", 10s);
+};
+
 }  // namespace redlock::test

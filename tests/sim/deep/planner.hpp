@@ -239,14 +239,7 @@ class Planner {
     }
 
     [[nodiscard]] Fault draw_fault(Kind kind) {
-        const Instant horizon = 3 * plan_.ttl;
-        Fault fault;
-        fault.kind = kind;
-        fault.at = random_.chance(50) ? random_.between(Instant{0}, horizon)
-                                      : random_.spread(Instant{100'000}, horizon);
-        fault.lasts = random_.spread(Instant{milliseconds{1}}, Instant{2 * plan_.ttl_max});
-        fault.client = static_cast<std::uint32_t>(random_.below(plan_.client_count));
-        fault.node = static_cast<std::uint32_t>(random_.below(plan_.node_count));
+        Fault fault = place_fault(kind, plan_, random_);
         if (kind == Kind::hang_up) fault.amount = random_.between(0, 20);
         if (kind == Kind::password) fault.amount = random_.between(0, 2);
         if (kind == Kind::failover) fault.amount = random_.between(0, 6);
