@@ -6,8 +6,9 @@
 #   - Only platform/linux.hpp uses the calls that only Linux has.
 #   - No folder except api/ and hiredis/ includes hiredis/ or redlock.hpp.
 #   - Only tls/ and tls.hpp include OpenSSL, directly or through another header.
-#
-# The test docs.picture checks that no two folders include each other.
+#   - A folder of detail/ includes only the floors below it.
+
+set(floors base platform tls protocol testing nodes hiredis engine lock check waiting client api)
 
 file(GLOB_RECURSE headers RELATIVE "${ROOT}" "${ROOT}/*.hpp")
 if(NOT headers)
@@ -17,6 +18,10 @@ endif()
 set(problems "")
 foreach(header IN LISTS headers)
   string(REGEX REPLACE "^detail/" "" place "${header}")
+  list(LENGTH floors floor) # a public header may include any
+  if(header MATCHES "^detail/([a-z]+)/")
+    list(FIND floors "${CMAKE_MATCH_1}" floor)
+  endif()
   set(forbidden "")
   if(NOT place MATCHES "^tls(/|[.]hpp)")
     set(forbidden "<openssl/|redlock/(tls\\.hpp|detail/tls/openssl)")
@@ -42,6 +47,11 @@ foreach(header IN LISTS headers)
   foreach(line IN LISTS lines)
     if(line MATCHES "${forbidden}")
       string(APPEND problems "  ${header}: ${line}\n")
+    elseif(line MATCHES "redlock/detail/([a-z]+)/")
+      list(FIND floors "${CMAKE_MATCH_1}" used)
+      if(used LESS 0 OR used GREATER floor)
+        string(APPEND problems "  ${header}: ${line}\n")
+      endif()
     endif()
   endforeach()
 endforeach()

@@ -26,6 +26,21 @@ const Claim two_fenced{{"a", "b"}, "redlock-fence"};
 
 std::string name_of(const Script& script) { return std::string{sha1_of(script)}; }
 
+TEST(RequestWriter, counts_the_arguments_and_finds_the_secrets_at_both_ends) {
+    for (const std::size_t keys : {1U, 6U, 7U, 96U, 97U, 1000U}) {
+        RequestWriter writer;
+        writer.arg("EVALSHA");
+        for (std::size_t i = 0; i < keys; ++i) writer.secret(std::string(i, 'k'));
+        writer.arg(10ms).secret("token");
+
+        const Request words = words_of(writer.finish());
+        ASSERT_EQ(words.size(), keys + 3);
+        EXPECT_EQ(words[keys], std::string(keys - 1, 'k'));
+        for (std::size_t i = 0; i < words.size(); ++i)
+            EXPECT_EQ(writer.is_secret(i), i != 0 && i != keys + 1) << i << " of " << words.size();
+    }
+}
+
 TEST(Command, a_plain_acquire_is_set_nx_px) {
     const Command command = acquire_command(plain, some_token, 10s);
     EXPECT_EQ(command.bytes(),

@@ -188,20 +188,19 @@ class ReplyReader {
 };
 
 [[nodiscard]] inline Reply plain_of(const redisReply& reply) noexcept {
-    using Kind = Reply::Kind;
     Reply plain;
     switch (reply.type) {
         case REDIS_REPLY_INTEGER:
-            plain.kind = Kind::integer;
+            plain.kind = Reply::Kind::integer;
             plain.integer = reply.integer;
             break;
         case REDIS_REPLY_STRING:
         case REDIS_REPLY_STATUS:
         case REDIS_REPLY_ERROR:
-            plain.kind = reply.type == REDIS_REPLY_ERROR ? Kind::error : Kind::text;
+            plain.kind = reply.type == REDIS_REPLY_ERROR ? Reply::Kind::error : Reply::Kind::text;
             plain.text = {reply.str, reply.len};
             break;
-        case REDIS_REPLY_ARRAY: plain.kind = Kind::array; break;
+        case REDIS_REPLY_ARRAY: plain.kind = Reply::Kind::array; break;
         default: break;
     }
     return plain;
