@@ -82,8 +82,8 @@ class Ref : private AnyRef {
     Ref(std::nullptr_t) noexcept {}  // NOLINT(google-explicit-constructor): converts like a pointer
     explicit Ref(T* object) noexcept : AnyRef{object} {}
     template <class U, class = decltype(std::declval<T*&>() = std::declval<U*>())>
-    Ref(Ref<U> other) noexcept
-        : AnyRef{static_cast<AnyRef&&>(other)} {}  // NOLINT(google-explicit-constructor)
+    // NOLINTNEXTLINE(google-explicit-constructor): converts like a pointer
+    Ref(Ref<U> other) noexcept : AnyRef{static_cast<AnyRef&&>(other)} {}
 
     [[nodiscard]] T* get() const noexcept { return static_cast<T*>(object()); }
     [[nodiscard]] T& operator*() const noexcept { return static_cast<T&>(*object()); }

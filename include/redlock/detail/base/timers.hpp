@@ -31,7 +31,7 @@ template <class Entry>
 class Timers {
    public:
     [[nodiscard]] bool empty() const noexcept { return heaps_[0].empty(); }
-    [[nodiscard]] static bool has(const Entry& entry) noexcept { return entry.heap_positions[0] != 0; }
+    [[nodiscard]] bool has(const Entry& entry) const noexcept { return entry.heap_positions[0] != 0; }
 
     /// Returns the time at which the first entry is due. Requires !empty().
     [[nodiscard]] TimePoint next_due() const {

@@ -46,39 +46,40 @@ class BasicTransport : public TransportBase {
 
     [[nodiscard]] std::size_t size() const override { return connections_.size(); }
     [[nodiscard]] std::string_view endpoint(std::size_t node) const override {
-        return connection_to(node).name();
+        return connections_[node]->name();
     }
     [[nodiscard]] std::string_view tag() const override { return tag_; }
-    [[nodiscard]] Fault fault(std::size_t node) const override { return connection_to(node).fault(); }
+    [[nodiscard]] Fault fault(std::size_t node) const override { return connections_[node]->fault(); }
     [[nodiscard]] std::string seed_faults(std::size_t node) const override {
-        const auto& discovery = connection_to(node).route().discovery;
+        const auto& discovery = connections_[node]->route().discovery;
         return discovery ? discovery->seed_faults() : "";
     }
 
     Sent send(std::size_t node, std::string_view request) override {
-        return connection_to(node).send(request);
+        Connection<System>& connection = *connections_[node];
+        return connection.send(request);
     }
-    Sent connect(std::size_t node) override { return connection_to(node).connect(); }
+    Sent connect(std::size_t node) override { return connections_[node]->connect(); }
     [[nodiscard]] bool is_promising(std::size_t node) const override {
-        return connection_to(node).is_promising();
+        return connections_[node]->is_promising();
     }
-    void drop(std::size_t node, const Fault& fault) override { connection_to(node).drop(fault); }
+    void drop(std::size_t node, const Fault& fault) override { connections_[node]->drop(fault); }
     void keep_trying(std::size_t node, bool is_wanted) override {
-        connection_to(node).keep_trying(is_wanted);
+        connections_[node]->keep_trying(is_wanted);
     }
     void shorten_backoff(std::size_t node, std::chrono::milliseconds longest) override {
-        connection_to(node).shorten_backoff(longest);
+        connections_[node]->shorten_backoff(longest);
     }
 
     [[nodiscard]] bool unfinished() const override {
-        for (const auto& connection : connections_) {
+        for (const ConnectionPtr& connection : connections_) {
             if (connection->unfinished()) return true;
         }
         return false;
     }
 
     void flush() override {
-        for (const auto& connection : connections_) connection->flush();
+        for (const ConnectionPtr& connection : connections_) connection->flush();
     }
 
     [[nodiscard]] bool poll(TransportEvents& events,
@@ -96,7 +97,7 @@ class BasicTransport : public TransportBase {
         if (!events.on_awake()) return false;
         if (sockets[1].revents != 0) wake_up_->clear();
         for (std::size_t i = 0; i < connections_.size() + subscribers_.size(); ++i) {
-            const auto& connection = i < size() ? connections_[i] : subscribers_[i - size()];
+            const ConnectionPtr& connection = i < size() ? connections_[i] : subscribers_[i - size()];
             connection->advance(&sockets[2 + i * Connection<System>::sockets], events);
         }
         return true;
@@ -122,13 +123,13 @@ class BasicTransport : public TransportBase {
 
     [[nodiscard]] std::size_t listening() const override {
         std::size_t count = 0;
-        for (const auto& subscriber : subscribers_) count += subscriber->is_up() ? 1U : 0U;
+        for (const ConnectionPtr& subscriber : subscribers_) count += subscriber->is_up() ? 1U : 0U;
         return count;
     }
 
     void abandon() override {
-        for (const auto& connection : connections_) connection->abandon();
-        for (const auto& subscriber : subscribers_) subscriber->abandon();
+        for (const ConnectionPtr& connection : connections_) connection->abandon();
+        for (const ConnectionPtr& subscriber : subscribers_) subscriber->abandon();
     }
 
     void wake() override { wake_up_->wake(); }
@@ -143,8 +144,8 @@ class BasicTransport : public TransportBase {
     [[nodiscard]] std::optional<std::chrono::nanoseconds> prepare(
         std::vector<pollfd>& sockets, std::optional<std::chrono::nanoseconds> timeout) {
         sockets.push_back({wake_up_->fd(), POLLIN, 0});
-        for (const auto& connection : connections_) connection->prepare(sockets);
-        for (const auto& subscriber : subscribers_) subscriber->prepare(sockets);
+        for (const ConnectionPtr& connection : connections_) connection->prepare(sockets);
+        for (const ConnectionPtr& subscriber : subscribers_) subscriber->prepare(sockets);
         return shorten(timeout);
     }
 
@@ -152,8 +153,7 @@ class BasicTransport : public TransportBase {
 
    private:
     using WakeUp = typename System::WakeUp;
-
-    [[nodiscard]] Connection<System>& connection_to(std::size_t node) const { return *connections_[node]; }
+    using ConnectionPtr = std::unique_ptr<Connection<System>>;
 
     void check(const Endpoint& node) const {
         if (!node.uses_tls() || options_.tls) return;
@@ -208,10 +208,10 @@ class BasicTransport : public TransportBase {
     Options options_;
     std::string tag_;
     std::shared_ptr<WakeUp> wake_up_ = std::make_shared<WakeUp>();
-    std::vector<std::unique_ptr<Connection<System>>> connections_;
+    std::vector<ConnectionPtr> connections_;
     std::string channel_;
-    std::string wanted_channel_;                                    ///< takes effect at the next poll()
-    std::vector<std::unique_ptr<Connection<System>>> subscribers_;  ///< empty, or one per node
+    std::string wanted_channel_;              ///< takes effect at the next poll()
+    std::vector<ConnectionPtr> subscribers_;  ///< empty, or one per node
     std::shared_ptr<PollSet> poll_set_ = std::make_shared<PollSet>();
 };
 

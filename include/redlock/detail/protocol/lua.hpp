@@ -11,7 +11,7 @@ namespace redlock { inline namespace v0_3 { namespace detail {
 
 /// A Lua script, and its index in `every_script`. text_of() joins its parts.
 struct Script {
-    std::size_t index;
+    std::size_t index = 0;
     std::array<std::string_view, 16> parts;
 };
 
