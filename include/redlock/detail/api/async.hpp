@@ -5,6 +5,7 @@
 #include <chrono>
 #include <utility>
 
+#include "redlock/async.hpp"
 #include "redlock/detail/api/door.hpp"
 #include "redlock/detail/api/redlock.hpp"
 

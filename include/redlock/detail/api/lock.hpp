@@ -16,6 +16,7 @@
 
 #include "redlock/detail/api/door.hpp"
 #include "redlock/detail/base/clock_base.hpp"
+#include "redlock/lock.hpp"
 
 namespace redlock { inline namespace v0_3 {
 

@@ -19,6 +19,7 @@
 #include "redlock/detail/api/redlock.hpp"
 #include "redlock/detail/base/fork.hpp"
 #include "redlock/detail/base/format.hpp"
+#include "redlock/mutex.hpp"
 
 namespace redlock { inline namespace v0_3 {
 

@@ -14,6 +14,7 @@
 
 #include "redlock/detail/api/door.hpp"
 #include "redlock/detail/api/lock.hpp"
+#include "redlock/interface.hpp"
 
 namespace redlock { inline namespace v0_3 {
 
