@@ -77,8 +77,10 @@ phrases = [s for s in strings(root / 'tools/command/settings/messages.cpp') if r
 fields = re.findall(r'(?m)^    [\w:<>]+ ([a-z]+_\w+)(?:\{| =)', (library / 'options.hpp').read_text('utf-8'))
 assert 'node_timeout' in fields
 option = re.compile(r'Options::(?!min_version)\w|\bcheck\(|\b(' + '|'.join(fields) + r')\b')
-for folder in 'check', 'core', 'engine', 'nodes', 'observe', 'waiting', 'tls':
-    for path in (library / folder).iterdir():
+# The command checks its arguments itself, and makes no asynchronous calls.
+unreached = {library / 'detail/client' / name for name in ('arguments.hpp', 'async_calls.hpp')}
+for folder in 'check', 'client', 'lock', 'protocol', 'engine', 'nodes', 'waiting', 'tls', '../tls':
+    for path in set((library / 'detail' / folder).iterdir()) - unreached:
         for text in strings(path):
             for phrase in phrases:
                 text = text.replace(phrase, '')
