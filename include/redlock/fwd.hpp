@@ -30,16 +30,16 @@ struct Options;
 struct ResourceAccess;
 
 template <class T>
-class Async;
+class Async;  // in <redlock/async.hpp>
 template <class T>
 class Result;
 
 template <class Transport, class Clock>
-class BasicRedlock;
+class BasicRedlock;  // in <redlock/interface.hpp>
 template <class Transport, class Clock>
 class BasicLock;
 template <class Transport, class Clock>
-class BasicMutex;
+class BasicMutex;  // in <redlock/mutex.hpp>
 template <class Transport, class Clock>
 class BasicSharedMutex;
 

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The class Redlock, without the library behind it. Include this in files that only use a `Redlock&` or a
-// Lock: it compiles several times as fast. A file that constructs a Redlock needs <redlock/redlock.hpp>.
+// Lock: it compiles several times as fast. A file that constructs a Redlock or calls check() needs
+// <redlock/redlock.hpp>, or the linker reports an undefined reference.
 #pragma once
 
 #include <chrono>
@@ -52,9 +53,9 @@ template <class Transport, class Clock>
 ///   | check()    | connect_timeout + node_timeout      | –                               |
 ///   | destructor | node_timeout; twice that with an observer; see ~BasicRedlock() | –    |
 ///
-/// Options::quorum_timeout defines the patience; on near nodes it is node_timeout by default. For one_of(),
-/// read three of each in place of one. However short its wait, lock() gets three round trips, or seven for
-/// one_of().
+/// Options::quorum_timeout defines the patience; on near nodes it is node_timeout by default. Without a wait,
+/// lock() is a try_lock(). one_of() may take three times the patience or node_timeout. However short its
+/// wait, lock() gets three round trips, or seven for one_of().
 ///
 /// The async_…() calls never block. They fail in the same ways and take as long, or longer if thousands are
 /// queued (see docs/guide/async.md).
@@ -103,7 +104,7 @@ class BasicRedlock {
     requires(sizeof...(More) > 0) explicit BasicRedlock(const Endpoints& nodes, const More&... more)
         : BasicRedlock{Endpoints::all_of({nodes, Endpoints{more}...}), Options::defaults()} {}
 
-    /// Uses a custom transport, for example in tests.
+    /// Uses a custom transport, for example in tests. The requirements on it are internal.
     explicit BasicRedlock(std::unique_ptr<Transport> transport, const Options& options = Options::defaults(),
                           Clock clock = {});
 
@@ -171,7 +172,8 @@ class BasicRedlock {
     /// Takes no lock, and changes nothing but the mark that each login keeps. It probes permissions with
     /// no-op requests on random key and channel names, so each missing permission shows up in the server's
     /// ACL LOG. Pipelines about thirty requests per node. Takes two round trips if all nodes answer, and
-    /// blocks at most connect_timeout + node_timeout. May run concurrently with any other call.
+    /// blocks at most connect_timeout + node_timeout. May run concurrently with any other call. Needs
+    /// <redlock/redlock.hpp>.
     [[nodiscard]] Result<CheckReport> check(std::string_view resource = {});
 
     // ---- asynchronous: these need <redlock/async.hpp>, which describes them ------------------------
@@ -180,8 +182,8 @@ class BasicRedlock {
     /// the names. The destructor of a Lock that they return never blocks. An abandoned adoption leaves the
     /// keys in place, so you can retry it. Additional errors:
     /// - errc::unreachable: too many calls are in progress (Options::async_calls).
-    /// - errc::too_slow: the validity ran out before the coroutine resumed, or the wait before the call's
-    /// turn.
+    /// - errc::too_slow: the validity ran out before the coroutine resumed, or the wait ended while the call
+    ///   was queued behind others.
     [[nodiscard]] Async<Result<lock_type>> async_try_lock(const Resources& resources,
                                                           std::chrono::milliseconds ttl,
                                                           AsyncOptions options = {});

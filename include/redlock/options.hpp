@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// All options, each with its unit, default, range and meaning of zero.
+// The options of a Redlock and of its calls, each with its unit, default, range and meaning of zero.
 #pragma once
 
 #include <chrono>
@@ -104,7 +104,8 @@ struct Options {
     /// call waits for its first connections. 1 ms to 1 h.
     std::chrono::milliseconds connect_timeout{1000};
     /// Bounds of the delay before reconnecting to a node. The delay doubles, with jitter, until the node
-    /// answers a request again. An extension cuts it down to a quarter of its ttl, or to 100 ms. 1 ms to 1 h.
+    /// answers a request again. An extension cuts it down to a quarter of its ttl, but not below 100 ms.
+    /// 1 ms to 1 h.
     std::chrono::milliseconds reconnect_min{10};
     std::chrono::milliseconds reconnect_max{2000};
     /// Maximum unanswered requests per node. From seven eighths of it, the node is skipped in acquires and

@@ -86,7 +86,7 @@ class Algorithm {
         co_return failed_attempt(reason, *claim, *last);
     }
 
-    /// Returns the time that a try gets, or that an attempt gets however short the call's wait is.
+    /// Returns the least time that an attempt gets, however short the call's wait is.
     [[nodiscard]] std::chrono::nanoseconds least_time(const Claim& claim,
                                                       const Attempt& attempt) const noexcept {
         const int rounds = claim.rounds_per_attempt();
@@ -143,8 +143,8 @@ class Algorithm {
     }
 
     /// Raises the lease's ceiling to `number`, or to the one that is pending (R52). Returns true if a quorum
-    /// has confirmed that. It takes its turn, because an extension with the old ceiling would be denied after
-    /// it.
+    /// has confirmed that. It queues like an extension, because one with the old ceiling would be denied
+    /// after it.
     Task<bool> raise(LeasePtr lease, std::int64_t number) {
         const TimePoint asked = scheduler_.now();
         Extension turn{.requested_ttl = std::nullopt,

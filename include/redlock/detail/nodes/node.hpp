@@ -248,11 +248,6 @@ class Node {
         on_down(fault);
     }
 
-    void shorten_backoff(std::chrono::milliseconds longest) {
-        if constexpr (requires { transport().shorten_backoff(index_, longest); })
-            transport().shorten_backoff(index_, longest);
-    }
-
     void disconnect_duplicate() {
         if (in_flight.empty()) disconnect(same_server);
     }
