@@ -5,6 +5,7 @@
 
 #include "redlock/async.hpp"
 #include "redlock/mutex.hpp"
+#include "redlock/observer.hpp"
 #include "redlock/redlock.hpp"
 
 #include "redlock/detail/api/async.hpp"

@@ -35,6 +35,13 @@ namespace detail {
     return {tag, nodes};
 }
 
+/// Defines Shards::over_tags(). As a member of a template, it is compiled only by a file that calls it.
+template <class Self>
+struct ShardsOverTags {
+    [[nodiscard]] static Self over_tags(const Endpoints& clusters, std::size_t count,
+                                        const Options& options = Options::defaults());
+};
+
 }  // namespace detail
 
 /// Sends each call to the one Redlock that its resources belong to. Thread-safe, except for moving and
@@ -56,7 +63,7 @@ namespace detail {
 /// errc::invalid_argument.
 ///
 /// The calls work like those of Redlock. A moved-from Shards fails them with errc::invalid_argument.
-class Shards {
+class Shards : public detail::ShardsOverTags<Shards> {
    public:
     using redlock_type = BasicRedlock<hiredis::Transport, LeaseClock>;
 
@@ -81,12 +88,10 @@ class Shards {
     /// again.
     ~Shards();
 
-    /// Creates `count` shards on the same clusters. If the URIs have the tag `locks`, the shards have the
-    /// names and tags `locks-0`, `locks-1` and so on. Throws std::invalid_argument if a node is not a
-    /// cluster.
-    template <class = detail::Lazy>
-    [[nodiscard]] static Shards over_tags(const Endpoints& clusters, std::size_t count,
-                                          const Options& options = Options::defaults());
+    /// `over_tags(clusters, count, options)` creates `count` shards on the same clusters. If the URIs have
+    /// the tag `locks`, the shards have the names and tags `locks-0`, `locks-1` and so on. Throws
+    /// std::invalid_argument if a node is not a cluster.
+    using ShardsOverTags::over_tags;
 
     /// Access to each shard, in the constructor's order. They throw std::out_of_range if there is none.
     [[nodiscard]] std::size_t size() const noexcept { return shards_.size(); }
@@ -106,7 +111,6 @@ class Shards {
 
     /// Checks one shard after another, and joins their reports. This also connects them all, which starts the
     /// quarantine of new tags.
-    template <class = detail::Lazy>
     [[nodiscard]] Result<CheckReport> check();
 
     /// Coroutine versions of try_lock(), lock() and adopt(). They need a thread in run(), or an io_thread.
@@ -125,11 +129,15 @@ class Shards {
     void run_for(detail::AnyDuration time);
 
    private:
+    friend ShardsOverTags;
+
     struct Entry {
         std::string name;
         std::uint64_t seed;
         std::string prefix;  ///< "{tag}", or empty without clusters
         redlock_type locks;
+        /// Only the constructor names check(), so only its file compiles it.
+        Result<CheckReport> (redlock_type::*check)(std::string_view);
     };
     /// Counts the threads in run().
     struct Runners {

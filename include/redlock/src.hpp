@@ -24,6 +24,7 @@
 #include "redlock/detail/api/options.hpp"
 #include "redlock/detail/api/result.hpp"
 #include "redlock/detail/api/shards.hpp"
+#include "redlock/detail/client/sync_waits.hpp"
 
 namespace redlock { inline namespace v0_3 {
 
@@ -46,7 +47,6 @@ template class BasicMutex<hiredis::Transport, LeaseClock>;
 template class BasicSharedMutex<hiredis::Transport, LeaseClock>;
 
 template Shards::Shards(const std::vector<Shard>&, const Options&);
-template Shards Shards::over_tags<>(const Endpoints&, std::size_t, const Options&);
-template Result<CheckReport> Shards::check<>();
+template struct detail::ShardsOverTags<Shards>;
 
 }}  // namespace redlock

@@ -144,7 +144,7 @@ class AsyncUser final : private detail::CallHost {
     [[nodiscard]] bool is_forked() const noexcept override { return false; }
     void prepare(const LockOptions& /*how*/) override {}
     void hold(const LeasePtr& /*lease*/, const LockOptions& /*how*/) override {}
-    void end_calls_if_closed() noexcept override {}
+    void end_calls_if_closed(const detail::SyncWaits& /*callers*/) noexcept override {}
 
     struct Item {
         TimePoint at;

@@ -6,3 +6,4 @@
 
 bool use_in_face(redlock::Redlock& locks);
 [[gnu::visibility("default")]] bool use_in_plugin(redlock::Redlock& locks);
+[[gnu::visibility("default")]] bool destroy_in_plugin(redlock::Redlock&& locks);

@@ -128,8 +128,9 @@ class ClientDoor final : public Door {
         return engine_.run(survey(engine_, client_.rounds().fresh_token(), std::string{resource}));
     }
 
-    void run(const std::stop_token& stop, std::optional<std::chrono::nanoseconds> time) override {
-        client_.run(stop, time ? std::optional{client_.now() + *time} : std::nullopt);
+    void run(const std::stop_token& stop, std::optional<std::chrono::nanoseconds> time,
+             const SyncWaits& callers) override {
+        client_.run(stop, time ? std::optional{client_.now() + *time} : std::nullopt, callers);
     }
     void poll() override {
         if (!client_.is_forked()) client_.outer_loop().poll();
@@ -149,7 +150,7 @@ class ClientDoor final : public Door {
         client_.calls().close();
         return client_.calls().late_calls();
     }
-    void close() noexcept override { client_.close(); }
+    void close(const SyncWaits& callers) noexcept override { client_.close(callers); }
 
     // ---- the calls of a Lock -----------------------------------------------------------------------
 

@@ -71,7 +71,8 @@ class Door {
     /// Most programs never call this, and it is a tenth of the library. So the caller brings the code.
     [[nodiscard]] virtual Result<CheckReport> check(std::string_view resource, Surveyor survey) = 0;
 
-    virtual void run(const std::stop_token& stop, std::optional<std::chrono::nanoseconds> time) = 0;
+    virtual void run(const std::stop_token& stop, std::optional<std::chrono::nanoseconds> time,
+                     const SyncWaits& callers) = 0;
     virtual void poll() = 0;
     virtual void end_polling() noexcept = 0;
     [[nodiscard]] virtual int native_handle() = 0;
@@ -80,7 +81,7 @@ class Door {
     /// Cancels the waiting calls and all later ones. Returns how many have started since the first time.
     virtual std::size_t cancel_calls() noexcept = 0;
     /// The Redlock is destroyed: also waits until those calls have ended. Its Locks keep working.
-    virtual void close() noexcept = 0;
+    virtual void close(const SyncWaits& callers) noexcept = 0;
 
     // ---- the calls of a Lock -----------------------------------------------------------------------
 

@@ -16,7 +16,10 @@
 
 #include "redlock/detail/api/door.hpp"
 #include "redlock/detail/base/clock_base.hpp"
+#include "redlock/endpoint.hpp"
+#include "redlock/events.hpp"
 #include "redlock/lock.hpp"
+#include "redlock/resources.hpp"
 
 namespace redlock { inline namespace v0_3 {
 

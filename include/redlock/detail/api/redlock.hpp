@@ -39,7 +39,7 @@ BasicRedlock<Transport, Clock>& BasicRedlock<Transport, Clock>::operator=(BasicR
 
 template <class Transport, class Clock>
 BasicRedlock<Transport, Clock>::~BasicRedlock() {
-    if (door_) door_->close();
+    if (door_) door_->close(detail::sync_waits_here());
 }
 
 template <class Transport, class Clock>
@@ -110,12 +110,12 @@ const Options& BasicRedlock<Transport, Clock>::options() const noexcept {
 
 template <class Transport, class Clock>
 void BasicRedlock<Transport, Clock>::run(const std::stop_token& stop) {
-    if (const detail::Door::Owner door = door_) door->run(stop, std::nullopt);
+    if (const detail::Door::Owner door = door_) door->run(stop, std::nullopt, detail::sync_waits_here());
 }
 
 template <class Transport, class Clock>
 void BasicRedlock<Transport, Clock>::run_for(detail::AnyDuration time) {
-    if (const detail::Door::Owner door = door_) door->run({}, time.value);
+    if (const detail::Door::Owner door = door_) door->run({}, time.value, detail::sync_waits_here());
 }
 
 template <class Transport, class Clock>

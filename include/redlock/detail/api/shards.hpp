@@ -80,7 +80,8 @@ Shards::Shards(const std::vector<Shard>& shards, const Options& options) {
             if (earlier.prefix.empty() != prefix.empty())
                 refuse(" does not fit: all shards or none must have clusters");
         }
-        shards_.push_back({shard.name, seed, std::move(prefix), redlock_type{shard.nodes, options}});
+        shards_.push_back(
+            {shard.name, seed, std::move(prefix), redlock_type{shard.nodes, options}, &redlock_type::check});
     }
 }
 
@@ -104,19 +105,20 @@ REDLOCK_INLINE Shards::~Shards() {
     for (bool is_quiet = false; !is_quiet;) {
         const std::size_t before = cancel_calls();
         for (Entry& shard : shards_) {
-            if (shard.locks.door_) shard.locks.door_->close();
+            if (shard.locks.door_) shard.locks.door_->close(detail::sync_waits_here());
         }
         is_quiet = cancel_calls() == before;
     }
 }
 
-template <class>
-Shards Shards::over_tags(const Endpoints& clusters, std::size_t count, const Options& options) {
+template <class Self>
+Self detail::ShardsOverTags<Self>::over_tags(const Endpoints& clusters, std::size_t count,
+                                             const Options& options) {
     detail::check_shard_count(count);
     std::vector<Shard> shards;
     shards.reserve(count);
     for (std::size_t i = 0; i < count; ++i) shards.push_back(detail::shard_on_tag(clusters, i));
-    Shards all{shards, options};
+    Self all{shards, options};
     all.base_tag_ = clusters.list().front().tag();
     return all;
 }
@@ -205,12 +207,11 @@ REDLOCK_INLINE Result<Inspection> Shards::inspect(std::string_view resource) {
     return found->locks.inspect(found->resources.names().front());
 }
 
-template <class>
-Result<CheckReport> Shards::check() {
+REDLOCK_INLINE Result<CheckReport> Shards::check() {
     if (shards_.empty()) return detail::invalid("this Shards was moved from");
     CheckReport all;
     for (Entry& shard : shards_) {
-        Result<CheckReport> report = shard.locks.check();
+        Result<CheckReport> report = (shard.locks.*shard.check)({});
         if (!report) return report;
         for (Finding& finding : report->findings) {
             if (finding.node) *finding.node += all.nodes.size();

@@ -10,6 +10,7 @@
 #include <string>
 #include <string_view>
 #include <utility>
+#include <vector>
 
 #include "redlock/detail/nodes/transport.hpp"
 
@@ -18,10 +19,12 @@ namespace redlock { inline namespace v0_3 { namespace detail {
 template <class T>
 class TransportOf final : public TransportBase {
    public:
-    explicit TransportOf(std::unique_ptr<T> transport) : own_{std::move(transport)} {}
+    explicit TransportOf(std::unique_ptr<T> transport) : own_{std::move(transport)} {
+        for (std::size_t node = 0; node < own_->size(); ++node) endpoints_.emplace_back(own_->endpoint(node));
+    }
 
     [[nodiscard]] std::size_t size() const override { return own_->size(); }
-    [[nodiscard]] std::string_view endpoint(std::size_t node) const override { return own_->endpoint(node); }
+    [[nodiscard]] std::string_view endpoint(std::size_t node) const override { return endpoints_[node]; }
     Sent send(std::size_t node, std::string_view request) override { return own_->send(node, request); }
     Sent connect(std::size_t node) override { return own_->connect(node); }
     [[nodiscard]] Fault fault(std::size_t node) const override { return own_->fault(node); }
@@ -76,6 +79,7 @@ class TransportOf final : public TransportBase {
     static constexpr bool is_pollable = requires(T & own) { own.arm(Timeout{}); };
 
     const std::unique_ptr<T> own_;
+    std::vector<std::string> endpoints_;  ///< T may return them by value
 };
 
 template <class T>

@@ -19,18 +19,15 @@ struct SyncWaits {
     WorkQueue* of_thread = nullptr;  ///< it blocks this thread
 };
 
-[[nodiscard]] inline SyncWaits& sync_waits_here() noexcept {
-    thread_local SyncWaits waits;
-    return waits;
-}
+/// The compiled library has one for the whole program. Header-only, each shared library that hides its
+/// symbols has its own, so the code behind the Door is told which one its caller uses.
+[[nodiscard]] SyncWaits& sync_waits_here() noexcept;
 
 /// A function to run when a call has ended.
 struct Continuation {
     void (*function)(void*) noexcept = nullptr;
     void* argument = nullptr;
-    /// A shared library that hides its symbols has a thread-local of its own, so the awaiter names the one to
-    /// use.
-    SyncWaits& (*sync_waits)() noexcept = &sync_waits_here;
+    SyncWaits& (*sync_waits)() noexcept = &sync_waits_here;  ///< the awaiter's
 
     void operator()() const noexcept { function(argument); }
 };
@@ -76,3 +73,7 @@ template <class T>
 }
 
 }}}  // namespace redlock::detail
+
+#ifndef REDLOCK_COMPILED
+#include "redlock/detail/client/sync_waits.hpp"
+#endif

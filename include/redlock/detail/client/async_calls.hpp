@@ -142,7 +142,7 @@ class AsyncCalls {
     /// The Redlock's destructor also waits for the coroutines, because they may use objects that are
     /// destroyed after the Redlock. No other caller does, or two of them would wait for each other. "What
     /// happens at the end" in docs/internals/architecture.md lists the cases.
-    void end(bool waits_for_coroutines) noexcept {
+    void end(bool waits_for_coroutines, const SyncWaits& callers) noexcept {
         thread_local const AsyncCalls* ending = nullptr;
         if (ending == this) return;  // a coroutine that resumed below has started another call
         const AsyncCalls* const before = std::exchange(ending, this);
@@ -157,7 +157,7 @@ class AsyncCalls {
             }
             const bool may_give_up = !waits_for_coroutines || !has_independent_coroutine();
             if (may_give_up && has_passed(until, engine_.now())) break;
-            if (WorkQueue* const queue = sync_waits_here().of_thread) queue->run_one_of(this);
+            if (WorkQueue* const queue = callers.of_thread) queue->run_one_of(this);
             drive(engine_.now() + std::chrono::milliseconds{1}, Role::runner);
         }
         engine_.run_callbacks();

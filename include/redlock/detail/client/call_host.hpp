@@ -24,7 +24,7 @@ class CallHost {
     /// Starts the renewals of a new lease.
     virtual void hold(const LeasePtr& lease, const LockOptions& how) = 0;
     /// Ends the calls on this thread if the Redlock is destroyed, because no other thread drives then.
-    virtual void end_calls_if_closed() noexcept = 0;
+    virtual void end_calls_if_closed(const SyncWaits& callers) noexcept = 0;
 
    protected:
     explicit CallHost(Locker<>& locker) : locker_{locker}, calls_{locker.engine()} {}

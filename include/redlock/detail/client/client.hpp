@@ -40,10 +40,10 @@ class Client : public Locker<>, public CallHost {
 
     /// Drives, and resumes coroutines, until a stop is requested, `until` has passed or the Redlock is
     /// destroyed.
-    void run(const std::stop_token& stop, const std::optional<TimePoint>& until) {
+    void run(const std::stop_token& stop, const std::optional<TimePoint>& until, const SyncWaits& callers) {
         if (is_forked()) return;
         calls().run(stop, until, Role::runner);
-        end_calls_if_closed();  // this thread may have kept close() from ending them
+        end_calls_if_closed(callers);  // this thread may have kept close() from ending them
     }
 
     // ---- holding a lease ---------------------------------------------------------------------------
@@ -91,16 +91,16 @@ class Client : public Locker<>, public CallHost {
     // ---- the end, in three steps; see docs/internals/architecture.md -------------------------------
 
     /// 1. The Redlock is destroyed: cancels the calls that are still waiting. Its Locks keep working.
-    void close() noexcept {
+    void close(const SyncWaits& callers) noexcept {
         if (is_forked()) return;
         calls().close();
-        calls().end(/*waits_for_coroutines=*/true);
+        calls().end(/*waits_for_coroutines=*/true, callers);
         engine().let_any_run_callbacks();  // for the calls that could not end here
         outer_loop().end_polling();
     }
 
-    void end_calls_if_closed() noexcept override {
-        if (calls().closing().stop_requested()) calls().end(/*waits_for_coroutines=*/false);
+    void end_calls_if_closed(const SyncWaits& callers) noexcept override {
+        if (calls().closing().stop_requested()) calls().end(/*waits_for_coroutines=*/false, callers);
     }
 
     /// 2. The last owner is gone. Returns false if another thread must destroy this object: the caller may be

@@ -59,7 +59,7 @@ class OuterHandleSlot {
 class Socket final : public ByteStream {
    public:
     /// Starts connecting. `outer` holds the OuterHandle that may watch this socket, and must outlive it.
-    Socket(const HostPort& server, const OuterHandleSlot& outer) : outer_{outer} {
+    Socket(const HostPort& server, const OuterHandleSlot& outer) : Socket{outer} {
         if (server.port == 0) {
             connect_to_path(server.host);
         } else {
@@ -103,6 +103,9 @@ class Socket final : public ByteStream {
     }
 
    private:
+    /// Once this has run, the destructor closes the socket if the other constructor throws.
+    explicit Socket(const OuterHandleSlot& outer) noexcept : outer_{outer} {}
+
     void connect_to_path(const std::string& path) {
         errno = 0;  // not every error of hiredis sets it
         take_from(redisConnectUnixNonBlock(path.c_str()));
