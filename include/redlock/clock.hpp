@@ -19,7 +19,7 @@ namespace redlock { inline namespace v0_3 {
 /// unsure, and negative if `later` is in fact earlier. So `now - end >= 0` means that `end` may have passed:
 /// use it for things that must stop in time. `end - now <= 0` means that it has certainly passed: use it for
 /// things that must not start early. Unless `time_point` is LeaseClock's, the library measures each point
-/// once, against `time_point{}`.
+/// once: against `time_point{}`, and against itself to learn how much the clock rounds up.
 template <class C>
 concept Clock = std::copyable<C> &&
     requires(const C& clock, typename C::time_point t, std::chrono::nanoseconds d) {

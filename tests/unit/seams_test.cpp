@@ -106,6 +106,41 @@ TEST(OwnClock, a_lease_ends_by_the_faster_of_two_readings) {
     EXPECT_FALSE(lock->owns_lock());
 }
 
+// Ticks every 200 ms, so it rounds each difference up by a tick.
+struct CoarseClock {
+    static constexpr Nanoseconds tick = 200ms;
+
+    struct time_point {  // NOLINT(readability-identifier-naming): the concept Clock names it
+        Nanoseconds at{};
+
+        friend Nanoseconds operator-(time_point a, time_point b) { return a.at - b.at + tick; }
+        friend time_point operator+(time_point a, Nanoseconds by) { return {a.at + by}; }
+        [[maybe_unused]] friend bool operator<(time_point a, time_point b) { return a.at < b.at; }
+    };
+
+    [[nodiscard]] time_point now() const { return {manual.now().time_since_epoch() / tick * tick}; }
+    [[nodiscard]] std::int64_t wall_us() const { return manual.wall_us(); }
+
+    ManualClock manual;
+};
+
+TEST(OwnClock, a_lease_ends_before_its_keys_if_the_clock_rounds_up) {
+    World world{3};
+    const CoarseClock clock{world.clock};
+    Options options = plain_options();
+    options.node_timeout = 1s;
+    options.connect_timeout = 2s;
+    BasicRedlock<ScriptedTransport, CoarseClock> locks{std::make_unique<ScriptedTransport>(world), options,
+                                                       clock};
+    const auto lock = locks.try_lock("name", 3050ms);
+    ASSERT_TRUE(lock) << lock.error().message();
+    EXPECT_EQ(lock->remaining(), -(clock.now() - lock->expires_at()));
+    EXPECT_LT(lock->remaining(), 3050ms - CoarseClock::tick);
+
+    while (world.count_holding("name") > 0) world.clock.advance(10ms);
+    EXPECT_FALSE(lock->owns_lock());
+}
+
 TEST(TimePoint, a_missing_deadline_never_comes_first) {
     using Deadline = std::optional<detail::TimePoint>;
     const Deadline a{{1s, 4s}};

@@ -2,6 +2,7 @@
 // The seam between the library and a user's Clock.
 #pragma once
 
+#include <algorithm>
 #include <chrono>
 #include <concepts>
 #include <cstdint>
@@ -40,11 +41,17 @@ class ClockOf final : public ClockBase {
     [[nodiscard]] bool is_real_time() const noexcept override { return std::derived_from<C, LeaseClock>; }
 
     /// If the clock has a time point of its own, the readings are the most and the least time since its zero.
+    /// A clock that rounds up shows that in `point - point`.
     [[nodiscard]] static TimePoint from_own(const OwnPoint& point) {
         if constexpr (has_our_points) {
             return point;
         } else {
-            return {point - OwnPoint{}, -std::chrono::nanoseconds{OwnPoint{} - point}};
+            using std::chrono::nanoseconds;
+            const nanoseconds most = point - OwnPoint{};
+            const nanoseconds least = -nanoseconds{OwnPoint{} - point};
+            const nanoseconds rounding = point - point;  // NOLINT(misc-redundant-expression)
+            const nanoseconds doubt = (std::max(rounding, nanoseconds{0}) + nanoseconds{1}) / 2;
+            return {most - doubt, least + doubt, doubt};
         }
     }
 
@@ -53,7 +60,8 @@ class ClockOf final : public ClockBase {
             return {point.reading(0), point.reading(1)};
         } else {
             const OwnPoint now = clock_.now();
-            return now + time_until(point, from_own(now));
+            const TimePoint ours = from_own(now);
+            return now + (time_until(point, ours) + point.doubt() + ours.doubt());
         }
     }
 

@@ -12,7 +12,8 @@
 namespace redlock { inline namespace v0_3 { namespace detail {
 
 /// Has two readings, like a time point of LeaseClock, and has passed once either has. The difference of two
-/// points is the larger of the two differences, so `a - b` is not `-(b - a)`.
+/// points is the larger of the two differences, so `a - b` is not `-(b - a)`. A user's clock may also
+/// round up: each difference then grows by the `doubt` of both points.
 ///
 /// It has no `<`, so std::min and std::max do not compile either: they would pick one point by one reading,
 /// and lose the other (R27). Use the functions below.
@@ -21,8 +22,9 @@ class TimePoint {
     static constexpr std::size_t reading_count = 2;
 
     constexpr TimePoint() = default;
-    constexpr TimePoint(std::chrono::nanoseconds first, std::chrono::nanoseconds second) noexcept
-        : first_{first}, second_{second} {}
+    constexpr TimePoint(std::chrono::nanoseconds first, std::chrono::nanoseconds second,
+                        std::chrono::nanoseconds doubt = {}) noexcept
+        : first_{first}, second_{second}, doubt_{doubt} {}
     // NOLINTNEXTLINE(google-explicit-constructor): it has the same readings
     constexpr TimePoint(LeaseClock::time_point point) noexcept
         : TimePoint{point.reading(0), point.reading(1)} {}
@@ -31,17 +33,20 @@ class TimePoint {
         return i == 0 ? first_ : second_;
     }
 
+    [[nodiscard]] constexpr std::chrono::nanoseconds doubt() const noexcept { return doubt_; }
+
     friend constexpr std::chrono::nanoseconds operator-(TimePoint a, TimePoint b) noexcept {
-        return std::max(a.first_ - b.first_, a.second_ - b.second_);
+        return std::max(a.first_ - b.first_, a.second_ - b.second_) + a.doubt_ + b.doubt_;
     }
     friend constexpr TimePoint operator+(TimePoint point, std::chrono::nanoseconds time) noexcept {
-        return {point.first_ + time, point.second_ + time};
+        return {point.first_ + time, point.second_ + time, point.doubt_};
     }
     friend constexpr bool operator==(TimePoint, TimePoint) noexcept = default;
 
    private:
     std::chrono::nanoseconds first_{0};
     std::chrono::nanoseconds second_{0};
+    std::chrono::nanoseconds doubt_{0};
 };
 
 /// Returns true if `deadline` may have come. Use this and time_until() for deadlines: a subtraction rounds
@@ -60,7 +65,8 @@ class TimePoint {
 
 /// Returns the point that has passed as soon as `a` or `b` has. It may equal neither.
 [[nodiscard]] constexpr TimePoint first_of(TimePoint a, TimePoint b) noexcept {
-    return {std::min(a.reading(0), b.reading(0)), std::min(a.reading(1), b.reading(1))};
+    return {std::min(a.reading(0), b.reading(0)), std::min(a.reading(1), b.reading(1)),
+            std::max(a.doubt(), b.doubt())};
 }
 
 /// Like the overload above. A missing deadline never passes.
