@@ -25,6 +25,7 @@
 #include "redlock/detail/api/result.hpp"
 #include "redlock/detail/api/shards.hpp"
 #include "redlock/detail/client/sync_waits.hpp"
+#include "redlock/detail/engine/turn.hpp"
 
 namespace redlock { inline namespace v0_3 {
 
@@ -40,6 +41,8 @@ template class detail::Renewer<>;
 template class detail::Waiting<>;
 template class detail::Locker<>;
 template class detail::Client<>;
+template class detail::Connection<detail::OperatingSystem>;
+template class detail::BasicTransport<detail::OperatingSystem>;
 
 template class BasicRedlock<hiredis::Transport, LeaseClock>;
 template class BasicLock<hiredis::Transport, LeaseClock>;

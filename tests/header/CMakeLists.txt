@@ -8,6 +8,7 @@ file(GLOB_RECURSE headers CONFIGURE_DEPENDS RELATIVE "${root}" "${root}/redlock/
 
 # These hold the definitions for a public header, which includes them after its declarations.
 list(FILTER headers EXCLUDE REGEX "^redlock/detail/api/(async|check|endpoint|handoff|lock|mutex|observer|options|redlock|result|shards|uri_parser)[.]hpp$")
+list(REMOVE_ITEM headers redlock/detail/client/sync_waits.hpp redlock/detail/engine/turn.hpp)
 
 # Skip the headers whose optional dependency is missing.
 if(NOT TARGET redlock::tls)

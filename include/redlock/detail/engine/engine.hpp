@@ -39,7 +39,8 @@ namespace redlock { inline namespace v0_3 { namespace detail {
 
 class Engine final : public Scheduler {
    public:
-    using Scheduler::Scheduler;
+    Engine(const Context& context, EngineEvents& events);
+    ~Engine();
 
     // ---- for any thread ----------------------------------------------------------------------------
 
@@ -203,11 +204,7 @@ class Engine final : public Scheduler {
     }
 
     /// After drain(): every present and future wait times out, and nothing more is sent.
-    void end_waits() noexcept {
-        time_out_all();
-        Lock lock{mutex_};
-        while (!inbox_.empty()) take_inbox(lock);
-    }
+    void end_waits() noexcept;
 
    private:
     template <class>
@@ -226,42 +223,11 @@ class Engine final : public Scheduler {
     /// Starts the submitted work, writes, blocks, reads, and fires timers. Returns false if another thread
     /// has taken over. If the driver's own call is finished it does not block, but it still reads: otherwise
     /// a loop of calls that end at once would starve all other threads.
-    [[nodiscard]] bool turn(Lock& lock, const Call* own, const std::optional<TimePoint>& until) {
-        if (!inbox_.empty() && nodes().may_have_unread() && !catch_up(lock)) return false;
-        take_inbox(lock);
-        const bool is_finished = own != nullptr && own->is_finished;
-        if (is_finished && !nodes().have_unanswered() && !transport().unfinished()) return true;
-        const bool has_callback = own != nullptr && election_.has_callback_for(*own);
-        if (!has_callback) wake_runner();
-        const bool may_block = !is_finished && !has_callback && inbox_.empty() && !election_.has_to_unpark();
-        must_wake_driver_ = may_block;
-        lock.unlock();
-
-        nodes().repeat_releases();
-        events().on_turn();
-        const bool drives =
-            transport().poll(*this, may_block ? time_left(until) : std::chrono::nanoseconds{0});
-        if (drives) {
-            if (context().events() != nullptr) nodes().report_silence();
-            fire_timers();
-            admit_waiting();
-            election_.unpark_finished();
-        }
-
-        lock.lock();
-        if (drives) must_wake_driver_ = false;
-        return drives;
-    }
+    [[nodiscard]] bool turn(Lock& lock, const Call* own, const std::optional<TimePoint>& until);
 
     /// Reads what has arrived before new requests trust the connections (R57). The second poll finds the end
     /// of a connection behind its replies. Returns false if another thread has taken over.
-    [[nodiscard]] bool catch_up(Lock& lock) {
-        lock.unlock();
-        bool drives = true;
-        for (int i = 0; i < 2 && drives; ++i) drives = transport().poll(*this, std::chrono::nanoseconds{0});
-        lock.lock();
-        return drives;
-    }
+    [[nodiscard]] bool catch_up(Lock& lock);
 
     void turn_once(Lock& lock) {
         election_.become_driver();
@@ -270,22 +236,7 @@ class Engine final : public Scheduler {
 
     /// Processes a bounded batch, so that replies need not wait for thousands of new calls. Unlocks
     /// meanwhile.
-    void take_inbox(Lock& lock) {
-        constexpr std::size_t most = 1024;
-        for (std::size_t taken = 0; !inbox_.empty() && taken < most;) {
-            inbox_.take(most - taken, starting_, resuming_, cancelling_);
-            taken += starting_.size() + resuming_.size() + cancelling_.size();
-            lock.unlock();
-            for (const SuspendedPtr& suspended : cancelling_) resume(*suspended, Verdict::cancelled);
-            for (const SuspendedPtr& suspended : resuming_) resume(*suspended);
-            for (SuspendedPtr& suspended : starting_) start(std::move(suspended));
-            cancelling_.clear();
-            resuming_.clear();
-            starting_.clear();
-            admit_waiting();
-            lock.lock();
-        }
-    }
+    void take_inbox(Lock& lock);
 
     // ---- what the transport reports ----------------------------------------------------------------
 
@@ -467,3 +418,7 @@ class Engine final : public Scheduler {
 };
 
 }}}  // namespace redlock::detail
+
+#ifndef REDLOCK_COMPILED
+#include "redlock/detail/engine/turn.hpp"
+#endif

@@ -215,6 +215,11 @@ class BasicTransport : public TransportBase {
     std::shared_ptr<PollSet> poll_set_ = std::make_shared<PollSet>();
 };
 
+#ifdef REDLOCK_COMPILED
+extern template class BasicTransport<OperatingSystem>;
+extern template class Connection<OperatingSystem>;
+#endif
+
 }}}  // namespace redlock::detail
 
 namespace redlock { inline namespace v0_3 { namespace hiredis {

@@ -1,0 +1,79 @@
+// SPDX-License-Identifier: Apache-2.0
+// One turn of the driver. Included at the end of engine.hpp.
+//
+// Only these members of Engine lead to the code of the nodes. So with the compiled library, a test or a
+// simulator that drives an Engine does not compile that code again.
+#pragma once
+
+#include <chrono>
+#include <cstddef>
+#include <optional>
+#include <utility>
+
+#include "redlock/detail/base/inline.hpp"
+#include "redlock/detail/engine/engine.hpp"
+
+namespace redlock { inline namespace v0_3 { namespace detail {
+
+REDLOCK_INLINE Engine::Engine(const Context& context, EngineEvents& events) : Scheduler{context, events} {}
+
+REDLOCK_INLINE Engine::~Engine() = default;
+
+REDLOCK_INLINE bool Engine::turn(Lock& lock, const Call* own, const std::optional<TimePoint>& until) {
+    if (!inbox_.empty() && nodes().may_have_unread() && !catch_up(lock)) return false;
+    take_inbox(lock);
+    const bool is_finished = own != nullptr && own->is_finished;
+    if (is_finished && !nodes().have_unanswered() && !transport().unfinished()) return true;
+    const bool has_callback = own != nullptr && election_.has_callback_for(*own);
+    if (!has_callback) wake_runner();
+    const bool may_block = !is_finished && !has_callback && inbox_.empty() && !election_.has_to_unpark();
+    must_wake_driver_ = may_block;
+    lock.unlock();
+
+    nodes().repeat_releases();
+    events().on_turn();
+    const bool drives = transport().poll(*this, may_block ? time_left(until) : std::chrono::nanoseconds{0});
+    if (drives) {
+        if (context().events() != nullptr) nodes().report_silence();
+        fire_timers();
+        admit_waiting();
+        election_.unpark_finished();
+    }
+
+    lock.lock();
+    if (drives) must_wake_driver_ = false;
+    return drives;
+}
+
+REDLOCK_INLINE bool Engine::catch_up(Lock& lock) {
+    lock.unlock();
+    bool drives = true;
+    for (int i = 0; i < 2 && drives; ++i) drives = transport().poll(*this, std::chrono::nanoseconds{0});
+    lock.lock();
+    return drives;
+}
+
+REDLOCK_INLINE void Engine::take_inbox(Lock& lock) {
+    constexpr std::size_t most = 1024;
+    for (std::size_t taken = 0; !inbox_.empty() && taken < most;) {
+        inbox_.take(most - taken, starting_, resuming_, cancelling_);
+        taken += starting_.size() + resuming_.size() + cancelling_.size();
+        lock.unlock();
+        for (const SuspendedPtr& suspended : cancelling_) resume(*suspended, Verdict::cancelled);
+        for (const SuspendedPtr& suspended : resuming_) resume(*suspended);
+        for (SuspendedPtr& suspended : starting_) start(std::move(suspended));
+        cancelling_.clear();
+        resuming_.clear();
+        starting_.clear();
+        admit_waiting();
+        lock.lock();
+    }
+}
+
+REDLOCK_INLINE void Engine::end_waits() noexcept {
+    time_out_all();
+    Lock lock{mutex_};
+    while (!inbox_.empty()) take_inbox(lock);
+}
+
+}}}  // namespace redlock::detail
