@@ -20,7 +20,7 @@ struct SyncWaits {
 };
 
 /// The compiled library has one for the whole program. Header-only, each shared library that hides its
-/// symbols has its own, so the code behind the Door is told which one its caller uses.
+/// symbols has its own, which its calls pass through the Door.
 [[nodiscard]] SyncWaits& sync_waits_here() noexcept;
 
 /// A function to run when a call has ended.
