@@ -26,6 +26,23 @@
 
 namespace redlock { inline namespace v0_3 { namespace detail {
 
+/// The stop callback of an asynchronous call.
+struct CancelCall {
+    CallHost& host;
+    Call& call;
+
+    void operator()() const noexcept {
+        if (!host.is_forked()) host.locker().engine().cancel(call);
+    }
+};
+
+/// Returns an executor that gives work to the thread in sync_wait(), or does it at once if that has left.
+[[nodiscard]] inline Executor executor_of(Ref<WorkQueue> waiting_thread, const AsyncCalls& calls) {
+    return [queue = std::move(waiting_thread), owner = &calls](const std::function<void()>& work) {
+        if (!queue->add(owner, work)) work();
+    };
+}
+
 /// Runs one of Locker's tasks without a waiting thread. `Value` is a lease, or void for an extension or a
 /// release. The awaiter owns the call, and so does the engine until the coroutine has been resumed.
 template <class Value>
@@ -72,9 +89,7 @@ class RunningCall final : public AsyncCall<Result<Value>>, private Call, private
         return state_.compare_exchange_strong(expected, State::waiting);
     }
 
-    void cancel() noexcept override {
-        if (!host_.is_forked()) host_.locker().engine().cancel(*this);
-    }
+    void cancel() noexcept override { CancelCall{host_, *this}(); }
 
     void abandon() noexcept override {
         if (host_.is_forked()) return;
@@ -116,11 +131,6 @@ class RunningCall final : public AsyncCall<Result<Value>>, private Call, private
 
     using Resumed = AsyncCalls::Resumed;
 
-    struct Cancel {
-        RunningCall& call;
-        void operator()() const noexcept { call.cancel(); }
-    };
-
     ~RunningCall() override {
         on_stop_.reset();  // these callbacks use the host
         on_closing_.reset();
@@ -134,8 +144,8 @@ class RunningCall final : public AsyncCall<Result<Value>>, private Call, private
         continuation_ = continuation;
         host_.prepare(lock_options_);
         if (continuation_.sync_waits().of_task != nullptr) join_sync_wait();
-        on_closing_.emplace(host_.calls().closing(), Cancel{*this});
-        on_stop_.emplace(lock_options_.stop.itself(), Cancel{*this});
+        on_closing_.emplace(host_.calls().closing(), CancelCall{host_, *this});
+        on_stop_.emplace(lock_options_.stop.itself(), CancelCall{host_, *this});
     }
 
     /// Makes the thread in sync_wait() drive for this call. That thread also resumes the coroutine if the
@@ -147,10 +157,7 @@ class RunningCall final : public AsyncCall<Result<Value>>, private Call, private
             this->executor == nullptr && (continuation_.sync_waits().of_thread == waiting_thread_.get() ||
                                           !host_.locker().engine().has_runner());
         if (resumes_on_waiting_thread_) {
-            this->executor = std::make_shared<const Executor>(
-                [queue = waiting_thread_, owner = &host_.calls()](const std::function<void()>& work) {
-                    if (!queue->add(owner, work)) work();
-                });
+            this->executor = std::make_shared<const Executor>(executor_of(waiting_thread_, host_.calls()));
             this->callback_thread = CallbackThread::any;
         }
         waiting_thread_->on_call_begun(host_.calls().drivable(door_));
@@ -230,7 +237,6 @@ class RunningCall final : public AsyncCall<Result<Value>>, private Call, private
     }
 
     /// Releases a new lease. An adopted one keeps its keys, so that the adoption can be retried.
-
     void give_up(const LeasePtr& lease) noexcept {
         if (host_.is_forked()) return;
         if (!is_adoption_) return static_cast<void>(host_.locker().release_in_background(lease));
@@ -247,8 +253,8 @@ class RunningCall final : public AsyncCall<Result<Value>>, private Call, private
     Continuation continuation_;
     std::atomic<State> state_{State::starting};
     Task<Result<Value>> task_;
-    std::optional<std::stop_callback<Cancel>> on_closing_;
-    std::optional<std::stop_callback<Cancel>> on_stop_;
+    std::optional<std::stop_callback<CancelCall>> on_closing_;
+    std::optional<std::stop_callback<CancelCall>> on_stop_;
     Ref<WorkQueue> waiting_thread_;  ///< null outside sync_wait()
     std::exception_ptr error_;       ///< why the call could not start
     bool has_result_ = false;        ///< the task has a result that nobody has taken
