@@ -14,6 +14,7 @@
 
 #include "redlock/detail/api/shown_uri.hpp"
 #include "redlock/detail/base/format.hpp"
+#include "redlock/detail/base/loops.hpp"
 #include "redlock/detail/base/uri.hpp"
 
 namespace redlock { inline namespace v0_3 { namespace detail {
@@ -216,7 +217,7 @@ class UriParser {
             is_last = comma == std::string_view::npos;
             Endpoint::Seed seed = unnamed;
             parse_host(uri, rest.substr(0, comma), seed.host, seed.port);
-            if (std::find(seeds.begin(), seeds.end(), seed) != seeds.end()) {
+            if (has_item(seeds, seed)) {
                 fail(uri, endpoint_.tag_.empty() ? "a sentinel is listed twice" : "a host is listed twice");
             }
             seeds.push_back(std::move(seed));

@@ -15,6 +15,7 @@
 
 #include "redlock/detail/base/format.hpp"
 #include "redlock/detail/base/lazy.hpp"
+#include "redlock/detail/base/loops.hpp"
 #include "redlock/detail/engine/deferred_round.hpp"
 #include "redlock/detail/engine/scheduler.hpp"
 #include "redlock/detail/lock/round_factory.hpp"
@@ -54,9 +55,9 @@ namespace redlock { inline namespace v0_3 { namespace detail {
 }
 
 /// Returns the ttls on the nodes that have `holder`'s key, or that have no key if `holder` is empty.
-[[nodiscard]] inline std::vector<std::chrono::milliseconds> ttls_of(
-    const std::vector<Inspection::Node>& nodes, const std::string& holder) {
-    std::vector<std::chrono::milliseconds> ttls;
+[[nodiscard]] inline PerNode<std::chrono::milliseconds> ttls_of(const std::vector<Inspection::Node>& nodes,
+                                                                const std::string& holder) {
+    PerNode<std::chrono::milliseconds> ttls;
     for (const Inspection::Node& node : nodes) {
         if (node.report.vote != Vote::granted || node.holder != holder) continue;
         ttls.push_back(node.ttl.count() < 0 ? forever : node.ttl);
@@ -69,17 +70,17 @@ inline void conclude(Inspection& inspection) {
     const std::size_t quorum = quorum_of(inspection.nodes.size());
     for (const Inspection::Node& candidate : inspection.nodes) {
         if (candidate.report.vote != Vote::granted) continue;
-        std::vector<std::chrono::milliseconds> ttls = ttls_of(inspection.nodes, candidate.holder);
+        PerNode<std::chrono::milliseconds> ttls = ttls_of(inspection.nodes, candidate.holder);
         if (ttls.size() < quorum) continue;
-        std::sort(ttls.begin(), ttls.end(), std::greater<>{});
+        sort_few(ttls, std::greater<>{});
         inspection.holder = candidate.holder;
         inspection.owner = candidate.owner;
         const bool is_free = inspection.holder.empty();
         inspection.state = is_free ? Inspection::State::available : Inspection::State::held;
         inspection.remaining = ttls[quorum - 1];
-        std::vector<std::size_t> readers;
+        PerNode<std::size_t> readers;
         for (const Inspection::Node& node : inspection.nodes) readers.push_back(node.readers);
-        std::sort(readers.begin(), readers.end(), std::greater<>{});
+        sort_few(readers, std::greater<>{});
         inspection.readers = readers[quorum - 1];
         return;
     }

@@ -10,6 +10,7 @@
 
 #include "redlock/check.hpp"
 #include "redlock/detail/base/format.hpp"
+#include "redlock/detail/base/loops.hpp"
 #include "redlock/detail/check/questions.hpp"
 
 namespace redlock { inline namespace v0_3 { namespace detail {
@@ -66,7 +67,7 @@ class MissingRights {
 
    private:
     static void add(std::vector<std::string>& list, std::string word) {
-        if (std::find(list.begin(), list.end(), word) == list.end()) list.push_back(std::move(word));
+        if (!has_item(list, word)) list.push_back(std::move(word));
     }
 
     [[nodiscard]] static std::string list_of(const std::vector<std::string>& words,

@@ -14,6 +14,7 @@
 
 #include "redlock/check.hpp"
 #include "redlock/detail/base/format.hpp"
+#include "redlock/detail/base/loops.hpp"
 #include "redlock/detail/base/times.hpp"
 #include "redlock/detail/check/failovers.hpp"
 #include "redlock/detail/check/findings.hpp"
@@ -28,8 +29,7 @@ namespace redlock { inline namespace v0_3 { namespace detail {
 /// Returns true if fewer than a quorum of nodes can vote on acquisitions.
 [[nodiscard]] inline bool is_quorum_lost(const std::vector<NodeFacts>& all) {
     const auto votes = [](const NodeFacts& facts) { return facts.has_answered && !facts.quarantine; };
-    const auto count = std::count_if(all.begin(), all.end(), votes);
-    return static_cast<std::size_t>(count) < quorum_of(all.size());
+    return count_if(all, votes) < quorum_of(all.size());
 }
 
 /// Returns the median clock offset, or zero unless a quorum of at least two nodes reported one. Of two middle
@@ -40,7 +40,7 @@ namespace redlock { inline namespace v0_3 { namespace detail {
         if (facts.clock_offset) offsets.push_back(*facts.clock_offset);
     }
     if (offsets.size() < std::max<std::size_t>(2, quorum_of(all.size()))) return {};
-    std::sort(offsets.begin(), offsets.end());
+    sort_few(offsets);
     const std::chrono::microseconds low = offsets[(offsets.size() - 1) / 2];
     const std::chrono::microseconds high = offsets[offsets.size() / 2];
     return std::chrono::abs(low) < std::chrono::abs(high) ? low : high;
@@ -73,7 +73,7 @@ inline void examine_lists(const std::vector<NodeFacts>& all, std::vector<Finding
         for (const NodeFacts& facts : all) {
             for (const OtherList& list : facts.other_lists) {
                 if (list.allows_two_holders != (severity == Severity::error)) continue;
-                if (std::find(reported.begin(), reported.end(), list.digest) != reported.end()) continue;
+                if (has_item(reported, list.digest)) continue;
                 reported.push_back(list.digest);
                 findings.push_back({severity,
                                     Finding::Code::other_list,
@@ -143,7 +143,7 @@ inline void examine_certificate(const std::optional<CertificateDates>& dates, st
 inline void examine_own_tls(const std::vector<NodeFacts>& all, const Options& options,
                             std::chrono::sys_seconds now, std::vector<Finding>& findings) {
     const auto uses_tls = [](const NodeFacts& facts) { return facts.endpoint.starts_with("rediss"); };
-    if (!options.tls || std::none_of(all.begin(), all.end(), uses_tls)) return;
+    if (!options.tls || !any_of(all, uses_tls)) return;
     examine_certificate(options.tls->own_certificate(), now, std::nullopt, {}, findings);
     std::string error = options.tls->reload_error();
     if (error.empty()) return;

@@ -16,6 +16,7 @@
 #include <vector>
 
 #include "redlock/detail/base/inline.hpp"
+#include "redlock/detail/base/loops.hpp"
 #include "redlock/detail/base/recycler.hpp"
 #include "redlock/detail/base/ref.hpp"
 #include "redlock/detail/client/async_call.hpp"
@@ -52,7 +53,7 @@ class WorkQueue final : public Counted {
         std::vector<Drivable> all;  // outlives the lock, because it may be a Client's last owner
         const std::lock_guard lock{mutex_};
         all = engines_;
-        std::erase_if(engines_, [](const Drivable& engine) { return engine.calls == 0; });
+        drop_if(engines_, [](const Drivable& engine) { return engine.calls == 0; });
         return engines_;
     }
 
@@ -147,8 +148,8 @@ class TaskWaiter final : private TaskDone {
             }
             if (engines.empty()) sleep(changed);
             const auto limit = engines.size() == 1 ? long_time : short_time;
-            std::erase_if(engines,
-                          [&](const Drivable& engine) { return !engine.drive(engine.self, changed, limit); });
+            drop_if(engines,
+                    [&](const Drivable& engine) { return !engine.drive(engine.self, changed, limit); });
         }
     }
 

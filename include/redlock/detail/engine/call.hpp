@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "redlock/detail/base/list.hpp"
+#include "redlock/detail/base/loops.hpp"
 #include "redlock/detail/base/ref.hpp"
 #include "redlock/detail/base/ring.hpp"
 #include "redlock/detail/nodes/round.hpp"
@@ -127,7 +128,7 @@ class Inbox {
 
     /// Must precede the destruction of the call.
     void forget(Call& call) noexcept {
-        if (std::exchange(call.is_cancelling, false)) std::erase(cancelled_, &call);
+        if (std::exchange(call.is_cancelling, false)) drop_equal(cancelled_, &call);
     }
 
     /// Moves up to `most` entries into each of the driver's lists.

@@ -15,6 +15,7 @@
 #include <vector>
 
 #include "redlock/detail/base/fields.hpp"
+#include "redlock/detail/base/loops.hpp"
 #include "redlock/detail/hiredis/credentials.hpp"
 #include "redlock/detail/hiredis/refusals.hpp"
 #include "redlock/detail/hiredis/wire.hpp"
@@ -43,7 +44,7 @@ class FormerConnections {
     void add(Identity identity) {
         constexpr std::size_t most = 4;
         if (identity.id == 0) return;  // CLIENT ID was skipped or refused
-        std::erase_if(list_, [&](const Identity& other) { return other.run_id == identity.run_id; });
+        drop_if(list_, [&](const Identity& other) { return other.run_id == identity.run_id; });
         if (list_.size() == most) list_.erase(list_.begin());
         list_.push_back(std::move(identity));
     }

@@ -20,6 +20,7 @@
 #include "redlock/detail/base/fork.hpp"
 #include "redlock/detail/base/format.hpp"
 #include "redlock/detail/base/ip_address.hpp"
+#include "redlock/detail/base/loops.hpp"
 #include "redlock/detail/base/threads.hpp"
 #include "redlock/detail/hiredis/awaited.hpp"
 #include "redlock/detail/hiredis/system.hpp"
@@ -175,14 +176,12 @@ class Addresses {
         const auto lookup = std::move(lookup_);  // keeps `found` alive
         error = found->error;
         found_ = found->addresses;
-        std::erase_if(useless_, [this](const std::string& address) {  // DNS may keep changing
-            return !found_.empty() && std::find(found_.begin(), found_.end(), address) == found_.end();
+        drop_if(useless_, [this](const std::string& address) {  // DNS may keep changing
+            return !found_.empty() && !has_item(found_, address);
         });
-        // An insertion sort: stable, and far less code than std::stable_sort.
-        for (std::size_t i = 1; i < found_.size(); ++i) {
-            for (std::size_t j = i; j > 0 && rank_of(found_[j]) < rank_of(found_[j - 1]); --j)
-                found_[j].swap(found_[j - 1]);
-        }
+        sort_few(found_, [this](const std::string& one, const std::string& other) {
+            return rank_of(one) < rank_of(other);
+        });
         if (found_.empty() && found->is_transient && !proven_.empty()) found_.push_back(proven_);
         return true;
     }
@@ -200,7 +199,7 @@ class Addresses {
     /// Call when an established connection turns out to be unusable.
     void on_useless() {
         if (proven_.empty()) return;
-        std::erase(useless_, proven_);
+        drop_equal(useless_, proven_);
         useless_.push_back(std::exchange(proven_, {}));
     }
 

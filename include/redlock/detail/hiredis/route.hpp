@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "redlock/detail/base/format.hpp"
+#include "redlock/detail/base/loops.hpp"
 #include "redlock/detail/hiredis/credentials.hpp"
 #include "redlock/detail/hiredis/discovery/discovery.hpp"
 #include "redlock/detail/hiredis/login.hpp"
@@ -83,7 +84,7 @@ struct Route {
     /// Later connects try this address of a master after the others.
     void note_failed(const HostPort& server) {
         constexpr std::size_t most = 16;
-        std::erase(failed, server);
+        drop_equal(failed, server);
         if (failed.size() == most) failed.erase(failed.begin());
         failed.push_back(server);
     }

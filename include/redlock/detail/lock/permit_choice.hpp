@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include "redlock/detail/base/loops.hpp"
 #include "redlock/detail/protocol/reply.hpp"
 #include "redlock/detail/protocol/vacancies.hpp"
 
@@ -29,7 +30,7 @@ class PermitChoice {
     void note_failure(std::size_t permit, bool is_taken) {
         taken_[permit] = is_taken;
         if (is_last_attempt_ && !is_taken) split_.push_back(permit);
-        std::erase_if(split_, [this](std::size_t each) { return taken_[each]; });
+        drop_if(split_, [this](std::size_t each) { return taken_[each]; });
     }
 
     /// Takes the answers to a vacancies_command().

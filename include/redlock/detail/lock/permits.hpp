@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "redlock/detail/base/lazy.hpp"
+#include "redlock/detail/base/loops.hpp"
 #include "redlock/detail/base/ref.hpp"
 #include "redlock/detail/base/scope_exit.hpp"
 #include "redlock/detail/base/time_point.hpp"
@@ -127,7 +128,7 @@ class Permits {
     [[nodiscard]] std::size_t choose_next(const Claim& pool, std::vector<std::size_t> free, std::size_t last,
                                           const Round& failed) {
         const double fraction = scheduler_.context().random_fraction();
-        if (failed.tally.granted() > 0 && std::erase(free, last) > 0) {
+        if (failed.tally.granted() > 0 && drop_equal(free, last) > 0) {
             const auto first = std::find_if(failed.ballots.begin(), failed.ballots.end(),
                                             [](const Ballot& ballot) { return is_answer(ballot.vote); });
             if (free.empty()) free.push_back(last);

@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "redlock/detail/base/hash.hpp"
+#include "redlock/detail/base/loops.hpp"
 #include "redlock/detail/protocol/claim.hpp"
 #include "redlock/detail/protocol/vacancies.hpp"
 
@@ -92,7 +93,7 @@ class Pools {
             const auto has_key = [&](const Ballot& ballot) {
                 return lists_permits(ballot, claim.permits) && ballot.values[1 + i] != 0;
             };
-            pool->set_taken(i, std::any_of(ballots.begin(), ballots.end(), has_key));
+            pool->set_taken(i, any_of(ballots, has_key));
         }
     }
 

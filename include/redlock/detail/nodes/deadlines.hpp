@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "redlock/detail/base/format.hpp"
+#include "redlock/detail/base/loops.hpp"
 #include "redlock/detail/base/time_point.hpp"
 #include "redlock/detail/base/times.hpp"
 #include "redlock/detail/nodes/context.hpp"
@@ -140,7 +141,7 @@ class Deadlines {
             const Node& node = nodes_[i];
             if (node.is_up && counts(i)) trips.push_back(node.round_trip.best());
         }
-        std::sort(trips.begin(), trips.end());
+        sort_few(trips);
         return trips;
     }
 

@@ -2,7 +2,6 @@
 // Announces our list of nodes on each node, and notices clients with another list (R44).
 #pragma once
 
-#include <algorithm>
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
@@ -14,6 +13,7 @@
 
 #include "redlock/detail/base/fields.hpp"
 #include "redlock/detail/base/hash.hpp"
+#include "redlock/detail/base/loops.hpp"
 #include "redlock/detail/base/time_point.hpp"
 #include "redlock/detail/nodes/context.hpp"
 #include "redlock/detail/nodes/node.hpp"
@@ -160,9 +160,8 @@ class ListWatch {
     /// Each list is reported once a minute, and again if it becomes dangerous.
     [[nodiscard]] bool is_news(const OtherList& other) {
         const TimePoint now = context_.now();
-        std::erase_if(reported_,
-                      [&](const Reported& old) { return now - old.at >= std::chrono::minutes{1}; });
-        const bool is_known = std::any_of(reported_.begin(), reported_.end(), [&](const Reported& old) {
+        drop_if(reported_, [&](const Reported& old) { return now - old.at >= std::chrono::minutes{1}; });
+        const bool is_known = any_of(reported_, [&](const Reported& old) {
             return old.digest == other.digest && (old.allows_two_holders || !other.allows_two_holders);
         });
         if (!is_known) reported_.push_back({other.digest, other.allows_two_holders, now});

@@ -14,6 +14,7 @@
 
 #include "redlock/detail/base/fields.hpp"
 #include "redlock/detail/base/format.hpp"
+#include "redlock/detail/base/loops.hpp"
 #include "redlock/detail/base/times.hpp"
 #include "redlock/detail/protocol/quorum.hpp"
 
@@ -61,7 +62,7 @@ struct OtherList {
                                                std::chrono::milliseconds age) {
     std::size_t newer = 0;
     for (const ListedNode& our : ours) {
-        const std::size_t shared = std::erase_if(theirs, [&](const ListedNode& their) {
+        const std::size_t shared = drop_if(theirs, [&](const ListedNode& their) {
             return their.uri == our.uri || their.server == our.server;
         });
         if (shared == 0 && our.present_for <= age) ++newer;

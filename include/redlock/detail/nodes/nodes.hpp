@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "redlock/detail/base/hash.hpp"
+#include "redlock/detail/base/loops.hpp"
 #include "redlock/detail/base/time_point.hpp"
 #include "redlock/detail/nodes/context.hpp"
 #include "redlock/detail/nodes/deadlines.hpp"
@@ -243,8 +244,7 @@ class Nodes final : private NodeOwner {
 
     template <class Predicate>
     [[nodiscard]] bool has_quorum(const Predicate& holds) const {
-        const auto count = std::count_if(nodes_.begin(), nodes_.end(), holds);
-        return static_cast<std::size_t>(count) >= quorum_of(nodes_.size());
+        return count_if(nodes_, holds) >= quorum_of(nodes_.size());
     }
 
     /// The first client that keeps marks finds none, although the nodes have forgotten nothing. So a young

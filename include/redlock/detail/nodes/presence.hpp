@@ -9,6 +9,7 @@
 #include <span>
 #include <utility>
 
+#include "redlock/detail/base/loops.hpp"
 #include "redlock/detail/protocol/quorum.hpp"
 #include "redlock/detail/protocol/reply.hpp"
 
@@ -38,8 +39,7 @@ class Presence {
         const auto agrees = [&](const Record& other) {
             return other.has_granted && other.digest == record.digest;
         };
-        if (std::all_of(nodes_.begin(), nodes_.end(), agrees))
-            is_granted_by_all_.store(true, std::memory_order_relaxed);
+        if (all_of(nodes_, agrees)) is_granted_by_all_.store(true, std::memory_order_relaxed);
     }
 
     /// Returns true once all nodes have granted the lease with the same fencing values.

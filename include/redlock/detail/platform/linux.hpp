@@ -20,6 +20,7 @@
 #include <utility>
 #include <vector>
 
+#include "redlock/detail/base/loops.hpp"
 #include "redlock/detail/platform/descriptor.hpp"
 
 namespace redlock { inline namespace v0_3 { namespace detail { namespace on_linux {
@@ -83,7 +84,7 @@ class OuterHandle {
         for (const pollfd& socket : sockets) {
             if (socket.fd >= 0) watch(socket);
         }
-        std::erase_if(watched_, [&](const Watched& known) {
+        drop_if(watched_, [&](const Watched& known) {
             if (!known.is_wanted) control(EPOLL_CTL_DEL, known.fd, 0);
             return !known.is_wanted;
         });
@@ -95,7 +96,7 @@ class OuterHandle {
     void forget(int fd) noexcept {
         const std::lock_guard lock{mutex_};
         const auto has_fd = [fd](const Watched& known) { return known.fd == fd; };
-        if (std::erase_if(watched_, has_fd) > 0) control(EPOLL_CTL_DEL, fd, 0);
+        if (drop_if(watched_, has_fd) > 0) control(EPOLL_CTL_DEL, fd, 0);
     }
 
    private:

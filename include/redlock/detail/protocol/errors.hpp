@@ -8,6 +8,7 @@
 #include <initializer_list>
 #include <string_view>
 
+#include "redlock/detail/base/loops.hpp"
 #include "redlock/version.hpp"
 
 namespace redlock { inline namespace v0_3 { namespace detail {
@@ -67,9 +68,9 @@ namespace redlock { inline namespace v0_3 { namespace detail {
                                                       "disabled",      "no permission", "invalid request"};
     if (!is_lasting_refusal(text) || text.find("max number of clients") != std::string_view::npos)
         return false;
-    return text.starts_with("NOPERM") ||
-           std::any_of(phrases.begin(), phrases.end(),
-                       [=](std::string_view phrase) { return text.find(phrase) != std::string_view::npos; });
+    return text.starts_with("NOPERM") || any_of(phrases, [=](std::string_view phrase) {
+               return text.find(phrase) != std::string_view::npos;
+           });
 }
 
 /// Returns true if another announcement would be refused too. Nothing depends on one, so this takes any word

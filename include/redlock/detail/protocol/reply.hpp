@@ -2,7 +2,6 @@
 // A node's reply, the ballot that it becomes, and the tests that classify error replies.
 #pragma once
 
-#include <algorithm>
 #include <array>
 #include <chrono>
 #include <cstddef>
@@ -16,6 +15,7 @@
 
 #include "redlock/detail/protocol/command.hpp"
 
+#include "redlock/detail/base/loops.hpp"
 #include "redlock/detail/base/scrub.hpp"
 #include "redlock/detail/base/small_vector.hpp"
 #include "redlock/detail/protocol/errors.hpp"
@@ -83,8 +83,7 @@ using Ballots = PerNode<Ballot>;
     if (!has_code(reply.text, "NOPERM") && reply.text.find("unknown command") == std::string_view::npos) {
         return false;
     }
-    return std::any_of(commands.begin(), commands.end(),
-                       [&](std::string_view command) { return has_word(reply.text, command); });
+    return any_of(commands, [&](std::string_view command) { return has_word(reply.text, command); });
 }
 
 /// Returns true if the node refuses EVALSHA. EVAL may still work.
@@ -204,7 +203,7 @@ using Ballots = PerNode<Ballot>;
     if (command.kind() == Command::Kind::release && is_about_type(reply.text)) return {Vote::denied, {}, {}};
     if (is_unknown_script(reply)) return {Vote::refused, "NOSCRIPT it does not know the script", {}};
     std::vector<std::string_view> secrets = command.secrets();
-    secrets.insert(secrets.end(), reply.secrets.begin(), reply.secrets.end());
+    for (const std::string_view secret : reply.secrets) secrets.push_back(secret);
     Ballot answer{Vote::refused, scrubbed(reply.text, secrets), {}};
     if (is_forbidden_in_scripts(reply.text)) answer.text += no_time_in_scripts;
     return answer;

@@ -2,7 +2,6 @@
 // Encodes one request in RESP.
 #pragma once
 
-#include <algorithm>
 #include <array>
 #include <chrono>
 #include <cstddef>
@@ -11,6 +10,7 @@
 #include <string_view>
 
 #include "redlock/detail/base/format.hpp"
+#include "redlock/detail/base/loops.hpp"
 #include "redlock/detail/base/small_vector.hpp"
 #include "redlock/detail/protocol/claim.hpp"
 
@@ -67,8 +67,7 @@ class RequestWriter {
     }
 
     [[nodiscard]] bool is_secret(std::size_t argument) const noexcept {
-        return std::any_of(secrets_.begin(), secrets_.end(),
-                           [=](Run run) { return run.begin <= argument && argument < run.end; });
+        return any_of(secrets_, [=](Run run) { return run.begin <= argument && argument < run.end; });
     }
 
    private:

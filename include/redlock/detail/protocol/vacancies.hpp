@@ -10,6 +10,7 @@
 #include <utility>
 #include <vector>
 
+#include "redlock/detail/base/loops.hpp"
 #include "redlock/detail/protocol/claim.hpp"
 #include "redlock/detail/protocol/command.hpp"
 #include "redlock/detail/protocol/quorum.hpp"
@@ -101,7 +102,7 @@ struct Candidates {
         for (const Ballot& ballot : ballots) {
             lefts.push_back(lists_permits(ballot, permits) ? ballot.values[1 + permit] : longest.count());
         }
-        std::sort(lefts.begin(), lefts.end());
+        sort_few(lefts);
         soonest = std::min(soonest, lefts[quorum_of(ballots.size()) - 1]);
     }
     return std::chrono::milliseconds{std::max<std::int64_t>(soonest, 0)};

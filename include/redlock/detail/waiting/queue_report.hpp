@@ -12,6 +12,7 @@
 #include <system_error>
 #include <vector>
 
+#include "redlock/detail/base/loops.hpp"
 #include "redlock/detail/nodes/round.hpp"
 #include "redlock/detail/protocol/vacancies.hpp"
 #include "redlock/result.hpp"
@@ -42,8 +43,8 @@ struct QueueReport {
             is_held ? std::min<std::int64_t>(ballot.values[0], longest.count()) : longest.count();
         lefts.push_back(ballot.vote == Vote::denied ? 0 : left);
     }
-    std::sort(lefts.begin(), lefts.end());
-    std::sort(ranks.begin(), ranks.end());
+    sort_few(lefts);
+    sort_few(ranks);
     report.free_in = std::chrono::milliseconds{lefts[quorum - 1]};
     if (!ranks.empty()) report.rank = ranks[ranks.size() / 2];
     return report;

@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "redlock/detail/base/lazy.hpp"
+#include "redlock/detail/base/loops.hpp"
 #include "redlock/detail/base/scope_exit.hpp"
 #include "redlock/detail/base/time_point.hpp"
 #include "redlock/detail/engine/call.hpp"
@@ -203,8 +204,8 @@ class Waiting {
     /// Such a writer stays in the queues between its attempts, or new readers would get in (R47).
     [[nodiscard]] static bool is_writer_behind_readers(const Claim& claim, const Round* failed) noexcept {
         return failed != nullptr && !claim.has_readers() && claim.permits == 0 &&
-               std::any_of(failed->ballots.begin(), failed->ballots.end(),
-                           [](const Ballot& ballot) { return ballot.holder() == held_by_readers; });
+               any_of(failed->ballots,
+                      [](const Ballot& ballot) { return ballot.holder() == held_by_readers; });
     }
 
     /// Waits until the waiter is passed a lease, or may ask the nodes. Returns false, with the failure set,

@@ -3,13 +3,14 @@
 #pragma once
 
 #include <algorithm>
+#include <compare>
 #include <cstddef>
 #include <cstdint>
 #include <optional>
-#include <tuple>
 #include <utility>
 #include <vector>
 
+#include "redlock/detail/base/loops.hpp"
 #include "redlock/detail/hiredis/discovery/master.hpp"
 
 namespace redlock { inline namespace v0_3 { namespace detail {
@@ -36,14 +37,14 @@ class SeedAnswers {
 
     /// A seed with two addresses may answer twice: the later answer counts.
     void add(Master answer) {
-        std::erase_if(answers_, [&](const Master& other) { return other.seed == answer.seed; });
+        drop_if(answers_, [&](const Master& other) { return other.seed == answer.seed; });
         if (answer.epoch >= 0 && !is_behind(answer) && is_familiar(answer)) is_newest_reported_ = true;
         answers_.push_back(std::move(answer));
     }
 
     /// Drops the answers that name `server`, which proved unusable.
     void forget(const HostPort& server) {
-        std::erase_if(answers_, [&](const Master& answer) { return answer.server == server; });
+        drop_if(answers_, [&](const Master& answer) { return answer.server == server; });
     }
 
     [[nodiscard]] const std::vector<Master>& all() const noexcept { return answers_; }
@@ -72,9 +73,7 @@ class SeedAnswers {
             return other.epoch == best_one.epoch && overlap(best_one.members, other.members) &&
                    (needs_address ? other.server != best_one.server : best_one.is_replaced_by(other));
         };
-        if (std::any_of(answers_.begin(), answers_.end(), contradicts) &&
-            !is_majority(agreeing_with(best_one)))
-            return false;
+        if (any_of(answers_, contradicts) && !is_majority(agreeing_with(best_one))) return false;
         return have_epochs() ? !is_behind(best_one) : is_majority(agreeing_with(best_one));
     }
 
@@ -95,14 +94,12 @@ class SeedAnswers {
    private:
     /// Returns true if both belong to one cluster. Sentinels list no members, so they always do.
     [[nodiscard]] static bool overlap(const Members& one, const Members& other) noexcept {
-        return one.empty() || other.empty() || std::any_of(one.begin(), one.end(), [&](std::uint64_t member) {
+        return one.empty() || other.empty() || any_of(one, [&](std::uint64_t member) {
                    return std::binary_search(other.begin(), other.end(), member);
                });
     }
     [[nodiscard]] std::size_t in_cluster_of(const Master& one) const {
-        return static_cast<std::size_t>(
-            std::count_if(answers_.begin(), answers_.end(),
-                          [&](const Master& other) { return overlap(one.members, other.members); }));
+        return count_if(answers_, [&](const Master& other) { return overlap(one.members, other.members); });
     }
 
     [[nodiscard]] static bool agree(const Master& one, const Master& other) {
@@ -110,26 +107,35 @@ class SeedAnswers {
         return one.server == other.server && may_be_same;
     }
     [[nodiscard]] std::size_t agreeing_with(const Master& one) const {
-        return static_cast<std::size_t>(std::count_if(
-            answers_.begin(), answers_.end(), [&](const Master& other) { return agree(one, other); }));
+        return count_if(answers_, [&](const Master& other) { return agree(one, other); });
     }
     [[nodiscard]] bool is_majority(std::size_t count) const noexcept { return count > seed_count_ / 2; }
 
     /// If any answer lacks its epoch, there is no telling which seeds are cut off.
     [[nodiscard]] bool have_epochs() const {
-        return std::all_of(answers_.begin(), answers_.end(),
-                           [](const Master& answer) { return answer.epoch >= 0; });
+        return all_of(answers_, [](const Master& answer) { return answer.epoch >= 0; });
     }
+
+    /// What makes an answer better than another, the weightiest first.
+    struct Rank {
+        bool is_of_our_cluster;
+        std::size_t in_its_cluster;
+        std::int64_t epoch;
+        std::size_t agreeing;
+
+        auto operator<=>(const Rank&) const = default;
+    };
 
     /// Returns the newest answer; among equals, the one that most agree on. Precondition: there is an answer.
     [[nodiscard]] const Master& best() const {
         const auto rank = [this, by_epoch = have_epochs()](const Master& one) {
-            return std::tuple{!is_foreign(one), in_cluster_of(one), by_epoch ? one.epoch : -1,
-                              agreeing_with(one)};
+            return Rank{!is_foreign(one), in_cluster_of(one), by_epoch ? one.epoch : -1, agreeing_with(one)};
         };
-        return *std::max_element(
-            answers_.begin(), answers_.end(),
-            [&](const Master& one, const Master& other) { return rank(one) < rank(other); });
+        const Master* found = &answers_.front();
+        for (const Master& answer : answers_) {
+            if (rank(*found) < rank(answer)) found = &answer;
+        }
+        return *found;
     }
 
     [[nodiscard]] bool is_believed(const Master& master) const {

@@ -11,6 +11,7 @@
 #include <utility>
 #include <vector>
 
+#include "redlock/detail/base/loops.hpp"
 #include "redlock/detail/base/uri.hpp"
 #include "redlock/detail/hiredis/system.hpp"
 
@@ -24,7 +25,7 @@ using Members = std::vector<std::uint64_t>;  ///< see members_of()
 
 /// Appends `word` unless it is empty or already there.
 inline void add_once(std::vector<std::string>& words, std::string_view word) {
-    if (!word.empty() && std::find(words.begin(), words.end(), word) == words.end()) words.emplace_back(word);
+    if (!word.empty() && !has_item(words, word)) words.emplace_back(word);
 }
 
 /// One place at which the master may be reached.
@@ -69,8 +70,7 @@ struct Master {
 
     /// Returns true if the seeds know who the master is, and it is not the server with this ID (R58).
     [[nodiscard]] bool excludes(std::string_view id) const noexcept {
-        return !id.empty() && !run_ids.empty() &&
-               std::find(run_ids.begin(), run_ids.end(), id) == run_ids.end();
+        return !id.empty() && !run_ids.empty() && !has_item(run_ids, id);
     }
 
     /// Adds an address, or another seed's vote for it, and keeps the order.

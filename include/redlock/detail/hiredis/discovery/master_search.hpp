@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "redlock/detail/base/format.hpp"
+#include "redlock/detail/base/loops.hpp"
 #include "redlock/detail/hiredis/discovery/master.hpp"
 #include "redlock/detail/hiredis/route.hpp"
 #include "redlock/detail/nodes/transport.hpp"
@@ -27,7 +28,7 @@ class MasterSearch {
         const MasterAddress* best = nullptr;
         std::size_t fresh = 0;
         for (const MasterAddress& address : master.addresses) {
-            if (std::find(tried_.begin(), tried_.end(), address.server) != tried_.end()) continue;
+            if (has_item(tried_, address.server)) continue;
             if (last_failure(address) == 0) ++fresh;
             if (best == nullptr || last_failure(address) < last_failure(*best)) best = &address;
         }
@@ -75,7 +76,7 @@ class MasterSearch {
 
     /// The next connect tries the current address first.
     void forgive() {
-        std::erase(route_.failed, current_.server);
+        drop_equal(route_.failed, current_.server);
         route_.certificate_name = names_[name_];
     }
 
