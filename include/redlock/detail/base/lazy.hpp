@@ -11,6 +11,9 @@ namespace redlock { inline namespace v0_3 { namespace detail {
 ///
 /// Without optimisation, g++ generates every coroutine that is no template, with all that it calls, even if
 /// the file never uses it. Each file that includes <redlock/redlock.hpp> would compile the library.
+///
+/// g++ also generates the coroutines that an inline member calls, in spite of an `extern template`. So a
+/// class that the tests use directly defines such members outside its body.
 struct Lazy;
 
 }}}  // namespace redlock::detail

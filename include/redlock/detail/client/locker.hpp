@@ -57,16 +57,9 @@ class Locker : public EngineEvents, public LeaseEvents {
     [[nodiscard]] TimePoint now() const { return engine_.now(); }
     [[nodiscard]] const Options& options() const noexcept { return engine_.options(); }
 
-    [[nodiscard]] Acquiring try_acquire(const ClaimPtr& claim, std::chrono::milliseconds ttl, Call* call) {
-        return observed(
-            claim, AcquiredEvent::Way::granted,
-            claim->is_joinable() ? try_read(claim, ttl, call) : attempts_.try_once(claim, ttl, call));
-    }
+    [[nodiscard]] Acquiring try_acquire(const ClaimPtr& claim, std::chrono::milliseconds ttl, Call* call);
 
-    [[nodiscard]] Acquiring acquire(const ClaimPtr& claim, const LockOptions& how, Call* call) {
-        if (how.wait.count() == 0) return try_acquire(claim, how.ttl, call);
-        return observed(claim, AcquiredEvent::Way::granted, waiting_.acquire(claim, how, call));
-    }
+    [[nodiscard]] Acquiring acquire(const ClaimPtr& claim, const LockOptions& how, Call* call);
 
     /// Returns a lease in a reading of this process, or null (R48). It needs no task, and so no engine. Try
     /// it before try_acquire() and acquire().
@@ -78,24 +71,14 @@ class Locker : public EngineEvents, public LeaseEvents {
     }
 
     /// Like acquire(), but tries join() first when the task starts.
-    Acquiring join_or_acquire(ClaimPtr claim, LockOptions how, Call* call) {
-        if (LeasePtr lease = join(claim, how)) co_return lease;
-        co_return co_await acquire(claim, how, call);
-    }
+    Acquiring join_or_acquire(ClaimPtr claim, LockOptions how, Call* call);
 
     [[nodiscard]] Acquiring adopt(const ClaimPtr& claim, const Token& token, Numbers fences,
-                                  std::chrono::milliseconds ttl, Call* call) {
-        return observed(claim, AcquiredEvent::Way::adopted,
-                        adoption_.adopt(claim, token, std::move(fences), ttl, call));
-    }
+                                  std::chrono::milliseconds ttl, Call* call);
 
-    [[nodiscard]] Task<Result<void>> extend(LeasePtr lease, std::chrono::milliseconds ttl, Call* call) {
-        return algorithm_.extend(std::move(lease), ttl, call);
-    }
+    [[nodiscard]] Task<Result<void>> extend(LeasePtr lease, std::chrono::milliseconds ttl, Call* call);
 
-    [[nodiscard]] Task<Result<void>> share(LeasePtr lease, Call* call) {
-        return sharing_.share(std::move(lease), call);
-    }
+    [[nodiscard]] Task<Result<void>> share(LeasePtr lease, Call* call);
 
     /// Ends a valid lease whose token other readers still use, which needs no task. Returns false if the
     /// lease is any other.
@@ -110,53 +93,25 @@ class Locker : public EngineEvents, public LeaseEvents {
 
     /// Passes the lease on to a local waiter, or releases it and waits for a quorum. A destructor waits
     /// neither for connections, nor for longer than node_timeout.
-    Task<Result<void>> release(LeasePtr lease, Call* call, bool is_destructor = false) {
-        renewer_.forget(*lease);
-        if (queues_.pass_on(*lease, /*may_sleep=*/call == nullptr && !is_destructor))
-            co_return Result<void>{};
-        const auto if_unconnected = is_destructor ? IfUnconnected::send : IfUnconnected::extend_deadline;
-        co_return co_await algorithm_.release(std::move(lease), if_unconnected, call, is_destructor);
-    }
+    Task<Result<void>> release(LeasePtr lease, Call* call, bool is_destructor = false);
 
     /// Like release(), but waits for nothing. Returns false if another thread has yet to send the release.
-    bool release_in_background(const LeasePtr& lease) noexcept {
-        try {
-            if (lease->state() == LeaseState::released) return true;
-            renewer_.forget(*lease);
-            if (queues_.pass_on(*lease, /*may_sleep=*/false)) return true;
-            algorithm_.release_in_background(lease);
-            return engine_.flush_inbox();
-        } catch (const std::bad_alloc&) {
-            lease->abandon(now());
-            return true;
-        }
-    }
+    bool release_in_background(const LeasePtr& lease) noexcept;
 
     /// Returns the token for the adopter, or nothing; see Algorithm::hand_over().
-    Task<std::optional<Token>> hand_over(LeasePtr lease) {
-        std::optional<Token> token;
-        if (!lease->take_token()) {
-            token = co_await sharing_.hand_over(lease);
-        } else if (co_await algorithm_.hand_over(lease)) {
-            token = lease->token;
-        }
-        if (lease->state() != LeaseState::held) renewer_.forget(*lease);
-        co_return token;
-    }
+    Task<std::optional<Token>> hand_over(LeasePtr lease);
 
     // ---- the calls that run upwards ----------------------------------------------------------------
 
     void on_notice(std::size_t node, std::string_view payload) final {
         waiting_.node_queue().on_notice(node, payload);
     }
-    void on_denied_late(const Round& round) final {
-        refiller_.start(LeasePtr{static_cast<Lease*>(round.extended.get())});
-    }
+    void on_denied_late(const Round& round) final;
     void on_turn() final {
         queues_.forget_expired();
         waiting_.node_queue().close_idle();
     }
-    void on_lease_confirmed(const LeasePtr& lease) noexcept final { refiller_.start(lease); }
+    void on_lease_confirmed(const LeasePtr& lease) noexcept final;
 
     void on_lease_cut_short(Lease& lease) final {
         renewer_.on_lease_cut_short(lease);
@@ -204,6 +159,88 @@ class Locker : public EngineEvents, public LeaseEvents {
     Refiller<> refiller_{engine_, rounds_, algorithm_};
     Renewer<> renewer_{engine_, algorithm_, refiller_, *this, reporter()};
 };
+
+// The members that start a task are defined outside the class; see Lazy.
+
+template <class L>
+Task<Result<LeasePtr>> Locker<L>::try_acquire(const ClaimPtr& claim, std::chrono::milliseconds ttl,
+                                              Call* call) {
+    return observed(claim, AcquiredEvent::Way::granted,
+                    claim->is_joinable() ? try_read(claim, ttl, call) : attempts_.try_once(claim, ttl, call));
+}
+
+template <class L>
+Task<Result<LeasePtr>> Locker<L>::acquire(const ClaimPtr& claim, const LockOptions& how, Call* call) {
+    if (how.wait.count() == 0) return try_acquire(claim, how.ttl, call);
+    return observed(claim, AcquiredEvent::Way::granted, waiting_.acquire(claim, how, call));
+}
+
+template <class L>
+Task<Result<LeasePtr>> Locker<L>::join_or_acquire(ClaimPtr claim, LockOptions how, Call* call) {
+    if (LeasePtr lease = join(claim, how)) co_return lease;
+    co_return co_await acquire(claim, how, call);
+}
+
+template <class L>
+Task<Result<LeasePtr>> Locker<L>::adopt(const ClaimPtr& claim, const Token& token, Numbers fences,
+                                        std::chrono::milliseconds ttl, Call* call) {
+    return observed(claim, AcquiredEvent::Way::adopted,
+                    adoption_.adopt(claim, token, std::move(fences), ttl, call));
+}
+
+template <class L>
+Task<Result<void>> Locker<L>::extend(LeasePtr lease, std::chrono::milliseconds ttl, Call* call) {
+    return algorithm_.extend(std::move(lease), ttl, call);
+}
+
+template <class L>
+Task<Result<void>> Locker<L>::share(LeasePtr lease, Call* call) {
+    return sharing_.share(std::move(lease), call);
+}
+
+template <class L>
+Task<Result<void>> Locker<L>::release(LeasePtr lease, Call* call, bool is_destructor) {
+    renewer_.forget(*lease);
+    if (queues_.pass_on(*lease, /*may_sleep=*/call == nullptr && !is_destructor)) co_return Result<void>{};
+    const auto if_unconnected = is_destructor ? IfUnconnected::send : IfUnconnected::extend_deadline;
+    co_return co_await algorithm_.release(std::move(lease), if_unconnected, call, is_destructor);
+}
+
+template <class L>
+bool Locker<L>::release_in_background(const LeasePtr& lease) noexcept {
+    try {
+        if (lease->state() == LeaseState::released) return true;
+        renewer_.forget(*lease);
+        if (queues_.pass_on(*lease, /*may_sleep=*/false)) return true;
+        algorithm_.release_in_background(lease);
+        return engine_.flush_inbox();
+    } catch (const std::bad_alloc&) {
+        lease->abandon(now());
+        return true;
+    }
+}
+
+template <class L>
+Task<std::optional<Token>> Locker<L>::hand_over(LeasePtr lease) {
+    std::optional<Token> token;
+    if (!lease->take_token()) {
+        token = co_await sharing_.hand_over(lease);
+    } else if (co_await algorithm_.hand_over(lease)) {
+        token = lease->token;
+    }
+    if (lease->state() != LeaseState::held) renewer_.forget(*lease);
+    co_return token;
+}
+
+template <class L>
+void Locker<L>::on_denied_late(const Round& round) {
+    refiller_.start(LeasePtr{static_cast<Lease*>(round.extended.get())});
+}
+
+template <class L>
+void Locker<L>::on_lease_confirmed(const LeasePtr& lease) noexcept {
+    refiller_.start(lease);
+}
 
 #ifdef REDLOCK_COMPILED
 extern template class Locker<>;

@@ -128,19 +128,7 @@ class Renewer {
 
     /// Under contention, a lock is often granted by a bare quorum. Its keys must reach the other nodes before
     /// the first renewal (R12). A lock that is released sooner than this sends nothing.
-    void look_at_grant(const LeasePtr& lease, Lock& lock) {
-        lease->look_at.reset();
-        reschedule(*lease, lease->watched_since);
-        if (lease->keys->presence.is_granted_by_all()) return;
-        if (lease->reading && std::exchange(lease->reading->renewals.has_looked_at_grant, true)) return;
-        ++tasks_;
-        lock.unlock();
-        start_detached(refiller_.start_after_io(lease), [this](const Task<>& /*ended*/) {
-            Lock ending{mutex_};
-            end_task(ending);
-        });
-        lock.lock();
-    }
+    void look_at_grant(const LeasePtr& lease, Lock& lock);
 
     /// Lets the lease have the result of another holder's renewal, or wait for it (R48). Returns false if the
     /// lease must renew the token itself, because it has seen all renewals so far.
@@ -184,15 +172,7 @@ class Renewer {
     }
 
     /// The ttl is chosen when the renewal runs, because the holder may extend the lease first.
-    void renew(const LeasePtr& lease, Lock& lock) {
-        ++tasks_;
-        lock.unlock();
-        start_detached(algorithm_.extend(lease, std::nullopt),
-                       [this, lease, started = scheduler_.now()](const Task<Result<void>>& /*ended*/) {
-                           on_renewed(*lease, started);
-                       });
-        lock.lock();
-    }
+    void renew(const LeasePtr& lease, Lock& lock);
 
     void on_renewed(Lease& lease, TimePoint started) noexcept {
         const TimePoint now = scheduler_.now();
@@ -279,6 +259,34 @@ class Renewer {
     RenewalLine line_{scheduler_.options()};
     std::size_t tasks_ = 0;
 };
+
+// The members that start a task are defined outside the class; see Lazy.
+
+template <class L>
+void Renewer<L>::look_at_grant(const LeasePtr& lease, Lock& lock) {
+    lease->look_at.reset();
+    reschedule(*lease, lease->watched_since);
+    if (lease->keys->presence.is_granted_by_all()) return;
+    if (lease->reading && std::exchange(lease->reading->renewals.has_looked_at_grant, true)) return;
+    ++tasks_;
+    lock.unlock();
+    start_detached(refiller_.start_after_io(lease), [this](const Task<>& /*ended*/) {
+        Lock ending{mutex_};
+        end_task(ending);
+    });
+    lock.lock();
+}
+
+template <class L>
+void Renewer<L>::renew(const LeasePtr& lease, Lock& lock) {
+    ++tasks_;
+    lock.unlock();
+    start_detached(algorithm_.extend(lease, std::nullopt),
+                   [this, lease, started = scheduler_.now()](const Task<Result<void>>& /*ended*/) {
+                       on_renewed(*lease, started);
+                   });
+    lock.lock();
+}
 
 #ifdef REDLOCK_COMPILED
 extern template class Renewer<>;
