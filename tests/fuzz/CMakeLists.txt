@@ -12,6 +12,7 @@ function(redlock_fuzz_target name)
     target_link_options(${program} PRIVATE -fsanitize=fuzzer)
   else()
     redlock_program(${program} COMPILED ${name}.cpp replay.cpp)
+    target_compile_options(${program} PRIVATE -O0) # optimising takes longer than the replay
     add_test(NAME fuzz.${name} COMMAND ${program} "${CMAKE_CURRENT_SOURCE_DIR}/corpus/${name}")
     set_tests_properties(fuzz.${name} PROPERTIES LABELS fuzz TIMEOUT 60 PROCESSORS ${redlock_busy})
     add_dependencies(redlock_suites ${program})
