@@ -195,7 +195,7 @@ doors)
     run_with_node "$scratch/build/program"
     library_in() {
         find "$scratch/build" -name "$1.cpp.o" -exec nm -C {} + |
-            grep -cE ' [TtW] redlock::[^ (<]*::(Engine|Scheduler|Algorithm|Node|Connection|Survey)\b' || true
+            grep -cE ' [TtW] redlock::[^ (<]*::detail::(Engine|Scheduler|Algorithm|Node|Connection|Survey)\b' || true
     }
     [[ $(library_in main) -gt 100 ]] || fail 'library_in does not find the library in main.cpp'
     for name in face plugin; do
