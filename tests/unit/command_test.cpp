@@ -136,7 +136,7 @@ TEST(FenceKey, is_on_the_hash_slot_of_its_resource) {
 }
 
 /// Computes the hash slot as servers do: CRC-16/XMODEM of the tag, or of the whole key if it has no tag.
-unsigned slot_of(std::string_view key) {
+unsigned slot_by_specification(std::string_view key) {
     const std::size_t open = key.find('{');
     const std::size_t close = open == std::string_view::npos ? open : key.find('}', open);
     if (close != std::string_view::npos && close > open + 1) key = key.substr(open + 1, close - open - 1);
@@ -151,7 +151,7 @@ unsigned slot_of(std::string_view key) {
 
 // Tries all names of up to 6 characters. Only the braces matter.
 TEST(KeysBesideAResource, are_unique_and_share_its_slot_unless_it_has_a_closing_brace_but_no_tag) {
-    ASSERT_EQ(slot_of("123456789"), 0x31C3U % 16384);
+    ASSERT_EQ(slot_by_specification("123456789"), 0x31C3U % 16384);
     std::map<std::string, std::string> owners;
     std::vector<std::string> names{""};
     for (std::size_t i = 0; i < names.size(); ++i) {
@@ -166,7 +166,7 @@ TEST(KeysBesideAResource, are_unique_and_share_its_slot_unless_it_has_a_closing_
         const std::size_t close = open == std::string::npos ? open : name.find('}', open);
         const bool is_tagged = close != std::string::npos && close > open + 1;
         if (is_tagged || name.find('}') == std::string::npos) {
-            EXPECT_EQ(slot_of(key), slot_of(name)) << name;
+            EXPECT_EQ(slot_by_specification(key), slot_by_specification(name)) << name;
         } else {
             EXPECT_EQ(key, "{" + name + "}:redlock-fence")
                 << "the key must keep the usual form, even if its slot differs";
