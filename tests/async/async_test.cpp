@@ -589,12 +589,9 @@ TEST(AsyncLoop, is_not_woken_for_sockets_that_are_closed) {
     }
     for (RedisServer& node : cluster) node.restart();
     poll_until_done();
-    const auto end = std::chrono::steady_clock::now() + 300ms;
     int wakes = 0;
-    for (; std::chrono::steady_clock::now() < end; ++wakes) {
-        if (::poll(&ready, 1, 50) == 1) locks.poll();
-    }
-    EXPECT_LT(wakes, 100);
+    for (; wakes < 100 && ::poll(&ready, 1, 50) == 1; ++wakes) locks.poll();
+    EXPECT_LT(wakes, 100) << "the loop never comes to rest";
     ::kill(child, SIGKILL);
     ::waitpid(child, nullptr, 0);
 }

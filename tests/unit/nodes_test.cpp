@@ -253,11 +253,14 @@ TEST(Quarantine, R19_calls_that_fail_at_once_still_read_the_replies_of_other_nod
     World world{3};
     for (const std::size_t i : {1U, 2U}) world[i]->info.uptime = 0s;
     auto locks = connect_to(world, options);
-    for (int i = 0; i < 100; ++i) {
-        const auto lock = locks.try_lock("name", 10s);
-        ASSERT_FALSE(lock);
-        ASSERT_NE(lock.error().nodes()[0].vote, Vote::timeout) << i << ": " << lock.error().message();
-        world.clock.advance(10ms);
+    // After a long pause, a call reads before it starts. After a short one, it reads when it ends.
+    for (const Nanoseconds pause : {Nanoseconds{10ms}, Nanoseconds{100us}}) {
+        for (int i = 0; i < 100; ++i) {
+            const auto lock = locks.try_lock("name", 10s);
+            ASSERT_FALSE(lock);
+            ASSERT_NE(lock.error().nodes()[0].vote, Vote::timeout) << i << ": " << lock.error().message();
+            world.clock.advance(pause);
+        }
     }
 }
 
