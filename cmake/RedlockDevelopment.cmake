@@ -74,10 +74,11 @@ function(redlock_program name)
   endif()
 endfunction()
 
-# redlock_unity(<target>): with REDLOCK_UNITY, compiles the target in a few large translation units. Most of a file's
-# compile time goes into the headers that all files share. The files of such a target cannot reuse a local name.
+# redlock_unity(<target>): with REDLOCK_UNITY, compiles the target as one translation unit. Most of a file's compile
+# time goes into the headers that all files share. The files of such a target cannot reuse a local name. For the
+# largest, the integration suite, g++ needs 2 GiB.
 function(redlock_unity target)
-  set_target_properties(${target} PROPERTIES UNITY_BUILD "${REDLOCK_UNITY}" UNITY_BUILD_BATCH_SIZE 40)
+  set_target_properties(${target} PROPERTIES UNITY_BUILD "${REDLOCK_UNITY}" UNITY_BUILD_BATCH_SIZE 0)
 endfunction()
 
 # redlock_use_libpq(<program>): links PostgreSQL's client library and defines REDLOCK_HAS_LIBPQ. Does nothing if

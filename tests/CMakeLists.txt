@@ -143,8 +143,6 @@ if(REDLOCK_SANITIZE STREQUAL "thread")
   set(slow_tls SLOW TlsFiles.* TlsStream.*)
 endif()
 redlock_suite(unit 60 ${redlock_busy} redlock_scripted_world redlock_test_places ${slow_unit})
-# One batch, because each batch of this suite parses the whole library.
-set_target_properties(redlock_unit_tests PROPERTIES UNITY_BUILD_BATCH_SIZE 0)
 redlock_suite(sim 300 ${redlock_busy} redlock_test_support redlock_test_places SLOW Slow/*)
 # The linker keeps the first copy of an inline function, so the optimised simulators must come before the tests.
 target_link_options(redlock_sim_tests PRIVATE $<TARGET_OBJECTS:redlock_simulation>)
