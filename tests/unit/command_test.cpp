@@ -19,7 +19,7 @@ using test::Request;
 using test::words_of;
 
 const Token some_token = Token::parse("0123456789abcdef0123456789abcdef01234567");
-const Claim plain{{"orders/42"}, {}};
+const Claim one_unfenced{{"orders/42"}, {}};
 const Claim fenced{{"orders/42"}, "redlock-fence"};
 const Claim two{{"a", "b"}, {}};
 const Claim two_fenced{{"a", "b"}, "redlock-fence"};
@@ -42,7 +42,7 @@ TEST(RequestWriter, counts_the_arguments_and_finds_the_secrets_at_both_ends) {
 }
 
 TEST(Command, a_plain_acquire_is_set_nx_px) {
-    const Command command = acquire_command(plain, some_token, 10s);
+    const Command command = acquire_command(one_unfenced, some_token, 10s);
     EXPECT_EQ(command.bytes(),
               "*6\r\n$3\r\nSET\r\n$9\r\norders/42\r\n$40\r\n0123456789abcdef0123456789abcdef01234567\r\n"
               "$2\r\nNX\r\n$2\r\nPX\r\n$5\r\n10000\r\n");
@@ -82,12 +82,12 @@ TEST(Command, commit_extend_put_back_and_release) {
     EXPECT_EQ(words_of(commit_command(fenced, some_token, 24h, fences).bytes()),
               (Request{"EVALSHA", name_of(commit_script), "2", "orders/42", "{orders/42}:redlock-fence",
                        some_token.str(), "86400000", "42"}));
-    EXPECT_EQ(words_of(hold_command(Command::Kind::extend, plain, some_token, 9s, 24h, {}).bytes()),
+    EXPECT_EQ(words_of(hold_command(Command::Kind::extend, one_unfenced, some_token, 9s, 24h, {}).bytes()),
               (Request{"EVALSHA", name_of(extend_script), "1", "orders/42", some_token.str(), "9000"}));
     EXPECT_EQ(words_of(hold_command(Command::Kind::extend, fenced, some_token, 9s, 24h, fences).bytes()),
               (Request{"EVALSHA", name_of(extend_script), "2", "orders/42", "{orders/42}:redlock-fence",
                        some_token.str(), "9000", "86400000", "42"}));
-    EXPECT_EQ(words_of(hold_command(Command::Kind::put_back, plain, some_token, 9s, 24h, {}).bytes()),
+    EXPECT_EQ(words_of(hold_command(Command::Kind::put_back, one_unfenced, some_token, 9s, 24h, {}).bytes()),
               (Request{"EVALSHA", name_of(put_back_script), "1", "orders/42", some_token.str(), "9000"}));
     EXPECT_EQ(words_of(release_command(fenced, some_token).bytes()),
               (Request{"EVALSHA", name_of(release_script), "1", "orders/42", some_token.str()}))
@@ -98,7 +98,7 @@ TEST(Command, the_eval_form_replaces_only_the_sha1_with_the_script_text) {
     const std::vector<std::int64_t> one{1};
     const Command commands[] = {
         release_command(two, some_token),
-        hold_command(Command::Kind::extend, plain, some_token, 9s, 24h, {}),
+        hold_command(Command::Kind::extend, one_unfenced, some_token, 9s, 24h, {}),
         acquire_command({{std::string{"\r\nEVALSHA\0", 10}}, "redlock-fence"}, some_token, 10s, {24h, one}),
     };
     for (const Command& command : commands) {
