@@ -589,8 +589,13 @@ TEST(AsyncLoop, is_not_woken_for_sockets_that_are_closed) {
     }
     for (RedisServer& node : cluster) node.restart();
     poll_until_done();
+    const auto earliest_end = std::chrono::steady_clock::now() + 300ms;
     int wakes = 0;
-    for (; wakes < 100 && ::poll(&ready, 1, 50) == 1; ++wakes) locks.poll();
+    for (; wakes < 100; ++wakes) {
+        const bool is_woken = ::poll(&ready, 1, 50) == 1;
+        if (!is_woken && std::chrono::steady_clock::now() >= earliest_end) break;
+        if (is_woken) locks.poll();
+    }
     EXPECT_LT(wakes, 100) << "the loop never comes to rest";
     ::kill(child, SIGKILL);
     ::waitpid(child, nullptr, 0);
