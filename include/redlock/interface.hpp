@@ -9,13 +9,13 @@
 #include <initializer_list>
 #include <memory>
 #include <optional>
-#include <stop_token>
 #include <string>
 #include <string_view>
 #include <vector>
 
 #include "redlock/check.hpp"
 #include "redlock/clock.hpp"
+#include "redlock/detail/base/stop_token.hpp"
 #include "redlock/endpoint.hpp"
 #include "redlock/fwd.hpp"
 #include "redlock/handoff.hpp"

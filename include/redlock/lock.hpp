@@ -8,13 +8,13 @@
 #include <memory>
 #include <optional>
 #include <span>
-#include <stop_token>
 #include <string>
 #include <string_view>
 #include <vector>
 
 #include "redlock/clock.hpp"
 #include "redlock/detail/base/ref.hpp"
+#include "redlock/detail/base/stop_token.hpp"
 #include "redlock/fwd.hpp"
 #include "redlock/handoff.hpp"
 #include "redlock/options.hpp"

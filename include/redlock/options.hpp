@@ -7,11 +7,11 @@
 #include <functional>
 #include <memory>
 #include <optional>
-#include <stop_token>
 #include <string>
 #include <utility>
 
 #include "redlock/detail/base/gcc12.hpp"
+#include "redlock/detail/base/stop_token.hpp"
 #include "redlock/fwd.hpp"
 #include "redlock/result.hpp"
 
@@ -49,7 +49,7 @@ struct RetryPolicy {
     /// Runs on the thread that called lock(), or wherever the coroutine that awaits async_lock() resumes,
     /// with no mutex held. It may block, and may call the same Redlock, even for the same resource. While it
     /// runs, other waiters in this process go first. Its exceptions propagate out of lock().
-    detail::Member<
+    detail::FunctionMember<
         std::function<std::optional<std::chrono::milliseconds>(std::uint32_t attempts, const Failure& last)>>
         decide{};
 
@@ -146,7 +146,7 @@ struct Options {
     /// - If it throws, the exception's text appears in the node's report, so keep secrets out of it.
     /// - It may still be running after the Redlock is destroyed, so it must own everything it uses.
     /// - A connection stays logged in until the server closes it, even if the password changes.
-    detail::Member<CredentialsFunction> credentials{};
+    detail::FunctionMember<CredentialsFunction> credentials{};
 
     /// Receives events about attempts, locks, losses, nodes and clocks. See Observer in <redlock/events.hpp>
     /// and log_to() in <redlock/observer.hpp>. Null: no events and no overhead.
@@ -211,7 +211,7 @@ struct AsyncOptions {
     /// it throws, the coroutine resumes on that thread. If it drops the work, the coroutine stays suspended
     /// and keeps its lock until it is destroyed. Empty: resume on the thread that calls Redlock::run(),
     /// run_for() or poll(), or on the Options::io_thread.
-    detail::Member<Executor> executor{};
+    detail::FunctionMember<Executor> executor{};
 };
 
 }}  // namespace redlock

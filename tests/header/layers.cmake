@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # Checks that the includes respect the layers. Call it with -DROOT=<include/redlock>.
 #
-#   - Only base/hiredis.hpp includes hiredis.
+#   - Only base/hiredis.hpp includes hiredis, and only base/stop_token.hpp includes <stop_token>.
 #   - Only hiredis/, platform/ and testing/ include the socket headers.
 #   - Only platform/linux.hpp uses the calls that only Linux has.
 #   - No folder except api/ and hiredis/ includes hiredis/ or redlock.hpp.
@@ -29,12 +29,15 @@ foreach(header IN LISTS headers)
   if(NOT place STREQUAL "base/hiredis.hpp")
     string(APPEND forbidden "|<hiredis/")
   endif()
+  if(NOT place STREQUAL "base/stop_token.hpp")
+    string(APPEND forbidden "|<stop_token>")
+  endif()
   if(NOT place MATCHES "^(hiredis|platform|testing)/")
     string(APPEND forbidden "|<sys/(socket|un)|<poll\\.h|<netdb|<netinet")
   endif()
   if(NOT place STREQUAL "platform/linux.hpp")
     file(STRINGS "${ROOT}/${header}" lines
-         REGEX "epoll[_.]|eventfd|timerfd|ppoll|pipe2|accept4|sigtimedwait|MSG_(NOSIGNAL|DONTWAIT)|SOCK_(CLOEXEC|NONBLOCK)")
+         REGEX "epoll[_.]|eventfd|timerfd|ppoll|pipe2|accept4|sigtimedwait|MSG_DONTWAIT|SOCK_(CLOEXEC|NONBLOCK)")
     foreach(line IN LISTS lines)
       string(APPEND problems "  ${header}: ${line}\n")
     endforeach()

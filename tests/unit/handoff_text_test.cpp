@@ -34,7 +34,7 @@ Handoff any_handoff(std::mt19937& random) {
     const auto below = [&](std::uint64_t end) {
         return std::uniform_int_distribution<std::uint64_t>{0, end - 1}(random);
     };
-    const auto letters = [&](std::size_t size, unsigned first, unsigned count) {
+    const auto letters = [&](std::uint64_t size, unsigned first, unsigned count) {
         std::string text;
         for (; size > 0; --size) text.push_back(static_cast<char>(first + below(count)));
         return text;

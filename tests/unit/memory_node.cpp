@@ -217,7 +217,7 @@ bool MemoryNode::count_on(const Call& call, std::size_t ttl, std::vector<std::in
         if (!before || *before + numbers > largest_counter) return false;
         std::int64_t proposal = std::min(std::stoll(call.args[ttl + 1 + i]), largest_counter);
         const bool is_near = get(call.keys[call.count + i], now) && proposal <= *before + day_us;
-        if (!is_near) proposal = std::min(proposal, time_us + now.count() / 1000 + day_us);
+        if (!is_near) proposal = std::min<std::int64_t>(proposal, time_us + now.count() / 1000 + day_us);
         values.push_back(std::max(*before + numbers, proposal));
     }
     for (std::size_t i = 0; i < call.count; ++i) {

@@ -162,5 +162,14 @@ TEST(Options, a_copy_of_an_empty_function_is_empty) {
     EXPECT_FALSE(copy);
 }
 
+TEST(Options, copying_a_function_into_an_option_does_not_wrap_it) {
+    using Plain = void (*)(std::function<void()>);
+    Executor executor{Plain{[](std::function<void()> work) { work(); }}};
+    AsyncOptions first{.executor = executor};
+    AsyncOptions second{.executor = first.executor};
+    first.executor = second.executor;
+    EXPECT_NE(first.executor.target<Plain>(), nullptr);
+}
+
 }  // namespace
 }  // namespace redlock

@@ -10,7 +10,6 @@
 #include <new>
 #include <optional>
 #include <span>
-#include <stop_token>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -19,6 +18,7 @@
 #include "redlock/check.hpp"
 #include "redlock/detail/api/door.hpp"
 #include "redlock/detail/base/lazy.hpp"
+#include "redlock/detail/base/stop_token.hpp"
 #include "redlock/detail/check/inspection.hpp"
 #include "redlock/detail/check/statuses.hpp"
 #include "redlock/detail/check/survey.hpp"

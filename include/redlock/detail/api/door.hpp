@@ -11,7 +11,6 @@
 #include <memory>
 #include <optional>
 #include <span>
-#include <stop_token>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -19,6 +18,7 @@
 #include "redlock/detail/base/clock_base.hpp"
 #include "redlock/detail/base/lazy.hpp"
 #include "redlock/detail/base/ref.hpp"
+#include "redlock/detail/base/stop_token.hpp"
 #include "redlock/detail/base/time_point.hpp"
 #include "redlock/detail/client/async_call.hpp"
 #include "redlock/fwd.hpp"

@@ -11,6 +11,7 @@
 #include <utility>
 #include <vector>
 
+#include "redlock/detail/base/as_size.hpp"
 #include "redlock/detail/base/format.hpp"
 #include "redlock/detail/base/inline.hpp"
 
@@ -83,8 +84,8 @@ REDLOCK_INLINE Handoff Handoff::parse(std::string_view text) {
         if ((fences.back() == 0) != (fences.front() == 0)) detail::not_a_handoff();
         const std::uint64_t size = detail::handoff_number(detail::take_word(text, ':'));
         if (size == 0 || size > text.size()) detail::not_a_handoff();
-        handoff.resources.emplace_back(text.substr(0, size));
-        text.remove_prefix(size);
+        handoff.resources.emplace_back(text.substr(0, detail::as_size(size)));
+        text.remove_prefix(detail::as_size(size));
         if (text.empty()) break;
         if (text.front() != ' ') detail::not_a_handoff();
         text.remove_prefix(1);

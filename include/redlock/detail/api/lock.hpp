@@ -8,7 +8,6 @@
 #include <new>
 #include <optional>
 #include <span>
-#include <stop_token>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -16,6 +15,7 @@
 
 #include "redlock/detail/api/door.hpp"
 #include "redlock/detail/base/clock_base.hpp"
+#include "redlock/detail/base/stop_token.hpp"
 #include "redlock/endpoint.hpp"
 #include "redlock/events.hpp"
 #include "redlock/lock.hpp"

@@ -10,7 +10,6 @@
 #include <mutex>
 #include <optional>
 #include <stdexcept>
-#include <stop_token>
 #include <string>
 #include <thread>
 #include <utility>
@@ -19,6 +18,7 @@
 #include "redlock/detail/api/redlock.hpp"
 #include "redlock/detail/base/fork.hpp"
 #include "redlock/detail/base/format.hpp"
+#include "redlock/detail/base/stop_token.hpp"
 #include "redlock/mutex.hpp"
 
 namespace redlock { inline namespace v0_3 {

@@ -7,13 +7,13 @@
 #include <chrono>
 #include <cstddef>
 #include <optional>
-#include <stop_token>
 #include <string_view>
 #include <utility>
 #include <vector>
 
 #include "redlock/detail/api/door.hpp"
 #include "redlock/detail/api/lock.hpp"
+#include "redlock/detail/base/stop_token.hpp"
 #include "redlock/interface.hpp"
 
 namespace redlock { inline namespace v0_3 {

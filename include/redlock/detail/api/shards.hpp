@@ -9,7 +9,6 @@
 #include <mutex>
 #include <optional>
 #include <stdexcept>
-#include <stop_token>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -20,6 +19,7 @@
 #include "redlock/detail/base/hash.hpp"
 #include "redlock/detail/base/inline.hpp"
 #include "redlock/detail/base/scope_exit.hpp"
+#include "redlock/detail/base/stop_token.hpp"
 #include "redlock/detail/client/arguments.hpp"
 #include "redlock/detail/platform/platform.hpp"
 

@@ -2,14 +2,11 @@
 // Workarounds for g++ 12 in the option structs. Delete this file when that compiler is no longer supported.
 #pragma once
 
-#include <chrono>
-#include <cstdint>
 #include <functional>
 #include <new>
-#include <optional>
 #include <utility>
 
-#include "redlock/fwd.hpp"
+#include "redlock/version.hpp"
 
 namespace redlock { inline namespace v0_3 { namespace detail {
 
@@ -32,24 +29,8 @@ struct Member : T {
         T::operator=(static_cast<T&&>(other));
         return *this;
     }
-    // Without these, a T or a non-const Member would be wrapped as a callable and never be empty.
-    Member(const T& other) : T(other) {}                  // NOLINT(google-explicit-*)
-    Member(T& other) : T(std::as_const(other)) {}         // NOLINT(google-explicit-*)
-    Member(T&& other) noexcept : T(std::move(other)) {}   // NOLINT(google-explicit-*)
-    Member(const T&& other) : T(std::as_const(other)) {}  // NOLINT(google-explicit-*)
-    Member(Member& other) : T(static_cast<const T&>(other)) {}
-    // NOLINTNEXTLINE(performance-noexcept-move-constructor): it copies
-    Member(const Member&& other) : T(static_cast<const T&>(other)) {}
-    // NOLINTNEXTLINE(misc-unconventional-assign-operator, bugprone-unhandled-self-assignment)
-    Member& operator=(Member& other) {
-        *this = std::as_const(other);
-        return *this;
-    }
-    // NOLINTNEXTLINE(misc-unconventional-assign-operator, performance-noexcept-move-constructor): it copies
-    Member& operator=(const Member&& other) {
-        *this = std::as_const(other);
-        return *this;
-    }
+    Member(const T& other) : T(other) {}                 // NOLINT(google-explicit-*)
+    Member(T&& other) noexcept : T(std::move(other)) {}  // NOLINT(google-explicit-*)
     [[gnu::noinline]] ~Member() {
         if (constructed_at_ != this) ::new (static_cast<T*>(this)) T{};
     }
@@ -60,23 +41,45 @@ struct Member : T {
     const void* constructed_at_ = this;
 };
 
+template <class Function>
+struct AsMember;
+
+/// A Member that holds a std::function. It is itself a specialization of std::function, because the standard
+/// keeps a copy empty only for those. It would wrap any other class as a callable.
+template <class Function>
+using FunctionMember = std::function<AsMember<Function>>;
+
 }}}  // namespace redlock::detail
 
-// std::function takes a derived class for an ordinary callable, so its copy of an empty Member would not be
-// empty. The standard has no hook for that, and plain std::function members bring back the bugs of g++ 12. So
-// we specialize the test that libstdc++ uses, in the releases that are known to have it. The signatures are
-// those of RetryPolicy::decide, Options::credentials and AsyncOptions::executor.
-#if defined(_GLIBCXX_RELEASE) && _GLIBCXX_RELEASE <= 15
-#define REDLOCK_COPY_KEEPS_EMPTY(...)                                                                        \
-    template <>                                                                                              \
-    template <>                                                                                              \
-    inline bool std::_Function_base::_Base_manager<redlock::detail::Member<std::function<__VA_ARGS__>>>::    \
-        _M_not_empty_function(const redlock::detail::Member<std::function<__VA_ARGS__>>& function) noexcept( \
-            noexcept(_M_not_empty_function(0))) {                                                            \
-        return static_cast<bool>(function);                                                                  \
+/// @cond
+template <class Function>
+// NOLINTNEXTLINE(cert-dcl58-cpp, *-special-member-functions): allowed, since it depends on a type of ours
+class std::function<redlock::detail::AsMember<Function>> : public redlock::detail::Member<Function> {
+    using Base = redlock::detail::Member<Function>;
+
+   public:
+    using Base::Base;
+    using Base::operator=;
+    function() = default;
+    function(const function&) = default;
+    function(function&&) noexcept = default;
+    function& operator=(const function&) = default;
+    function& operator=(function&&) noexcept = default;
+
+    // Without these, the inherited templates would wrap the other function instead of copying it.
+    function(Function& other) : Base(std::as_const(other)) {}         // NOLINT(google-explicit-*)
+    function(const Function&& other) : Base(std::as_const(other)) {}  // NOLINT(google-explicit-*)
+    function(function& other) : Base(other.itself()) {}
+    function(const function&& other) : Base(other.itself()) {}  // NOLINT(performance-noexcept-move-*)
+    // NOLINTNEXTLINE(misc-unconventional-assign-operator, bugprone-unhandled-self-assignment)
+    function& operator=(function& other) {
+        *this = std::as_const(other);
+        return *this;
     }
-REDLOCK_COPY_KEEPS_EMPTY(std::optional<std::chrono::milliseconds>(std::uint32_t, const redlock::Failure&))
-REDLOCK_COPY_KEEPS_EMPTY(redlock::Credentials(const redlock::Endpoint&))
-REDLOCK_COPY_KEEPS_EMPTY(void(std::function<void()>))
-#undef REDLOCK_COPY_KEEPS_EMPTY
-#endif
+    // NOLINTNEXTLINE(misc-unconventional-assign-operator, performance-noexcept-move-constructor): it copies
+    function& operator=(const function&& other) {
+        *this = std::as_const(other);
+        return *this;
+    }
+};
+/// @endcond

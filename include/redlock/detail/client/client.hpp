@@ -6,11 +6,11 @@
 #include <memory>
 #include <new>
 #include <optional>
-#include <stop_token>
 #include <utility>
 
 #include "redlock/detail/base/fork.hpp"
 #include "redlock/detail/base/lazy.hpp"
+#include "redlock/detail/base/stop_token.hpp"
 #include "redlock/detail/client/background_thread.hpp"
 #include "redlock/detail/client/call_host.hpp"
 #include "redlock/detail/client/io_thread.hpp"

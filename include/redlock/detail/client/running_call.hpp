@@ -9,11 +9,11 @@
 #include <functional>
 #include <memory>
 #include <optional>
-#include <stop_token>
 #include <type_traits>
 #include <utility>
 
 #include "redlock/detail/base/ref.hpp"
+#include "redlock/detail/base/stop_token.hpp"
 #include "redlock/detail/client/async_call.hpp"
 #include "redlock/detail/client/call_host.hpp"
 #include "redlock/detail/client/ownership.hpp"
@@ -59,7 +59,7 @@ class RunningCall final : public AsyncCall<Result<Value>>, private Call, private
           is_adoption_{is_adoption},
           task_{make_task(static_cast<Call*>(this))} {
         this->owner = this;
-        // Unwrap the Member, or std::function would store it as a callable and never be empty.
+        // Unwrap the FunctionMember, or std::function would allocate a wrapper for it.
         if (how.executor)
             this->executor = std::make_shared<const Executor>(
                 host_.calls().tracked(static_cast<Executor&&>(how.executor)));

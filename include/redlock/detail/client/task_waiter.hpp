@@ -11,7 +11,6 @@
 #include <list>
 #include <memory>
 #include <mutex>
-#include <stop_token>
 #include <utility>
 #include <vector>
 
@@ -19,6 +18,7 @@
 #include "redlock/detail/base/loops.hpp"
 #include "redlock/detail/base/recycler.hpp"
 #include "redlock/detail/base/ref.hpp"
+#include "redlock/detail/base/stop_token.hpp"
 #include "redlock/detail/client/async_call.hpp"
 #include "redlock/task.hpp"
 

@@ -8,7 +8,6 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
-#include <stop_token>
 #include <utility>
 #include <vector>
 
@@ -16,6 +15,7 @@
 #include "redlock/detail/base/loops.hpp"
 #include "redlock/detail/base/ref.hpp"
 #include "redlock/detail/base/ring.hpp"
+#include "redlock/detail/base/stop_token.hpp"
 #include "redlock/detail/nodes/round.hpp"
 #include "redlock/options.hpp"
 

@@ -11,11 +11,11 @@
 #include <memory>
 #include <mutex>
 #include <optional>
-#include <stop_token>
 #include <utility>
 #include <vector>
 
 #include "redlock/detail/base/ref.hpp"
+#include "redlock/detail/base/stop_token.hpp"
 #include "redlock/detail/base/time_point.hpp"
 #include "redlock/detail/lock/extension.hpp"
 #include "redlock/detail/lock/reading.hpp"

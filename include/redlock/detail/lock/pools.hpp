@@ -13,6 +13,7 @@
 #include <utility>
 #include <vector>
 
+#include "redlock/detail/base/as_size.hpp"
 #include "redlock/detail/base/hash.hpp"
 #include "redlock/detail/base/loops.hpp"
 #include "redlock/detail/protocol/claim.hpp"
@@ -179,7 +180,7 @@ class Pools {
 
     /// A hint outlasts its pool's entry. Pools may share one, which then costs them a round trip.
     [[nodiscard]] std::size_t& hint_of(const Claim& claim) noexcept {
-        return hints_[hash_of(claim.resources.front()) % hints_.size()];
+        return hints_[as_size(hash_of(claim.resources.front()) % hints_.size())];
     }
 
     std::mutex mutex_;

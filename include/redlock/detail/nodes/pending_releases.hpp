@@ -9,6 +9,7 @@
 #include <optional>
 #include <utility>
 
+#include "redlock/detail/base/as_size.hpp"
 #include "redlock/detail/base/clock_base.hpp"
 #include "redlock/detail/base/ref.hpp"
 #include "redlock/detail/base/time_point.hpp"
@@ -40,7 +41,7 @@ class PendingReleases {
     [[nodiscard]] RoundPtr pop_random() {
         if (urgent_.empty()) return dormant_.pop();
         random_ = random_ * 6364136223846793005U + 1442695040888963407U;  // D. Knuth's MMIX
-        return take_urgent(urgent_.at(random_ >> 33U));
+        return take_urgent(urgent_.at(as_size(random_ >> 33U)));
     }
 
     // ---- resending ---------------------------------------------------------------------------------

@@ -14,6 +14,7 @@
 #include <utility>
 #include <vector>
 
+#include "redlock/detail/base/as_size.hpp"
 #include "redlock/detail/base/format.hpp"
 #include "redlock/detail/base/small_vector.hpp"
 #include "redlock/detail/protocol/claim.hpp"
@@ -74,7 +75,7 @@ class Command {
             std::uint64_t value = 0;
             static_cast<void>(read_number(rest.substr(1, end - 1), value));
             rest.remove_prefix(end + 2);
-            return std::min<std::uint64_t>(value, rest.size());
+            return as_size(std::min<std::uint64_t>(value, rest.size()));
         };
         SmallVector<std::string_view, 6> list(number());
         for (std::string_view& argument : list) {

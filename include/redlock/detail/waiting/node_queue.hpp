@@ -18,6 +18,7 @@
 #include <utility>
 #include <vector>
 
+#include "redlock/detail/base/as_size.hpp"
 #include "redlock/detail/base/lazy.hpp"
 #include "redlock/detail/base/time_point.hpp"
 #include "redlock/detail/engine/engine.hpp"
@@ -78,7 +79,8 @@ class NodeQueue {
                 co_return true;
             }
             const Candidates found = candidates_of(round->ballots, std::vector<bool>(permits));
-            if (!found.permits.empty()) waiter.permit = found.permits[waiter.number % found.permits.size()];
+            if (!found.permits.empty())
+                waiter.permit = found.permits[as_size(waiter.number % found.permits.size())];
         } else if (round->tally.denied() <= engine_.size() - round->tally.quorum()) {
             co_return false;
         }

@@ -9,13 +9,13 @@
 #include <cstdint>
 
 #include <optional>
-#include <stop_token>
 #include <utility>
 #include <vector>
 
 #include "redlock/detail/base/lazy.hpp"
 #include "redlock/detail/base/loops.hpp"
 #include "redlock/detail/base/scope_exit.hpp"
+#include "redlock/detail/base/stop_token.hpp"
 #include "redlock/detail/base/time_point.hpp"
 #include "redlock/detail/engine/call.hpp"
 #include "redlock/detail/engine/engine.hpp"
