@@ -12,6 +12,12 @@
 #include <cstdint>
 
 #include "redlock/version.hpp"
+#if !defined(__linux__) || defined(REDLOCK_POSIX)
+#include "redlock/detail/base/sleep_counter.hpp"
+#endif
+#if defined(_LIBCPP_VERSION) && _LIBCPP_VERSION < 170000  // it cannot compile this file either
+#include "redlock/detail/base/stop_token.hpp"
+#endif
 
 namespace redlock { inline namespace v0_3 {
 
@@ -30,9 +36,13 @@ concept Clock = std::copyable<C> &&
     { t < t } -> std::convertible_to<bool>;
 };
 
-/// A clock that keeps counting during suspend and cannot be slowed by NTP. A time point holds two readings:
-/// CLOCK_BOOTTIME (counts suspend, but is slewed) and CLOCK_MONOTONIC_RAW (is not slewed, but stops during
-/// suspend). The time between two points is the larger of the two differences. Thread-safe; never blocks.
+/// A clock that keeps counting during suspend. A time point holds two readings, and the time between two
+/// points is the larger of the two differences. Thread-safe; never blocks.
+///
+/// - Linux: CLOCK_BOOTTIME counts suspend, and CLOCK_MONOTONIC_RAW cannot be slowed by NTP.
+/// - macOS: CLOCK_MONOTONIC_RAW does both. The second reading is CLOCK_UPTIME_RAW.
+/// - FreeBSD and others: only the wall clock counts suspend, so setting it forward shortens a lease. Setting
+///   it back has no effect. The second reading is CLOCK_MONOTONIC. NTP can slow both.
 class LeaseClock {
    public:
     using duration = std::chrono::nanoseconds;
@@ -50,7 +60,7 @@ class LeaseClock {
         /// Combines the readings of the two clocks.
         constexpr time_point(duration boot, duration raw) noexcept : boot_{boot}, raw_{raw} {}
 
-        /// Returns reading `i`: 0 for CLOCK_BOOTTIME, 1 for CLOCK_MONOTONIC_RAW.
+        /// Returns reading `i`: 0 counts suspend, and 1 does not.
         [[nodiscard]] constexpr duration reading(std::size_t i) const noexcept {
             return i == 0 ? boot_ : raw_;
         }
@@ -81,16 +91,20 @@ class LeaseClock {
 
     /// Returns the current time.
     [[nodiscard]] static time_point now() noexcept {
-#if defined(CLOCK_BOOTTIME) && defined(CLOCK_MONOTONIC_RAW) && !defined(REDLOCK_POSIX)
+#if defined(__linux__) && !defined(REDLOCK_POSIX)
         return {read(CLOCK_BOOTTIME), read(CLOCK_MONOTONIC_RAW)};
+#elif defined(CLOCK_UPTIME_RAW)
+        return {read(CLOCK_MONOTONIC_RAW), read(CLOCK_UPTIME_RAW)};
 #else
-        return {read(CLOCK_MONOTONIC), read(CLOCK_MONOTONIC)};
+        const auto [with_sleep, awake] = detail::sleep_counter.read([] { return read(CLOCK_MONOTONIC); },
+                                                                    [] { return read(CLOCK_REALTIME); });
+        return {with_sleep, awake};
 #endif
     }
 
     /// Returns the wall clock in microseconds since 1970. It proposes fencing tokens, orders waiters, dates
-    /// spans, reports on clock offsets and certificates, and is the time of the test nodes. It never measures
-    /// a lease.
+    /// spans, reports on clock offsets and certificates, and is the time of the test nodes. No lease is
+    /// measured with this.
     [[nodiscard]] static std::int64_t wall_us() noexcept {
         return std::chrono::duration_cast<std::chrono::microseconds>(read(CLOCK_REALTIME)).count();
     }
