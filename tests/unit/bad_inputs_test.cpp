@@ -283,6 +283,9 @@ std::string line_at(const std::string& text, std::size_t at) {
 std::filesystem::path path_of_document() { return test::project_folder() / "tests/unit/bad_inputs.md"; }
 
 TEST(BadInputs, match_the_generated_document) {
+#ifndef __linux__
+    GTEST_SKIP() << "the document has the limits of Linux";
+#endif
     const std::string text = document();
     if (std::getenv("REDLOCK_UPDATE_DOCS") != nullptr) std::ofstream{path_of_document()} << text;
     std::ifstream file{path_of_document()};

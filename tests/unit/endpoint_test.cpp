@@ -90,11 +90,17 @@ TEST(Endpoint, unix_sockets) {
     EXPECT_EQ(Endpoint{"unix:///tmp/x@y.sock"}.path(), "/tmp/x@y.sock");
 }
 
+#ifdef __linux__
+constexpr std::size_t longest_path = 107;
+#else
+constexpr std::size_t longest_path = 103;
+#endif
+
 TEST(Endpoint, edges_of_ports_and_databases_and_paths) {
     EXPECT_EQ(Endpoint{"redis://h:1"}.port(), 1);
     EXPECT_EQ(Endpoint{"redis://h:65535"}.port(), 65535);
     EXPECT_EQ(Endpoint{"redis://h/"}.db(), 0U);
-    EXPECT_EQ(Endpoint{"unix:///" + std::string(106, 'a')}.path().size(), 107U);
+    EXPECT_EQ(Endpoint{"unix:///" + std::string(longest_path - 1, 'a')}.path().size(), longest_path);
 }
 
 TEST(Endpoint, a_scheme_may_be_in_any_case_and_name_valkey) {
@@ -193,7 +199,7 @@ TEST(Endpoint, every_malformed_uri_is_named_and_explained) {
         {"unix:///a?db=", "db"},
         {"unix:///a?db=x", "db"},
         {"unix:///%4", "hex"},
-        {"unix:///" + std::string(107, 'a'), "107"},
+        {"unix:///" + std::string(longest_path, 'a'), longest_path == 107 ? "107" : "103"},
     };
     for (const auto& [uri, reason] : bad) {
         const std::string complaint = complaint_about(uri);

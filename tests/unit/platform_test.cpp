@@ -4,6 +4,7 @@
 #include <poll.h>
 #include <signal.h>
 #include <sys/socket.h>
+#include <sys/wait.h>
 
 #include <array>
 #include <cerrno>
@@ -11,8 +12,12 @@
 #include <optional>
 #include <vector>
 
+#ifdef __linux__
 #include "redlock/detail/platform/linux.hpp"
+#endif
+#include "redlock/detail/base/fork.hpp"
 #include "redlock/detail/platform/posix.hpp"
+#include "redlock/detail/platform/sockets.hpp"
 #include "support/eventually.hpp"
 
 namespace redlock::test {
@@ -20,17 +25,17 @@ namespace {
 
 using namespace std::chrono_literals;
 
+#ifdef __linux__
 struct Linux {
     using WakeUp = redlock::detail::on_linux::WakeUp;
     using OuterHandle = redlock::detail::on_linux::OuterHandle;
     static constexpr auto wait = redlock::detail::on_linux::wait;
-    static constexpr auto send = redlock::detail::on_linux::send;
 };
+#endif
 struct Posix {
     using WakeUp = redlock::detail::on_posix::WakeUp;
     using OuterHandle = redlock::detail::on_posix::OuterHandle;
     static constexpr auto wait = redlock::detail::on_posix::wait;
-    static constexpr auto send = redlock::detail::on_posix::send;
 };
 
 template <class Calls>
@@ -53,7 +58,11 @@ class Platform : public ::testing::Test {
     redlock::detail::Descriptor theirs_;
 };
 
+#ifdef __linux__
 using Platforms = ::testing::Types<Linux, Posix>;
+#else
+using Platforms = ::testing::Types<Posix>;
+#endif
 TYPED_TEST_SUITE(Platform, Platforms, );
 
 TYPED_TEST(Platform, one_clear_undoes_any_number_of_wakes) {
@@ -76,7 +85,7 @@ TYPED_TEST(Platform, a_wait_of_less_than_a_millisecond_is_not_cut_short) {
 TYPED_TEST(Platform, R21_sending_to_a_closed_socket_raises_no_SIGPIPE) {
     const auto before = ::signal(SIGPIPE, SIG_DFL);
     this->theirs_ = {};
-    EXPECT_EQ(TypeParam::send(this->ours_.get(), "x"), -1);
+    EXPECT_EQ(redlock::detail::send_to(this->ours_.get(), "x"), -1);
     EXPECT_EQ(errno, EPIPE);
     sigset_t blocked{};
     ::pthread_sigmask(SIG_SETMASK, nullptr, &blocked);
@@ -88,7 +97,7 @@ TYPED_TEST(Platform, the_outer_handle_is_readable_while_a_watched_socket_is) {
     typename TypeParam::OuterHandle outer;
     outer.watch({{this->ours_.get(), POLLIN, 0}}, std::nullopt);
     EXPECT_FALSE(this->is_readable(outer.fd(), 20ms));
-    ASSERT_EQ(TypeParam::send(this->theirs_.get(), "x"), 1);
+    ASSERT_EQ(redlock::detail::send_to(this->theirs_.get(), "x"), 1);
     EXPECT_TRUE(this->is_readable(outer.fd(), patience));
     outer.clear();
     EXPECT_TRUE(this->is_readable(outer.fd())) << "clear() undoes only signal()";
@@ -116,6 +125,25 @@ TYPED_TEST(Platform, the_peer_sees_a_forgotten_socket_close) {
     outer.forget(this->ours_.get());
     this->ours_ = {};
     EXPECT_TRUE(this->is_readable(this->theirs_.get(), patience));
+}
+
+#ifdef __linux__
+// With a time_t of 32 bits, a negative time would end each wait at once.
+TEST(Timespec, holds_the_longest_wait) {
+    const timespec split = redlock::detail::on_linux::timespec_of(100 * 8760h + 5ns);
+    EXPECT_GE(std::chrono::seconds{split.tv_sec}, 68 * 8760h);
+    EXPECT_EQ(split.tv_nsec, 5);
+}
+#endif
+
+TEST(ForkMark, tells_the_child_from_the_parent) {
+    const redlock::detail::ForkMark mark;
+    const pid_t child = ::fork();
+    if (child == 0) ::_exit(mark.is_forked() ? 0 : 1);
+    int status = -1;
+    ASSERT_EQ(::waitpid(child, &status, 0), child);
+    EXPECT_EQ(status, 0);
+    EXPECT_FALSE(mark.is_forked());
 }
 
 }  // namespace

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
+#include <cstdio>
 #include <memory>
 #include <stdexcept>
 #include <string>
@@ -21,7 +22,8 @@
 
 namespace redlock { inline namespace v0_3 { namespace hiredis {
 
-/// Suppresses SIGPIPE on this thread while it lives. hiredis 0.14 can raise that signal on a write.
+/// Suppresses SIGPIPE on this thread while it lives. hiredis can raise that signal on a write. On macOS,
+/// set SO_NOSIGPIPE on the socket too; the calls below do that themselves.
 using NoSigpipe = detail::NoSigpipe;
 
 }}}  // namespace redlock::hiredis
@@ -37,6 +39,11 @@ namespace redlock { inline namespace v0_3 { namespace detail {
         texts.push_back(word.data());
         sizes.push_back(word.size());
     }
+    if (connection.err == 0 && !turn_off_sigpipe(connection.fd)) {
+        connection.err = REDIS_ERR_EOF;
+        std::snprintf(connection.errstr, sizeof connection.errstr, "Server closed the connection");
+    }
+    if (connection.err != 0) return nullptr;
     const hiredis::NoSigpipe no_sigpipe;
     return hiredis::ReplyPtr{static_cast<redisReply*>(
         redisCommandArgv(&connection, static_cast<int>(arguments.size()), texts.data(), sizes.data()))};

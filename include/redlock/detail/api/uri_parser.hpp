@@ -16,6 +16,7 @@
 #include "redlock/detail/base/format.hpp"
 #include "redlock/detail/base/loops.hpp"
 #include "redlock/detail/base/uri.hpp"
+#include "redlock/detail/platform/socket_path.hpp"
 
 namespace redlock { inline namespace v0_3 { namespace detail {
 
@@ -258,8 +259,8 @@ class UriParser {
         rest = take_credentials(uri, rest);
         if (!rest.starts_with('/')) fail(uri, "the path must be absolute, as in unix:///run/redis.sock");
         endpoint_.path_ = decode(uri, rest);
-        constexpr std::size_t longest = 107;  // sun_path minus its final NUL
-        if (endpoint_.path_.size() > longest) fail(uri, "the path of a unix socket is limited to 107 bytes");
+        if (endpoint_.path_.size() > longest_socket_path)
+            fail(uri, joined({"the path of a unix socket is limited to ", longest_socket_path, " bytes"}));
     }
 
     /// Returns where the credentials end. A '/' or '?' before that point is part of the password.

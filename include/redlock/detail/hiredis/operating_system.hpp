@@ -3,8 +3,6 @@
 #pragma once
 
 #include <fcntl.h>
-#include <netinet/in.h>
-#include <netinet/tcp.h>
 #include <poll.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -28,6 +26,7 @@
 #include "redlock/detail/hiredis/system.hpp"
 #include "redlock/detail/platform/descriptor.hpp"
 #include "redlock/detail/platform/platform.hpp"
+#include "redlock/detail/platform/sockets.hpp"
 #include "redlock/endpoint.hpp"
 #include "redlock/hiredis/api.hpp"
 
@@ -64,7 +63,7 @@ class Socket final : public ByteStream {
             connect_to_path(server.host);
         } else {
             take_from(redisConnectNonBlock(server.host.c_str(), server.port));
-            if (error_.empty()) set_options(fd_);
+            if (error_.empty()) set_tcp_options(fd_);
         }
     }
     ~Socket() override {
@@ -84,7 +83,7 @@ class Socket final : public ByteStream {
     }
 
     [[nodiscard]] std::ptrdiff_t send(std::string_view bytes) noexcept override {
-        const auto size = retry_on_eintr([&] { return platform::send(fd_, bytes); });
+        const auto size = retry_on_eintr([&] { return send_to(fd_, bytes); });
         return size < 0 && would_block(errno) ? 0 : size;
     }
 
@@ -141,24 +140,6 @@ class Socket final : public ByteStream {
         sockaddr_storage name{};
         socklen_t size = sizeof name;
         return ::getpeername(fd_, reinterpret_cast<sockaddr*>(&name), &size) == 0;
-    }
-
-    /// Sets TCP_NODELAY, which hiredis 1.x omits here, and makes the kernel close the connection if the peer
-    /// vanishes. The limits are generous, so that a slow peer is not cut off.
-    static void set_options(int fd) noexcept {
-        const auto set = [fd](int level, int name, int value) {
-            ::setsockopt(fd, level, name, &value, sizeof value);
-        };
-        set(IPPROTO_TCP, TCP_NODELAY, 1);
-        set(SOL_SOCKET, SO_KEEPALIVE, 1);
-#ifdef TCP_KEEPIDLE
-        set(IPPROTO_TCP, TCP_KEEPIDLE, 15);
-        set(IPPROTO_TCP, TCP_KEEPINTVL, 5);
-        set(IPPROTO_TCP, TCP_KEEPCNT, 3);
-#endif
-#ifdef TCP_USER_TIMEOUT
-        set(IPPROTO_TCP, TCP_USER_TIMEOUT, 30'000);
-#endif
     }
 
     int fd_ = -1;

@@ -19,11 +19,11 @@
 
 #include "redlock/detail/base/fork.hpp"
 #include "redlock/detail/base/format.hpp"
-#include "redlock/detail/base/ip_address.hpp"
 #include "redlock/detail/base/loops.hpp"
 #include "redlock/detail/base/threads.hpp"
 #include "redlock/detail/hiredis/awaited.hpp"
 #include "redlock/detail/hiredis/system.hpp"
+#include "redlock/detail/platform/ip_address.hpp"
 
 namespace redlock { inline namespace v0_3 { namespace detail {
 

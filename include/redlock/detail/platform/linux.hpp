@@ -5,9 +5,7 @@
 #include <poll.h>
 #include <sys/epoll.h>
 #include <sys/eventfd.h>
-#include <sys/socket.h>
 #include <sys/timerfd.h>
-#include <sys/types.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -16,7 +14,6 @@
 #include <cstdint>
 #include <mutex>
 #include <optional>
-#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -25,10 +22,14 @@
 
 namespace redlock { inline namespace v0_3 { namespace detail { namespace on_linux {
 
+/// If time_t has 32 bits, a time of more than 68 years comes out shorter.
 [[nodiscard]] inline timespec timespec_of(std::chrono::nanoseconds time) noexcept {
+    using Seconds = std::chrono::duration<time_t>;
+    using Fraction = std::chrono::duration<decltype(timespec::tv_nsec), std::nano>;
+    constexpr std::chrono::seconds longest = Seconds::max();
     timespec split{};
-    split.tv_sec = time.count() / 1'000'000'000;
-    split.tv_nsec = time.count() % 1'000'000'000;
+    split.tv_sec = Seconds{std::min(std::chrono::floor<std::chrono::seconds>(time), longest)}.count();
+    split.tv_nsec = Fraction{time % std::chrono::seconds{1}}.count();
     return split;
 }
 
@@ -36,11 +37,6 @@ namespace redlock { inline namespace v0_3 { namespace detail { namespace on_linu
 inline void wait(std::vector<pollfd>& watched, std::optional<std::chrono::nanoseconds> timeout) noexcept {
     const timespec limit = timeout ? timespec_of(*timeout) : timespec{};
     ::ppoll(watched.data(), watched.size(), timeout ? &limit : nullptr, nullptr);
-}
-
-/// Like ::send(), but never raises SIGPIPE.
-[[nodiscard]] inline ssize_t send(int socket, std::string_view bytes) noexcept {
-    return ::send(socket, bytes.data(), bytes.size(), MSG_NOSIGNAL);
 }
 
 /// A file descriptor that becomes readable when wake() is called, from any thread.

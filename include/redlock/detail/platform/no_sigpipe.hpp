@@ -4,6 +4,9 @@
 
 #include <pthread.h>
 #include <signal.h>
+#include <sys/socket.h>
+
+#include <cerrno>
 
 #include "redlock/version.hpp"
 
@@ -41,5 +44,17 @@ class NoSigpipe {
     sigset_t before_{};
     const bool was_pending_ = is_pending();
 };
+
+/// macOS sends SIGPIPE to the process, so NoSigpipe is not enough there. This turns the signal off for the
+/// socket, for good. If it returns false, do not write: the connection has ended, and macOS refuses the
+/// option.
+[[nodiscard]] inline bool turn_off_sigpipe([[maybe_unused]] int socket) noexcept {
+#ifdef SO_NOSIGPIPE
+    const int on = 1;
+    return ::setsockopt(socket, SOL_SOCKET, SO_NOSIGPIPE, &on, sizeof on) == 0 || errno != EINVAL;
+#else
+    return true;
+#endif
+}
 
 }}}  // namespace redlock::detail

@@ -3,8 +3,6 @@
 #pragma once
 
 #include <poll.h>
-#include <sys/socket.h>
-#include <sys/types.h>
 #include <unistd.h>
 #ifdef __APPLE__
 #include <sys/random.h>  // getentropy()
@@ -17,13 +15,11 @@
 #include <condition_variable>
 #include <mutex>
 #include <optional>
-#include <string_view>
 #include <thread>
 #include <vector>
 
 #include "redlock/detail/base/threads.hpp"
 #include "redlock/detail/platform/descriptor.hpp"
-#include "redlock/detail/platform/no_sigpipe.hpp"
 
 namespace redlock { inline namespace v0_3 { namespace detail { namespace on_posix {
 
@@ -35,17 +31,7 @@ inline void wait(std::vector<pollfd>& watched, std::optional<std::chrono::nanose
         const std::chrono::nanoseconds longest = milliseconds{INT_MAX};
         limit = std::chrono::ceil<milliseconds>(std::clamp(*timeout, std::chrono::nanoseconds{0}, longest));
     }
-    ::poll(watched.data(), watched.size(), static_cast<int>(limit.count()));
-}
-
-[[nodiscard]] inline ssize_t send(int socket, std::string_view bytes) noexcept {
-#ifdef SO_NOSIGPIPE  // macOS sends the signal to the process, so blocking it on one thread is not enough
-    const int on = 1;
-    if (::setsockopt(socket, SOL_SOCKET, SO_NOSIGPIPE, &on, sizeof on) != 0) return -1;
-#else
-    const NoSigpipe no_sigpipe;
-#endif
-    return ::send(socket, bytes.data(), bytes.size(), 0);
+    ::poll(watched.data(), static_cast<nfds_t>(watched.size()), static_cast<int>(limit.count()));
 }
 
 class WakeUp {

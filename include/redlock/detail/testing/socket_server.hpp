@@ -26,6 +26,7 @@
 #include "redlock/detail/base/threads.hpp"
 #include "redlock/detail/platform/descriptor.hpp"
 #include "redlock/detail/platform/platform.hpp"
+#include "redlock/detail/platform/sockets.hpp"
 #include "redlock/detail/testing/model_server.hpp"
 
 namespace redlock { inline namespace v0_3 { namespace detail {
@@ -197,7 +198,7 @@ class SocketServer {
         }
         while (!client.replies.empty() && client.replies.front().due <= now) {
             std::string& bytes = client.replies.front().bytes;
-            const ssize_t size = platform::send(client.socket.get(), bytes);
+            const ssize_t size = send_to(client.socket.get(), bytes);
             if (size < 0) return;  // the socket is full, or the next read() finds it broken
             if (bytes.erase(0, static_cast<std::size_t>(size)).empty()) client.replies.pop_front();
         }

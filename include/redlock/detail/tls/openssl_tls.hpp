@@ -17,7 +17,7 @@
 
 #include "redlock/detail/base/fork.hpp"
 #include "redlock/detail/base/format.hpp"
-#include "redlock/detail/base/ip_address.hpp"
+#include "redlock/detail/platform/ip_address.hpp"
 #include "redlock/detail/tls/openssl_context.hpp"
 #include "redlock/detail/tls/openssl_session.hpp"
 #include "redlock/endpoint.hpp"

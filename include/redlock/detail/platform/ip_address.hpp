@@ -3,6 +3,7 @@
 #pragma once
 
 #include <arpa/inet.h>
+#include <sys/socket.h>
 
 #include <array>
 #include <string>
