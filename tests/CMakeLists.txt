@@ -3,8 +3,8 @@
 # suites use the compiled library if it is built. header/ and consumer/ test header-only use.
 #
 # Labels: unit, sim, integration, tls, async, asio, testing, metrics, opentelemetry, memory, fuzz, model,
-# unsanitized, header, consumer, compat, command, mutants, chaos, examples and bench. Two kinds of tests get another
-# label instead of their folder's:
+# unsanitized, pretended, header, consumer, compat, command, mutants, chaos, examples and bench. Two kinds of tests get
+# another label instead of their folder's:
 #
 # - <folder>-slow: most schedules, and the suites that wait for failovers or put load on the nodes.
 #   tests/run.sh without arguments skips them.
@@ -111,8 +111,8 @@ function(redlock_suite label timeout_s slots)
     add_test(NAME ${label}.${arg_TOGETHER} COMMAND ${program} "--gtest_filter=*${arg_TOGETHER}*-*Long.*" --gtest_brief=1)
     set_tests_properties(${label}.${arg_TOGETHER} PROPERTIES LABELS ${label} TIMEOUT 600 PROCESSORS ${slots} COST 10)
   endif()
-  if(REDLOCK_SANITIZE AND NOT label STREQUAL "sim")
-    # Under a sanitizer, starting the program takes longer than most tests, so each process runs many.
+  if((REDLOCK_SANITIZE OR CMAKE_CROSSCOMPILING_EMULATOR MATCHES "qemu") AND NOT label STREQUAL "sim")
+    # Under a sanitizer or qemu, starting the program takes longer than most tests, so each process runs many.
     set(shards 4)
     if(label STREQUAL "integration")
       set(shards 16)
@@ -196,6 +196,7 @@ add_subdirectory("${PROJECT_SOURCE_DIR}/examples/testing" testing_examples)
 add_subdirectory(sim)
 add_subdirectory(fuzz)
 add_subdirectory(header)
+add_subdirectory(platforms)
 add_subdirectory(consumer)
 add_subdirectory(compat)
 add_subdirectory(command)

@@ -10,6 +10,10 @@ file(GLOB_RECURSE headers CONFIGURE_DEPENDS RELATIVE "${root}" "${root}/redlock/
 list(FILTER headers EXCLUDE REGEX "^redlock/detail/api/(async|check|endpoint|handoff|lock|mutex|observer|options|redlock|result|shards|uri_parser)[.]hpp$")
 list(REMOVE_ITEM headers redlock/detail/client/sync_waits.hpp redlock/detail/engine/turn.hpp)
 
+if(NOT CMAKE_SYSTEM_NAME STREQUAL "Linux")
+  list(REMOVE_ITEM headers redlock/detail/platform/linux.hpp)
+endif()
+
 # Skip the headers whose optional dependency is missing.
 if(NOT TARGET redlock::tls)
   list(FILTER headers EXCLUDE REGEX "^redlock/(tls[.]hpp|detail/tls/openssl.*)$")

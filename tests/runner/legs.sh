@@ -4,7 +4,8 @@
 
 # --all runs the parts in this order. The function leg_<name> (with _ for -) runs a part, and fails if it
 # does.
-legs_in_order=(format shell python site asan-ubsan tsan-clang fuzz bare matrix packages model tidy tsan posix long main asan suites tests chaos)
+legs_in_order=(format shell python site asan-ubsan tsan-clang fuzz bare matrix libcxx newest-gcc aarch64 arm32 musl macos freebsd
+    packages model tidy tsan posix long main asan suites tests chaos)
 gate_legs=(format shell python asan tsan-clang tidy suites)
 declare -A about=(
     [format]='clang-format on the C++ files'
@@ -17,6 +18,13 @@ declare -A about=(
     [fuzz]='libFuzzer, each target for 15 seconds'
     [bare]='the two commands of the README, and the packages, in a bare Debian 13: g++ 14, hiredis 1.2, Redis 8'
     [matrix]='clang++ 19, optimised, with the POSIX calls, Valkey 8 and OpenTelemetry, in a Debian 13 root'
+    [libcxx]='clang++ 22 with libc++: unit tests, simulations and integration tests; needs micromamba'
+    [newest-gcc]='g++ 16: unit tests, simulations and integration tests; needs micromamba'
+    [aarch64]='64-bit ARM under qemu: unit tests and the test nodes'
+    [arm32]='32-bit ARM under qemu: unit tests and the test nodes'
+    [musl]='musl, linked statically: unit tests, asynchronous calls and the test nodes; needs micromamba'
+    [macos]='compiles and links for macOS on ARM; needs micromamba'
+    [freebsd]='compiles and links for FreeBSD; needs micromamba'
     [packages]='the Debian packages, the vcpkg port and the Conan recipe'
     [model]='explores and proves the models of fencing tokens, readers and permits'
     [tsan]='long: ThreadSanitizer with g++'
@@ -40,6 +48,13 @@ declare -A needs=(
     [fuzz]='build test sanitize'
     [bare]='root'
     [matrix]='root build test tidy'
+    [libcxx]='build run test servers'
+    [newest-gcc]='build run test servers'
+    [aarch64]='build run test aarch64'
+    [arm32]='build run test arm32'
+    [musl]='build run test'
+    [macos]='build test'
+    [freebsd]='build test'
     [packages]='build packages lintian'
     [model]='build main'
     [tsan]='build run test headers servers'
@@ -161,6 +176,19 @@ tidy_opentelemetry() {
     tests/tidy.py tests/opentelemetry/*.cpp tests/compat/*_opentelemetry.cpp tests/consumer/project/opentelemetry.cpp \
         -- -std=c++20 -Iinclude -Itests -DREDLOCK_COMPILED -DHAVE_ABSEIL -idirafter "$headers"
 }
+
+on_platform() {
+    local options=()
+    [[ $setup == yes ]] || options=(--no-setup)
+    noting_skips tests/platforms/run.sh "$1" "${options[@]}"
+}
+leg_libcxx() { on_platform libcxx; }
+leg_newest_gcc() { on_platform newest-gcc; }
+leg_aarch64() { on_platform aarch64; }
+leg_arm32() { on_platform arm32; }
+leg_musl() { on_platform musl; }
+leg_macos() { on_platform macos; }
+leg_freebsd() { on_platform freebsd; }
 
 # The part "bare" builds the default packages, optimised and with g++.
 leg_packages() { CXX=clang++ noting_skips tests/packages/make.sh shared; }

@@ -361,6 +361,8 @@ TEST(TestNodes, serve_a_forked_child_and_survive_its_destructors) {
 #if REDLOCK_TEST_IS_SANITIZED
     GTEST_SKIP() << "the sanitizers do not support a fork with threads";
 #endif
+    if (std::getenv("QEMU_LD_PREFIX") != nullptr)
+        GTEST_SKIP() << "qemu 7 aborts if such a child starts a thread";
     std::optional<Nodes> nodes{std::in_place};
     const auto in_child = [&] {
         static_cast<void>(Redlock{nodes->uris(), patient()}.try_lock("a", 60s).value().detach());

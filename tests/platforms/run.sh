@@ -1,0 +1,193 @@
+#!/usr/bin/env bash
+# SPDX-License-Identifier: Apache-2.0
+# Builds the library for another compiler, processor or system, and runs the tests that can run on this machine:
+#
+#   tests/platforms/run.sh PLATFORM [--no-setup]
+#
+# README.md in this folder lists the platforms. If a compiler or a source is not available, the script prints
+# "skipped: <why>" and exits with 0.
+set -euo pipefail
+
+cd -- "$(dirname -- "${BASH_SOURCE[0]}")/../.."
+# shellcheck source=tests/roots/parts.sh
+. tests/roots/parts.sh
+# shellcheck source=tests/runner/build.sh
+. tests/runner/build.sh
+# shellcheck source=tests/platforms/toolchains.sh
+. tests/platforms/toolchains.sh
+
+platform=${1:-}
+setup=${2:-}
+if ! declare -F "toolchain_${platform//-/_}" >/dev/null || [[ $# -gt 2 || ! $setup =~ ^(--no-setup)?$ ]]; then
+    echo "usage: $0 PLATFORM [--no-setup]; the platforms are:" "$(compgen -A function toolchain_ | cut -c 11- | tr _ - | xargs)" >&2
+    exit 2
+fi
+cache=${XDG_CACHE_HOME:-${HOME:-/root}/.cache}/redlock/platforms
+prefix=$cache/$platform # its compilers, hiredis and GoogleTest
+folder=build/platforms/$platform
+optimization=-O1
+
+skip() {
+    printf 'skipped: %s: %s\n' "$platform" "$*"
+    exit 0
+}
+
+# --- the compiler and the dependencies ------------------------------------------------------------------
+
+# alone <command...>: other checkouts share the cache, so only one at a time may fill it.
+alone() {
+    local lock
+    exec {lock}>"$cache/lock"
+    flock "$lock"
+    "$@"
+    exec {lock}>&-
+}
+
+may_download() { [[ -z $setup ]] || skip "$1 is not installed, and --no-setup installs nothing"; }
+
+# command_file <path> <command...>: writes a script that runs the command, because CMake and ccache expect one word.
+command_file() {
+    local text
+    text="#!/bin/bash"$'\n'"exec$(printf ' %q' "${@:2}") \"\$@\""
+    [[ $(cat -- "$1" 2>/dev/null) != "$text" ]] || return 0 # ccache looks at its time
+    printf '%s\n' "$text" >"$1"
+    chmod +x -- "$1"
+}
+
+# download <path in Debian's archive> <SHA-256>: sets $download to the file.
+download() {
+    local archive
+    download=$cache/${1##*/}
+    [[ ! -e $download ]] || return 0
+    may_download "${1##*/}"
+    archive=$(debian_archive) || true
+    [[ -n $archive ]] || skip "${1##*/} comes from Debian's archive, which apt does not use here"
+    /usr/lib/apt/apt-helper -qq -o APT::Sandbox::User=root download-file "${archive%/}/$1" "$download.new" "SHA256:$2" ||
+        skip "cannot download ${1##*/}, see above"
+    mv -- "$download.new" "$download"
+}
+
+# conda <package=version>...: installs the packages from conda-forge once, and sets $conda to their folder.
+conda() {
+    conda=$cache/${1/=/-}
+    alone install_from_conda "$@"
+}
+
+install_from_conda() {
+    [[ $(cat -- "$conda/redlock-packages" 2>/dev/null) != "$*" ]] || return 0
+    command -v micromamba >/dev/null || skip "$1 comes from conda-forge, which needs micromamba"
+    may_download "$1"
+    echo "installing $* in $conda"
+    rm -rf -- "$conda"
+    micromamba create -q -y -p "$conda" --override-channels -c conda-forge "$@" || skip "cannot install $1, see above"
+    echo "$*" >"$conda/redlock-packages"
+}
+
+# cmake_for_platform <source> <build folder> [argument...]
+cmake_for_platform() {
+    mkdir -p -- "$2"
+    cmake -S "$1" -B "$2" -G Ninja --no-warn-unused-cli "-DCMAKE_C_COMPILER=$prefix/bin/cc" \
+        "-DCMAKE_CXX_COMPILER=$prefix/bin/c++" "${system[@]}" "${@:3}" >"$2/configure.log" 2>&1 && return
+    cat -- "$2/configure.log"
+    return 1
+}
+
+# install_dependency <source> [cmake argument...]
+install_dependency() {
+    local work=$prefix/work
+    rm -rf -- "$work"
+    cmake_for_platform "$1" "$work" "-DCMAKE_INSTALL_PREFIX=$prefix" -DBUILD_SHARED_LIBS=OFF \
+        -DCMAKE_POSITION_INDEPENDENT_CODE=ON -DCMAKE_POLICY_VERSION_MINIMUM=3.5 "${@:2}"
+    cmake --build "$work" --target install >"$work/build.log" 2>&1 || { cat -- "$work/build.log" && return 1; }
+    rm -rf -- "$work"
+}
+
+install_dependencies() {
+    local inputs
+    download pool/main/h/hiredis/hiredis_1.2.0.orig.tar.gz 82ad632d31ee05da13b537c124f819eb88e18851d9cb0c30ae0552084811588c
+    [[ -d /usr/src/googletest ]] || skip 'the source of GoogleTest is not installed'
+    inputs="$download ${cc[*]} ${cxx[*]} ${system[*]}"
+    [[ $(cat -- "$prefix/inputs" 2>/dev/null) != "$inputs" ]] || return 0
+    echo "building hiredis and GoogleTest for $platform"
+    rm -rf -- "$folder" "${prefix:?}"/{inputs,include,lib}
+    tar --extract --no-same-owner --file "$download" --directory "$cache"
+    install_dependency "$cache/hiredis-1.2.0" -DDISABLE_TESTS=ON -DCMAKE_C_FLAGS=-O1
+    install_dependency /usr/src/googletest -DCMAKE_CXX_FLAGS=-w
+    echo "$inputs" >"$prefix/inputs"
+}
+
+# --- what each platform checks --------------------------------------------------------------------------
+
+# build_for_platform <target>...
+build_for_platform() {
+    # The libraries of this machine do not fit, so CMake may look only in the platform's prefix.
+    cmake_for_platform . "$folder" -DCMAKE_BUILD_TYPE=Debug "-DCMAKE_CXX_FLAGS_DEBUG=$optimization -D_GLIBCXX_ASSERTIONS" \
+        "-DCMAKE_FIND_ROOT_PATH=$prefix" -DCMAKE_FIND_ROOT_PATH_MODE_{INCLUDE,LIBRARY,PACKAGE}=ONLY \
+        -DCMAKE_FIND_ROOT_PATH_MODE_PROGRAM=NEVER -DCMAKE_PREFIX_PATH=/ -DPKG_CONFIG_EXECUTABLE=false \
+        -DREDLOCK_{BUILD_COMPILED,UNITY,WERROR}=ON -DREDLOCK_BUILD_BENCH=OFF
+    cmake --build "$folder" -j "$(compilers_that_fit)" --target "$@" -- -k 0
+}
+
+# run_suites <suite>...
+run_suites() {
+    local suite targets=()
+    for suite in "$@"; do targets+=("redlock_${suite}_tests"); done
+    build_for_platform "${targets[@]}"
+    ctest --test-dir "$folder" -j "$test_slots" --no-tests=error --output-on-failure \
+        -L "^($(IFS='|' && echo "$*"))(-slow)?$"
+}
+
+# Compiles each header that needs another library, and links them. Only the headers of those libraries are here.
+link_optional_headers() {
+    local names=(tls asio boost_asio prometheus opentelemetry) name objects=()
+    conda asio=1.36.0 libboost-headers=1.90.0 openssl=3.6 prometheus-cpp=1.3.0 libopentelemetry-cpp-headers=1.27.0
+    echo "compiling the optional headers: ${names[*]}"
+    for name in "${names[@]}"; do
+        echo "#include <redlock/$name.hpp>" >"$folder/$name.cpp"
+        objects+=("$folder/$name.o")
+    done
+    printf '%s\n' "${names[@]}" | xargs -P "$jobs" -I '{}' "$prefix/bin/c++" -std=c++20 -O0 -W{all,extra,conversion,shadow,error} \
+        -Iinclude -isystem "$prefix/include" -idirafter "$conda/include" -c "$folder/{}.cpp" -o "$folder/{}.o"
+    echo 'int main() {}' >"$folder/main.cpp"
+    "$prefix/bin/c++" -pthread "$folder/main.cpp" "${objects[@]}" "$prefix/lib/libhiredis.a" -o "$folder/optional_headers"
+}
+
+# Without std::stop_token, the first error must name the remedy, and the remedy must work.
+check_old_libcxx() {
+    conda libcxx-devel=18.1.8
+    local compile=("$prefix/bin/c++" -std=c++20 -fsyntax-only -nostdinc++ -isystem "$conda/include/c++/v1"
+        -Wno-unused-command-line-argument -Iinclude -isystem "$prefix/include")
+    local name errors expected='static assertion failed: redlock needs std::stop_token.*redlock stops here'
+    for name in redlock options lock mutex async leader shards interface testing; do
+        errors=$("${compile[@]}" -x c++ - <<<"#include <redlock/$name.hpp>" 2>&1 | grep 'error: ') || true
+        [[ $(wc -l <<<"$errors") -eq 2 && $errors =~ $expected ]] && continue
+        printf '%s.hpp with libc++ 18 should fail with one static_assert, but says:\n%s\n' "$name" "$errors"
+        return 1
+    done
+    "${compile[@]}" -fexperimental-library src/redlock.cpp
+}
+
+mkdir -p -- "$prefix/bin"
+"toolchain_${platform//-/_}"
+command_file "$prefix/bin/cc" "${cc[@]}"
+command_file "$prefix/bin/c++" "${cxx[@]}"
+alone install_dependencies
+
+"$prefix/bin/c++" --version | sed -n 1p
+case $platform in
+libcxx)
+    check_old_libcxx
+    run_suites unit sim integration async testing
+    ;;
+newest-gcc)
+    run_suites unit sim integration async testing
+    link_optional_headers
+    ;;
+musl) run_suites unit async testing ;;
+aarch64 | arm32) run_suites unit testing ;;
+macos | freebsd)
+    optimization=-O0 # nothing runs here
+    build_for_platform redlock_header_tests redlock_unit_tests example_testing_googletest example_hello
+    link_optional_headers
+    ;;
+esac
