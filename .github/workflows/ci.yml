@@ -36,7 +36,7 @@ jobs:
     name: ${{ matrix.name }}
     runs-on: ${{ matrix.runner }}
     container: ${{ matrix.container }}
-    timeout-minutes: ${{ (github.event_name == 'push' || github.event_name == 'pull_request') && 90 || 180 }}
+    timeout-minutes: ${{ (github.event_name == 'push' || github.event_name == 'pull_request') && 90 || 240 }}
     steps:
       # Without git the checkout is a tarball, which has no history.
       - if: matrix.container
@@ -51,3 +51,21 @@ jobs:
         run: .ci/run
       - if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
         run: .ci/run --all
+
+  # The suites that start servers need Linux. This runs the others, and the README's program on a real server.
+  macos:
+    runs-on: macos-26
+    timeout-minutes: 45
+    steps:
+      - uses: actions/checkout@v4
+      - run: brew install asio googletest hiredis ninja openssl@3 redis
+      - run: >-
+          cmake -B build -G Ninja -DCMAKE_BUILD_TYPE=Debug -DCMAKE_PREFIX_PATH="$(brew --prefix)"
+          -DREDLOCK_TLS=ON -DREDLOCK_BUILD_COMPILED=ON -DREDLOCK_UNITY=ON -DREDLOCK_BUILD_BENCH=OFF
+      - run: cmake --build build --target redlock_header_tests redlock_unit_tests example_testing_googletest example_hello
+      - run: ctest --test-dir build -j 3 --no-tests=error --output-on-failure -R '^(unit[.]|examples.testing.googletest$)' -LE '^long$'
+      - run: |
+          redis-server --bind 127.0.0.1 --save '' --daemonize yes
+          until redis-cli ping; do sleep 0.1; done
+          build/examples/hello
+        timeout-minutes: 1

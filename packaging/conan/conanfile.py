@@ -53,10 +53,10 @@ class RedlockConan(ConanFile):
 
     def validate(self):
         check_min_cppstd(self, 20)
-        if self.settings.os != "Linux":
-            raise ConanInvalidConfiguration(f"{self.ref} supports only Linux")
+        if str(self.settings.os) not in ("Linux", "Macos", "FreeBSD"):
+            raise ConanInvalidConfiguration(f"{self.ref} supports only Linux, macOS and FreeBSD")
         compiler = self.settings.compiler
-        oldest = {"gcc": "11", "clang": "14"}.get(str(compiler))
+        oldest = {"gcc": "11", "clang": "14", "apple-clang": "16"}.get(str(compiler))
         if oldest and Version(str(compiler.version)) < oldest:
             raise ConanInvalidConfiguration(f"{self.ref} needs {compiler} {oldest} or later")
 

@@ -63,6 +63,15 @@ def stand_in():
     return wanted
 
 
+def accepts(package, system):
+    package.settings = types.SimpleNamespace(os=system, compiler="another")
+    try:
+        package.validate()
+    except ValueError:
+        return False
+    return True
+
+
 def main():
     standards = stand_in()
     spec = importlib.util.spec_from_file_location("recipe", RECIPE)
@@ -90,6 +99,8 @@ def main():
         subprocess.run(["g++", "-std=c++20", f"-I{package.package_folder}/include", str(RECIPE.parent / "test_package/example.cpp"),
                         "-lhiredis", "-pthread", "-o", program], check=True)
         subprocess.run([program], check=True)
+    package.ref = "redlock"
+    assert accepts(package, "Macos") and accepts(package, "FreeBSD") and not accepts(package, "Windows")
 
 
 if __name__ == "__main__":
