@@ -24,13 +24,33 @@
 
 namespace redlock { inline namespace v0_3 { namespace detail {
 
+/// Like std::span<const T>, which does not allow an incomplete T. libc++ 18 insists on that.
+template <class T>
+class Elements {
+   public:
+    Elements() = default;
+    // NOLINTNEXTLINE(google-explicit-constructor): it is a view
+    Elements(const std::vector<T>& all) noexcept : first_{all.data()}, size_{all.size()} {}
+
+    [[nodiscard]] const T* begin() const noexcept { return first_; }
+    [[nodiscard]] const T* end() const noexcept { return first_ + size_; }
+    [[nodiscard]] std::size_t size() const noexcept { return size_; }
+    [[nodiscard]] bool empty() const noexcept { return size_ == 0; }
+    [[nodiscard]] const T& front() const noexcept { return (*this)[0]; }
+    [[nodiscard]] const T& operator[](std::size_t i) const noexcept { return std::span{first_, size_}[i]; }
+
+   private:
+    const T* first_ = nullptr;
+    std::size_t size_ = 0;
+};
+
 /// One reply from a node. It is valid only during the call that delivers it.
 struct Reply {
     enum class Kind : std::uint8_t { nil, integer, text, error, array };
     Kind kind = Kind::nil;
     std::int64_t integer = 0;
-    std::string_view text;            ///< set for a text or an error
-    std::span<const Reply> elements;  ///< set for an array
+    std::string_view text;     ///< set for a text or an error
+    Elements<Reply> elements;  ///< set for an array
     /// The login's secrets, which an error text may repeat.
     std::span<const std::string_view> secrets{};
     /// It was read together with the node's previous reply, so it had arrived when that one was reported.
