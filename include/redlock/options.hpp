@@ -10,6 +10,7 @@
 #include <string>
 #include <utility>
 
+#include "redlock/detail/base/function_member.hpp"
 #include "redlock/detail/base/gcc12.hpp"
 #include "redlock/detail/base/stop_token.hpp"
 #include "redlock/fwd.hpp"

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// Workarounds for g++ 12 in the option structs. Delete this file when that compiler is no longer supported.
+// Workarounds for g++ 12 in the option structs. Delete this file and function_member.hpp when that
+// compiler is no longer supported.
 #pragma once
 
 #include <functional>
@@ -29,8 +30,24 @@ struct Member : T {
         T::operator=(static_cast<T&&>(other));
         return *this;
     }
-    Member(const T& other) : T(other) {}                 // NOLINT(google-explicit-*)
-    Member(T&& other) noexcept : T(std::move(other)) {}  // NOLINT(google-explicit-*)
+    // Without these, a T or a non-const Member would be wrapped as a callable and never be empty.
+    Member(const T& other) : T(other) {}                  // NOLINT(google-explicit-*)
+    Member(T& other) : T(std::as_const(other)) {}         // NOLINT(google-explicit-*)
+    Member(T&& other) noexcept : T(std::move(other)) {}   // NOLINT(google-explicit-*)
+    Member(const T&& other) : T(std::as_const(other)) {}  // NOLINT(google-explicit-*)
+    Member(Member& other) : T(static_cast<const T&>(other)) {}
+    // NOLINTNEXTLINE(performance-noexcept-move-constructor): it copies
+    Member(const Member&& other) : T(static_cast<const T&>(other)) {}
+    // NOLINTNEXTLINE(misc-unconventional-assign-operator, bugprone-unhandled-self-assignment)
+    Member& operator=(Member& other) {
+        *this = std::as_const(other);
+        return *this;
+    }
+    // NOLINTNEXTLINE(misc-unconventional-assign-operator, performance-noexcept-move-constructor): it copies
+    Member& operator=(const Member&& other) {
+        *this = std::as_const(other);
+        return *this;
+    }
     [[gnu::noinline]] ~Member() {
         if (constructed_at_ != this) ::new (static_cast<T*>(this)) T{};
     }
@@ -41,45 +58,4 @@ struct Member : T {
     const void* constructed_at_ = this;
 };
 
-template <class Function>
-struct AsMember;
-
-/// A Member that holds a std::function. It is itself a specialization of std::function, because the standard
-/// keeps a copy empty only for those. It would wrap any other class as a callable.
-template <class Function>
-using FunctionMember = std::function<AsMember<Function>>;
-
 }}}  // namespace redlock::detail
-
-/// @cond
-template <class Function>
-// NOLINTNEXTLINE(cert-dcl58-cpp, *-special-member-functions): allowed, since it depends on a type of ours
-class std::function<redlock::detail::AsMember<Function>> : public redlock::detail::Member<Function> {
-    using Base = redlock::detail::Member<Function>;
-
-   public:
-    using Base::Base;
-    using Base::operator=;
-    function() = default;
-    function(const function&) = default;
-    function(function&&) noexcept = default;
-    function& operator=(const function&) = default;
-    function& operator=(function&&) noexcept = default;
-
-    // Without these, the inherited templates would wrap the other function instead of copying it.
-    function(Function& other) : Base(std::as_const(other)) {}         // NOLINT(google-explicit-*)
-    function(const Function&& other) : Base(std::as_const(other)) {}  // NOLINT(google-explicit-*)
-    function(function& other) : Base(other.itself()) {}
-    function(const function&& other) : Base(other.itself()) {}  // NOLINT(performance-noexcept-move-*)
-    // NOLINTNEXTLINE(misc-unconventional-assign-operator, bugprone-unhandled-self-assignment)
-    function& operator=(function& other) {
-        *this = std::as_const(other);
-        return *this;
-    }
-    // NOLINTNEXTLINE(misc-unconventional-assign-operator, performance-noexcept-move-constructor): it copies
-    function& operator=(const function&& other) {
-        *this = std::as_const(other);
-        return *this;
-    }
-};
-/// @endcond

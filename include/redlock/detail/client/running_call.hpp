@@ -59,7 +59,7 @@ class RunningCall final : public AsyncCall<Result<Value>>, private Call, private
           is_adoption_{is_adoption},
           task_{make_task(static_cast<Call*>(this))} {
         this->owner = this;
-        // Unwrap the FunctionMember, or std::function would allocate a wrapper for it.
+        // Unwrap the option, or std::function would allocate a wrapper for it.
         if (how.executor)
             this->executor = std::make_shared<const Executor>(
                 host_.calls().tracked(static_cast<Executor&&>(how.executor)));

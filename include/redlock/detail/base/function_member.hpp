@@ -1,0 +1,74 @@
+// SPDX-License-Identifier: Apache-2.0
+// The type of an option that holds a std::function. A copy of an empty one must be empty.
+//
+// With libstdc++ it has to be a Member: g++ 12 needs that, and a library that g++ 12 compiled must fit a
+// program from another compiler. But std::function would wrap that derived class like any other callable.
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <functional>
+#include <optional>
+#include <utility>
+
+#include "redlock/detail/base/gcc12.hpp"
+#include "redlock/fwd.hpp"
+
+#if !defined(_GLIBCXX_RELEASE)
+
+namespace redlock { inline namespace v0_3 { namespace detail {
+template <class Function>
+using FunctionMember = Function;
+}}}  // namespace redlock::detail
+
+#elif _GLIBCXX_RELEASE >= 16
+
+// The standard keeps the copy empty for every specialization of std::function, so we add one.
+namespace redlock { inline namespace v0_3 { namespace detail {
+template <class Function>
+using FunctionMember = std::function<Member<Function>>;
+}}}  // namespace redlock::detail
+
+template <class Function>
+class std::function<redlock::detail::Member<Function>> : public redlock::detail::Member<Function> {
+    using Base = redlock::detail::Member<Function>;
+
+   public:
+    using Base::Base;
+    using Base::operator=;
+    function() = default;
+    function(const function&) = default;
+    function(function&&) noexcept = default;
+    function& operator=(const function&) = default;
+    function& operator=(function&&) noexcept = default;
+
+    // Without these, the inherited templates would wrap the other option instead of copying it.
+    function(function& other) : Base(other.itself()) {}
+    function(const function&& other) : Base(other.itself()) {}
+    function& operator=(function& other) { return *this = std::as_const(other); }
+    function& operator=(const function&& other) { return *this = std::as_const(other); }
+};
+
+#else
+
+// A template over std::function<Signature> would deduce the wrong signature from that specialization, and
+// programs for these releases may rely on it. So we specialize the test that they use. They no longer change.
+namespace redlock { inline namespace v0_3 { namespace detail {
+template <class Function>
+using FunctionMember = Member<Function>;
+}}}  // namespace redlock::detail
+
+#define REDLOCK_COPY_KEEPS_EMPTY(...)                                                                        \
+    template <>                                                                                              \
+    template <>                                                                                              \
+    inline bool std::_Function_base::_Base_manager<redlock::detail::Member<std::function<__VA_ARGS__>>>::    \
+        _M_not_empty_function(const redlock::detail::Member<std::function<__VA_ARGS__>>& function) noexcept( \
+            noexcept(_M_not_empty_function(0))) {                                                            \
+        return static_cast<bool>(function);                                                                  \
+    }
+REDLOCK_COPY_KEEPS_EMPTY(std::optional<std::chrono::milliseconds>(std::uint32_t, const redlock::Failure&))
+REDLOCK_COPY_KEEPS_EMPTY(redlock::Credentials(const redlock::Endpoint&))
+REDLOCK_COPY_KEEPS_EMPTY(void(std::function<void()>))
+#undef REDLOCK_COPY_KEEPS_EMPTY
+
+#endif
