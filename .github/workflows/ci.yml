@@ -49,6 +49,11 @@ jobs:
           fetch-depth: 0 # tests/compat builds earlier releases, and clang-tidy reads only newer tests
       - if: github.event_name == 'push' || github.event_name == 'pull_request'
         run: .ci/run
+      # Several parts of --all need micromamba. They bring their own compilers and servers, so one job is enough.
+      - if: matrix.name == 'debian-12' && (github.event_name == 'schedule' || github.event_name == 'workflow_dispatch')
+        uses: mamba-org/setup-micromamba@v2
+        with:
+          init-shell: none
       - if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
         run: .ci/run --all
 

@@ -18,8 +18,9 @@ cd -- "$(dirname -- "${BASH_SOURCE[0]}")/../.."
 
 platform=${1:-}
 setup=${2:-}
-if ! declare -F "toolchain_${platform//-/_}" >/dev/null || [[ $# -gt 2 || ! $setup =~ ^(--no-setup)?$ ]]; then
-    echo "usage: $0 PLATFORM [--no-setup]; the platforms are:" "$(compgen -A function toolchain_ | cut -c 11- | tr _ - | xargs)" >&2
+platforms=$(compgen -A function toolchain_ | cut -c 11- | tr _ -)
+if ! grep -qxF -- "$platform" <<<"$platforms" || [[ $# -gt 2 || ! $setup =~ ^(--no-setup)?$ ]]; then
+    echo "usage: $0 PLATFORM [--no-setup]; the platforms are: $(xargs <<<"$platforms")" >&2
     exit 2
 fi
 cache=${XDG_CACHE_HOME:-${HOME:-/root}/.cache}/redlock/platforms
@@ -62,8 +63,9 @@ download() {
     may_download "${1##*/}"
     archive=$(debian_archive) || true
     [[ -n $archive ]] || skip "${1##*/} comes from Debian's archive, which apt does not use here"
-    /usr/lib/apt/apt-helper -qq -o APT::Sandbox::User=root download-file "${archive%/}/$1" "$download.new" "SHA256:$2" ||
+    /usr/lib/apt/apt-helper -qq -o APT::Sandbox::User=root download-file "${archive%/}/$1" "$download.new" ||
         skip "cannot download ${1##*/}, see above"
+    sha256sum --check --quiet <<<"$2  $download.new"
     mv -- "$download.new" "$download"
 }
 
@@ -190,4 +192,5 @@ macos | freebsd)
     build_for_platform redlock_header_tests redlock_unit_tests example_testing_googletest example_hello
     link_optional_headers
     ;;
+*) echo "$0 has no checks for $platform" >&2 && exit 2 ;;
 esac
