@@ -42,7 +42,8 @@ concept Clock = std::copyable<C> &&
 /// - Linux: CLOCK_BOOTTIME counts suspend, and CLOCK_MONOTONIC_RAW cannot be slowed by NTP.
 /// - macOS: CLOCK_MONOTONIC_RAW does both. The second reading is CLOCK_UPTIME_RAW.
 /// - FreeBSD and others: only the wall clock counts suspend, so setting it forward shortens a lease. Setting
-///   it back has no effect. The second reading is CLOCK_MONOTONIC. NTP can slow both.
+///   it back hides that much of a suspend if no now() lies between the two, and has no other effect. The
+///   second reading is CLOCK_MONOTONIC. NTP can slow both.
 class LeaseClock {
    public:
     using duration = std::chrono::nanoseconds;
