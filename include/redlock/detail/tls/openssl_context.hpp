@@ -264,12 +264,12 @@ class OpensslContextLoader {
 [[nodiscard]] inline std::optional<CertificateDates> dates_of(const X509* leaf,
                                                               const STACK_OF(X509) * chain) {
     const auto time_of = [](const ASN1_TIME* time) {
-        using namespace std::chrono;
         std::tm date{};
-        if (ASN1_TIME_to_tm(time, &date) != 1) return sys_seconds{};
+        if (ASN1_TIME_to_tm(time, &date) != 1) return std::chrono::sys_seconds{};
         // timegm() fails after 2038 if time_t has 32 bits.
-        const sys_seconds midnight = sys_days{year{date.tm_year + 1900} / (date.tm_mon + 1) / date.tm_mday};
-        return midnight + hours{date.tm_hour} + minutes{date.tm_min} + seconds{date.tm_sec};
+        const std::chrono::sys_days day =
+            std::chrono::year{date.tm_year + 1900} / (date.tm_mon + 1) / date.tm_mday;
+        return day + std::chrono::seconds{date.tm_hour * 3600 + date.tm_min * 60 + date.tm_sec};
     };
     std::optional<CertificateDates> first;
     const auto add = [&](const X509* certificate) {
