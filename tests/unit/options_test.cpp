@@ -175,6 +175,16 @@ TEST(Options, a_template_deduces_the_signature_of_a_function) {
 }
 #endif
 
+TEST(Options, assigning_empty_braces_empties_an_option) {
+    AsyncOptions async{.executor = [](const std::function<void()>&) {}};
+    async.executor = {};
+    EXPECT_FALSE(async.executor);
+    const std::stop_source source;
+    LockOptions how{.stop = source.get_token()};
+    how.stop = {};
+    EXPECT_FALSE(how.stop.stop_possible());
+}
+
 TEST(Options, copying_a_function_into_an_option_does_not_wrap_it) {
     using Plain = void (*)(std::function<void()>);
     Executor executor{Plain{[](std::function<void()> work) { work(); }}};

@@ -9,6 +9,7 @@
 #include <cstdint>
 #include <functional>
 #include <optional>
+#include <type_traits>
 #include <utility>
 
 #include "redlock/detail/base/gcc12.hpp"
@@ -35,18 +36,22 @@ class std::function<redlock::detail::Member<Function>> : public redlock::detail:
 
    public:
     using Base::Base;
-    using Base::operator=;
     function() = default;
     function(const function&) = default;
     function(function&&) noexcept = default;
     function& operator=(const function&) = default;
     function& operator=(function&&) noexcept = default;
 
-    // Without these, the inherited templates would wrap the other option instead of copying it.
+    // Without these, the inherited template would wrap the other option instead of copying it.
     function(function& other) : Base(other.itself()) {}
     function(const function&& other) : Base(other.itself()) {}
-    function& operator=(function& other) { return *this = std::as_const(other); }
-    function& operator=(const function&& other) { return *this = std::as_const(other); }
+
+    template <class Value>
+    std::enable_if_t<std::is_assignable_v<Base&, Value>, function&> operator=(Value&& value) noexcept(
+        std::is_nothrow_assignable_v<Base&, Value>) {
+        Base::operator=(std::forward<Value>(value));
+        return *this;
+    }
 };
 
 #else

@@ -5,6 +5,7 @@
 
 #include <functional>
 #include <new>
+#include <type_traits>
 #include <utility>
 
 #include "redlock/version.hpp"
@@ -17,7 +18,6 @@ namespace redlock { inline namespace v0_3 { namespace detail {
 template <class T>
 struct Member : T {
     using T::T;
-    using T::operator=;
     Member() = default;
     Member(const Member& other) : T(static_cast<const T&>(other)) {}
     Member(Member&& other) noexcept : T(static_cast<T&&>(other)) {}
@@ -38,14 +38,13 @@ struct Member : T {
     Member(Member& other) : T(static_cast<const T&>(other)) {}
     // NOLINTNEXTLINE(performance-noexcept-move-constructor): it copies
     Member(const Member&& other) : T(static_cast<const T&>(other)) {}
-    // NOLINTNEXTLINE(misc-unconventional-assign-operator, bugprone-unhandled-self-assignment)
-    Member& operator=(Member& other) {
-        *this = std::as_const(other);
-        return *this;
-    }
-    // NOLINTNEXTLINE(misc-unconventional-assign-operator, performance-noexcept-move-constructor): it copies
-    Member& operator=(const Member&& other) {
-        *this = std::as_const(other);
+    /// Inheriting the assignments of T would make `= {}` ambiguous.
+    template <class Value>
+    // NOLINTNEXTLINE(misc-unconventional-assign-operator)
+    std::enable_if_t<
+        !std::is_base_of_v<Member, std::remove_cvref_t<Value>> && std::is_assignable_v<T&, Value>, Member&>
+    operator=(Value&& value) noexcept(std::is_nothrow_assignable_v<T&, Value>) {
+        T::operator=(std::forward<Value>(value));
         return *this;
     }
     [[gnu::noinline]] ~Member() {
