@@ -5,19 +5,23 @@
 #   cc, cxx    the commands, with their flags
 #   system     the arguments that describe the platform to CMake
 
+# native <package=version>...: a compiler from conda-forge for this machine, with libpq for the integration tests.
+native() {
+    conda "$@" sysroot_linux-64=2.34 libpq=17
+    system=("-DCMAKE_BUILD_RPATH=$conda/lib" "-Dredlock_libpq_INCLUDE=$conda/include" "-Dredlock_libpq_LIBRARY=$conda/lib/libpq.so")
+}
+
 # Debian has libc++ too, but installing one version of it removes the others.
 toolchain_libcxx() {
-    conda clangxx=22.1.0 libcxx-devel=22.1.0 sysroot_linux-64=2.34
+    native clangxx=22.1.0 libcxx-devel=22.1.0
     cc=("$conda/bin/clang")
     cxx=("$conda/bin/clang++" -stdlib=libc++ -D_LIBCPP_HARDENING_MODE=_LIBCPP_HARDENING_MODE_EXTENSIVE)
-    system=("-DCMAKE_BUILD_RPATH=$conda/lib")
 }
 
 toolchain_newest_gcc() {
-    conda gxx_linux-64=16.2.0 sysroot_linux-64=2.34
+    native gxx_linux-64=16.2.0
     cc=("$conda/bin/x86_64-conda-linux-gnu-gcc")
     cxx=("$conda/bin/x86_64-conda-linux-gnu-g++")
-    system=("-DCMAKE_BUILD_RPATH=$conda/lib")
 }
 
 # emulated <triplet> <processor>: Debian's cross compiler, with qemu-user to run the programs.
