@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Converts a number of 64 bits to a size, which may have 32.
+// Converts a number to a size, which has fewer bits on some systems.
 #pragma once
 
 #include <concepts>
@@ -10,9 +10,9 @@
 namespace redlock { inline namespace v0_3 { namespace detail {
 
 /// The number must fit. Outside a template, g++ would call the cast useless if both types are the same.
-template <std::unsigned_integral Number>
-[[nodiscard]] constexpr std::size_t as_size(Number number) noexcept {
-    return static_cast<std::size_t>(number);
+template <class Size = std::size_t, std::unsigned_integral Number>
+[[nodiscard]] constexpr Size as_size(Number number) noexcept {
+    return static_cast<Size>(number);
 }
 
 }}}  // namespace redlock::detail

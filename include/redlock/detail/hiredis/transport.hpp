@@ -17,6 +17,7 @@
 #include <utility>
 #include <vector>
 
+#include "redlock/detail/base/as_size.hpp"
 #include "redlock/detail/base/format.hpp"
 #include "redlock/detail/hiredis/connection.hpp"
 #include "redlock/detail/hiredis/operating_system.hpp"
@@ -109,7 +110,7 @@ class BasicTransport : public TransportBase {
         const bool is_late = poll_set->until && system_.now() - *poll_set->until > lateness;
         std::vector<pollfd> sockets;  // a copy, because the kernel writes to the original
         for (const pollfd& socket : poll_set->sockets) sockets.push_back({socket.fd, socket.events, 0});
-        if (!is_late && ::poll(sockets.data(), static_cast<nfds_t>(sockets.size()), 0) <= 0) return false;
+        if (!is_late && ::poll(sockets.data(), as_size<nfds_t>(sockets.size()), 0) <= 0) return false;
         try {
             poll_set_ = std::make_shared<PollSet>();
         } catch (const std::system_error&) {  // out of file descriptors

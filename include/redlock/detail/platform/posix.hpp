@@ -18,6 +18,7 @@
 #include <thread>
 #include <vector>
 
+#include "redlock/detail/base/as_size.hpp"
 #include "redlock/detail/base/threads.hpp"
 #include "redlock/detail/platform/descriptor.hpp"
 
@@ -31,7 +32,7 @@ inline void wait(std::vector<pollfd>& watched, std::optional<std::chrono::nanose
         const std::chrono::nanoseconds longest = milliseconds{INT_MAX};
         limit = std::chrono::ceil<milliseconds>(std::clamp(*timeout, std::chrono::nanoseconds{0}, longest));
     }
-    ::poll(watched.data(), static_cast<nfds_t>(watched.size()), static_cast<int>(limit.count()));
+    ::poll(watched.data(), as_size<nfds_t>(watched.size()), static_cast<int>(limit.count()));
 }
 
 class WakeUp {
