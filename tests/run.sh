@@ -145,7 +145,7 @@ elif [[ $all == yes ]]; then
         *) legs+=("$leg") ;;
         esac
     done
-    [[ $long == yes ]] || echo 'With empty caches, this takes about two hours on two cores.'
+    [[ $long == yes ]] || echo 'With empty caches, this takes about two and a half hours on two cores.'
 elif [[ $gate == yes ]]; then
     legs=("${gate_legs[@]}")
     echo 'With empty caches, this takes about 25 minutes on two cores.'
