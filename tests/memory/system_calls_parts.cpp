@@ -16,15 +16,13 @@ namespace {
 
 constexpr int cannot_trace = 77;
 
-// Returns nothing for the calls that only some systems need: a clock without a vDSO, and the portable ways to
-// notice a fork and to avoid SIGPIPE.
+// Returns nothing for the calls that only some systems need: a clock without a vDSO, and the portable way to
+// notice a fork.
 [[nodiscard]] std::string name_of(std::uint64_t call) {
     switch (call) {
         case SYS_clock_gettime: return {};
 #ifdef REDLOCK_POSIX
-        case SYS_getpid:
-        case SYS_rt_sigpending:
-        case SYS_rt_sigprocmask: return {};
+        case SYS_getpid: return {};
 #endif
 #ifdef SYS_poll
         case SYS_poll:
