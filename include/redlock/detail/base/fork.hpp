@@ -40,7 +40,7 @@ class ForkMark {
         void* memory =
             ::mmap(nullptr, page_size(), PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
         if (memory == MAP_FAILED) return nullptr;
-        // qemu-user before 8 reports success for any advice, even an invalid one, but wipes nothing.
+        // qemu-user 7 reports success for any advice, even an invalid one, but wipes nothing.
         const bool is_honest = ::madvise(memory, page_size(), -1) != 0;
         if (is_honest && ::madvise(memory, page_size(), MADV_WIPEONFORK) == 0) {
             auto* page = static_cast<unsigned char*>(memory);
