@@ -17,6 +17,7 @@
 #include "readers_variants.hpp"
 #include "report.hpp"
 #include "search.hpp"
+#include "will_variants.hpp"
 
 namespace model {
 namespace {
@@ -125,5 +126,6 @@ int main(int argc, char** argv) {
     checker.check("exclusion", "exclusion of readers, writers and permits", model::exclusion::variants());
     checker.check("joining", "threads that share a lease", model::joining::variants());
     checker.check("raising", "a holder that gets its key back", model::raising::variants());
+    checker.check("will", "a will that frees a dead holder's lock", model::will::variants());
     return checker.exit_status();
 }

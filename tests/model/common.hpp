@@ -23,6 +23,9 @@ enum class Broken {
     not_exclusive,
     too_many_permits,
     unprotected,
+    freed_too_early,
+    not_freed,
+    late_write,
 };
 
 // What a variant must show. Whether (a) or (b) breaks first depends on the search, so they count as one.
@@ -35,6 +38,9 @@ enum class Expect {
     not_exclusive,
     too_many_permits,
     unprotected,
+    freed_too_early,
+    not_freed,
+    late_write,
 };
 
 struct Verdict {
@@ -56,6 +62,10 @@ struct Verdict {
         case Broken::not_exclusive: return {Expect::not_exclusive, "(f) broken: a writer is not alone"};
         case Broken::too_many_permits: return {Expect::too_many_permits, "(g) broken: a permit too many"};
         case Broken::unprotected: return {Expect::unprotected, "(h) broken: a valid holder has no quorum"};
+        case Broken::freed_too_early:
+            return {Expect::freed_too_early, "(i) broken: freed a lock that must stay"};
+        case Broken::not_freed: return {Expect::not_freed, "(j) broken: a quorum still has the token"};
+        case Broken::late_write: return {Expect::late_write, "(k) broken: a dead holder's write is admitted"};
     }
     return {Expect::holds, "no violation"};
 }
@@ -70,6 +80,9 @@ struct Verdict {
         case Expect::not_exclusive: return "(f) broken";
         case Expect::too_many_permits: return "(g) broken";
         case Expect::unprotected: return "(h) broken";
+        case Expect::freed_too_early: return "(i) broken";
+        case Expect::not_freed: return "(j) broken";
+        case Expect::late_write: return "(k) broken";
     }
     return "no violation";
 }
