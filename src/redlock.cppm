@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-// The library as a C++20 module: `import redlock;` replaces the headers. It omits the macros, TLS, Asio and
-// metrics, whose headers you can include alongside it. It is compiled with REDLOCK_COMPILED and linked with
-// redlock.cpp, so importers compile no library code. With clang++ before 17, a program that uses co_await
+// The library as a C++20 module: `import redlock;` replaces the headers. It omits the macros, TLS, Asio,
+// metrics and wills, whose headers you can include alongside it. It is compiled with REDLOCK_COMPILED and linked
+// with redlock.cpp, so importers compile no library code. With clang++ before 17, a program that uses co_await
 // must include <coroutine> itself.
 module;
 
@@ -107,6 +107,7 @@ using redlock::LostEvent;
 using redlock::MissedEvent;
 using redlock::NodeEvent;
 using redlock::NotAcquiredEvent;
+using redlock::NotCoveredEvent;
 using redlock::NotifiedEvent;
 using redlock::Observer;
 using redlock::OtherListEvent;

@@ -128,6 +128,16 @@ struct ReleasedEvent : ResourceEvent {
     std::chrono::microseconds remaining{0};  ///< validity left when the release began
 };
 
+/// Options::will has no room for a lock, so that lock costs its ttl if the process dies. Each Redlock reports
+/// each reason only once.
+struct NotCoveredEvent : ResourceEvent {
+    enum class Reason : std::uint8_t {
+        name_too_long,  ///< a resource has a name of more than 360 bytes
+        will_is_full,   ///< see WillOptions::capacity
+    };
+    Reason reason = Reason::will_is_full;
+};
+
 /// An event about one node.
 struct NodeEvent : Event {
     std::size_t node = 0;    ///< its index in the configuration
@@ -231,6 +241,9 @@ class Observer {
 
     /// A writer has become a reader.
     virtual void on_shared(const SharedEvent& /*event*/) {}
+
+    /// The will does not cover a lock.
+    virtual void on_not_covered(const NotCoveredEvent& /*event*/) {}
 };
 
 }}  // namespace redlock

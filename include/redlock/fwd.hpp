@@ -20,6 +20,7 @@ class Resources;
 class Shards;
 class Tls;
 class Token;
+class Will;
 struct CheckReport;
 struct Credentials;
 struct Finding;

@@ -36,6 +36,12 @@ template <class Transport, class Clock>
                                 const BasicRedlock<Transport, Clock>& locks) noexcept {
     return !lock.door_ || lock.door_ == locks.door_;
 }
+
+/// Used by <redlock/will.hpp>.
+template <class Transport, class Clock>
+[[nodiscard]] std::shared_ptr<Door> door_of(const BasicRedlock<Transport, Clock>& locks) noexcept {
+    return locks.door_;
+}
 }  // namespace detail
 
 /// Provides mutual exclusion between processes over N independent Redis or Valkey masters.
@@ -84,9 +90,10 @@ class BasicRedlock {
     using lock_type = BasicLock<Transport, Clock>;
 
     /// Creates a client for `nodes`: Redlock{{"redis://a", "redis://b"}}, Redlock{"redis://a,redis://b"} or
-    /// any range of URIs. Does not connect yet, and never blocks. Throws:
+    /// any range of URIs. Does not connect yet, and never waits for the network. Throws:
     /// - std::invalid_argument: no nodes, a duplicate node, a bad URI or an option out of range.
-    /// - std::system_error: the process is out of file descriptors.
+    /// - std::system_error: the process is out of file descriptors, or cannot create the file of
+    /// Options::will.
     /// - std::logic_error: the hiredis headers do not match the hiredis library.
     explicit BasicRedlock(const Endpoints& nodes, const Options& options = Options::defaults());
 
@@ -135,7 +142,7 @@ class BasicRedlock {
 
     /// Takes over a lock that was given up with Lock::detach(), in this process or another. Verifies that a
     /// quorum still has the token, and extends the lease to `ttl` from now. Takes one round trip and blocks
-    /// at most for its patience.
+    /// at most for its patience. If either side has a will, it works like the overload for a token.
     /// - errc::lost: a quorum says that this token does not hold the lock.
     /// - errc::unknown: too few nodes answered.
     [[nodiscard]] Result<lock_type> adopt(const Handoff& handoff, std::chrono::milliseconds ttl);
@@ -222,6 +229,7 @@ class BasicRedlock {
     friend class BasicMutex<Transport, Clock>;
     friend class Shards;
     friend bool detail::is_driven_by<Transport, Clock>(const lock_type&, const BasicRedlock&) noexcept;
+    friend std::shared_ptr<detail::Door> detail::door_of<Transport, Clock>(const BasicRedlock&) noexcept;
 
     std::shared_ptr<detail::Door> door_;
 };

@@ -172,6 +172,10 @@ struct Options {
     /// - Otherwise `node_timeout`.
     std::optional<std::chrono::milliseconds> quorum_timeout{};
 
+    /// From will_in() in <redlock/will.hpp>: lists the locks in a local file, so that they can be freed as
+    /// soon as this process dies. Requires `fencing`. Null: a dead holder's lock lasts until its ttl ends.
+    std::shared_ptr<const Will> will{};
+
     /// Returns the default options. They are shared because a temporary makes g++ 12 warn at -O3.
     [[nodiscard]] static const Options& defaults();
 

@@ -24,6 +24,7 @@ endfunction()
 
 redlock_fuzz_target(endpoints)
 redlock_fuzz_target(handoff)
+redlock_fuzz_target(will)
 redlock_fuzz_target(replies)
 redlock_fuzz_target(login)
 redlock_fuzz_target(schedule redlock_simulation)

@@ -6,9 +6,10 @@
 #   - Only platform/linux.hpp uses the calls that only Linux has.
 #   - No folder except api/ and hiredis/ includes hiredis/ or redlock.hpp.
 #   - Only tls/ and tls.hpp include OpenSSL, directly or through another header.
+#   - Only will/ and the two will.hpp include the code of wills.
 #   - A folder of detail/ includes only the floors below it.
 
-set(floors base platform tls protocol testing nodes hiredis engine lock check waiting client api)
+set(floors base platform tls protocol testing nodes hiredis engine lock will check waiting client api)
 
 file(GLOB_RECURSE headers RELATIVE "${ROOT}" "${ROOT}/*.hpp")
 if(NOT headers)
@@ -25,6 +26,9 @@ foreach(header IN LISTS headers)
   set(forbidden "")
   if(NOT place MATCHES "^tls(/|[.]hpp)")
     set(forbidden "<openssl/|redlock/(tls\\.hpp|detail/tls/openssl)")
+  endif()
+  if(NOT place MATCHES "^(will/|(api/)?will[.]hpp)")
+    string(APPEND forbidden "|redlock/(detail/will/|(detail/api/)?will\\.hpp)")
   endif()
   if(NOT place STREQUAL "base/hiredis.hpp")
     string(APPEND forbidden "|<hiredis/")

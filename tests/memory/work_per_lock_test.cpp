@@ -19,6 +19,8 @@
 #include "memory/system_calls.hpp"
 #include "redlock/async.hpp"
 #include "redlock/detail/base/recycler.hpp"
+#include "redlock/will.hpp"
+#include "support/will_folder.hpp"
 
 namespace redlock::test {
 namespace {
@@ -69,8 +71,8 @@ Task<> cycle_in_coroutine(Redlock& locks, std::string name, Between between, int
     };
 }
 
-[[nodiscard]] long allocations_of(const Way& way, const Cluster& cluster, bool is_fenced) {
-    Options options = patient();
+[[nodiscard]] long allocations_of(const Way& way, const Cluster& cluster, bool is_fenced,
+                                  Options options = patient()) {
     options.fencing = is_fenced;
     Redlock locks{cluster.uris(), options};
     std::vector<long> counts;
@@ -83,9 +85,10 @@ Task<> cycle_in_coroutine(Redlock& locks, std::string name, Between between, int
     return most_frequent(counts);
 }
 
-[[nodiscard]] std::vector<SystemCalls> system_calls_of(const Way& way, const Cluster& cluster) {
+[[nodiscard]] std::vector<SystemCalls> system_calls_of(const Way& way, const Cluster& cluster,
+                                                       const Options& options = patient()) {
     return system_calls_between_marks([&] {
-        Redlock locks{cluster.uris(), patient()};
+        Redlock locks{cluster.uris(), options};
         way(locks, mark);
     });
 }
@@ -125,6 +128,19 @@ TEST(WorkPerLock, Five_nodes_take_ten_sends_and_no_other_kind_of_call) {
         calls.erase("recv");
     }
     EXPECT_EQ(most_frequent(all), (SystemCalls{{"getrandom", 1}, {"send", 10}}));
+}
+
+TEST(WorkPerLock, A_will_adds_no_allocation_and_no_system_call) {
+    const Cluster cluster{1};
+    const WillFolder folder;
+    Options options = patient();
+    options.will = will_in(folder.path());
+    for (const Way& way : {Way{blocking}, coroutines(1)}) {
+        EXPECT_EQ(allocations_of(way, cluster, true, options), allocations_of(way, cluster, true));
+        const std::vector<SystemCalls> without = system_calls_of(way, cluster);
+        if (without.empty()) GTEST_SKIP() << "this system does not allow ptrace";
+        EXPECT_EQ(most_frequent(system_calls_of(way, cluster, options)), most_frequent(without));
+    }
 }
 
 TEST(WorkPerLock, A_recycler_keeps_a_limited_amount_and_frees_it_at_its_end) {

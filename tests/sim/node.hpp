@@ -202,6 +202,7 @@ class SimNode {
     if (is(detail::read_script)) return "read";
     if (is(detail::share_script)) return "share";
     if (is(detail::leave_script)) return "leave";
+    if (is(detail::will_script)) return "will";
     if (is(detail::vacancies_script)) return "vacancies";
     if (is(detail::reader_extend_script)) return words.back() == "restore" ? "put back" : "extend";
     if (is(detail::commit_script) || is(detail::reader_commit_script)) return "commit";
@@ -221,7 +222,7 @@ class SimNode {
         return words[1] == detail::text_of(detail::commit_script) ||
                words[1] == detail::sha1_of(detail::commit_script);
     return what != "release" && what != "leave" && what != "extend" && what != "share" && what != "delist" &&
-           !is_native_delete(what);
+           what != "will" && !is_native_delete(what);
 }
 
 [[nodiscard]] inline std::string_view token_of(ModelRedis::Words words) noexcept {

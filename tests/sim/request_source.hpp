@@ -46,7 +46,11 @@ class RequestSource {
                                                  random_.between(0, 12)};
                 return bytes(detail::acquire_command(claim, token, ttl, fence));
             }
-            case 2: return bytes(detail::release_command(with_queues(claim), token));
+            case 2:
+                if (is_fenced && claim.resources.size() == 1 && random_.chance(60))
+                    return bytes(detail::will_command(random_.chance(70) ? with_queues(claim) : claim, token,
+                                                      fences[0]));
+                return bytes(detail::release_command(with_queues(claim), token));
             case 3: return bytes(detail::commit_command(claim, token, fence_ttl, fences, random_.chance(50)));
             case 4:
                 return bytes(detail::hold_command(Kind::extend, claim, token, ttl, fence_ttl, fences,

@@ -69,7 +69,8 @@ class WakeUp {
 // A fresh directory. The process that created it removes it with its contents; a forked child does not.
 class TemporaryDirectory {
    public:
-    TemporaryDirectory() : path_(make()), owner_(::getpid()) {}
+    TemporaryDirectory() : TemporaryDirectory(::getenv("TMPDIR")) {}
+    explicit TemporaryDirectory(const char* parent) : path_(make(parent)), owner_(::getpid()) {}
     TemporaryDirectory(const TemporaryDirectory&) = delete;
     TemporaryDirectory& operator=(const TemporaryDirectory&) = delete;
     ~TemporaryDirectory() {
@@ -89,10 +90,9 @@ class TemporaryDirectory {
     }
 
    private:
-    static std::filesystem::path make() {
+    static std::filesystem::path make(const char* parent) {
         // A unix socket's path must fit in 107 bytes, so a long TMPDIR cannot be used here.
         constexpr std::size_t longest_parent = 70;
-        const char* parent = ::getenv("TMPDIR");
         std::string name = parent != nullptr && *parent != '\0' ? parent : "/tmp";
         if (name.size() > longest_parent) name = "/tmp";
         name += "/redlock-XXXXXX";

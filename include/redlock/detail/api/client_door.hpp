@@ -128,6 +128,11 @@ class ClientDoor final : public Door {
         return engine_.run(survey(engine_, client_.rounds().fresh_token(), std::string{resource}));
     }
 
+    [[nodiscard]] Scheduler* scheduler() noexcept override {
+        return client_.is_forked() ? nullptr : &engine_;
+    }
+    void run_task(Task<> task) override { engine_.run(std::move(task)); }
+
     void run(const std::stop_token& stop, std::optional<std::chrono::nanoseconds> time,
              const SyncWaits& callers) override {
         client_.run(stop, time ? std::optional{client_.now() + *time} : std::nullopt, callers);
@@ -240,7 +245,7 @@ class ClientDoor final : public Door {
         handoff.resources = lease->claim->resources;
         for (const char mode : lease->current_claim().modes) handoff.shared.push_back(mode == '1');
         handoff.token = *std::move(proof);
-        if (lease->hands_over_fences()) {
+        if (lease->hands_over_fences() && !options().will) {  // R63
             handoff.fencing_tokens.assign(lease->current_fences().begin(), lease->current_fences().end());
         }
         handoff.remaining = std::max(std::chrono::milliseconds{0},
@@ -294,8 +299,11 @@ class ClientDoor final : public Door {
         for (const std::uint64_t fence : fencing_tokens) {
             if (options().fencing) fences.push_back(static_cast<std::int64_t>(fence));
         }
-        if (fences.empty() || fences.size() == resources.names().size()) return std::nullopt;
-        return invalid("each resource needs exactly one fencing token");
+        if (!fences.empty() && fences.size() != resources.names().size())
+            return invalid("each resource needs exactly one fencing token");
+        // If the hand-over arrives again after our death, its next adopter must not have our number (R63).
+        if (options().will) fences.clear();
+        return std::nullopt;
     }
 
     /// The zero-length sleep resumes on the driver, after it has read the votes that have arrived.

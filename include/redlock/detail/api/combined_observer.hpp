@@ -48,6 +48,9 @@ class CombinedObserver final : public Observer {
         forward(all_, &Observer::on_other_list, event);
     }
     void on_shared(const SharedEvent& event) override { forward(all_, &Observer::on_shared, event); }
+    void on_not_covered(const NotCoveredEvent& event) override {
+        forward(all_, &Observer::on_not_covered, event);
+    }
     void on_missed(const MissedEvent& event) override { forward(all_, &Observer::on_missed, event); }
     void on_closed(const Event& event) override { forward(all_, &Observer::on_closed, event); }
     void on_status(const StatusEvent& event) override {

@@ -70,6 +70,9 @@ class Door {
     [[nodiscard]] virtual std::vector<NodeStatus> nodes() = 0;
     /// Most programs never call this, and it is a tenth of the library. So the caller brings the code.
     [[nodiscard]] virtual Result<CheckReport> check(std::string_view resource, Surveyor survey) = 0;
+    /// <redlock/will.hpp> brings its code too, as a task on this scheduler. That is null in a forked child.
+    [[nodiscard]] virtual Scheduler* scheduler() noexcept = 0;
+    virtual void run_task(Task<> task) = 0;
 
     virtual void run(const std::stop_token& stop, std::optional<std::chrono::nanoseconds> time,
                      const SyncWaits& callers) = 0;

@@ -101,6 +101,12 @@ class LogObserver final : public Observer {
         write(event.failure ? Level::warning : Level::debug,
               {how, in_quotes(event.resources), " after ", in_ms(event.held_for), doubt});
     }
+    void on_not_covered(const NotCoveredEvent& event) override {
+        write(Level::warning, {"the will does not cover ", in_quotes(event.resources), " and locks like it: ",
+                               event.reason == NotCoveredEvent::Reason::name_too_long
+                                   ? "use names of at most 360 bytes"
+                                   : "it is full, so raise WillOptions::capacity"});
+    }
 
     void on_node_up(const NodeEvent& event) override { write(Level::info, {event.endpoint, " is up"}); }
     void on_node_down(const NodeEvent& event) override {

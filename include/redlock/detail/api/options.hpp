@@ -101,6 +101,11 @@ REDLOCK_INLINE void Options::validate() const {
         detail::bad_option("Options::ask_nodes", "false",
                            "true if Options::restart_quarantine is set, or no node would ever vote");
     }
+    if (will && !fencing) {
+        detail::bad_option(
+            "Options::fencing", "false",
+            "true if Options::will is set, because only fencing tokens stop a dead holder's writes");
+    }
     retry.validate();
 }
 

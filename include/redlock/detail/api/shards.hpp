@@ -21,6 +21,7 @@
 #include "redlock/detail/base/scope_exit.hpp"
 #include "redlock/detail/base/stop_token.hpp"
 #include "redlock/detail/client/arguments.hpp"
+#include "redlock/detail/nodes/will_entry.hpp"
 #include "redlock/detail/platform/platform.hpp"
 
 namespace redlock { inline namespace v0_3 {
@@ -67,6 +68,7 @@ template <class>
 Shards::Shards(const std::vector<Shard>& shards, const Options& options) {
     detail::check_shard_count(shards.size());
     shards_.reserve(shards.size());
+    Options own = options;
     for (const Shard& shard : shards) {
         const auto refuse = [&](std::string_view why) {
             throw std::invalid_argument{detail::printable(
@@ -80,8 +82,9 @@ Shards::Shards(const std::vector<Shard>& shards, const Options& options) {
             if (earlier.prefix.empty() != prefix.empty())
                 refuse(" does not fit: all shards or none must have clusters");
         }
+        if (options.will) own.will = options.will->for_shard(shard.name);
         shards_.push_back(
-            {shard.name, seed, std::move(prefix), redlock_type{shard.nodes, options}, &redlock_type::check});
+            {shard.name, seed, std::move(prefix), redlock_type{shard.nodes, own}, &redlock_type::check});
     }
 }
 

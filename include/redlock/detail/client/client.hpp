@@ -16,6 +16,7 @@
 #include "redlock/detail/client/io_thread.hpp"
 #include "redlock/detail/client/locker.hpp"
 #include "redlock/detail/engine/outer_loop.hpp"
+#include "redlock/detail/nodes/will_entry.hpp"
 #include "redlock/options.hpp"
 
 namespace redlock { inline namespace v0_3 { namespace detail {
@@ -54,6 +55,7 @@ class Client : public Locker<>, public CallHost {
 
     /// A lease without renewals is still watched if an observer needs its expiry.
     void hold(const LeasePtr& lease, const LockOptions& how) override {
+        if (will_ && lease->claim->is_coverable()) cover(*lease);
         if (how.at_least.count() > 0) lease->keep_until = lease->acquired_at + how.at_least;
         if (how.renew) {
             lease->renewal = {how.ttl, lease->acquired_at + std::min(how.renew_limit, max_duration)};
@@ -124,6 +126,14 @@ class Client : public Locker<>, public CallHost {
    private:
     [[nodiscard]] TimePoint end() const { return end_by_ ? *end_by_ : now() + options().node_timeout; }
 
+    /// A lease that was passed on has its entry already, unless the previous holder was not covered.
+    void cover(Lease& lease) noexcept {
+        KeyRecords& keys = *lease.keys;
+        const WillWriter::Refusal refusal = keys.will.write(will_, *lease.claim, lease.token, lease.fences);
+        keys.will.raise(keys.ceiling.confirmed());
+        if (refusal && reporter()) reporter()->on_not_covered(lease, *refusal);
+    }
+
     template <class T>
     void run_alone(Task<T> task) {
         Call call{Role::alone};
@@ -137,6 +147,8 @@ class Client : public Locker<>, public CallHost {
     void on_due_changed() override { background_thread_.on_due_changed(); }
     void on_lost(Lease& lease) override { background_thread_.trigger(lease.lost_source()); }
 
+    const Ref<WillWriter> will_ =
+        options().will ? options().will->open(options(), engine().nodes().lists().digest()) : nullptr;
     BackgroundThread<> background_thread_{engine(), renewer()};
     OuterLoop<> outer_loop_{engine()};
     IoThread io_thread_{calls()};

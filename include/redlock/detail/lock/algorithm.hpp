@@ -160,7 +160,7 @@ class Algorithm {
             const RoundPtr round = rounds_.confirm(*lease);
             const Verdict verdict = co_await scheduler_.verdict_of(round, nullptr);
             is_raised = verdict == Verdict::success;
-            if (is_raised) lease->keys->ceiling.confirm(round->raise_to);
+            if (is_raised) lease->keys->confirm_raise(round->raise_to);
         }
         guard.was_sent = true;
         lease->end_turn();
@@ -416,7 +416,7 @@ class Algorithm {
     /// Applies the verdict to the lease.
     [[nodiscard]] Result<void> end_extension(const LeasePtr& lease, const Extension& extension,
                                              const RoundPtr& round, Verdict verdict) {
-        if (verdict == Verdict::success) lease->keys->ceiling.confirm(round->raise_to);
+        if (verdict == Verdict::success) lease->keys->confirm_raise(round->raise_to);
         if (lease->end_extension(extension, verdict == Verdict::success, scheduler_.now())) {
             round->forget_values();
             lease->keys->last_extension = round->summary;

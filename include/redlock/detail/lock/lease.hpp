@@ -244,6 +244,7 @@ class Lease : public RenewalState {
         if (!is_valid(now)) return false;
         shared_ = std::move(as_reader);
         is_sharing_ = true;
+        keys->will.erase();
         return true;
     }
 
@@ -468,6 +469,7 @@ class Lease : public RenewalState {
         const bool is_over = has_passed(valid_until_, now);
         const LeaseState before = state_;
         if (reading && !has_token_ && before != LeaseState::released) has_token_ = reading->leave();
+        if (keys && before != LeaseState::released) keys->will.erase();  // else it may be the next holder's
         leave_held(LeaseState::released);
         return before == LeaseState::held && is_over ? LeaseState::lost : before;
     }

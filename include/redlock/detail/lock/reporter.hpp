@@ -3,6 +3,7 @@
 #pragma once
 
 #include <algorithm>
+#include <atomic>
 #include <chrono>
 #include <exception>
 #include <optional>
@@ -80,6 +81,12 @@ class Reporter {
             lease.held_mark = make_ref<EventQueue::HeldMark>(queue_);
         } catch (const std::exception&) {  // out of memory: the counts leave this lease out
         }
+    }
+
+    void on_not_covered(const Lease& lease, NotCoveredEvent::Reason reason) const noexcept {
+        const unsigned bit = 1U << static_cast<unsigned>(reason);
+        if ((reasons_reported_.fetch_or(bit) & bit) != 0) return;
+        post(&Observer::on_not_covered, lease, [&](NotCoveredEvent& event) { event.reason = reason; });
     }
 
     /// `failure` is null on success.
@@ -199,6 +206,7 @@ class Reporter {
     const Context& context_;
     const Nodes& nodes_;
     const Ref<EventQueue> queue_;
+    mutable std::atomic<unsigned> reasons_reported_{0};  ///< a bit for each NotCoveredEvent::Reason
 };
 
 }}}  // namespace redlock::detail

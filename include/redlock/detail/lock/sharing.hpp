@@ -152,7 +152,7 @@ class Sharing {
         if (round->tally.may_reach_quorum()) {
             const Verdict verdict = co_await scheduler_.verdict_of(round, nullptr);
             if (verdict == Verdict::success) {
-                lease->keys->ceiling.confirm(round->raise_to);
+                lease->keys->confirm_raise(round->raise_to);
                 co_return std::nullopt;
             }
         }

@@ -13,6 +13,7 @@
 #include "redlock/detail/base/time_point.hpp"
 #include "redlock/detail/nodes/ceiling.hpp"
 #include "redlock/detail/nodes/presence.hpp"
+#include "redlock/detail/nodes/will_entry.hpp"
 #include "redlock/detail/protocol/quorum.hpp"
 #include "redlock/detail/protocol/reply.hpp"
 
@@ -48,9 +49,17 @@ class KeyRecords final : public Counted {
 
     Ceiling ceiling;
     Presence presence;
+    WillEntry will;
     bool is_refilling = false;  ///< the Refiller is at work
     /// The votes on the last extension that a quorum confirmed, if any (R35).
     Ref<const RoundSummary> last_extension;
+
+    /// A quorum has confirmed a raise. Only now may the will have its number: until then an adopter may draw
+    /// a smaller one (R62).
+    void confirm_raise(std::int64_t number) noexcept {
+        ceiling.confirm(number);
+        will.raise(number);
+    }
 
     /// Records a request that creates or extends keys. They expire `lifetime` after it runs.
     void on_sent(std::size_t node, const Link& link, std::chrono::nanoseconds lifetime) {

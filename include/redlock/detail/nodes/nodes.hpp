@@ -294,6 +294,8 @@ class Nodes final : private NodeOwner {
 
     /// Decides the round if its votes suffice (R5).
     void conclude(Round& round) {
+        if (round.passes_over_hung && round.tally.pending() > 0 && awaits_only_hung_nodes(round))
+            return events_.on_verdict(round, Verdict::timed_out);
         if (round.waits_for_all && round.tally.pending() > 0) return;
         if (round.waits_for_holder && round.tally.pending() > 0 && may_be_split(round)) {
             if (awaits_only_hung_nodes(round)) events_.on_verdict(round, Verdict::timed_out);

@@ -119,6 +119,7 @@ struct Round final : Suspended {
     bool is_first_of_token = false;      ///< it asks for the lease
     bool undoes_try = false;             ///< it releases a last attempt that a holder has denied
     bool waits_for_all = false;          ///< wait for every vote
+    bool passes_over_hung = false;       ///< but not for nodes that were hung when it started
     bool waits_for_denial = false;       ///< if no quorum can say yes, wait for a quorum's no (R11)
     bool waits_for_holder = false;       ///< if denied, wait until the votes show a holder or a split (R39)
 

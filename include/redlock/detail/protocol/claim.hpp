@@ -101,6 +101,8 @@ struct Claim final : Counted {
     [[nodiscard]] bool is_joinable() const noexcept { return only_reads() && at_least.count() == 0; }
     /// Returns true if the next call of this process may take the lease over (R38).
     [[nodiscard]] bool is_passable() const noexcept { return !has_readers() && !pool; }
+    /// Returns true if a will may free the lock. An adopted reader may leave the counter as it is (R62).
+    [[nodiscard]] bool is_coverable() const noexcept { return !has_readers() && at_least.count() == 0; }
     /// Returns the time for how many rounds an attempt gets. One for a permit asks, looks for another and
     /// asks again.
     [[nodiscard]] int rounds_per_attempt() const noexcept { return permits > 1 ? 3 : 1; }

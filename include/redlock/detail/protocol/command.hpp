@@ -44,7 +44,8 @@ class Command {
         probe,
         announce,
         share,
-        vacancies
+        vacancies,
+        will
     };
 
     /// If `script` is set, the request is an EVALSHA of it.
@@ -130,7 +131,7 @@ struct CommandTraits {
 };
 
 /// Has one row per kind, in the order of Command::Kind.
-inline constexpr std::array<CommandTraits, 16> command_traits{{
+inline constexpr std::array<CommandTraits, 17> command_traits{{
     {.kind = Command::Kind::acquire,
      .reply = ReplyForm::grant,
      .asks_for_lease = true,
@@ -152,6 +153,7 @@ inline constexpr std::array<CommandTraits, 16> command_traits{{
     {.kind = Command::Kind::announce, .reply = ReplyForm::text, .may_be_refused = true},
     {.kind = Command::Kind::share, .reply = ReplyForm::grant, .obeys_quarantine = true, .checks_role = true},
     {.kind = Command::Kind::vacancies, .reply = ReplyForm::grant, .obeys_quarantine = true},
+    {.kind = Command::Kind::will, .asks_for_lease = true, .may_run_late = true},
 }};
 
 static_assert([] {
@@ -259,6 +261,14 @@ struct FenceRequest {
     Command command{Command::Kind::release, std::move(writer), &release_script};
     command.is_simple_release = claim.resources.size() == 1 && !(notifies && claim.has_queues());
     return command;
+}
+
+/// Builds the release of one resource for a dead holder.
+[[nodiscard]] inline Command will_command(const Claim& claim, const Token& token, std::int64_t ceiling) {
+    RequestWriter writer = begin_script(will_script, claim, claim.fence_suffix);
+    writer.secret(token.str()).arg(ceiling);
+    writer.companion_keys(claim.awaited(), claim.queue_suffix);
+    return {Command::Kind::will, std::move(writer), &will_script};
 }
 
 /// A command with which a server deletes a key only if it has a given value.

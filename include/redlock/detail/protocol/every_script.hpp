@@ -14,11 +14,11 @@
 
 namespace redlock { inline namespace v0_3 { namespace detail {
 
-inline constexpr std::array<const Script*, 18> every_script{
+inline constexpr std::array<const Script*, 19> every_script{
     &acquire_script,       &fenced_acquire_script, &adopt_script,  &commit_script,       &extend_script,
     &put_back_script,      &release_script,        &enlist_script, &delist_script,       &peek_script,
     &vacancies_script,     &permit_delist_script,  &read_script,   &reader_adopt_script, &share_script,
-    &reader_commit_script, &reader_extend_script,  &leave_script};
+    &reader_commit_script, &reader_extend_script,  &leave_script,  &will_script};
 
 static_assert(
     [] {

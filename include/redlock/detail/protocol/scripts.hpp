@@ -179,6 +179,20 @@ if freed < #KEYS then return 0 end
 return called and 2 or 1)";
 inline constexpr Script release_script{6, {lua::ask, lua::waiters, lua::notify_next, release_text}};
 
+/// KEYS: a resource and its counter. ARGV: a dead holder's token and ceiling, and optionally the queue.
+/// Returns:
+///   - 1 if it deleted the key, and then it notifies the first waiter;
+///   - 0 if the key is not that holder's;
+///   - -1 if it keeps the key, because the counter does not show that nobody has adopted it (R63).
+inline constexpr std::string_view will_text = R"(
+if ask('GET', KEYS[1]) ~= ARGV[1] then return 0 end
+local counter, left = counter_at(KEYS[2])
+if not counter or left == -2 or counter > tonumber(ARGV[2]) then return -1 end
+redis.call('DEL', KEYS[1])
+if ARGV[3] then notify_next(ARGV[3], KEYS[1]) end
+return 1)";
+inline constexpr Script will_script{18, {lua::ask, lua::counters, lua::waiters, lua::notify_next, will_text}};
+
 /// KEYS: a resource and its counter. ARGV: its set of readers. Changes nothing, and returns:
 ///   - a digest of the holder's token ('' if free), then a space and the owner if the token names one; or
 ///     'readers', a space and their number, up to 1,000;

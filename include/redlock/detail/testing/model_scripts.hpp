@@ -37,6 +37,7 @@ class ModelScripts {
         Scope scope{words.subspan(1, key_count), {}, words.subspan(1 + key_count)};
         if (ModelQueues::runs(script))
             return ModelQueues{store_, channels_, scope.resources, scope.arguments}.run(script);
+        if (&script == &will_script) return execute_will(scope.resources, scope.arguments);
         if (script.index >= read_script.index) {
             return ModelReaders{store_, may_use_queues_ ? &channels_ : nullptr, scope.resources,
                                 scope.arguments}
@@ -246,6 +247,18 @@ class ModelScripts {
         }
         if (freed < scope.resources.size()) return ModelReply::number(0);
         return ModelReply::number(has_called ? 2 : 1);
+    }
+
+    ModelReply execute_will(Words keys, Words arguments) {
+        if (keys.size() != 2 || arguments.size() < 2) return ModelReply::wrong_arguments();
+        if (!store_.has(keys[0], arguments[0])) return ModelReply::number(0);
+        const auto counter = store_.counter_at(keys[1]);
+        if (!counter || !store_.exists(keys[1]) || *counter > ModelStore::number(arguments[1]))
+            return ModelReply::number(-1);
+        store_.del(keys[0]);
+        if (arguments.size() > 2 && may_use_queues_)
+            static_cast<void>(channels_.notify_next(store_, arguments[2], keys[0]));
+        return ModelReply::number(1);
     }
 
     ModelReply peek(const Scope& scope) {

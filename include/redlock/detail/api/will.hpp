@@ -1,0 +1,82 @@
+// SPDX-License-Identifier: Apache-2.0
+// Executes wills through the door of a Redlock. will.hpp and the command use this.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <filesystem>
+#include <optional>
+#include <span>
+#include <system_error>
+#include <utility>
+#include <vector>
+
+#include "redlock/detail/api/door.hpp"
+#include "redlock/detail/base/format.hpp"
+#include "redlock/detail/base/lazy.hpp"
+#include "redlock/detail/lock/failures.hpp"
+#include "redlock/detail/will/execution.hpp"
+#include "redlock/detail/will/reading.hpp"
+#include "redlock/result.hpp"
+
+namespace redlock { inline namespace v0_3 { namespace detail {
+
+/// Returns what has become of each file whose process is dead. It does not look at a file if `skips(path)`.
+template <class Skips>
+[[nodiscard]] Result<std::vector<FoundWill>> execute_each_will(const Door::Owner& door,
+                                                               const std::filesystem::path& directory,
+                                                               const Skips& skips) {
+    if (!door) return moved_from();
+    Scheduler* const scheduler = door->scheduler();
+    if (scheduler == nullptr) return after_fork();
+    const auto paths = wills_in(directory);
+    if (!paths) return paths.error();
+    std::uint64_t boot = 0;
+    try {
+        boot = this_boot();
+    } catch (const std::system_error& error) {
+        return Failure{errc::invalid_argument, error.what()};
+    }
+    std::vector<FoundWill> wills;
+    for (const std::filesystem::path& path : *paths) {
+        if (auto will = skips(path) ? std::nullopt : read_will(path, boot)) wills.push_back(*std::move(will));
+    }
+    Execution<> execution{*scheduler, wills};
+    if (execution.has_requests()) door->run_task(execution.send());
+    execution.remove_files();
+    return wills;
+}
+
+/// Adds up the results of one or more directories.
+class WillTotals {
+   public:
+    void add(const Result<std::vector<FoundWill>>& wills) {
+        if (!wills) return add(wills.error());
+        for (const FoundWill& will : *wills) {
+            freed_ += will.freed.size();
+            if (will.failure) add(*will.failure);
+        }
+    }
+
+    [[nodiscard]] Result<std::size_t> result() && {
+        if (!failure_) return freed_;
+        if (failures_ > 1 || freed_ > 0)
+            failure_->set_advice(joined({"failures: ", failures_, ", resources freed: ", freed_}));
+        return *std::move(failure_);
+    }
+
+   private:
+    /// A failure that calls for another try comes first.
+    void add(const Failure& failure) {
+        ++failures_;
+        if (!failure_ || (failure == errc::unreachable && *failure_ != errc::unreachable)) failure_ = failure;
+    }
+
+    std::size_t freed_ = 0;
+    std::size_t failures_ = 0;
+    std::optional<Failure> failure_;
+};
+
+inline constexpr auto skips_none = [](const std::filesystem::path& /*path*/) { return false; };
+
+}}}  // namespace redlock::detail

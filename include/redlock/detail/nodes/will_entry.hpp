@@ -1,0 +1,79 @@
+// SPDX-License-Identifier: Apache-2.0
+// What the library needs of a will. <redlock/will.hpp> implements it, so other programs compile only this.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <span>
+#include <string_view>
+
+#include "redlock/detail/base/ref.hpp"
+#include "redlock/detail/protocol/claim.hpp"
+#include "redlock/events.hpp"
+#include "redlock/fwd.hpp"
+
+namespace redlock { inline namespace v0_3 {
+
+namespace detail {
+
+/// Lists the locks of one Redlock. Thread-safe. No function makes a system call or allocates.
+class WillWriter : public Counted {
+   public:
+    using Refusal = std::optional<NotCoveredEvent::Reason>;
+    /// Says where a lock is listed, or is 0. Only the writer reads and changes it.
+    using Place = std::uint32_t;
+
+    /// Lists all resources or none. Does nothing if the lock has a place.
+    [[nodiscard]] virtual Refusal add(Place& place, const Claim& claim, const Token& token,
+                                      std::span<const std::int64_t> fences) noexcept = 0;
+    virtual void raise(const Place& place, std::int64_t ceiling) noexcept = 0;
+    virtual void erase(Place& place) noexcept = 0;
+};
+
+/// A token's entry in a will, if it has one. It goes with the lease when that is passed on (R62).
+class WillEntry {
+   public:
+    WillEntry() = default;
+    WillEntry(const WillEntry&) = delete;
+    WillEntry& operator=(const WillEntry&) = delete;
+    ~WillEntry() { erase(); }
+
+    /// Call it before the lease is shared. Any thread may call the other functions.
+    [[nodiscard]] WillWriter::Refusal write(const Ref<WillWriter>& will, const Claim& claim,
+                                            const Token& token,
+                                            std::span<const std::int64_t> fences) noexcept {
+        if (!will_) will_ = will;
+        return will_->add(place_, claim, token, fences);
+    }
+
+    void raise(std::int64_t ceiling) noexcept {
+        if (will_ && ceiling != 0) will_->raise(place_, ceiling);
+    }
+
+    void erase() noexcept {
+        if (will_) will_->erase(place_);
+    }
+
+   private:
+    Ref<WillWriter> will_;
+    WillWriter::Place place_ = 0;
+};
+
+}  // namespace detail
+
+/// What will_in() returns. Its functions are internal.
+class Will {
+   public:
+    Will() = default;
+    Will(const Will&) = delete;
+    Will& operator=(const Will&) = delete;
+    virtual ~Will() = default;
+
+    /// Creates the file of one Redlock. `nodes` is the digest of its list.
+    [[nodiscard]] virtual detail::Ref<detail::WillWriter> open(const Options& options,
+                                                               std::string_view nodes) const = 0;
+    [[nodiscard]] virtual std::shared_ptr<const Will> for_shard(std::string_view name) const = 0;
+};
+
+}}  // namespace redlock

@@ -1,0 +1,143 @@
+// SPDX-License-Identifier: Apache-2.0
+// Sends the releases that dead processes could not send, and removes their wills (R63).
+#pragma once
+
+#include <unistd.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <cstddef>
+#include <cstdint>
+#include <filesystem>
+#include <optional>
+#include <span>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "redlock/detail/base/format.hpp"
+#include "redlock/detail/base/lazy.hpp"
+#include "redlock/detail/base/loops.hpp"
+#include "redlock/detail/engine/scheduler.hpp"
+#include "redlock/detail/nodes/round.hpp"
+#include "redlock/detail/protocol/claim.hpp"
+#include "redlock/detail/protocol/command.hpp"
+#include "redlock/detail/will/reading.hpp"
+#include "redlock/result.hpp"
+#include "redlock/task.hpp"
+
+namespace redlock { inline namespace v0_3 { namespace detail {
+
+/// Executes the wills of one directory together, so that they share their round trips.
+template <class = Lazy>
+class Execution {
+   public:
+    Execution(Scheduler& scheduler, std::span<FoundWill> wills)
+        : scheduler_{scheduler}, wills_{wills}, is_known_(wills.size()) {
+        for (std::size_t i = 0; i < wills.size(); ++i) {
+            for (const ListedLock& lock : wills[i].contents.locks) requests_.push_back({i, &lock});
+        }
+    }
+
+    [[nodiscard]] bool has_requests() const noexcept { return !requests_.empty(); }
+
+    /// Sends the requests in batches that fit the backlog. A node answers in order, so it is enough to wait
+    /// for the last round of each.
+    Task<> send() {
+        const Options& options = scheduler_.options();
+        co_await scheduler_.connections_until(scheduler_.now() + options.connect_timeout, nullptr);
+        const std::size_t batch_max = std::min<std::size_t>(options.backlog / 4, 256);
+        for (std::span<Request> rest = requests_; !rest.empty();) {
+            const std::span<Request> batch = rest.first(std::min(rest.size(), batch_max));
+            rest = rest.subspan(batch.size());
+            for (Request& request : batch) {
+                request.round = round_for(request);
+                if (&request != &batch.back()) scheduler_.submit(request.round);
+            }
+            const RoundPtr last = batch.back().round;
+            co_await scheduler_.verdict_of(last, nullptr);
+            const bool is_silent = count_if(last->ballots, [](const Ballot& ballot) {
+                                       return is_answer(ballot.vote) || ballot.vote == Vote::refused;
+                                   }) < last->tally.quorum();
+            for (const Request& request : is_silent ? rest : std::span<Request>{})
+                fail(request, last->ballots);
+            for (Request& request : batch) note(request, *std::exchange(request.round, nullptr));
+            if (is_silent) break;
+        }
+    }
+
+    /// Removes the wills that are done with. Call it outside the engine, because a disk may be slow.
+    void remove_files() {
+        const std::string ours = scheduler_.nodes().lists().digest();
+        for (std::size_t i = 0; i < wills_.size(); ++i) {
+            FoundWill& will = wills_[i];
+            if (will.failure) continue;
+            // The same nodes may have other URIs here, so the digest alone does not decide.
+            if (!will.contents.locks.empty() && !is_known_[i] &&
+                text_in(will.contents.header.nodes) != ours) {
+                will.refuse(
+                    "was written for other URIs, and these nodes have none of its locks: give each list of "
+                    "nodes "
+                    "its own directory, or delete it");
+            } else if (::unlink(will.path.c_str()) != 0 && errno != ENOENT) {
+                const int error = errno;
+                will.refuse(joined({"is executed, but cannot be removed: ", words_for_error(error)}));
+            }
+        }
+    }
+
+   private:
+    struct Request {
+        std::size_t will = 0;
+        const ListedLock* lock = nullptr;
+        RoundPtr round{};
+    };
+
+    [[nodiscard]] RoundPtr round_for(const Request& request) const {
+        constexpr Patience patience{forever, /*has_own_time=*/true};
+        const TimePoint now = scheduler_.now();
+        const ListedLock& lock = *request.lock;
+        const WillHeader& header = wills_[request.will].contents.header;
+        Claim claim{{lock.resource}, text_in(header.fence_suffix), text_in(header.queue_suffix)};
+        claim.pool = make_ref<Claim>(std::vector{lock.awaited});
+        RoundPtr round = scheduler_.context().make_round(will_command(claim, lock.token, lock.ceiling), now,
+                                                         now + scheduler_.deadlines().limit(patience));
+        round->patience = patience;
+        round->waits_for_all = round->passes_over_hung = true;
+        return round;
+    }
+
+    /// A node grants if it has deleted the key, and denies if the key is not the dead holder's. Its vote is
+    /// `absent` if it has the token, but keeps it.
+    void note(const Request& request, const Round& round) {
+        const auto count = [&](Vote vote) {
+            return count_if(round.ballots, [vote](const Ballot& ballot) { return ballot.vote == vote; });
+        };
+        const std::size_t deleted = count(Vote::granted);
+        const std::size_t kept = count(Vote::absent);
+        const std::size_t without_token = deleted + count(Vote::denied);
+        if (deleted + kept > 0) is_known_[request.will] = true;
+        if (without_token + kept < round.tally.quorum()) return fail(request, round.ballots);
+        if (deleted > 0 && without_token >= round.tally.quorum())
+            wills_[request.will].freed.push_back(request.lock->resource);
+    }
+
+    void fail(const Request& request, Ballots ballots) {
+        FoundWill& will = wills_[request.will];
+        if (will.failure) return;
+        for (Ballot& ballot : ballots) {
+            if (ballot.vote == Vote::pending) ballot.vote = Vote::timeout;
+        }
+        will.failure = Failure{errc::unreachable,
+                               joined({"no quorum confirmed the release of ",
+                                       in_quotes(request.lock->resource), " in ", path_in_quotes(will.path)}),
+                               scheduler_.nodes().reports(ballots)};
+    }
+
+    Scheduler& scheduler_;
+    std::span<FoundWill> wills_;
+    std::vector<bool> is_known_;  ///< for each will: a node has had one of its tokens
+    std::vector<Request> requests_;
+};
+
+}}}  // namespace redlock::detail

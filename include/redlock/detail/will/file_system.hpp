@@ -1,0 +1,129 @@
+// SPDX-License-Identifier: Apache-2.0
+// What a will needs from the kernel: a file system on which a file lock proves a death, and a file's
+// identity.
+//
+// Only on Linux does a mapping keep a file lock. Elsewhere no directory is suitable.
+#pragma once
+
+#include <fcntl.h>
+#include <sys/stat.h>
+#include <unistd.h>
+#ifdef __linux__
+#include <sys/vfs.h>
+#endif
+
+#include <array>
+#include <cerrno>
+#include <cstddef>
+#include <cstdint>
+#include <filesystem>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <system_error>
+
+#include "redlock/detail/base/format.hpp"
+#include "redlock/detail/base/hash.hpp"
+#include "redlock/detail/platform/descriptor.hpp"
+#include "redlock/detail/will/format.hpp"
+
+namespace redlock { inline namespace v0_3 { namespace detail {
+
+[[nodiscard]] inline std::string path_in_quotes(const std::filesystem::path& path) {
+    return joined({"'", printable(path.native()), "'"});
+}
+
+[[nodiscard]] inline std::string words_for_error(int error) { return std::generic_category().message(error); }
+
+/// Reads until the end of the file, but at most `most` bytes. Returns nothing, with errno set, on an error.
+[[nodiscard]] inline std::optional<std::string> read_up_to(const Descriptor& file, std::size_t most) {
+    std::string bytes(most, '\0');
+    std::size_t size = 0;
+    while (size < most) {
+        const ssize_t got = ::read(file.get(), bytes.data() + size, most - size);
+        if (got == 0) break;
+        if (got < 0 && errno != EINTR) return std::nullopt;
+        if (got > 0) size += static_cast<std::size_t>(got);
+    }
+    bytes.resize(size);
+    return bytes;
+}
+
+/// Returns a number that differs after each boot and on each machine. Throws std::system_error without /proc.
+[[nodiscard]] inline std::uint64_t this_boot() {
+    constexpr const char* path = "/proc/sys/kernel/random/boot_id";
+    const Descriptor file{::open(path, O_RDONLY | O_CLOEXEC)};
+    const std::optional<std::string> id = file.get() < 0 ? std::nullopt : read_up_to(file, 64);
+    if (id && !id->empty()) return hash_of(*id);
+    const int error = id ? EIO : errno;
+    throw std::system_error{error, std::generic_category(), joined({"redlock: a will needs ", path})};
+}
+
+[[nodiscard]] inline FileIdentity identity_of(const struct stat& about, std::uint64_t boot) noexcept {
+    const auto widened = [](auto number) { return static_cast<std::uint64_t>(number); };  // the types vary
+    return {boot, widened(about.st_dev), widened(about.st_ino)};
+}
+
+#ifdef __linux__
+
+/// Returns why the directory cannot hold wills, if it cannot (R61). On a network a file lock is itself a
+/// lease. On overlayfs a mapping keeps no lock. With copy on write, a full disk would kill the holder with
+/// SIGBUS.
+[[nodiscard]] inline std::optional<std::string> why_unsuitable(const std::filesystem::path& directory) {
+    struct Type {
+        std::uint32_t magic;
+        const char* name;  ///< null if it is suitable
+    };
+    constexpr std::array<Type, 10> types{{{0x0102'1994, nullptr},  // tmpfs
+                                          {0xEF53, nullptr},       // ext2 to ext4
+                                          {0x5846'5342, nullptr},  // XFS
+                                          {0x794C'7630, "overlayfs"},
+                                          {0x9123'683E, "btrfs"},
+                                          {0x2FC1'2FC1, "ZFS"},
+                                          {0x6969, "NFS"},
+                                          {0xFE53'4D42, "SMB"},
+                                          {0x6573'5546, "FUSE"},
+                                          {0x0102'1997, "9p"}}};
+    struct statfs about {};
+    if (::statfs(directory.c_str(), &about) != 0) {
+        const int error = errno;
+        return joined({path_in_quotes(directory), " cannot be used for wills: ", words_for_error(error)});
+    }
+    const char* name = "an unsuitable file system";
+    for (const Type& type : types) {
+        if (type.magic == static_cast<std::uint32_t>(about.f_type)) name = type.name;
+    }
+    if (name == nullptr) return std::nullopt;
+    return joined({path_in_quotes(directory), " is on ", name,
+                   ", but wills need tmpfs, ext4 or XFS: use /run, /dev/shm or a volume"});
+}
+
+/// Creates a file without a name, so that a death leaves nothing half made. Returns -1 and sets errno on
+/// failure.
+[[nodiscard]] inline int create_unnamed(const std::filesystem::path& directory) noexcept {
+    return ::open(directory.c_str(), O_TMPFILE | O_RDWR | O_CLOEXEC, S_IRUSR | S_IWUSR);
+}
+
+/// Returns 0, or the error.
+[[nodiscard]] inline int allocate_blocks(const Descriptor& file, std::size_t size) noexcept {
+    int error = EINTR;
+    while (error == EINTR) error = ::posix_fallocate(file.get(), 0, static_cast<off_t>(size));
+    return error;
+}
+
+#else
+
+[[nodiscard]] inline std::optional<std::string> why_unsuitable(const std::filesystem::path& /*directory*/) {
+    return "wills need Linux";
+}
+[[nodiscard]] inline int create_unnamed(const std::filesystem::path& /*directory*/) noexcept {
+    errno = ENOSYS;
+    return -1;
+}
+[[nodiscard]] inline int allocate_blocks(const Descriptor& /*file*/, std::size_t /*size*/) noexcept {
+    return ENOSYS;
+}
+
+#endif
+
+}}}  // namespace redlock::detail

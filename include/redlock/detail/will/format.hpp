@@ -1,0 +1,170 @@
+// SPDX-License-Identifier: Apache-2.0
+// The bytes of a will: a header and its slots, and how they are checked. docs/internals/wills.md has the
+// table.
+//
+// Later releases must read format 1. The numbers are in the machine's byte order, because no other machine
+// may execute the file.
+#pragma once
+
+#include <array>
+#include <cstddef>
+#include <cstdint>
+#include <cstring>
+#include <optional>
+#include <stdexcept>
+#include <string>
+#include <string_view>
+#include <type_traits>
+#include <utility>
+#include <vector>
+
+#include "redlock/detail/base/format.hpp"
+#include "redlock/detail/base/hash.hpp"
+#include "redlock/token.hpp"
+
+namespace redlock { inline namespace v0_3 { namespace detail {
+
+inline constexpr std::uint32_t will_format = 1;
+inline constexpr std::string_view will_magic = "redlock will";
+inline constexpr std::size_t will_block = 512;  ///< the size of the header, and of each slot
+inline constexpr std::uint32_t will_slots_max = 131'072;
+
+template <class Block>
+[[nodiscard]] std::string_view bytes_of(const Block& block) noexcept {
+    static_assert(sizeof block == will_block && std::has_unique_object_representations_v<Block>);
+    return {reinterpret_cast<const char*>(&block), sizeof block};
+}
+
+/// Returns a checksum that is neither WillSlot::is_free nor WillSlot::is_changing.
+[[nodiscard]] inline std::uint32_t seal_of(std::string_view bytes) noexcept {
+    const std::uint64_t hash = hash_of(bytes);
+    return (static_cast<std::uint32_t>(hash ^ (hash >> 32U)) >> 2U) | (1U << 30U);
+}
+
+/// Returns the text of a field that is padded with zeros.
+template <std::size_t Size>
+[[nodiscard]] std::string_view text_in(const std::array<char, Size>& field) noexcept {
+    const std::string_view all{field.data(), Size};
+    return all.substr(0, all.find('\0'));
+}
+
+/// Tells the file that a holder has locked from a copy of it (R61).
+struct FileIdentity {
+    std::uint64_t boot = 0;  ///< a hash of the kernel's boot id
+    std::uint64_t device = 0;
+    std::uint64_t inode = 0;
+
+    bool operator==(const FileIdentity&) const = default;
+};
+
+struct WillHeader {
+    std::array<char, 12> magic{};
+    std::uint32_t format = 0;
+    std::uint32_t seal = 0;  ///< of all that follows
+    std::uint32_t slots = 0;
+    FileIdentity file{};
+    std::array<char, 16> nodes{};  ///< ListWatch::digest()
+    std::array<char, 64> fence_suffix{};
+    std::array<char, 64> queue_suffix{};  ///< empty if Options::notify is off
+    std::array<char, 320> unused{};
+
+    [[nodiscard]] std::uint32_t due_seal() const noexcept {
+        return seal_of(bytes_of(*this).substr(offsetof(WillHeader, slots)));
+    }
+};
+
+/// One resource of a lock. All bytes that it does not use are zero.
+struct WillSlot {
+    static constexpr std::uint32_t is_free = 0;
+    static constexpr std::uint32_t is_changing = 0xFFFF'FFFF;  ///< the other bytes may be anything
+
+    std::uint32_t seal = is_free;  ///< of all that follows, up to the end of the name
+    std::uint32_t token_size = 0;
+    std::uint32_t name_size = 0;
+    std::uint32_t awaited_size = 0;  ///< this much of the name is what waiters queue for: less for a permit
+    std::int64_t ceiling = 0;
+    std::array<char, 128> token{};
+    std::array<char, 360> name{};
+
+    [[nodiscard]] std::size_t used_size() const noexcept { return offsetof(WillSlot, name) + name_size; }
+    [[nodiscard]] std::uint32_t due_seal() const noexcept {
+        return seal_of(bytes_of(*this).substr(0, used_size()).substr(sizeof seal));
+    }
+};
+
+inline constexpr std::size_t will_name_max = sizeof(WillSlot::name);
+
+[[nodiscard]] constexpr std::size_t will_size(std::uint32_t slots) noexcept {
+    return (std::size_t{slots} + 1) * will_block;
+}
+
+// ---- reading ---------------------------------------------------------------------------------------
+
+/// A resource that the dead process held.
+struct ListedLock {
+    std::string resource;
+    std::string awaited;
+    Token token;
+    std::int64_t ceiling = 0;
+};
+
+struct WillContents {
+    WillHeader header{};
+    std::vector<ListedLock> locks{};
+};
+
+[[nodiscard]] inline bool is_all_zeros(std::string_view bytes) noexcept {
+    static constexpr std::array<char, will_block> zeros{};
+    return bytes == std::string_view{zeros.data(), bytes.size()};
+}
+
+/// Adds the slot's lock, if it has one. Returns false if the slot is damaged.
+[[nodiscard]] inline bool read_slot(std::string_view bytes, std::vector<ListedLock>& locks) {
+    if (is_all_zeros(bytes)) return true;
+    WillSlot slot;
+    std::memcpy(static_cast<void*>(&slot), bytes.data(), sizeof slot);
+    if (slot.seal == WillSlot::is_changing) return true;
+    if (slot.name_size > slot.name.size() || slot.token_size > slot.token.size()) return false;
+    if (slot.seal != slot.due_seal() || !is_all_zeros(bytes.substr(slot.used_size()))) return false;
+    if (slot.awaited_size == 0 || slot.awaited_size > slot.name_size) return false;
+    if (slot.ceiling <= 0 || static_cast<std::uint64_t>(slot.ceiling) > fencing_token_max) return false;
+    try {
+        locks.push_back({{slot.name.data(), slot.name_size},
+                         {slot.name.data(), slot.awaited_size},
+                         Token::parse({slot.token.data(), slot.token_size}),
+                         slot.ceiling});
+        return true;
+    } catch (const std::invalid_argument&) {
+        return false;
+    }
+}
+
+/// Parses a whole file. If it returns nothing, `why` completes the sentence that begins with the file's name.
+[[nodiscard]] inline std::optional<WillContents> parse_will(std::string_view bytes, std::string& why) {
+    const auto refuse = [&why](std::string text) {
+        why = std::move(text);
+        return std::nullopt;
+    };
+    if (!will_magic.starts_with(bytes.substr(0, will_magic.size()))) return refuse("is not a will");
+    if (bytes.size() < will_block) return refuse(joined({"is truncated to ", bytes.size(), " bytes"}));
+    WillContents will;
+    const WillHeader& header = will.header;
+    std::memcpy(static_cast<void*>(&will.header), bytes.data(), sizeof header);
+    if (header.format != will_format) {
+        return refuse(
+            joined({"has format ", header.format, ", but this release reads format ", will_format}));
+    }
+    const bool is_sound = header.slots <= will_slots_max && !text_in(header.fence_suffix).empty();
+    if (header.seal != header.due_seal() || !is_sound) return refuse("has a damaged header");
+    if (const std::size_t size = will_size(header.slots); bytes.size() != size) {
+        return refuse(bytes.size() < size ? joined({"is truncated to ", bytes.size(), " of ", size, " bytes"})
+                                          : joined({"is longer than its ", size, " bytes"}));
+    }
+    for (std::size_t at = will_block; at < bytes.size(); at += will_block) {
+        if (!read_slot(bytes.substr(at, will_block), will.locks))
+            return refuse(joined({"has a damaged slot at byte ", at}));
+    }
+    return will;
+}
+
+}}}  // namespace redlock::detail

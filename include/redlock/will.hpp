@@ -1,0 +1,88 @@
+// SPDX-License-Identifier: Apache-2.0
+// Wills: frees the locks of a crashed process as soon as it is gone, instead of after their ttl. Linux only.
+#pragma once
+
+#include <concepts>
+#include <cstddef>
+#include <cstdint>
+#include <filesystem>
+#include <memory>
+#include <system_error>
+#include <utility>
+
+#include "redlock/detail/api/will.hpp"
+#include "redlock/detail/will/names.hpp"
+#include "redlock/detail/will/will_file.hpp"
+#include "redlock/redlock.hpp"
+
+namespace redlock { inline namespace v0_3 {
+
+/// The options of will_in().
+struct WillOptions {
+    /// How many resources the will of one Redlock can list at a time. Each takes 512 bytes of its file. 1 to
+    /// 131,072.
+    std::uint32_t capacity = 1024;
+};
+
+/// Creates the value for Options::will, and the directory if it is missing. Use one directory for each list
+/// of nodes. Any number of Redlocks and processes may share it; Shards makes a directory in it for each
+/// shard.
+///
+///     redlock::Redlock locks{nodes, {.will = redlock::will_in("/run/orders")}};
+///
+/// Each Redlock then lists its locks in a file there, and keeps a file lock on it until it and its Locks are
+/// destroyed. A lock costs no system call more. If the process dies, execute_wills() or `redlock wills` gets
+/// that file lock, and frees the locks.
+///
+/// **A covered lock's validity ends when its process dies.** A write that the process has already sent may
+/// arrive after the next holder has begun, and only the fencing token stops it.
+///
+/// A will does not cover readers, or locks with LockOptions::at_least. Nor does it cover a lock that exceeds
+/// its capacity or has a name of more than 360 bytes; Observer::on_not_covered() reports that. A lock that is
+/// handed over from or to this Redlock always gets a new fencing token, so adopt() blocks as it does by
+/// token.
+///
+/// Throws:
+/// - std::invalid_argument: the directory is not on tmpfs, ext4 or XFS, or the capacity is out of range.
+/// - std::system_error: the directory cannot be created. The constructor of a Redlock throws that too if it
+///   cannot create its file, as on a full disk.
+[[nodiscard]] inline std::shared_ptr<const Will> will_in(const std::filesystem::path& directory,
+                                                         const WillOptions& options = {}) {
+    return std::make_shared<const detail::WillDirectory>(directory, options.capacity);
+}
+
+/// Frees the locks of all dead processes that have a will in the directory, and removes their files. Returns
+/// how many resources it has freed. Call it when your service starts. `locks` needs no will of its own.
+///
+/// It leaves the wills of live processes alone, however slow they are, and locks that were adopted since. It
+/// removes wills from before the last boot without executing them. Thread-safe; several processes may call it
+/// at once.
+///
+/// If there is nothing to free, it asks no node. Otherwise it blocks at most for connect_timeout, plus the
+/// patience of a renewal for each 256 resources. If it fails for one file, it still executes the others:
+/// - errc::unreachable: no quorum answered. The will stays, so you can call this again.
+/// - errc::invalid_argument: the directory is unusable, or a file in it is damaged, a copy, unreadable or for
+///   other nodes. That file stays, and frees nothing.
+template <class Transport, class Clock>
+[[nodiscard]] Result<std::size_t> execute_wills(BasicRedlock<Transport, Clock>& locks,
+                                                const std::filesystem::path& directory) {
+    detail::WillTotals totals;
+    totals.add(detail::execute_each_will(detail::door_of(locks), directory, detail::skips_none));
+    return std::move(totals).result();
+}
+
+/// Does the same for each shard in turn. It connects only to those that have locks to free.
+template <std::same_as<Shards> AllShards>
+[[nodiscard]] Result<std::size_t> execute_wills(AllShards& shards, const std::filesystem::path& directory) {
+    if (shards.size() == 0) return Failure{errc::invalid_argument, "this Shards was moved from"};
+    if (const auto listed = detail::wills_in(directory); !listed) return listed.error();
+    detail::WillTotals totals;
+    for (std::size_t i = 0; i < shards.size(); ++i) {
+        const std::filesystem::path own = directory / detail::directory_name_of(shards.name(i));
+        if (std::error_code error; !std::filesystem::exists(own, error) && !error) continue;
+        totals.add(detail::execute_each_will(detail::door_of(shards[i]), own, detail::skips_none));
+    }
+    return std::move(totals).result();
+}
+
+}}  // namespace redlock
