@@ -206,7 +206,7 @@ add_subdirectory(chaos)
 
 # Builds what the part "suites" of tests/run.sh runs.
 add_custom_target(redlock_gate)
-foreach(name IN ITEMS sim_tests unsanitized_tests memory_tests metrics_tests command compat)
+foreach(name IN ITEMS sim_tests unsanitized_tests memory_tests metrics_tests command will_holder compat)
   if(TARGET redlock_${name})
     add_dependencies(redlock_gate redlock_${name})
   endif()

@@ -9,7 +9,7 @@ source "$(dirname -- "${BASH_SOURCE[0]}")/parts.sh"
 # Common slips get a hint, which never repeats a value.
 for words in '' 'lsit' '-n hunter true'; do
     # shellcheck disable=SC2086  # several words
-    expect 125 '^redlock: expected a subcommand: run, check, list, inspect, watch, break; see --help$' $words
+    expect 125 '^redlock: expected a subcommand: run, check, list, inspect, watch, break, wills; see --help$' $words
 done
 echo "$REDLOCK_NODES" >"$directory/nodes"
 expect 125 'use --nodes-file' --nodes "$directory/nodes" list

@@ -11,7 +11,7 @@ fail() {
     exit 1
 }
 
-options=$(for subcommand in '' run check list inspect watch break; do
+options=$(for subcommand in '' run check list inspect watch break wills; do
     "$redlock" ${subcommand:+"$subcommand"} --help
 done | grep -oE '^ +(-[a-zA-Z],)?--[a-z-]+' | grep -oE -e '--[a-z-]+' | sort -u)
 for option in $options; do

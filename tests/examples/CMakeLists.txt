@@ -12,6 +12,11 @@ foreach(name IN ITEMS cache leader prefix)
   add_dependencies(redlock_gate example_${name})
 endforeach()
 
+if(TARGET redlock_command)
+  redlock_example_test(examples.recipe.will check_will.sh $<TARGET_FILE:example_will> $<TARGET_FILE:redlock_command>)
+  add_dependencies(redlock_gate example_will)
+endif()
+
 foreach(name IN ITEMS cron quickstart stream)
   redlock_example_test(examples.${name} check_${name}.sh $<TARGET_FILE:example_${name}>)
 endforeach()

@@ -2,7 +2,7 @@
 # The `redlock` program, its manual page and its completions make up the install component "tools". The
 # library is compiled into the program.
 
-file(GLOB_RECURSE sources CONFIGURE_DEPENDS main.cpp reports/*.cpp run/*.cpp settings/*.cpp)
+file(GLOB_RECURSE sources CONFIGURE_DEPENDS main.cpp reports/*.cpp run/*.cpp settings/*.cpp wills/*.cpp)
 add_executable(redlock_command ${sources})
 target_include_directories(redlock_command PRIVATE "${CMAKE_CURRENT_SOURCE_DIR}")
 target_compile_definitions(redlock_command PRIVATE REDLOCK_COMPILED)

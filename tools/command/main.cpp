@@ -20,6 +20,7 @@
 #include "reports/json.hpp"
 #include "run/flags.hpp"
 #include "settings/flags.hpp"
+#include "wills/flags.hpp"
 
 namespace command {
 namespace {
@@ -82,6 +83,9 @@ int parse_and_do(int argc, char** argv) {
 
     ReportSettings reports;
     add_reports(app, settings, reports, chosen);
+
+    WillsSettings will_settings;
+    add_wills(app, settings, will_settings, chosen);
 
     const std::vector<std::string> words{argv, argv + argc};
     try {

@@ -15,7 +15,7 @@ _redlock() {
     for ((i = 1; i < last; ++i)); do
         word=${words[i]}
         case $word in
-        run | check | list | inspect | watch | break)
+        run | check | list | inspect | watch | break | wills)
             subcommand=$word
             break
             ;;
@@ -62,7 +62,14 @@ _redlock() {
     watch) options+=' --interval --count' ;;
     list) options+=' --all --json' ;;
     break) options+=' --yes --force' ;;
-    *) options+=' --version run check list inspect watch break' ;;
+    wills)
+        options+=' --watch --shards'
+        if [[ $current != -* ]]; then
+            mapfile -t COMPREPLY < <(compgen -d -- "$current")
+            return
+        fi
+        ;;
+    *) options+=' --version run check list inspect watch break wills' ;;
     esac
     mapfile -t COMPREPLY < <(compgen -W "$options" -- "$current")
 }

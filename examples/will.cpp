@@ -1,0 +1,47 @@
+// SPDX-License-Identifier: Apache-2.0
+// A service with a will: if it is killed, its lock is free at once, not after a minute.
+//
+//   will URI,URI,... DIRECTORY
+//
+// Start it, kill it with `kill -9`, and start it again. examples/will/ runs it under systemd and in a
+// container.
+
+#include <exception>
+#include <iostream>
+#include <stop_token>
+#include <string>
+
+#include <redlock/will.hpp>
+
+#include "support/pause.hpp"
+#include "support/stop_on_signals.hpp"
+
+using namespace std::chrono_literals;
+
+namespace {
+
+void serve(const std::string& nodes, const std::string& directory, const std::stop_token& stop) {
+    // [will]
+    redlock::Redlock locks{nodes, {.will = redlock::will_in(directory)}};
+    const auto freed = redlock::execute_wills(locks, directory);  // the locks of our earlier lives
+    if (!freed) std::cerr << freed.error().message() << '\n';     // go on: at worst they expire
+    // [will end]
+    if (freed) std::cout << "freed " << *freed << std::endl;
+
+    const auto lock = locks.lock(
+        "example/will",
+        {.ttl = 60s, .wait = redlock::forever, .renew = true, .renew_limit = redlock::forever, .stop = stop});
+    if (!lock) return;
+    std::cout << "holds the lock, fencing token " << lock->fencing_token() << std::endl;
+    while (lock->owns_lock() && !stop.stop_requested()) example::pause(1s, stop);  // do the work here
+}
+
+}  // namespace
+
+int main(int argc, char** argv) try {
+    if (argc != 3) return std::cerr << "usage: will URI,URI,... DIRECTORY\n", 2;
+    const example::StopOnSignals signals;
+    serve(argv[1], argv[2], signals.token());
+} catch (const std::exception& error) {
+    return std::cerr << error.what() << '\n', 1;
+}

@@ -1,0 +1,139 @@
+#!/usr/bin/env bash
+# SPDX-License-Identifier: Apache-2.0
+# redlock wills, once and with --watch:  check_wills.sh REDLOCK HOLDER
+set -euo pipefail
+
+# shellcheck source=tests/command/parts.sh
+source "$(dirname -- "${BASH_SOURCE[0]}")/parts.sh"
+# shellcheck source=tests/command/reports.sh
+source "$(dirname -- "${BASH_SOURCE[0]}")/reports.sh"
+# shellcheck source=tests/support/will_parts.sh
+source "$(dirname -- "${BASH_SOURCE[0]}")/../support/will_parts.sh"
+
+program=$2
+
+# hold <name> [<directory> [<shards>]]: sets `holder`.
+hold() {
+    launch holder.out "$program" "$REDLOCK_NODES" "${2:-$wills}" "$1" "${@:3}"
+    holder=$wrapper
+    says holder.out '^holds'
+}
+kill_holder() {
+    kill -KILL "$holder"
+    wait "$holder" 2>/dev/null || true
+}
+start_watcher() {
+    start watcher.out wills --watch "$@"
+    watcher=$wrapper
+    says watcher.out '^Watching'
+}
+stop_watcher() {
+    kill -TERM "$watcher"
+    wrapper=$watcher ends_with 0
+}
+says_once() { [[ $(grep -cE -e "$1" "$directory/watcher.out") -eq 1 ]] || fail "not once: $(cat "$directory/watcher.out")"; }
+before_case() { find "$wills" -mindepth 1 -delete; }
+
+once() {
+    hold $'orders/\e[2J'
+    kill -STOP "$holder"
+    expect 0 'no dead process has a will' wills -v "$wills"
+    kill_holder
+    expect_output 0 wills "$wills"
+    said "^Freed 'orders/.x1b.2J'.$"
+    has_copies 0 $'orders/\e[2J' || fail 'the lock is not free'
+    has_no_will || fail 'the will is left'
+    expect_output 0 wills "$wills/"
+    [[ ! -s $directory/out ]] || fail 'it says something although there is nothing to do'
+
+    hold expired
+    kill_holder
+    everywhere del expired
+    expect 0 '^Left 1 of 1 alone' wills "$wills"
+}
+
+failures() {
+    expect 125 "^redlock: '$wills/none' cannot be used for wills: No such file" wills "$wills/none"
+    expect 125 'need tmpfs, ext4 or XFS' wills --watch /proc
+    expect 125 'DIR is required' wills
+    hold kept
+    cp "$wills"/*.will "$wills/copy.will"
+    expect 125 "copy.will' is a copy" wills "$wills"
+    kill_holder
+    expect 125 "no quorum confirmed the release of 'kept'.*none.sock" --nodes "unix://$directory/none.sock" wills "$wills"
+    is_held kept || fail 'the lock is gone'
+    expect 125 "^Freed 'kept'" wills "$wills"
+    mv "$wills/copy.will" "$wills/12345678901234-1-1.will"
+    expect 0 'from an earlier boot' wills "$wills"
+    has_no_will || fail 'a will is left'
+}
+
+# The directory appears later, and has a file that is no will.
+watching() {
+    start_watcher "$wills/later"
+    says_once 'does not exist yet'
+    for name in first second; do
+        hold "$name" "$wills/later"
+        echo 'my last will' >"$wills/later/notes.will"
+        launch waiter.out "$redlock" run "$name" -- echo 'next holder'
+        kill -STOP "$holder"
+        at_nodes client kill type normal >/dev/null
+        says watcher.out 'is not a will'
+        is_held "$name" || fail 'a stopped holder has lost its lock'
+        kill_holder
+        says waiter.out 'next holder'
+        says watcher.out "^Freed '$name'"
+    done
+    says_once "notes.will' is not a will"
+    stop_watcher
+}
+
+watching_through_an_outage() {
+    start_watcher --node-timeout 100ms "$wills"
+    hold outage
+    kill -STOP "${pids[0]}" "${pids[1]}"
+    kill_holder
+    says watcher.out 'no quorum confirmed'
+    kill -CONT "${pids[0]}" "${pids[1]}"
+    await 'the will is not executed after the outage' has_no_will
+    says_once 'no quorum confirmed'
+    ! is_held outage || fail 'the lock is not free'
+    stop_watcher
+}
+
+in_a_container() {
+    if ! has_namespaces; then return; fi
+    # shellcheck disable=SC2016  # the inner shell expands them
+    launch full.out "${in_namespaces[@]}" sh -c 'mount -t tmpfs -o size=256k none "$2" && exec "$0" "$@"' \
+        "$program" "$REDLOCK_NODES" "$wills" full
+    ends_with 1
+    says full.out 'cannot create a will of 524800 bytes in .*: No space left on device'
+
+    # The first process of a container gets only the signals that it handles.
+    launch watcher.out "${in_namespaces[@]}" "$redlock" wills --watch "$wills"
+    says watcher.out '^Watching'
+    kill -TERM "$(<"/proc/$wrapper/task/$wrapper/children")"
+    ends_with 0
+}
+
+shards() {
+    local ports port bus
+    ports=$(python3 -c '
+import socket
+probes = [socket.create_server(("127.0.0.1", 0)) for _ in range(2)]
+print(*(probe.getsockname()[1] for probe in probes))')
+    read -r port bus <<<"$ports"
+    server_options=(--bind 127.0.0.1 --port "$port" --cluster-enabled yes --cluster-port "$bus" --cluster-announce-ip 127.0.0.1)
+    start_servers member
+    query member cluster addslotsrange 0 16383 >/dev/null
+    is_up() { query member cluster info | grep -q 'cluster_state:ok'; }
+    await 'the cluster does not start' is_up
+    local REDLOCK_NODES=redis+cluster://127.0.0.1:$port/locks
+    hold orders "$wills" 4
+    kill_holder
+    expect 0 'has wills too: set --shards' --quarantine 0 wills "$wills"
+    expect 0 "^Freed '.locks-[0-3].orders'" --quarantine 0 wills --shards 4 "$wills"
+    has_no_will || fail 'a will is left'
+}
+
+run_cases once failures watching watching_through_an_outage in_a_container shards
