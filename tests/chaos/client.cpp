@@ -11,9 +11,6 @@
 #include <cstdio>
 #include <cstdlib>
 #include <exception>
-#include <filesystem>
-#include <fstream>
-#include <iterator>
 #include <mutex>
 #include <optional>
 #include <random>
@@ -23,6 +20,7 @@
 #include <vector>
 
 #include "chaos/features.hpp"
+#include "chaos/mailbox.hpp"
 #include "chaos/section.hpp"
 #include "chaos/shared_state.hpp"
 #include "redlock/redlock.hpp"
@@ -32,48 +30,12 @@ namespace {
 
 using namespace std::chrono_literals;
 using std::chrono::milliseconds;
-namespace fs = std::filesystem;
 
-// Hands locks over to other processes, through one file each in a directory. A process claims a file by
-// renaming it.
-class Mailbox {
+// Detects that a reader has joined another of this process, or that a writer was passed the lock, by the
+// token of the last lease on each resource.
+class LastTokens {
    public:
-    Mailbox(const std::string& directory, std::size_t client)
-        : directory_{directory + "/handoffs"}, sender_{std::to_string(client)} {}
-
-    void send(const Handoff& handoff, std::size_t worker, std::uint64_t number) const {
-        const auto name = sender_ + "." + std::to_string(worker) + "." + std::to_string(number);
-        std::ofstream file{directory_ / ("part." + name)};
-        if (!(file << handoff.str()).flush()) throw CannotRun{"cannot write a hand-over: is the disk full?"};
-        fs::rename(directory_ / ("part." + name),
-                   directory_ / ("from." + name + (reads(handoff) ? ".reader" : "")));
-    }
-
-    // Returns a handoff that another client has sent, if there is one.
-    [[nodiscard]] std::optional<Handoff> receive(std::size_t worker) const {
-        for (const auto& entry : fs::directory_iterator{directory_}) {
-            const std::string name = entry.path().filename();
-            if (!name.starts_with("from.") || name.starts_with("from." + sender_ + ".")) continue;
-            if (!has_readers && name.ends_with(".reader")) continue;
-            const fs::path mine = directory_ / ("taken." + std::to_string(worker));
-            std::error_code taken_by_another;
-            fs::rename(entry.path(), mine, taken_by_another);
-            if (taken_by_another) continue;
-            std::ifstream file{mine};
-            return Handoff::parse(std::string{std::istreambuf_iterator<char>{file}, {}});
-        }
-        return std::nullopt;
-    }
-
-   private:
-    fs::path directory_;
-    std::string sender_;
-};
-
-// Detects that a reader has joined another of this process, by the token of the last lease on each resource.
-class LastReaders {
-   public:
-    [[nodiscard]] bool has_joined(const Lock& lock) {
+    [[nodiscard]] bool is_repeated(const Lock& lock) {
         const std::lock_guard guard{mutex_};
         return std::exchange(tokens_.at(resource_index(lock.resource())), lock.token()) == lock.token();
     }
@@ -85,12 +47,12 @@ class LastReaders {
 
 class Worker {
    public:
-    Worker(const ClientSettings& settings, SharedMemory& shared, Redlock& locks, LastReaders& readers,
+    Worker(const ClientSettings& settings, SharedMemory& shared, Redlock& locks, LastTokens& tokens,
            std::size_t thread)
         : settings_{settings},
           shared_{shared},
           locks_{locks},
-          readers_{readers},
+          tokens_{tokens},
           index_{settings.client * threads_per_client + thread},
           slot_{shared->workers.at(index_)},
           mailbox_{settings.directory, settings.client},
@@ -100,8 +62,8 @@ class Worker {
         stop_ = stop;
         while (!stop.stop_requested()) {
             if (settings_.defects.hang && index_ == 0 && ++rounds_ > 3) pause();
-            if (auto handoff = mailbox_.receive(index_)) {
-                adopt(*handoff);
+            if (const auto letter = mailbox_.receive(index_)) {
+                adopt(letter->handoff, letter->is_of_the_dead);
             } else {
                 acquire();
             }
@@ -134,6 +96,7 @@ class Worker {
         const bool keeps = has_readers && (one_in(10) || settings_.defects.at_least);
         const milliseconds at_least = keeps ? up_to(200ms) : 0ms;
         if (!settings_.defects.at_least) set_at_least(how, at_least);
+        has_at_least_ = at_least > 0ms && !settings_.defects.at_least;
         constexpr milliseconds rounding = 2ms;
         kept_until_ = at_least > 0ms ? time_now() + ns(at_least - rounding) : 0;
         return how;
@@ -154,16 +117,26 @@ class Worker {
         return resources_of(names, is_read);
     }
 
+    // A quarter of the time, the threads of a process want one resource with one ttl, so that they pass it
+    // on.
+    [[nodiscard]] bool is_crowding() const {
+        return (static_cast<std::size_t>(time_now() / ns(250ms)) + settings_.client) % 4 == 0;
+    }
+
     void acquire() {
-        const Resources resources = some_resources();
-        const LockOptions how = some_options();
+        const Resources resources = is_crowding()
+                                        ? Resources{resource_name(ordinary_count - 1 - settings_.client)}
+                                        : some_resources();
+        LockOptions how = some_options();
+        if (is_crowding()) how.ttl = longest_ttl;
         const bool tries_once = one_in(5);
         if (tries_once) kept_until_ = 0;
+        has_at_least_ = has_at_least_ && !tries_once;
         enter(Activity::locking);
         auto lock = tries_once ? locks_.try_lock(resources, how.ttl) : locks_.lock(resources, how);
         Counts& counts = shared_->counts;
         if (lock) {
-            if (reads(*lock) && readers_.has_joined(*lock)) ++counts.joined;
+            if (tokens_.is_repeated(*lock)) ++(reads(*lock) ? counts.joined : counts.passed_on);
             return hold(*lock, how);
         }
         if (lock.error() == errc::contended) {
@@ -175,13 +148,14 @@ class Worker {
         }
     }
 
-    void adopt(const Handoff& handoff) {
+    void adopt(const Handoff& handoff, bool is_of_the_dead) {
         const LockOptions how = some_options();
         enter(Activity::adopting);
         auto lock =
             one_in(2) ? locks_.adopt(handoff, how) : locks_.adopt(resources_of(handoff), handoff.token, how);
         ++(lock ? shared_->counts.adopted : shared_->counts.adoptions_failed);
         if (lock && reads(handoff)) ++shared_->counts.readers_adopted;
+        if (lock && is_of_the_dead) ++shared_->counts.adopted_from_the_dead;
         if (lock) hold(*lock, how);
     }
 
@@ -211,6 +185,7 @@ class Worker {
     [[nodiscard]] bool run_section(Lock& lock, const LockOptions& how, Nanoseconds kept_until,
                                    std::uint64_t wrong_token = 0) {
         enter(Activity::holding);
+        slot_.is_covered = settings_.has_will() && !reads(lock) && !has_at_least_;
         Section section{shared_, index_, settings_.defects, lock, wrong_token};
         if (!section.is_valid()) return false;
         if (settings_.defects.crash && index_ == 0 && ++rounds_ > 3) std::abort();
@@ -270,7 +245,7 @@ class Worker {
     const ClientSettings& settings_;
     SharedMemory& shared_;
     Redlock& locks_;
-    LastReaders& readers_;
+    LastTokens& tokens_;
     std::size_t index_;
     WorkerSlot& slot_;
     Mailbox mailbox_;
@@ -279,6 +254,7 @@ class Worker {
     std::mutex mutex_;
     std::condition_variable_any changed_;
     Nanoseconds kept_until_ = 0;  // the current lock's at_least does not end before this
+    bool has_at_least_ = false;
     std::uint64_t sent_ = 0;
     int rounds_ = 0;
 };
@@ -289,6 +265,7 @@ Options client_options(const ClientSettings& settings) {
     options.reconnect_max = 200ms;
     options.restart_quarantine = settings.quarantine;
     options.client_name = "chaos-" + std::to_string(settings.client);
+    if (settings.has_will()) set_will(options, settings.wills);
     return options;
 }
 
@@ -301,6 +278,18 @@ std::vector<std::string> nodes_to_use(const ClientSettings& settings) {
     std::fprintf(stderr, "thread %zu: %s\n", thread, error.what());
     std::fflush(stderr);
     std::_Exit(status);
+}
+
+// Tries all the time, so also on the wills of paused clients. The pauses let an adopter come first at times.
+void keep_executing_wills(const ClientSettings& settings, SharedMemory& shared, Redlock& locks,
+                          const std::stop_token& stop) {
+    std::mt19937_64 random{settings.seed};
+    std::mutex mutex;
+    std::condition_variable_any nobody;
+    for (std::unique_lock turn{mutex}; !stop.stop_requested();) {
+        shared->counts.freed_by_wills += free_the_dead(locks, settings.wills);
+        nobody.wait_for(turn, stop, milliseconds{random() % 200}, [] { return false; });
+    }
 }
 
 }  // namespace
@@ -316,12 +305,13 @@ int run_client(const ClientSettings& settings) {
 
     SharedMemory shared{settings.directory, SharedMemory::Open::existing};
     Redlock locks{nodes_to_use(settings), client_options(settings)};
-    LastReaders readers;
+    LastTokens tokens;
     std::vector<std::jthread> threads;
-    for (std::size_t i = 0; i < threads_per_client; ++i) {
+    for (std::size_t i = 0; i < threads_per_client + (settings.has_will() ? 1 : 0); ++i) {
         threads.emplace_back([&, i](const std::stop_token& stop) {
             try {
-                Worker{settings, shared, locks, readers, i}.run(stop);
+                if (i == threads_per_client) return keep_executing_wills(settings, shared, locks, stop);
+                Worker{settings, shared, locks, tokens, i}.run(stop);
             } catch (const CannotRun& error) {
                 end_at_once(i, error, exit_cannot_run);
             } catch (const std::exception& error) {

@@ -10,6 +10,8 @@
 #include <iterator>
 #include <utility>
 
+#include "chaos/mailbox.hpp"
+#include "chaos/section.hpp"
 #include "support/eventually.hpp"
 
 namespace redlock::chaos {
@@ -66,17 +68,27 @@ void Clients::end(const Fault& fault) {
 
 void Clients::kill(std::size_t index) {
     clients_.at(index).is_expected_to_run = false;
+    const Nanoseconds killed_at = time_now();
     clients_[index].process.kill();
     for (std::size_t i = 0; i < threads_per_client; ++i) {
         const std::size_t worker = index * threads_per_client + i;
-        for (OpenHold& open : shared_.workers[worker].holds) {
+        WorkerSlot& slot = shared_.workers[worker];
+        Handoff saved;
+        for (OpenHold& open : slot.holds) {
             const std::uint64_t id = open.id.exchange(0);
             if (id == 0) continue;
-            // The dead client's lock stays valid for the time that it was granted. Nobody else may get it
-            // until then.
-            abandoned_.push_back({id, open.resource, static_cast<std::uint32_t>(worker), open.from,
-                                  open.until, open.token, open.access});
+            // Without a will, the dead client's lock stays valid for the time that it was granted. Nobody
+            // else may get it until then.
+            const Nanoseconds until =
+                slot.is_covered ? std::min(open.until.load(), killed_at) : open.until.load();
+            abandoned_.push_back({id, open.resource, static_cast<std::uint32_t>(worker), open.from, until,
+                                  open.token, open.access});
+            saved.resources.push_back(resource_name(open.resource));
         }
+        // Half the time the client has saved its token, and an adopter races with the will.
+        if (saved.resources.empty() || !slot.is_covered || ++covered_kills_ % 2 == 0) continue;
+        saved.token = Token::parse(slot.token.data());
+        Mailbox{settings_.directory, Mailbox::the_dead}.send(saved, worker, covered_kills_);
     }
 }
 

@@ -65,6 +65,7 @@ class Clients {
     SharedState& shared_;
     std::string released_;
     std::uint64_t started_ = 0;
+    std::uint64_t covered_kills_ = 0;
     std::array<Client, client_count> clients_;
     std::vector<HoldRecord> abandoned_;
     std::vector<std::string> problems_;

@@ -10,6 +10,9 @@
 #include <vector>
 
 #include "redlock/redlock.hpp"
+#if REDLOCK_VERSION_MAJOR > 0 || REDLOCK_VERSION_MINOR > 2
+#include "redlock/will.hpp"
+#endif
 
 namespace redlock::chaos {
 
@@ -31,6 +34,12 @@ inline void set_at_least(LockOptions& how, std::chrono::milliseconds time) { how
 inline bool share(Lock& lock) { return lock.share().has_value(); }
 inline bool reads(const Lock& lock, std::string_view name) { return lock.is_shared(name); }
 inline bool reads(const Handoff& handoff) { return !handoff.shared.empty(); }
+inline void set_will(Options& options, const std::string& directory) { options.will = will_in(directory); }
+// Throws if a will is refused: a kill at any moment must leave a whole file.
+inline std::size_t free_the_dead(Redlock& locks, const std::string& directory) {
+    const Result<std::size_t> freed = execute_wills(locks, directory);
+    return !freed && freed.error() == errc::unreachable ? 0 : freed.value();
+}
 
 #else
 
@@ -45,6 +54,8 @@ inline void set_at_least(LockOptions&, std::chrono::milliseconds) {}
 inline bool share(Lock&) { return false; }
 inline bool reads(const Lock&, std::string_view) { return false; }
 inline bool reads(const Handoff&) { return false; }
+inline void set_will(Options&, const std::string&) {}
+inline std::size_t free_the_dead(Redlock&, const std::string&) { return 0; }
 
 #endif
 

@@ -35,6 +35,7 @@ Section::Section(SharedMemory& shared, std::size_t worker, const Defects& defect
     if (left <= 0) return;
     is_open_ = true;
     valid_at_ = now;
+    lock.token().str().copy(slot_.token.data(), slot_.token.size() - 1);
     for (std::size_t i = 0; i < holds_.size(); ++i) {
         OpenHold& open = slot_.holds.at(i);
         open.resource = static_cast<std::uint32_t>(holds_[i].resource);

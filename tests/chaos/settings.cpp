@@ -34,8 +34,12 @@ std::vector<std::string> ClientSettings::arguments() const {
     for (const auto& [name, member] : named_defects) {
         if (defects.*member) names += std::string{" "} + name;
     }
-    std::vector<std::string> all{std::to_string(client), std::to_string(seed),
-                                 std::to_string(quarantine.count()), names, directory};
+    std::vector<std::string> all{std::to_string(client),
+                                 std::to_string(seed),
+                                 std::to_string(quarantine.count()),
+                                 names,
+                                 directory,
+                                 wills};
     all.insert(all.end(), nodes.begin(), nodes.end());
     return all;
 }
@@ -48,7 +52,8 @@ ClientSettings ClientSettings::parse(const std::vector<std::string>& arguments) 
     std::istringstream names{arguments.at(3)};
     for (std::string name; names >> name;) settings.defects.set(name);
     settings.directory = arguments.at(4);
-    settings.nodes.assign(arguments.begin() + 5, arguments.end());
+    settings.wills = arguments.at(5);
+    settings.nodes.assign(arguments.begin() + 6, arguments.end());
     return settings;
 }
 

@@ -62,8 +62,12 @@ struct ClientSettings {
     std::uint64_t seed = 0;
     std::chrono::milliseconds quarantine{0};
     Defects defects;
-    std::string directory;           // holds the shared state and the handoffs
+    std::string directory;  // holds the shared state and the handoffs
+    std::string wills;
     std::vector<std::string> nodes;  // URIs
+
+    // The last two clients have none, and one of them may be of an earlier release.
+    [[nodiscard]] bool has_will() const { return client + 2 < client_count && !defects.quorum; }
 
     // Returns the command-line arguments that follow the program's name and "client".
     [[nodiscard]] std::vector<std::string> arguments() const;

@@ -62,6 +62,8 @@ struct alignas(64) WorkerSlot {
     std::atomic<Nanoseconds> acquired_at{0};
     std::atomic<Activity> activity{Activity::nothing};
     std::array<OpenHold, holds_max> holds;
+    std::atomic<bool> is_covered{false};  // a will may free the lock of these holds
+    std::array<char, 41> token{};         // its ownership token; read it only after the process is dead
 };
 
 // The longest time without an acquisition. The supervisor turns the measurement on and off.
@@ -111,6 +113,7 @@ struct Counts {
     Count acquired{0};
     Count read{0};    // locks that read at least one resource
     Count joined{0};  // reads with a lease that the process already had
+    Count passed_on{0};
     Count became_readers{0};
     Count shares_failed{0};
     Count permits{0};
@@ -124,7 +127,9 @@ struct Counts {
     Count handed_over{0};
     Count adopted{0};
     Count readers_adopted{0};
+    Count adopted_from_the_dead{0};
     Count adoptions_failed{0};
+    Count freed_by_wills{0};
     Count outlived{0};        // sections whose validity ended before their work
     Count ended_early{0};     // the validity ended early because a quorum said so
     Count late_refused{0};    // the fence refused a read or write of such a holder

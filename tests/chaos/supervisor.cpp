@@ -33,7 +33,8 @@ Supervisor::Supervisor(const RunSettings& settings, const EndSignals& signals)
       signals_{signals},
       random_{settings.seed},
       shared_{directory_.path().string(), SharedMemory::Open::create},
-      clients_{{0, settings.seed, 0ms, settings.defects, directory_.path().string(), nodes_.uris()},
+      clients_{{0, settings.seed, 0ms, settings.defects, directory_.path().string(), wills_.path().string(),
+                nodes_.uris()},
                *shared_,
                settings.released} {
     ::signal(SIGPIPE, SIG_IGN);  // hiredis may write to a connection that a server has closed
@@ -201,6 +202,11 @@ void Supervisor::expect_every_feature() {
     expect("adopted a reader", counts.readers_adopted);
     expect("got a permit", counts.permits);
     expect("unlocked before the end of at_least", counts.kept);
+    expect("was passed a lock", counts.passed_on);
+    if (settings_.lasts >= 300s) {  // these need a kill at the right moment
+        expect("freed a lock by a will", counts.freed_by_wills);
+        expect("adopted a dead holder's lock", counts.adopted_from_the_dead);
+    }
     if (!settings_.released.empty()) expect("of the earlier release got a lock", counts.by_release);
 }
 
@@ -247,6 +253,7 @@ void Supervisor::report() {
     line("… of permits", counts.permits);
     line("… of readers", counts.read);
     line("… that joined a reader of their process", counts.joined);
+    line("… that another thread passed on", counts.passed_on);
     line("writers that became readers", counts.became_readers);
     line("calls of share() that failed", counts.shares_failed);
     line("releases before the end of at_least", counts.kept);
@@ -258,7 +265,9 @@ void Supervisor::report() {
     line("locks handed over", counts.handed_over);
     line("… and adopted by another process", counts.adopted);
     line("… readers among them", counts.readers_adopted);
+    line("locks of killed holders that were adopted", counts.adopted_from_the_dead);
     line("adoptions that failed", counts.adoptions_failed);
+    line("resources that a will freed", counts.freed_by_wills);
     line("holders that outlived their validity", counts.outlived);
     line("… whose validity a quorum ended before its time", counts.ended_early);
     line("late reads and writes that the fence refused", counts.late_refused);

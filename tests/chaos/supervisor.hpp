@@ -18,6 +18,7 @@
 #include "chaos/settings.hpp"
 #include "chaos/shared_state.hpp"
 #include "support/posix.hpp"
+#include "support/will_folder.hpp"
 
 namespace redlock::chaos {
 
@@ -64,6 +65,7 @@ class Supervisor {
     const EndSignals& signals_;
     std::mt19937_64 random_;
     test::TemporaryDirectory directory_;
+    test::WillFolder wills_;
     Nodes nodes_;
     SharedMemory shared_;
     Clients clients_;
