@@ -300,9 +300,9 @@ TEST_F(Wills, R62_a_raise_that_no_quorum_has_confirmed_is_not_in_the_entry) {
     // It runs the extension, the put-back and the raise.
     ASSERT_TRUE(eventually(patience, [&] { return cluster_[2].command_stat("evalsha") >= scripts + 3; }));
     holder.process.kill();
-    Lock adopted = locks_.adopt("name", token, beyond_the_test).value();
+    const Lock adopted = locks_.adopt("name", token, beyond_the_test).value();
     EXPECT_EQ(execute(), "0");
-    EXPECT_TRUE(adopted.extend(beyond_the_test));
+    EXPECT_GE(cluster_.count_holding("name"), 2U);
 }
 
 [[nodiscard]] std::vector<Shard> shards_on(const Endpoints& nodes) {
@@ -400,6 +400,15 @@ TEST_F(Wills, a_will_for_other_nodes_waits_for_those) {
     EXPECT_THAT(outcome_of(execute_wills(elsewhere, wills_.path())),
                 HasSubstr("' was written for other URIs"));
     EXPECT_EQ(execute(), "1");
+}
+
+TEST_F(Wills, the_same_nodes_may_have_other_uris_even_if_the_locks_have_expired) {
+    dies_after(holds_one);
+    for (RedisServer& node : cluster_) node.query({"DEL", "name"});
+    const DelayProxy proxy{cluster_.uris(), 0ms};
+    Redlock through_proxy{proxy.uris(), patient()};
+    EXPECT_EQ(outcome_of(execute_wills(through_proxy, wills_.path())), "0");
+    EXPECT_THAT(files(), IsEmpty());
 }
 
 TEST_F(Wills, a_lock_without_room_is_held_but_reported_once) {

@@ -239,7 +239,8 @@ TEST_F(ModelAgainstRedis, agrees_on_what_a_full_node_refuses) {
             ++served[what];
         }
     }
-    for (const char* what : {"extend", "share", "leave", "release"}) EXPECT_GT(served[what], 0) << what;
+    for (const char* what : {"extend", "share", "leave", "release", "will"})
+        EXPECT_GT(served[what], 0) << what;
     for (const char* what : {"acquire", "adopt"}) EXPECT_EQ(served[what], 0) << what;
 }
 

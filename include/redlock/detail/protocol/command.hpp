@@ -153,7 +153,7 @@ inline constexpr std::array<CommandTraits, 17> command_traits{{
     {.kind = Command::Kind::announce, .reply = ReplyForm::text, .may_be_refused = true},
     {.kind = Command::Kind::share, .reply = ReplyForm::grant, .obeys_quarantine = true, .checks_role = true},
     {.kind = Command::Kind::vacancies, .reply = ReplyForm::grant, .obeys_quarantine = true},
-    {.kind = Command::Kind::will, .asks_for_lease = true, .may_run_late = true},
+    {.kind = Command::Kind::will, .reply = ReplyForm::grant, .asks_for_lease = true, .may_run_late = true},
 }};
 
 static_assert([] {

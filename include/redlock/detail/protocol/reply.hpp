@@ -74,6 +74,7 @@ struct Ballot {
     ///   - enlist: the holder's PTTL in ms, the waiter's rank, a digest of the holder's token;
     ///   - vacancies: the waiter's rank, then the time in ms until each permit is free;
     ///   - peek: PTTL in ms and counter, or -1 for a foreign counter; `text` names the holder;
+    ///   - will: a KeyFate;
     ///   - TIME: microseconds since 1970.
     Numbers values{};
 

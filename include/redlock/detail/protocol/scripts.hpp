@@ -2,6 +2,7 @@
 // The Lua scripts of exclusive locks. Each runs atomically on its node.
 #pragma once
 
+#include <cstdint>
 #include <string_view>
 
 #include "redlock/detail/protocol/lua.hpp"
@@ -179,18 +180,24 @@ if freed < #KEYS then return 0 end
 return called and 2 or 1)";
 inline constexpr Script release_script{6, {lua::ask, lua::waiters, lua::notify_next, release_text}};
 
+/// What the next script says about a dead holder's key.
+enum class KeyFate : std::uint8_t {
+    deleted,  ///< and the first waiter is notified
+    kept,     ///< the counter does not show that nobody has adopted it (R63)
+    gone,     ///< the node does not have it, but its counter is high enough to have had it
+    unknown,  ///< the node has no trace of it
+};
+
 /// KEYS: a resource and its counter. ARGV: a dead holder's token and ceiling, and optionally the queue.
-/// Returns:
-///   - 1 if it deleted the key, and then it notifies the first waiter;
-///   - 0 if the key is not that holder's;
-///   - -1 if it keeps the key, because the counter does not show that nobody has adopted it (R63).
+/// Returns {1, a KeyFate}.
 inline constexpr std::string_view will_text = R"(
-if ask('GET', KEYS[1]) ~= ARGV[1] then return 0 end
 local counter, left = counter_at(KEYS[2])
-if not counter or left == -2 or counter > tonumber(ARGV[2]) then return -1 end
+local ceiling = tonumber(ARGV[2])
+if ask('GET', KEYS[1]) ~= ARGV[1] then return {1, (counter or 0) >= ceiling and 2 or 3} end
+if not counter or left == -2 or counter > ceiling then return {1, 1} end
 redis.call('DEL', KEYS[1])
 if ARGV[3] then notify_next(ARGV[3], KEYS[1]) end
-return 1)";
+return {1, 0})";
 inline constexpr Script will_script{18, {lua::ask, lua::counters, lua::waiters, lua::notify_next, will_text}};
 
 /// KEYS: a resource and its counter. ARGV: its set of readers. Changes nothing, and returns:

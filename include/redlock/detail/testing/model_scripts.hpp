@@ -251,14 +251,18 @@ class ModelScripts {
 
     ModelReply execute_will(Words keys, Words arguments) {
         if (keys.size() != 2 || arguments.size() < 2) return ModelReply::wrong_arguments();
-        if (!store_.has(keys[0], arguments[0])) return ModelReply::number(0);
+        const auto reply = [](KeyFate fate) {
+            return ModelReply::numbers({1, static_cast<std::int64_t>(fate)});
+        };
         const auto counter = store_.counter_at(keys[1]);
-        if (!counter || !store_.exists(keys[1]) || *counter > ModelStore::number(arguments[1]))
-            return ModelReply::number(-1);
+        const std::int64_t ceiling = ModelStore::number(arguments[1]);
+        if (!store_.has(keys[0], arguments[0]))
+            return reply(counter.value_or(0) >= ceiling ? KeyFate::gone : KeyFate::unknown);
+        if (!counter || !store_.exists(keys[1]) || *counter > ceiling) return reply(KeyFate::kept);
         store_.del(keys[0]);
         if (arguments.size() > 2 && may_use_queues_)
             static_cast<void>(channels_.notify_next(store_, arguments[2], keys[0]));
-        return ModelReply::number(1);
+        return reply(KeyFate::deleted);
     }
 
     ModelReply peek(const Scope& scope) {

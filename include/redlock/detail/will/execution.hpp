@@ -76,9 +76,8 @@ class Execution {
             if (!will.contents.locks.empty() && !is_known_[i] &&
                 text_in(will.contents.header.nodes) != ours) {
                 will.refuse(
-                    "was written for other URIs, and these nodes have none of its locks: give each list of "
-                    "nodes "
-                    "its own directory, or delete it");
+                    "was written for other URIs, and these nodes have no trace of its locks: "
+                    "give each list of nodes its own directory, or delete it");
             } else if (::unlink(will.path.c_str()) != 0 && errno != ENOENT) {
                 const int error = errno;
                 will.refuse(joined({"is executed, but cannot be removed: ", words_for_error(error)}));
@@ -107,16 +106,17 @@ class Execution {
         return round;
     }
 
-    /// A node grants if it has deleted the key, and denies if the key is not the dead holder's. Its vote is
-    /// `absent` if it has the token, but keeps it.
     void note(const Request& request, const Round& round) {
-        const auto count = [&](Vote vote) {
-            return count_if(round.ballots, [vote](const Ballot& ballot) { return ballot.vote == vote; });
+        const auto count = [&](KeyFate fate) {
+            return count_if(round.ballots, [fate](const Ballot& ballot) {
+                return ballot.values.size() == 1 && ballot.values[0] == static_cast<std::int64_t>(fate);
+            });
         };
-        const std::size_t deleted = count(Vote::granted);
-        const std::size_t kept = count(Vote::absent);
-        const std::size_t without_token = deleted + count(Vote::denied);
-        if (deleted + kept > 0) is_known_[request.will] = true;
+        const std::size_t deleted = count(KeyFate::deleted);
+        const std::size_t kept = count(KeyFate::kept);
+        const std::size_t gone = count(KeyFate::gone);
+        const std::size_t without_token = deleted + gone + count(KeyFate::unknown);
+        if (deleted + kept + gone > 0) is_known_[request.will] = true;
         if (without_token + kept < round.tally.quorum()) return fail(request, round.ballots);
         if (deleted > 0 && without_token >= round.tally.quorum())
             wills_[request.will].freed.push_back(request.lock->resource);
@@ -136,7 +136,7 @@ class Execution {
 
     Scheduler& scheduler_;
     std::span<FoundWill> wills_;
-    std::vector<bool> is_known_;  ///< for each will: a node has had one of its tokens
+    std::vector<bool> is_known_;  ///< for each will: a node has a trace of one of its locks
     std::vector<Request> requests_;
 };
 
