@@ -35,7 +35,9 @@ struct WillOptions {
 /// that file lock, and frees the locks.
 ///
 /// **A covered lock's validity ends when its process dies.** A write that the process has already sent may
-/// arrive after the next holder has begun, and only the fencing token stops it.
+/// arrive after the next holder has begun, and only the fencing token stops it. A successful exec()
+/// counts as a death. A forked child delays the will until it has destroyed its copies of the Redlock and its
+/// Locks.
 ///
 /// A will does not cover readers, or locks with LockOptions::at_least. Nor does it cover a lock that exceeds
 /// its capacity or has a name of more than 360 bytes; Observer::on_not_covered() reports that. A lock that is
@@ -59,10 +61,12 @@ struct WillOptions {
 /// at once.
 ///
 /// If there is nothing to free, it asks no node. Otherwise it blocks at most for connect_timeout, plus the
-/// patience of a renewal for each 256 resources. If it fails for one file, it still executes the others:
+/// patience of a renewal for each 256 resources (or each quarter of a smaller backlog). If it fails for one
+/// file, it still executes the others:
 /// - errc::unreachable: no quorum answered. The will stays, so you can call this again.
 /// - errc::invalid_argument: the directory is unusable, or a file in it is damaged, a copy, unreadable or for
-///   other nodes. That file stays, and frees nothing.
+///   other nodes. That file stays. If the holder had other URIs, its file counts as one for other
+///   nodes unless a quorum still has a key or the last fencing counter that the holder wrote.
 template <class Transport, class Clock>
 [[nodiscard]] Result<std::size_t> execute_wills(BasicRedlock<Transport, Clock>& locks,
                                                 const std::filesystem::path& directory) {

@@ -7,10 +7,12 @@
 
 #include <array>
 #include <chrono>
+#include <csignal>
 #include <cstdlib>
 #include <future>
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <string>
 #include <thread>
 #include <vector>
@@ -27,8 +29,10 @@
 namespace redlock::test {
 namespace {
 
+using testing::AllOf;
 using testing::HasSubstr;
 using testing::IsEmpty;
+using testing::Not;
 using testing::SizeIs;
 using testing::StartsWith;
 
@@ -117,6 +121,24 @@ TEST_F(Wills, R61_neither_close_nor_a_forked_child_ends_the_will) {
     EXPECT_EQ(execute(), "0");
     holder.process.kill();
     EXPECT_EQ(execute(), "1");
+}
+
+// The child outlives its parent, until the test is over.
+const Story forks_a_worker{"forks_a_worker", [](Life& life) {
+                               auto locks = std::make_unique<Redlock>(life.nodes, life.options());
+                               std::optional<Lock> lock{locks->try_lock("name", beyond_the_test).value()};
+                               if (::fork() != 0) return static_cast<void>(::pause());
+                               lock.reset();
+                               locks.reset();
+                               life.note(std::to_string(::getpid()));
+                           }};
+
+TEST_F(Wills, a_forked_child_lets_go_of_the_will_with_its_redlock) {
+    Mortal holder{forks_a_worker, cluster_.uris(), wills_.path()};
+    EXPECT_EQ(execute(), "0");
+    holder.process.kill();
+    EXPECT_EQ(execute(), "1");
+    EXPECT_EQ(::kill(std::stoi(holder.note), SIGKILL), 0);
 }
 
 TEST_F(Wills, R63_a_lock_that_was_adopted_after_the_death_stays) {
@@ -395,11 +417,26 @@ TEST_F(Wills, a_hung_node_delays_only_the_first_execution) {
 
 TEST_F(Wills, a_will_for_other_nodes_waits_for_those) {
     dies_after(holds_one);
-    const Cluster other{1};
+    const Cluster other{3};
     Redlock elsewhere = connect_to(other);
-    EXPECT_THAT(outcome_of(execute_wills(elsewhere, wills_.path())),
-                HasSubstr("' was written for other URIs"));
+    ASSERT_TRUE(elsewhere.try_lock("name", 10s).value().unlock());  // the name has a later counter there
+    Redlock on_a_minority{cluster_[0].uri(), patient()};
+    for (Redlock* const wrong : {&elsewhere, &on_a_minority}) {
+        EXPECT_THAT(outcome_of(execute_wills(*wrong, wills_.path())),
+                    AllOf(HasSubstr("' was written for other URIs"), Not(HasSubstr("resources freed"))));
+    }
     EXPECT_EQ(execute(), "1");
+}
+
+// A late grant leaves a counter above the ceiling. That key and a silent node's make a quorum.
+TEST_F(Wills, R63_a_will_stays_while_a_silent_node_decides) {
+    dies_after(holds_one);
+    cluster_[2].query({"INCRBY", "{name}:redlock-fence", "5000000"});
+    cluster_[0].query({"ACL", "SETUSER", "default", "resetkeys"});
+    EXPECT_THAT(execute(), StartsWith("unreachable: "));
+    cluster_[0].query({"ACL", "SETUSER", "default", "allkeys"});
+    EXPECT_TRUE(eventually(patience, [&] { return execute() == "1"; }));
+    EXPECT_EQ(cluster_.count_holding("name"), 1U);
 }
 
 TEST_F(Wills, the_same_nodes_may_have_other_uris_even_if_the_locks_have_expired) {

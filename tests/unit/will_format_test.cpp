@@ -21,13 +21,14 @@ using redlock::detail::parse_will;
 [[nodiscard]] std::string will_of_format_1() {
     std::string bytes(4 * 512, '\0');
     const auto put = [&](std::size_t at, std::string_view text) { bytes.replace(at, text.size(), text); };
-    put(0, "redlock will\1\0\0\0\010\005\220\112\3\0\0\0"sv);
+    put(0, "redlock will\1\0\0\0\175\335\333\153\3\0\0\0"sv);
     put(24, "\7");   // boot
     put(32, "\10");  // device
     put(40, "\11");  // inode
     put(48, "12345");
     put(64, "redlock-fence");
     put(128, "redlock-queue");
+    put(192, "\5");  // nodes
     put(512, "\366\006\106\165\5\0\0\0\5\0\0\0\3\0\0\0\x21\0\0\0\0\1\0\0"sv);
     put(512 + 24, "token");
     put(512 + 152, "gpu/2");
@@ -45,6 +46,7 @@ TEST(WillFormat, format_1_is_read) {
     EXPECT_EQ(redlock::detail::text_in(will->header.nodes), "12345");
     EXPECT_EQ(redlock::detail::text_in(will->header.fence_suffix), "redlock-fence");
     EXPECT_EQ(redlock::detail::text_in(will->header.queue_suffix), "redlock-queue");
+    EXPECT_EQ(will->header.node_count, 5U);
     ASSERT_EQ(will->locks.size(), 1U);
     EXPECT_EQ(will->locks[0].resource, "gpu/2");
     EXPECT_EQ(will->locks[0].awaited, "gpu");

@@ -269,7 +269,7 @@ class ClientDoor final : public Door {
     /// Runs when the last owner is gone; see "What happens at the end" in docs/internals/architecture.md.
     static void destroy(Door* door) noexcept {
         auto* const last = static_cast<ClientDoor*>(door);
-        if (last->client_.is_forked()) return last->engine_.transport().abandon();
+        if (last->client_.is_forked()) return last->client_.abandon();
         if (must_not_wait() || !last->client_.stop_threads()) return run_detached([last] { delete last; });
         delete last;
     }

@@ -36,6 +36,12 @@ class Client : public Locker<>, public CallHost {
 
     [[nodiscard]] bool is_forked() const noexcept override { return fork_mark_.is_forked(); }
 
+    /// A forked child calls this in place of the destructor.
+    void abandon() noexcept {
+        engine().transport().abandon();
+        if (will_) will_->abandon();
+    }
+
     [[nodiscard]] OuterLoop<>& outer_loop() noexcept { return outer_loop_; }
     [[nodiscard]] const OuterLoop<>& outer_loop() const noexcept { return outer_loop_; }
 
@@ -148,7 +154,8 @@ class Client : public Locker<>, public CallHost {
     void on_lost(Lease& lease) override { background_thread_.trigger(lease.lost_source()); }
 
     const Ref<WillWriter> will_ =
-        options().will ? options().will->open(options(), engine().nodes().lists().digest()) : nullptr;
+        options().will ? options().will->open(options(), engine().nodes().lists().digest(), engine().size())
+                       : nullptr;
     BackgroundThread<> background_thread_{engine(), renewer()};
     OuterLoop<> outer_loop_{engine()};
     IoThread io_thread_{calls()};

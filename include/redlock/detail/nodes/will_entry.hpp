@@ -2,6 +2,7 @@
 // What the library needs of a will. <redlock/will.hpp> implements it, so other programs compile only this.
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
 #include <memory>
 #include <optional>
@@ -17,7 +18,7 @@ namespace redlock { inline namespace v0_3 {
 
 namespace detail {
 
-/// Lists the locks of one Redlock. Thread-safe. No function makes a system call or allocates.
+/// Lists the locks of one Redlock. Thread-safe. Listing a lock makes no system call and does not allocate.
 class WillWriter : public Counted {
    public:
     using Refusal = std::optional<NotCoveredEvent::Reason>;
@@ -29,6 +30,8 @@ class WillWriter : public Counted {
                                       std::span<const std::int64_t> fences) noexcept = 0;
     virtual void raise(const Place& place, std::int64_t ceiling) noexcept = 0;
     virtual void erase(Place& place) noexcept = 0;
+    /// In a forked child: lets go of the file lock, and leaves the file to the parent.
+    virtual void abandon() noexcept = 0;
 };
 
 /// A token's entry in a will, if it has one. It goes with the lease when that is passed on (R62).
@@ -70,9 +73,10 @@ class Will {
     Will& operator=(const Will&) = delete;
     virtual ~Will() = default;
 
-    /// Creates the file of one Redlock. `nodes` is the digest of its list.
+    /// Creates the file of one Redlock. `digest` is that of its list of nodes.
     [[nodiscard]] virtual detail::Ref<detail::WillWriter> open(const Options& options,
-                                                               std::string_view nodes) const = 0;
+                                                               std::string_view digest,
+                                                               std::size_t node_count) const = 0;
     [[nodiscard]] virtual std::shared_ptr<const Will> for_shard(std::string_view name) const = 0;
 };
 

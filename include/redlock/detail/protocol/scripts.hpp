@@ -184,7 +184,7 @@ inline constexpr Script release_script{6, {lua::ask, lua::waiters, lua::notify_n
 enum class KeyFate : std::uint8_t {
     deleted,  ///< and the first waiter is notified
     kept,     ///< the counter does not show that nobody has adopted it (R63)
-    gone,     ///< the node does not have it, but its counter is high enough to have had it
+    gone,     ///< the node does not have it, but still has the holder's number in its counter
     unknown,  ///< the node has no trace of it
 };
 
@@ -193,7 +193,7 @@ enum class KeyFate : std::uint8_t {
 inline constexpr std::string_view will_text = R"(
 local counter, left = counter_at(KEYS[2])
 local ceiling = tonumber(ARGV[2])
-if ask('GET', KEYS[1]) ~= ARGV[1] then return {1, (counter or 0) >= ceiling and 2 or 3} end
+if ask('GET', KEYS[1]) ~= ARGV[1] then return {1, counter == ceiling and 2 or 3} end
 if not counter or left == -2 or counter > ceiling then return {1, 1} end
 redis.call('DEL', KEYS[1])
 if ARGV[3] then notify_next(ARGV[3], KEYS[1]) end

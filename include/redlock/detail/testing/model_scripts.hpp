@@ -257,7 +257,7 @@ class ModelScripts {
         const auto counter = store_.counter_at(keys[1]);
         const std::int64_t ceiling = ModelStore::number(arguments[1]);
         if (!store_.has(keys[0], arguments[0]))
-            return reply(counter.value_or(0) >= ceiling ? KeyFate::gone : KeyFate::unknown);
+            return reply(counter == ceiling ? KeyFate::gone : KeyFate::unknown);
         if (!counter || !store_.exists(keys[1]) || *counter > ceiling) return reply(KeyFate::kept);
         store_.del(keys[0]);
         if (arguments.size() > 2 && may_use_queues_)

@@ -22,6 +22,7 @@
 #include "redlock/detail/nodes/round.hpp"
 #include "redlock/detail/protocol/claim.hpp"
 #include "redlock/detail/protocol/command.hpp"
+#include "redlock/detail/protocol/quorum.hpp"
 #include "redlock/detail/will/reading.hpp"
 #include "redlock/result.hpp"
 #include "redlock/task.hpp"
@@ -76,8 +77,8 @@ class Execution {
             if (!will.contents.locks.empty() && !is_known_[i] &&
                 text_in(will.contents.header.nodes) != ours) {
                 will.refuse(
-                    "was written for other URIs, and these nodes have no trace of its locks: "
-                    "give each list of nodes its own directory, or delete it");
+                    "was written for other URIs, and too few of these nodes have a trace of its locks: "
+                    "use the holder's URIs, or delete it once its locks have expired");
             } else if (::unlink(will.path.c_str()) != 0 && errno != ENOENT) {
                 const int error = errno;
                 will.refuse(joined({"is executed, but cannot be removed: ", words_for_error(error)}));
@@ -116,9 +117,13 @@ class Execution {
         const std::size_t kept = count(KeyFate::kept);
         const std::size_t gone = count(KeyFate::gone);
         const std::size_t without_token = deleted + gone + count(KeyFate::unknown);
-        if (deleted + kept + gone > 0) is_known_[request.will] = true;
-        if (without_token + kept < round.tally.quorum()) return fail(request, round.ballots);
-        if (deleted > 0 && without_token >= round.tally.quorum())
+        const std::size_t quorum = round.tally.quorum();
+        // If our list is another than the holder's, its quorum counts too.
+        const std::size_t holders_quorum = quorum_of(wills_[request.will].contents.header.node_count);
+        if (deleted + kept + gone >= holders_quorum) is_known_[request.will] = true;
+        if (std::max(without_token, kept) < quorum && without_token + kept < scheduler_.size())
+            return fail(request, round.ballots);
+        if (deleted > 0 && without_token >= std::max(quorum, holders_quorum))
             wills_[request.will].freed.push_back(request.lock->resource);
     }
 
@@ -136,7 +141,7 @@ class Execution {
 
     Scheduler& scheduler_;
     std::span<FoundWill> wills_;
-    std::vector<bool> is_known_;  ///< for each will: a node has a trace of one of its locks
+    std::vector<bool> is_known_;  ///< for each will: the holder's quorum has a trace of one of its locks
     std::vector<Request> requests_;
 };
 

@@ -66,7 +66,8 @@ struct WillHeader {
     std::array<char, 16> nodes{};  ///< ListWatch::digest()
     std::array<char, 64> fence_suffix{};
     std::array<char, 64> queue_suffix{};  ///< empty if Options::notify is off
-    std::array<char, 320> unused{};
+    std::uint32_t node_count = 0;
+    std::array<char, 316> unused{};
 
     [[nodiscard]] std::uint32_t due_seal() const noexcept {
         return seal_of(bytes_of(*this).substr(offsetof(WillHeader, slots)));

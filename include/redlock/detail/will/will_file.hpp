@@ -38,7 +38,7 @@
 namespace redlock { inline namespace v0_3 { namespace detail {
 
 /// A file whose lock only its mapping keeps, so that no stray close() can drop it (R61). A forked child keeps
-/// the lock too, which only delays the will.
+/// the lock too until it unmaps the file, which only delays the will.
 class LockedMapping {
    public:
     /// The file gets its name when it is locked and has its header. Throws std::system_error.
@@ -84,6 +84,8 @@ class LockedMapping {
 
     /// A forked child must neither change nor remove its parent's will.
     [[nodiscard]] bool is_forked() const noexcept { return fork_mark_.is_forked(); }
+
+    void unmap() noexcept { memory_.reset(); }
 
     /// The first slot has the number 1.
     [[nodiscard]] WillSlot& slot(std::uint32_t number) const noexcept {
@@ -161,6 +163,8 @@ class WillFile final : public WillWriter {
         }
     }
 
+    void abandon() noexcept override { file_.unmap(); }
+
    private:
     /// The process may die at any instruction, so the seal changes in one store, before and after the rest.
     /// The file is read only after that death, so it is enough that the compiler keeps this order.
@@ -200,11 +204,13 @@ class WillDirectory final : public Will {
         make_directory();
     }
 
-    [[nodiscard]] Ref<WillWriter> open(const Options& options, std::string_view nodes) const override {
+    [[nodiscard]] Ref<WillWriter> open(const Options& options, std::string_view digest,
+                                       std::size_t node_count) const override {
         make_directory();  // again, because something else may be mounted there by now
-        WillHeader header{.format = will_format, .slots = slots_};
+        WillHeader header{
+            .format = will_format, .slots = slots_, .node_count = as_size<std::uint32_t>(node_count)};
         will_magic.copy(header.magic.data(), header.magic.size());
-        nodes.copy(header.nodes.data(), header.nodes.size());
+        digest.copy(header.nodes.data(), header.nodes.size());
         options.fence_suffix.copy(header.fence_suffix.data(), header.fence_suffix.size());
         if (options.notify) options.queue_suffix.copy(header.queue_suffix.data(), header.queue_suffix.size());
         return make_ref<WillFile>(directory_, header);
