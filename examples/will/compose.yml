@@ -1,5 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
-# Runs examples/will.cpp beside a watcher. The image has both programs, so they run as the same user.
+# Runs examples/will.cpp beside a watcher. Build an image that has it as `orders`, and the command `redlock`
+# (docs/start/install.md), so that both run as the same user. If the nodes need a password, TLS or a
+# quarantine, give those to the watcher too.
 x-common: &common
   image: orders
   restart: always

@@ -71,10 +71,11 @@ failures() {
 # The directory appears later, and has a file that is no will.
 watching() {
     start_watcher "$wills/later"
-    says_once 'does not exist yet'
+    says_once '^Watching .*, which does not exist yet'
     for name in first second; do
         hold "$name" "$wills/later"
         echo 'my last will' >"$wills/later/notes.will"
+        ln -sf nowhere "$wills/later/link.will"
         launch waiter.out "$redlock" run "$name" -- echo 'next holder'
         kill -STOP "$holder"
         at_nodes client kill type normal >/dev/null
@@ -85,7 +86,25 @@ watching() {
         says watcher.out "^Freed '$name'"
     done
     says_once "notes.will' is not a will"
+    says_once "link.will' is not a regular file"
     stop_watcher
+}
+
+watching_with_a_blocked_output() {
+    local pipe
+    mkfifo "$directory/pipe"
+    exec {pipe}<>"$directory/pipe"
+    dd if=/dev/zero of="$directory/pipe" oflag=nonblock bs=1 count=1M 2>/dev/null || true
+    "$redlock" wills --watch "$wills" >&"$pipe" 2>&1 &
+    watcher=$!
+    pids+=("$watcher")
+    for name in one two; do
+        hold "$name"
+        kill_holder
+        await "the will for $name is not executed" has_no_will
+    done
+    stop_watcher
+    exec {pipe}>&-
 }
 
 watching_through_an_outage() {
@@ -131,9 +150,9 @@ print(*(probe.getsockname()[1] for probe in probes))')
     local REDLOCK_NODES=redis+cluster://127.0.0.1:$port/locks
     hold orders "$wills" 4
     kill_holder
-    expect 0 'has wills too: set --shards' --quarantine 0 wills "$wills"
+    expect 0 'has wills that this does not execute: .*--shards' --quarantine 0 wills "$wills"
     expect 0 "^Freed '.locks-[0-3].orders'" --quarantine 0 wills --shards 4 "$wills"
     has_no_will || fail 'a will is left'
 }
 
-run_cases once failures watching watching_through_an_outage in_a_container shards
+run_cases once failures watching watching_with_a_blocked_output watching_through_an_outage in_a_container shards

@@ -78,6 +78,15 @@ const char* line_end() {
     return ::tcgetattr(STDERR_FILENO, &modes) == 0 && (modes.c_oflag & OPOST) == 0 ? "\r\n" : "\n";
 }
 
+void write_all(int descriptor, std::string_view rest) noexcept {
+    while (!rest.empty()) {
+        const ssize_t written = ::write(descriptor, rest.data(), rest.size());
+        if (written < 0 && errno == EINTR) continue;
+        if (written <= 0) return;
+        rest.remove_prefix(static_cast<std::size_t>(written));
+    }
+}
+
 }  // namespace
 
 std::string in_our_words(std::string_view text) {
@@ -103,13 +112,9 @@ std::string message_of(const std::exception& error) {
 void say_error(const std::exception& error) { say(message_of(error)); }
 
 void say(const std::string& text) {
-    const std::string line = "redlock: " + in_our_words(redlock::detail::printable(text)) + line_end();
-    for (std::string_view rest = line; !rest.empty();) {
-        const ssize_t written = ::write(STDERR_FILENO, rest.data(), rest.size());
-        if (written < 0 && errno == EINTR) continue;
-        if (written <= 0) return;
-        rest.remove_prefix(static_cast<std::size_t>(written));
-    }
+    write_all(STDERR_FILENO, "redlock: " + in_our_words(redlock::detail::printable(text)) + line_end());
 }
+
+void print_line(const std::string& text) { write_all(STDOUT_FILENO, text + "\n"); }
 
 }  // namespace command

@@ -72,4 +72,7 @@ struct Settings {
 void say(const std::string& text);
 void say_error(const std::exception& error);
 
+/// Writes to standard output without std::cout, which exit() would wait for.
+void print_line(const std::string& text);
+
 }  // namespace command

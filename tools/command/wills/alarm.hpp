@@ -10,6 +10,7 @@
 #include <algorithm>
 #include <array>
 #include <chrono>
+#include <cstring>
 #include <filesystem>
 #include <vector>
 
@@ -41,17 +42,34 @@ class Alarm {
 
     /// Waits until the next look is due. Returns false if a signal asks us to end.
     [[nodiscard]] bool wait() {
-        std::vector<pollfd> watched{{signals_.get(), POLLIN, 0}, {events_.get(), POLLIN, 0}};
-        redlock::detail::platform::wait(watched, pause_);
-        // The kernel reports the close just before it drops the file lock, so more looks follow quickly.
-        pause_ = watched[1].revents != 0 ? shortest_pause : std::min(2 * pause_, longest_pause);
-        for (std::array<char, 4096> bytes{}; ::read(events_.get(), bytes.data(), bytes.size()) > 0;) {
+        const auto due = Clock::now() + pause_;
+        pause_ = std::min(2 * pause_, longest_pause);
+        for (auto now = Clock::now(); now < due; now = Clock::now()) {
+            std::vector<pollfd> watched{{signals_.get(), POLLIN, 0}, {events_.get(), POLLIN, 0}};
+            redlock::detail::platform::wait(watched, due - now);
+            if (watched[0].revents != 0) return false;
+            if (!has_closed_will()) continue;
+            pause_ = shortest_pause;  // the kernel reports the close just before it drops the file lock
+            break;
         }
-        return watched[0].revents == 0;
+        return true;
     }
 
    private:
+    using Clock = std::chrono::steady_clock;
     using Descriptor = redlock::detail::Descriptor;
+
+    /// Reads some events. A holder has opened its will before that had a name, so the event says "#INODE".
+    [[nodiscard]] bool has_closed_will() const noexcept {
+        std::array<char, 16384> bytes{};
+        const ssize_t size = ::read(events_.get(), bytes.data(), bytes.size());
+        inotify_event event{};
+        for (ssize_t at = 0; at < size; at += static_cast<ssize_t>(sizeof event + event.len)) {
+            std::memcpy(&event, bytes.data() + at, sizeof event);
+            if (event.len == 0 || (bytes.data() + at)[sizeof event] == '#') return true;
+        }
+        return false;
+    }
 
     static constexpr std::chrono::microseconds shortest_pause{250};
     static constexpr std::chrono::microseconds longest_pause{100'000};

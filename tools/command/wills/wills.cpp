@@ -3,9 +3,9 @@
 
 #include <signal.h>
 
+#include <algorithm>
 #include <chrono>
 #include <filesystem>
-#include <iostream>
 #include <map>
 #include <optional>
 #include <stdexcept>
@@ -19,6 +19,7 @@
 #include <redlock/will.hpp>
 
 #include "wills/alarm.hpp"
+#include "wills/printer.hpp"
 
 namespace command {
 namespace {
@@ -34,23 +35,27 @@ std::string reason_for(const redlock::Failure& failure) {
 
 bool is_missing(const Path& path) {
     std::error_code error;
-    return !std::filesystem::exists(path, error) && !error;
+    return std::filesystem::symlink_status(path, error).type() == std::filesystem::file_type::not_found;
 }
 
-/// Says each problem once, and keeps a file that was refused from being read at every look.
+/// Remembers what has failed, so that it is said once, and is not tried again at every look.
 class Problems {
    public:
-    void note(const Path& path, const redlock::Failure& failure) {
-        const bool may_pass = failure == redlock::errc::unreachable;
-        const auto [known, is_new] = known_.try_emplace(path, Problem{failure.code()});
-        if (is_new || known->second.code != failure.code()) say(reason_for(failure));
-        known->second = {failure.code(),
-                         std::chrono::steady_clock::now() + std::chrono::seconds{may_pass ? 0 : 10}};
+    /// Returns true if the problem is new. The longer the nodes fail, the rarer the tries.
+    [[nodiscard]] bool note(const Path& path, redlock::errc code) {
+        const auto now = Clock::now();
+        Problem& problem = known_[path];
+        const bool is_new = problem.code != code;
+        if (is_new) problem = {code, now};
+        const bool may_pass = code == redlock::errc::unreachable;
+        problem.retry_at =
+            now + (may_pass ? std::min((now - problem.since) / 4, longest_pause) : longest_pause);
+        return is_new;
     }
 
     [[nodiscard]] bool is_set_aside(const Path& path) const {
         const auto known = known_.find(path);
-        return known != known_.end() && std::chrono::steady_clock::now() < known->second.retry_at;
+        return known != known_.end() && Clock::now() < known->second.retry_at;
     }
 
     void forget(const Path& path) { known_.erase(path); }
@@ -62,10 +67,15 @@ class Problems {
     [[nodiscard]] bool empty() const noexcept { return known_.empty(); }
 
    private:
+    using Clock = std::chrono::steady_clock;
+
     struct Problem {
-        redlock::errc code{};
-        std::chrono::steady_clock::time_point retry_at{};
+        std::optional<redlock::errc> code{};
+        Clock::time_point since{};
+        Clock::time_point retry_at{};
     };
+
+    static constexpr Clock::duration longest_pause = std::chrono::seconds{10};
 
     std::map<Path, Problem> known_;
 };
@@ -73,8 +83,9 @@ class Problems {
 /// The directory, or those of its shards, each with its nodes.
 class WillFolders {
    public:
-    WillFolders(const WillsSettings& how, const redlock::Endpoints& nodes, const redlock::Options& options)
-        : top_{how.directory} {
+    WillFolders(const WillsSettings& how, const redlock::Endpoints& nodes, const redlock::Options& options,
+                Printer& printer)
+        : top_{how.directory}, printer_{printer} {
         if (how.shards == 0) {
             folders_.push_back({top_, &locks_.emplace(nodes, options)});
             return;
@@ -95,7 +106,7 @@ class WillFolders {
             const auto wills =
                 redlock::detail::execute_each_will(redlock::detail::door_of(*locks), directory, skips);
             if (!wills) {
-                problems_.note(directory, wills.error());
+                note(directory, wills.error());
                 continue;
             }
             problems_.forget(directory);
@@ -112,7 +123,8 @@ class WillFolders {
         for (const Folder& folder : folders_) {
             for (const redlock::NodeStatus& node : folder.locks->nodes()) {
                 if (node.state == State::up || node.state == State::quarantined) continue;
-                say(node.endpoint + " is " + std::string{to_string(node.state)} + ": " + node.detail);
+                printer_.problem(node.endpoint + " is " + std::string{to_string(node.state)} + ": " +
+                                 node.detail);
             }
         }
     }
@@ -124,9 +136,9 @@ class WillFolders {
              at.increment(error)) {
             if (std::ranges::find(folders_, at->path(), &Folder::directory) != folders_.end()) continue;
             if (const auto wills = redlock::detail::wills_in(at->path()); !wills || wills->empty()) continue;
-            return say(
-                path_in_quotes(at->path()) +
-                " has wills too: set --shards, or run redlock wills on it with the nodes of its shard");
+            return printer_.problem(path_in_quotes(at->path()) +
+                                    " has wills that this does not execute: name that directory, or set "
+                                    "--shards for the tags of clusters");
         }
     }
 
@@ -138,23 +150,27 @@ class WillFolders {
         redlock::Redlock* locks = nullptr;
     };
 
+    void note(const Path& path, const redlock::Failure& failure) {
+        if (problems_.note(path, failure.code())) printer_.problem(reason_for(failure));
+    }
+
     void report(const FoundWill& will) {
         for (const std::string& name : will.freed)
-            std::cout << "Freed '" << redlock::detail::printable(name) << "'.\n";
+            printer_.result("Freed '" + redlock::detail::printable(name) + "'.");
         const std::size_t listed = will.contents.locks.size();
         if (will.failure) {
-            problems_.note(will.path, *will.failure);
+            note(will.path, *will.failure);
         } else if (will.is_of_other_boot) {
-            say(path_in_quotes(will.path) +
-                " is from an earlier boot or another machine, so it frees nothing: removed");
+            printer_.problem(path_in_quotes(will.path) +
+                             " is from an earlier boot or another machine, so it frees nothing: removed");
         } else if (listed > will.freed.size()) {
-            std::cout << "Left " << listed - will.freed.size() << " of " << listed
-                      << " alone: expired, already freed or adopted.\n";
+            printer_.result(redlock::detail::joined({"Left ", listed - will.freed.size(), " of ", listed,
+                                                     " alone: expired, already freed or adopted."}));
         }
-        std::cout.flush();
     }
 
     const Path top_;
+    Printer& printer_;
     std::optional<redlock::Redlock> locks_;
     std::optional<redlock::Shards> shards_;
     std::vector<Folder> folders_;
@@ -164,27 +180,28 @@ class WillFolders {
 }  // namespace
 
 int wills(const Settings& settings, const WillsSettings& how) {
-    if (how.watches && !how.directory.empty() && is_missing(how.directory)) {
-        say(path_in_quotes(how.directory) + " does not exist yet");
-    } else if (const auto listed = redlock::detail::wills_in(how.directory); !listed) {
+    const bool comes_later = how.watches && !how.directory.empty() && is_missing(how.directory);
+    if (const auto listed = redlock::detail::wills_in(how.directory); !listed && !comes_later)
         throw std::invalid_argument{reason_for(listed.error())};
-    }
     const redlock::Endpoints nodes = nodes_of(settings);
     const redlock::Options options = options_of(settings, nodes);
     ::signal(SIGPIPE, SIG_IGN);  // the locks matter more than the output
     std::optional<Alarm> alarm;
     if (how.watches) alarm.emplace();
-    WillFolders folders{how, nodes, options};
+    Printer printer{how.watches};
+    WillFolders folders{how, nodes, options, printer};
     const std::size_t found = folders.look(alarm ? &*alarm : nullptr);
     folders.warn_of_shards();
     if (!alarm) {
         if (found == 0 && settings.is_verbose())
-            say("no dead process has a will in " + path_in_quotes(how.directory));
+            printer.problem("no dead process has a will in " + path_in_quotes(how.directory));
         return folders.has_problems() ? failed : 0;
     }
     folders.connect();
-    if (!alarm->is_prompt()) say("inotify is not available, so a death may go unnoticed for 100 ms");
-    std::cout << "Watching " << path_in_quotes(how.directory) << "." << std::endl;
+    if (!alarm->is_prompt())
+        printer.problem("inotify is not available, so a death may go unnoticed for 100 ms");
+    printer.result("Watching " + path_in_quotes(how.directory) +
+                   (comes_later ? ", which does not exist yet." : "."));
     for (bool goes_on = true; goes_on;) {
         goes_on = alarm->wait();
         folders.look(&*alarm);  // also after the signal: the holder may have been killed just before it
