@@ -4,7 +4,7 @@
 # PostgreSQL. It installs them from Debian, Ubuntu or npm, and starts its own servers. It skips those that are
 # not available.
 #
-#   bench/compare.sh            about six minutes
+#   bench/compare.sh            about ten minutes
 #   bench/compare.sh --quick    one second per figure
 #   --seconds N                 seconds per figure (default: 5)
 #   --way NAME                  only the ways whose names start with NAME; may be repeated
@@ -40,8 +40,8 @@ if command -v npm >/dev/null && [[ $setup == yes ]]; then
         printf 'cannot install the Node.js packages: %s\n' "$(tail -n 1 -- "$out/npm.log")" >&2
 fi
 build() {
-    bench/configure.sh || return
-    local targets=(redlock_compare redlock_compare_delay)
+    bench/configure.sh && cmake --preset release -DREDLOCK_BUILD_TOOLS=ON || return
+    local targets=(redlock_compare redlock_compare_delay redlock_command)
     if grep -q '^redis++_DIR:PATH=/' build/release/CMakeCache.txt; then targets+=(redlock_compare_redis_plus_plus); fi
     cmake --build --preset release --target "${targets[@]}"
 }

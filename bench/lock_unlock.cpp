@@ -9,6 +9,7 @@
 #include <memory>
 #include <redlock/events.hpp>
 #include <redlock/redlock.hpp>
+#include <redlock/will.hpp>
 #include <stdexcept>
 #include <string>
 #include <utility>
@@ -18,6 +19,7 @@
 #include "latency.hpp"
 #include "patient.hpp"
 #include "raw_sockets.hpp"
+#include "support/will_folder.hpp"
 
 namespace redlock::bench {
 namespace {
@@ -55,9 +57,9 @@ class RawContender {
 
 class LibraryContender {
    public:
-    explicit LibraryContender(const Setting& setting, std::shared_ptr<Observer> observer = nullptr)
+    explicit LibraryContender(const Setting& setting, Options options = patient_options())
         : locks_(Environment::instance().uris(setting.path, setting.nodes),
-                 options(setting, std::move(observer))),
+                 in_mode(setting, std::move(options))),
           resource_(Environment::fresh_resource()) {}
 
     void cycle() {
@@ -67,9 +69,7 @@ class LibraryContender {
     void scope() { const auto lock = locks_.try_lock(resource_, 10s).value(); }
 
    private:
-    static Options options(const Setting& setting, std::shared_ptr<Observer> observer) {
-        Options options = patient_options();
-        options.observer = std::move(observer);
+    static Options in_mode(const Setting& setting, Options options) {
         options.fencing = setting.mode == Mode::fenced;
         return options;
     }
@@ -125,21 +125,36 @@ void measure_scopes(benchmark::State& state, const Setting& setting) {
     state.counters["ratio"] = scoped_us / unlocked_us;
 }
 
-// Measures the cost of notifying an observer that does nothing.
-void measure_observer(benchmark::State& state, const Setting& setting) {
+// Measures what the `changed` options cost. `word` names the two counters, as in observed and unobserved.
+void measure_option(benchmark::State& state, const Setting& setting, const Options& changed,
+                    const std::string& word) {
     LibraryContender plain{setting};
-    LibraryContender observed{setting, std::make_shared<Observer>()};
+    LibraryContender other{setting, changed};
     Latencies without;
     Latencies with;
     while (state.KeepRunning()) {
         take_turn(32, without, 0us, [&] { plain.cycle(); });
-        take_turn(32, with, 0us, [&] { observed.cycle(); });
+        take_turn(32, with, 0us, [&] { other.cycle(); });
     }
     const double without_us = quantile(Latencies::sorted({without}), 0.50);
     const double with_us = quantile(Latencies::sorted({with}), 0.50);
-    state.counters["unobserved_p50_us"] = without_us;
-    state.counters["observed_p50_us"] = with_us;
+    state.counters["un" + word + "_p50_us"] = without_us;
+    state.counters[word + "_p50_us"] = with_us;
     state.counters["ratio"] = with_us / without_us;
+}
+
+// The observer does nothing.
+void measure_observer(benchmark::State& state, const Setting& setting) {
+    Options options = patient_options();
+    options.observer = std::make_shared<Observer>();
+    measure_option(state, setting, options, "observed");
+}
+
+void measure_will(benchmark::State& state, std::size_t nodes) {
+    const test::WillFolder folder;
+    Options options = patient_options();
+    options.will = will_in(folder.path());
+    measure_option(state, {Path::unix_socket, Mode::fenced, nodes}, options, "covered");
 }
 
 void add(const Setting& setting) {
@@ -151,6 +166,11 @@ void add(const Setting& setting) {
 }  // namespace
 
 void register_lock_unlock() {
+    for (const std::size_t nodes : {1U, 5U}) {
+        add_benchmark("will/unix/N" + std::to_string(nodes), [=](benchmark::State& state) {
+            measure_will(state, nodes);
+        })->Unit(benchmark::kMicrosecond);
+    }
     for (const auto mode : {Mode::plain, Mode::fenced}) {
         for (const auto path : {Path::unix_socket, Path::delayed}) {
             for (const std::size_t nodes : {1U, 3U, 5U, 9U}) add({path, mode, nodes, 0});

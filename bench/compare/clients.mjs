@@ -42,6 +42,12 @@ await warmUp()
 console.log(`ready ${name} (Node.js) ${require(`${name}/package.json`).version}`)
 await new Promise((resolve) => createInterface({ input: process.stdin }).once('line', resolve))
 
+if (mode === 'hold') {
+  await lock(resource)
+  console.log(String(now()))
+  await sleep(600_000)
+}
+
 const end = now() + BigInt(seconds) * 1_000_000_000n
 const all = []
 while (now() < end) {

@@ -47,9 +47,10 @@ class Etcd:
     def ask(self, path, body, timeout=1):
         while True:
             try:
+                request = json.dumps(body() if callable(body) else body)
                 if not self.connection:
                     self.connection = http.client.HTTPConnection(self.addresses[0], timeout=timeout)
-                self.connection.request("POST", path, json.dumps(body))
+                self.connection.request("POST", path, request)
                 reply = json.loads(self.connection.getresponse().read())
                 if "error" in reply:
                     raise OSError(reply["error"])
@@ -61,6 +62,11 @@ class Etcd:
     def lock(self, resource):
         name = base64.b64encode(resource.encode()).decode()
         self.key = self.ask("/v3/lock/lock", {"name": name, "lease": self.lease})["key"]
+
+    def hold(self, resource):
+        """Each request gets a new lease, as long as the other ways' ttl."""
+        name = base64.b64encode(resource.encode()).decode()
+        self.ask("/v3/lock/lock", lambda: {"name": name, "lease": self.ask("/v3/lease/grant", {"TTL": 10})["ID"]})
 
     def unlock(self):
         self.ask("/v3/lock/unlock", {"key": self.key})
@@ -117,6 +123,11 @@ def main():
     client.unlock()
     print("ready", client.name, flush=True)
     sys.stdin.readline()
+    if mode == "hold":
+        getattr(client, "hold", client.lock)(resource)
+        print(time.monotonic_ns(), flush=True)
+        sys.stdin.readline()
+        return
     end = time.monotonic_ns() + int(seconds) * 10**9
     cycles = []
     while time.monotonic_ns() < end:

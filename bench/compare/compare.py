@@ -4,19 +4,20 @@
 
 Every way runs the same scenarios. One process runs alone, with the servers near and 0.8 ms away. Then eight
 processes want one lock and hold it for a millisecond, with all servers up, one hung (SIGSTOP) and one killed.
-If the servers have a leader, the fault hits the leader, and the time to elect another counts.
+If the servers have a leader, the fault hits the leader, and the time to elect another counts. Before these faults,
+a holder is killed, and another loses its connections; see holders.py.
 
-The exit status is 1 if this library could not be measured, two processes held a lock at once, or a way got no
-lock although all its servers were up.
+The exit status is 1 if this library could not be measured or had two holders, two of the eight processes held a lock
+at once, or a way got no lock although all its servers were up.
 """
 
 import argparse
 import datetime
+import functools
 import json
 import os
 import pathlib
 import platform
-import select
 import shutil
 import signal
 import socket
@@ -27,10 +28,11 @@ import tempfile
 import time
 import urllib.request
 
+from holders import PATIENCE_S, after_kill_ms, first_line, has_two_holders, tell
+
 HERE = pathlib.Path(__file__).resolve().parent
 PROCESSES = 8
 DELAY_US = 800
-PATIENCE_S = 20
 
 
 def free_ports(count):
@@ -108,6 +110,19 @@ class RedisServers(Servers):
             await_port(port)
 
 
+class RedisServersAndWatcher(RedisServers):
+    """Also runs `redlock wills --watch`."""
+
+    def __init__(self, count, directory, program, wills):
+        super().__init__(count, directory)
+        self.start("watcher", str(program), "--nodes", ",".join(self.uris()), "wills", "--watch", wills)
+        while "Watching" not in (log := (directory / "watcher.log").read_text(encoding="utf-8")):
+            if self.processes[-1].poll() is not None:
+                self.end()
+                raise RuntimeError(log)
+            time.sleep(0.02)
+
+
 class EtcdServers(Servers):
     scheme = "http"
 
@@ -180,12 +195,14 @@ class PostgresServer(Servers):
 # ---- ways ----------------------------------------------------------------------------------------------------
 
 
-def clients_of(build, packages):
+def clients_of(build, packages, wills):
     """Lists all clients: name, servers and their number, command and its folder."""
     python = [sys.executable, str(HERE / "clients.py")]
     node = ["node", str(HERE / "clients.mjs")]
     return [
         ("this library", RedisServers, 5, [str(build / "redlock_compare")], None),
+        ("this library with a will", functools.partial(RedisServersAndWatcher, program=build / "../bin/redlock", wills=wills), 5,
+         ["env", f"WILLS={wills}", str(build / "redlock_compare")], None),
         ("redis-plus-plus", RedisServers, 5, [str(build / "redlock_compare_redis_plus_plus")], None),
         ("redlock (Node.js)", RedisServers, 5, [*node, "redlock"], packages),
         ("redis-semaphore (Node.js)", RedisServers, 5, [*node, "redis-semaphore"], packages),
@@ -197,17 +214,6 @@ def clients_of(build, packages):
     ]
 
 
-def first_line(process):
-    """Returns the process's next line, or nothing if it times out or exits."""
-    line = b""
-    while not line.endswith(b"\n") and select.select([process.stdout], [], [], PATIENCE_S)[0]:
-        byte = os.read(process.stdout.fileno(), 1)  # read no further, or select() would miss the rest
-        if not byte:
-            break
-        line += byte
-    return line.decode().strip()
-
-
 class Delay:
     def __init__(self, build, uris):
         addresses = ["redis" + uri[uri.index(":"):] for uri in uris]
@@ -215,6 +221,10 @@ class Delay:
                                         stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True, bufsize=1)
         scheme = uris[0].partition(":")[0]
         self.uris = [scheme + first_line(self.process).removeprefix("redis") for _ in uris]
+
+    def drop_connections(self):
+        tell(self.process, "drop")
+        first_line(self.process)
 
     def end(self):
         self.process.stdin.close()
@@ -236,8 +246,7 @@ def run_clients(command, folder, count, mode, seconds, uris, before=lambda: None
             raise RuntimeError(f"a client did not start: {' '.join(command)}\n{reason}".rstrip())
         before()
         for client in clients:
-            client.stdin.write("go\n")
-            client.stdin.flush()
+            tell(client, "go")
         locks = []
         for number, client in enumerate(clients):
             output, _ = client.communicate(timeout=seconds + PATIENCE_S)
@@ -282,8 +291,10 @@ def measure(way, directory, build, seconds):
         try:
             _, locks = run_clients(command, folder, 1, "alone", seconds, delay.uris)
             results["far_ms"] = measured_alone(locks)
+            results["two_holders"] = has_two_holders(command, folder, delay.uris, servers.uris(), delay.drop_connections)
         finally:
             delay.end()
+        results["after_kill_ms"] = after_kill_ms(command, folder, servers.uris(), seconds)
 
         def together(seconds, before=lambda: None):
             _, locks = run_clients(command, folder, PROCESSES, "contend", seconds, servers.uris(), before)
@@ -306,6 +317,8 @@ def measure(way, directory, build, seconds):
 
 
 def show(value, form):
+    if isinstance(value, bool):
+        return "yes" if value else "no"
     return "–" if value is None else format(value, form)
 
 
@@ -314,7 +327,7 @@ def label(result):
 
 
 def table(results):
-    """Formats the results as Markdown, with the fastest of each column in bold."""
+    """Formats the results as Markdown, with the fastest of each column in bold, and two holders too."""
     columns = [
         ("near, ms", lambda r: r.get("near_ms"), ".2f", min),
         ("0.8 ms away, ms", lambda r: r.get("far_ms"), ".2f", min),
@@ -322,6 +335,8 @@ def table(results):
         ("next holder, ms", lambda r: r["all_up"]["handover_ms"], ".2f", min),
         ("one hung: locks/s", lambda r: r.get("one_hung", {}).get("per_s"), ".0f", max),
         ("one killed: locks/s", lambda r: r.get("one_killed", {}).get("per_s"), ".0f", max),
+        ("holder killed: next holder, ms", lambda r: r.get("after_kill_ms"), ",.1f", min),
+        ("connections dropped: two holders", lambda r: r.get("two_holders"), "", lambda _: True),
     ]
     lines = ["| | " + " | ".join(title for title, *_ in columns) + " |", "|---|" + "---|" * len(columns)]
     for result in results:
@@ -338,6 +353,8 @@ def defects(result):
     """Yields what makes a way's figures worthless."""
     if not (result["near_ms"] and result["far_ms"] and result["all_up"]["per_s"]):
         yield f"{label(result)}: no lock was taken although all servers were up"
+    if result.get("two_holders") and result["client"].startswith("this library"):
+        yield f"{label(result)}: two holders after the connections were dropped"
     for scenario in ("all_up", "one_hung", "one_killed"):
         if overlaps := result.get(scenario, {}).get("overlaps"):
             yield f"{label(result)}, {scenario}: two processes held the lock at once, {overlaps} times"
@@ -390,7 +407,8 @@ def main():
     parser.add_argument("--way", action="append", help="only those whose names begin so")
     options = parser.parse_args()
     results, failures = [], []
-    for way in clients_of(options.build, options.packages):
+    wills = tempfile.TemporaryDirectory(dir="/dev/shm")
+    for way in clients_of(options.build, options.packages, wills.name):
         if options.way and not any(way[0].startswith(wanted) for wanted in options.way):
             continue
         print(f"{way[0]} ...", file=sys.stderr, flush=True)
@@ -405,6 +423,7 @@ def main():
             if way[0].startswith("this library"):
                 failures.append(f"{way[0]}: could not be measured")
         shutil.rmtree(directory, ignore_errors=True)
+    wills.cleanup()
     if not results:
         sys.exit("nothing could be measured")
     date = datetime.date.today().isoformat()

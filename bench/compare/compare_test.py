@@ -26,6 +26,16 @@ class Compare(unittest.TestCase):
         overlapping = compare.measured_together([(0, 1, 5, 6, 0), (0, 4, 8, 9, 1)], 1)
         self.assertRegex("".join(compare.defects(result(one_killed=overlapping))), "one_killed: two processes")
 
+    def test_two_holders_after_a_drop_are_shown_and_are_a_defect_of_ours(self) -> None:
+        self.assertRegex(compare.table([result(two_holders=False), result(two_holders=True)]), r"\| no \|\n.*\| \*\*yes\*\* \|")
+        self.assertEqual(list(compare.defects(result(two_holders=True))), [])
+        self.assertRegex("".join(compare.defects(result(client="this library", two_holders=True))), "two holders")
+
+    def test_a_waiter_that_does_not_wait_is_not_timed(self) -> None:
+        lockless = [sys.executable, "-uc", "print('ready'); input(); print(1); input()"]
+        with self.assertRaisesRegex(RuntimeError, "a lock that was held"):
+            compare.after_kill_ms(lockless, None, [], 0)
+
     def test_a_grant_after_the_end_does_not_count(self) -> None:
         late = 3 * 10**9
         locks = [(0, 1, 2, 3, 0), (0, late, late + 1, late + 2, 1)]

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Adds latency between clients and servers, for compare.py:  delay MICROSECONDS redis://HOST:PORT...
-// It prints the addresses to use instead, one per line, and exits when its standard input closes.
+// It prints the addresses to use instead, one per line, and exits when its standard input closes. At each
+// line of input, it drops all connections and prints a line.
 #include <chrono>
 #include <iostream>
 #include <string>
@@ -13,10 +14,12 @@ int main(int argc, char** argv) {
     redlock::bench::exit_unless_optimised("redlock_compare_delay");
     if (argc < 3) return 2;
     const std::vector<std::string> servers{argv + 2, argv + argc};
-    const redlock::test::DelayProxy proxy{servers, std::chrono::microseconds{std::stol(argv[1])},
-                                          redlock::test::Family::tcp};
+    redlock::test::DelayProxy proxy{servers, std::chrono::microseconds{std::stol(argv[1])},
+                                    redlock::test::Family::tcp};
     for (const std::string& uri : proxy.uris()) std::cout << uri << '\n';
     std::cout << std::flush;
-    while (std::cin.get() != EOF) {
+    for (std::string line; std::getline(std::cin, line);) {
+        for (std::size_t node = 0; node < servers.size(); ++node) proxy.cut(node);
+        std::cout << "dropped" << std::endl;
     }
 }
