@@ -27,7 +27,8 @@ class Compare(unittest.TestCase):
         self.assertRegex("".join(compare.defects(result(one_killed=overlapping))), "one_killed: two processes")
 
     def test_two_holders_after_a_drop_are_shown_and_are_a_defect_of_ours(self) -> None:
-        self.assertRegex(compare.table([result(two_holders=False), result(two_holders=True)]), r"\| no \|\n.*\| \*\*yes\*\* \|")
+        table = compare.table([result(two_holders=False), result(two_holders=True)])
+        self.assertRegex(table, r"\| no \|\n.*\| \*\*yes\*\* \|")
         self.assertEqual(list(compare.defects(result(two_holders=True))), [])
         self.assertRegex("".join(compare.defects(result(client="this library", two_holders=True))), "two holders")
 

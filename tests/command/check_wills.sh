@@ -135,6 +135,7 @@ in_a_container() {
     ends_with 0
 }
 
+is_up() { query member cluster info | grep -q 'cluster_state:ok'; }
 shards() {
     local ports port bus
     ports=$(python3 -c '
@@ -145,7 +146,6 @@ print(*(probe.getsockname()[1] for probe in probes))')
     server_options=(--bind 127.0.0.1 --port "$port" --cluster-enabled yes --cluster-port "$bus" --cluster-announce-ip 127.0.0.1)
     start_servers member
     query member cluster addslotsrange 0 16383 >/dev/null
-    is_up() { query member cluster info | grep -q 'cluster_state:ok'; }
     await 'the cluster does not start' is_up
     local REDLOCK_NODES=redis+cluster://127.0.0.1:$port/locks
     hold orders "$wills" 4

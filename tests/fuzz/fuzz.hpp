@@ -38,6 +38,7 @@ inline void must(bool holds, const char* property, std::string_view shown = {}) 
 
 }  // namespace redlock::test
 
+// NOLINTNEXTLINE(readability-identifier-naming): libFuzzer calls it by this name
 extern "C" [[gnu::used]] inline int LLVMFuzzerTestOneInput(const std::uint8_t* bytes, std::size_t size) {
     redlock::test::try_input({reinterpret_cast<const char*>(bytes), size});
     return 0;

@@ -417,8 +417,8 @@ TEST_F(Wills, a_hung_node_delays_only_the_first_execution) {
 
 TEST_F(Wills, a_will_for_other_nodes_waits_for_those) {
     dies_after(holds_one);
-    const Cluster other{3};
-    Redlock elsewhere = connect_to(other);
+    const Cluster strangers{3};
+    Redlock elsewhere = connect_to(strangers);
     ASSERT_TRUE(elsewhere.try_lock("name", 10s).value().unlock());  // the name has a later counter there
     Redlock on_a_minority{cluster_[0].uri(), patient()};
     for (Redlock* const wrong : {&elsewhere, &on_a_minority}) {
