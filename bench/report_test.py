@@ -19,7 +19,7 @@ from impossible import impossible_values
 
 class Targets(unittest.TestCase):
     def test_none_is_dropped(self):
-        self.assertEqual(len({target.claim for target in targets.read()}), 56)
+        self.assertEqual(len({target.claim for target in targets.read()}), 58)
 
     def test_a_figure_on_the_limit_meets_it(self):
         for relation, verdicts in (("<=", [True, True, False]), (">=", [False, True, True])):
@@ -105,7 +105,7 @@ class Program(unittest.TestCase):
     def test_a_missed_target_is_printed_beside_its_bound_and_is_no_failure(self):
         self.assertEqual(self.run_with(self.handover(4.0), "--partial"), (0, ""))
         self.assertRegex(self.output.getvalue(), r"next holder, round trips +8,000 +2,000 +4.00 +≤ 3.00 +MISSED")
-        self.assertIn("Targets: 0 met, 1 missed, 46 without data", self.output.getvalue())
+        self.assertIn("Targets: 0 met, 1 missed, 48 without data", self.output.getvalue())
 
     def test_a_ratio_is_the_median_of_the_ratios_of_the_repetitions(self):
         runs = self.handover(1.0) + self.handover(2.0) + self.handover(9.0)
