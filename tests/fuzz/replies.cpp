@@ -42,6 +42,7 @@ const std::vector<Command>& commands() {
                                     hold_command(Kind::extend, claim, token, 10s, 24h, fences),
                                     hold_command(Kind::put_back, claim, token, 10s, 24h, fences),
                                     release_command(claim, token),
+                                    will_command({{name}, "f", "q"}, token, fences[0]),
                                     peek_command(claim),
                                     enlist_command(claim, "waiter", 1'750'000'000'000'000, 10s),
                                     delist_command(claim, "waiter"),
@@ -76,6 +77,7 @@ const std::vector<Command>& commands() {
     switch (kind) {
         case Kind::acquire:
         case Kind::adopt:
+        case Kind::will:
             if (is_text) return hiredis::text_of(reply) == "OK";
             return is_numbers(reply) && reply.element[0]->integer == 1;
         case Kind::peek: return reply.type == REDIS_REPLY_ARRAY && reply.elements % 3 == 0;
@@ -102,7 +104,9 @@ void must_be_sound(const Command& command, const redisReply& reply, const redloc
     must(answer.values.size() <= reply.elements || command.kind() == Kind::release,
          "an answer has no more values than the reply has elements");
     if (!is_error) return;
-    must(answer.text.size() <= 256 + 8, "a refusal is short", answer.text);
+    constexpr std::string_view advice = redlock::detail::no_time_in_scripts;
+    const std::size_t quoted = answer.text.size() - (answer.text.ends_with(advice) ? advice.size() : 0);
+    must(quoted <= 256 + 8, "a refusal quotes little of the node's text", answer.text);
     for (const std::string_view secret : {token_text, resource}) {
         // A peek contains no token.
         if (command.bytes().find(secret) == std::string::npos || command.kind() == Kind::load) continue;
