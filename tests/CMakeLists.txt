@@ -176,7 +176,7 @@ if(NOT REDLOCK_SANITIZE) # sanitizers replace operator new themselves
 
   # The gate builds the suite integration only with sanitizers. These files have tests that sanitizers cannot run.
   redlock_program(redlock_unsanitized_tests COMPILED integration/fork_test.cpp integration/resolver_test.cpp
-                  integration/shortage_test.cpp)
+                  integration/shortage_test.cpp integration/will_fork_test.cpp)
   target_include_directories(redlock_unsanitized_tests PRIVATE "${CMAKE_CURRENT_SOURCE_DIR}")
   target_link_libraries(redlock_unsanitized_tests PRIVATE redlock_test_support redlock_test_places GTest::gmock
                                                           GTest::gtest_main)

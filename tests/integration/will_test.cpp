@@ -2,17 +2,14 @@
 // Tests which locks a will frees after a real death, and which it must leave alone.
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include <array>
 #include <chrono>
-#include <csignal>
 #include <cstdlib>
 #include <future>
 #include <memory>
 #include <mutex>
-#include <optional>
 #include <string>
 #include <thread>
 #include <vector>
@@ -95,50 +92,6 @@ TEST_F(Wills, R61_a_stopped_or_disconnected_holder_keeps_its_lock) {
     holder.process.kill();
     EXPECT_EQ(execute(), "1");
     EXPECT_EQ(cluster_.count_holding("name"), 0U);
-}
-
-// A daemon closes all descriptors. The child of a fork destroys its copies of the objects.
-const Story closes_and_forks{"closes_and_forks", [](Life& life) {
-                                 auto locks = std::make_unique<Redlock>(life.nodes, life.options());
-                                 auto lock =
-                                     std::make_unique<Lock>(locks->try_lock("name", beyond_the_test).value());
-                                 const pid_t child = ::fork();
-                                 if (child == 0) {
-                                     const bool is_refused = !execute_wills(*locks, life.wills);
-                                     lock.reset();
-                                     locks.reset();
-                                     std::_Exit(is_refused ? 0 : 1);
-                                 }
-                                 int status = 1;
-                                 ::waitpid(child, &status, 0);
-                                 for (int fd = 3; fd < 256; ++fd) ::close(fd);
-                                 life.note(std::to_string(status));
-                             }};
-
-TEST_F(Wills, R61_neither_close_nor_a_forked_child_ends_the_will) {
-    Mortal holder{closes_and_forks, cluster_.uris(), wills_.path()};
-    EXPECT_EQ(holder.note, "0");
-    EXPECT_EQ(execute(), "0");
-    holder.process.kill();
-    EXPECT_EQ(execute(), "1");
-}
-
-// The child outlives its parent, until the test is over.
-const Story forks_a_worker{"forks_a_worker", [](Life& life) {
-                               auto locks = std::make_unique<Redlock>(life.nodes, life.options());
-                               std::optional<Lock> lock{locks->try_lock("name", beyond_the_test).value()};
-                               if (::fork() != 0) return static_cast<void>(::pause());
-                               lock.reset();
-                               locks.reset();
-                               life.note(std::to_string(::getpid()));
-                           }};
-
-TEST_F(Wills, a_forked_child_lets_go_of_the_will_with_its_redlock) {
-    Mortal holder{forks_a_worker, cluster_.uris(), wills_.path()};
-    EXPECT_EQ(execute(), "0");
-    holder.process.kill();
-    EXPECT_EQ(execute(), "1");
-    EXPECT_EQ(::kill(std::stoi(holder.note), SIGKILL), 0);
 }
 
 TEST_F(Wills, R63_a_lock_that_was_adopted_after_the_death_stays) {
