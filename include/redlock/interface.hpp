@@ -92,8 +92,7 @@ class BasicRedlock {
     /// Creates a client for `nodes`: Redlock{{"redis://a", "redis://b"}}, Redlock{"redis://a,redis://b"} or
     /// any range of URIs. Does not connect yet, and never waits for the network. Throws:
     /// - std::invalid_argument: no nodes, a duplicate node, a bad URI or an option out of range.
-    /// - std::system_error: the process is out of file descriptors, or cannot create the file of
-    /// Options::will.
+    /// - std::system_error: the process is out of file descriptors, or cannot create its will.
     /// - std::logic_error: the hiredis headers do not match the hiredis library.
     explicit BasicRedlock(const Endpoints& nodes, const Options& options = Options::defaults());
 
