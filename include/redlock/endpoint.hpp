@@ -15,7 +15,7 @@
 #include "redlock/fwd.hpp"
 #include "redlock/version.hpp"
 
-namespace redlock { inline namespace v0_3 {
+namespace redlock { inline namespace v0_5 {
 
 namespace detail {
 

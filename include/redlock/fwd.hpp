@@ -4,7 +4,7 @@
 
 #include "redlock/version.hpp"
 
-namespace redlock { inline namespace v0_3 {
+namespace redlock { inline namespace v0_5 {
 
 namespace hiredis {
 class Transport;

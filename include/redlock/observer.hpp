@@ -10,7 +10,7 @@
 
 #include "redlock/events.hpp"
 
-namespace redlock { inline namespace v0_3 {
+namespace redlock { inline namespace v0_5 {
 
 /// The severity of a log line.
 enum class Level : std::uint8_t {

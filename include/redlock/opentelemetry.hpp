@@ -25,7 +25,7 @@
 #include "redlock/events.hpp"
 #include "redlock/version.hpp"
 
-namespace redlock { inline namespace v0_3 {
+namespace redlock { inline namespace v0_5 {
 
 /// The options of an OpenTelemetryObserver.
 struct OpenTelemetryOptions {

@@ -16,7 +16,7 @@
 #include "redlock/fwd.hpp"
 #include "redlock/result.hpp"
 
-namespace redlock { inline namespace v0_3 {
+namespace redlock { inline namespace v0_5 {
 
 /// Means "no limit". As LockOptions::wait: wait until the lock is acquired or a stop is requested.
 inline constexpr std::chrono::milliseconds forever = std::chrono::milliseconds::max();

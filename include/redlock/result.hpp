@@ -16,7 +16,7 @@
 
 #include "redlock/version.hpp"
 
-namespace redlock { inline namespace v0_3 {
+namespace redlock { inline namespace v0_5 {
 
 /// The reason why an operation failed. docs/guide/errors.md has the same texts, and says what to do.
 enum class errc : std::uint8_t {
@@ -97,7 +97,7 @@ class ErrorCategory final : public std::error_category {
 template <>
 struct std::is_error_code_enum<redlock::errc> : std::true_type {};
 
-namespace redlock { inline namespace v0_3 {
+namespace redlock { inline namespace v0_5 {
 
 /// Describes how one node answered in one round.
 struct NodeReport {

@@ -17,7 +17,7 @@
 #include "redlock/detail/base/stop_token.hpp"
 #include "redlock/redlock.hpp"
 
-namespace redlock { inline namespace v0_3 {
+namespace redlock { inline namespace v0_5 {
 
 /// One set of nodes. Resources find it by its name, so keep the name if you replace its nodes.
 struct Shard {

@@ -15,7 +15,7 @@
 #include "redlock/detail/will/will_file.hpp"
 #include "redlock/redlock.hpp"
 
-namespace redlock { inline namespace v0_3 {
+namespace redlock { inline namespace v0_5 {
 
 /// The options of will_in().
 struct WillOptions {

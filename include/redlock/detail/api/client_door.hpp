@@ -30,7 +30,7 @@
 #include "redlock/inspect.hpp"
 #include "redlock/resources.hpp"
 
-namespace redlock { inline namespace v0_3 { namespace detail {
+namespace redlock { inline namespace v0_5 { namespace detail {
 
 template <class = Lazy>
 class ClientDoor final : public Door {

@@ -21,7 +21,7 @@
 #include "redlock/detail/base/stop_token.hpp"
 #include "redlock/mutex.hpp"
 
-namespace redlock { inline namespace v0_3 {
+namespace redlock { inline namespace v0_5 {
 
 namespace detail {
 

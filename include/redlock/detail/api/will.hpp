@@ -19,7 +19,7 @@
 #include "redlock/detail/will/reading.hpp"
 #include "redlock/result.hpp"
 
-namespace redlock { inline namespace v0_3 { namespace detail {
+namespace redlock { inline namespace v0_5 { namespace detail {
 
 /// Returns what has become of each file whose process is dead. It does not look at a file if `skips(path)`.
 template <class Skips>

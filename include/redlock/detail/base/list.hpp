@@ -4,7 +4,7 @@
 
 #include "redlock/version.hpp"
 
-namespace redlock { inline namespace v0_3 { namespace detail {
+namespace redlock { inline namespace v0_5 { namespace detail {
 
 /// Links items through their members `previous` and `next`. It does not own them.
 template <class T>

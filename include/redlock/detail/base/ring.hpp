@@ -6,7 +6,7 @@
 #include <utility>
 #include <vector>
 
-namespace redlock { inline namespace v0_3 { namespace detail {
+namespace redlock { inline namespace v0_5 { namespace detail {
 
 /// A ring buffer that doubles when it is full. std::deque would keep allocating and freeing blocks.
 template <class T>

@@ -6,7 +6,7 @@
 
 #include "redlock/version.hpp"
 
-namespace redlock { inline namespace v0_3 { namespace detail {
+namespace redlock { inline namespace v0_5 { namespace detail {
 
 /// Calls a function when it is destroyed.
 template <class Function>

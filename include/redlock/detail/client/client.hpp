@@ -19,7 +19,7 @@
 #include "redlock/detail/nodes/will_entry.hpp"
 #include "redlock/options.hpp"
 
-namespace redlock { inline namespace v0_3 { namespace detail {
+namespace redlock { inline namespace v0_5 { namespace detail {
 
 /// Thread-safe.
 template <class = Lazy>

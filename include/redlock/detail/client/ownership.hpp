@@ -9,7 +9,7 @@
 
 #include "redlock/detail/base/threads.hpp"
 
-namespace redlock { inline namespace v0_3 { namespace detail {
+namespace redlock { inline namespace v0_5 { namespace detail {
 
 /// Is set while this thread is in drop_without_waiting(). A deleter takes no arguments, so it asks here.
 [[nodiscard]] inline bool& must_not_wait() noexcept {

@@ -13,7 +13,7 @@
 #include "redlock/detail/nodes/round.hpp"
 #include "redlock/options.hpp"
 
-namespace redlock { inline namespace v0_3 { namespace detail {
+namespace redlock { inline namespace v0_5 { namespace detail {
 
 /// Thousands of asynchronous calls may start at once. Calls beyond what keeps the nodes busy would only queue
 /// there and miss their deadlines, so they queue here, before their clocks start. Driver only.

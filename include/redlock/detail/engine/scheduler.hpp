@@ -29,7 +29,7 @@
 #include "redlock/detail/nodes/transport.hpp"
 #include "redlock/options.hpp"
 
-namespace redlock { inline namespace v0_3 { namespace detail {
+namespace redlock { inline namespace v0_5 { namespace detail {
 
 class Scheduler : protected TransportEvents, private NodesEvents {
    public:

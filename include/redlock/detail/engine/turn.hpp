@@ -13,7 +13,7 @@
 #include "redlock/detail/base/inline.hpp"
 #include "redlock/detail/engine/engine.hpp"
 
-namespace redlock { inline namespace v0_3 { namespace detail {
+namespace redlock { inline namespace v0_5 { namespace detail {
 
 REDLOCK_INLINE Engine::Engine(const Context& context, EngineEvents& events) : Scheduler{context, events} {}
 

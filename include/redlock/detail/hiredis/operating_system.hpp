@@ -30,7 +30,7 @@
 #include "redlock/endpoint.hpp"
 #include "redlock/hiredis/api.hpp"
 
-namespace redlock { inline namespace v0_3 { namespace detail {
+namespace redlock { inline namespace v0_5 { namespace detail {
 
 /// Creates the OuterHandle on first use.
 class OuterHandleSlot {

@@ -13,7 +13,7 @@
 #include "redlock/detail/protocol/claim.hpp"
 #include "redlock/fwd.hpp"
 
-namespace redlock { inline namespace v0_3 { namespace detail {
+namespace redlock { inline namespace v0_5 { namespace detail {
 
 /// The result of Lease::begin_extension().
 enum class ExtensionStart : std::uint8_t {

@@ -5,7 +5,7 @@
 #include "redlock/detail/engine/scheduler.hpp"
 #include "redlock/detail/lock/lease.hpp"
 
-namespace redlock { inline namespace v0_3 { namespace detail {
+namespace redlock { inline namespace v0_5 { namespace detail {
 
 /// Lets the next extension run when this one ends. A resumed extension may have timed out or may not need
 /// to run, so the guard resumes one after another until one begins.

@@ -14,7 +14,7 @@
 #include "redlock/detail/protocol/reply.hpp"
 #include "redlock/token.hpp"
 
-namespace redlock { inline namespace v0_3 { namespace detail {
+namespace redlock { inline namespace v0_5 { namespace detail {
 
 /// Holds one number per resource, in the claim's order, or none without fencing. If an acquire takes several
 /// numbers per resource, this is the last.

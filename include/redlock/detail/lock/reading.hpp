@@ -11,7 +11,7 @@
 #include "redlock/detail/base/time_point.hpp"
 #include "redlock/result.hpp"
 
-namespace redlock { inline namespace v0_3 { namespace detail {
+namespace redlock { inline namespace v0_5 { namespace detail {
 
 /// Each holder has a Lease of its own, which it extends and may lose. One holder's renewal serves them all.
 /// The last to leave releases the token.

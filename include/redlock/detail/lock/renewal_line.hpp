@@ -13,7 +13,7 @@
 #include "redlock/detail/lock/lease.hpp"
 #include "redlock/options.hpp"
 
-namespace redlock { inline namespace v0_3 { namespace detail {
+namespace redlock { inline namespace v0_5 { namespace detail {
 
 /// Thousands of leases may be due at once. Renewals beyond what keeps the nodes busy would only queue there
 /// and miss their deadlines, so they queue here. The lease that ends first goes first. Not thread-safe.

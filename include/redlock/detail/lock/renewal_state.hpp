@@ -9,7 +9,7 @@
 #include "redlock/detail/base/time_point.hpp"
 #include "redlock/detail/base/timers.hpp"
 
-namespace redlock { inline namespace v0_3 { namespace detail {
+namespace redlock { inline namespace v0_5 { namespace detail {
 
 /// The ttl that the renewer asks for, and the time that the validity must not pass.
 struct Renewal {

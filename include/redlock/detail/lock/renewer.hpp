@@ -24,7 +24,7 @@
 #include "redlock/result.hpp"
 #include "redlock/task.hpp"
 
-namespace redlock { inline namespace v0_3 { namespace detail {
+namespace redlock { inline namespace v0_5 { namespace detail {
 
 /// Thread-safe. The mutex is not held during I/O, callbacks or events.
 template <class = Lazy>

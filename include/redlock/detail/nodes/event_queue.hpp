@@ -22,7 +22,7 @@
 #include "redlock/detail/protocol/claim.hpp"
 #include "redlock/events.hpp"
 
-namespace redlock { inline namespace v0_3 { namespace detail {
+namespace redlock { inline namespace v0_5 { namespace detail {
 
 [[nodiscard]] inline std::chrono::microseconds in_us(std::chrono::nanoseconds time) noexcept {
     return std::chrono::duration_cast<std::chrono::microseconds>(time);

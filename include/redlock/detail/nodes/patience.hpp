@@ -8,7 +8,7 @@
 
 #include "redlock/options.hpp"
 
-namespace redlock { inline namespace v0_3 { namespace detail {
+namespace redlock { inline namespace v0_5 { namespace detail {
 
 inline constexpr std::chrono::milliseconds default_node_timeout{50};
 

@@ -18,7 +18,7 @@
 #include "redlock/detail/nodes/request_queue.hpp"
 #include "redlock/detail/nodes/round.hpp"
 
-namespace redlock { inline namespace v0_3 { namespace detail {
+namespace redlock { inline namespace v0_5 { namespace detail {
 
 /// Holds one node's pending releases, and decides when to resend them.
 ///

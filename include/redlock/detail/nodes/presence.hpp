@@ -13,7 +13,7 @@
 #include "redlock/detail/protocol/quorum.hpp"
 #include "redlock/detail/protocol/reply.hpp"
 
-namespace redlock { inline namespace v0_3 { namespace detail {
+namespace redlock { inline namespace v0_5 { namespace detail {
 
 /// Every answer to an acquire, an extension or a put-back counts, however late it is. Driver only, except for
 /// is_granted_by_all().

@@ -15,7 +15,7 @@
 #include "redlock/result.hpp"
 #include "redlock/tls/session.hpp"
 
-namespace redlock { inline namespace v0_3 { namespace detail {
+namespace redlock { inline namespace v0_5 { namespace detail {
 
 /// How a node accepts scripts.
 enum class Scripts : std::uint8_t {

@@ -14,7 +14,7 @@
 #include "redlock/events.hpp"
 #include "redlock/fwd.hpp"
 
-namespace redlock { inline namespace v0_3 {
+namespace redlock { inline namespace v0_5 {
 
 namespace detail {
 

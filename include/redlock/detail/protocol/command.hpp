@@ -23,7 +23,7 @@
 #include "redlock/detail/protocol/request_writer.hpp"
 #include "redlock/token.hpp"
 
-namespace redlock { inline namespace v0_3 { namespace detail {
+namespace redlock { inline namespace v0_5 { namespace detail {
 
 /// One request, the same for every node.
 class Command {

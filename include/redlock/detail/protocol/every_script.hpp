@@ -12,7 +12,7 @@
 #include "redlock/detail/protocol/reader_scripts.hpp"
 #include "redlock/detail/protocol/scripts.hpp"
 
-namespace redlock { inline namespace v0_3 { namespace detail {
+namespace redlock { inline namespace v0_5 { namespace detail {
 
 inline constexpr std::array<const Script*, 19> every_script{
     &acquire_script,       &fenced_acquire_script, &adopt_script,  &commit_script,       &extend_script,

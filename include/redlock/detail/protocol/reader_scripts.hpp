@@ -16,7 +16,7 @@
 
 #include "redlock/detail/protocol/lua.hpp"
 
-namespace redlock { inline namespace v0_3 { namespace detail {
+namespace redlock { inline namespace v0_5 { namespace detail {
 
 namespace lua {
 

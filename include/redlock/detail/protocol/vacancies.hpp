@@ -16,7 +16,7 @@
 #include "redlock/detail/protocol/quorum.hpp"
 #include "redlock/detail/protocol/reply.hpp"
 
-namespace redlock { inline namespace v0_3 { namespace detail {
+namespace redlock { inline namespace v0_5 { namespace detail {
 
 /// Writes the start of an EVALSHA whose keys are the first `permits` of the pool and, `with_queue`, its
 /// queue.

@@ -13,7 +13,7 @@
 
 #include "redlock/detail/testing/model_store.hpp"
 
-namespace redlock { inline namespace v0_3 { namespace detail {
+namespace redlock { inline namespace v0_5 { namespace detail {
 
 class ModelChannels {
    public:

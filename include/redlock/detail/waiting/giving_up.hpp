@@ -15,7 +15,7 @@
 #include "redlock/detail/waiting/waiter.hpp"
 #include "redlock/result.hpp"
 
-namespace redlock { inline namespace v0_3 { namespace detail {
+namespace redlock { inline namespace v0_5 { namespace detail {
 
 class GivingUp {
    public:

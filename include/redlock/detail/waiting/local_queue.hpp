@@ -20,7 +20,7 @@
 #include "redlock/detail/waiting/waiter.hpp"
 #include "redlock/options.hpp"
 
-namespace redlock { inline namespace v0_3 { namespace detail {
+namespace redlock { inline namespace v0_5 { namespace detail {
 
 /// Waiters that all count as having arrived with the first of them.
 struct Batch {

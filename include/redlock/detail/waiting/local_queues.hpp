@@ -32,7 +32,7 @@
 #include "redlock/detail/waiting/waiter.hpp"
 #include "redlock/task.hpp"
 
-namespace redlock { inline namespace v0_3 { namespace detail {
+namespace redlock { inline namespace v0_5 { namespace detail {
 
 /// Thread-safe.
 class LocalQueues {

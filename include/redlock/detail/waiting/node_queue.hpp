@@ -33,7 +33,7 @@
 #include "redlock/task.hpp"
 #include "redlock/token.hpp"
 
-namespace redlock { inline namespace v0_3 { namespace detail {
+namespace redlock { inline namespace v0_5 { namespace detail {
 
 /// Driver only.
 template <class = Lazy>

@@ -17,7 +17,7 @@
 #include "redlock/detail/protocol/vacancies.hpp"
 #include "redlock/result.hpp"
 
-namespace redlock { inline namespace v0_3 { namespace detail {
+namespace redlock { inline namespace v0_5 { namespace detail {
 
 /// A timer may fire this late.
 inline constexpr std::chrono::nanoseconds timer_lateness = std::chrono::milliseconds{1};

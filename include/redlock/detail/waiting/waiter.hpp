@@ -26,7 +26,7 @@
 #include "redlock/options.hpp"
 #include "redlock/result.hpp"
 
-namespace redlock { inline namespace v0_3 { namespace detail {
+namespace redlock { inline namespace v0_5 { namespace detail {
 
 /// How long a waiter first waits for a notice before it checks the nodes again.
 inline constexpr std::chrono::nanoseconds first_interval = std::chrono::milliseconds{250};

@@ -26,7 +26,7 @@
 #include "redlock/detail/will/names.hpp"
 #include "redlock/result.hpp"
 
-namespace redlock { inline namespace v0_3 { namespace detail {
+namespace redlock { inline namespace v0_5 { namespace detail {
 
 /// A file that no live process has locked, and what has become of it.
 struct FoundWill {

@@ -35,7 +35,7 @@
 #include "redlock/detail/will/names.hpp"
 #include "redlock/options.hpp"
 
-namespace redlock { inline namespace v0_3 { namespace detail {
+namespace redlock { inline namespace v0_5 { namespace detail {
 
 /// A file whose lock only its mapping keeps, so that no stray close() can drop it (R61). A forked child keeps
 /// the lock too until it unmaps the file, which only delays the will.

@@ -14,7 +14,7 @@
 #include "redlock/detail/hiredis/system.hpp"
 #include "redlock/detail/nodes/transport.hpp"
 
-namespace redlock { inline namespace v0_3 { namespace detail {
+namespace redlock { inline namespace v0_5 { namespace detail {
 
 enum class MasterState : std::uint8_t {
     unknown,  ///< no query has just ended
