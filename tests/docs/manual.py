@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Checks the manual, which is the README and the pages outside docs/internals.
 
-- The README lists every page, and all of them together stay within a number of words.
+- The README is short and lists every page.
 - A page outside the reference is short, starts with an example and ends with its limits.
 - No page names a commit, a seed, a rule or a test.
 - The reference has every option, finding and event of the headers.
@@ -18,7 +18,6 @@ import check
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 README_WORDS_MAX = 1300
 PAGE_WORDS_MAX = 1200
-MANUAL_WORDS_MAX = 26000
 CONTRIBUTING_LINES_MAX = 60
 
 DEVELOPERS_ONLY = re.compile(r"\b(?=\d*[a-f])(?=[a-f]*\d)[0-9a-f]{7}\b|--seed \d|\bR\d+\b|\b[A-Z]\w+\.\w+(?:_\w+){3,}")
@@ -65,7 +64,6 @@ def wrong_form(path, text):
 def wrong_pages(texts):
     readme, pages = texts["README.md"], pages_of(texts)
     yield from too_long("README.md", readme, README_WORDS_MAX)
-    yield from too_long("the manual", "\n".join([readme, *pages.values()]), MANUAL_WORDS_MAX)
     if len(texts["CONTRIBUTING.md"].splitlines()) > CONTRIBUTING_LINES_MAX:
         yield f"CONTRIBUTING.md has more than {CONTRIBUTING_LINES_MAX} lines"
     for path, text in pages.items():

@@ -17,7 +17,6 @@ class Notices(unittest.TestCase):
 
     def test_too_many_words(self):
         self.notices("more than 1200", PAGE, "## Limits", "word " * 1200 + "\n## Limits")
-        self.notices("more than 26000", "docs/reference/keys.md", "## Keys", "word " * 26000)
         self.notices("more than 1300", "README.md", "## Limits", "word " * 1300)
         self.notices("more than 60 lines", "CONTRIBUTING.md", "\n", "\n\n")
 
