@@ -105,8 +105,8 @@ struct Options {
     /// call waits for its first connections. 1 ms to 1 h.
     std::chrono::milliseconds connect_timeout{1000};
     /// Bounds of the delay before reconnecting to a node. The delay doubles, with jitter, until the node
-    /// answers a request again. An extension cuts it down to a quarter of its ttl, but not below 100 ms.
-    /// 1 ms to 1 h.
+    /// answers a request again. A call that takes or extends a lock cuts it down to a quarter of its ttl, but
+    /// not below 100 ms. 1 ms to 1 h.
     std::chrono::milliseconds reconnect_min{10};
     std::chrono::milliseconds reconnect_max{2000};
     /// Maximum unanswered requests per node. From seven eighths of it, the node is skipped in acquires and

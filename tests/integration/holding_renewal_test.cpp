@@ -172,6 +172,41 @@ TEST(HoldingRenewal, The_lock_survives_a_majority_that_hangs_briefly) {
     EXPECT_TRUE(lock.unlock());
 }
 
+// A client whose reconnect delay to the first node has grown to minutes. That node is back.
+struct LongReconnectDelay {
+    LongReconnectDelay() {
+        cluster[0].kill();
+        // Extensions make it connect every 100 ms, and each failure doubles the delay.
+        EXPECT_TRUE(never_within(2s, [this] {
+            if (auto lock = locks.try_lock("traffic", 1h)) static_cast<void>(lock->extend(short_ttl));
+            return false;
+        }));
+        cluster[0].restart();
+    }
+
+    Cluster cluster{3};
+    Redlock locks{cluster.uris(), {.node_timeout = 400ms, .reconnect_max = 1h, .client_name = "fleet"}};
+};
+
+// Otherwise a new lock stays on a bare quorum until its first renewal, and the next fault ends it.
+TEST(HoldingRenewal, R22_a_new_lock_does_not_skip_a_node_for_a_long_reconnect_delay) {
+    LongReconnectDelay fleet;
+    EXPECT_TRUE(eventually(10s, [&] {
+        const auto lock = fleet.locks.try_lock("name", 2s);
+        return lock && eventually(100ms, [&] { return fleet.cluster.count_holding("name") == 3; });
+    }));
+}
+
+TEST(HoldingRenewal, R22_an_adopted_lock_does_not_skip_a_node_for_a_long_reconnect_delay) {
+    LongReconnectDelay fleet;
+    Redlock other{fleet.cluster.uris(), holding_options()};
+    const Handoff handoff = other.try_lock("name", 1h).value().detach();
+    EXPECT_TRUE(eventually(10s, [&] {
+        if (auto lock = fleet.locks.adopt(handoff, 2s)) static_cast<void>(lock->detach());
+        return fleet.cluster[0].query({"CLIENT", "LIST"}).text.find("fleet") != std::string::npos;
+    }));
+}
+
 TEST(HoldingRenewal, R14_a_stuck_holder_loses_the_lock_at_the_limit) {
     Nodes nodes{5};
     constexpr auto limit = 900ms;

@@ -130,6 +130,7 @@ class RoundFactory {
         round->arbiter = attempt.arbiter;
         round->waits_for_holder = attempt.is_last;
         set_key_lifetime(*round, ttl);
+        reconnect_in_time(*round, ttl);
         round->keys = new_records();
         round->is_first_of_token = true;
         if (!has_passed(timing.connect_by, started)) round->if_unconnected = IfUnconnected::defer;
@@ -164,12 +165,11 @@ class RoundFactory {
         return commit;
     }
 
-    /// A node that is back must be connected by the next renewal, however long it was down.
     [[nodiscard]] RoundPtr extend(const Lease& lease, const Extension& extension) const {
         RoundPtr round = extension_round(lease, extension.ttl, extension.may_shorten);
         round->patience = extension.patience;
         round->deadline = first_of(extension.deadline, extension.valid_until);
-        round->reconnect_within = std::max(extension.ttl / 4, std::chrono::milliseconds{100});
+        reconnect_in_time(*round, extension.ttl);
         return round;
     }
 
@@ -245,6 +245,7 @@ class RoundFactory {
         round->waits_for_denial = true;
         round->is_first_of_token = true;
         set_key_lifetime(*round, ttl);
+        reconnect_in_time(*round, ttl);
         round->keys = new_records();
         return round;
     }
@@ -307,6 +308,11 @@ class RoundFactory {
         round.summary->ttl = ttl;
         round.summary->drift = drift_of(ttl, context_.options());
         round.key_lifetime = ttl + round.summary->drift;
+    }
+
+    /// A node that is back must get the lease's keys within a renewal's time, however long it was down (R22).
+    static void reconnect_in_time(Round& round, std::chrono::milliseconds ttl) noexcept {
+        round.reconnect_within = std::max(ttl / 4, std::chrono::milliseconds{100});
     }
 
     [[nodiscard]] Ref<KeyRecords> new_records() const { return make_ref<KeyRecords>(context_.size()); }
