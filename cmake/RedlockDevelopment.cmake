@@ -6,6 +6,7 @@ set(REDLOCK_SANITIZE
     CACHE STRING "Sanitizers for redlock's own programs: 'address', 'address,undefined' or 'thread'")
 option(REDLOCK_UNITY "Use unity builds for the tests and the command, which is several times as fast" OFF)
 option(REDLOCK_POSIX "Use the portable system calls in redlock's own programs, instead of those of Linux" OFF)
+option(REDLOCK_ASSERTIONS "Check the invariants of the library in redlock's own programs" OFF)
 option(REDLOCK_WERROR "Treat warnings in redlock's own programs as errors" OFF)
 
 find_program(REDLOCK_CCACHE ccache)
@@ -23,6 +24,9 @@ target_compile_options(
                                 $<$<BOOL:${REDLOCK_WERROR}>:-Werror>)
 if(REDLOCK_POSIX)
   target_compile_options(redlock_development INTERFACE -DREDLOCK_POSIX)
+endif()
+if(REDLOCK_ASSERTIONS)
+  target_compile_options(redlock_development INTERFACE -DREDLOCK_ASSERTIONS)
 endif()
 if(REDLOCK_UNITY)
   # A unity source includes its files by absolute path. Keep that path out of __FILE__, so that checkouts can share
@@ -79,6 +83,13 @@ endfunction()
 # largest, the integration suite, g++ needs 2 GiB.
 function(redlock_unity target)
   set_target_properties(${target} PROPERTIES UNITY_BUILD "${REDLOCK_UNITY}" UNITY_BUILD_BATCH_SIZE 0)
+endfunction()
+
+# redlock_not_built(<test> <labels> <what is missing>): stands in for a test that cannot be built here, and is skipped.
+# tests/run.sh notices a label without tests by itself, but not one test that is left out.
+function(redlock_not_built name labels missing)
+  add_test(NAME ${name} COMMAND sh -c "echo 'skipped: it is not built without ${missing}'; exit 77")
+  set_tests_properties(${name} PROPERTIES LABELS "${labels}" SKIP_RETURN_CODE 77)
 endfunction()
 
 # redlock_use_libpq(<program>): links PostgreSQL's client library and defines REDLOCK_HAS_LIBPQ. Does nothing if

@@ -83,8 +83,15 @@ add_test(NAME header.licence COMMAND "${CMAKE_COMMAND}" "-DROOT=${PROJECT_SOURCE
                                      "${CMAKE_CURRENT_SOURCE_DIR}/licence.cmake")
 add_test(NAME header.ctags COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/ctags.sh")
 set_tests_properties(header.ctags PROPERTIES LABELS header TIMEOUT 60 SKIP_RETURN_CODE 77)
-set_tests_properties(header.each_alone_and_all_linked header.layers header.namespace
-                     header.suspending header.licence PROPERTIES LABELS header TIMEOUT 60)
+set_tests_properties(header.layers header.namespace header.suspending header.licence PROPERTIES LABELS header TIMEOUT 60)
+set_tests_properties(header.each_alone_and_all_linked PROPERTIES LABELS header-slow TIMEOUT 60)
+
+# In a user's build, with or without NDEBUG, an assertion is nothing.
+set(source "${CMAKE_CURRENT_BINARY_DIR}/no_assertions.cpp")
+file(CONFIGURE OUTPUT "${source}" CONTENT "#include <redlock/detail/base/assert.hpp>
+void check() { REDLOCK_ASSERT(not even compiled); REDLOCK_MARK(neither, is this); }\n" @ONLY)
+add_test(NAME header.no_assertions COMMAND "${CMAKE_CXX_COMPILER}" -std=c++20 -fsyntax-only "-I${root}" "${source}")
+set_tests_properties(header.no_assertions PROPERTIES LABELS header TIMEOUT 60)
 
 # The compiler must warn if the result of one of these calls is ignored.
 set(call_admit "admit(\"a\", 1)")

@@ -80,7 +80,14 @@ HandDriven::StartedPtr<bool> HandDriven::start_detach(const LeasePtr& lease) {
 
 void HandDriven::keep(const LeasePtr& lease) { locker_.renewer().watch(lease); }
 
-void HandDriven::notify(std::size_t node, std::string_view payload) { locker_.on_notice(node, payload); }
+void HandDriven::notify(std::size_t node, std::string_view payload) {
+    const auto as_driver = [&]() -> Task<> {
+        co_await engine_.next_turn(nullptr);
+        locker_.on_notice(node, payload);
+    };
+    const auto started = start(as_driver());
+    engine_.take_turn();
+}
 
 bool HandDriven::is_settled() const { return engine_.is_idle(); }
 

@@ -73,7 +73,7 @@ TEST(LocalQueue, R48_the_waiter_behind_one_that_joins_takes_its_turn) {
                               options};
     for (std::size_t i = 0; i < 3; ++i) {  // near nodes, so that readers wait to join
         world[i]->info.round_trip = 1ms;
-        locker.engine().nodes()[i].ensure_connected();
+        locker.engine().transport().connect(i);
     }
     locker.engine().take_turn();
     const auto claim = make_ref<Claim>(std::vector<std::string>{"name"});

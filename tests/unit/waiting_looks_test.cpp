@@ -375,6 +375,8 @@ TEST(WaitingLooks, R8_backs_off_while_other_attempts_split_the_votes) {
         nodes.client.pass(20ms);
     }
     EXPECT_LE(nodes.attempts(), 8U);
+    nodes.until_done(waiter, 10s);
+    EXPECT_TRUE(got_it(waiter));
 }
 
 // "a\0b" is one name, and "a", "b" are two.

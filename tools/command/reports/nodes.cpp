@@ -140,7 +140,7 @@ std::vector<redlock::Inspection> Nodes::inspect(const std::vector<std::string>& 
             bytes += name->size();
         }
         for (const Ballots& ballots : engine.run(pipeline(engine, rounds, left_out_))) {
-            all.push_back(detail::inspection_of(engine.nodes().reports(ballots), ballots, engine.options()));
+            all.push_back(detail::inspection_of(engine.reports(ballots), ballots, engine.options()));
         }
     }
     return all;
@@ -159,7 +159,7 @@ std::vector<redlock::NodeReport> Nodes::ask(const std::vector<Request>& requests
     for (Ballots& ballots : engine.run(pipeline(engine, rounds, left_out_))) {
         answers.push_back(std::move(ballots[answers.size()]));
     }
-    return engine.nodes().reports(answers);
+    return engine.reports(answers);
 }
 
 std::string_view Nodes::tag() const noexcept { return client_->engine().transport().tag(); }

@@ -16,6 +16,7 @@
 #include <vector>
 
 #include "redlock/detail/api/redlock.hpp"
+#include "redlock/detail/base/assert.hpp"
 #include "redlock/detail/base/fork.hpp"
 #include "redlock/detail/base/format.hpp"
 #include "redlock/detail/base/stop_token.hpp"
@@ -89,7 +90,10 @@ class Occupancy {
    private:
     static constexpr std::ptrdiff_t writer = -1;
 
-    [[nodiscard]] bool admits(bool reads) const noexcept { return reads ? inside_ != writer : inside_ == 0; }
+    [[nodiscard]] bool admits(bool reads) const noexcept {
+        REDLOCK_ASSERT(is_locked(mutex_));
+        return reads ? inside_ != writer : inside_ == 0;
+    }
 
     mutable std::mutex mutex_;
     std::condition_variable_any freed_;

@@ -2,6 +2,7 @@
 // An intrusive list, for queues that must work without allocating.
 #pragma once
 
+#include "redlock/detail/base/assert.hpp"
 #include "redlock/version.hpp"
 
 namespace redlock { inline namespace v0_5 { namespace detail {
@@ -25,6 +26,8 @@ class List {
     }
 
     void remove(T& item) noexcept {
+        REDLOCK_ASSERT((item.previous != nullptr ? item.previous->next : first_) == &item);
+        REDLOCK_ASSERT((item.next != nullptr ? item.next->previous : last_) == &item);
         (item.previous != nullptr ? item.previous->next : first_) = item.next;
         (item.next != nullptr ? item.next->previous : last_) = item.previous;
     }

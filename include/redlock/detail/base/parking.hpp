@@ -11,6 +11,7 @@
 #include <thread>
 #include <vector>
 
+#include "redlock/detail/base/assert.hpp"
 #include "redlock/version.hpp"
 
 namespace redlock { inline namespace v0_5 { namespace detail {
@@ -29,7 +30,10 @@ class ParkingLot {
         return *spot;
     }
 
-    void give_back(std::condition_variable& spot) noexcept { free_.push_back(&spot); }
+    void give_back(std::condition_variable& spot) noexcept {
+        REDLOCK_ASSERT(free_.size() < spots_.size());
+        free_.push_back(&spot);
+    }
 
    private:
     std::list<std::condition_variable> spots_;

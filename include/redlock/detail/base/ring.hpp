@@ -6,6 +6,8 @@
 #include <utility>
 #include <vector>
 
+#include "redlock/detail/base/assert.hpp"
+
 namespace redlock { inline namespace v0_5 { namespace detail {
 
 /// A ring buffer that doubles when it is full. std::deque would keep allocating and freeing blocks.
@@ -15,7 +17,10 @@ class Ring {
     [[nodiscard]] bool empty() const noexcept { return size_ == 0; }
     [[nodiscard]] std::size_t size() const noexcept { return size_; }
     /// Element 0 is the oldest.
-    [[nodiscard]] const T& operator[](std::size_t i) const noexcept { return slots_[slot_of(i)]; }
+    [[nodiscard]] const T& operator[](std::size_t i) const noexcept {
+        REDLOCK_ASSERT(i < size_);
+        return slots_[slot_of(i)];
+    }
 
     void push_back(T&& element) {
         if (size_ == slots_.size()) grow();
@@ -24,10 +29,14 @@ class Ring {
 
     /// These two remove an element and return it. The ring must not be empty.
     T pop_front() noexcept {
+        REDLOCK_ASSERT(!empty());
         --size_;
         return std::move(slots_[std::exchange(first_, slot_of(1))]);
     }
-    T pop_back() noexcept { return std::move(slots_[slot_of(--size_)]); }
+    T pop_back() noexcept {
+        REDLOCK_ASSERT(!empty());
+        return std::move(slots_[slot_of(--size_)]);
+    }
 
    private:
     [[nodiscard]] std::size_t slot_of(std::size_t i) const noexcept {

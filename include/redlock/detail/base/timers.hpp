@@ -7,6 +7,7 @@
 #include <utility>
 #include <vector>
 
+#include "redlock/detail/base/assert.hpp"
 #include "redlock/detail/base/ref.hpp"
 #include "redlock/detail/base/time_point.hpp"
 
@@ -35,6 +36,7 @@ class Timers {
 
     /// Returns the time at which the first entry is due. Requires !empty().
     [[nodiscard]] TimePoint next_due() const {
+        REDLOCK_ASSERT(!empty());
         TimePoint next = heaps_[0].front().deadline;
         for (const Heap& heap : heaps_) next = first_of(next, heap.front().deadline);
         return next;
@@ -55,6 +57,7 @@ class Timers {
     }
 
     void add(Ref<Entry> entry) {
+        REDLOCK_ASSERT(!has(*entry));
         for (Heap& heap : heaps_) {  // reserve first, so that the entry is in no heap if memory runs out
             if (heap.size() == heap.capacity()) heap.reserve(2 * heap.size() + 1);
         }
@@ -97,6 +100,7 @@ class Timers {
     void remove(std::size_t h, Entry& entry) {
         Heap& heap = heaps_[h];
         const std::size_t at = std::exchange(entry.heap_positions[h], 0) - 1;
+        REDLOCK_ASSERT(at < heap.size() && heap[at].entry.get() == &entry);
         const Ref<Entry> removed = std::move(heap[at].entry);
         Item last = std::move(heap.back());
         heap.pop_back();

@@ -11,6 +11,7 @@
 #include <thread>
 #include <utility>
 
+#include "redlock/detail/base/assert.hpp"
 #include "redlock/detail/base/format.hpp"
 #include "redlock/detail/base/recycler.hpp"
 #include "redlock/detail/base/stop_token.hpp"
@@ -83,7 +84,10 @@ class AsyncCalls {
         on_ended();
         return false;
     }
-    void on_ended() noexcept { count_.fetch_sub(1); }
+    void on_ended() noexcept {
+        REDLOCK_ASSERT(count_ > 0);
+        count_.fetch_sub(1);
+    }
     [[nodiscard]] Failure too_many() const {
         return Failure{errc::unreachable, joined({"more than Options::async_calls (",
                                                   engine_.options().async_calls, ") are in progress"})};

@@ -13,6 +13,7 @@
 #include <thread>
 #include <utility>
 
+#include "redlock/detail/base/assert.hpp"
 #include "redlock/detail/base/lazy.hpp"
 #include "redlock/detail/base/ref.hpp"
 #include "redlock/detail/base/stop_token.hpp"
@@ -132,6 +133,7 @@ class BackgroundThread final {
 
     /// Wakes the thread from any kind of wait, or starts it. Needs the mutex.
     void wake() {
+        REDLOCK_ASSERT(is_locked(mutex_));
         has_changed_ = true;
         if (call_ != nullptr) engine_.interrupt(*call_);
         changed_.notify_all();
@@ -144,6 +146,7 @@ class BackgroundThread final {
     }
 
     void start_running() {
+        REDLOCK_ASSERT(is_locked(mutex_) && !is_running_);
         thread_ = start_thread([this] {
             run();
             const std::lock_guard lock{mutex_};

@@ -13,6 +13,7 @@
 #include <thread>
 #include <utility>
 
+#include "redlock/detail/base/assert.hpp"
 #include "redlock/detail/base/ref.hpp"
 #include "redlock/detail/base/threads.hpp"
 
@@ -61,6 +62,7 @@ class CallbackThreads final : public Counted {
     [[nodiscard]] bool is_idle() const noexcept { return queue_.empty() && running_ == 0; }
 
     void keep_one_free() {
+        REDLOCK_ASSERT(is_locked(mutex_) && running_ <= threads_.size());
         if (threads_.size() > running_ || threads_.size() >= threads_max) return;
         std::list<std::thread> added(1);
         added.front() =

@@ -154,8 +154,7 @@ class Client : public Locker<>, public CallHost {
     void on_lost(Lease& lease) override { background_thread_.trigger(lease.lost_source()); }
 
     const Ref<WillWriter> will_ =
-        options().will ? options().will->open(options(), engine().nodes().lists().digest(), engine().size())
-                       : nullptr;
+        options().will ? options().will->open(options(), engine().list_digest(), engine().size()) : nullptr;
     BackgroundThread<> background_thread_{engine(), renewer()};
     OuterLoop<> outer_loop_{engine()};
     IoThread io_thread_{calls()};

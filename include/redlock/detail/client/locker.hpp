@@ -146,7 +146,7 @@ class Locker : public EngineEvents, public LeaseEvents {
     Engine engine_{context_, *this};
     /// Null without an observer.
     const std::unique_ptr<const Reporter> reporter_ =
-        context_.events() ? std::make_unique<const Reporter>(context_, engine_.nodes()) : nullptr;
+        context_.events() ? std::make_unique<const Reporter>(engine_) : nullptr;
     RoundFactory rounds_{context_, engine_.deadlines()};
     Algorithm<> algorithm_{engine_, rounds_, *this, reporter()};
     Adoption<> adoption_{engine_, rounds_, reporter()};

@@ -12,6 +12,7 @@
 #include <type_traits>
 #include <utility>
 
+#include "redlock/detail/base/assert.hpp"
 #include "redlock/detail/base/ref.hpp"
 #include "redlock/detail/base/stop_token.hpp"
 #include "redlock/detail/client/async_call.hpp"
@@ -165,6 +166,7 @@ class RunningCall final : public AsyncCall<Result<Value>>, private Call, private
 
     /// Runs on the driver, or inside start().
     void on_task_done() noexcept override {
+        REDLOCK_ASSERT(!has_result_);
         if (waiting_thread_) waiting_thread_->on_call_ended(&host_.calls());
         has_result_ = true;
         State before = State::waiting;
@@ -183,6 +185,7 @@ class RunningCall final : public AsyncCall<Result<Value>>, private Call, private
 
     /// Resumes the coroutine on the right thread, after the call has ended.
     void run() noexcept override {
+        REDLOCK_ASSERT(has_result_ && (state_ == State::ended || state_ == State::abandoned));
         const Ref<RunningCall> call{this};
         const auto go_on = [call] { call->go_on(); };
         if (state_ == State::abandoned) {

@@ -7,6 +7,7 @@
 #include <cstdint>
 #include <utility>
 
+#include "redlock/detail/base/assert.hpp"
 #include "redlock/detail/base/ref.hpp"
 #include "redlock/detail/base/ring.hpp"
 #include "redlock/detail/base/time_point.hpp"
@@ -41,6 +42,7 @@ class Admission {
     /// Frees a slot and adapts the limit. If calls take about as long as they would alone, they are in
     /// transit and the nodes can take more. If they take much longer, they queue at the nodes.
     void leave(std::chrono::nanoseconds took) noexcept {
+        REDLOCK_ASSERT(count_ > 0 && count_ <= limit_max_);
         --count_;
         constexpr std::chrono::nanoseconds least{50'000};                        // some calls ask no node
         fastest_ = std::min(std::max(took, least), fastest_ + fastest_ / 1024);  // the route may change

@@ -11,6 +11,7 @@
 #include <utility>
 #include <vector>
 
+#include "redlock/detail/base/assert.hpp"
 #include "redlock/detail/base/list.hpp"
 #include "redlock/detail/base/loops.hpp"
 #include "redlock/detail/base/ref.hpp"
@@ -108,6 +109,7 @@ class Inbox {
     [[nodiscard]] bool empty() const noexcept { return started_.empty() && !resumed_ && cancelled_.empty(); }
 
     void add(SuspendedPtr suspended) {
+        REDLOCK_ASSERT(!suspended->is_submitted);
         suspended->is_submitted = true;
         started_.push_back(std::move(suspended));
     }

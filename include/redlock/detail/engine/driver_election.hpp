@@ -12,6 +12,7 @@
 #include <utility>
 #include <vector>
 
+#include "redlock/detail/base/assert.hpp"
 #include "redlock/detail/base/list.hpp"
 #include "redlock/detail/base/parking.hpp"
 #include "redlock/detail/engine/call.hpp"
@@ -25,18 +26,21 @@ class DriverElection {
     // ---- the driver --------------------------------------------------------------------------------
 
     [[nodiscard]] bool has_driver() const noexcept { return has_driver_; }
+    /// Needs no mutex.
     [[nodiscard]] bool is_driver() const noexcept {
-        return has_driver_ && driver_ == std::this_thread::get_id();
+        return driver_.load(std::memory_order_relaxed) == std::this_thread::get_id();
     }
 
     void become_driver() noexcept {
         has_driver_ = true;
-        driver_ = std::this_thread::get_id();
+        driver_.store(std::this_thread::get_id(), std::memory_order_relaxed);
         set_blocked(false);
     }
 
     /// Makes the call that parked first the next driver. Returns false if none is parked; then nobody drives.
     bool elect_next(std::unique_lock<std::mutex>& lock) {
+        REDLOCK_ASSERT(lock.owns_lock() && is_driver() && next_driver_ == nullptr);
+        driver_.store({}, std::memory_order_relaxed);
         has_driver_ = !parked_.empty();
         if (!has_driver_) return false;
         next_driver_ = parked_.first();
@@ -61,6 +65,7 @@ class DriverElection {
 
     /// Must precede park().
     void add(Call& call) {
+        REDLOCK_ASSERT(!call.is_parked && !is_driver());
         call.spot = &parking_lot_.borrow();
         call.is_parked = true;
         parked_.push_back(call);
@@ -82,6 +87,7 @@ class DriverElection {
 
     /// Finishes a call. Only the driver may finish a parked one, and unpark_finished() wakes its thread.
     void finish(Call& call) {
+        REDLOCK_ASSERT(!call.is_parked || is_driver());
         call.is_finished = true;
         if (!call.is_parked) return;
         take_from_parked(call);
@@ -97,6 +103,7 @@ class DriverElection {
     /// The driver calls these two, and needs no mutex for them.
     [[nodiscard]] bool has_to_unpark() const noexcept { return !to_unpark_.empty(); }
     void unpark_finished() {
+        REDLOCK_ASSERT(is_driver());
         for (std::condition_variable* spot : to_unpark_) spot->notify_one();
         to_unpark_.clear();
     }
@@ -107,7 +114,10 @@ class DriverElection {
     std::size_t busy_runners = 0;  ///< the runners that are inside a callback
     bool all_are_runners = false;  ///< set when the Redlock is destroyed, since no new runner can start
 
-    [[nodiscard]] bool has_free_runner() const noexcept { return runners > busy_runners; }
+    [[nodiscard]] bool has_free_runner() const noexcept {
+        REDLOCK_ASSERT(busy_runners <= runners);
+        return runners > busy_runners;
+    }
 
     /// Returns false if no runner is parked.
     [[nodiscard]] bool unpark_runner() noexcept {
@@ -143,6 +153,7 @@ class DriverElection {
 
    private:
     void take_from_parked(Call& call) noexcept {
+        REDLOCK_ASSERT(call.is_parked);
         call.is_parked = false;
         parked_.remove(call);
     }
@@ -152,8 +163,8 @@ class DriverElection {
         call.spot->notify_one();
     }
 
-    bool has_driver_ = false;
-    std::thread::id driver_;
+    bool has_driver_ = false;  ///< or one is elected
+    std::atomic<std::thread::id> driver_{};
     Call* next_driver_ = nullptr;  ///< elected, but not driving yet
     std::atomic<bool> is_blocked_{false};
     List<Call> parked_;

@@ -24,6 +24,7 @@
 #include <utility>
 #include <vector>
 
+#include "redlock/detail/base/assert.hpp"
 #include "redlock/detail/base/ref.hpp"
 #include "redlock/detail/base/stop_token.hpp"
 #include "redlock/detail/base/time_point.hpp"
@@ -43,6 +44,8 @@ class Engine final : public Scheduler {
     ~Engine();
 
     // ---- for any thread ----------------------------------------------------------------------------
+
+    [[nodiscard]] bool is_driver() const noexcept override { return election_.is_driver(); }
 
     /// Runs a task to its end while this thread drives or parks, and returns its result. This is how every
     /// blocking call works.
@@ -64,6 +67,7 @@ class Engine final : public Scheduler {
     /// Drives or parks until the call is finished or `until` has passed. If memory runs out in here the
     /// process ends: a driver that left halfway would strand all other calls.
     void drive_or_park(Call& call, std::optional<TimePoint> until = std::nullopt) noexcept {
+        REDLOCK_ASSERT(!is_driver());
         Lock lock{mutex_};
         const auto is_waiting = [&] { return !call.is_finished && !is_over(until); };
         const auto has_callback = [&] { return election_.has_callback_for(call) && is_waiting(); };
@@ -150,7 +154,9 @@ class Engine final : public Scheduler {
         Call call{Role::runner};
         Lock lock{mutex_};
         bool has_run = false;
+        ++election_.runners;
         while (run_next_callback(call, lock)) has_run = true;
+        --election_.runners;
         return has_run;
     }
 
@@ -326,6 +332,7 @@ class Engine final : public Scheduler {
 
     /// The driver leaves: it writes all that was submitted, and finds a successor if one is needed.
     void leave(Lock& lock) {
+        REDLOCK_ASSERT(lock.owns_lock() && is_driver());
         bool was_idle = false;
         for (int again = 0; again < 2; ++again) {  // an asynchronous call may arrive meanwhile
             take_inbox(lock);
@@ -348,6 +355,7 @@ class Engine final : public Scheduler {
 
     /// Does what a leaving driver does, if nobody drives.
     void leave_to_others(Lock& lock) {
+        REDLOCK_ASSERT(lock.owns_lock());
         if (election_.has_driver()) return;
         election_.become_driver();
         leave(lock);
@@ -355,6 +363,7 @@ class Engine final : public Scheduler {
 
     /// The driver pauses to run callbacks. A parked thread may drive meanwhile.
     void step_down(Lock& lock) {
+        REDLOCK_ASSERT(lock.owns_lock() && is_driver());
         while (!inbox_.empty()) {  // for example, the release of a failed attempt
             take_inbox(lock);
             lock.unlock();
@@ -369,6 +378,7 @@ class Engine final : public Scheduler {
     /// Leaves the next turn to the event loop: at once if work is queued, otherwise on I/O or a timer. The
     /// mutex stays locked until the descriptor is armed, so a concurrent poll() finds it up to date.
     void leave_to_loop(Lock& lock) {
+        REDLOCK_ASSERT(lock.owns_lock() && !election_.has_driver());
         loop_.arm(time_left(std::nullopt));
         must_wake_driver_ = true;
         if (!has_queued_work()) return;
@@ -378,12 +388,14 @@ class Engine final : public Scheduler {
 
     /// Wakes the driver if it is blocked. In that case it unlocks first.
     void wake_driver(Lock& lock) {
+        REDLOCK_ASSERT(lock.owns_lock());
         if (!std::exchange(must_wake_driver_, false)) return;
         lock.unlock();
         transport().wake();
     }
 
     void wake_runner() {
+        REDLOCK_ASSERT(is_locked(mutex_));
         if (election_.has_callback_for_runners() && !election_.unpark_runner()) loop_.signal();
     }
 
@@ -395,6 +407,7 @@ class Engine final : public Scheduler {
     /// Runs one callback, unlocked. Returns false if there is none that the call's thread may run.
     [[nodiscard]] bool run_next_callback(const Call& call, Lock& lock) {
         if (!election_.has_callback_for(call)) return false;
+        REDLOCK_ASSERT(lock.owns_lock() && !is_driver());
         Callback& callback = election_.take_callback();
         wake_runner();
         if (call.is_runner()) ++election_.busy_runners;

@@ -10,10 +10,12 @@
 #include <coroutine>
 #include <cstddef>
 #include <optional>
+#include <string>
 #include <string_view>
 #include <utility>
 #include <vector>
 
+#include "redlock/detail/base/assert.hpp"
 #include "redlock/detail/base/clock_base.hpp"
 #include "redlock/detail/base/ref.hpp"
 #include "redlock/detail/base/time_point.hpp"
@@ -48,6 +50,14 @@ class Scheduler : protected TransportEvents, private NodesEvents {
     [[nodiscard]] TransportBase& transport() const noexcept { return context_.transport(); }
 
     [[nodiscard]] const Deadlines& deadlines() const noexcept { return nodes_.deadlines(); }
+    /// Any thread may call these two. No other thread may be changing the ballots.
+    [[nodiscard]] std::string list_digest() { return nodes_.lists().digest(); }
+    [[nodiscard]] std::vector<NodeReport> reports(const Ballots& ballots) const {
+        return nodes_.reports(ballots);
+    }
+
+    /// Returns true if this thread is the driver.
+    [[nodiscard]] virtual bool is_driver() const noexcept = 0;
 
     /// Queues a round or a wait for the driver, from any thread. A round that nobody awaits is sent anyway.
     virtual void submit(SuspendedPtr suspended) = 0;
@@ -116,11 +126,18 @@ class Scheduler : protected TransportEvents, private NodesEvents {
 
     // ---- for the driver, which includes every resumed coroutine ------------------------------------
 
-    [[nodiscard]] Nodes& nodes() noexcept { return nodes_; }
-    [[nodiscard]] Admission& admission() noexcept { return admission_; }
+    [[nodiscard]] Nodes& nodes() noexcept {
+        REDLOCK_ASSERT(is_driver());
+        return nodes_;
+    }
+    [[nodiscard]] Admission& admission() noexcept {
+        REDLOCK_ASSERT(is_driver());
+        return admission_;
+    }
 
     /// Resumes the coroutine that waits on `suspended`. Only the first call has an effect.
     void resume(Suspended& suspended, Verdict verdict = Verdict::success) {
+        REDLOCK_ASSERT(is_driver());
         if (suspended.decided) return;
         timers_.remove(suspended);
         suspended.decided = true;
@@ -137,6 +154,7 @@ class Scheduler : protected TransportEvents, private NodesEvents {
     }
 
     void move_deadline(Suspended& suspended, TimePoint deadline) {
+        REDLOCK_ASSERT(is_driver());
         suspended.deadline = deadline;
         timers_.update(suspended);
     }
@@ -168,6 +186,7 @@ class Scheduler : protected TransportEvents, private NodesEvents {
 
     /// Starts a wait. If it is a round, sends it.
     void start(SuspendedPtr suspended) {
+        REDLOCK_ASSERT(is_driver());
         if (suspended->decided) return;
         if (is_ending_) return resume(*suspended, Verdict::timed_out);
         if (suspended->call != nullptr) {
@@ -195,6 +214,7 @@ class Scheduler : protected TransportEvents, private NodesEvents {
     }
 
     void fire_timers() {
+        REDLOCK_ASSERT(is_driver());
         if (!timers_.empty()) {
             const TimePoint time = now();
             while (const SuspendedPtr due = timers_.due(time)) resume(*due, Verdict::timed_out);
@@ -235,9 +255,9 @@ class Scheduler : protected TransportEvents, private NodesEvents {
     // ---- what the transport reports ----------------------------------------------------------------
 
     bool next_reply_counts(std::size_t i) override { return nodes_[i].next_reply_counts(); }
-    void on_reply(std::size_t i, const Reply& reply) override { nodes_[i].on_reply(reply); }
-    void on_up(std::size_t i, const NodeInfo& info) override { nodes_[i].on_up(info); }
-    void on_down(std::size_t i, const Fault& fault) override { nodes_[i].on_down(fault); }
+    void on_reply(std::size_t i, const Reply& reply) override { nodes()[i].on_reply(reply); }
+    void on_up(std::size_t i, const NodeInfo& info) override { nodes()[i].on_up(info); }
+    void on_down(std::size_t i, const Fault& fault) override { nodes()[i].on_down(fault); }
     void on_message(std::size_t i, std::string_view payload) override { events_.on_notice(i, payload); }
 
     const Context& context_;

@@ -10,6 +10,7 @@
 #include <optional>
 #include <utility>
 
+#include "redlock/detail/base/assert.hpp"
 #include "redlock/detail/base/inline.hpp"
 #include "redlock/detail/engine/engine.hpp"
 
@@ -20,6 +21,7 @@ REDLOCK_INLINE Engine::Engine(const Context& context, EngineEvents& events) : Sc
 REDLOCK_INLINE Engine::~Engine() = default;
 
 REDLOCK_INLINE bool Engine::turn(Lock& lock, const Call* own, const std::optional<TimePoint>& until) {
+    REDLOCK_ASSERT(lock.owns_lock() && is_driver());
     if (!inbox_.empty() && nodes().may_have_unread() && !catch_up(lock)) return false;
     take_inbox(lock);
     const bool is_finished = own != nullptr && own->is_finished;
@@ -54,6 +56,8 @@ REDLOCK_INLINE bool Engine::catch_up(Lock& lock) {
 }
 
 REDLOCK_INLINE void Engine::take_inbox(Lock& lock) {
+    REDLOCK_ASSERT(lock.owns_lock() && is_driver());
+    REDLOCK_ASSERT(starting_.empty() && resuming_.empty() && cancelling_.empty());
     constexpr std::size_t most = 1024;
     for (std::size_t taken = 0; !inbox_.empty() && taken < most;) {
         inbox_.take(most - taken, starting_, resuming_, cancelling_);

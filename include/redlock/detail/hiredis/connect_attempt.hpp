@@ -13,6 +13,7 @@
 #include <string_view>
 #include <utility>
 
+#include "redlock/detail/base/assert.hpp"
 #include "redlock/detail/base/format.hpp"
 #include "redlock/detail/base/hash.hpp"
 #include "redlock/detail/base/tls_faults.hpp"
@@ -349,6 +350,7 @@ class ConnectAttempt {
             return refuse(joined({no_scripts, info.scripts_refusal}));
         }
         if (route_.discovery) search_.forgive();
+        REDLOCK_ASSERT(stage_ == Stage::logging_in);
         stage_ = Stage::ready;
         return false;
     }

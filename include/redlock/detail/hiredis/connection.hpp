@@ -15,6 +15,7 @@
 #include <utility>
 #include <vector>
 
+#include "redlock/detail/base/assert.hpp"
 #include "redlock/detail/base/format.hpp"
 #include "redlock/detail/hiredis/backoff.hpp"
 #include "redlock/detail/hiredis/connect_attempt.hpp"
@@ -71,6 +72,7 @@ class Connection {
     void shorten_backoff(std::chrono::milliseconds longest) noexcept { backoff_.shorten(longest); }
 
     Sent connect() {
+        REDLOCK_ASSERT(stream_ || (!is_held_ && unanswered_ == 0));
         if (stream_ && (has_ended_idle() || needs_new_login())) end_stream();
         if (is_held_) return Sent::connecting;
         if (stream_) return watch_ ? confirm_master() : Sent::accepted;
@@ -193,6 +195,7 @@ class Connection {
     // ---- attempts ----------------------------------------------------------------------------------
 
     void begin_attempt() {
+        REDLOCK_ASSERT(!attempt_);
         ++attempt_serial_;
         if (watch_) watch_->suspend();
         attempt_.emplace(route_);
@@ -217,6 +220,7 @@ class Connection {
     }
 
     void come_up(TransportEvents& events) {
+        REDLOCK_ASSERT(attempt_->stage() == Stage::ready);
         if (stream_) {  // it was silent, and the new one replaces it
             const auto seconds = std::chrono::duration_cast<std::chrono::seconds>(now() - silent_since());
             const std::string text = joined({"no answer for ", seconds.count(), " s"});
@@ -352,6 +356,7 @@ class Connection {
 
     /// Returns true if the reply just read belongs to the login, and counts it.
     [[nodiscard]] bool take_login_reply() noexcept {
+        REDLOCK_ASSERT(login_replies_ <= unanswered_);
         if (login_replies_ == 0) return false;
         --login_replies_;
         --unanswered_;
@@ -359,6 +364,7 @@ class Connection {
     }
 
     void take_answer(const redisReply& reply, bool came_with_previous, TransportEvents& events) {
+        REDLOCK_ASSERT(has_requests() && login_replies_ == 0);
         --unanswered_;
         Reply plain = plain_of(reply, elements_);
         plain.came_with_previous = came_with_previous;

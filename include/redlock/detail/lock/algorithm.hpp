@@ -16,6 +16,7 @@
 #include <utility>
 #include <vector>
 
+#include "redlock/detail/base/assert.hpp"
 #include "redlock/detail/base/format.hpp"
 #include "redlock/detail/base/lazy.hpp"
 #include "redlock/detail/base/ref.hpp"
@@ -306,6 +307,7 @@ class Algorithm {
 
     [[nodiscard]] LeasePtr make_lease(ClaimPtr claim, Token&& token, Fences&& fences, const RoundPtr& round,
                                       const Attempt& attempt, const AttemptTiming& timing) {
+        REDLOCK_ASSERT(round->tally.has_quorum() && fences.size() == claim->counter_count());
         rounds_.note_fences(fences);
         round->forget_values();
         round->summary->took = timing.took;
@@ -378,6 +380,9 @@ class Algorithm {
             }
             const errc reason = reason_of(*round, round->verdict);
             if (reason == errc::cancelled) co_return failed_attempt(reason, *claim, *round);
+            REDLOCK_MARK("tie_break_gains_time",
+                         has_passed(timing.latest, scheduler_.now()) && round_time(attempt) > known_time &&
+                             !has_passed(began + round_time(attempt), scheduler_.now()));
             // A round that was cut short says less than the previous one, so that failure stands.
             if (reason == errc::unreachable || is_over()) break;
             if (round->verdict == Verdict::success) {  // a quorum is free
@@ -416,6 +421,7 @@ class Algorithm {
     /// Applies the verdict to the lease.
     [[nodiscard]] Result<void> end_extension(const LeasePtr& lease, const Extension& extension,
                                              const RoundPtr& round, Verdict verdict) {
+        REDLOCK_ASSERT(scheduler_.is_driver());
         if (verdict == Verdict::success) lease->keys->confirm_raise(round->raise_to);
         if (lease->end_extension(extension, verdict == Verdict::success, scheduler_.now())) {
             round->forget_values();

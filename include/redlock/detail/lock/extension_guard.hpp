@@ -2,6 +2,7 @@
 // Ends an extension's turn.
 #pragma once
 
+#include "redlock/detail/base/assert.hpp"
 #include "redlock/detail/engine/scheduler.hpp"
 #include "redlock/detail/lock/lease.hpp"
 
@@ -19,6 +20,7 @@ struct ExtensionGuard {
             lease.abandon_extension();
             return;
         }
+        REDLOCK_ASSERT(scheduler.is_driver());
         while (const auto next = lease.next_extension()) scheduler.resume(*next);
     }
 };

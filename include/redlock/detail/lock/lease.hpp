@@ -14,6 +14,7 @@
 #include <utility>
 #include <vector>
 
+#include "redlock/detail/base/assert.hpp"
 #include "redlock/detail/base/ref.hpp"
 #include "redlock/detail/base/stop_token.hpp"
 #include "redlock/detail/base/time_point.hpp"
@@ -204,8 +205,9 @@ class Lease : public RenewalState {
     /// and must then call next_extension().
     bool end_extension(const Extension& extension, bool succeeded, TimePoint now) {
         const std::lock_guard lock{mutex_};
-        extension_state_ = ExtensionState::offered;
+        offer_turn();
         if (!succeeded || !is_valid(now)) return false;
+        REDLOCK_ASSERT(is_no_later(valid_until_, extension.new_valid_until));
         valid_until_ = extension.new_valid_until;
         confirmed_from_ = extension.started;
         failure_.reset();
@@ -227,12 +229,13 @@ class Lease : public RenewalState {
     /// Ends the turn of a share() or a raise.
     void end_turn() noexcept {
         const std::lock_guard lock{mutex_};
-        extension_state_ = ExtensionState::offered;
+        offer_turn();
     }
 
     /// Call it in the lease's turn. Returns false if the lease has ended: an adopter may rely on the ceiling.
     [[nodiscard]] bool begin_raise(std::int64_t number, TimePoint now) {
         const std::lock_guard lock{mutex_};
+        REDLOCK_ASSERT(extension_state_ == ExtensionState::taken);
         if (is_valid(now)) keys->ceiling.propose(number);
         return is_valid(now);
     }
@@ -242,6 +245,7 @@ class Lease : public RenewalState {
     [[nodiscard]] bool begin_share(Ref<AsReader> as_reader, TimePoint now) {
         const std::lock_guard lock{mutex_};
         if (!is_valid(now)) return false;
+        REDLOCK_ASSERT(extension_state_ == ExtensionState::taken && !is_sharing_);
         shared_ = std::move(as_reader);
         is_sharing_ = true;
         keys->will.erase();
@@ -251,7 +255,7 @@ class Lease : public RenewalState {
     /// Like end_extension(), for a share(). If it has failed, the lease is revoked.
     bool end_share(bool succeeded, Numbers new_fences, TimePoint now) {
         const std::lock_guard lock{mutex_};
-        extension_state_ = ExtensionState::offered;
+        offer_turn();
         if (!is_valid(now)) return false;
         if (!succeeded) {
             revoke_held();
@@ -429,12 +433,21 @@ class Lease : public RenewalState {
     }
 
    private:
-    // These functions need the mutex, unless the lease is not shared.
+    // These functions need the mutex.
     [[nodiscard]] bool is_valid(TimePoint now) const {
+        REDLOCK_ASSERT(is_locked(mutex_));
         return state_ == LeaseState::held && !has_passed(valid_until_, now);
     }
 
+    void offer_turn() noexcept {
+        REDLOCK_ASSERT(extension_state_ == ExtensionState::taken);
+        extension_state_ = ExtensionState::offered;
+    }
+
     void leave_held(LeaseState next) noexcept {
+        REDLOCK_ASSERT(is_locked(mutex_));
+        REDLOCK_ASSERT(next == LeaseState::released ||
+                       (next == LeaseState::lost && state_ == LeaseState::held));
         held_mark.reset();
         state_ = next;
     }
@@ -447,6 +460,7 @@ class Lease : public RenewalState {
 
     [[nodiscard]] std::optional<std::chrono::milliseconds> useful_renewal_ttl(TimePoint when,
                                                                               const Options& options) const {
+        REDLOCK_ASSERT(is_locked(mutex_));
         if (!renewal) return std::nullopt;
         const std::chrono::nanoseconds to_limit = time_until(renewal->limit, when);
         const auto ttl = std::chrono::duration_cast<std::chrono::milliseconds>(

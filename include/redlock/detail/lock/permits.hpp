@@ -11,6 +11,7 @@
 #include <utility>
 #include <vector>
 
+#include "redlock/detail/base/assert.hpp"
 #include "redlock/detail/base/lazy.hpp"
 #include "redlock/detail/base/loops.hpp"
 #include "redlock/detail/base/ref.hpp"
@@ -92,6 +93,10 @@ class Permits {
             has_met_rival = has_met_rival || failed->tally.granted() > 0;
             attempt.arbiter = has_met_rival && !is_last_of_call ? arbiter_for(*pool) : std::nullopt;
             result = co_await ask_for(pool, permit, attempt, rest, call, failed);
+            REDLOCK_MARK("late_permit_of_last_attempt",
+                         result && attempt.has_own_time && is_last_of_call &&
+                             timing.took + (scheduler_.now() - now) >
+                                 scheduler_.deadlines().attempt_time(2, attempt.patience()));
             if (result || result.error() == errc::cancelled) co_return result;
             // A round that was cut short says nothing about the nodes.
             if (result.error() != errc::contended && !has_passed(rest.latest, scheduler_.now()))
@@ -131,6 +136,7 @@ class Permits {
         if (failed.tally.granted() > 0 && drop_equal(free, last) > 0) {
             const auto first = std::find_if(failed.ballots.begin(), failed.ballots.end(),
                                             [](const Ballot& ballot) { return is_answer(ballot.vote); });
+            REDLOCK_MARK("contenders_part", !free.empty() && first->vote != Vote::granted);
             if (free.empty()) free.push_back(last);
             if (first->vote == Vote::granted) return pools_.choose(pool, last, fraction).permit;
         }
@@ -143,6 +149,7 @@ class Permits {
 
     /// Returns the look that is in progress, or else a new one. It resumes `answered` when it ends.
     [[nodiscard]] Ref<Look> join_look(const ClaimPtr& pool, Patience patience, const SuspendedPtr& answered) {
+        REDLOCK_ASSERT(scheduler_.is_driver());
         auto entry = looks_.find(*pool);
         if (entry == looks_.end() || !entry->second->round->continuation) {  // the latter: memory ran out
             const auto look = make_ref<Look>();
@@ -156,6 +163,7 @@ class Permits {
 
     Task<> finish_look(ClaimPtr pool, Ref<Look> look) {
         const Verdict verdict = co_await scheduler_.verdict_of(look->round, nullptr);
+        REDLOCK_ASSERT(scheduler_.is_driver());
         const auto entry = looks_.find(*pool);
         if (entry != looks_.end() && entry->second == look) looks_.erase(entry);
         if (verdict == Verdict::success) {

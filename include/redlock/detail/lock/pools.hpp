@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "redlock/detail/base/as_size.hpp"
+#include "redlock/detail/base/assert.hpp"
 #include "redlock/detail/base/hash.hpp"
 #include "redlock/detail/base/loops.hpp"
 #include "redlock/detail/protocol/claim.hpp"
@@ -86,6 +87,13 @@ class Pools {
         if (Pool* const pool = find(*permit.pool)) pool->set_taken(permit.permit, true);
     }
 
+    /// The same, for the permit that this process has released last. Call it during a visit.
+    void leave_last_to_rivals(const Claim& claim) noexcept {
+        const std::lock_guard lock{mutex_};
+        const std::size_t hint = std::exchange(hint_of(claim), 0);
+        if (hint != 0 && hint <= claim.permits) find(claim)->set_taken(hint - 1, true);
+    }
+
     /// Takes the answers to a vacancies_command(). Without any, all permits count as not taken.
     void note_vacancies(const Claim& claim, const Ballots& ballots) noexcept {
         const std::lock_guard lock{mutex_};
@@ -121,6 +129,13 @@ class Pools {
         std::vector<Permit> permits;
         std::size_t free;      ///< counts the permits that seem free
         std::size_t uses = 0;  ///< counts the visits, and the users of all permits
+
+        /// For assertions, during a visit.
+        [[nodiscard]] bool has_true_counts() const noexcept {
+            std::size_t users = 0;
+            for (const Permit& permit : permits) users += permit.users;
+            return users < uses && free == count_if(permits, [](Permit each) { return each.seems_free(); });
+        }
 
         void set(std::size_t i, Permit permit) noexcept {
             free = free + (permit.seems_free() ? 1 : 0) - (permits[i].seems_free() ? 1 : 0);
@@ -160,17 +175,20 @@ class Pools {
     void leave(const Claim& claim) noexcept {
         const std::lock_guard lock{mutex_};
         const auto entry = pools_.find(claim);
+        REDLOCK_ASSERT(entry != pools_.end() && entry->second.has_true_counts());
         if (--entry->second.uses == 0) pools_.erase(entry);
     }
 
     // The rest requires the mutex.
 
     [[nodiscard]] Pool* find(const Claim& claim) noexcept {
+        REDLOCK_ASSERT(is_locked(mutex_));
         const auto entry = pools_.find(claim);
         return entry != pools_.end() ? &entry->second : nullptr;
     }
 
     void end_use(const Claim& claim, std::size_t permit, bool is_taken) noexcept {
+        REDLOCK_ASSERT(is_locked(mutex_));
         const auto entry = pools_.find(claim);
         if (entry == pools_.end()) return;
         Pool& pool = entry->second;

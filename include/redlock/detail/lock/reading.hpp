@@ -7,6 +7,7 @@
 #include <memory>
 #include <optional>
 
+#include "redlock/detail/base/assert.hpp"
 #include "redlock/detail/base/ref.hpp"
 #include "redlock/detail/base/time_point.hpp"
 #include "redlock/result.hpp"
@@ -47,7 +48,10 @@ class Reading final : public Counted {
     }
 
     /// Returns true for the last holder.
-    [[nodiscard]] bool leave() noexcept { return holders_.fetch_sub(1) == 1; }
+    [[nodiscard]] bool leave() noexcept {
+        REDLOCK_ASSERT(holders_ > 0);
+        return holders_.fetch_sub(1) == 1;
+    }
 
     /// Leaves only if there is another holder, and returns true then.
     [[nodiscard]] bool leave_unless_alone() noexcept {

@@ -10,6 +10,7 @@
 #include <optional>
 #include <utility>
 
+#include "redlock/detail/base/assert.hpp"
 #include "redlock/detail/base/lazy.hpp"
 #include "redlock/detail/base/ref.hpp"
 #include "redlock/detail/base/scope_exit.hpp"
@@ -56,6 +57,7 @@ class Refiller {
 
     /// Call it when a quorum has confirmed the lease. It does nothing if all nodes that answer have the keys.
     void start(const LeasePtr& lease) noexcept {
+        REDLOCK_ASSERT(scheduler_.is_driver());
         if (lease->keys->is_refilling || !is_lacking_anywhere(*lease)) return;
         try {
             start_detached(refill(lease), [](const Task<>& /*ended*/) {});
@@ -75,10 +77,12 @@ class Refiller {
     /// Puts the keys back until no node has an obstacle that may pass. A raise overcomes a counter. A rival's
     /// attempt ends within a round time; a key that stays longer is left to the next extension.
     Task<> refill(LeasePtr lease) {
+        REDLOCK_ASSERT(!lease->keys->is_refilling);
         lease->keys->is_refilling = true;
         ++scheduler_.chores;
         const ScopeExit on_end{[&] {
             lease->keys->is_refilling = false;
+            REDLOCK_ASSERT(scheduler_.chores > 0);
             --scheduler_.chores;
         }};
         const TimePoint began = scheduler_.now();
@@ -142,6 +146,9 @@ class Refiller {
     [[nodiscard]] bool is_lacking(const Lease& lease, std::size_t i) const {
         auto& node = scheduler_.nodes()[i];
         if (!node.is_up) node.ensure_connected();
+        REDLOCK_MARK("ahead_for_one_resource",
+                     lease.keys->presence.may_lack(i, node.link.number, lease.ceiling_range().first) !=
+                         lease.keys->presence.may_lack(i, node.link.number, lease.ceiling_range().second));
         const bool is_first_connect = node.link.number == 0;  // the acquire is still to be sent
         if ((node.is_up || is_first_connect) &&
             !lease.keys->presence.may_lack(i, node.link.number, lease.ceiling_range().first))

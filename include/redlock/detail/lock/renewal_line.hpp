@@ -8,6 +8,7 @@
 #include <optional>
 #include <utility>
 
+#include "redlock/detail/base/assert.hpp"
 #include "redlock/detail/base/ref.hpp"
 #include "redlock/detail/base/timers.hpp"
 #include "redlock/detail/lock/lease.hpp"
@@ -48,6 +49,7 @@ class RenewalLine {
 
     /// Call it when a renewal has ended. `took` is empty if it has failed.
     void leave(const Lease& lease, std::optional<std::chrono::nanoseconds> took) noexcept {
+        REDLOCK_ASSERT(load_ >= load_of(lease));
         load_ -= load_of(lease);
         took ? adapt(*took) : set_width(width_ / 2);
     }

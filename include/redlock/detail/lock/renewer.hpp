@@ -10,6 +10,7 @@
 #include <optional>
 #include <utility>
 
+#include "redlock/detail/base/assert.hpp"
 #include "redlock/detail/base/lazy.hpp"
 #include "redlock/detail/base/ref.hpp"
 #include "redlock/detail/base/time_point.hpp"
@@ -115,6 +116,7 @@ class Renewer {
     // ---- what happens when a lease is due ----------------------------------------------------------
 
     void report_end(const LeasePtr& lease, TimePoint now, Lock& lock) {
+        REDLOCK_ASSERT(lock.owns_lock());
         leases_.remove(*lease);
         if (lease->state() == LeaseState::released) return;
         lock.unlock();
@@ -133,6 +135,7 @@ class Renewer {
     /// Lets the lease have the result of another holder's renewal, or wait for it (R48). Returns false if the
     /// lease must renew the token itself, because it has seen all renewals so far.
     [[nodiscard]] bool follows_reading(Lease& lease, TimePoint now) {
+        REDLOCK_ASSERT(is_locked(mutex_));
         if (!lease.reading || !lease.renewal || lease.is_renewing) return false;
         const auto& renewals = lease.reading->renewals;
         if (std::exchange(lease.renewals_seen, renewals.count) == renewals.count) {
@@ -181,6 +184,7 @@ class Renewer {
         Lock lock{mutex_};
         line_.leave(lease, is_held && !failure ? std::optional<std::chrono::nanoseconds>{now - started}
                                                : std::nullopt);
+        REDLOCK_ASSERT(lease.is_renewing);
         lease.is_renewing = false;
         lease.has_failed_renewal = failure != nullptr;
         if (lease.reading) {
@@ -200,6 +204,7 @@ class Renewer {
     }
 
     void end_task(Lock& lock) noexcept {
+        REDLOCK_ASSERT(lock.owns_lock() && tasks_ > 0);
         --tasks_;
         lock.unlock();
         events_.on_due_changed();
@@ -245,6 +250,7 @@ class Renewer {
     }
 
     void reschedule(Lease& lease, TimePoint from) {
+        REDLOCK_ASSERT(is_locked(mutex_));
         lease.deadline = due_time(lease, from);
         leases_.update(lease);
     }
@@ -279,6 +285,7 @@ void Renewer<L>::look_at_grant(const LeasePtr& lease, Lock& lock) {
 
 template <class L>
 void Renewer<L>::renew(const LeasePtr& lease, Lock& lock) {
+    REDLOCK_ASSERT(lock.owns_lock() && lease->is_renewing && lease->renewal);
     ++tasks_;
     lock.unlock();
     start_detached(algorithm_.extend(lease, std::nullopt),

@@ -9,13 +9,14 @@
 #include <optional>
 #include <vector>
 
+#include "redlock/detail/base/assert.hpp"
 #include "redlock/detail/base/lazy.hpp"
 #include "redlock/detail/base/ref.hpp"
 #include "redlock/detail/base/time_point.hpp"
+#include "redlock/detail/engine/scheduler.hpp"
 #include "redlock/detail/lock/lease.hpp"
 #include "redlock/detail/nodes/context.hpp"
 #include "redlock/detail/nodes/event_queue.hpp"
-#include "redlock/detail/nodes/nodes.hpp"
 #include "redlock/detail/protocol/claim.hpp"
 #include "redlock/detail/protocol/quorum.hpp"
 #include "redlock/detail/protocol/reply.hpp"
@@ -30,8 +31,8 @@ class Reporter {
    public:
     using Acquired = Result<LeasePtr>;
 
-    Reporter(const Context& context, const Nodes& nodes)
-        : context_{context}, nodes_{nodes}, queue_{context.events()} {}
+    explicit Reporter(const Scheduler& scheduler)
+        : context_{scheduler.context()}, scheduler_{scheduler}, queue_{context_.events()} {}
 
     // ---- acquiring ---------------------------------------------------------------------------------
 
@@ -52,9 +53,10 @@ class Reporter {
     /// Driver only.
     void on_attempt(const ClaimPtr& claim, const Ballots& ballots, std::optional<errc> failure,
                     std::chrono::nanoseconds took) const noexcept {
+        REDLOCK_ASSERT(scheduler_.is_driver());
         post(&Observer::on_attempt, claim, [&](AttemptEvent& event) {
             event.failure = failure;
-            event.nodes = nodes_.reports(ballots);
+            event.nodes = scheduler_.reports(ballots);
             event.took = in_us(took);
         });
     }
@@ -204,7 +206,7 @@ class Reporter {
     }
 
     const Context& context_;
-    const Nodes& nodes_;
+    const Scheduler& scheduler_;
     const Ref<EventQueue> queue_;
     mutable std::atomic<unsigned> reasons_reported_{0};  ///< a bit for each NotCoveredEvent::Reason
 };

@@ -6,6 +6,7 @@
 #include <atomic>
 #include <cstdint>
 
+#include "redlock/detail/base/assert.hpp"
 #include "redlock/detail/protocol/reply.hpp"
 
 namespace redlock { inline namespace v0_5 { namespace detail {
@@ -37,10 +38,12 @@ class Ceiling {
 
     /// A pending number stays, because some nodes may have it already.
     void propose(std::int64_t number) noexcept {
+        REDLOCK_ASSERT(number >= confirmed_);
         if (pending() == 0) proposed_ = number;
     }
 
     void confirm(std::int64_t number) noexcept {
+        REDLOCK_ASSERT(number <= proposed_);
         if (number > confirmed_) confirmed_ = number;
     }
 

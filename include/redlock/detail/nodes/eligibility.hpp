@@ -9,6 +9,7 @@
 #include <string>
 #include <string_view>
 
+#include "redlock/detail/base/assert.hpp"
 #include "redlock/detail/base/clock_base.hpp"
 #include "redlock/detail/base/format.hpp"
 #include "redlock/detail/base/hash.hpp"
@@ -99,6 +100,7 @@ class Eligibility {
     /// Starts a full quarantine if this promotion is new, see promotion_of().
     void on_promotion(std::string_view promotion, std::chrono::milliseconds quarantine, TimePoint now) {
         if (promotion.empty() || promotion == promotion_) return;
+        REDLOCK_MARK("master_promoted_again", is_replaceable());
         promotion_ = promotion;
         is_promoted_ = true;
         quarantined_until_ = now + quarantine;

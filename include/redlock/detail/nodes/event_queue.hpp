@@ -15,6 +15,7 @@
 #include <utility>
 #include <vector>
 
+#include "redlock/detail/base/assert.hpp"
 #include "redlock/detail/base/fork.hpp"
 #include "redlock/detail/base/ignore_exceptions.hpp"
 #include "redlock/detail/base/ref.hpp"
@@ -221,10 +222,12 @@ class EventQueue final : public Counted {
 
     // The next two need the mutex.
     [[nodiscard]] bool is_status_due() const noexcept {
+        REDLOCK_ASSERT(is_locked(mutex_));
         return wants_status_ && !is_closed_ && std::chrono::steady_clock::now() >= next_status_;
     }
 
     [[nodiscard]] std::optional<StatusEvent> take_status() noexcept {
+        REDLOCK_ASSERT(is_locked(mutex_));
         if (!wants_status_) return std::nullopt;
         StatusEvent status;
         stamp(status);
@@ -251,7 +254,7 @@ class EventQueue final : public Counted {
     std::atomic<std::size_t> held_{0};
     std::atomic<std::size_t> waiting_{0};
 
-    std::mutex mutex_;
+    mutable std::mutex mutex_;
     std::condition_variable changed_;
     std::vector<Delivery> queue_;
     std::size_t missed_ = 0;

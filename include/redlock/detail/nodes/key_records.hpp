@@ -9,6 +9,7 @@
 #include <cstdint>
 #include <optional>
 
+#include "redlock/detail/base/assert.hpp"
 #include "redlock/detail/base/ref.hpp"
 #include "redlock/detail/base/time_point.hpp"
 #include "redlock/detail/nodes/ceiling.hpp"
@@ -71,6 +72,7 @@ class KeyRecords final : public Counted {
 
     /// Records the answer to such a request. `until` is when its keys expire, or empty if it did nothing.
     void on_answered(std::size_t node, std::optional<TimePoint> until) {
+        REDLOCK_ASSERT(records_[node].unanswered > 0);
         Record& record = records_[node];
         if (record.unanswered > 0 && --record.unanswered == 0) record.lifetime = {};
         if (until) record.raise(*until);

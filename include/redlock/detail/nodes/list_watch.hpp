@@ -11,6 +11,7 @@
 #include <utility>
 #include <vector>
 
+#include "redlock/detail/base/assert.hpp"
 #include "redlock/detail/base/fields.hpp"
 #include "redlock/detail/base/hash.hpp"
 #include "redlock/detail/base/loops.hpp"
@@ -150,6 +151,7 @@ class ListWatch {
         const TimePoint now = context_.now();
         if (post.key.empty() || (post.refused_at && now - *post.refused_at < retry_after)) return;
         post.is_postponed = post.unanswered >= most_unanswered;
+        REDLOCK_MARK("announcement_postponed", post.is_postponed);
         const auto time = std::chrono::ceil<std::chrono::milliseconds>(*post.until - now);
         if (post.is_postponed || time.count() <= 0) return;
         if (!nodes_[i].send_own(announce_command(post.key, digest(), time, description))) return;

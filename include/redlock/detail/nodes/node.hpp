@@ -16,6 +16,7 @@
 #include <string>
 #include <utility>
 
+#include "redlock/detail/base/assert.hpp"
 #include "redlock/detail/base/format.hpp"
 #include "redlock/detail/base/time_point.hpp"
 #include "redlock/detail/nodes/clock_watch.hpp"
@@ -159,6 +160,7 @@ class Node {
     /// A connection survives REPLICAOF and REPLICAOF NO ONE. So a vote waits for the reply to the
     /// role_request that follows it, which reveals any earlier promotion (R25).
     void on_reply(const Reply& reply) {
+        REDLOCK_ASSERT(!in_flight.empty());
         if (!reply.came_with_previous) arrived_by_.reset();
         if (held_) return on_role(reply, *std::exchange(held_, std::nullopt));
         Ballot answer = read_reply(in_flight.front().command, reply);
@@ -227,6 +229,7 @@ class Node {
     /// A new connection is up. Its login has killed the previous one, whose requests have run or never will
     /// (R20).
     void begin_link(const NodeInfo& info) {
+        REDLOCK_ASSERT(resendable_in_flight == 0 && !held_);
         // Expire against the old connection, which carried the acquires.
         pending_releases.expire(index_, link, context_.now());
         link = {link.number + 1, context_.now()};
@@ -401,6 +404,7 @@ class Node {
     void complete(const Reply& reply, Ballot& answer) {
         const RoundPtr round = in_flight.pop();
         if (round->may_need_resend()) --resendable_in_flight;
+        REDLOCK_ASSERT(resendable_in_flight <= in_flight.releases().count + in_flight.others().count);
         if (round->command.kind() == Command::Kind::time) note_time(*round, answer, reply);
         note_keys(*round, answer, reply.kind == Reply::Kind::error);
 

@@ -12,6 +12,7 @@
 #include <utility>
 #include <vector>
 
+#include "redlock/detail/base/assert.hpp"
 #include "redlock/detail/base/hash.hpp"
 #include "redlock/detail/base/loops.hpp"
 #include "redlock/detail/base/time_point.hpp"
@@ -55,6 +56,10 @@ class Nodes final : private NodeOwner {
 
     /// The round has its verdict. After a timeout, the missing votes become Vote::timeout.
     void on_decided(Round& round) {
+        REDLOCK_ASSERT(round.verdict != Verdict::success || round.tally.has_quorum());
+        REDLOCK_ASSERT(round.tally.pending() == count_if(round.ballots, [](const Ballot& each) {
+                           return each.vote == Vote::pending;
+                       }));
         if (round.verdict == Verdict::success) ++successful_rounds_;
         if (round.verdict != Verdict::timed_out) return;
         for (std::size_t i = 0; i < nodes_.size(); ++i) {

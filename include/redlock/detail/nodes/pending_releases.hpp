@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "redlock/detail/base/as_size.hpp"
+#include "redlock/detail/base/assert.hpp"
 #include "redlock/detail/base/clock_base.hpp"
 #include "redlock/detail/base/ref.hpp"
 #include "redlock/detail/base/time_point.hpp"
@@ -33,6 +34,7 @@ class PendingReleases {
 
     /// Adds a release. No limit applies, because there is at most one for each lock that the node was sent.
     void add(RoundPtr release, TimePoint deadline) {
+        REDLOCK_ASSERT(release->traits().is_release);
         urgent_load_ = urgent_load_ + Load{1, release->command.bytes().size()};
         urgent_.add(make_ref<Urgent>(std::move(release), deadline));
     }
@@ -82,6 +84,7 @@ class PendingReleases {
     /// Ends the pause if it is over. Returns true if it did and there is something to send. Call it only
     /// while are_paused().
     [[nodiscard]] bool end_pause(TimePoint now) {
+        REDLOCK_ASSERT(are_paused());
         if (!has_passed(*repeat_at_, now)) return false;
         repeat_at_.reset();
         return !empty();
@@ -124,6 +127,8 @@ class PendingReleases {
         urgent_.remove(*entry);
         --urgent_load_.count;
         urgent_load_.bytes -= entry->release->command.bytes().size();
+        REDLOCK_ASSERT(urgent_.empty() == (urgent_load_.count == 0) &&
+                       urgent_.empty() == (urgent_load_.bytes == 0));
         return std::move(entry->release);
     }
 

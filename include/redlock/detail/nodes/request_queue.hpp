@@ -7,6 +7,7 @@
 #include <cstddef>
 #include <utility>
 
+#include "redlock/detail/base/assert.hpp"
 #include "redlock/detail/base/ref.hpp"
 #include "redlock/detail/base/ring.hpp"
 #include "redlock/detail/base/time_point.hpp"
@@ -35,7 +36,11 @@ class RequestQueue {
     [[nodiscard]] bool has_waited(std::chrono::nanoseconds time, TimePoint now) const {
         if (others().count == 0) return false;
         for (std::size_t i = 0; i < rounds_.size(); ++i) {
-            if (rounds_[i]->traits().asks_for_lease) return now - rounds_[i]->asked_at >= time;
+            const Round& round = *rounds_[i];
+            if (!round.traits().asks_for_lease) continue;
+            REDLOCK_MARK("request_younger_than_round",
+                         now - round.started >= time && now - round.asked_at < time);
+            return now - round.asked_at >= time;
         }
         return false;
     }
@@ -56,6 +61,8 @@ class RequestQueue {
         Load& load = loads_[round->traits().is_release ? 1 : 0];
         --load.count;
         load.bytes -= round->command.bytes().size();
+        REDLOCK_ASSERT(releases().count + others().count == rounds_.size());
+        REDLOCK_ASSERT(load.count > 0 || load.bytes == 0);
         return round;
     }
 

@@ -10,6 +10,7 @@
 #include <optional>
 #include <utility>
 
+#include "redlock/detail/base/assert.hpp"
 #include "redlock/detail/base/ref.hpp"
 #include "redlock/detail/base/time_point.hpp"
 #include "redlock/detail/base/timers.hpp"
@@ -139,6 +140,7 @@ struct Round final : Suspended {
 
     /// Records a vote on behalf of a node whose answer is known, or missing.
     void set_vote(std::size_t node, Vote vote) {
+        REDLOCK_ASSERT(ballots[node].vote == Vote::pending);
         ballots[node].vote = vote;
         tally.count(vote);
     }

@@ -6,6 +6,7 @@
 #include <cstddef>
 #include <cstdint>
 
+#include "redlock/detail/base/assert.hpp"
 #include "redlock/detail/base/small_vector.hpp"
 #include "redlock/options.hpp"
 #include "redlock/result.hpp"
@@ -57,6 +58,7 @@ class Tally {
         : pending_{node_count}, quorum_{quorum_of(node_count)} {}
 
     constexpr void count(Vote vote) noexcept {
+        REDLOCK_ASSERT(pending_ > 0 && vote != Vote::pending);
         --pending_;
         if (vote == Vote::granted) ++granted_;
         if (vote == Vote::denied || vote == Vote::absent) ++denied_;

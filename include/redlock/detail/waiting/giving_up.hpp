@@ -7,6 +7,7 @@
 #include <optional>
 #include <utility>
 
+#include "redlock/detail/base/assert.hpp"
 #include "redlock/detail/base/format.hpp"
 #include "redlock/detail/base/time_point.hpp"
 #include "redlock/detail/engine/engine.hpp"
@@ -32,6 +33,7 @@ class GivingUp {
     /// An attempt says nothing about the nodes if the end of the wait cut it short, or if it did not get past
     /// a silent arbiter. Then the call reports what it knew before.
     [[nodiscard]] bool note_failure(Waiter& waiter, Failure&& failure, const FailedAttempt& attempt) {
+        REDLOCK_ASSERT(engine_.is_driver());
         const TimeBudget& budget = waiter.budget;
         const bool is_unanswered = failure == errc::unreachable;
         const auto full_time =
@@ -64,11 +66,15 @@ class GivingUp {
     /// Like gives_up(), for a queued waiter whose timer has fired. The attempt of the first waiter may still
     /// be in progress, and so have told the queue nothing. Driver only.
     [[nodiscard]] bool gives_up_in_queue(Waiter& waiter) {
+        REDLOCK_ASSERT(engine_.is_driver());
         const TimePoint now = engine_.now();
         const bool is_over = has_passed(waiter.end(), now);
         // The waiter's budget may date from before a far node had logged in.
         auto limit = engine_.deadlines().attempt_time(waiter.claim->rounds_per_attempt(), {waiter.how.ttl});
         if (!is_over) limit = std::max(limit, waiter.silence_limit());
+        REDLOCK_MARK("budget_older_than_far_login",
+                     engine_.nodes().have_been_silent(waiter.budget.attempt_time) &&
+                         !engine_.nodes().have_been_silent(limit));
         waiter.has_checked_silence = has_passed(waiter.budget.began + waiter.silence_limit(), now);
         const bool is_silent = (is_over || waiter.has_checked_silence) &&
                                engine_.nodes().have_been_silent(limit) && !is_ours(waiter);

@@ -11,6 +11,7 @@
 #include <optional>
 #include <utility>
 
+#include "redlock/detail/base/assert.hpp"
 #include "redlock/detail/base/list.hpp"
 #include "redlock/detail/base/ref.hpp"
 #include "redlock/detail/base/time_point.hpp"
@@ -76,6 +77,17 @@ struct LocalQueue {
         return waiters.empty() && away == 0 && !held && !joinable && !is_remembered;
     }
 
+    /// For assertions. It reads only the front of the list, which may have thousands of waiters.
+    [[nodiscard]] bool has_true_counts() const noexcept {
+        constexpr std::int64_t front = 64;
+        std::int64_t listed = 0;
+        for (const Waiter* each = waiters.first(); each != nullptr && listed < front; each = each->next) {
+            if (each->queue != this || each->is_away || each->is_called) return false;
+            ++listed;
+        }
+        return listed == std::min(count, front) && called + deciding <= away;
+    }
+
     [[nodiscard]] bool is_held(TimePoint now) const { return held && held->remaining(now).count() > 0; }
 
     void insert_after(Waiter* before, Waiter& waiter) noexcept {
@@ -97,6 +109,7 @@ struct LocalQueue {
 
     /// Lets the waiter ask beside the first.
     void call(Waiter& waiter) noexcept {
+        REDLOCK_ASSERT(!waiter.is_called);
         step_out(waiter);
         waiter.is_called = true;
         ++called;
@@ -147,6 +160,7 @@ struct LocalQueue {
 
     /// Appends a new waiter. If it is the only one, it starts afresh.
     void append(Waiter& waiter) noexcept {
+        REDLOCK_ASSERT(waiter.queue == nullptr);
         insert_after(waiters.last(), waiter);
         waiter.queue = this;
         wait_unreachable = std::min(wait_unreachable, waiter.how.wait_unreachable);
@@ -177,6 +191,7 @@ struct LocalQueue {
 
     /// Ends the wait of a queued waiter whose `lease` is set. The waiter may be gone when this returns.
     [[nodiscard]] Wakeup dismiss(Waiter& waiter) noexcept {
+        REDLOCK_ASSERT(waiter.queue == this && waiter.state == WaiterState::queued && waiter.lease);
         remove(waiter);
         waiter.queue = nullptr;
         Wakeup wakeup = waiter.wakeup;
@@ -196,6 +211,7 @@ struct LocalQueue {
 
     /// Driver only, because the mutex is held.
     void wake_all(Engine& engine) const {
+        REDLOCK_ASSERT(engine.is_driver());
         for (const Waiter* each = waiters.first(); each != nullptr; each = each->next)
             each->wakeup.notify(engine);
     }

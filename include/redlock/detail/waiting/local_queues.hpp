@@ -17,6 +17,7 @@
 #include <optional>
 #include <utility>
 
+#include "redlock/detail/base/assert.hpp"
 #include "redlock/detail/base/lazy.hpp"
 #include "redlock/detail/base/parking.hpp"
 #include "redlock/detail/base/ref.hpp"
@@ -176,6 +177,9 @@ class LocalQueues {
             waiter.round_trip = round_trip;
         } else if (!queue.must_yield) {
             return Turn::attempt;
+        } else if (takes_another_permit(waiter, spare < 2 * head_start(round_trip))) {
+            queue.must_yield = false;
+            return Turn::attempt;
         } else if (queue.is_overloaded && waiter.next != nullptr && spare < head_start(round_trip)) {
             return Turn::give_up;
         }
@@ -228,6 +232,7 @@ class LocalQueues {
 
     void rejoin(Waiter& waiter) {
         const Lock lock{mutex_};
+        REDLOCK_ASSERT(waiter.is_away && waiter.queue->deciding > 0);
         --waiter.queue->deciding;
         waiter.queue->rejoin(waiter);
     }
@@ -379,6 +384,8 @@ class LocalQueues {
 
     /// Returns true if the waiter has a lease or may contend. Otherwise it is queued until `wakes_at`.
     [[nodiscard]] bool may_proceed(Waiter& waiter) {
+        REDLOCK_ASSERT(is_locked(mutex_));
+        REDLOCK_ASSERT(waiter.state != WaiterState::passed || (waiter.lease && waiter.queue == nullptr));
         if (waiter.lease) return true;
         LocalQueue& queue = *waiter.queue;
         auto& deadlines = engine_.deadlines();
@@ -411,6 +418,7 @@ class LocalQueues {
 
     /// Returns true if the waiter may ask beside the first, if the queue is open.
     [[nodiscard]] bool has_room(const LocalQueue& queue, const Waiter& waiter) const noexcept {
+        REDLOCK_ASSERT(is_locked(mutex_) && queue.has_true_counts());
         if (queue.is_behind_twin(waiter)) return false;
         if (waiter.claim->permits != 0) return queue.called < pools_.free_count(*waiter.claim);
         return waiter.claim->only_reads() && queue.away < engine_.options().backlog / 4;
@@ -420,6 +428,8 @@ class LocalQueues {
     /// waits to join the first. A call that is little more than a try has no time to find out.
     [[nodiscard]] bool asks_on_arrival(const LocalQueue& queue, const Waiter& waiter) const noexcept {
         if (!waiter.is_like_try() || waiter.is_away || waiter.previous == nullptr) return false;
+        REDLOCK_MARK("short_reader_after_failure",
+                     waiter.claim->only_reads() && waiter.budget.is_short() && !queue.is_open);
         if (waiter.claim->only_reads() && waiter.budget.is_short()) return has_room(queue, waiter);
         if (!queue.is_open) return false;
         if (waiter.claim->permits != 0) {
@@ -429,6 +439,15 @@ class LocalQueues {
         const std::chrono::nanoseconds trip = engine_.deadlines().round_trip();
         const bool is_near = trip.count() > 0 && 4 * trip < engine_.options().pass_limit;
         return has_room(queue, waiter) && (!is_near || !waiter.claim->is_joinable());
+    }
+
+    /// A new call leaves the permit that has notified a rival to that rival. Returns true if it asks for
+    /// another at once, because it has no time to yield first (R51).
+    [[nodiscard]] bool takes_another_permit(const Waiter& waiter, bool is_hurried) const noexcept {
+        if (waiter.claim->permits == 0 || !waiter.is_like_try()) return false;
+        pools_.leave_last_to_rivals(*waiter.claim);
+        REDLOCK_MARK("no_time_to_yield_permit", is_hurried && pools_.free_count(*waiter.claim) > 0);
+        return is_hurried && pools_.free_count(*waiter.claim) > 0;
     }
 
     /// Lets the idle waiters join a reading or ask beside the first, in order and while there is room. Then
@@ -459,6 +478,7 @@ class LocalQueues {
     /// Call it when the list has changed. It also wakes the first of the twin queue, and erases a queue that
     /// is unused. Unlocks.
     void wake_first(LocalQueue& queue, Lock& lock) noexcept {
+        REDLOCK_ASSERT(lock.owns_lock() && queue.has_true_counts());
         const Wakeup own = queue.wakeup_of_first(engine_);
         const Wakeup other = queue.twin != nullptr ? queue.twin->wakeup_of_first(engine_) : Wakeup{};
         table_.erase_if_unused(queue);
@@ -469,6 +489,7 @@ class LocalQueues {
 
     /// Unlocks.
     void wake(Waiter& waiter, Lock& lock) {
+        REDLOCK_ASSERT(lock.owns_lock());
         const Wakeup wakeup = waiter.wakeup;
         if (!wakeup.is_set() && waiter.state == WaiterState::contending) waiter.state = WaiterState::woken;
         lock.unlock();
@@ -476,6 +497,7 @@ class LocalQueues {
     }
 
     void put_rivals_first(LocalQueue& queue) noexcept {
+        REDLOCK_ASSERT(is_locked(mutex_));
         queue.yield_until = engine_.now() + head_start(queue.round_trip);
         table_.remember(queue, *queue.yield_until);
     }

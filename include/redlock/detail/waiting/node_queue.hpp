@@ -19,7 +19,9 @@
 #include <vector>
 
 #include "redlock/detail/base/as_size.hpp"
+#include "redlock/detail/base/assert.hpp"
 #include "redlock/detail/base/lazy.hpp"
+#include "redlock/detail/base/loops.hpp"
 #include "redlock/detail/base/time_point.hpp"
 #include "redlock/detail/engine/engine.hpp"
 #include "redlock/detail/lock/lease_events.hpp"
@@ -46,6 +48,7 @@ class NodeQueue {
     /// it joined. Set its `next_attempt` first: this postpones it if the waiter joins, and brings it forward
     /// if the resources are free.
     Task<bool> enlist(Waiter& waiter) {
+        REDLOCK_ASSERT(engine_.is_driver());
         if (!waiter.claim->has_queues()) co_return false;
         // Wait until a quorum can notify us. If that takes too long, the waiter joins on a later try.
         listen();
@@ -95,6 +98,7 @@ class NodeQueue {
     /// next waiter, unless this one `found_no_permit`: then the next would find none either.
     void delist(Waiter& waiter, bool found_no_permit = false) {
         if (waiter.number == 0) return;
+        REDLOCK_ASSERT(engine_.is_driver() && enlisted_.contains(waiter.number));
         waiter.was_notified = waiter.was_notified || waiter.notices > 0;
         waiter.notices = 0;
         const std::uint64_t number = std::exchange(waiter.number, 0);
@@ -111,11 +115,14 @@ class NodeQueue {
     }
 
     void on_notice(std::size_t node, std::string_view payload) {
+        REDLOCK_ASSERT(engine_.is_driver());
         const auto enlisted = enlisted_.find(number_in_notice(payload));
         if (enlisted == enlisted_.end()) return;  // the waiter has left the queue
         Waiter& waiter = *enlisted->second;
         if (waiter.claim->permits != 0) waiter.permit = permit_in_notice(payload);
         if (waiter.permit >= waiter.claim->permits) pass_notice(waiter, node);
+        REDLOCK_ASSERT(waiter.notices ==
+                       count_if(waiter.notified_by, [](bool has_come) { return has_come; }));
         if (waiter.notified_by[node]) return;
         waiter.notified_by[node] = true;
         if (++waiter.notices == 1 && waiter.is_reported) reporter_->on_notified(waiter.claim);
@@ -128,6 +135,7 @@ class NodeQueue {
 
     /// Closes subscriptions that nobody has needed for a while.
     void close_idle() {
+        REDLOCK_ASSERT(engine_.is_driver());
         if (!is_listening_ || !enlisted_.empty() || engine_.now() - used_at_ < idle_max) return;
         is_listening_ = false;
         engine_.transport().listen({});
@@ -221,6 +229,7 @@ class NodeQueue {
         waiter.doubts = is_doubtful ? waiter.doubts + 1 : 0;
         if (!is_doubtful || waiter.doubts > doubts_max || engine_.options().retry.decide) return std::nullopt;
         const TimePoint now = engine_.now();
+        REDLOCK_MARK("waiter_finds_split_permit", true);
         const double rounds = 1 + 3 * engine_.context().random_fraction();
         return now + std::chrono::ceil<std::chrono::nanoseconds>(rounds * (now - round.started));
     }

@@ -11,6 +11,7 @@
 #include <utility>
 #include <vector>
 
+#include "redlock/detail/base/assert.hpp"
 #include "redlock/detail/base/list.hpp"
 #include "redlock/detail/base/time_point.hpp"
 #include "redlock/detail/protocol/claim.hpp"
@@ -51,6 +52,8 @@ class QueueTable {
 
     bool erase_if_unused(LocalQueue& queue) {
         if (!queue.is_unused()) return false;
+        REDLOCK_ASSERT(queue.count == 0 && queue.called == 0 && queue.deciding == 0);
+        REDLOCK_ASSERT(queue.twin == nullptr || queue.twin->twin == &queue);
         if (queue.twin != nullptr) queue.twin->twin = nullptr;
         queues_.erase(queues_.find(*queue.name));
         queue_count_ = queues_.size();

@@ -12,6 +12,7 @@
 #include <utility>
 #include <vector>
 
+#include "redlock/detail/base/assert.hpp"
 #include "redlock/detail/base/lazy.hpp"
 #include "redlock/detail/base/loops.hpp"
 #include "redlock/detail/base/scope_exit.hpp"
@@ -251,6 +252,9 @@ class Waiting {
             is_over = is_enlisted || !(has_readers_ahead || has_rivals(waiter)) ||
                       has_passed(latest(), engine_.now());
         }
+        REDLOCK_MARK("policy_paces_writer_behind_reader", is_enlisted && has_readers_ahead &&
+                                                              engine_.options().retry.decide &&
+                                                              has_passed(waiter.next_attempt, engine_.now()));
         // If the retry policy sets the pace, only a failed attempt gives the next pause.
         if (has_passed(waiter.next_attempt, engine_.now())) co_return false;
         queues_.rest(waiter);

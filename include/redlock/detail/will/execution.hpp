@@ -69,7 +69,7 @@ class Execution {
 
     /// Removes the wills that are done with. Call it outside the engine, because a disk may be slow.
     void remove_files() {
-        const std::string ours = scheduler_.nodes().lists().digest();
+        const std::string ours = scheduler_.list_digest();
         for (std::size_t i = 0; i < wills_.size(); ++i) {
             FoundWill& will = wills_[i];
             if (will.failure) continue;

@@ -26,6 +26,7 @@
 #include <vector>
 
 #include "redlock/detail/base/as_size.hpp"
+#include "redlock/detail/base/assert.hpp"
 #include "redlock/detail/base/fork.hpp"
 #include "redlock/detail/base/format.hpp"
 #include "redlock/detail/nodes/will_entry.hpp"
@@ -120,6 +121,7 @@ class WillFile final : public WillWriter {
             return NotCoveredEvent::Reason::name_too_long;
         const std::lock_guard lock{mutex_};
         if (place != 0) return std::nullopt;
+        REDLOCK_ASSERT((free_count_ == 0) == (first_free_ == 0));
         if (claim.resources.size() > free_count_) return NotCoveredEvent::Reason::will_is_full;
         for (std::size_t i = 0; i < claim.resources.size(); ++i) {
             const std::string& name = claim.resources[i];
@@ -179,6 +181,7 @@ class WillFile final : public WillWriter {
 
     /// Moves the first slot of one chain to the front of another.
     void move_first(Place& from, Place& to) noexcept {
+        REDLOCK_ASSERT(is_locked(mutex_) && from != 0);
         const Place number = std::exchange(from, next_[from]);
         next_[number] = std::exchange(to, number);
     }

@@ -10,6 +10,7 @@
 #include <optional>
 #include <string>
 
+#include "redlock/detail/base/assert.hpp"
 #include "redlock/detail/hiredis/discovery/discovery.hpp"
 #include "redlock/detail/hiredis/system.hpp"
 #include "redlock/detail/nodes/transport.hpp"
@@ -58,6 +59,7 @@ class MasterWatch {
     /// Returns true if the last answer is too old for the master to vote without a new query. If no seed
     /// answers, the master is held back only for the length of that query.
     [[nodiscard]] bool is_stale(SteadyTime when) const noexcept {
+        REDLOCK_MARK("doubt_holds_requests", when <= fresh_until_ && is_doubted_ && when >= ask_at_);
         return when > fresh_until_ || (is_doubted_ && when >= ask_at_);
     }
 
