@@ -66,12 +66,18 @@ class Bytes {
     }
 }
 
+/// The other families keep their properties only under the faults that their planners draw.
+[[nodiscard]] sim::Schedule schedule_of(std::uint64_t entropy) {
+    for (const sim::Family family : {sim::Family::native, sim::Family::readers}) {
+        const std::uint64_t seed = entropy - sim::Schedule{family, 0}.entropy();
+        if (seed < sim::Schedule::family_stride) return {family, seed, sim::Depth::streams};
+    }
+    return {sim::Family::plain, entropy, sim::Depth::streams};
+}
+
 [[nodiscard]] Plan plan_of(std::string_view input) {
     Bytes bytes{input};
-    std::uint64_t seed = bytes.number(8);
-    // Clusters and replaced servers keep the properties only under the faults that their planner draws.
-    if (seed / Plan::first_native_seed == 2) seed -= Plan::first_cluster_seed;
-    Plan plan = sim::plan_of(seed, sim::Broken::none, sim::Depth::streams);
+    Plan plan = sim::plan_of(schedule_of(bytes.number(8)));
     plan.faults.clear();
     plan.ends_with_race = false;
     plan.operation_count = 1;  // keeps runs short, so that more inputs are tried

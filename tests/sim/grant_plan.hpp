@@ -17,9 +17,10 @@ namespace redlock::sim {
 
 class GrantPlanner {
    public:
-    GrantPlanner(std::uint64_t seed, Depth depth) : random_{seed, 7000} {
-        plan_.seed = seed;
-        plan_.depth = depth;
+    explicit GrantPlanner(const Schedule& schedule) : random_{schedule.entropy(), 7000} {
+        plan_.family = schedule.family;
+        plan_.seed = schedule.entropy();
+        plan_.depth = schedule.depth;
         plan_.ends_with_race = true;
     }
 

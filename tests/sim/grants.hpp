@@ -101,15 +101,17 @@ class Grants {
         report(record.waits() ? Property::never_worse : Property::granted, record, "failed without need");
     }
 
-    /// A call gives up once the time for two attempts is left. An attempt takes up to two round trips, or as
-    /// long as a stall. Under overload, a call also gives up if it is the turn of other processes.
+    /// A call gives up once the time for two attempts is left. With an arbiter and a commit, an attempt
+    /// takes three round trips, or as long as a stall. Under overload, a call also gives up if it is the turn
+    /// of other processes, which get the time of four attempts. Each of the two has a millisecond for its
+    /// timer.
     void check_whole_wait(const Record& record) const {
         const bool is_overloaded = std::any_of(records_.begin(), records_.end(), [&](const Record& other) {
             return other.failure && &other != &record && other.ended <= record.ended;
         });
         if (plan_.has(Fault::Kind::hang) && !plan_.outages.empty() && record.ended >= outage().start) return;
         const Instant early = record.began + record.call.wait - record.ended;
-        if (early > trips(is_overloaded ? 12 : 4) + milliseconds{1})
+        if (early > (is_overloaded ? trips(18) + milliseconds{2} : trips(6) + milliseconds{1}))
             report(Property::whole_wait, record, "gave up " + in_ms(early) + " early");
     }
 

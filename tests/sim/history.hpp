@@ -79,8 +79,10 @@ class History {
     }
 
     void report(Property property, std::string what) {
-        timeline_.note(now_, "!!! violation of (", std::string(1, static_cast<char>(property)), "): ", what);
-        if (!violation_) violation_ = Violation{property, now_, std::move(what)};
+        timeline_.note(now_, "!!! violation of ", to_string(property), ": ", what);
+        // A miss must not hide the violation of a property that allows none.
+        if (!violation_ || (depends_on_chance(violation_->property) && !depends_on_chance(property)))
+            violation_ = Violation{property, now_, std::move(what)};
     }
 
     /// A request may end a lease early if it is delivered twice, or late on a connection that cannot be

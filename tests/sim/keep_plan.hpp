@@ -16,9 +16,10 @@ namespace redlock::sim {
 
 class KeepPlanner {
    public:
-    KeepPlanner(std::uint64_t seed, Depth depth) : random_{seed, 6000} {
-        plan_.seed = seed;
-        plan_.depth = depth;
+    explicit KeepPlanner(const Schedule& schedule) : random_{schedule.entropy(), 6000} {
+        plan_.family = schedule.family;
+        plan_.seed = schedule.entropy();
+        plan_.depth = schedule.depth;
     }
 
     [[nodiscard]] Plan draw() {
@@ -80,8 +81,7 @@ class KeepPlanner {
     void draw_clocks() {
         if (random_.chance(50)) return;
         for (auto& ppm : plan_.node_ppm) ppm = random_.between(-5000, 5000);
-        for (auto& skew : plan_.wall_skew_us)
-            skew = random_.spread(std::int64_t{1}, std::int64_t{60'000'000}) * (random_.chance(50) ? 1 : -1);
+        for (auto& skew : plan_.wall_skew_us) skew = random_.either_way(60'000'000);
     }
 
     /// Adds the faults of one minority, and returns when the last has ended.

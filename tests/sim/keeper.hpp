@@ -61,7 +61,8 @@ class Keeper {
                 if (kept_.has_time_to_spread()) kept_.add(lease);
             }
             const Instant whole = time_left();
-            co_await sleep(random.chance(70) ? whole : random.between(Instant{0}, whole));
+            const Instant holds = random.chance(70) ? whole : random.between(Instant{0}, whole);
+            co_await sleep(holds);
             if (client_.is_over_) co_return nullptr;
             const std::uint64_t next = time_left().count() > 0 ? random.below(3) : 0;
             // A node that misses a share() leaves a bare quorum, as one that misses an acquire does.

@@ -19,6 +19,7 @@
 #include "redlock/options.hpp"
 #include "sim/clock.hpp"
 #include "sim/random.hpp"
+#include "sim/schedule.hpp"
 
 namespace redlock::sim {
 
@@ -112,18 +113,6 @@ struct Fault {
     return names[static_cast<std::size_t>(kind)];
 }
 
-/// Which assumption of the algorithm a schedule may break.
-enum class Broken : std::uint8_t {
-    none,
-    drift,   ///< clocks run at speeds beyond what drift_factor covers
-    jump,    ///< nodes' wall clocks are set forward
-    memory,  ///< nodes lose data, and no quarantine is set
-};
-
-/// How much library code runs: everything above the Transport, or everything above the connections' byte
-/// streams.
-enum class Depth : std::uint8_t { messages, streams };
-
 /// How nodes are reached, what their servers permit, and how bytes travel. Used only at Depth::streams.
 struct Wiring {
     enum class Way : std::uint8_t { unix_socket, numeric, name, cluster };
@@ -194,18 +183,6 @@ struct NativeDelete {
 };
 
 struct Plan {
-    /// Only the seeds from this one to just below twice as much have nodes with a conditional delete.
-    static constexpr std::uint64_t first_native_seed = 100'000'000'000'000'000;
-    /// Only the next range of seeds has clusters, and old servers that replace a node.
-    static constexpr std::uint64_t first_cluster_seed = 2 * first_native_seed;
-    /// Only the range after that has readers, permits and minimum times of holding.
-    static constexpr std::uint64_t first_reader_seed = 3 * first_native_seed;
-    /// The range after that has the schedules in which renewed locks must be kept; see KeepPlanner.
-    static constexpr std::uint64_t first_keep_seed = 4 * first_native_seed;
-    /// The next has those in which free locks must be granted; see GrantPlanner.
-    static constexpr std::uint64_t first_grant_seed = 5 * first_native_seed;
-    /// The next has clusters whose members change addresses, or are cut off.
-    static constexpr std::uint64_t first_deployed_seed = 6 * first_native_seed;
     static constexpr Instant warm_up_at = std::chrono::seconds{1};
     static constexpr std::uint32_t nodes_max = 7;
     static constexpr std::uint32_t clients_max = 7;
@@ -229,7 +206,8 @@ struct Plan {
     /// What the workers ask for if locks must be kept.
     enum class Kept : std::uint8_t { writers, readers, permits, pairs };
 
-    std::uint64_t seed = 0;
+    Family family = Family::plain;
+    std::uint64_t seed = 0;  ///< see Schedule::entropy()
     Broken broken = Broken::none;
     Options options;
     std::uint32_t node_count = 5;
@@ -276,8 +254,8 @@ struct Plan {
     [[nodiscard]] bool has(Fault::Kind kind) const {
         return std::any_of(faults.begin(), faults.end(), [=](const Fault& f) { return f.kind == kind; });
     }
-    [[nodiscard]] bool has_moving_members() const noexcept { return seed / first_native_seed == 6; }
-    [[nodiscard]] bool has_readers() const noexcept { return seed / first_native_seed == 3; }
+    [[nodiscard]] bool has_moving_members() const noexcept { return family == Family::moving; }
+    [[nodiscard]] bool has_readers() const noexcept { return family == Family::readers; }
 
     /// Returns how long a holder may need to get its key onto a healthy node that lacks it.
     [[nodiscard]] Instant time_to_spread() const noexcept { return 4 * options.node_timeout; }
@@ -350,10 +328,11 @@ struct Plan {
 /// Generates a random plan from a seed.
 class Planner {
    public:
-    Planner(std::uint64_t seed, Broken broken) : random_{seed, 0} {
-        plan_.seed = seed;
-        plan_.broken = broken;
-        plan_.ends_with_race = broken == Broken::none;
+    explicit Planner(const Schedule& schedule) : random_{schedule.entropy(), 0} {
+        plan_.family = schedule.family;
+        plan_.seed = schedule.entropy();
+        plan_.broken = schedule.broken;
+        plan_.ends_with_race = schedule.broken == Broken::none;
     }
 
     [[nodiscard]] Plan draw() {
@@ -366,7 +345,7 @@ class Planner {
         plan_.is_slewed_first = Random{plan_.seed, 5001}.chance(50);
         if (Random random{plan_.seed, 5002}; random.one_in(8))
             plan_.options.quorum_timeout = random.spread(milliseconds{1}, milliseconds{2000});
-        if (plan_.seed / Plan::first_native_seed == 1) draw_native_deletes();
+        if (plan_.family == Family::native) draw_native_deletes();
         return std::move(plan_);
     }
 
@@ -438,9 +417,7 @@ class Planner {
         for (auto& ppm : working(plan_.client_ppm)) ppm = is_true && !is_wild ? 0 : draw_drift(bound);
         if (is_true) return;
         constexpr std::int64_t ten_days_us = 864'000'000'000;
-        for (auto& skew : working(plan_.wall_skew_us)) {
-            skew = random_.spread(std::int64_t{1}, ten_days_us) * (random_.chance(50) ? 1 : -1);
-        }
+        for (auto& skew : working(plan_.wall_skew_us)) skew = random_.either_way(ten_days_us);
     }
 
     /// Slews as steeply as a kernel can, which exceeds any permitted drift. The other reading compensates.
@@ -515,7 +492,8 @@ class Planner {
     void draw_forgetting() {
         const bool is_careless = plan_.broken == Broken::memory;
         if (!is_careless && !random_.one_in(5)) return;
-        add(random_.chance(50) ? Kind::crash_lose : Kind::crash_undo, random_.between(1, 4));
+        const Kind kind = random_.chance(50) ? Kind::crash_lose : Kind::crash_undo;
+        add(kind, random_.between(1, 4));
         if (is_careless) return;
         plan_.hides_run_ids = false;
         plan_.options.restart_quarantine = plan_.ttl_max;
@@ -546,10 +524,7 @@ class Planner {
             const auto longest = std::chrono::microseconds{plan_.ttl_max};
             fault.amount = random_.spread(std::chrono::microseconds{1000}, longest).count();
         }
-        if (kind == Kind::client_clock) {
-            fault.amount = random_.spread(std::int64_t{1}, std::int64_t{100'000'000'000});
-            if (random_.chance(50)) fault.amount = -fault.amount;
-        }
+        if (kind == Kind::client_clock) fault.amount = -random_.either_way(100'000'000'000);
         return fault;
     }
 

@@ -5,8 +5,10 @@
 #include <algorithm>
 #include <array>
 #include <chrono>
+#include <cstddef>
 #include <cstdint>
 
+#include "redlock/detail/nodes/patience.hpp"
 #include "sim/plan.hpp"
 #include "sim/random.hpp"
 
@@ -32,15 +34,30 @@ inline Instant draw_distances(Plan& plan, Random& random, Instant most) {
     return farthest;
 }
 
-[[nodiscard]] inline Plan race_of(std::uint64_t seed, Depth depth) {
-    Random random{seed, 4000};
+/// Returns true if each client's patience lasts that many round trips of the farthest contender, as
+/// Property::one_wins assumes. With default options, a client knows only its own distance.
+[[nodiscard]] inline bool has_patience_for_farthest(const Plan& race) {
+    const Instant farthest = *std::max_element(race.distances.begin(), race.distances.end());
+    for (std::uint32_t c = 0; c < race.client_count; ++c) {
+        const auto* const own = &race.distances[std::size_t{c} * Plan::nodes_max];
+        const Instant round_trip = 2 * *std::max_element(own, own + race.node_count);
+        if (detail::Patience{}.round_time(round_trip, race.options) < race_round_trips * 2 * farthest)
+            return false;
+    }
+    return true;
+}
+
+/// Returns the race that follows a schedule.
+[[nodiscard]] inline Plan race_after(const Plan& before) {
+    Random random{before.seed, 4000};
     Plan plan;
-    plan.seed = seed;
-    plan.depth = depth;
+    plan.family = before.family;
+    plan.seed = before.seed;
+    plan.depth = before.depth;
     plan.node_count = static_cast<std::uint32_t>(random.between(2, Plan::nodes_max));
     plan.client_count = static_cast<std::uint32_t>(random.between(2, Plan::clients_max));
     plan.wiring.nodes.resize(plan.node_count);
-    const bool has_defaults = seed / Plan::first_native_seed == 5;
+    const bool has_defaults = plan.family == Family::granting;
     const Instant farthest = draw_distances(plan, random, milliseconds{has_defaults ? 40 : 30});
     plan.delay = farthest / 16;  // the jitter
     if (!has_defaults) {

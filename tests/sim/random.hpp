@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // Pseudorandom numbers that are the same for a given seed on every compiler.
+//
+// Compilers evaluate arguments and operands in different orders, and g++ 12 evaluates both arms of a ?:
+// inside a co_await. So draw into a named variable there.
 #pragma once
 
 #include <bit>
@@ -37,6 +40,12 @@ class Random {
         const std::int64_t power = std::int64_t{1} << between(bits(low), bits(high));
         const std::int64_t value = between(power, 2 * power - 1);
         return value < low ? low : value > high ? high : value;
+    }
+
+    /// Like spread() from 1, with a random sign.
+    [[nodiscard]] std::int64_t either_way(std::int64_t most) noexcept {
+        const std::int64_t size = spread(1, most);
+        return chance(50) ? size : -size;
     }
 
     template <class Duration>

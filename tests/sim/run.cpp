@@ -1,12 +1,23 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "sim/run.hpp"
 
+#include <unistd.h>
+
 #include <algorithm>
+#include <chrono>
+#include <csignal>
 #include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <set>
+#include <string>
+#include <string_view>
 #include <utility>
 
+#include "redlock/detail/base/assert.hpp"
+#include "redlock/detail/base/format.hpp"
+#include "redlock/detail/base/loops.hpp"
+#include "redlock/detail/base/times.hpp"
 #include "sim/deep/planner.hpp"
 #include "sim/grant_plan.hpp"
 #include "sim/keep_plan.hpp"
@@ -17,42 +28,88 @@
 
 namespace redlock::sim {
 
-Plan plan_of(std::uint64_t seed, Broken broken, Depth depth) {
-    if (seed / Plan::first_native_seed == 4 && broken == Broken::none) return KeepPlanner{seed, depth}.draw();
-    if (seed / Plan::first_native_seed == 5 && broken == Broken::none)
-        return GrantPlanner{seed, depth}.draw();
-    Plan plan = Planner{seed, broken}.draw();
-    return depth == Depth::streams ? deep::Planner{std::move(plan)}.draw() : plan;
+namespace {
+
+std::set<std::string_view> marks;  // of the schedule that is running
+std::string last_words;            // likewise
+
+void say_last_words(int signal) {
+    [[maybe_unused]] const auto written = ::write(STDERR_FILENO, last_words.data(), last_words.size());
+    std::signal(signal, SIG_DFL);
+    std::raise(signal);
+}
+
+Outcome run_world(const Plan& plan, bool with_timeline) {
+    return plan.depth == Depth::streams ? run_on_streams(plan, with_timeline)
+                                        : World<MessageFloor>{plan, with_timeline}.run();
+}
+
+}  // namespace
+
+Plan plan_of(const Schedule& schedule) {
+    if (schedule.family == Family::keeping) return KeepPlanner{schedule}.draw();
+    if (schedule.family == Family::granting) return GrantPlanner{schedule}.draw();
+    Plan plan = Planner{schedule}.draw();
+    return schedule.depth == Depth::streams ? deep::Planner{std::move(plan)}.draw() : plan;
 }
 
 Outcome run(const Plan& plan, bool with_timeline) {
-    Outcome outcome = plan.depth == Depth::streams ? run_on_streams(plan, with_timeline)
-                                                   : World<MessageFloor>{plan, with_timeline}.run();
-    if (outcome.violation || !plan.ends_with_race) return outcome;
-    Outcome race = run(race_of(plan.seed, plan.depth), with_timeline);
-    return race.violation ? race : outcome;
+#ifdef REDLOCK_ASSERTIONS
+    detail::on_mark = [](const char* name) { marks.insert(name); };
+#endif
+    marks.clear();
+    Outcome outcome = run_world(plan, with_timeline);
+    if (!outcome.violation && plan.ends_with_race) {
+        Outcome race = run_world(race_after(plan), with_timeline);
+        outcome.lasted += race.lasted;
+        if (race.violation || race.is_undecided) outcome = std::move(race);
+    }
+    outcome.marks = marks;
+    return outcome;
 }
 
-Totals run_many(Seeds seeds, Broken broken, Depth depth) {
-    Totals totals;
-    for (std::uint64_t seed = seeds.first; seed < seeds.first + seeds.count; ++seed) {
-        const Outcome outcome = run(plan_of(seed, broken, depth));
-        ++totals.schedules;
-        totals.events += outcome.events;
-        totals.acquired += outcome.acquired;
-        totals.kept += outcome.kept;
-        totals.native_deletes += outcome.native_deletes;
-        totals.native_refusals += outcome.native_refusals;
-        totals.redirections.add(outcome.redirections);
-        totals.readers.add(outcome.readers);
-        for (std::size_t i = 0; i < Fault::kind_count; ++i) totals.faults[i] += outcome.faults[i];
-        if (outcome.overlaps > 0) totals.overlapping.push_back(seed);
-        if (outcome.fence_failures > 0) totals.tokens_disordered.push_back(seed);
-        if (!outcome.violation) continue;
-        totals.failing = seed;
-        totals.violation = outcome.violation;
-        break;
+Outcome run(const Schedule& schedule) {
+    last_words = "it happened in the schedule " + schedule.arguments() + "\n";
+    const auto on_abort = std::signal(SIGABRT, say_last_words);
+    Outcome outcome = run(plan_of(schedule));
+    std::signal(SIGABRT, on_abort);
+    return outcome;
+}
+
+std::string Culprit::text() const {
+    const auto at = std::chrono::duration_cast<std::chrono::microseconds>(violation.at);
+    return detail::joined({schedule.arguments(), " violates ", to_string(violation.property), " at ",
+                           detail::in_ms(at), ": ", violation.what});
+}
+
+void Totals::add(const Schedule& schedule, const Outcome& outcome) {
+    ++schedules;
+    events += outcome.events;
+    acquired += outcome.acquired;
+    kept += outcome.kept;
+    native_deletes += outcome.native_deletes;
+    native_refusals += outcome.native_refusals;
+    redirections.add(outcome.redirections);
+    readers.add(outcome.readers);
+    for (std::size_t i = 0; i < Fault::kind_count; ++i) faults[i] += outcome.faults[i];
+    digest = Random{digest + outcome.events, static_cast<std::uint64_t>(outcome.lasted.count())}.next();
+    if (outcome.overlaps > 0) overlapping.push_back(schedule.seed);
+    if (outcome.fence_failures > 0) tokens_disordered.push_back(schedule.seed);
+    if (outcome.is_undecided) undecided.push_back(schedule.seed);
+    if (!outcome.violation) return;
+    const Property property = outcome.violation->property;
+    const auto is_alike = [&](const Culprit& miss) { return miss.violation.property == property; };
+    if (depends_on_chance(property) && is_within_rate(detail::count_if(misses, is_alike) + 1, schedules)) {
+        misses.push_back({schedule, *outcome.violation});
+    } else {
+        failure = {schedule, *outcome.violation};
     }
+}
+
+Totals run_many(Schedule first, std::uint64_t count) {
+    Totals totals;
+    for (Schedule schedule = first; totals.schedules < count && !totals.failure; ++schedule.seed)
+        totals.add(schedule, run(schedule));
     return totals;
 }
 

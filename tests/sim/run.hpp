@@ -13,18 +13,30 @@
 
 #include "sim/outcome.hpp"
 #include "sim/plan.hpp"
+#include "sim/schedule.hpp"
 
 namespace redlock::sim {
 
-[[nodiscard]] Plan plan_of(std::uint64_t seed, Broken broken, Depth depth = Depth::messages);
+[[nodiscard]] Plan plan_of(const Schedule& schedule);
 
 [[nodiscard]] Outcome run(const Plan& plan, bool with_timeline = false);
 /// Runs a schedule at Depth::streams.
 [[nodiscard]] Outcome run_on_streams(const Plan& plan, bool with_timeline);
 
-struct Seeds {
-    std::uint64_t first = 1;
-    std::uint64_t count = 1;
+/// Marks exist only with REDLOCK_ASSERTIONS.
+#ifdef REDLOCK_ASSERTIONS
+inline constexpr bool has_assertions = true;
+#else
+inline constexpr bool has_assertions = false;
+#endif
+
+/// A schedule that has violated a property.
+struct Culprit {
+    Schedule schedule;
+    Violation violation;
+
+    /// Returns one line with the schedule's arguments, the property and the violation.
+    [[nodiscard]] std::string text() const;
 };
 
 /// The results of many schedules.
@@ -38,15 +50,23 @@ struct Totals {
     Redirections redirections;
     ReaderCounts readers;
     std::array<std::size_t, Fault::kind_count> faults{};
+    std::uint64_t digest = 0;                ///< differs if any schedule has run differently
     std::vector<std::uint64_t> overlapping;  ///< seeds that violated exclusion under a broken assumption
     /// Seeds that violated fencing with lost counters and wrong clocks.
     std::vector<std::uint64_t> tokens_disordered;
-    std::optional<std::uint64_t> failing;  ///< the first seed with a violation; the run stopped there
-    std::optional<Violation> violation;
+    std::vector<std::uint64_t> undecided;  ///< seeds with Outcome::is_undecided
+    std::vector<Culprit> misses;           ///< of the properties that depend on chance
+    /// The violation of any other property, or the miss that has exceeded the stated rate.
+    std::optional<Culprit> failure;
+
+    void add(const Schedule& schedule, const Outcome& outcome);
 };
 
-/// Runs until the first violation.
-[[nodiscard]] Totals run_many(Seeds seeds, Broken broken, Depth depth = Depth::messages);
+/// Like run(), but if an assertion fails, it prints the schedule's arguments.
+[[nodiscard]] Outcome run(const Schedule& schedule);
+
+/// Runs schedules with consecutive seeds, until the first failure.
+[[nodiscard]] Totals run_many(Schedule first, std::uint64_t count);
 
 /// Removes faults, clients and operations from a plan as long as `still_fails` returns true.
 class Shrinker {

@@ -1,16 +1,21 @@
 // SPDX-License-Identifier: Apache-2.0
 // The simulator's command line: runs many schedules, or shows one. See `--help`.
+#include <algorithm>
+#include <array>
 #include <charconv>
 #include <chrono>
+#include <cinttypes>
 #include <cstdint>
 #include <cstdio>
 #include <cstdlib>
-#include <ctime>
 #include <limits>
 #include <optional>
+#include <random>
+#include <span>
 #include <string>
 #include <string_view>
 #include <system_error>
+#include <vector>
 
 #include "sim/run.hpp"
 
@@ -20,21 +25,33 @@ using namespace redlock::sim;
 
 constexpr const char* usage = R"(usage: redlock_simulator [option...]
 
-  --schedules N     run N schedules (20000); stop at the first that violates a property
-  --seed N          begin with this seed (1); without --schedules, run it alone and print its timeline
-  --deep            also simulate the connections, byte by byte: log-in, reconnects, name look-ups
+Runs schedules until one violates a property. With --seed alone, it runs one and prints its timeline.
+
+  --family NAME     plain (the default), native, readers, keeping, granting, clusters or moving;
+                    "all" mixes all of them, with and without --deep
+  --deep            also simulate the connections, byte by byte; clusters and moving always do
+  --seed N          begin with this seed (1); "fresh" draws one
+  --schedules N     run N schedules (20000)
+  --seconds N       run schedules for N seconds
+  --shrink          with one schedule: take faults, clients and operations out while it still fails the same way
+  --mark NAME       list the schedules that reach this REDLOCK_MARK
   --break WHAT      break an assumption of the algorithm: drift, jump (of nodes' clocks) or memory;
                     then exclusion may fail, and the seeds where it does are reported
-  --shrink          with --seed: take faults, clients and operations out while it still fails the same way
   --help
+
+The exit status is 1 if a property is violated, and 2 if an option is wrong.
 )";
 
 struct Command {
-    Seeds seeds{1, 20'000};
-    Broken broken = Broken::none;
-    Depth depth = Depth::messages;
-    bool is_one = false;
+    Schedule first;
+    bool is_mixed = false;
+    bool has_seed = false;
     bool shrinks = false;
+    std::optional<std::uint64_t> count;
+    std::optional<std::uint64_t> seconds;
+    std::string_view mark;
+
+    [[nodiscard]] bool is_one() const { return has_seed && !count && !seconds && !is_mixed && mark.empty(); }
 };
 
 [[noreturn]] void leave(const std::string& why) {
@@ -52,66 +69,75 @@ std::uint64_t number_of(std::string_view option, std::string_view text) {
     leave(std::string{option} + " needs " + wanted + ", not '" + std::string{text} + "'");
 }
 
-Broken broken_of(std::string_view name) {
-    if (name == "drift") return Broken::drift;
-    if (name == "jump") return Broken::jump;
-    if (name == "memory") return Broken::memory;
-    leave("--break is one of drift, jump and memory, not '" + std::string{name} + "'");
+template <class Enum>
+Enum one_of(std::span<const std::string_view> names, std::string_view option, std::string_view name) {
+    const auto found = std::find(names.begin(), names.end(), name);
+    if (found == names.end()) leave(std::string{option} + " does not know '" + std::string{name} + "'");
+    return static_cast<Enum>(found - names.begin());
 }
 
 /// Rejects arguments that would run nothing, or the wrong thing, and still report success.
 void check(const Command& command) {
-    if (command.seeds.count == 0) leave("--schedules needs at least 1, not '0'");
-    const std::uint64_t room = std::numeric_limits<std::uint64_t>::max() - command.seeds.first;
-    if (!command.is_one && command.seeds.count > room) {
-        leave(std::to_string(command.seeds.count) + " schedules from seed " +
-              std::to_string(command.seeds.first) + " go beyond the last seed");
+    const Schedule& first = command.first;
+    if (command.count == 0U || command.seconds == 0U) leave("--schedules and --seconds need at least 1");
+    if (first.seed >= Schedule::family_stride)
+        leave("a seed has at most 17 digits; name its family with --family");
+    if (command.shrinks && !command.is_one()) leave("--shrink needs one schedule: a family and a --seed");
+    if (command.is_mixed && first.depth == Depth::streams) leave("--family all includes --deep");
+    const bool has_own_faults = first.family == Family::keeping || first.family == Family::granting;
+    if (first.broken != Broken::none && (command.is_mixed || has_own_faults))
+        leave("--break does not work with keeping and granting schedules");
+    if (!command.mark.empty() && !has_assertions) leave("--mark needs a build with REDLOCK_ASSERTIONS");
+}
+
+/// Returns false if the option is not one that has a value.
+bool take_value(Command& command, std::string_view option, const char* next) {
+    const auto value = [&] {
+        if (next == nullptr) leave(std::string{option} + " needs a value");
+        return std::string_view{next};
+    };
+    if (option == "--family") {
+        command.is_mixed = value() == "all";
+        if (!command.is_mixed) command.first.family = one_of<Family>(family_names, option, value());
+    } else if (option == "--seed") {
+        command.first.seed =
+            value() == "fresh" ? std::uint64_t{std::random_device{}()} * 1000 : number_of(option, value());
+        command.has_seed = true;
+    } else if (option == "--schedules") {
+        command.count = number_of(option, value());
+    } else if (option == "--seconds") {
+        command.seconds = number_of(option, value());
+    } else if (option == "--break") {
+        command.first.broken = one_of<Broken>(broken_names, option, value());
+    } else if (option == "--mark") {
+        command.mark = value();
+    } else {
+        return false;
     }
-    if (command.shrinks && !command.is_one) leave("--shrink needs a --seed, and no --schedules");
+    return true;
 }
 
 Command parse(int argc, char** argv) {
     Command command;
-    bool has_count = false;
     for (int i = 1; i < argc; ++i) {
         const std::string_view option = argv[i];
-        if (option == "--shrink") {
-            command.shrinks = true;
-            continue;
-        }
-        if (option == "--deep") {
-            command.depth = Depth::streams;
-            continue;
-        }
         if (option == "--help") {
             std::fputs(usage, stdout);
             std::exit(0);
-        }
-        if (option != "--seed" && option != "--schedules" && option != "--break") {
+        } else if (option == "--shrink") {
+            command.shrinks = true;
+        } else if (option == "--deep") {
+            command.first.depth = Depth::streams;
+        } else if (!take_value(command, option, argv[++i])) {
             leave("unknown option '" + std::string{option} + "'");
         }
-        if (i + 1 == argc) leave(std::string{option} + " needs a value");
-        const std::string_view value = argv[++i];
-        if (option == "--seed") {
-            command.seeds.first = number_of(option, value);
-            command.is_one = true;
-        } else if (option == "--schedules") {
-            command.seeds.count = number_of(option, value);
-            has_count = true;
-        } else {
-            command.broken = broken_of(value);
-        }
     }
-    command.is_one = command.is_one && !has_count;
     check(command);
+    if (is_always_deep(command.first.family)) command.first.depth = Depth::streams;
     return command;
 }
 
-void print(const Violation& violation, std::uint64_t seed) {
-    std::printf("seed %llu violates (%c) at %.6f ms: %s\n", static_cast<unsigned long long>(seed),
-                static_cast<char>(violation.property), static_cast<double>(violation.at.count()) / 1e6,
-                violation.what.c_str());
-}
+// ---- one schedule -----------------------------------------------------------------------------------------
 
 void print(const Plan& plan) {
     std::printf("nodes %u, clients %u, ttl %lld ms, node_timeout %lld ms, fencing %s, quarantine %lld ms\n",
@@ -127,69 +153,122 @@ void print(const Plan& plan) {
 }
 
 /// Returns true if the schedule passes.
-bool run_one(const Command& command) {
-    Plan plan = plan_of(command.seeds.first, command.broken, command.depth);
-    if (command.shrinks) {
-        const Outcome outcome = run(plan);
-        if (outcome.violation) {
-            plan = shrink(std::move(plan), outcome.violation->property);
-        } else if (outcome.overlaps > 0) {
-            plan = Shrinker{std::move(plan), [](const Outcome& o) { return o.overlaps > 0; }}.shrink();
-        }
+bool run_one(const Schedule& schedule, bool shrinks) {
+    Plan plan = plan_of(schedule);
+    const Outcome whole = run(schedule);
+    if (shrinks && whole.violation) {
+        plan = shrink(std::move(plan), whole.violation->property);
+    } else if (shrinks && whole.overlaps > 0) {
+        plan = Shrinker{std::move(plan), [](const Outcome& o) { return o.overlaps > 0; }}.shrink();
     }
     const Outcome outcome = run(plan, true);
+    std::printf("%s%s\n", schedule.arguments().c_str(), shrinks ? " --shrink" : "");
     print(plan);
     std::fputs(outcome.timeline.c_str(), stdout);
     std::printf("\n%zu events, %zu acquisitions, %zu overlaps\n", outcome.events, outcome.acquired,
                 outcome.overlaps);
-    if (outcome.violation) print(*outcome.violation, command.seeds.first);
+    for (const std::string_view mark : outcome.marks) std::printf("mark %s\n", std::string{mark}.c_str());
+    if (outcome.is_undecided)
+        std::puts("the race is undecided: a contender's patience is too short for the farthest one");
+    if (outcome.violation) std::puts(Culprit{schedule, *outcome.violation}.text().c_str());
     return !outcome.violation;
 }
 
-void print_seeds(const char* what, const std::vector<std::uint64_t>& seeds) {
-    std::printf("%s: %zu schedules", what, seeds.size());
-    for (std::size_t i = 0; i < seeds.size() && i < 5; ++i) {
-        std::printf("%s%llu", i == 0 ? ", seeds " : ", ", static_cast<unsigned long long>(seeds[i]));
+// ---- many schedules ---------------------------------------------------------------------------------------
+
+/// Consecutive schedules of one family and depth.
+struct Series {
+    Schedule next;
+    int share = 1;  ///< how many it runs in its turn
+    Totals totals{};
+};
+
+/// The deep schedules are a tenth of the mix, and take about half of its time.
+std::vector<Series> series_of(const Command& command) {
+    if (!command.is_mixed) return {{command.first}};
+    const auto series = [&](Family family, Depth depth, int share) {
+        return Series{{family, command.first.seed, depth}, share};
+    };
+    return {series(Family::plain, Depth::messages, 16),    series(Family::plain, Depth::streams, 2),
+            series(Family::native, Depth::messages, 10),   series(Family::native, Depth::streams, 1),
+            series(Family::readers, Depth::messages, 16),  series(Family::readers, Depth::streams, 1),
+            series(Family::keeping, Depth::messages, 24),  series(Family::keeping, Depth::streams, 2),
+            series(Family::granting, Depth::messages, 24), series(Family::granting, Depth::streams, 2),
+            series(Family::clusters, Depth::streams, 1),   series(Family::moving, Depth::streams, 1)};
+}
+
+/// Gives each series its turn, until one fails or the command's count or time is reached.
+void run_in_turns(const Command& command, std::vector<Series>& all) {
+    const auto began = std::chrono::steady_clock::now();
+    const auto is_time_up = [&] {
+        const std::chrono::duration<double> took = std::chrono::steady_clock::now() - began;
+        return command.seconds && took.count() >= static_cast<double>(*command.seconds);
+    };
+    auto left = command.count.value_or(command.seconds ? std::numeric_limits<std::uint64_t>::max() : 20'000);
+    for (;;) {
+        for (auto& [schedule, share, totals] : all) {
+            for (int i = 0; i < share; ++i, ++schedule.seed) {
+                const Outcome outcome = run(schedule);
+                totals.add(schedule, outcome);
+                if (outcome.marks.contains(command.mark)) std::puts(schedule.arguments().c_str());
+                if (totals.failure || --left == 0 || is_time_up()) return;
+            }
+        }
     }
+}
+
+void print_seeds(const char* what, const std::vector<std::uint64_t>& seeds) {
+    if (seeds.empty()) return;
+    std::printf("  %s: %zu schedules", what, seeds.size());
+    for (std::size_t i = 0; i < seeds.size() && i < 5; ++i)
+        std::printf("%s%" PRIu64, i == 0 ? ", seeds " : ", ", seeds[i]);
     std::printf("\n");
 }
 
-void print(const Totals& totals, double seconds) {
-    const auto count = static_cast<double>(totals.schedules);
-    std::printf(
-        "%zu schedules in %.1f s of CPU time: %.0f a second, %.0f events and %.2f acquisitions each\n",
-        totals.schedules, seconds, count / seconds, static_cast<double>(totals.events) / count,
-        static_cast<double>(totals.acquired) / count);
+void print(const Series& series) {
+    const Totals& totals = series.totals;
+    std::printf("%-8s %-4s %9zu schedules %11zu events %10zu acquisitions, digest %016" PRIx64 "\n",
+                std::string{to_string(series.next.family)}.c_str(),
+                series.next.depth == Depth::streams ? "deep" : "", totals.schedules, totals.events,
+                totals.acquired, totals.digest);
+    print_seeds("two holders at once, because an assumption is broken", totals.overlapping);
+    print_seeds("fencing tokens out of order, because counters are lost and clocks are wrong",
+                totals.tokens_disordered);
+    print_seeds("undecided races, because a patience is too short for the farthest contender",
+                totals.undecided);
+    for (const Culprit& miss : totals.misses)
+        std::printf("  within %d in a million: %s\n", misses_per_million, miss.text().c_str());
+}
+
+void print_faults(const Totals& totals) {
     std::printf("faults:");
     for (std::size_t i = 0; i < Fault::kind_count; ++i) {
         const std::string name{to_string(static_cast<Fault::Kind>(i))};
-        std::printf("%s %s %zu", i == 0 ? "" : ",", name.c_str(), totals.faults[i]);
+        std::printf("%s %s %zu", i == 0 ? "" : ";", name.c_str(), totals.faults[i]);
     }
     std::printf("\n");
 }
 
-bool run_range(const Command& command) {
-    const std::clock_t began = std::clock();
-    const Totals totals = run_many(command.seeds, command.broken, command.depth);
-    print(totals, static_cast<double>(std::clock() - began) / CLOCKS_PER_SEC);
-    if (command.broken != Broken::none) {
-        print_seeds("two holders at once, as must be expected", totals.overlapping);
-        print_seeds("fencing tokens out of order, counters lost and clocks wrong", totals.tokens_disordered);
+bool run_series(const Command& command) {
+    std::printf("from seed %" PRIu64 ", %s assertions\n", command.first.seed,
+                has_assertions ? "with" : "without");
+    std::fflush(stdout);
+    std::vector<Series> all = series_of(command);
+    run_in_turns(command, all);
+    for (const Series& series : all) print(series);
+    if (!command.is_mixed) print_faults(all.front().totals);
+    for (const Series& series : all) {
+        if (!series.totals.failure) continue;
+        std::printf("\n%s\n\n", series.totals.failure->text().c_str());
+        run_one(series.totals.failure->schedule, /*shrinks=*/true);
+        return false;
     }
-    if (!totals.violation) return true;
-    print(*totals.violation, *totals.failing);
-    const Plan smallest =
-        shrink(plan_of(*totals.failing, command.broken, command.depth), totals.violation->property);
-    std::printf("\nas small as it gets (--seed %llu --shrink):\n",
-                static_cast<unsigned long long>(*totals.failing));
-    print(smallest);
-    std::fputs(run(smallest, true).timeline.c_str(), stdout);
-    return false;
+    return true;
 }
 
 }  // namespace
 
 int main(int argc, char** argv) {
     const Command command = parse(argc, argv);
-    return (command.is_one ? run_one(command) : run_range(command)) ? 0 : 1;
+    return (command.is_one() ? run_one(command.first, command.shrinks) : run_series(command)) ? 0 : 1;
 }

@@ -22,6 +22,7 @@
 #include "sim/kept_locks.hpp"
 #include "sim/outcome.hpp"
 #include "sim/plan.hpp"
+#include "sim/race.hpp"
 #include "sim/relay.hpp"
 #include "sim/timeline.hpp"
 
@@ -122,7 +123,9 @@ class World {
         const auto readers_end = clients_.begin() + plan_.race_readers;
         const bool has_reader_won = std::any_of(clients_.begin(), readers_end,
                                                 [](const Client& client) { return client.is_holding(); });
-        if (winners != (has_reader_won ? plan_.race_readers : std::max<std::uint32_t>(plan_.race_permits, 1)))
+        const std::uint32_t places = has_reader_won ? plan_.race_readers : std::max(plan_.race_permits, 1U);
+        outcome_.is_undecided = winners < places && !has_patience_for_farthest(plan_);
+        if (winners != places && !outcome_.is_undecided)
             history_.report(Property::one_wins, std::to_string(winners) + " clients won the race");
         if (!history_.violation()) settle();
         if (!history_.violation()) check_orphans();

@@ -20,6 +20,7 @@
 #include <variant>
 #include <vector>
 
+#include "redlock/detail/base/assert.hpp"
 #include "redlock/detail/hiredis/resolver.hpp"
 #include "redlock/detail/hiredis/system.hpp"
 #include "sim/deep/connects.hpp"
@@ -436,6 +437,7 @@ class Network {
         Connection& connection = connections_[id];
         if (!connection.awaits_room || 2 * room_of(connection) < plan_.wiring.socket_room)
             return std::nullopt;
+        REDLOCK_MARK("socket_has_room_again", connection.to_client.pieces.empty());
         connection.awaits_room = false;
         return connection.client;
     }

@@ -32,8 +32,7 @@ class Planner {
         if (plan_.options.restart_quarantine > std::chrono::milliseconds{0} && random_.chance(30))
             draw_negative_uptime();
         if (plan_.options.restart_quarantine >= plan_.ttl_max && random_.chance(40)) draw_resyncs();
-        if (plan_.seed / Plan::first_native_seed == 2)
-            random_.chance(80) ? draw_clusters() : draw_replacement();
+        if (plan_.family == Family::clusters) random_.chance(80) ? draw_clusters() : draw_replacement();
         if (plan_.has_moving_members()) draw_deployments();
         return std::move(plan_);
     }

@@ -1,0 +1,103 @@
+// SPDX-License-Identifier: Apache-2.0
+// Replays schedules that get into a rare situation. A change to the library changes the schedules, so each
+// test asserts that its REDLOCK_MARK is still reached.
+#include <gtest/gtest.h>
+
+#include <string_view>
+
+#include "sim/run.hpp"
+#include "sim/story.hpp"
+
+namespace redlock::sim {
+namespace {
+
+void replay(const Schedule& schedule, std::string_view mark) {
+    const Outcome outcome = run(schedule);
+    Totals totals;
+    totals.add(schedule, outcome);
+    ASSERT_FALSE(outcome.violation) << story_of(totals);
+    if (!has_assertions) GTEST_SKIP() << "marks need REDLOCK_ASSERTIONS";
+    EXPECT_TRUE(outcome.marks.contains(mark))
+        << "this seed does not get into its situation any more. To find one that does, run\n"
+        << "redlock_simulator " << schedule.arguments() << " --mark " << mark;
+}
+
+TEST(Replay, R44_a_node_that_flaps_does_not_fill_the_backlog_of_one_that_hangs) {
+    replay({Family::clusters, 3379}, "announcement_postponed");
+}
+
+// The connection stays open, and the seeds are not asked in time. Only the trace of the promotion shows it.
+TEST(Replay, R25_a_master_that_loses_the_slot_in_a_failover_and_regains_it_is_quarantined) {
+    replay({Family::clusters, 1'002'867}, "master_promoted_again");
+}
+
+TEST(Replay, R60_a_client_that_makes_only_short_calls_leaves_a_master_that_is_cut_off) {
+    replay({Family::moving, 1'005'184}, "doubt_holds_requests");
+}
+
+// A node refuses EVALSHA, and the script that reads is larger than the socket's buffer. No reply wakes the
+// client.
+TEST(Replay, a_request_that_exceeds_the_socket_buffer_is_sent_without_a_stall) {
+    replay({Family::readers, 20'002'159, Depth::streams}, "socket_has_room_again");
+}
+
+// RetryPolicy::decide sets the pace, and a writer lets an older reader of its process go first.
+TEST(Replay, R47_a_writer_behind_a_local_reader_does_not_enlist_without_a_pause) {
+    replay({Family::readers, 22}, "policy_paces_writer_behind_reader");
+}
+
+// A node grants one of two resources with a value above its fencing token, but below that of the other.
+TEST(Replay, R52_a_node_that_is_ahead_for_only_one_resource_is_refilled) {
+    replay({Family::keeping, 100'050'685}, "ahead_for_one_resource");
+}
+
+// An attempt that has waited for a far arbiter must not make a near node seem to hang.
+TEST(Replay, R54_a_request_is_as_old_as_its_sending) {
+    replay({Family::granting, 584}, "request_younger_than_round");
+}
+
+// Two waiters each find the key of the other's failed attempt when they enlist.
+TEST(Replay, R51_waiters_that_have_split_a_permit_soon_check_again) {
+    replay({Family::granting, 102'303}, "waiter_finds_split_permit");
+}
+
+// The node that decides the race logs in during a round of the tie-break.
+TEST(Replay, R39_a_tie_break_has_time_for_a_far_node_that_logs_in_late) {
+    replay({Family::granting, 7'190'136}, "tie_break_gains_time");
+}
+
+// By chance alone, the two would choose the same permit until their waits are over.
+TEST(Replay, R51_contenders_that_have_split_a_permit_part) {
+    replay({Family::granting, 9'185'256}, "contenders_part");
+}
+
+// The call meets a rival twice, and its third permit is granted just after five round trips.
+TEST(Replay, R51_a_short_wait_has_time_for_a_third_permit) {
+    replay({Family::granting, 13'614'004}, "late_permit_of_last_attempt");
+}
+
+// A release has notified a rival, and the next call of that process has only seven round trips.
+TEST(Replay, R51_a_short_wait_asks_for_another_permit_instead_of_yielding) {
+    replay({Family::granting, 680'004'961, Depth::streams}, "no_time_to_yield_permit");
+}
+
+// The writer that denied the first reader has left.
+TEST(Replay, R56_a_reader_with_a_short_wait_asks_although_another_has_failed) {
+    replay({Family::granting, 13'051'221}, "short_reader_after_failure");
+}
+
+// The call has been queued since before the far nodes logged in.
+TEST(Replay, R55_far_nodes_do_not_seem_silent_to_an_early_waiter) {
+    replay({Family::granting, 13'862'702}, "budget_older_than_far_login");
+}
+
+// One client is ten times as far from a node as the others, and there is no node to spare.
+TEST(Replay, a_race_may_stay_undecided_if_the_patience_is_too_short_for_the_farthest_contender) {
+    const Outcome outcome = run(Schedule{Family::granting, 13'689'860});
+    EXPECT_FALSE(outcome.violation);
+    EXPECT_TRUE(outcome.is_undecided) << "this seed does not get into its situation any more. "
+                                         "redlock_simulator --family granting lists those that do";
+}
+
+}  // namespace
+}  // namespace redlock::sim
