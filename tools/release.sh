@@ -4,6 +4,7 @@
 #
 #   tools/release.sh set X.Y.Z    writes a new version everywhere
 #   tools/release.sh versions     fails if a file's version differs from the header's
+#   tools/release.sh raised       fails if the headers differ from the newest release, but their version is not higher
 #   tools/release.sh check        checks that this commit can be released: versions, changelog, clean tree, unused tag,
 #                                 and a green tests/run.sh --all
 #   tools/release.sh build [URL [ARCHIVE_URL]]
@@ -82,6 +83,20 @@ check_versions() {
         problems=1
     }
     [[ $problems -eq 0 ]]
+}
+
+# The inline namespace and the SONAME have only the major and the minor version, so one of those must be higher.
+check_raised() {
+    local released commit version
+    read -r released commit _ < <(grep '^[0-9]' tests/compat/releases.txt | tail -n 1)
+    version=$(version_of_header)
+    git cat-file -e "$commit" 2>/dev/null ||
+        fail "git finds no commit $commit here; use a full clone, or run 'git fetch --unshallow'"
+    if git diff --quiet "$commit" -- include && [[ -z $(git ls-files --others --exclude-standard include) ]]; then
+        return
+    fi
+    ! printf '%s\n' "${version%.*}" "${released%.*}" | sort -C -V ||
+        fail "the headers differ from release $released, but say $version: raise the minor version with tools/release.sh set"
 }
 
 check_clean() {
@@ -170,6 +185,7 @@ tag_release() {
 case ${1:-} in
 set) set_version "${2:-}" ;;
 versions) check_versions ;;
+raised) check_raised ;;
 check)
     check_release
     echo 'release: all is well; next: tools/release.sh tag'

@@ -7,8 +7,8 @@
 # The client is built next to PROGRAM, with $CXX. The exit status is 77 if the checkout lacks the release.
 set -euo pipefail
 
-commit=69b8ca7
 tests=$(cd "$(dirname "$0")/.." && pwd)
+commit=$(awk '$1 == "0.2.0" { print $2 }' "$tests/compat/releases.txt")
 scratch=$(cd "$(dirname "$1")" && pwd)/$commit
 read -r -a compiler <<<"${CXX:-$(command -v clang++ || echo c++)}"
 

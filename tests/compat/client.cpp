@@ -2,7 +2,7 @@
 // A client that the Python tests control: it reads one command per line and answers with one line.
 // It must compile with the headers of every release.
 //
-//   client NODES [migrated] [never_polls] [quarantine] [named]
+//   client NODES [migrated] [never_polls] [quarantine] [named] [will=DIRECTORY]
 #include <chrono>
 #include <iostream>
 #include <string>
@@ -13,6 +13,10 @@
 #include <redlock/redlock.hpp>
 
 #define HAS_FORMAT_3 (REDLOCK_VERSION_MAJOR > 0 || REDLOCK_VERSION_MINOR >= 3)
+#if __has_include(<redlock/will.hpp>) && HAS_FORMAT_3  // the headers of 0.4 say 0.3
+#include <redlock/will.hpp>
+#define HAS_FORMAT_4
+#endif
 
 namespace {
 
@@ -61,6 +65,10 @@ void run(auto& locks, redlock::Lock& lock, const std::string& command, const std
         }
     }
 #endif
+#ifdef HAS_FORMAT_4
+    if (command == "try_pair") keep(locks.try_lock({argument, argument + "/second"}, 10min));
+    if (command == "execute_wills") std::cout << redlock::execute_wills(locks, argument).value();
+#endif
 }
 
 }  // namespace
@@ -82,6 +90,9 @@ int main(int argc, char** argv) {
 #if HAS_FORMAT_3
         if (flag == "quarantine") options.restart_quarantine = 1h;
         if (flag == "named") options.owner = "app1";
+#endif
+#ifdef HAS_FORMAT_4
+        if (flag.starts_with("will=")) options.will = redlock::will_in(flag.substr(flag.find('=') + 1));
 #endif
     }
     redlock::Redlock locks{std::string{argv[1]}, options};

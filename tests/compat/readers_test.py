@@ -2,9 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Mixes released and current writers, readers and holders of permits. The arguments are those of fleet_test.py."""
 
-import unittest
-
-from fleet_test import IS_FORMAT_1, NAME, FleetCase, answer, ask, main, needs_format_3
+from fleet_test import IS_FORMAT_1, NAME, FleetCase, answer, ask, main, needs_format_3, only_if
 
 
 class OldWriterAndNewReaders(FleetCase):
@@ -39,7 +37,7 @@ class OldWriterAndNewReaders(FleetCase):
     def test_they_alternate_if_the_old_clock_is_behind(self):
         self.alternate(hours_ahead=-1)
 
-    @unittest.skipIf(IS_FORMAT_1, "readers do not support this release's queue")
+    @only_if(not IS_FORMAT_1)  # readers do not support its queue
     def test_a_waiting_writer_keeps_more_readers_out_and_the_last_reader_wakes_it(self):
         self.start_nodes(1)
         writer = self.writer("never_polls")
@@ -55,7 +53,7 @@ class OldWriterAndNewReaders(FleetCase):
         self.assertEqual(ask(writer, "unlock"), "")
         self.assertGreater(int(ask(late, "read")), written)
 
-    @unittest.skipIf(IS_FORMAT_1, "readers do not support this release's queue")
+    @only_if(not IS_FORMAT_1)  # readers do not support its queue
     def test_the_release_of_a_writer_lets_all_waiting_readers_in(self):
         # A release of 0.2 notifies only one waiter. These readers never poll, and none unlocks.
         self.start_nodes(1)

@@ -38,6 +38,8 @@ consumer_case(readme)
 consumer_case(sub_project)
 consumer_case(sub_project_install)
 consumer_case(find_package)
+set_property(TEST consumer.readme APPEND PROPERTY LABELS manual)
+set_property(TEST consumer.find_package APPEND PROPERTY LABELS gate)
 consumer_case(wrong_component)
 consumer_case(wrong_version)
 consumer_case(hiredis_target)
@@ -50,8 +52,6 @@ add_library(redlock_single_header_lint OBJECT EXCLUDE_FROM_ALL single_header/mai
 redlock_use(redlock_single_header_lint COMPILED)
 target_include_directories(redlock_single_header_lint PRIVATE "${PROJECT_SOURCE_DIR}/include/redlock")
 
-find_program(REDLOCK_PYTHON3 python3)
-mark_as_advanced(REDLOCK_PYTHON3)
 if(REDLOCK_PYTHON3)
   add_test(NAME consumer.single_header COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/single_header.sh"
                                                "${CMAKE_CURRENT_BINARY_DIR}/single_header")
@@ -78,6 +78,8 @@ if(REDLOCK_PKG_CONFIG)
   # Uses the other compiler, and links one translation unit of each standard into one program.
   consumer_case(pkg_config ENVIRONMENT "CXX=${other_compiler}" "STANDARDS=c++20,c++2b")
   list(APPEND installed pkg_config)
+else()
+  redlock_not_built(consumer.pkg_config consumer pkg-config)
 endif()
 
 if(TARGET redlock::tls)
@@ -88,6 +90,9 @@ endif()
 
 if(TARGET redlock::opentelemetry)
   consumer_case(opentelemetry)
+  set_property(TEST consumer.opentelemetry APPEND PROPERTY LABELS opentelemetry)
+else()
+  redlock_not_built(consumer.opentelemetry "consumer;opentelemetry" OpenTelemetry)
 endif()
 
 # Build the module with the newest clang++, if it supports modules.
@@ -98,6 +103,9 @@ if(REDLOCK_MODULE_COMPILER)
   if(version VERSION_GREATER_EQUAL 16)
     consumer_case(module ENVIRONMENT "CXX=${REDLOCK_MODULE_COMPILER}")
   endif()
+endif()
+if(NOT TEST consumer.module)
+  redlock_not_built(consumer.module consumer "clang++ 16")
 endif()
 
 # Test the static and the shared library. The components use the shared one, because it hides the most.

@@ -397,10 +397,11 @@ pkg_config)
     programs=(consumer)
     if [[ ${SHARED:-} == ON ]]; then
         # The shared library must also export what later releases added.
-        "${compile[@]}" "-std=${STANDARDS%%,*}" "${flags[@]}" -c "$here/../compat/release_0_3.cpp" \
-            -o "$scratch/release_0_3.o"
-        "$CXX" "$scratch/release_0_3.o" "${libraries[@]}" -o "$scratch/release_0_3"
-        programs+=(release_0_3)
+        for name in release_0_3 release_0_4; do
+            "${compile[@]}" "-std=${STANDARDS%%,*}" "${flags[@]}" -c "$here/../compat/$name.cpp" -o "$scratch/$name.o"
+            "$CXX" "$scratch/$name.o" "${libraries[@]}" -o "$scratch/$name"
+            programs+=("$name")
+        done
     fi
     for program in "${programs[@]}"; do
         LD_LIBRARY_PATH=$(dirname -- "$config"):${LD_LIBRARY_PATH:-} run_with_node "$scratch/$program"
