@@ -1,9 +1,38 @@
 # SPDX-License-Identifier: Apache-2.0
-# Checks that the tests catch deliberate defects. run.py builds and runs everything that it needs.
-find_program(REDLOCK_PYTHON3 python3)
-mark_as_advanced(REDLOCK_PYTHON3)
+# Checks that the tests catch deliberate defects. run.py configures the preset "mutants". It compiles each catcher
+# itself, with the flags and the archives that workshop.json names.
+
+add_library(redlock_mutant_support STATIC EXCLUDE_FROM_ALL $<TARGET_OBJECTS:redlock_test_support>
+                                                           $<TARGET_OBJECTS:redlock_test_places>)
+add_dependencies(redlock_mutant_support redlock_clock_shim)
+add_library(redlock_mutant_simulations STATIC EXCLUDE_FROM_ALL $<TARGET_OBJECTS:redlock_simulation>)
+
+if(REDLOCK_MUTANTS)
+  set(libraries "")
+  foreach(library IN ITEMS GTest::gmock GTest::gtest_main GTest::gtest OpenSSL::SSL OpenSSL::Crypto)
+    string(APPEND libraries "\"$<TARGET_FILE:${library}>\", ")
+  endforeach()
+  file(
+    GENERATE
+    OUTPUT workshop.json
+    CONTENT
+      "{
+  \"compiler\": [\"${CMAKE_CXX_COMPILER_LAUNCHER}\", \"${CMAKE_CXX_COMPILER}\"],
+  \"flags\": [\"$<JOIN:$<TARGET_PROPERTY:redlock_development,INTERFACE_COMPILE_OPTIONS>,\"$<COMMA> \">\"],
+  \"support\": \"$<TARGET_FILE:redlock_mutant_support>\",
+  \"simulations\": \"$<TARGET_FILE:redlock_mutant_simulations>\",
+  \"libraries\": [${libraries}\"-lhiredis\"]
+}
+"
+    TARGET redlock_mutant_support)
+endif()
+
+# This only gives clang-tidy flags for the file, and shows that it compiles.
+add_library(redlock_mutant_schedules OBJECT schedules.cpp)
+redlock_use(redlock_mutant_schedules COMPILED)
+target_include_directories(redlock_mutant_schedules PRIVATE ..)
+
 if(NOT REDLOCK_PYTHON3)
-  message(STATUS "Skipping the mutants: python3 was not found")
   return()
 endif()
 
@@ -14,6 +43,4 @@ function(redlock_mutants_test name label timeout_s)
 endfunction()
 
 redlock_mutants_test(mutants.list mutants 30 --check)
-redlock_mutants_test(mutants.quick mutants 900 --quick)
-set_tests_properties(mutants.quick PROPERTIES COST 100) # makes it start first
-redlock_mutants_test(mutants.long long 7200)
+redlock_mutants_test(mutants.long long 21600)

@@ -3,6 +3,7 @@
 
 import fcntl
 import functools
+import json
 import os
 import re
 import select
@@ -19,18 +20,11 @@ SCHEDULES_MAX = 20_000
 # The unchanged library gets fewer schedules here, because the suite sim runs many more on it.
 SCHEDULES_OF_THE_LIBRARY = 1_000
 
-# On a busy machine a test may fail spuriously, so a failure counts only if it happens in every run.
+# On a busy machine a test may fail or stall spuriously, so a failure counts only if it happens in every run.
 RUNS = 3
 # A mutant may hang. These limits, on seconds without output and on CPU seconds, are far above normal run times.
 PATIENCE_S = {"test": 30, "simulator": 600}
 CPU_TIME_S = {"test": 60, "simulator": 400}
-
-
-def find_compiler():
-    """Prefers clang++, which compiles these programs in a third of the time."""
-    compiler = os.environ.get("CXX") or shutil.which("clang++") or "c++"
-    launcher = shutil.which("ccache")
-    return [launcher, compiler] if launcher else [compiler]
 
 
 @functools.cache
@@ -63,11 +57,12 @@ def sources_of(*tests):
 
 class Workshop:
     """Builds the catchers' programs. Each is one translation unit that uses the library header-only, so code that a
-    catcher does not use is not compiled."""
+    catcher does not use is not compiled. CMake builds what no mutant changes, and names the compiler and its flags."""
 
-    def __init__(self, parent):
-        self.folder = parent.resolve() / "run"
-        self.folder.parent.mkdir(parents=True, exist_ok=True)
+    def __init__(self, parent, jobs):
+        parent = parent.resolve()
+        self.folder = parent / "run"
+        parent.mkdir(parents=True, exist_ok=True)
         self.in_use = open(self.folder.with_suffix(".lock"), "w", encoding="utf-8")
         try:
             fcntl.flock(self.in_use, fcntl.LOCK_EX | fcntl.LOCK_NB)
@@ -75,49 +70,41 @@ class Workshop:
             raise Wrong(f"another run is using {parent}: choose a different folder with --build") from None
         shutil.rmtree(self.folder, ignore_errors=True)
         self.folder.mkdir()
-        self.compiler = find_compiler()
+        self.cmake = parent / "cmake"
+        self.jobs = jobs
+        self.must_work(["cmake", "--preset", "mutants", "-S", ROOT, "-B", self.cmake])
+        self.settings = json.loads((self.cmake / "tests/mutants/workshop.json").read_text(encoding="utf-8"))
+        self.compiler = [word for word in self.settings["compiler"] if word]
+        self.flags = [*(flag for flag in self.settings["flags"] if flag), "-std=c++20", "-w"]
         self.locks = {}
         self.lock = threading.Lock()
-        # clang++ precompiles the third-party headers. ccache needs this setting to work with precompiled headers.
+        # The third-party headers are precompiled. ccache needs this setting to work with them.
         os.environ.setdefault("CCACHE_SLOPPINESS", "pch_defines,time_macros")
-        self.prefix = []
-        if "clang" in self.compiler[-1]:
-            self.prefix = ["-include-pch", self.folder / "others.pch"]
-            self.must_work([self.compiler[-1], "-std=c++20", "-O0", "-Xclang", "-fno-pch-timestamp", "-x", "c++-header",
-                            TESTS / "mutants" / "others.hpp", "-o", self.folder / "others.pch"])
+        self.must_work([self.compiler[-1], *self.flags, "-Xclang", "-fno-pch-timestamp", "-x", "c++-header",
+                        TESTS / "mutants" / "others.hpp", "-o", self.folder / "others.pch"])
 
     def must_work(self, command):
-        done = subprocess.run(command, capture_output=True, text=True, check=False)
+        done = subprocess.run(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False)
         if done.returncode != 0:
-            errors = [line for line in done.stderr.splitlines() if re.search("error|undefined|multiple", line)]
-            raise Wrong("the build failed:\n" + "\n".join(errors[:5] or [done.stderr[-500:]]))
+            errors = [line for line in done.stdout.splitlines() if re.search("error|undefined|multiple", line)]
+            raise Wrong("the build failed:\n" + "\n".join(errors[:5] or [done.stdout[-500:]]))
 
     def compile(self, source, target, folder, is_simulator):
         """Compiles one source. Headers in `folder` override the project's. Only simulators get the mutated model of
         Redis, because a test that compares the model with real nodes needs the original."""
         includes = [folder / "include", *([folder / "model/include"] if is_simulator else []), ROOT / "include", TESTS]
-        flags = ["-std=c++20", "-w", f'-DREDLOCK_PROJECT_FOLDER="{ROOT}"', '-DREDLOCK_CLOCK_SHIM=""']
-        flags += ["-O1"] if is_simulator else ["-O0", *self.prefix]
-        flags += [f"-I{path}" for path in includes]
-        self.must_work([*self.compiler, *flags, "-c", source, "-o", target])
+        flags = [*self.flags, *(["-O1"] if is_simulator else ["-include-pch", self.folder / "others.pch"])]
+        self.must_work([*self.compiler, *flags, *(f"-I{path}" for path in includes), "-c", source, "-o", target])
 
     @functools.cache
-    def archive(self, name):
-        """Compiles, once, code that no mutant changes: `support`, or both `simulations` of the unchanged library."""
-        # The shim replaces the system clock in servers. If linked here, it would replace the test's clock.
-        support = [f"support/{path.name}" for path in sorted((TESTS / "support").glob("*.cpp"))]
-        support.remove("support/clock_shim.cpp")
-        names = SIMULATIONS.values() if name == "simulations" else support
-        objects = []
-        for source in names:
-            objects.append(self.folder / f"{name}-{source.replace('/', '-')}.o")
-            self.compile(TESTS / source, objects[-1], self.folder, name == "simulations")
-        self.must_work(["ar", "rcs", self.folder / f"{name}.a", *objects])
-        return self.folder / f"{name}.a"
+    def build_archive(self, name):
+        self.must_work(["cmake", "--build", self.cmake, "-j", str(self.jobs), "--target", f"redlock_mutant_{name}"])
+        return self.settings[name]
 
     def archive_of(self, name):
-        with self.lock_of(name):
-            return self.archive(name)
+        """Returns the tests' `support`, or both `simulations` of the unchanged library."""
+        with self.lock_of(self.cmake):
+            return self.build_archive(name)
 
     def lock_of(self, thing):
         """Returns the lock that keeps two threads from building the same thing."""
@@ -148,12 +135,7 @@ class Workshop:
         unit = target.with_suffix(".cpp")
         unit.write_text("".join(f'#include "{source.relative_to(TESTS)}"\n' for source in sources), encoding="utf-8")
         self.compile(unit, target.with_suffix(".o"), folder, bool(depth))
-        libraries = ["-lhiredis", "-pthread"]
-        if depth:
-            libraries.insert(0, self.archive_of("simulations"))
-        else:
-            tls = ["-lssl", "-lcrypto"] if sources[0].parent == TESTS / "tls" else []
-            libraries = [self.archive_of("support"), "-lgmock", "-lgtest", "-lgtest_main", *tls, *libraries]
+        libraries = [self.archive_of("simulations" if depth else "support"), *self.settings["libraries"], "-pthread"]
         self.must_work([self.compiler[-1], target.with_suffix(".o"), *libraries, "-o", target])
 
     def clear(self, mutant):
@@ -167,7 +149,7 @@ def output_of(command, kind):
     """Runs a program. Returns its output, and whether it exited normally."""
     limited = ["sh", "-c", f'ulimit -c 0; ulimit -t {CPU_TIME_S[kind]}; exec "$@"', "sh", *command]
     output = b""
-    with subprocess.Popen(limited, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL) as process:
+    with subprocess.Popen(limited, stdout=subprocess.PIPE, stderr=subprocess.STDOUT) as process:
         while select.select([process.stdout], [], [], PATIENCE_S[kind])[0]:
             piece = os.read(process.stdout.fileno(), 1 << 16)
             output += piece
@@ -179,13 +161,18 @@ def output_of(command, kind):
     return output.decode(errors="replace"), has_ended
 
 
+def how_it_died(output):
+    found = re.search(r"assertion failed: .*", output)
+    return found[0] if found else "crashes or hangs"
+
+
 def simulate(program, depth, count):
-    """Says after how many schedules a property was violated, or returns an empty string if none was."""
+    """Says which schedule violates which property, or returns an empty string if none does."""
     output, has_ended = output_of([program, depth, str(count)], "simulator")
-    found = re.fullmatch(r"(\d+) (\w)\n", output)
+    found = re.search(r"^--family .* violates \w+", output, re.MULTILINE)
     if found:
-        return f"after {found[1]} schedules ({found[2]})"
-    return "" if has_ended else "crashes or hangs"
+        return found[0]
+    return "" if has_ended else how_it_died(output)
 
 
 def fails(program, test):
@@ -194,13 +181,13 @@ def fails(program, test):
     selection = f"{test}:*/{test}/*:{suite}/*.{name}:*/{suite}/*.{name}/*"
     for _ in range(RUNS):
         output, has_ended = output_of([program, f"--gtest_filter={selection}"], "test")
-        if not has_ended:
-            return "crashes or hangs"
         if "[ RUN " not in output:
             raise Wrong(f"{program.name} has no test {test}")
-        if "[  FAILED  ]" not in output:
+        if has_ended and "[  FAILED  ]" not in output:
+            if "[       OK ]" not in output:
+                raise Wrong(f"{test} is skipped here")
             return ""
-    return "fails"
+    return "fails" if has_ended else how_it_died(output)
 
 
 def notices(workshop, catcher, mutant=None):

@@ -28,7 +28,6 @@ class Edit:
 @dataclasses.dataclass
 class Mutant:
     name: str
-    is_quick: bool
     rule: str
     what: str
     catchers: list
@@ -59,13 +58,13 @@ def read_list(path=LIST):
 
 
 def parse_block(lines):
-    head = re.fullmatch(r"(\w+)( \(quick\))?", lines[0])
+    head = re.fullmatch(r"\w+", lines[0])
     about = re.fullmatch(r"(.+?): (.+)", lines[1]) if len(lines) > 1 else None
     caught = re.fullmatch(r"caught by: (.+)", lines[2]) if len(lines) > 2 else None
     if not head or not about or not caught:
         raise Wrong("a mutant must begin with its name, its rule and its catchers, but this one does not:\n"
                     + "\n".join(lines[:3]))
-    return Mutant(head[1], bool(head[2]), about[1], about[2], caught[1].split(", "), parse_edits(lines[3:], head[1]))
+    return Mutant(head[0], about[1], about[2], caught[1].split(", "), parse_edits(lines[3:], head[0]))
 
 
 def parse_edits(lines, name):

@@ -6,7 +6,8 @@ mutants.list has the defects and their catchers. A catcher is a test's name, "si
 catcher must fail on its mutant and pass on the unchanged library.
 
   run.py                  runs all mutants
-  run.py --quick          runs the mutants marked (quick)
+  run.py --day N          runs the seventh of them that belongs to this day of the week, from 1 to 7
+  run.py --random N       runs N of them, drawn at random
   run.py --only NAME...   runs the named mutants
   run.py --find 'unit/*_test.cpp' NAME...   lists the tests in these files that catch the named mutants
   run.py --check          checks, without building, that each mutant matches the library and each catcher exists
@@ -17,8 +18,10 @@ import argparse
 import concurrent.futures
 import os
 import pathlib
+import random
 import sys
 import time
+import zlib
 
 import catchers
 import mutants
@@ -60,7 +63,7 @@ def acquit(workshop, chosen, jobs):
 
 def run(chosen, folder, jobs):
     began = time.monotonic()
-    workshop = catchers.Workshop(folder)
+    workshop = catchers.Workshop(folder, jobs)
     acquit(workshop, chosen, jobs)
     missed = []
     results = in_parallel(jobs, lambda mutant: examine(workshop, mutant), chosen)
@@ -78,7 +81,7 @@ def run(chosen, folder, jobs):
 
 
 def print_finders(pattern, chosen, folder, jobs):
-    workshop = catchers.Workshop(folder)
+    workshop = catchers.Workshop(folder, jobs)
     for mutant, tests in in_parallel(jobs, lambda mutant: catchers.find(workshop, mutant, pattern), chosen):
         print(f"{mutant.name}: {tests if isinstance(tests, Wrong) else ', '.join(tests) or 'none'}", flush=True)
 
@@ -103,7 +106,8 @@ def print_table(chosen):
 def parse_arguments():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     what = parser.add_mutually_exclusive_group()
-    what.add_argument("--quick", action="store_true")
+    what.add_argument("--day", type=int, choices=range(1, 8))
+    what.add_argument("--random", type=int, metavar="N")
     what.add_argument("--only", nargs="+", metavar="NAME")
     what.add_argument("--find", nargs="+", metavar=("FILES", "NAME"))
     what.add_argument("--check", action="store_true")
@@ -115,8 +119,12 @@ def parse_arguments():
 
 def choose(options):
     known = mutants.read_list()
-    if options.quick:
-        return [mutant for mutant in known if mutant.is_quick]
+    if options.day:  # by name, so that a new mutant moves no other to another day
+        return [mutant for mutant in known if zlib.crc32(mutant.name.encode()) % 7 + 1 == options.day]
+    if options.random is not None:
+        if not 1 <= options.random <= len(known):
+            raise Wrong(f"--random needs a number from 1 to {len(known)}")
+        return random.sample(known, options.random)
     names = options.only or (options.find or [])[1:]
     unknown = set(names) - {mutant.name for mutant in known}
     if unknown:

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Runs schedules against a mutant until one violates a property. It prints no timeline.
-#include <cinttypes>
+#include <array>
 #include <cstdint>
 #include <cstdio>
 #include <cstdlib>
@@ -8,33 +8,25 @@
 
 #include "sim/run.hpp"
 
-// The arguments are the depth and the number of schedules. Prints "<schedules> <property>" if it finds a
-// violation, and nothing otherwise.
+// The arguments are the depth and the number of plain schedules. Prints the first failure, if there is one.
 int main(int argc, char** argv) {
     using namespace redlock::sim;
     if (argc != 3) return 2;
     const Depth depth = std::string_view{argv[1]} == "streams" ? Depth::streams : Depth::messages;
     const std::uint64_t count = std::strtoull(argv[2], nullptr, 10);
-    for (std::uint64_t seed = 1; seed <= count; ++seed) {
-        Totals totals = run_many({seed, 1}, Broken::none, depth);
-        // Every tenth schedule is followed by one whose nodes have a conditional delete.
-        if (!totals.violation && seed % 10 == 0)
-            totals = run_many({Plan::first_native_seed + seed / 10, 1}, Broken::none, depth);
-        // Every third is followed by one with readers.
-        if (!totals.violation && seed % 3 == 0)
-            totals = run_many({Plan::first_reader_seed + seed / 3, 1}, Broken::none, depth);
-        // Every fourth is followed by one in which locks must be kept.
-        if (!totals.violation && seed % 4 == 0)
-            totals = run_many({Plan::first_keep_seed + seed / 4, 1}, Broken::none, depth);
-        // Every sixth is followed by one in which free locks must be granted.
-        if (!totals.violation && seed % 6 == 0)
-            totals = run_many({Plan::first_grant_seed + seed / 6, 1}, Broken::none, depth);
-        // Every fifth deep one is followed by one with clusters.
-        if (!totals.violation && depth == Depth::streams && seed % 5 == 0)
-            totals = run_many({Plan::first_cluster_seed + seed / 5, 1}, Broken::none, depth);
-        if (!totals.violation) continue;
-        std::printf("%" PRIu64 " %c\n", seed, static_cast<char>(totals.violation->property));
-        return 1;
+    // Each Family gets one schedule for so many plain ones.
+    constexpr std::array<std::uint64_t, family_names.size()> every{1, 10, 5, 3, 4, 6, 10};
+    std::array<Totals, family_names.size()> totals{};
+    for (std::uint64_t plain = 1; plain <= count; ++plain) {
+        for (std::size_t i = 0; i < every.size(); ++i) {
+            const Schedule schedule{static_cast<Family>(i), plain / every[i], depth};
+            if (plain % every[i] != 0 || (is_always_deep(schedule.family) && depth != Depth::streams))
+                continue;
+            totals[i].add(schedule, run(schedule));
+            if (!totals[i].failure) continue;
+            std::puts(totals[i].failure->text().c_str());
+            return 1;
+        }
     }
     return 0;
 }
