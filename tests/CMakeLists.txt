@@ -2,9 +2,14 @@
 # Every suite is a folder of *_test.cpp and *_parts.cpp files; new files are picked up automatically. The
 # suites use the compiled library if it is built. header/ and consumer/ test header-only use.
 #
-# Labels: unit, sim, integration, tls, async, asio, testing, metrics, opentelemetry, memory, fuzz, model,
-# unsanitized, pretended, header, consumer, compat, command, mutants, chaos, examples and bench. Two kinds of tests get
-# another label instead of their folder's:
+# tests/run.sh selects tests by label: unit, sim, integration, tls, async, asio, testing, metrics, opentelemetry, memory,
+# fuzz, model, unsanitized, pretended, header, consumer, compat, command, docs, mutants, runner, chaos, examples and
+# bench. A test may have a second label:
+#
+# - gate: the gate runs it, although it does not run its whole folder.
+# - manual: it reads a document, so it runs again if only documents have changed.
+#
+# Two kinds of tests get another label instead of their folder's:
 #
 # - <folder>-slow: most schedules, and the suites that wait for failovers or put load on the nodes.
 #   tests/run.sh without arguments skips them.
@@ -13,6 +18,8 @@
 
 find_package(GTest REQUIRED)
 include(GoogleTest)
+find_program(REDLOCK_PYTHON3 python3)
+mark_as_advanced(REDLOCK_PYTHON3)
 
 # Builds the programs of the suites below, and nothing else under tests/.
 add_custom_target(redlock_suites)
@@ -41,13 +48,13 @@ target_compile_options(redlock_scripted_world PRIVATE -O0)
 redlock_test_parts(redlock_simulation sim/run.cpp sim/deep/run.cpp)
 
 # Servers load this through LD_PRELOAD. It must not need a sanitizer's runtime, so it links nothing of ours.
-add_library(redlock_clock_shim SHARED support/clock_shim.cpp)
+add_library(redlock_clock_shim SHARED shims/clock_shim.cpp)
 target_compile_features(redlock_clock_shim PRIVATE cxx_std_20)
 target_compile_options(redlock_clock_shim PRIVATE -fno-exceptions -fno-rtti)
 
-# Finds races in tests; see CONTRIBUTING.md.
+# Finds races in tests; see README.md.
 if(CMAKE_SYSTEM_NAME STREQUAL "Linux")
-  add_library(redlock_stall_shim SHARED support/stall_shim.cpp)
+  add_library(redlock_stall_shim SHARED shims/stall_shim.cpp)
   target_compile_features(redlock_stall_shim PRIVATE cxx_std_20)
   target_link_libraries(redlock_stall_shim PRIVATE ${CMAKE_DL_LIBS})
 endif()
@@ -76,6 +83,14 @@ function(redlock_each_test program prefix filter)
     DISCOVERY_MODE PRE_TEST
     DISCOVERY_TIMEOUT 60
     PROPERTIES ${ARGN})
+endfunction()
+
+# redlock_many_tests(<name> <program> <filter> <property>...): adds one ctest entry for all tests that match. ctest
+# cannot see which of them are skipped, so tests/runner/results.py reads GoogleTest's own report.
+function(redlock_many_tests name program filter)
+  add_test(NAME ${name} COMMAND ${program} "--gtest_filter=${filter}" --gtest_brief=1
+                                "--gtest_output=xml:${PROJECT_BINARY_DIR}/results/${name}.xml")
+  set_tests_properties(${name} PROPERTIES ${ARGN})
 endfunction()
 
 # redlock_suite(<label> <timeout> <slots> [<parts>] [SLOW <pattern>...] [TOGETHER <name>]): builds the folder
@@ -108,8 +123,8 @@ function(redlock_suite label timeout_s slots)
   endif()
   if(arg_TOGETHER)
     string(APPEND others ":*${arg_TOGETHER}*")
-    add_test(NAME ${label}.${arg_TOGETHER} COMMAND ${program} "--gtest_filter=*${arg_TOGETHER}*-*Long.*" --gtest_brief=1)
-    set_tests_properties(${label}.${arg_TOGETHER} PROPERTIES LABELS ${label} TIMEOUT 600 PROCESSORS ${slots} COST 10)
+    redlock_many_tests(${label}.${arg_TOGETHER} ${program} "*${arg_TOGETHER}*-*Long.*" LABELS ${label} TIMEOUT 600
+                       PROCESSORS ${slots} COST 10)
   endif()
   if((REDLOCK_SANITIZE OR CMAKE_CROSSCOMPILING_EMULATOR MATCHES "qemu") AND NOT label STREQUAL "sim")
     # Under a sanitizer or qemu, starting the program takes longer than most tests, so each process runs many.
@@ -119,11 +134,9 @@ function(redlock_suite label timeout_s slots)
     endif()
     foreach(shard RANGE 1 ${shards})
       math(EXPR index "${shard} - 1")
-      add_test(NAME ${label}.${shard}_of_${shards} COMMAND ${program} "--gtest_filter=${others}" --gtest_brief=1)
-      set_tests_properties(
-        ${label}.${shard}_of_${shards}
-        PROPERTIES LABELS ${label} TIMEOUT 600 PROCESSORS ${slots} ENVIRONMENT
-                   "GTEST_TOTAL_SHARDS=${shards};GTEST_SHARD_INDEX=${index}")
+      set(name ${label}.${shard}_of_${shards})
+      redlock_many_tests(${name} ${program} "${others}" LABELS ${label} TIMEOUT 600 PROCESSORS ${slots})
+      set_tests_properties(${name} PROPERTIES ENVIRONMENT "GTEST_TOTAL_SHARDS=${shards};GTEST_SHARD_INDEX=${index}")
     endforeach()
   else()
     redlock_each_test(${program} ${label} "${others}" LABELS ${label} TIMEOUT ${timeout_s} PROCESSORS ${slots})
@@ -162,6 +175,8 @@ redlock_suite(testing 120 ${redlock_waiting} redlock_test_support)
 if(TARGET redlock::opentelemetry AND TARGET opentelemetry-cpp::in_memory_span_exporter)
   redlock_suite(opentelemetry 120 ${redlock_waiting} redlock_test_support redlock::opentelemetry
                 opentelemetry-cpp::in_memory_span_exporter)
+else()
+  redlock_not_built(opentelemetry.suite opentelemetry "OpenTelemetry")
 endif()
 if(TARGET redlock::prometheus)
   redlock_suite(metrics 60 ${redlock_waiting} redlock_test_support redlock_test_places redlock::prometheus)
@@ -202,6 +217,7 @@ add_subdirectory(compat)
 add_subdirectory(command)
 add_subdirectory(docs)
 add_subdirectory(mutants)
+add_subdirectory(runner)
 add_subdirectory(chaos)
 
 # Builds what the part "suites" of tests/run.sh runs.

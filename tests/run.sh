@@ -6,12 +6,16 @@
 #   tests/run.sh --gate           what CI runs for each change: the linters, the sanitizers and most tests
 #   tests/run.sh --all            what CI runs each night, and what a release needs: all checks not marked "long"
 #   tests/run.sh --long           everything, including the tests that take hours
+#   tests/run.sh --afresh         with --all or --long: also repeats the parts that have passed on these files
 #   tests/run.sh --leg NAME       only that part (may be repeated); with --gate or --long, as that run does it
 #   tests/run.sh --fuzz SECONDS   only the fuzz targets, each for that long
 #   tests/run.sh --chaos SECONDS  only fault injection on real nodes and clients, for that long (3 or more)
 #   tests/run.sh --no-setup       installs nothing
 #
-# Ends with ctest's summary. The exit status is 1 if any part failed. A skipped part is no failure.
+# --all and --long run only the parts that have not yet passed on these files, so you can stop and continue them.
+#
+# Ends with ctest's summary. The exit status is 1 if a part has failed, or has skipped something that
+# tests/runner/allowed_skips.txt does not list.
 set -euo pipefail
 
 cd -- "$(dirname -- "${BASH_SOURCE[0]}")/.."
@@ -22,6 +26,10 @@ chaos_seconds=60
 . tests/runner/build.sh
 # shellcheck source=tests/runner/legs.sh
 . tests/runner/legs.sh
+# shellcheck source=tests/runner/record.sh
+. tests/runner/record.sh
+# shellcheck source=tests/runner/skips.sh
+. tests/runner/skips.sh
 
 # --- parts in the background ----------------------------------------------------------------------------
 
@@ -35,6 +43,7 @@ start_in_background() {
     set -m
     (
         chrt --idle --pid 0 "$BASHPID" || renice -n 19 -p "$BASHPID" || true
+        skips_file=build/skips/$1
         "leg_$1"
     ) </dev/null >"build/$1.log" 2>&1 &
     background_pids[$1]=$!
@@ -55,16 +64,6 @@ end_background_legs() {
     for pid in "${background_pids[@]}"; do kill -- "-$pid" 2>/dev/null || true; done
 }
 
-# --- the record for tools/release.sh --------------------------------------------------------------------
-
-# Prints the checkout's commit, or nothing if it has uncommitted changes.
-clean_commit() {
-    local changes
-    if [[ -e .git ]] && changes=$(git status --porcelain 2>/dev/null) && [[ -z $changes ]]; then
-        git rev-parse -q --verify HEAD || true
-    fi
-}
-
 # --- the options ----------------------------------------------------------------------------------------
 
 usage() {
@@ -82,11 +81,13 @@ setup=yes
 gate=no
 all=no
 long=no
+afresh=no
 while [[ $# -gt 0 ]]; do
     case $1 in
     --gate) gate=yes ;;
     --all) all=yes ;;
     --long) all=yes long=yes ;;
+    --afresh) afresh=yes ;;
     --no-setup) setup=no ;;
     --fuzz)
         if [[ ! ${2:-} =~ ^[1-9][0-9]*$ ]]; then
@@ -128,6 +129,11 @@ done
 
 [[ $all == no ]] || gate=no # .ci/run --all passes both
 
+# Names the run in the record. It is empty if the parts do less than in --all.
+run=all
+[[ $long == no ]] || run=long
+[[ $gate == no && -z $fuzz_seconds ]] || run=
+
 if [[ -z $fuzz_seconds ]]; then
     fuzz_seconds=15
     [[ $long == no ]] || fuzz_seconds=120
@@ -145,18 +151,35 @@ elif [[ $all == yes ]]; then
         *) legs+=("$leg") ;;
         esac
     done
-    [[ $long == yes ]] || echo 'With empty caches, this takes about two and a half hours on two cores.'
+    [[ $long == yes ]] || echo 'With empty caches, this takes about three hours on two cores.'
 elif [[ $gate == yes ]]; then
     legs=("${gate_legs[@]}")
     echo 'With empty caches, this takes about 25 minutes on two cores.'
 else
     legs=(tests)
+    run=
     echo 'The first run takes about 7 minutes on two cores, mostly for installing and compiling.'
+fi
+
+state=
+[[ -z $run ]] || state=$(state_of_files)
+if [[ $is_whole == yes ]]; then
+    rm -f build/all-passed
+    tested_commit=$(clean_commit)
+    missing=()
+    for leg in "${legs[@]}"; do
+        if [[ $afresh == no && -e $(entry_of "$leg" "$state" "$run") ]]; then
+            echo "$leg has passed on these files"
+        else
+            missing+=("$leg")
+        fi
+    done
+    legs=("${missing[@]}")
 fi
 
 # --- running the parts ----------------------------------------------------------------------------------
 
-if [[ $setup == yes ]]; then
+if [[ $setup == yes && ${#legs[@]} -gt 0 ]]; then
     groups=()
     for leg in "${legs[@]}"; do read -r -a groups <<<"${groups[*]} ${needs[$leg]}"; done
     [[ ${#legs[@]} -eq 1 ]] || groups+=(cache)
@@ -166,15 +189,39 @@ fi
 # Keep the checkout's path out of ccache's hash, so that checkouts share their results.
 export CCACHE_BASEDIR=$PWD CCACHE_NOHASHDIR=1
 
+# run_leg <part>: sets `status`. It must not be called in a condition, where -e has no effect.
+run_leg() {
+    set +e
+    if [[ -n ${background_pids[$1]:-} ]]; then
+        finish_in_background "$1"
+    else
+        (
+            set -e
+            skips_file=build/skips/$1
+            "leg_${1//-/_}"
+        )
+    fi
+    status=$?
+    set -e
+    judge_skips "$1" "build/skips/$1" || status=1
+}
+
+# record_leg <part>: the files must be those with which this run began.
+record_leg() {
+    local entry
+    entry=$(entry_of "$1" "$state" "$run")
+    if [[ $entry != "$(entry_of "$1" "$(state_of_files)" "$run")" ]]; then
+        echo "$1 does not count, because files have changed meanwhile" >>build/skipped
+    elif ! { mkdir -p -- "${entry%/*}" && touch -- "$entry"; }; then
+        echo "cannot record that $1 has passed" >&2
+    fi
+}
+
 failed=()
-reasons=()
-said=()
-mkdir -p build
+mkdir -p build/skips
 : >build/skipped
-if [[ $is_whole == yes ]]; then
-    rm -f build/all-passed
-    tested_commit=$(clean_commit)
-fi
+: >build/failures
+for leg in "${legs[@]}"; do : >"build/skips/$leg"; done
 for leg in "${background_legs[@]}"; do
     if [[ ($gate == yes || $all == yes) && " ${legs[*]} " == *" $leg "* ]]; then start_in_background "$leg"; fi
 done
@@ -183,28 +230,19 @@ for index in "${!legs[@]}"; do
     printf '\n=== %d of %d, after %d s: %s (%s)\n' \
         "$((index + 1))" "${#legs[@]}" "$SECONDS" "$leg" "${about[$leg]}"
     began=$SECONDS
+    gaps_before=$(wc -l <build/skipped)
     touch build/leg-began
     : >build/leg-reasons
-    set +e
-    if [[ -n ${background_pids[$leg]:-} ]]; then
-        finish_in_background "$leg"
-    else
-        # Use a subshell, because -e has no effect inside a condition.
-        (
-            set -e
-            "leg_${leg//-/_}"
-        )
-    fi
-    status=$?
-    set -e
+    run_leg "$leg"
     if [[ $status -ne 0 ]]; then
         failed+=("$leg")
-        mapfile -t -O "${#reasons[@]}" reasons < <(reasons_of_failure)
-        mapfile -t -O "${#said[@]}" said < <(first_failures)
+        [[ -z $run ]] || rm -f -- "$(entry_of "$leg" "$state" "$run")"
+        { sed 's/^/  /' build/leg-reasons && failed_tests; } >>build/failures || true
         printf -- '--- %s FAILED after %d s\n' "$leg" "$((SECONDS - began))"
-    elif [[ $((index + 1)) -lt ${#legs[@]} ]]; then
-        printf -- '--- %s passed in %d s\n' "$leg" "$((SECONDS - began))"
+        continue
     fi
+    if [[ -n $run && $(wc -l <build/skipped) -eq $gaps_before ]]; then record_leg "$leg"; fi
+    if [[ $((index + 1)) -lt ${#legs[@]} ]]; then printf -- '--- %s passed in %d s\n' "$leg" "$((SECONDS - began))"; fi
 done
 
 if [[ -s build/skipped ]]; then
@@ -214,8 +252,8 @@ if [[ -s build/skipped ]]; then
 fi
 if [[ ${#failed[@]} -gt 0 ]]; then
     printf '\nFAILED: %s\n' "${failed[*]}"
-    [[ ${#reasons[@]} -eq 0 ]] || printf '  %s\n' "${reasons[@]}"
-    [[ ${#said[@]} -eq 0 ]] || printf '%s\n' "${said[@]}"
+    cat -- build/failures
     exit 1
 fi
+[[ $is_whole == no || -s build/skipped ]] || echo 'All parts have passed on these files.'
 if [[ -n ${tested_commit:-} && $tested_commit == "$(clean_commit)" ]]; then echo "$tested_commit" >build/all-passed; fi

@@ -15,8 +15,7 @@ redlock_program(redlock_chaos_judge COMPILED judge_test.cpp judge.cpp)
 target_link_libraries(redlock_chaos_judge PRIVATE GTest::gtest_main)
 target_include_directories(redlock_chaos_judge PRIVATE "${CMAKE_CURRENT_SOURCE_DIR}/..")
 target_compile_options(redlock_chaos_judge PRIVATE -O0)
-add_test(NAME chaos.judge COMMAND redlock_chaos_judge)
-set_tests_properties(chaos.judge PROPERTIES LABELS chaos TIMEOUT 60)
+redlock_many_tests(chaos.judge redlock_chaos_judge "*" LABELS chaos TIMEOUT 60)
 
 # The test keeps two processors busy, so it takes all their slots. It would slow down any other test.
 add_test(NAME chaos COMMAND redlock_chaos --seconds 30)

@@ -12,5 +12,10 @@ if(TARGET redlock_command)
     add_test(NAME command.${name} COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/check_${name}.sh" $<TARGET_FILE:redlock_command>
                                           ${more_for_${name}})
     set_tests_properties(command.${name} PROPERTIES LABELS command TIMEOUT 120 SKIP_RETURN_CODE 77)
+    # reports.sh looks each key of the JSON up in the manual.
+    file(STRINGS ${script} reads_manual REGEX "expect_json|docs/")
+    if(reads_manual)
+      set_property(TEST command.${name} APPEND PROPERTY LABELS manual)
+    endif()
   endforeach()
 endif()

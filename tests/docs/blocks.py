@@ -81,7 +81,7 @@ def main():
     for path, line, marker, code in blocks():
         own, definition = unit(path, line, marker, code)
         if missing := own and missing_header(compiler, own):
-            print(f"{path}:{line}: skipped, because {missing} is not installed")
+            print(f"skipped: {path}:{line}, because {missing} is not installed")
         elif is_program(code):
             programs.append(f"#line {line} \"{path}\"\n{code}")
         else:

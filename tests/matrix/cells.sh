@@ -7,7 +7,10 @@
 set -euo pipefail
 
 cd -- "$(dirname -- "${BASH_SOURCE[0]}")/../.."
+# shellcheck source=tests/runner/build.sh
+. tests/runner/build.sh
 jobs=$1
+test_slots=$((2 * jobs))
 printf 'clang++ %s, hiredis %s, %s\n' "$(clang++ -dumpversion)" "$(pkg-config --modversion hiredis)" "$(valkey-server --version)"
 
 # OpenTelemetry's package looks for gRPC's RE2, which no test links. pkg-config needs a minute to find it.
@@ -16,19 +19,14 @@ cmake --preset matrix "$REDLOCK_CMAKE_FLAG" >build/configure.log 2>&1 || {
     cat -- build/configure.log
     exit 1
 }
-cmake --build build/matrix --target example_testing_catch2 redlock_compat_release_0_3_opentelemetry \
+cmake --build build/matrix --target example_testing_{catch2,doctest,googletest} redlock_compat_release_0_3_opentelemetry \
     redlock_{header,unit,sim,integration,tls,async,asio,testing,memory,opentelemetry}_tests -- -j "$jobs" -k 0
 
 status=0
-run_tests() {
-    REDIS_SERVER=valkey-server ctest --test-dir build/matrix -j "$((2 * jobs))" -LE '^long$' --no-tests=error \
-        --output-on-failure "$@" && return
-    status=1
-    # The next ctest would overwrite the log, from which tests/run.sh quotes the failures.
-    mv -- build/matrix/Testing "$(mktemp -d build/failed.XXXXXX)"
-}
-run_tests -L '^(header|unit|integration|integration-slow|tls|async|asio|testing|memory)$'
-run_tests -L '^opentelemetry$'
-run_tests -R 'AgainstRedis|^examples[.]testing[.]catch2$|^(consumer[.]|compat[.].*_)opentelemetry$'
+export REDIS_SERVER=valkey-server
+run_tests_in build/matrix 'header header-slow docs unit integration integration-slow tls async asio testing memory' || status=1
+run_tests_in build/matrix 'opentelemetry frameworks' || status=1
+run_tests_in build/matrix sim -R AgainstRedis || status=1
+unset REDIS_SERVER
 CXX=clang++ tests/consumer/check.sh module build/module || status=1
 exit "$status"

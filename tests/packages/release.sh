@@ -38,7 +38,7 @@ refuses() {
 }
 
 # run_all <command> [argument...]: runs tests/run.sh --all, whose only part here is the command.
-run_all() { ONLY=$1 tests/run.sh --all --no-setup "${@:2}" >/dev/null; }
+run_all() { ONLY=$1 XDG_CACHE_HOME=$out/cache tests/run.sh --all --afresh --no-setup "${@:2}" >/dev/null; }
 cat >tests/runner/legs.sh <<'END'
 legs_in_order=(only)
 declare -A about=([only]='a stand-in')
@@ -69,7 +69,7 @@ git commit -q --allow-empty -m 'Change'
 refuses "$untested" tag "$url"
 run_all 'true' --leg only
 refuses "$untested" tag "$url"
-run_all 'eval echo skipped: a tool is missing >>build/skipped'
+! run_all 'skip everything' || fail 'a part was skipped, but the run passed'
 refuses "$untested" tag "$url"
 run_all 'touch edited' && rm edited
 refuses "$untested" tag "$url"

@@ -126,17 +126,19 @@ build_for_platform() {
     cmake_for_platform . "$folder" -DCMAKE_BUILD_TYPE=Debug "-DCMAKE_CXX_FLAGS_DEBUG=$optimization -D_GLIBCXX_ASSERTIONS" \
         "-DCMAKE_FIND_ROOT_PATH=$prefix" -DCMAKE_FIND_ROOT_PATH_MODE_{INCLUDE,LIBRARY,PACKAGE}=ONLY \
         -DCMAKE_FIND_ROOT_PATH_MODE_PROGRAM=NEVER -DCMAKE_PREFIX_PATH=/ -DPKG_CONFIG_EXECUTABLE=false \
-        -DREDLOCK_{BUILD_COMPILED,UNITY,WERROR}=ON -DREDLOCK_BUILD_BENCH=OFF
+        -DREDLOCK_{ASSERTIONS,BUILD_COMPILED,UNITY,WERROR}=ON -DREDLOCK_BUILD_BENCH=OFF
     cmake --build "$folder" -j "$(compilers_that_fit)" --target "$@" -- -k 0
 }
 
 # run_suites <suite>...
 run_suites() {
-    local suite targets=()
-    for suite in "$@"; do targets+=("redlock_${suite}_tests"); done
+    local suite targets=() labels=("$@")
+    for suite in "$@"; do
+        targets+=("redlock_${suite}_tests")
+        if [[ $suite == sim || $suite == integration ]]; then labels+=("$suite-slow"); fi
+    done
     build_for_platform "${targets[@]}"
-    ctest --test-dir "$folder" -j "$test_slots" --no-tests=error --output-on-failure \
-        -L "^($(IFS='|' && echo "$*"))(-slow)?$"
+    run_tests_in "$folder" "${labels[*]}"
 }
 
 # Compiles each header that needs another library, and links them. Only the headers of those libraries are here.

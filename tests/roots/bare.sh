@@ -97,9 +97,8 @@ check_tests() {
     local began=$SECONDS
     run_part tests
     times+=("Debian $debian, tests: ./tests/run.sh took $((SECONDS - began)) s")
-    # shellcheck disable=SC2016  # for the inner shell to expand
     in_root "$folder/root" bash -c 'cd /redlock && cmake --build build/ci --target redlock_strict_warnings &&
-        ctest --preset ci -j "$((2 * $(nproc)))" -R "slow|Schedules"'
+        . tests/runner/build.sh && run_tests ci "sim-slow integration-slow" && run_tests ci sim -R _deep_'
 }
 
 times=()

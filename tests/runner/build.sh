@@ -48,11 +48,26 @@ build_targets() {
     return 1
 }
 
-# run_tests <preset> [ctest argument...]
-run_tests() {
-    local preset=$1
-    shift
-    ctest --preset "$preset" -j "$test_slots" "$@"
+# note_skips: copies the "skipped:" lines of its input to the output, and to the running part's list of them.
+note_skips() { tee -a -- "${skips_file:-/dev/null}"; }
+
+# run_tests <preset> <labels> [ctest argument...]
+run_tests() { run_tests_in "build/$1" "$2" --preset "$1" "${@:3}"; }
+
+# run_tests_in <build folder> <labels> [ctest argument...]: runs the tests that have one of the labels. It prints a line
+# "skipped: ..." for each test that was skipped, and for each label without a test.
+run_tests_in() {
+    local folder=$1 labels=$2 status=0 report
+    shift 2
+    [[ ${1:-} == --preset ]] || set -- --test-dir "$folder" --no-tests=error --output-on-failure "$@"
+    rm -rf -- "$folder/results"
+    mkdir -p -- "$folder/reports"
+    report=$(mktemp "$PWD/$folder/reports/XXXXXX.xml")
+    ${ctest_launcher:-} ctest "$@" -j "$test_slots" -L "^(${labels// /|})\$" --output-junit "$report" \
+        --test-output-size-passed 1000000 || status=1
+    python3 -B tests/runner/results.py skips "$report" "$folder" "$labels" >"$report.skips" || status=1
+    note_skips <"$report.skips"
+    return "$status"
 }
 
 # The package is optional, because not every distribution ships the runtimes separately from clang.
@@ -66,30 +81,8 @@ has_clang_fuzzer() {
         clang++ -fsanitize=fuzzer -x c++ - -o /dev/null 2>/dev/null
 }
 
-# Older ThreadSanitizer runtimes fail if the kernel randomises too many address bits.
-without_address_randomness() {
-    local wrapper=()
-    if setarch -R true 2>/dev/null; then wrapper=(setarch -R); fi
-    "${wrapper[@]}" "$@"
-}
-
-# Prints the failed tests and other failures of the part that has just run.
-reasons_of_failure() {
-    cat -- build/leg-reasons
-    find build -path '*/Testing/Temporary/LastTestsFailed.log' -newer build/leg-began \
-        -exec sed 's/^[0-9]*://' {} +
-    # Under a sanitizer one process runs many tests, so take their names from its output.
-    find build -path 'build/*san*/Testing/Temporary/LastTest.log' -newer build/leg-began \
-        -exec sed -n 's/^\[  FAILED  \] \([^ ,]*[.][^ ,]*\).*/\1/p' {} + | sort -u
-}
-
-# Prints the messages of the first few failed tests.
-first_failures() {
-    find build -path '*/Testing/Temporary/LastTest.log' -newer build/leg-began -exec awk '
-        / Testing: / { name = substr($0, index($0, " Testing: ") + 10) }
-        /: Failure$/ && name != last && count++ < 5 {
-            last = name
-            print "\n" name "\n" $0
-            for (i = 0; i < 6 && (getline line) > 0 && line != ""; ++i) print substr(line, 1, 300)
-        }' {} +
+# Prints the failed tests of the part that has just run, and the messages of the first few.
+failed_tests() {
+    find build -path '*/reports/*.xml' -newer build/leg-began -size +0 \
+        -exec python3 -B tests/runner/results.py failures {} +
 }

@@ -5,8 +5,11 @@
 # --all runs the parts in this order. The function leg_<name> (with _ for -) runs a part, and fails if it
 # does.
 legs_in_order=(format shell python site asan-ubsan tsan-clang fuzz bare matrix libcxx newest-gcc aarch64 arm32 musl macos freebsd
-    packages model tidy tsan posix long main asan suites tests chaos)
+    packages seeds mutants model tidy tsan posix long docs main asan suites tests chaos)
 gate_legs=(format shell python asan tsan-clang tidy suites)
+# --all repeats these if only a document has changed, and these on each new day.
+legs_of_documents=(site docs)
+legs_of_the_day=(seeds mutants)
 declare -A about=(
     [format]='clang-format on the C++ files'
     [shell]='shellcheck on the shell scripts'
@@ -26,11 +29,14 @@ declare -A about=(
     [macos]='compiles and links for macOS on ARM; needs micromamba'
     [freebsd]='compiles and links for FreeBSD; needs micromamba'
     [packages]='the Debian packages, the vcpkg port and the Conan recipe'
+    [seeds]='ten minutes of fresh schedules; one seed must give one schedule under g++ and clang++'
+    [mutants]='a seventh of the mutants, another on each day of the week'
+    [docs]='the tests of the documents, and the tests that read one'
     [model]='explores and proves the models of fencing tokens, readers and permits'
     [tsan]='long: ThreadSanitizer with g++'
     [posix]='long: all tests with g++ and the POSIX calls instead of those of Linux'
     [long]='long: tests that take minutes each, all mutants, and other slow checks'
-    [main]='g++: all tests except the model; with micromamba, native releases and clusters on Redis 8.8 and Valkey 9.1'
+    [main]='g++: all tests except those of the model and the documents; with micromamba, native releases and clusters on Redis 8.8 and Valkey 9.1'
     [asan]='AddressSanitizer, without the slow integration tests'
     [suites]='g++: simulations, memory, the command, the documents, frozen programs, the last release, find_package'
     [tests]='g++: unit tests, simulations and integration tests'
@@ -56,6 +62,9 @@ declare -A needs=(
     [macos]='build test'
     [freebsd]='build test'
     [packages]='build packages lintian'
+    [seeds]='build test main'
+    [mutants]='build run test headers servers main'
+    [docs]='build run test headers servers main'
     [model]='build main'
     [tsan]='build run test headers servers'
     [posix]='build run test headers servers main'
@@ -66,15 +75,6 @@ declare -A needs=(
     [tests]='build run test'
     [chaos]='build run test'
 )
-
-# skip <reason>: tests/run.sh repeats the reason at its end.
-skip() { echo "skipped: $1" | tee -a build/skipped; }
-
-# noting_skips <command...>: for a script that prints "skipped: <reason>" itself.
-noting_skips() {
-    "$@" | tee build/leg-output
-    grep '^skipped: ' build/leg-output >>build/skipped || true
-}
 
 leg_format() {
     # Other versions of clang-format format differently.
@@ -162,6 +162,33 @@ leg_model() {
     [[ $? -eq 77 ]] && skip 'a model, because a tool is missing' # 77 only if CI is not set
 }
 
+leg_seeds() {
+    build release-clang redlock_simulator
+    build ci redlock_simulator
+    local program=tests/sim/redlock_simulator same=(--family all --seed "$((RANDOM * 100000))" --schedules 2000)
+    local pids=() pid status=0 job
+    echo "g++ and clang++: redlock_simulator ${same[*]}"
+    diff <("build/ci/$program" "${same[@]}") <("build/release-clang/$program" "${same[@]}") ||
+        { echo "g++ and clang++ differ with ${same[*]}" >>build/leg-reasons && status=1; }
+    for ((job = 0; job < jobs; ++job)); do
+        "build/release-clang/$program" --family all --seed fresh --seconds 600 >"build/seeds-$job.log" 2>&1 &
+        pids+=("$!")
+    done
+    for pid in "${pids[@]}"; do wait "$pid" || status=1; done
+    for ((job = 0; job < jobs; ++job)); do
+        cat -- "build/seeds-$job.log"
+        grep -E '^--family .* violates |assertion failed|^it happened in' -- "build/seeds-$job.log" >>build/leg-reasons || true
+    done
+    return "$status"
+}
+
+leg_mutants() { python3 -B tests/mutants/run.py --day "$(date -u -d "$today" +%u)" --jobs "$(compilers_that_fit)"; }
+
+leg_docs() {
+    build ci redlock_manual
+    run_tests ci 'docs manual'
+}
+
 leg_bare() { noting_skips tests/roots/bare.sh 13 --ccache examples tests packages; }
 
 leg_matrix() {
@@ -196,38 +223,47 @@ leg_packages() { CXX=clang++ noting_skips tests/packages/make.sh shared; }
 leg_asan() {
     local preset=asan-clang
     has_clang_sanitizers || preset=asan-ubsan
-    sanitize "$preset" -E '^integration-slow' # the gate runs these with ThreadSanitizer
+    sanitize "$preset" '' # the gate runs the slow ones with ThreadSanitizer
 }
 
 leg_asan_ubsan() {
     # clang++ compiles them in a third of the time.
     local preset=asan-ubsan-clang
     has_clang_sanitizers || preset=asan-ubsan
-    sanitize "$preset"
+    sanitize "$preset" integration-slow
     # The part "fuzz" runs a simulator with both sanitizers.
     if [[ $long == yes ]]; then
         build "$preset" redlock_suites
-        run_tests "$preset" -L '^(sim|sim-slow|metrics|fuzz)$'
+        run_tests "$preset" 'sim sim-slow metrics fuzz'
     fi
 }
 
-leg_tsan() { sanitize tsan; }
+leg_tsan() { sanitize tsan 'integration-slow unit-slow tls-slow'; }
 
 leg_tsan_clang() {
     local preset=tsan-clang
     has_clang_sanitizers || preset=tsan
-    # Another test of Flight puts the same load on the same threads.
-    local beyond_gate='^(unit|tls)-slow|Flight.*takes_as_much_memory'
-    if [[ $gate == yes ]]; then sanitize "$preset" -E "$beyond_gate"; else sanitize "$preset"; fi
+    if [[ $gate == yes ]]; then
+        # Another test of Flight puts the same load on the same threads.
+        sanitize "$preset" integration-slow -E 'Flight.*takes_as_much_memory'
+    else
+        sanitize "$preset" 'integration-slow unit-slow tls-slow'
+    fi
 }
 
-# sanitize <preset> [ctest argument...]: runs the unit tests and the suites that use sockets or threads.
+# Older ThreadSanitizer runtimes fail if the kernel randomises too many address bits.
+without_address_randomness() {
+    local ctest_launcher=
+    if setarch -R true 2>/dev/null; then ctest_launcher='setarch -R'; fi
+    "$@"
+}
+
+# sanitize <preset> <more labels> [ctest argument...]: runs the unit tests and the suites that use sockets or threads.
 sanitize() {
-    local suite targets=()
-    for suite in unit integration tls async asio testing; do targets+=("redlock_${suite}_tests"); done
+    local suite suites=(unit integration tls async asio testing) targets=()
+    for suite in "${suites[@]}"; do targets+=("redlock_${suite}_tests"); done
     build "$1" "${targets[@]}"
-    without_address_randomness ctest --preset "$1" -j "$test_slots" "${@:2}" \
-        -L '^(unit|integration|tls|async|asio|testing)(-slow)?$'
+    without_address_randomness run_tests "$1" "${suites[*]}${2:+ $2}" "${@:3}"
 }
 
 # Runs one fuzz target per processor at a time.
@@ -278,18 +314,23 @@ leg_long() {
     build dev redlock_suites redlock_internal_headers
     build release redlock_bench redlock_bench_goodput  # as in bench/run.sh: g++ gives more warnings at -O3
     build release-clang all
-    run_tests release-clang -L '^(unit|sim|sim-slow|memory|fuzz)$'
-    ctest --test-dir build/release-clang -j "$test_slots" -L '^long$' --output-on-failure
+    run_tests release-clang 'unit sim sim-slow memory fuzz'
+    run_tests_in build/release-clang long
     build tsan redlock_integration_tests
-    without_address_randomness ctest --test-dir build/tsan -R 'integration[.]StressLong' --output-on-failure
+    without_address_randomness run_tests_in build/tsan long -R 'integration[.]StressLong'
     noting_skips tests/roots/bare.sh 12
 }
+
+# Every label but model, long, docs and manual.
+main_labels='unit sim sim-slow integration integration-slow tls async asio testing metrics opentelemetry memory fuzz'
+main_labels+=' unsanitized pretended header header-slow consumer compat command mutants runner chaos examples bench'
 
 leg_main() {
     build ci all
     local status=0
     test_new_servers || status=1
-    run_tests ci -E '^model$'
+    python3 -B tests/runner/results.py unknown build/ci "$main_labels model long docs manual" | note_skips
+    run_tests ci "$main_labels"
     return "$status"
 }
 
@@ -311,7 +352,9 @@ test_new_servers() {
         echo "native releases and clusters on $package"
         { [[ -x $server ]] || micromamba create -q -y -p "$prefix" --override-channels -c conda-forge "$package"; } &&
             REDIS_SERVER=$server REDLOCK_EXPECT_NATIVE_RELEASE=1 timeout 300 build/ci/tests/redlock_integration_tests \
-                --gtest_filter='NativeRelease*:Managed.*:RealCluster.R5*:RealCluster.needs_*' --gtest_brief=1 && continue
+                --gtest_filter='NativeRelease*:Managed.*:RealCluster.R5*:RealCluster.needs_*' --gtest_brief=1 \
+                --gtest_output=xml:build/new-server.xml &&
+            python3 -B tests/runner/results.py skips build/new-server.xml | note_skips && continue
         echo "native releases and clusters on $package" >>build/leg-reasons
         status=1
     done
@@ -321,14 +364,12 @@ test_new_servers() {
 # The sanitizers' builds run the other suites.
 leg_suites() {
     build ci redlock_gate
-    local names='(sim|unsanitized|memory|metrics|command|docs|header)[.].*|examples.recipe.*|mutants.list'
-    names+='|consumer.find_package|compat.(release_.*|programs_are_unchanged|.*_a76b7b8)'
-    run_tests ci -R "^($names)$" -E '^header.each_alone_and_all_linked$'
+    run_tests ci 'sim unsanitized memory metrics command docs header mutants runner gate'
 }
 
 leg_posix() {
     build posix all
-    run_tests posix
+    run_tests posix "$main_labels"
 }
 
 leg_tests() {
@@ -337,7 +378,7 @@ leg_tests() {
     build_targets ci redlock_unit_tests redlock_sim_tests redlock_integration_tests
     local progress=()
     if [[ -t 1 ]]; then progress=(--progress); fi # one line instead of a thousand
-    run_tests ci -L '^(unit|sim|integration)$' -E 'DeepSchedules|Schedules.*_deep_' "${progress[@]}"
+    run_tests ci 'unit sim integration' -E '_deep_' "${progress[@]}"
 }
 
 leg_chaos() {
