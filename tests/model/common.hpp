@@ -28,7 +28,8 @@ enum class Broken {
     late_write,
 };
 
-// What a variant must show. Whether (a) or (b) breaks first depends on the search, so they count as one.
+// What a variant must show. Whether `unique` or `ordered` breaks first depends on the search, so they count
+// as one.
 enum class Expect {
     holds,
     tokens_wrong,
@@ -51,21 +52,27 @@ struct Verdict {
 [[nodiscard]] inline Verdict verdict_of(Broken broken) {
     switch (broken) {
         case Broken::nothing: break;
-        case Broken::same_token: return {Expect::tokens_wrong, "(a) broken: two acquisitions share a token"};
-        case Broken::order: return {Expect::tokens_wrong, "(b) broken: the later token is not larger"};
+        case Broken::same_token:
+            return {Expect::tokens_wrong, "unique broken: two acquisitions share a token"};
+        case Broken::order: return {Expect::tokens_wrong, "ordered broken: the later token is not larger"};
         case Broken::extended_too_late:
-            return {Expect::extended_too_late, "(c) broken: extended past a larger token"};
+            return {Expect::extended_too_late, "not_overtaken broken: extended past a larger token"};
         case Broken::reader_refused:
-            return {Expect::reader_refused, "(d) broken: a reader that lost nothing cannot extend"};
+            return {Expect::reader_refused,
+                    "reader_extends broken: a reader that lost nothing cannot extend"};
         case Broken::writer_between:
-            return {Expect::writer_between, "(e) broken: a writer came between the two tokens of share()"};
-        case Broken::not_exclusive: return {Expect::not_exclusive, "(f) broken: a writer is not alone"};
-        case Broken::too_many_permits: return {Expect::too_many_permits, "(g) broken: a permit too many"};
-        case Broken::unprotected: return {Expect::unprotected, "(h) broken: a valid holder has no quorum"};
+            return {Expect::writer_between,
+                    "atomic_share broken: a writer came between the two tokens of share()"};
+        case Broken::not_exclusive: return {Expect::not_exclusive, "exclusion broken: a writer is not alone"};
+        case Broken::too_many_permits:
+            return {Expect::too_many_permits, "few_permits broken: a permit too many"};
+        case Broken::unprotected:
+            return {Expect::unprotected, "on_quorum broken: a valid holder has no quorum"};
         case Broken::freed_too_early:
-            return {Expect::freed_too_early, "(i) broken: freed a lock that must stay"};
-        case Broken::not_freed: return {Expect::not_freed, "(j) broken: a quorum still has the token"};
-        case Broken::late_write: return {Expect::late_write, "(k) broken: a dead holder's write is admitted"};
+            return {Expect::freed_too_early, "will_spares broken: freed a lock that must stay"};
+        case Broken::not_freed: return {Expect::not_freed, "will_frees broken: a quorum still has the token"};
+        case Broken::late_write:
+            return {Expect::late_write, "no_late_write broken: a dead holder's write is admitted"};
     }
     return {Expect::holds, "no violation"};
 }
@@ -73,16 +80,16 @@ struct Verdict {
 [[nodiscard]] inline const char* in_words(Expect expect) {
     switch (expect) {
         case Expect::holds: break;
-        case Expect::tokens_wrong: return "(a) or (b) broken";
-        case Expect::extended_too_late: return "(c) broken";
-        case Expect::reader_refused: return "(d) broken";
-        case Expect::writer_between: return "(e) broken";
-        case Expect::not_exclusive: return "(f) broken";
-        case Expect::too_many_permits: return "(g) broken";
-        case Expect::unprotected: return "(h) broken";
-        case Expect::freed_too_early: return "(i) broken";
-        case Expect::not_freed: return "(j) broken";
-        case Expect::late_write: return "(k) broken";
+        case Expect::tokens_wrong: return "unique or ordered broken";
+        case Expect::extended_too_late: return "not_overtaken broken";
+        case Expect::reader_refused: return "reader_extends broken";
+        case Expect::writer_between: return "atomic_share broken";
+        case Expect::not_exclusive: return "exclusion broken";
+        case Expect::too_many_permits: return "few_permits broken";
+        case Expect::unprotected: return "on_quorum broken";
+        case Expect::freed_too_early: return "will_spares broken";
+        case Expect::not_freed: return "will_frees broken";
+        case Expect::late_write: return "no_late_write broken";
     }
     return "no violation";
 }

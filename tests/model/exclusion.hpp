@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// Mutual exclusion of readers, writers and permits as a transition system, with the claims (f) and (g).
+// Mutual exclusion of readers, writers and permits as a transition system, with the claims `exclusion` and
+// `few_permits`.
 //
 // Exclusion needs keys that stay. So here, unlike in the models of the fencing tokens, a key goes only after
 // its client has ended: it released, gave up, or its validity is over. joining.hpp checks that assumption.

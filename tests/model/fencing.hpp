@@ -333,7 +333,7 @@ class Steps {
         }
     }
 
-    // ---- claims (a) and (b); claim (c) is checked in extend() ----------------------------------
+    // ---- the claims; extend() checks `not_overtaken` --------------------------------------------------
 
     void emit_completed(Step step, State next) const {
         Acquisition& a = next.acquisitions[index(step.who)];

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-// One reader's lease that several threads hold, as a transition system with time. It checks claim (h): while
-// a holder's validity lasts, a quorum of nodes has its token. No writer can have a quorum then.
+// One reader's lease that several threads hold, as a transition system with time. It checks claim
+// `on_quorum`: while a holder's validity lasts, a quorum of nodes has its token. No writer can have a quorum
+// then.
 //
 //  - Time passes in ticks, at the same rate everywhere. A validity counts from the beginning of its round,
 //  and
@@ -255,7 +256,7 @@ class Steps {
         for (Node& node : next.nodes) node.yes &= ~only(who);
     }
 
-    // Checks claim (h) after every step that changes something.
+    // Checks claim `on_quorum` after every step that changes something.
     void emit(Step step, const State& next) const {
         if (next == s_) return;
         for (int who = 0; who < m_.holders(); ++who) {

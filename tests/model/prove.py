@@ -7,7 +7,7 @@ covers all of them with the usual argument. It states an invariant Inv about one
 
     1. Inv holds at the start;
     2. if Inv holds before a step, it also holds after the step;
-    3. Inv implies the claims (a), (b) and (c).
+    3. Inv implies the claims `unique`, `ordered` and `not_overtaken`.
 
 An SMT solver checks each part by looking for a counterexample, with N fixed and everything else arbitrary.
 
@@ -52,8 +52,8 @@ value.
     extend    if a larger token had completed before A's extend round began, then no node that has evidence of
               that token says yes to A
 
-Any two quorums share a node, and the claims follow on that node: (a) from quorum and unique, (b) from quorum
-and order, (c) from quorum and extend.
+Any two quorums share a node, and the claims follow on that node: `unique` from the parts quorum and unique,
+`ordered` from quorum and order, `not_overtaken` from quorum and extend.
 
 The script also checks that the proof can fail: each broken variant must break a named line of Inv in a named
 step, or break the claims. The exit status is 0 if all results are as expected, 1 if any is not, and 77 if z3 is
@@ -287,10 +287,10 @@ class System:
             ordered.append(z3.Implies(z3.And(s.after[x], s.done(x)), self.is_above(x, s.T[x], s.T[other(x)])))
             extends.append(z3.Implies(s.late[x], z3.Not(self.count([s.yes[x][n] for n in nodes]))))
         return {
-            "(a)": z3.Implies(z3.And(s.done(A), s.done(B)),
-                              z3.Or(self.is_above(A, s.T[A], s.T[B]), self.is_above(B, s.T[B], s.T[A]))),
-            "(b)": z3.And(ordered),
-            "(c)": z3.And(extends),
+            "unique": z3.Implies(z3.And(s.done(A), s.done(B)),
+                                 z3.Or(self.is_above(A, s.T[A], s.T[B]), self.is_above(B, s.T[B], s.T[A]))),
+            "ordered": z3.And(ordered),
+            "not_overtaken": z3.And(extends),
         }
 
 
@@ -301,7 +301,7 @@ BROKEN = [  # what is left out, the pair, N, quorum, what has to fail
     ("no second round", "both acquire", 3, None, "agree: quorum"),
     ("extend without counter <= T", "both acquire", 3, None, "extend: extend"),
     ("put-back without counter <= T", "both acquire", 3, None, "put-back: counter"),
-    ("quorum of 2 of 4", "both acquire", 4, 2, "claim (a)"),
+    ("quorum of 2 of 4", "both acquire", 4, 2, "claim unique"),
     ("adoption commits what others may have", "both adopt from a third", 3, None, "commit: unique"),
     ("extend without counter <= T", "B adopts from A", 3, None, "extend: extend"),
 ]

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""Proves the claims (a), (b) and (c) for a writer and a reader, among any number of others.
+"""Proves the claims `unique`, `ordered` and `not_overtaken` for a writer and a reader, among any number of others.
 
 Read prove.py first. This proof keeps its writer A, its clients' decisions, its claims and its invariant, and makes
 B a reader. A node's owner may now also be READING, and a reading has a floor: the counter when it began.

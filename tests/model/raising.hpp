@@ -408,7 +408,7 @@ class Steps {
         emit({Kind::begin_late_extend, who, nobody, tokens}, next);
     }
 
-    // ---- the claims; claim (c) is also checked in extend() -------------------------------------
+    // ---- the claims; extend() checks `not_overtaken` too ----------------------------------------------
 
     [[nodiscard]] bool is_rival(int who, int other, int r) const {
         return who != other && has(resources_of(who) & resources_of(other), r) &&
@@ -446,7 +446,8 @@ class Steps {
         emit(step, next);
     }
 
-    // Checks (a), (b) and (e) for new numbers. For a token that share() keeps, it checks (c).
+    // Checks `unique`, `ordered` and `atomic_share` for new numbers. For a token that share() keeps, it
+    // checks `not_overtaken`.
     [[nodiscard]] Broken judge_token(const State& next, int who, int r) const {
         const int first = token(next, who, r);
         const int last = next.leases[index(who)].tops[index(r)];

@@ -72,7 +72,7 @@ struct Model {
     // If false, a holder may raise without cause. That covers more, but its traces are no runs of a client.
     bool needs_report = false;
     bool acquire_outlives_hand_over = true;  // if false, A's acquire cannot run after A has handed over
-    bool checks_extensions = true;           // checks claim (c)
+    bool checks_extensions = true;           // checks claim `not_overtaken`
     Counting counting = Counting::granted_before;
     Flaw flaw = Flaw::none;
 

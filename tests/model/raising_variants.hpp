@@ -124,7 +124,7 @@ inline Variants gap_variants() {
     };
     for (const Variant<Model>& gap : gaps) {
         add(gap, "", gap.expect).needs_report = true;
-        add(gap, "; only (a) and (b)", holds).checks_extensions = false;
+        add(gap, "; only unique and ordered", holds).checks_extensions = false;
         add(gap, "; strict counting", holds).counting = Counting::strict;
     }
     add(gaps.back(), "; strict counting by the receiver only", holds).counting =

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The fencing tokens of readers and writers as a transition system, for locks of one or two resources.
-// readers_scripts.hpp has the scripts. This file has the messages, the clients and the claims (a) to (e).
+// readers_scripts.hpp has the scripts. This file has the messages, the clients and the claims `unique`,
+// `ordered`, `not_overtaken`, `reader_extends` and `atomic_share`.
 //
 // The model allows all that the first comment in fencing.hpp lists, except for blocks of numbers. Also:
 //  - Each key vanishes on its own, in the step that finds it missing. A script that may enter a reading
@@ -262,7 +263,7 @@ class Steps {
         }
     }
 
-    // ---- the claims; claim (c) is also checked in extend() -------------------------------------
+    // ---- the claims; extend() checks `not_overtaken` too ----------------------------------------------
 
     // Two locks are rivals for a resource if both have it and at least one writes it.
     [[nodiscard]] bool is_rival(int who, int other, int r) const {
@@ -297,7 +298,8 @@ class Steps {
         emit(step, next);
     }
 
-    // Checks (a), (b) and (e) for a new token. For a token that share() keeps, it checks (c).
+    // Checks `unique`, `ordered` and `atomic_share` for a new token. For a token that share() keeps, it
+    // checks `not_overtaken`.
     [[nodiscard]] Broken judge_token(const State& next, int who, int r) const {
         const int token = next.acquisitions[index(who)].tokens[index(r)];
         const int earlier = at(who).earlier[index(r)];
@@ -327,7 +329,7 @@ class Steps {
         return false;
     }
 
-    // Claim (d): each node on which a reader is intact would say yes to its extend.
+    // Claim `reader_extends`: each node on which a reader is intact would say yes to its extend.
     [[nodiscard]] bool refuses_a_reader(const State& next) const {
         for (int who = 0; who < m_.size(); ++who) {
             for (int node = 0; node < m_.nodes; ++node) {

@@ -59,7 +59,7 @@ struct Model {
     int proposal_max = 1;  // if 1, the counters alone determine the tokens
     int deliveries = 1;    // how often one acquire, adoption or share may arrive at one node
     bool put_back = true;
-    bool checks_refusals = false;  // checks claim (d), which needs more state
+    bool checks_refusals = false;  // checks claim `reader_extends`, which needs more state
     // If true, one node may lose the counter of a resource that is read, once per run. That reading then
     // lasts until the counter is back at the floor.
     bool loses_counter = false;

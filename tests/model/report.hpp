@@ -36,7 +36,7 @@ inline std::string result(const Row& row) {
 
 inline void print_table(const std::vector<Row>& rows, bool markdown) {
     const char* format =
-        markdown ? "| %s | %s | %s | %s | %s | %s | %s | %s |\n" : "%-83s %-8s %-18s %12s %6s %8s %6s  %s\n";
+        markdown ? "| %s | %s | %s | %s | %s | %s | %s | %s |\n" : "%-83s %-8s %-24s %12s %6s %8s %6s  %s\n";
     const auto line = [&](const char* a, const char* b, const char* c, const char* d, const char* e,
                           const char* f, const char* g,
                           const char* h) { std::printf(format, a, b, c, d, e, f, g, h); };

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// A holder with a will, an adopter and a contender, as a transition system. It checks the claims (b), (f) and
-// (i) to (k).
+// A holder with a will, an adopter and a contender, as a transition system. It checks the claims `ordered`,
+// `exclusion`, `will_spares`, `will_frees` and `no_late_write`.
 //
 //  - No key expires: the model covers the time before the ttl ends.
 //  - The holder may die between any two steps. Its acquire, put-back and raise may still run afterwards.

@@ -41,7 +41,7 @@ struct Model {
     bool was_adopted = false;     // the holder got the lock from a hand-over, which may be delivered again
     bool restores_copy = false;   // after the death, the file may go back to any earlier content
     bool adopts_early = false;    // the adopter may begin while the holder lives
-    bool frees_in_raise = false;  // claim (j) is checked while a raise is pending too
+    bool frees_in_raise = false;  // claim `will_frees` is checked while a raise is pending too
     Flaw flaw = Flaw::none;
 
     [[nodiscard]] int quorum() const { return nodes / 2 + 1; }
