@@ -48,14 +48,15 @@ build_targets() {
     return 1
 }
 
-# note_skips: copies the "skipped:" lines of its input to the output, and to the running part's list of them.
-note_skips() { tee -a -- "${skips_file:-/dev/null}"; }
+# note_skips: adds the "skipped:" lines of its input to the running part's list. A script outside tests/run.sh prints
+# them instead, for noting_skips.
+note_skips() { if [[ -n ${skips_file:-} ]]; then cat >>"$skips_file"; else cat; fi; }
 
 # run_tests <preset> <labels> [ctest argument...]
 run_tests() { run_tests_in "build/$1" "$2" --preset "$1" "${@:3}"; }
 
-# run_tests_in <build folder> <labels> [ctest argument...]: runs the tests that have one of the labels. It prints a line
-# "skipped: ..." for each test that was skipped, and for each label without a test.
+# run_tests_in <build folder> <labels> [ctest argument...]: runs the tests that have one of the labels. It notes each
+# test that was skipped, and each label without a test.
 run_tests_in() {
     local folder=$1 labels=$2 status=0 report
     shift 2

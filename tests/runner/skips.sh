@@ -9,7 +9,7 @@ skip() { echo "skipped: $1" | note_skips; }
 noting_skips() {
     local status=0
     "$@" | tee build/leg-output || status=$?
-    { grep '^skipped: ' build/leg-output || true; } | note_skips >/dev/null
+    { grep '^skipped: ' build/leg-output || true; } | note_skips
     return "$status"
 }
 
@@ -18,6 +18,7 @@ this_machine() {
     # shellcheck disable=SC1091  # not a file of ours
     (. /etc/os-release 2>/dev/null && echo "$ID-${VERSION_ID:-}") || true
     [[ $EUID -eq 0 ]] || echo not-root
+    unshare --mount --pid --fork true 2>/dev/null || echo no-namespaces
     command -v micromamba >/dev/null || echo no-micromamba
 }
 
@@ -38,7 +39,8 @@ verdict_on_skip() {
     shift 2
     while read -r verdict parts where pattern; do
         # shellcheck disable=SC2053  # it is a pattern
-        [[ $verdict == @(fine|incomplete) && $skipped == $pattern ]] && matches_any "$part" "$parts" || continue
+        [[ $verdict == @(fine|incomplete) && $skipped == $pattern ]] || continue
+        matches_any "$part" "$parts" || continue
         for fact in "$@" unknown; do
             if matches_any "$fact" "$where"; then echo "$verdict" && return; fi
         done
