@@ -21,7 +21,7 @@ enum class Property : std::uint8_t {
     few_connects,     ///< the number of connects to a node per second is bounded
     no_secrets,       ///< no message reveals a password
     only_ours,        ///< data that is not ours is never changed
-    in_bounds,        ///< the amount of unsent data is bounded
+    in_bounds,        ///< the unanswered requests to a node are bounded
     reason_reported,  ///< if a node says why it closes a connection, that reason is reported
     nothing_owed,     ///< no work is left for keys that can no longer exist
     one_wins,         ///< of simultaneous attempts for a free resource, exactly one succeeds
@@ -32,7 +32,7 @@ enum class Property : std::uint8_t {
     granted,          ///< what is free stays idle for only a few round trips while a call waits for it
     true_reason,      ///< no call blames healthy nodes
     whole_wait,       ///< a call gives up only near the end of its wait
-    never_worse,      ///< a call with a wait succeeds where a try would
+    never_worse,      ///< a call succeeds if there is enough for all, however short its wait
     order,            ///< the readers and writers of a process are served in order
     running,          ///< the simulation terminates
 };

@@ -60,6 +60,9 @@ struct Totals {
     std::optional<Culprit> failure;
 
     void add(const Schedule& schedule, const Outcome& outcome);
+
+    /// Returns true if races are undecided no more often than a property may be missed.
+    [[nodiscard]] bool are_races_decided() const { return is_within_rate(undecided.size(), schedules); }
 };
 
 /// Like run(), but if an assertion fails, it prints the schedule's arguments.

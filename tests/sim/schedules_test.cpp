@@ -97,7 +97,7 @@ void expect_substance(const Totals& totals, const Schedule& first) {
                       totals.schedules / 10);
             return;
         case Family::keeping: EXPECT_GT(totals.kept, totals.schedules); return;
-        case Family::granting: EXPECT_TRUE(is_within_rate(totals.undecided.size(), totals.schedules)); return;
+        case Family::granting: EXPECT_TRUE(totals.are_races_decided()); return;
         case Family::moving: EXPECT_GT(redirected.strangers, 10U); return;
     }
 }
@@ -107,6 +107,7 @@ void expect_no_failure(const Schedule& first, std::uint64_t count) {
     ASSERT_FALSE(totals.failure) << story_of(totals);
     EXPECT_TRUE(totals.overlapping.empty());
     expect_substance(totals, first);
+    for (const Culprit& miss : totals.misses) std::printf("within its rate: %s\n", miss.text().c_str());
 }
 
 class Schedules : public testing::TestWithParam<Part> {};

@@ -31,15 +31,16 @@ Runs schedules until one violates a property. With --seed alone, it runs one and
                     "all" mixes all of them, with and without --deep
   --deep            also simulate the connections, byte by byte; clusters and moving always do
   --seed N          begin with this seed (1); "fresh" draws one
-  --schedules N     run N schedules (20000)
+  --schedules N     run N schedules (20000); deep ones take 5 to 20 times as long
   --seconds N       run schedules for N seconds
   --shrink          with one schedule: take faults, clients and operations out while it still fails the same way
   --mark NAME       list the schedules that reach this REDLOCK_MARK
   --break WHAT      break an assumption of the algorithm: drift, jump (of nodes' clocks) or memory;
-                    then exclusion may fail, and the seeds where it does are reported
+                    then exclusion may fail, and the seeds where it does are reported. Not for keeping or granting
   --help
 
-The exit status is 1 if a property is violated, and 2 if an option is wrong.
+docs/internals/correctness.md explains the families and the properties. The exit status is 1 if a property is
+violated or no schedule reaches the mark, and 2 if an option is wrong.
 )";
 
 struct Command {
@@ -55,7 +56,7 @@ struct Command {
 };
 
 [[noreturn]] void leave(const std::string& why) {
-    std::fprintf(stderr, "redlock_simulator: %s\n\n%s", why.c_str(), usage);
+    std::fprintf(stderr, "redlock_simulator: %s; see --help\n", why.c_str());
     std::exit(2);
 }
 
@@ -72,16 +73,21 @@ std::uint64_t number_of(std::string_view option, std::string_view text) {
 template <class Enum>
 Enum one_of(std::span<const std::string_view> names, std::string_view option, std::string_view name) {
     const auto found = std::find(names.begin(), names.end(), name);
-    if (found == names.end()) leave(std::string{option} + " does not know '" + std::string{name} + "'");
-    return static_cast<Enum>(found - names.begin());
+    if (found != names.end()) return static_cast<Enum>(found - names.begin());
+    std::string known;
+    for (const std::string_view each : names) known.append(each).append(", ");
+    leave(std::string{option} + " is one of " + known + "not '" + std::string{name} + "'");
 }
 
 /// Rejects arguments that would run nothing, or the wrong thing, and still report success.
 void check(const Command& command) {
     const Schedule& first = command.first;
     if (command.count == 0U || command.seconds == 0U) leave("--schedules and --seconds need at least 1");
-    if (first.seed >= Schedule::family_stride)
-        leave("a seed has at most 17 digits; name its family with --family");
+    if (const std::uint64_t number = first.seed / Schedule::family_stride; number > 0) {
+        const Schedule meant{static_cast<Family>(number < family_names.size() ? number : 0),
+                             first.seed % Schedule::family_stride, first.depth};
+        leave("a seed has at most 17 digits; you may mean " + meant.arguments());
+    }
     if (command.shrinks && !command.is_one()) leave("--shrink needs one schedule: a family and a --seed");
     if (command.is_mixed && first.depth == Depth::streams) leave("--family all includes --deep");
     const bool has_own_faults = first.family == Family::keeping || first.family == Family::granting;
@@ -160,6 +166,9 @@ bool run_one(const Schedule& schedule, bool shrinks) {
         plan = shrink(std::move(plan), whole.violation->property);
     } else if (shrinks && whole.overlaps > 0) {
         plan = Shrinker{std::move(plan), [](const Outcome& o) { return o.overlaps > 0; }}.shrink();
+    } else if (shrinks) {
+        std::puts("this schedule does not fail, so there is nothing to shrink");
+        return true;
     }
     const Outcome outcome = run(plan, true);
     std::printf("%s%s\n", schedule.arguments().c_str(), shrinks ? " --shrink" : "");
@@ -181,6 +190,7 @@ struct Series {
     Schedule next;
     int share = 1;  ///< how many it runs in its turn
     Totals totals{};
+    bool has_reached_mark = false;
 };
 
 /// The deep schedules are a tenth of the mix, and take about half of its time.
@@ -206,11 +216,14 @@ void run_in_turns(const Command& command, std::vector<Series>& all) {
     };
     auto left = command.count.value_or(command.seconds ? std::numeric_limits<std::uint64_t>::max() : 20'000);
     for (;;) {
-        for (auto& [schedule, share, totals] : all) {
+        for (auto& [schedule, share, totals, has_reached_mark] : all) {
             for (int i = 0; i < share; ++i, ++schedule.seed) {
                 const Outcome outcome = run(schedule);
                 totals.add(schedule, outcome);
-                if (outcome.marks.contains(command.mark)) std::puts(schedule.arguments().c_str());
+                if (outcome.marks.contains(command.mark)) {
+                    has_reached_mark = true;
+                    std::puts(schedule.arguments().c_str());
+                }
                 if (totals.failure || --left == 0 || is_time_up()) return;
             }
         }
@@ -231,10 +244,10 @@ void print(const Series& series) {
                 std::string{to_string(series.next.family)}.c_str(),
                 series.next.depth == Depth::streams ? "deep" : "", totals.schedules, totals.events,
                 totals.acquired, totals.digest);
-    print_seeds("two holders at once, because an assumption is broken", totals.overlapping);
-    print_seeds("fencing tokens out of order, because counters are lost and clocks are wrong",
+    print_seeds("expected: two holders at once, because an assumption is broken", totals.overlapping);
+    print_seeds("expected: tokens out of order, because counters are lost and clocks are wrong",
                 totals.tokens_disordered);
-    print_seeds("undecided races, because a patience is too short for the farthest contender",
+    print_seeds("expected: undecided races, because a patience is too short for the farthest contender",
                 totals.undecided);
     for (const Culprit& miss : totals.misses)
         std::printf("  within %d in a million: %s\n", misses_per_million, miss.text().c_str());
@@ -263,7 +276,15 @@ bool run_series(const Command& command) {
         run_one(series.totals.failure->schedule, /*shrinks=*/true);
         return false;
     }
-    return true;
+    if (!std::all_of(all.begin(), all.end(),
+                     [](const Series& each) { return each.totals.are_races_decided(); })) {
+        std::puts("too many races are undecided");
+        return false;
+    }
+    const auto has_reached_mark = [](const Series& each) { return each.has_reached_mark; };
+    if (command.mark.empty() || std::any_of(all.begin(), all.end(), has_reached_mark)) return true;
+    std::puts("no schedule reaches the mark: check its name, or try another family or --deep");
+    return false;
 }
 
 }  // namespace
