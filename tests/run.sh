@@ -6,7 +6,7 @@
 #   tests/run.sh --gate           what CI runs for each change: the linters, the sanitizers and most tests
 #   tests/run.sh --all            what CI runs each night, and what a release needs: all checks not marked "long"
 #   tests/run.sh --long           everything, including the tests that take hours
-#   tests/run.sh --afresh         with --all or --long: also repeats the parts that have passed on these files
+#   tests/run.sh --afresh         ignores which parts have passed or failed on these files
 #   tests/run.sh --leg NAME       only that part (may be repeated); with --gate or --long, as that run does it
 #   tests/run.sh --fuzz SECONDS   only the fuzz targets, each for that long
 #   tests/run.sh --chaos SECONDS  only fault injection on real nodes and clients, for that long (3 or more)
@@ -162,7 +162,10 @@ else
 fi
 
 state=
-[[ -z $run ]] || state=$(state_of_files)
+if [[ -n $run ]]; then
+    change_times=$(hashes_of change_times_of)
+    state=$(hashes_of contents_of)
+fi
 if [[ $is_whole == yes ]]; then
     rm -f build/all-passed
     tested_commit=$(clean_commit)
@@ -191,6 +194,14 @@ export CCACHE_BASEDIR=$PWD CCACHE_NOHASHDIR=1
 
 # run_leg <part>: sets `status`. It must not be called in a condition, where -e has no effect.
 run_leg() {
+    local finding
+    finding=$(finding_of "$1" "$state")
+    [[ -z $run || $afresh == no ]] || rm -f -- "$finding"
+    if [[ -n $run && -e $finding ]]; then
+        cat -- "$finding" >>build/leg-reasons
+        status=1
+        return
+    fi
     set +e
     if [[ -n ${background_pids[$1]:-} ]]; then
         finish_in_background "$1"
@@ -206,15 +217,25 @@ run_leg() {
     judge_skips "$1" "build/skips/$1" || status=1
 }
 
-# record_leg <part>: the files must be those with which this run began.
+# record_leg <part>: no file may have changed since this run began, even if it was changed back.
 record_leg() {
     local entry
     entry=$(entry_of "$1" "$state" "$run")
-    if [[ $entry != "$(entry_of "$1" "$(state_of_files)" "$run")" ]]; then
+    if [[ $(entry_of "$1" "$change_times" "$run") != "$(entry_of "$1" "$(hashes_of change_times_of)" "$run")" ]]; then
         echo "$1 does not count, because files have changed meanwhile" >>build/skipped
     elif ! { mkdir -p -- "${entry%/*}" && touch -- "$entry"; }; then
         echo "cannot record that $1 has passed" >&2
     fi
+}
+
+# record_failure <part>
+record_failure() {
+    local finding
+    finding=$(finding_of "$1" "$state")
+    rm -f -- "$(entry_of "$1" "$state" "$run")"
+    [[ " ${legs_of_the_day[*]:-} " == *" $1 "* && ! -e $finding ]] || return 0
+    mkdir -p -- "${finding%/*}"
+    { echo "$1 has failed on these files on $today; mend that, or pass --afresh" && cat build/leg-reasons; } >"$finding"
 }
 
 failed=()
@@ -236,7 +257,8 @@ for index in "${!legs[@]}"; do
     run_leg "$leg"
     if [[ $status -ne 0 ]]; then
         failed+=("$leg")
-        [[ -z $run ]] || rm -f -- "$(entry_of "$leg" "$state" "$run")"
+        rm -f build/all-passed
+        [[ -z $run ]] || record_failure "$leg"
         { sed 's/^/  /' build/leg-reasons && failed_tests; } >>build/failures || true
         printf -- '--- %s FAILED after %d s\n' "$leg" "$((SECONDS - began))"
         continue

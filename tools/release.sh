@@ -87,14 +87,16 @@ check_versions() {
 
 # The inline namespace and the SONAME have only the major and the minor version, so one of those must be higher.
 check_raised() {
-    local released commit version
-    read -r released commit _ < <(grep '^[0-9]' tests/compat/releases.txt | tail -n 1)
+    local released commit version changes list=tests/compat/releases.txt
+    read -r released commit _ < <(grep '^[0-9]' "$list" | tail -n 1)
     version=$(version_of_header)
+    # A release that is tagged but not listed yet counts too.
+    if git rev-parse -q --verify "refs/tags/v$version" >/dev/null; then released=$version commit=v$version; fi
     git cat-file -e "$commit" 2>/dev/null ||
         fail "git finds no commit $commit here; use a full clone, or run 'git fetch --unshallow'"
-    if git diff --quiet "$commit" -- include && [[ -z $(git ls-files --others --exclude-standard include) ]]; then
-        return
-    fi
+    changes=$(git diff -I '^#define REDLOCK_VERSION' "$commit" -- include | grep -m 1 '^@@' || true)
+    changes+=$(git diff --name-only --diff-filter=m "$commit" -- include && git ls-files --others --exclude-standard include)
+    [[ -n $changes ]] || return 0
     ! printf '%s\n' "${version%.*}" "${released%.*}" | sort -C -V ||
         fail "the headers differ from release $released, but say $version: raise the minor version with tools/release.sh set"
 }

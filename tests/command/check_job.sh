@@ -73,7 +73,10 @@ full_stderr_does_not_delay_the_end() {
 # problem.
 forbidden_job_is_reported() {
     local unprivileged=(setpriv --bounding-set -kill --inh-caps -kill) shape
-    [[ -n $other_user ]] && "${unprivileged[@]}" true 2>/dev/null || return 0
+    if [[ -z $other_user ]] || ! "${unprivileged[@]}" true 2>/dev/null; then
+        echo 'skipped: a job of another user, which needs root and setpriv'
+        return
+    fi
     start_forbidden() {
         launch other.out "${unprivileged[@]}" "$redlock" run --ttl 1s --kill-after 100ms a sh -c "$1" sh \
             setpriv --reuid 65534 sh -c 'echo $$; exec sleep 100'

@@ -119,6 +119,8 @@ if unshare --uts hostname "$pod" 2>/dev/null; then
     # shellcheck disable=SC2016  # for the inner shell to expand
     unshare --uts sh -c 'hostname "$1" && "$2" run pod "$2" inspect pod' sh "$pod" "$redlock" >"$directory/out"
     grep -q "held by $pod:" "$directory/out" || fail "the host name is cut: $(cat "$directory/out")"
+else
+    echo 'skipped: a long host name, which needs namespaces'
 fi
 
 # Names, owners and a server's errors stay text. expect_output checks that.

@@ -105,6 +105,8 @@ expect 0 '' run --metrics-file copy.prom job -- true
 [[ -z $(find . -type f ! -name '*.prom') ]] || fail 'a temporary file is left'
 if command -v promtool >/dev/null; then
     for file in ./*.prom; do promtool check metrics <"$file" || fail "promtool rejects $file"; done
+else
+    echo 'skipped: the format, because promtool is not installed'
 fi
 
 # The rules and the document name only series that exist.

@@ -21,6 +21,8 @@ for option in $options; do
 done
 if command -v mandoc >/dev/null; then
     problems=$(mandoc -T lint -W warning "$tools/redlock.1") || fail "$problems"
+else
+    echo 'skipped: the manual page, because mandoc is not installed'
 fi
 
 # complete_words <word>...: what a shell offers for the last word. bash splits words at : and =.

@@ -38,6 +38,8 @@ sed "s|/usr/local/bin|$directory/bin|; s|%t|$wills|" "$recipes/orders.service" >
 if command -v systemd-analyze >/dev/null; then
     problems=$(systemd-analyze verify "$unit" 2>&1 | grep orders.service || true)
     [[ -z $problems ]] || fail "$problems"
+else
+    echo 'skipped: the syntax of the unit, because systemd-analyze is not installed'
 fi
 line_of() { sed -n "s/^$1=-\?/exec /p" "$unit"; }
 

@@ -31,9 +31,9 @@ runs() {
 may_be_released() { [[ $(cat build/all-passed 2>/dev/null) == "$(git rev-parse HEAD)" ]]; }
 
 runs one 0 --gate
-TWO=false runs 'one two pages' 1
+ONE=false runs 'one two pages' 1
 ! may_be_released || fail 'a part has failed'
-runs two 0
+runs one 0
 may_be_released || fail 'all parts have passed'
 runs '' 0
 runs 'one two pages' 0 --all --afresh
@@ -58,8 +58,17 @@ done
 echo more >>moved.hpp
 runs one 0 --leg one
 runs 'two pages' 0
+commit && runs '' 0
 ONE=false runs one 1 --leg one
+! may_be_released || fail 'a part has failed since'
 runs one 0
+
+# What a part of the day has found stays, although its next run would try other cases.
+TWO=false runs two 1 --leg two
+runs '' 1
+said 'two has failed on these files'
+runs two 0 --leg two --afresh
+runs '' 0
 
 # A part does not count if it has skipped something, or if a file has changed meanwhile.
 echo more >>moved.hpp && commit
@@ -67,7 +76,16 @@ ONE='eval skip "a tool is missing"' runs 'one two pages' 0
 said 'This run is incomplete'
 ! may_be_released || fail 'a part was incomplete'
 ONE='touch edited' runs one 0 && rm edited
+ONE='eval echo more >>moved.hpp; git checkout -q moved.hpp' runs one 0
 runs one 0
+
+# If git refuses the checkout, a change still shows.
+mv .git/HEAD "$directory"
+for _ in first second; do
+    echo more >>moved.hpp
+    runs 'one two pages' 0
+done
+mv "$directory/HEAD" .git && git checkout -q moved.hpp
 
 # Another checkout continues the run, and another day repeats its own parts.
 git clone -q . "$directory/clone" && cd -- "$directory/clone" && mkdir build

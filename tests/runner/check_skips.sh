@@ -17,6 +17,7 @@ TEST(Plant, passes) {}
 TEST(Plant, skips) { GTEST_SKIP() << "planted"; }
 TEST(Plant, fails) { FAIL() << "planted failure"; }
 TEST(Off, DISABLED_test) {}
+TEST(Early, exits) { std::exit(0); }
 END
 cat >CMakeLists.txt <<'END'
 cmake_minimum_required(VERSION 3.22)
@@ -34,6 +35,8 @@ entry(shard plant --gtest_filter=Plant.*s-*fails --gtest_brief=1 --gtest_output=
 entry(disabled plant --gtest_filter=Off.*:Plant.passes --gtest_output=xml:results/disabled.entry.xml)
 entry(unreported plant --gtest_filter=Plant.skips)
 entry(empty plant --gtest_filter=Renamed.*)
+entry(hollow plant --gtest_filter=Renamed.* --gtest_output=xml:results/hollow.entry.xml)
+entry(early plant --gtest_filter=Early.* --gtest_output=xml:results/early.entry.xml)
 entry(script sh -c "exit 77")
 entry(partial sh -c "seq 2000 && echo 'skipped: half of it'")
 entry(failing plant --gtest_filter=Plant.fails)
@@ -49,7 +52,9 @@ gate 0 clean
 gate 1 shard && said 'skipped: shard.Plant.skips: planted (not in tests/runner/allowed_skips.txt)'
 gate 1 disabled && said 'disabled.Off.DISABLED_test: it is disabled'
 gate 1 unreported && said 'unreported.entry: [  SKIPPED ]'
-gate 1 empty && said 'empty.entry: it has no tests'
+gate 1 empty && said 'empty.entry: [==========] 0 tests'
+gate 1 hollow && said 'hollow.entry: it has no tests'
+gate 1 early && said 'early.entry: it has exited before its last test'
 gate 1 script && said 'script.entry: it has not run'
 gate 1 partial && said 'partial.entry: half of it'
 gate 1 unbuilt && said 'label unbuilt: no such test was built'

@@ -13,6 +13,10 @@ commit
 printf '# a comment\n0.1.0 0000000 1\n0.9.0 %s 2 the keys\n' "$(git rev-parse --short HEAD)" >tests/compat/releases.txt
 exits_with 0 tools/release.sh raised
 
+says 0.9.1 # a patch release may change anything but the headers
+exits_with 0 tools/release.sh raised
+says 0.9.0
+
 touch include/redlock/new.hpp
 exits_with 1 tools/release.sh raised
 said 'the headers differ from release 0.9.0, but say 0.9.0'
@@ -28,6 +32,13 @@ for version in 0.10.0 1.0.0; do
     says "$version"
     exits_with 0 tools/release.sh raised
 done
+
+commit && git tag v1.0.0
+exits_with 0 tools/release.sh raised
+echo '// changed again' >include/redlock/lock.hpp
+exits_with 1 tools/release.sh raised
+said 'the headers differ from release 1.0.0'
+git tag -d v1.0.0 >/dev/null
 
 echo '0.9.5 1234567 2' >>tests/compat/releases.txt
 exits_with 1 tools/release.sh raised

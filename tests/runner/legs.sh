@@ -165,24 +165,28 @@ leg_model() {
 leg_seeds() {
     build release-clang redlock_simulator
     build ci redlock_simulator
-    local program=tests/sim/redlock_simulator same=(--family all --seed "$((RANDOM * 100000))" --schedules 2000)
-    local pids=() pid status=0 job
-    echo "g++ and clang++: redlock_simulator ${same[*]}"
-    diff <("build/ci/$program" "${same[@]}") <("build/release-clang/$program" "${same[@]}") ||
-        { echo "g++ and clang++ differ with ${same[*]}" >>build/leg-reasons && status=1; }
+    local same=(--seed "$((RANDOM * 100000))" --schedules 2000) pids=() pid status=0 job
+    rm -f build/seeds-*.log
+    simulate ci g++ "${same[@]}" || status=1
+    simulate release-clang clang++ "${same[@]}" || status=1
+    diff build/seeds-{g++,clang++}.log || { echo "g++ and clang++ differ with ${same[*]}" >>build/leg-reasons && status=1; }
     for ((job = 0; job < jobs; ++job)); do
-        "build/release-clang/$program" --family all --seed fresh --seconds 600 >"build/seeds-$job.log" 2>&1 &
+        simulate release-clang "$job" --seed fresh --seconds 600 &
         pids+=("$!")
     done
     for pid in "${pids[@]}"; do wait "$pid" || status=1; done
-    for ((job = 0; job < jobs; ++job)); do
-        cat -- "build/seeds-$job.log"
-        grep -E '^--family .* violates |assertion failed|^it happened in' -- "build/seeds-$job.log" >>build/leg-reasons || true
-    done
+    tail -n 200 build/seeds-*.log
+    grep -hE '^--family .* violates |assertion failed|^it happened in|^too many' build/seeds-*.log |
+        sort -u >>build/leg-reasons || true
     return "$status"
 }
 
-leg_mutants() { python3 -B tests/mutants/run.py --day "$(date -u -d "$today" +%u)" --jobs "$(compilers_that_fit)"; }
+# simulate <preset> <name of the log> <argument>...
+simulate() { "build/$1/tests/sim/redlock_simulator" --family all "${@:3}" >"build/seeds-$2.log" 2>&1; }
+
+leg_mutants() {
+    python3 -B tests/mutants/run.py --day "$(date -u -d "$today" +%u)" --jobs "$(compilers_that_fit)" 2>>build/leg-reasons
+}
 
 leg_docs() {
     build ci redlock_manual

@@ -5,30 +5,30 @@
 record=${XDG_CACHE_HOME:-${HOME:-/root}/.cache}/redlock/passed
 documents='^(docs/.*[.](md|svg)|[^/]*[.]md|.*/README[.]md)$'
 
+# If git refuses the checkout, as it does for another user, all files count.
 project_files() {
-    if [[ -e .git ]]; then
-        git ls-files -z --cached --others --exclude-standard
-    else
-        find . -path ./build -prune -o -name __pycache__ -prune -o -type f -printf '%P\0'
-    fi
+    [[ -e .git ]] && git ls-files -z --cached --others --exclude-standard 2>/dev/null && return
+    find . \( -path ./build -o -name .git -o -name __pycache__ \) -prune -o -type f -printf '%P\0'
 }
 
-# hash_of_files <grep argument>...: hashes the names, contents and run bits of the files that grep selects.
-hash_of_files() {
-    local file files=()
+contents_of() {
+    local file
+    sha256sum -- "$@"
+    for file in "$@"; do [[ ! -x $file ]] || echo "$file"; done
+}
+change_times_of() { stat -c '%z %n' -- "$@"; }
+
+# hashes_of <function>: hashes what it prints for everything but the documents, and then for the documents.
+hashes_of() {
+    local file code=() pages=()
     while IFS= read -r -d '' file; do
-        [[ ! -f $file ]] || files+=("$file") # git still lists a file that was deleted
-    done < <(project_files | grep -zE "$@" | LC_ALL=C sort -zu)
-    {
-        sha256sum -- /dev/null "${files[@]}"
-        for file in "${files[@]}"; do [[ ! -x $file ]] || echo "$file"; done
-    } | sha256sum | cut -c 1-20
+        [[ -f $file ]] || continue # git still lists a file that was deleted
+        if [[ $file =~ $documents ]]; then pages+=("$file"); else code+=("$file"); fi
+    done < <(project_files | LC_ALL=C sort -zu)
+    echo "$("$1" "${code[@]}" | sha256sum | cut -c 1-20) $("$1" tests/run.sh "${pages[@]}" | sha256sum | cut -c 1-20)"
 }
 
-# Prints two hashes: that of everything but the documents, and that of the documents.
-state_of_files() { echo "$(hash_of_files -v "$documents") $(hash_of_files "$documents")"; }
-
-# entry_of <part> <state> <run>: prints the file that says that the part has passed.
+# entry_of <part> <hashes> <run>: prints the file that says that the part has passed.
 entry_of() {
     local entry=$record/${2% *}/$3-$1
     if [[ " ${legs_of_documents[*]:-} " == *" $1 "* ]]; then entry+=-${2#* }; fi
@@ -36,6 +36,10 @@ entry_of() {
     echo "$entry"
 }
 today=$(date -u +%F)
+
+# finding_of <part> <hashes>: prints the file that keeps the failure of a part of the day. Another day tries other
+# seeds and mutants, so its pass must not hide that.
+finding_of() { echo "$record/${2% *}/failed-$1"; }
 
 # Prints the checkout's commit, or nothing if it has uncommitted changes.
 clean_commit() {

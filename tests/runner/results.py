@@ -21,9 +21,10 @@ MESSAGES_MAX = 5
 # A script says "skipped: why" for a check that it leaves out.
 SAID_SKIP = re.compile(r"^skipped: (.*)", re.MULTILINE)
 GOOGLETEST_SKIP = re.compile(r": Skipped\n(.*)")
-# GoogleTest and Python's unittest exit with 0 although they have skipped tests.
-HIDDEN_SKIP = re.compile(r"^(?:\[  SKIPPED \] .*|  YOU HAVE \d+ DISABLED.*|OK \(.*skipped=\d+.*)", re.MULTILINE)
-EMPTY_RUN = re.compile(r"^(?:\[=+\] 0 tests|Ran 0 tests)", re.MULTILINE)
+# GoogleTest and Python's unittest exit with 0 although they have skipped tests, or have none.
+HIDDEN_SKIP = re.compile(
+    r"^(?:\[  SKIPPED \] .*|  YOU HAVE \d+ DISABLED.*|OK \(.*skipped=\d+.*|\[=+\] 0 tests|Ran 0 tests)", re.MULTILINE)
+SHARD = re.compile(r"[.]\d+_of_\d+$")
 
 
 def cases_in(report):
@@ -39,7 +40,8 @@ def skips_of_googletest(report):
             yield name, "it is disabled"
 
 
-def skips_of_ctest(report, folder):
+def skips_of_ctest(report, folder, tests):
+    counts = {}  # of the tests inside entries, by the first part of their names
     for case in cases_in(report):
         name, output = case.get("name"), case.findtext("system-out", "")
         inner = folder / "results" / f"{name}.xml"
@@ -50,34 +52,40 @@ def skips_of_ctest(report, folder):
         yield from ((name, reason) for reason in SAID_SKIP.findall(output))
         if inner.exists():
             label = name.partition(".")[0]
+            whole = label if SHARD.search(name) else name
+            counts[whole] = counts.get(whole, 0) + len(cases_in(inner))
             yield from ((f"{label}.{test}", reason) for test, reason in skips_of_googletest(inner))
         elif case.get("status") == "run":
             yield from ((name, line) for line in HIDDEN_SKIP.findall(output))
-        if EMPTY_RUN.search(output) and not re.search(r"[.]\d+_of_\d+$", name):
-            yield name, "it has no tests"
+            if any(word.startswith("--gtest_output") for word in tests[name].get("command", [])):
+                yield name, "it has exited before its last test"
+    yield from ((name, "it has no tests") for name, count in counts.items() if count == 0)
 
 
-def labels_of_tests(folder):
+def tests_in(folder):
     listed = subprocess.check_output(["ctest", "--show-only=json-v1"], cwd=folder)
-    return {test["name"]: {label for each in test.get("properties", []) if each["name"] == "LABELS"
-                           for label in each["value"]} for test in json.loads(listed)["tests"]}
+    return {test["name"]: test for test in json.loads(listed)["tests"]}
+
+
+def labels_of(test):
+    return {label for each in test.get("properties", []) if each["name"] == "LABELS" for label in each["value"]}
 
 
 def skips(report, folder=None, labels=""):
     if folder is None:
         found = list(skips_of_googletest(report)) + ([] if cases_in(report) else [(report, "it has no tests")])
     else:
-        found = list(skips_of_ctest(report, pathlib.Path(folder)))
-        known = labels_of_tests(folder)
-        seen = set().union(*(known.get(case.get("name"), ()) for case in cases_in(report)))
+        tests = tests_in(folder)
+        found = list(skips_of_ctest(report, pathlib.Path(folder), tests))
+        seen = set().union(*(labels_of(tests[case.get("name")]) for case in cases_in(report)))
         found += [(f"label {label}", "no such test was built") for label in labels.split() if label not in seen]
     for name, reason in sorted(set(found)):
         print(f"skipped: {name}: {reason}")
 
 
 def unknown(folder, labels):
-    for name, own in labels_of_tests(folder).items():
-        if own.isdisjoint(labels.split()):
+    for name, test in tests_in(folder).items():
+        if labels_of(test).isdisjoint(labels.split()):
             print(f"skipped: {name}: no part runs its label")
 
 
