@@ -187,7 +187,7 @@ def fails(program, test):
             if "[       OK ]" not in output:
                 raise Wrong(f"{test} is skipped here")
             return ""
-    return "fails" if has_ended else how_it_died(output)
+    return "fails" if has_ended or ": Failure" in output else how_it_died(output)
 
 
 def notices(workshop, catcher, mutant=None):

@@ -2,6 +2,7 @@
 // Tests asynchronous calls on in-memory nodes. The test runs each turn of the event loop itself.
 #include <gmock/gmock.h>
 
+#include <atomic>
 #include <cstddef>
 #include <functional>
 #include <optional>
@@ -11,6 +12,7 @@
 #include <vector>
 
 #include "redlock/async.hpp"
+#include "support/eventually.hpp"
 #include "support/started.hpp"
 #include "unit/scripted_world.hpp"
 
@@ -161,13 +163,18 @@ TEST(Awaiting, R36_an_adoption_that_is_given_up_releases_nothing) {
         }
         loop.turn_for(1ms);
     }
-    const AsyncOptions never{[](const std::function<void()>&) {}};
+    std::atomic<bool> has_ended{false};
+    const AsyncOptions never{[&](const std::function<void()>&) { has_ended = true; }};
     const auto adopt_in_vain = [&]() -> Started {
         static_cast<void>(co_await loop.locks.async_adopt(handoff, {.ttl = 10s}, never));
     };
     {
         const Started started = adopt_in_vain();
-        loop.turn_for(2ms);
+        // The background thread may be the driver for a while, so no number of turns is enough.
+        ASSERT_TRUE(eventually(20s, [&] {
+            loop.turn();
+            return has_ended.load();
+        }));
     }
     loop.turn_for(1ms);
     EXPECT_EQ(loop.world.count_holding("name"), 3U);
