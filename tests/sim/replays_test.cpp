@@ -77,8 +77,8 @@ TEST(Replay, R51_a_short_wait_has_time_for_a_third_permit) {
 }
 
 // A release has notified a rival, and the next call of that process has only seven round trips.
-TEST(Replay, R51_a_short_wait_asks_for_another_permit_instead_of_yielding) {
-    replay({Family::granting, 680'004'961, Depth::streams}, "no_time_to_yield_permit");
+TEST(Replay, R51_a_short_wait_does_not_ask_for_the_permit_that_it_has_yielded) {
+    replay({Family::granting, 680'004'961, Depth::streams}, "new_call_yields_permit");
 }
 
 // The writer that denied the first reader has left.

@@ -91,6 +91,7 @@ class Pools {
     void leave_last_to_rivals(const Claim& claim) noexcept {
         const std::lock_guard lock{mutex_};
         const std::size_t hint = std::exchange(hint_of(claim), 0);
+        REDLOCK_MARK("new_call_yields_permit", hint != 0 && claim.permits > 1);
         if (hint != 0 && hint <= claim.permits) find(claim)->set_taken(hint - 1, true);
     }
 

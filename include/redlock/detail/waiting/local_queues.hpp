@@ -177,12 +177,11 @@ class LocalQueues {
             waiter.round_trip = round_trip;
         } else if (!queue.must_yield) {
             return Turn::attempt;
-        } else if (takes_another_permit(waiter, spare < 2 * head_start(round_trip))) {
-            queue.must_yield = false;
-            return Turn::attempt;
         } else if (queue.is_overloaded && waiter.next != nullptr && spare < head_start(round_trip)) {
             return Turn::give_up;
         }
+        // After yielding, a short wait has no time to find the yielded permit taken (R51).
+        if (waiter.claim->permits != 0 && waiter.is_like_try()) pools_.leave_last_to_rivals(*waiter.claim);
         queue.must_yield = queue.is_overloaded = false;
         return Turn::yield;
     }
@@ -439,15 +438,6 @@ class LocalQueues {
         const std::chrono::nanoseconds trip = engine_.deadlines().round_trip();
         const bool is_near = trip.count() > 0 && 4 * trip < engine_.options().pass_limit;
         return has_room(queue, waiter) && (!is_near || !waiter.claim->is_joinable());
-    }
-
-    /// A new call leaves the permit that has notified a rival to that rival. Returns true if it asks for
-    /// another at once, because it has no time to yield first (R51).
-    [[nodiscard]] bool takes_another_permit(const Waiter& waiter, bool is_hurried) const noexcept {
-        if (waiter.claim->permits == 0 || !waiter.is_like_try()) return false;
-        pools_.leave_last_to_rivals(*waiter.claim);
-        REDLOCK_MARK("no_time_to_yield_permit", is_hurried && pools_.free_count(*waiter.claim) > 0);
-        return is_hurried && pools_.free_count(*waiter.claim) > 0;
     }
 
     /// Lets the idle waiters join a reading or ask beside the first, in order and while there is room. Then
