@@ -145,6 +145,26 @@ TEST(Quorum, R24_two_uris_of_one_server_are_one_vote_in_extensions_too) {
     EXPECT_FALSE(lock->extend(20s));
 }
 
+// Young marks are excused if a quorum has them, because then no client may have kept marks before.
+TEST(Quarantine, R43_an_empty_spare_that_two_nodes_have_reached_is_no_quorum_of_young_marks) {
+    Options options = plain_options();
+    options.restart_quarantine = 30s;
+    World world{3};
+    for (std::size_t i = 0; i < 3; ++i) {
+        world[i]->info.uptime = 2h;
+        world[i]->info.marked_for = i < 2 ? 0h : 1h;
+    }
+    world[1]->info.run_id = world[0]->info.run_id;
+    world[0]->connect_time = 1ms;  // so the second node logs in first, and then gives way
+    auto locks = connect_to(world, options);
+    static_cast<void>(locks.try_lock("first", 10s));
+    world.clock.advance(10ms);
+    static_cast<void>(locks.nodes());
+    const auto lock = locks.try_lock("name", 10s);
+    ASSERT_FALSE(lock);
+    EXPECT_EQ(lock.error().nodes()[0].vote, Vote::quarantined);
+}
+
 TEST(Quarantine, R25_a_node_that_restarted_a_short_while_ago_does_not_vote) {
     Options options = plain_options();
     options.restart_quarantine = 30s;

@@ -258,11 +258,19 @@ class Nodes final : private NodeOwner {
         const TimePoint now = context_.now();
         for (Node& node : nodes_) {
             const auto is_alike = [&](const auto& other) {
-                return other.eligibility.was_marked_with(node.eligibility, now);
+                return other.eligibility.was_marked_with(node.eligibility, now) && !repeats_server(other);
             };
             if (has_quorum(is_alike)) node.eligibility.excuse_mark();
             if (node.reporter && node.is_up && &node != &nodes_[newest]) node.reporter->check_quarantine();
         }
+    }
+
+    /// Returns true if an earlier node of the list has last reached the same server (R24).
+    [[nodiscard]] bool repeats_server(const Node& node) const {
+        const auto is_same = [&](const Node& other) {
+            return &other < &node && other.eligibility.server() == node.eligibility.server();
+        };
+        return any_of(nodes_, is_same);
     }
 
     void offer_to_all(const RoundPtr& round) {
