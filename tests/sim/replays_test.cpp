@@ -51,6 +51,11 @@ TEST(Replay, R52_a_node_that_is_ahead_for_only_one_resource_is_refilled) {
     replay({Family::keeping, 100'050'685}, "ahead_for_one_resource");
 }
 
+// The client is still connected to a replaced master, and only the acquire's write reveals that.
+TEST(Replay, R12_a_new_lock_reaches_a_node_whose_connection_its_acquire_has_ended) {
+    replay({Family::keeping, 2'621'407'454'434, Depth::streams}, "new_lease_awaits_reconnect");
+}
+
 // An attempt that has waited for a far arbiter must not make a near node seem to hang.
 TEST(Replay, R54_a_request_is_as_old_as_its_sending) {
     replay({Family::granting, 584}, "request_younger_than_round");

@@ -142,10 +142,11 @@ class Refiller {
                                                                     std::max(shortest_pause, waited));
     }
 
-    /// A node that is down or hung gets nothing. An extension finds out when it is back.
+    /// A node that is down or hung gets nothing. An extension finds out when it is back. But a new lease
+    /// gives a connect its chance, because its own acquire may have ended the last connection.
     [[nodiscard]] bool is_lacking(const Lease& lease, std::size_t i) const {
         auto& node = scheduler_.nodes()[i];
-        if (!node.is_up) node.ensure_connected();
+        const bool is_connecting = !node.is_up && node.ensure_connected() == Sent::connecting;
         REDLOCK_MARK("ahead_for_one_resource",
                      lease.keys->presence.may_lack(i, node.link.number, lease.ceiling_range().first) !=
                          lease.keys->presence.may_lack(i, node.link.number, lease.ceiling_range().second));
@@ -153,7 +154,10 @@ class Refiller {
         if ((node.is_up || is_first_connect) &&
             !lease.keys->presence.may_lack(i, node.link.number, lease.ceiling_range().first))
             return false;
-        return !node.was_hung_at(scheduler_.now());
+        const TimePoint now = scheduler_.now();
+        if (!is_connecting || lease.keys->last_extension) return !node.was_hung_at(now);
+        REDLOCK_MARK("new_lease_awaits_reconnect", node.was_hung_at(now) && node.unsent.empty());
+        return !node.unsent.has_waited(node.round_time(), now);
     }
 
     [[nodiscard]] bool is_lacking_anywhere(const Lease& lease) const {
