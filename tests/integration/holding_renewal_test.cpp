@@ -176,9 +176,11 @@ TEST(HoldingRenewal, The_lock_survives_a_majority_that_hangs_briefly) {
 struct LongReconnectDelay {
     LongReconnectDelay() {
         cluster[0].kill();
-        // Extensions make it connect every 100 ms, and each failure doubles the delay.
-        EXPECT_TRUE(never_within(2s, [this] {
-            if (auto lock = locks.try_lock("traffic", 1h)) static_cast<void>(lock->extend(short_ttl));
+        // Extensions make it connect every 100 ms, and each failure doubles the delay. Nothing cuts the last.
+        const auto began = LeaseClock::now();
+        static_cast<void>(eventually(2500ms, [&] {
+            auto lock = locks.try_lock("traffic", 1h);
+            if (lock && LeaseClock::now() - began < 2s) static_cast<void>(lock->extend(short_ttl));
             return false;
         }));
         cluster[0].restart();
