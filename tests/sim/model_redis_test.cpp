@@ -223,7 +223,10 @@ TEST_F(ModelAgainstRedis, agrees_on_readers_and_permits) {
 TEST_F(ModelAgainstRedis, agrees_on_what_a_full_node_refuses) {
     RequestSource source{12, /*has_readers=*/true};
     std::map<std::string, int> served;
-    for (int i = 0; i < 4000; ++i) {
+    const std::array needs_no_room{"extend", "share", "leave", "release", "will"};
+    const auto was_served = [&](const char* what) { return served[what] > 0; };
+    // A random request seldom names the token that holds the lock.
+    for (int i = 0; i < 4000 || (i < 100'000 && !std::ranges::all_of(needs_no_room, was_served)); ++i) {
         const std::string request = source.next();
         std::string_view stream = request;
         ASSERT_TRUE(take_request(stream, words_));
@@ -239,8 +242,7 @@ TEST_F(ModelAgainstRedis, agrees_on_what_a_full_node_refuses) {
             ++served[what];
         }
     }
-    for (const char* what : {"extend", "share", "leave", "release", "will"})
-        EXPECT_GT(served[what], 0) << what;
+    for (const char* what : needs_no_room) EXPECT_GT(served[what], 0) << what;
     for (const char* what : {"acquire", "adopt"}) EXPECT_EQ(served[what], 0) << what;
 }
 

@@ -52,9 +52,11 @@ class RequestSource {
                                                       fences[0]));
                 return bytes(detail::release_command(with_queues(claim), token));
             case 3: return bytes(detail::commit_command(claim, token, fence_ttl, fences, random_.chance(50)));
-            case 4:
+            case 4: {
+                const std::int64_t raise = draw_raise(claim);
                 return bytes(detail::hold_command(Kind::extend, claim, token, ttl, fence_ttl, fences,
-                                                  random_.one_in(4), draw_raise(claim)));
+                                                  random_.one_in(4), raise));
+            }
             case 5: return bytes(detail::hold_command(Kind::put_back, claim, token, ttl, fence_ttl, fences));
             case 6: return bytes(detail::adopt_command(claim, token, fence_ttl, fences));
             default: return random_.one_in(4) ? bytes(detail::probe_command(claim)) : plain(ttl);
@@ -118,10 +120,12 @@ class RequestSource {
                 return bytes(
                     detail::reader_commit_command(claim, token, fence_ttl, fences, random_.chance(50)));
             case 2:
-            case 3:
+            case 3: {
+                const std::int64_t raise = which == 2 ? draw_raise(claim) : 0;
                 return bytes(detail::reader_hold_command(which == 2 ? Kind::extend : Kind::put_back, claim,
                                                          token, ttl, fence_ttl, fences, random_.chance(50),
-                                                         which == 2 ? draw_raise(claim) : 0));
+                                                         raise));
+            }
             case 4:
                 if (random_.chance(70)) claim.modes.clear();
                 return bytes(detail::share_command(claim, token, fence_ttl, random_.between(1, 12), fences));
@@ -150,17 +154,17 @@ class RequestSource {
         detail::Claim pool = with_queues({{"red"}});
         pool.permits = 2;
         const std::string permit = detail::permit_name("red", random_.below(2));
+        const std::string waiter = draw_waiter();
+        const std::int64_t since = draw_since();
         switch (random_.below(5)) {
             case 0: return request({"SET", permit, "x", "PX", std::to_string(draw_ttl().count())});
             case 1: return random_.chance(50) ? request({"DEL", permit}) : request({"PERSIST", permit});
             case 2: return bytes(detail::vacancies_command(pool));
-            case 3:
-                return bytes(detail::permit_enlist_command(pool, draw_waiter(), draw_since(), draw_ttl()));
+            case 3: return bytes(detail::permit_enlist_command(pool, waiter, since, draw_ttl()));
             default:
                 if (random_.one_in(3))
-                    return bytes(
-                        detail::pass_notice_command(pool, draw_waiter(), draw_since(), random_.below(3)));
-                return bytes(detail::permit_delist_command(pool, draw_waiter(), random_.chance(70)));
+                    return bytes(detail::pass_notice_command(pool, waiter, since, random_.below(3)));
+                return bytes(detail::permit_delist_command(pool, waiter, random_.chance(70)));
         }
     }
 
