@@ -28,6 +28,13 @@ template <class Transport, class Clock>
 bool is_driven_by(const BasicLock<Transport, Clock>& lock,
                   const BasicRedlock<Transport, Clock>& locks) noexcept;
 
+/// Like BasicLock::expiring(), but an outage fires it only once the lock is lost.
+template <class Transport, class Clock>
+[[nodiscard]] std::stop_token before_limit(const BasicLock<Transport, Clock>& lock,
+                                           std::chrono::milliseconds margin) {
+    return lock.before_limit(margin);
+}
+
 template <class Transport, class Clock>
 inline constexpr bool is_held_by_scope<BasicLock<Transport, Clock>> = true;
 }
@@ -48,7 +55,8 @@ inline constexpr bool is_held_by_scope<BasicLock<Transport, Clock>> = true;
 ///   | destructor  | releases        | releases             | nothing                |
 ///
 /// Thread-safe, except for moving and destroying. A Lock may outlive its Redlock. In a forked child it owns
-/// nothing, and its calls fail with errc::invalid_argument.
+/// nothing: lost() and expiring() return a token that has fired, and its calls fail with
+/// errc::invalid_argument.
 template <class Transport, class Clock>
 class BasicLock {
    public:
@@ -113,6 +121,14 @@ class BasicLock {
     /// not.
     [[nodiscard]] std::stop_token lost() const;
 
+    /// Like lost(), but the token is stopped as soon as less than `margin` of the validity is left, so that
+    /// the work has time to end. That happens in an outage, and before LockOptions::renew_limit. Renewals go
+    /// on. If one succeeds after the token has fired, another call returns a new token.
+    ///
+    /// Throws std::invalid_argument if `margin` is negative, or if the lock is renewed and would reach it on
+    /// healthy nodes. The limit is two thirds of the validity, minus Options::node_timeout.
+    [[nodiscard]] std::stop_token expiring(std::chrono::milliseconds margin) const;
+
     /// Extends the lock to `ttl` from now, provided that a quorum still has it. Takes one round trip and
     /// blocks at most for its patience, plus connect_timeout if it has to connect. Extensions of one lease,
     /// including renewals, run one at a time, and the last one sets the deadline.
@@ -173,6 +189,10 @@ class BasicLock {
    private:
     friend bool detail::is_driven_by<Transport, Clock>(const BasicLock&,
                                                        const BasicRedlock<Transport, Clock>&) noexcept;
+    friend std::stop_token detail::before_limit<Transport, Clock>(const BasicLock&,
+                                                                  std::chrono::milliseconds);
+
+    [[nodiscard]] std::stop_token before_limit(std::chrono::milliseconds margin) const;
 
     std::shared_ptr<detail::Door> door_;
     detail::Ref<detail::Lease> lease_;

@@ -106,7 +106,7 @@ struct Options {
     std::chrono::milliseconds connect_timeout{1000};
     /// Bounds of the delay before reconnecting to a node. The delay doubles, with jitter, until the node
     /// answers a request again. A call that takes or extends a lock cuts it down to a quarter of its ttl, but
-    /// not below 100 ms. 1 ms to 1 h.
+    /// not below 100 ms. While a lock is renewed, it is at most half of `watch_interval`. 1 ms to 1 h.
     std::chrono::milliseconds reconnect_min{10};
     std::chrono::milliseconds reconnect_max{2000};
     /// Maximum unanswered requests per node. From seven eighths of it, the node is skipped in acquires and
@@ -175,6 +175,12 @@ struct Options {
     /// From will_in() in <redlock/will.hpp>: lists the locks in a local file, so that they can be freed as
     /// soon as this process dies. Requires `fencing`. Null: a dead holder's lock lasts until its ttl ends.
     std::shared_ptr<const Will> will{};
+
+    /// While any lock is renewed, each node is asked this often whether it still has one of them. If it has
+    /// forgotten, all renewed locks get their keys back on it. That costs one request per node, however many
+    /// locks there are. 10 ms to 1 h. 0: do not ask, for services that bill each request; a restart then
+    /// shows only at the next renewal.
+    std::chrono::milliseconds watch_interval{1000};
 
     /// Returns the default options. They are shared because a temporary makes g++ 12 warn at -O3.
     [[nodiscard]] static const Options& defaults();

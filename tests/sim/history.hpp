@@ -33,7 +33,7 @@ class History {
         check_exclusion(tenure);
         tenures_.push_back(std::move(tenure));
         ++acquired_count_;
-        const bool has_joined = lease->reading && lease->was_passed_on();
+        const bool has_joined = lease->origin == detail::Origin::joined;
         readers_.joined += has_joined ? 1 : 0;
         if (lease->claim->pool) check_permits(*lease->claim->pool);
         check_fences(*lease, time.when(has_joined ? lease->granted_at : lease->acquired_at));

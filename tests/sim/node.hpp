@@ -203,6 +203,7 @@ class SimNode {
     if (is(detail::share_script)) return "share";
     if (is(detail::leave_script)) return "leave";
     if (is(detail::will_script)) return "will";
+    if (is(detail::watch_script)) return "watch";
     if (is(detail::vacancies_script)) return "vacancies";
     if (is(detail::reader_extend_script)) return words.back() == "restore" ? "put back" : "extend";
     if (is(detail::commit_script) || is(detail::reader_commit_script)) return "commit";

@@ -11,7 +11,7 @@
 namespace redlock::test {
 namespace {
 
-using detail::ExtensionStart;
+using detail::ChangeStart;
 using detail::LeaseState;
 using Time = detail::TimePoint;
 using Lease = detail::Lease;
@@ -29,20 +29,20 @@ Options without_drift() {
     return options;
 }
 
-ExtensionStart begin(Lease& lease, Extension& extension, Nanoseconds since_start) {
+ChangeStart begin(Lease& lease, Extension& extension, Nanoseconds since_start) {
     return lease.begin_extension(extension, at(since_start), without_drift());
 }
 
 // Returns an extension that is requested at `since_start` and may take one second.
 Extension extension_by(std::chrono::milliseconds ttl, Nanoseconds since_start) {
-    return {ttl, at(since_start), at(since_start + 1s)};
+    return {ttl, at(since_start), {at(since_start + 1s)}};
 }
 
 // Begins an extension as a queued caller whose turn has come.
-ExtensionStart begin_in_queue(Lease& lease, Extension& extension, Nanoseconds since_start) {
-    extension.in_queue = detail::make_ref<detail::Suspended>(extension.deadline);
-    lease.enqueue(extension.in_queue);
-    EXPECT_EQ(lease.next_extension(), extension.in_queue);
+ChangeStart begin_in_queue(Lease& lease, Extension& extension, Nanoseconds since_start) {
+    extension.change.in_queue = detail::make_ref<detail::Suspended>(extension.change.deadline);
+    lease.changes().enqueue(extension.change);
+    EXPECT_EQ(lease.changes().next(), extension.change.in_queue);
     return begin(lease, extension, since_start);
 }
 
@@ -64,7 +64,7 @@ TEST(Lease, is_held_until_its_validity_ends) {
 TEST(Lease, an_extension_that_succeeded_in_time_moves_the_end) {
     const auto lease = lease_until(10s);
     auto extension = extension_by(20s, 5s);
-    ASSERT_EQ(begin(*lease, extension, 5s), ExtensionStart::begun);
+    ASSERT_EQ(begin(*lease, extension, 5s), ChangeStart::begun);
     EXPECT_EQ(lease->valid_until(), at(10s)) << "the validity must not grow before the extension succeeds";
     EXPECT_TRUE(lease->end_extension(extension, true, at(6s)));
     EXPECT_EQ(lease->valid_until(), new_end(25s));
@@ -73,12 +73,12 @@ TEST(Lease, an_extension_that_succeeded_in_time_moves_the_end) {
 TEST(Lease, R10_an_extension_that_failed_or_came_too_late_moves_nothing) {
     const auto lease = lease_until(10s);
     auto first = extension_by(20s, 5s);
-    ASSERT_EQ(begin(*lease, first, 5s), ExtensionStart::begun);
+    ASSERT_EQ(begin(*lease, first, 5s), ChangeStart::begun);
     EXPECT_FALSE(lease->end_extension(first, false, at(6s)));
-    EXPECT_EQ(lease->next_extension(), nullptr);
+    EXPECT_EQ(lease->changes().next(), nullptr);
     EXPECT_EQ(lease->valid_until(), at(10s));
     auto second = extension_by(20s, 9s);
-    ASSERT_EQ(begin(*lease, second, 9s), ExtensionStart::begun);
+    ASSERT_EQ(begin(*lease, second, 9s), ChangeStart::begun);
     EXPECT_FALSE(lease->end_extension(second, true, at(10s)));
     EXPECT_EQ(lease->valid_until(), at(10s));
 }
@@ -87,7 +87,7 @@ TEST(Lease, R10_a_shorter_ttl_applies_before_the_send_whatever_the_result) {
     for (const bool succeeded : {true, false}) {
         const auto lease = lease_until(10s);
         auto extension = extension_by(2s, 5s);
-        ASSERT_EQ(begin(*lease, extension, 5s), ExtensionStart::begun);
+        ASSERT_EQ(begin(*lease, extension, 5s), ChangeStart::begun);
         EXPECT_TRUE(extension.may_shorten);
         EXPECT_EQ(lease->valid_until(), new_end(7s));
         EXPECT_EQ(lease->end_extension(extension, succeeded, at(6s)), succeeded);
@@ -100,35 +100,35 @@ TEST(Lease, R33_one_extension_is_in_progress_at_a_time) {
     const auto lease = lease_until(10s);
     auto first = extension_by(20s, 5s);
     auto second = extension_by(30s, 5s);
-    ASSERT_EQ(begin(*lease, first, 5s), ExtensionStart::begun);
-    EXPECT_EQ(begin(*lease, second, 5s), ExtensionStart::busy);
-    EXPECT_EQ(lease->next_extension(), nullptr) << "the first has not ended";
+    ASSERT_EQ(begin(*lease, first, 5s), ChangeStart::begun);
+    EXPECT_EQ(begin(*lease, second, 5s), ChangeStart::busy);
+    EXPECT_EQ(lease->changes().next(), nullptr) << "the first has not ended";
     EXPECT_TRUE(lease->end_extension(first, true, at(5s)));
-    EXPECT_EQ(begin(*lease, second, 5s), ExtensionStart::busy) << "queued extensions must go first";
-    EXPECT_EQ(lease->next_extension(), nullptr);
-    EXPECT_EQ(begin(*lease, second, 5s), ExtensionStart::begun);
+    EXPECT_EQ(begin(*lease, second, 5s), ChangeStart::busy) << "queued extensions must go first";
+    EXPECT_EQ(lease->changes().next(), nullptr);
+    EXPECT_EQ(begin(*lease, second, 5s), ChangeStart::begun);
 }
 
 TEST(Lease, R33_queued_extensions_run_in_order_and_expired_ones_are_skipped) {
     const auto lease = lease_until(10s);
     auto first = extension_by(20s, 5s);
-    ASSERT_EQ(begin(*lease, first, 5s), ExtensionStart::begun);
+    ASSERT_EQ(begin(*lease, first, 5s), ChangeStart::begun);
     auto second = extension_by(30s, 5s);
     auto third = extension_by(40s, 5s);
-    second.in_queue = detail::make_ref<detail::Suspended>(second.deadline);
-    third.in_queue = detail::make_ref<detail::Suspended>(third.deadline);
-    lease->enqueue(second.in_queue);
-    lease->enqueue(third.in_queue);
+    second.change.in_queue = detail::make_ref<detail::Suspended>(second.change.deadline);
+    third.change.in_queue = detail::make_ref<detail::Suspended>(third.change.deadline);
+    lease->changes().enqueue(second.change);
+    lease->changes().enqueue(third.change);
     EXPECT_TRUE(lease->end_extension(first, true, at(5s)));
-    EXPECT_EQ(lease->next_extension(), second.in_queue);
+    EXPECT_EQ(lease->changes().next(), second.change.in_queue);
     auto late = extension_by(50s, 5s);
-    EXPECT_EQ(begin(*lease, late, 5s), ExtensionStart::busy) << "another extension is next in the queue";
-    EXPECT_EQ(begin(*lease, second, 6s), ExtensionStart::busy)
+    EXPECT_EQ(begin(*lease, late, 5s), ChangeStart::busy) << "another extension is next in the queue";
+    EXPECT_EQ(begin(*lease, second, 6s), ChangeStart::busy)
         << "an extension must not begin after its deadline";
-    EXPECT_EQ(lease->next_extension(), third.in_queue);
-    EXPECT_EQ(begin(*lease, third, 5500ms), ExtensionStart::begun);
+    EXPECT_EQ(lease->changes().next(), third.change.in_queue);
+    EXPECT_EQ(begin(*lease, third, 5500ms), ChangeStart::begun);
     EXPECT_EQ(third.started, at(5500ms)) << "an extension must count from its start, not from the call";
-    EXPECT_EQ(lease->next_extension(), nullptr);
+    EXPECT_EQ(lease->changes().next(), nullptr);
     EXPECT_TRUE(lease->end_extension(third, true, at(5600ms)));
     EXPECT_EQ(lease->valid_until(), new_end(45500ms));
 }
@@ -137,21 +137,21 @@ TEST(Lease, R33_one_extension_serves_two_equal_calls_if_it_began_after_both) {
     for (const bool is_in_time : {true, false}) {
         const auto lease = lease_until(10s);
         auto first = extension_by(20s, 5s);
-        ASSERT_EQ(begin(*lease, first, 5s), ExtensionStart::begun);
+        ASSERT_EQ(begin(*lease, first, 5s), ChangeStart::begun);
         auto second = extension_by(20s, is_in_time ? 5s : 5s + 1ns);
         EXPECT_TRUE(lease->end_extension(first, true, at(5100ms)));
         EXPECT_EQ(begin_in_queue(*lease, second, 5100ms),
-                  is_in_time ? ExtensionStart::needless : ExtensionStart::begun);
+                  is_in_time ? ChangeStart::needless : ChangeStart::begun);
     }
 }
 
 TEST(Lease, R33_a_call_is_not_served_by_an_extension_that_began_before_it) {
     const auto lease = lease_until(10s);
     auto first = extension_by(20'100ms, 5s);
-    ASSERT_EQ(begin(*lease, first, 5s), ExtensionStart::begun);
+    ASSERT_EQ(begin(*lease, first, 5s), ChangeStart::begun);
     auto second = extension_by(20s, 5050ms);
     EXPECT_TRUE(lease->end_extension(first, true, at(5150ms)));
-    EXPECT_EQ(begin_in_queue(*lease, second, 5200ms), ExtensionStart::begun)
+    EXPECT_EQ(begin_in_queue(*lease, second, 5200ms), ChangeStart::begun)
         << "an extension that began before the call must not serve it";
 }
 
@@ -159,10 +159,10 @@ TEST(Lease, R33_a_call_is_not_served_by_an_extension_that_failed_or_had_another_
     for (const auto ttl : {19s, 20s, 21s}) {
         const auto lease = lease_until(10s);
         auto first = extension_by(ttl, 5s);
-        ASSERT_EQ(begin(*lease, first, 5s), ExtensionStart::begun);
+        ASSERT_EQ(begin(*lease, first, 5s), ChangeStart::begun);
         auto second = extension_by(20s, 5s);
         EXPECT_EQ(lease->end_extension(first, ttl != 20s, at(5100ms)), ttl != 20s);
-        EXPECT_EQ(begin_in_queue(*lease, second, 5100ms), ExtensionStart::begun);
+        EXPECT_EQ(begin_in_queue(*lease, second, 5100ms), ChangeStart::begun);
         EXPECT_EQ(second.may_shorten, ttl == 21s);
     }
 }
@@ -171,15 +171,15 @@ TEST(Lease, R33_a_renewal_computes_its_ttl_when_its_turn_comes) {
     const auto lease = lease_until(10s);
     lease->renewal = {10s, at(20s)};
     auto first = extension_by(12s, 5s);
-    ASSERT_EQ(begin(*lease, first, 5s), ExtensionStart::begun);
-    Extension renewal{std::nullopt, at(5s), at(6s)};
+    ASSERT_EQ(begin(*lease, first, 5s), ChangeStart::begun);
+    Extension renewal{std::nullopt, at(5s), {at(6s)}};
     EXPECT_TRUE(lease->end_extension(first, true, at(5s)));
-    EXPECT_EQ(begin_in_queue(*lease, renewal, 5s), ExtensionStart::needless)
+    EXPECT_EQ(begin_in_queue(*lease, renewal, 5s), ChangeStart::needless)
         << "the renewal would shorten the lease";
-    EXPECT_EQ(lease->next_extension(), nullptr);
+    EXPECT_EQ(lease->changes().next(), nullptr);
     EXPECT_EQ(lease->valid_until(), new_end(17s));
-    Extension next{std::nullopt, at(12s), at(13s)};
-    ASSERT_EQ(begin(*lease, next, 12s), ExtensionStart::begun);
+    Extension next{std::nullopt, at(12s), {at(13s)}};
+    ASSERT_EQ(begin(*lease, next, 12s), ChangeStart::begun);
     EXPECT_EQ(next.ttl, 8s) << "the renewal must stop at the renewal limit";
     EXPECT_FALSE(next.may_shorten);
 }
@@ -187,11 +187,11 @@ TEST(Lease, R33_a_renewal_computes_its_ttl_when_its_turn_comes) {
 TEST(Lease, consecutive_extensions_are_independent) {
     const auto lease = lease_until(10s);
     auto shorter = extension_by(4s, 5s);
-    ASSERT_EQ(begin(*lease, shorter, 5s), ExtensionStart::begun);
+    ASSERT_EQ(begin(*lease, shorter, 5s), ChangeStart::begun);
     ASSERT_TRUE(lease->end_extension(shorter, true, at(6s)));
-    EXPECT_EQ(lease->next_extension(), nullptr);
+    EXPECT_EQ(lease->changes().next(), nullptr);
     auto longer = extension_by(20s, 6s);
-    ASSERT_EQ(begin(*lease, longer, 6s), ExtensionStart::begun);
+    ASSERT_EQ(begin(*lease, longer, 6s), ChangeStart::begun);
     EXPECT_TRUE(lease->end_extension(longer, true, at(7s)));
     EXPECT_EQ(lease->valid_until(), new_end(26s));
 }
@@ -199,12 +199,12 @@ TEST(Lease, consecutive_extensions_are_independent) {
 TEST(Lease, R13_after_a_release_has_begun_nothing_extends) {
     const auto lease = lease_until(10s);
     auto under_way = extension_by(20s, 5s);
-    ASSERT_EQ(begin(*lease, under_way, 5s), ExtensionStart::begun);
+    ASSERT_EQ(begin(*lease, under_way, 5s), ChangeStart::begun);
     EXPECT_EQ(lease->begin_release(at(6s)), LeaseState::held);
     EXPECT_FALSE(lease->end_extension(under_way, true, at(6s)));
-    EXPECT_EQ(lease->next_extension(), nullptr);
+    EXPECT_EQ(lease->changes().next(), nullptr);
     auto later = extension_by(20s, 7s);
-    EXPECT_EQ(begin(*lease, later, 7s), ExtensionStart::over);
+    EXPECT_EQ(begin(*lease, later, 7s), ChangeStart::over);
     EXPECT_LE(lease->remaining(at(7s)), 0ns);
     EXPECT_FALSE(lease->may_put_back(at(7s)));
 }
@@ -229,7 +229,7 @@ TEST(Lease, lost_stays_lost_and_nothing_extends_it) {
     lease->lost_source().request_stop();
     EXPECT_TRUE(token.stop_requested());
     auto extension = extension_by(20s, 2s);
-    EXPECT_EQ(begin(*lease, extension, 2s), ExtensionStart::over);
+    EXPECT_EQ(begin(*lease, extension, 2s), ChangeStart::over);
     EXPECT_EQ(lease->begin_release(at(3s)), LeaseState::lost);
 }
 
@@ -273,8 +273,8 @@ TEST(Lease, R27_an_extension_without_an_answer_prolongs_no_reading_of_the_clock)
     detail::Lease lease{
         detail::make_ref<detail::Claim>(), Token::parse("token"), {}, nullptr, acquired, acquired + 10s};
     const Point slowed{1h + 4600ms, 1h + 5s};
-    detail::Extension extension{5250ms, slowed, slowed + 1s};
-    ASSERT_EQ(lease.begin_extension(extension, slowed, without_drift()), ExtensionStart::begun);
+    detail::Extension extension{5250ms, slowed, {slowed + 1s}};
+    ASSERT_EQ(lease.begin_extension(extension, slowed, without_drift()), ChangeStart::begun);
     EXPECT_LE(lease.remaining(Point{1h + 9200ms, 1h + 10s}), 0ns);
 }
 

@@ -50,7 +50,7 @@ static std::string script_of(const Request& request) {
         {&detail::adopt_script, "adopt"},     {&detail::commit_script, "commit"},
         {&detail::extend_script, "extend"},   {&detail::put_back_script, "put_back"},
         {&detail::release_script, "release"}, {&detail::enlist_script, "enlist"},
-        {&detail::delist_script, "delist"},
+        {&detail::delist_script, "delist"},   {&detail::watch_script, "watch"},
     };
     for (const auto& [script, name] : known) {
         const std::string_view sha1 = detail::sha1_of(*script);
@@ -138,6 +138,7 @@ ScriptedReply MemoryNode::execute(const Request& request, Time now) {
     if (kind == "commit") return commit(call, now);
     if (kind == "extend" || kind == "put_back") return hold(call, kind == "put_back", now);
     if (kind == "release") return release(call, now);
+    if (kind == "watch") return ScriptedReply::number(get(call.keys[0], now) == call.args[0] ? 1 : 0);
     if (kind == "enlist") return enlist(request, now);
     if (kind == "delist") return delist(request);
     return ScriptedReply::error("ERR unknown command");

@@ -177,11 +177,10 @@ TEST_F(Passing, R46_does_not_pass_on_a_lease_that_was_shared) {
     const auto now = world.clock.point();
     const LeasePtr lease = held->pass_on(held->claim, 10s, now, options);
     ASSERT_TRUE(lease && lease->passes_left > 0);
-    detail::Extension share{.requested_ttl = std::nullopt, .deadline = now + 1s, .only_takes_turn = true};
-    ASSERT_EQ(lease->begin_extension(share, now, options), detail::ExtensionStart::begun);
+    ASSERT_EQ(lease->begin_change({now + 1s}, now), detail::ChangeStart::begun);
     ASSERT_TRUE(lease->begin_share(detail::make_ref<detail::AsReader>(*lease->claim), now));
     ASSERT_TRUE(lease->end_share(true, lease->fences, now));
-    ASSERT_FALSE(lease->next_extension());
+    ASSERT_FALSE(lease->changes().next());
     EXPECT_FALSE(lease->pass_on(lease->claim, 10s, now, options));
 }
 
@@ -371,7 +370,7 @@ TEST(PollShare, R40_a_gap_does_not_use_up_a_wait) {
     const auto passing = client.start_unlock(first);
     client.pass(1s);
     const LeasePtr held = got(second);
-    ASSERT_TRUE(held && held->was_passed_on());
+    ASSERT_TRUE(held && held->origin == detail::Origin::passed_on);
     const auto next = client.start_lock("name", {.ttl = 10s, .wait = 20ms});
     client.pass(1ms);
     const auto unlock = client.start_unlock(held);

@@ -102,34 +102,12 @@ TEST(Renewer, R53_leases_that_are_due_together_are_renewed_in_portions_and_the_s
     world.forget_handed();
     const auto pause_end = world.clock.point();
     client.pass(0ms);
-    EXPECT_LE(world.handed_to(0, "extend").size(), 8U);
+    EXPECT_EQ(world.handed_to(0, "extend").size(), 12U) << "three quarters of the backlog";
     hold("short", 40ms);
     client.pass(200ms);
     EXPECT_GT(leases.back()->remaining(world.clock.point()), 0ns);
     leases.pop_back();
     for (const auto& lease : leases) ASSERT_GT(lease->remaining(pause_end), 29s);
-}
-
-TEST(RenewalLine, R53_widens_for_far_nodes_and_narrows_if_renewals_queue_or_fail) {
-    World world{1};
-    HandDriven client{world};
-    const auto lease = client.lock("name", {.ttl = 10s});
-    detail::RenewalLine line{Options{}};
-    int in_progress = 0;
-    for (int i = 0; i < 20'000; ++i) in_progress += line.enter(lease) ? 1 : 0;
-    // Ends that many renewals, each after `took`, and returns how many are in progress then.
-    const auto after = [&](int count, std::optional<Nanoseconds> took) {
-        for (int i = 0; i < count; ++i) {
-            line.leave(*lease, took);
-            for (--in_progress; line.next();) ++in_progress;
-        }
-        return in_progress;
-    };
-    EXPECT_EQ(in_progress, 128);
-    EXPECT_EQ(after(2000, 30ms), 1024);
-    EXPECT_EQ(after(2000, 40ms), 128);
-    EXPECT_EQ(after(2000, 31ms), 1024);
-    EXPECT_EQ(after(1024, std::nullopt), 128);
 }
 
 TEST(Renewer, R15_a_lock_that_expires_says_what_the_nodes_answered) {

@@ -10,6 +10,7 @@
 #include <new>
 #include <optional>
 #include <span>
+#include <stdexcept>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -26,6 +27,7 @@
 #include "redlock/detail/client/client.hpp"
 #include "redlock/detail/client/ownership.hpp"
 #include "redlock/detail/client/running_call.hpp"
+#include "redlock/detail/protocol/margin.hpp"
 #include "redlock/handoff.hpp"
 #include "redlock/inspect.hpp"
 #include "redlock/resources.hpp"
@@ -182,12 +184,28 @@ class ClientDoor final : public Door {
     }
 
     [[nodiscard]] std::stop_token lost(const LeasePtr& lease) override {
-        if (client_.is_forked()) return {};
+        if (client_.is_forked()) return fired_token();
         lease->expire_if_due(client_.now());  // so that an expired lease's first token is already stopped
         std::stop_token stop = lease->lost_token();
         // If the lease was lost between those two calls, the renewer triggers lost().
         if (!stop.stop_requested() && lease->state() != LeaseState::released) client_.watch(lease);
         return stop;
+    }
+
+    [[nodiscard]] std::stop_token expiring(const LeasePtr& lease, std::chrono::milliseconds margin,
+                                           bool is_before_limit) override {
+        if (client_.is_forked()) return fired_token();
+        const bool is_limited = lease->renewal && !is_before_limit;
+        const auto longest =
+            is_limited ? longest_margin(lease->renewal->ttl, client_.options()) : longest_ttl;
+        if (margin.count() < 0 || margin > longest) {
+            throw std::invalid_argument{joined({"redlock: the margin of expiring() is ", margin.count(),
+                                                " ms, but must be from 0 to ", longest.count(), " ms",
+                                                is_limited && margin > longest
+                                                    ? ", or it would fire between two renewals: raise the ttl"
+                                                    : ""})};
+        }
+        return client_.warn(lease, {margin, is_before_limit});
     }
 
     [[nodiscard]] std::vector<NodeReport> votes(const LeasePtr& lease) override {
@@ -261,6 +279,12 @@ class ClientDoor final : public Door {
     }
 
    private:
+    [[nodiscard]] static std::stop_token fired_token() {
+        std::stop_source source;
+        source.request_stop();
+        return source.get_token();
+    }
+
     ClientDoor(std::unique_ptr<TransportBase> transport, std::unique_ptr<const ClockBase> clock,
                const Options& options)
         : client_{std::move(transport), std::move(clock), options} {}

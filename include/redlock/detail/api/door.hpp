@@ -99,6 +99,8 @@ class Door {
     /// Returns nothing in a forked child.
     [[nodiscard]] virtual std::optional<TimePoint> valid_until(const LeasePtr& lease) const noexcept = 0;
     [[nodiscard]] virtual std::stop_token lost(const LeasePtr& lease) = 0;
+    [[nodiscard]] virtual std::stop_token expiring(const LeasePtr& lease, std::chrono::milliseconds margin,
+                                                   bool is_before_limit) = 0;
     [[nodiscard]] virtual std::vector<NodeReport> votes(const LeasePtr& lease) = 0;
 
     [[nodiscard]] virtual Result<void> extend(const LeasePtr& lease, std::chrono::milliseconds ttl) = 0;

@@ -114,6 +114,16 @@ std::stop_token BasicLock<Transport, Clock>::lost() const {
 }
 
 template <class Transport, class Clock>
+std::stop_token BasicLock<Transport, Clock>::expiring(std::chrono::milliseconds margin) const {
+    return lease_ ? door_->expiring(lease_, margin, /*is_before_limit=*/false) : std::stop_token{};
+}
+
+template <class Transport, class Clock>
+std::stop_token BasicLock<Transport, Clock>::before_limit(std::chrono::milliseconds margin) const {
+    return lease_ ? door_->expiring(lease_, margin, /*is_before_limit=*/true) : std::stop_token{};
+}
+
+template <class Transport, class Clock>
 Result<void> BasicLock<Transport, Clock>::extend(std::chrono::milliseconds ttl) {
     if (!lease_) return detail::owns_nothing();
     return door_->extend(lease_, ttl);

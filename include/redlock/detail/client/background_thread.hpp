@@ -77,6 +77,11 @@ class BackgroundThread final {
         wake();
     }
 
+    void wake_if_running() noexcept {
+        const std::lock_guard lock{mutex_};
+        if (is_running_) wake();
+    }
+
     /// Makes the renewer run by `when`. A stream of short locks wakes the thread about once a second, not
     /// once per lock.
     void wake_by(TimePoint when) noexcept {
@@ -86,7 +91,7 @@ class BackgroundThread final {
         wake();
     }
 
-    /// Triggers lost() on a callback thread. The renewer calls this on the background thread.
+    /// Triggers lost() or expiring() on a callback thread. The renewer calls this on the background thread.
     void trigger(const std::stop_source& lost) noexcept {
         if (lost.stop_possible()) run_elsewhere([source = lost]() mutable { source.request_stop(); });
     }
@@ -160,6 +165,8 @@ class BackgroundThread final {
         std::uint64_t unfinished_before = 0;
         for (;;) {
             std::optional<TimePoint> due = renewer_.run_due();
+            // If more leases are due already, no wait below would read the replies.
+            if (due && has_passed(*due, engine_.now())) static_cast<void>(engine_.try_take_turn());
             const bool is_renewing = renewer_.tasks() > 0;
             std::unique_lock lock{mutex_};
             if (stop_by_ && (!is_renewing || has_passed(*stop_by_, engine_.now()))) return;
@@ -173,7 +180,7 @@ class BackgroundThread final {
             }
             due = first_of(due, wake_by_);
             due = first_of(due, reminder_);
-            if (is_renewing) {
+            if (is_renewing || engine_.has_chores()) {
                 wait_in_engine(lock, due, Role::caller);
             } else if (has_unfinished_ && unfinished_before == unfinished_count_) {
                 // No caller came for a quiet period, so finish the work here.
@@ -188,7 +195,7 @@ class BackgroundThread final {
         }
     }
 
-    /// Waits on the engine like any caller: for renewals, or until nothing is unfinished.
+    /// Waits on the engine like any caller: for renewals and chores, or until nothing is unfinished.
     void wait_in_engine(std::unique_lock<std::mutex>& lock, std::optional<TimePoint> due, Role role) {
         if (std::exchange(has_changed_, false)) {
             has_unfinished_ = has_unfinished_ || role == Role::finisher;

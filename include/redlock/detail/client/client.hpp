@@ -79,6 +79,11 @@ class Client : public Locker<>, public CallHost {
         renewer().watch(lease);
     }
 
+    [[nodiscard]] std::stop_token warn(const LeasePtr& lease, Margin margin) {
+        background_thread_.start();
+        return renewer().warn(lease, std::move(margin));
+    }
+
     /// Releases the lease of a destroyed Lock that a blocking call has returned.
     void on_lock_destroyed(const LeasePtr& lease) noexcept {
         if (leave_reading(*lease) || lease->state() == LeaseState::released) return;
@@ -151,7 +156,8 @@ class Client : public Locker<>, public CallHost {
     void on_unfinished() noexcept override { background_thread_.on_unfinished(); }
     void request_turn_at(TimePoint when) noexcept override { background_thread_.request_turn_at(when); }
     void on_due_changed() override { background_thread_.on_due_changed(); }
-    void on_lost(Lease& lease) override { background_thread_.trigger(lease.lost_source()); }
+    void on_chores_changed() noexcept override { background_thread_.wake_if_running(); }
+    void on_must_stop(const std::stop_source& source) override { background_thread_.trigger(source); }
 
     const Ref<WillWriter> will_ =
         options().will ? options().will->open(options(), engine().list_digest(), engine().size()) : nullptr;

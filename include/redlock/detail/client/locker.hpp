@@ -20,10 +20,11 @@
 #include "redlock/detail/lock/attempts.hpp"
 #include "redlock/detail/lock/lease.hpp"
 #include "redlock/detail/lock/lease_events.hpp"
+#include "redlock/detail/lock/node_watch.hpp"
 #include "redlock/detail/lock/permits.hpp"
 #include "redlock/detail/lock/pools.hpp"
-#include "redlock/detail/lock/refiller.hpp"
 #include "redlock/detail/lock/renewer.hpp"
+#include "redlock/detail/lock/repairer.hpp"
 #include "redlock/detail/lock/reporter.hpp"
 #include "redlock/detail/lock/round_factory.hpp"
 #include "redlock/detail/lock/sharing.hpp"
@@ -112,6 +113,12 @@ class Locker : public EngineEvents, public LeaseEvents {
         waiting_.node_queue().close_idle();
     }
     void on_lease_confirmed(const LeasePtr& lease) noexcept final;
+    void on_login(std::size_t node) final;
+    void on_watch_due(TimePoint time) final;
+    void on_repair_due(const LeasePtr& lease) final;
+    void on_repair_incomplete(const Lease& lease, TimePoint retry_at) noexcept final {
+        renewer_.on_repair_incomplete(lease, retry_at);
+    }
 
     void on_lease_cut_short(Lease& lease) final {
         renewer_.on_lease_cut_short(lease);
@@ -156,8 +163,9 @@ class Locker : public EngineEvents, public LeaseEvents {
     Attempts<> attempts_{engine_, algorithm_, permits_};
     LocalQueues queues_{engine_, pools_, reporter()};
     Waiting<> waiting_{engine_, attempts_, queues_, *this, reporter()};
-    Refiller<> refiller_{engine_, rounds_, algorithm_};
-    Renewer<> renewer_{engine_, algorithm_, refiller_, *this, reporter()};
+    Repairer<> repairer_{engine_, rounds_, algorithm_, *this};
+    Renewer<> renewer_{engine_, algorithm_, *this, reporter()};
+    NodeWatch<> watch_{engine_, renewer_, repairer_};
 };
 
 // The members that start a task are defined outside the class; see Lazy.
@@ -234,12 +242,29 @@ Task<std::optional<Token>> Locker<L>::hand_over(LeasePtr lease) {
 
 template <class L>
 void Locker<L>::on_denied_late(const Round& round) {
-    refiller_.start(LeasePtr{static_cast<Lease*>(round.extended.get())});
+    repairer_.on_confirmed(LeasePtr{static_cast<Lease*>(round.extended.get())});
 }
 
 template <class L>
 void Locker<L>::on_lease_confirmed(const LeasePtr& lease) noexcept {
-    refiller_.start(lease);
+    repairer_.on_confirmed(lease);
+}
+
+template <class L>
+void Locker<L>::on_login(std::size_t node) {
+    watch_.on_node_back(node);
+}
+
+template <class L>
+void Locker<L>::on_watch_due(TimePoint time) try {
+    engine_.start_chore(watch_.look(time));
+} catch (const std::bad_alloc&) {  // it is due again after an interval
+}
+
+template <class L>
+void Locker<L>::on_repair_due(const LeasePtr& lease) try {
+    engine_.start_chore(repairer_.start_after_io(lease));
+} catch (const std::bad_alloc&) {  // the next renewal starts a repair
 }
 
 #ifdef REDLOCK_COMPILED

@@ -190,7 +190,7 @@ class Engine final : public Scheduler {
     }
 
     /// Drives until all requests are answered or `until` has passed. If thousands of releases wait for
-    /// admission, it continues as long as a quorum confirms them. No other thread may use the engine.
+    /// a slot, it continues as long as a quorum confirms them. No other thread may use the engine.
     void drain(TimePoint until) noexcept {
         Lock lock{mutex_};
         election_.become_driver();
@@ -198,12 +198,12 @@ class Engine final : public Scheduler {
         const auto step =
             std::max<std::chrono::nanoseconds>(options().node_timeout, 2 * deadlines().round_trip());
         const TimePoint latest = until + 20 * step;
-        if (admission().has_waiting()) until = until + (step - options().node_timeout);
+        if (window().has_waiting()) until = until + (step - options().node_timeout);
         while (!is_over(until) &&
                (!inbox_.empty() || transport().unfinished() || nodes().have_unanswered())) {
             const std::uint64_t successes = nodes().successful_rounds();
             static_cast<void>(turn(lock, nullptr, until));
-            if (admission().has_waiting() && nodes().successful_rounds() != successes) {
+            if (window().has_waiting() && nodes().successful_rounds() != successes) {
                 until = first_of(latest, now() + step);
             }
         }

@@ -9,8 +9,8 @@
 
 namespace redlock { inline namespace v0_5 { namespace detail {
 
-/// Locker passes these on to the waiters and the refiller, and Client to its background thread. The
-/// caller holds no mutex. The defaults suit an engine that has none of them.
+/// Locker passes these on to the waiters, the repairer and the watch, and Client to its background thread.
+/// The caller holds no mutex. The defaults suit an engine that has none of them.
 struct EngineEvents {
     EngineEvents() = default;
     EngineEvents(const EngineEvents&) = delete;
@@ -21,6 +21,10 @@ struct EngineEvents {
     virtual void on_notice(std::size_t /*node*/, std::string_view /*payload*/) {}
     /// A node has said no to an extension that a quorum had confirmed. Driver only.
     virtual void on_denied_late(const Round& /*round*/) {}
+    /// A node has a new connection. Driver only.
+    virtual void on_login(std::size_t /*node*/) {}
+    /// The first chore has started, or the last one has ended.
+    virtual void on_chores_changed() noexcept {}
     /// The driver starts a turn.
     virtual void on_turn() {}
     /// The last caller leaves the engine, which is not idle yet: another thread must drive.

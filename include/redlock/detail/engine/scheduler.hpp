@@ -6,6 +6,7 @@
 #pragma once
 
 #include <algorithm>
+#include <atomic>
 #include <chrono>
 #include <coroutine>
 #include <cstddef>
@@ -20,9 +21,9 @@
 #include "redlock/detail/base/ref.hpp"
 #include "redlock/detail/base/time_point.hpp"
 #include "redlock/detail/base/timers.hpp"
-#include "redlock/detail/engine/admission.hpp"
 #include "redlock/detail/engine/call.hpp"
 #include "redlock/detail/engine/engine_events.hpp"
+#include "redlock/detail/engine/window.hpp"
 #include "redlock/detail/nodes/context.hpp"
 #include "redlock/detail/nodes/deadlines.hpp"
 #include "redlock/detail/nodes/nodes.hpp"
@@ -30,6 +31,7 @@
 #include "redlock/detail/nodes/round.hpp"
 #include "redlock/detail/nodes/transport.hpp"
 #include "redlock/options.hpp"
+#include "redlock/task.hpp"
 
 namespace redlock { inline namespace v0_5 { namespace detail {
 
@@ -50,7 +52,8 @@ class Scheduler : protected TransportEvents, private NodesEvents {
     [[nodiscard]] TransportBase& transport() const noexcept { return context_.transport(); }
 
     [[nodiscard]] const Deadlines& deadlines() const noexcept { return nodes_.deadlines(); }
-    /// Any thread may call these two. No other thread may be changing the ballots.
+    /// Any thread may call these three. No other thread may be changing the ballots.
+    [[nodiscard]] Obstructions& obstructions() noexcept { return nodes_.obstructions; }
     [[nodiscard]] std::string list_digest() { return nodes_.lists().digest(); }
     [[nodiscard]] std::vector<NodeReport> reports(const Ballots& ballots) const {
         return nodes_.reports(ballots);
@@ -61,6 +64,21 @@ class Scheduler : protected TransportEvents, private NodesEvents {
 
     /// Queues a round or a wait for the driver, from any thread. A round that nobody awaits is sent anyway.
     virtual void submit(SuspendedPtr suspended) = 0;
+
+    /// Starts a *chore*, from any thread: a task that nobody awaits, and that needs a driver until it ends.
+    void start_chore(Task<> task) {
+        const auto end = [this] {
+            if (--chores_ == 0) events_.on_chores_changed();
+        };
+        if (chores_++ == 0) events_.on_chores_changed();
+        try {
+            start_detached(std::move(task), [end](const Task<>& /*ended*/) { end(); });
+        } catch (...) {
+            end();
+            throw;
+        }
+    }
+    [[nodiscard]] bool has_chores() const noexcept { return chores_ != 0; }
 
     // ---- what coroutines await; `call`, if not null, can cancel the wait ---------------------------
 
@@ -130,9 +148,9 @@ class Scheduler : protected TransportEvents, private NodesEvents {
         REDLOCK_ASSERT(is_driver());
         return nodes_;
     }
-    [[nodiscard]] Admission& admission() noexcept {
+    [[nodiscard]] Window& window() noexcept {
         REDLOCK_ASSERT(is_driver());
-        return admission_;
+        return window_;
     }
 
     /// Resumes the coroutine that waits on `suspended`. Only the first call has an effect.
@@ -159,12 +177,9 @@ class Scheduler : protected TransportEvents, private NodesEvents {
         timers_.update(suspended);
     }
 
-    /// Counts the tasks that nobody awaits, and that need a driver until they end.
-    std::size_t chores = 0;
-
     /// Returns true if nothing needs a driver: no chore, unwritten byte, waiting call or node with work left.
     [[nodiscard]] bool is_idle() const {
-        return chores == 0 && !transport().unfinished() && !admission_.has_waiting() && nodes_.are_idle();
+        return !has_chores() && !transport().unfinished() && !window_.has_waiting() && nodes_.are_idle();
     }
 
     [[nodiscard]] std::optional<TimePoint> next_timer() const {
@@ -196,7 +211,7 @@ class Scheduler : protected TransportEvents, private NodesEvents {
         const Kind kind = suspended->kind;
         if (kind == Kind::turn || suspended->was_resumed) return resume(*suspended);
         if (suspended->continuation && suspended->has_deadline) timers_.add(suspended);
-        if (kind == Kind::slot || kind == Kind::holder_slot) return admission_.wait(std::move(suspended));
+        if (kind == Kind::slot) return window_.wait(Ref<Ticket>{static_cast<Ticket*>(suspended.get())});
         if (kind == Kind::connections) {
             if (!nodes_.lacks_connections()) return resume(*suspended);
             return awaiting_connections_.push_back(std::move(suspended));
@@ -223,17 +238,13 @@ class Scheduler : protected TransportEvents, private NodesEvents {
     }
 
     void admit_waiting() {
-        std::optional<TimePoint> time;  // read once for all
-        while (const SuspendedPtr admitted = admission_.next()) {
-            admission_.admitted_at = time ? *time : time.emplace(now());
-            resume(*admitted);
-        }
+        while (const SuspendedPtr admitted = window_.next()) resume(*admitted);
     }
 
     /// Makes every present and future wait time out.
     void time_out_all() noexcept {
         is_ending_ = true;
-        while (const SuspendedPtr waiting = admission_.pop_newest()) resume(*waiting, Verdict::timed_out);
+        while (const SuspendedPtr waiting = window_.pop_any()) resume(*waiting, Verdict::timed_out);
         while (!timers_.empty()) resume(*timers_.earliest(), Verdict::timed_out);
     }
 
@@ -247,6 +258,7 @@ class Scheduler : protected TransportEvents, private NodesEvents {
     void on_verdict(Round& round, Verdict verdict) override { resume(round, verdict); }
     void on_new_deadline(Round& round, TimePoint deadline) override { move_deadline(round, deadline); }
     void on_denied_late(const Round& round) override { events_.on_denied_late(round); }
+    void on_login(std::size_t node) override { events_.on_login(node); }
     void on_connection_changed() override {
         if (awaiting_connections_.empty() || nodes_.lacks_connections()) return;
         for (const SuspendedPtr& suspended : std::exchange(awaiting_connections_, {})) resume(*suspended);
@@ -262,9 +274,10 @@ class Scheduler : protected TransportEvents, private NodesEvents {
 
     const Context& context_;
     EngineEvents& events_;
+    std::atomic<std::size_t> chores_{0};
 
     // These belong to the driver.
-    Admission admission_{options()};
+    Window window_{options().backlog};
     Nodes nodes_{context_, *this};
     Timers<Suspended> timers_;
     std::vector<SuspendedPtr> awaiting_connections_;

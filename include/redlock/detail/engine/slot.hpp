@@ -1,14 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
-// What a call awaits before it sends; see Admission.
+// What a call awaits before it sends; see Window.
 #pragma once
 
 #include <coroutine>
+#include <cstddef>
+#include <cstdint>
 #include <optional>
 
 #include "redlock/detail/base/ref.hpp"
 #include "redlock/detail/base/time_point.hpp"
 #include "redlock/detail/engine/call.hpp"
 #include "redlock/detail/engine/scheduler.hpp"
+#include "redlock/detail/engine/window.hpp"
 #include "redlock/detail/nodes/round.hpp"
 
 namespace redlock { inline namespace v0_5 { namespace detail {
@@ -19,46 +22,56 @@ class Slot {
    public:
     /// Without `until` the call waits as long as it takes.
     [[nodiscard]] static Slot for_new_lock(Scheduler& scheduler, Call* call, std::optional<TimePoint> until) {
-        return {scheduler, Suspended::Kind::slot, call, until};
+        return {scheduler, call, until, Lane::calls, 0, 1};
     }
-    /// Calls that hold a lock go first.
-    [[nodiscard]] static Slot for_holder(Scheduler& scheduler, Call* call, std::optional<TimePoint> until) {
-        return {scheduler, Suspended::Kind::holder_slot, call, until};
+    [[nodiscard]] static Slot for_release(Scheduler& scheduler, Call* call) {
+        return {scheduler, call, std::nullopt, Lane::calls, Ticket::urgent, 1};
+    }
+    /// The lease that ends first goes first.
+    [[nodiscard]] static Slot for_lease(Scheduler& scheduler, Call* call, Lane lane, TimePoint valid_until,
+                                        const Claim& claim) {
+        return {scheduler, call, valid_until, lane, valid_until.reading(0).count(), claim.resources.size()};
     }
     Slot(const Slot&) = delete;
     Slot& operator=(const Slot&) = delete;
     ~Slot() { free(); }
 
+    /// Lets the window learn from the round that has just ended. free() does that for the last one.
+    void adapt() { scheduler_.window().adapt(*ticket_, scheduler_.deadlines().has_queued()); }
+
     void free() {
-        if (admitted_at_) scheduler_.admission().leave(scheduler_.nodes().awake_at() - *admitted_at_);
-        admitted_at_.reset();
+        if (!ticket_ || ticket_->verdict != Verdict::success) return;
+        adapt();
+        scheduler_.window().leave(*ticket_);
+        ticket_.reset();
     }
 
     [[nodiscard]] bool await_ready() const noexcept { return call_ == nullptr || call_->is_blocking(); }
 
     /// Not inlined: see Scheduler::Awaitable.
     [[gnu::noinline]] void await_suspend(std::coroutine_handle<> continuation) {
-        suspended_ = make_ref<Suspended>(until_.value_or(TimePoint{}), kind_);
-        suspended_->has_deadline = until_.has_value();
-        scheduler_.suspend(suspended_, call_).await_suspend(continuation);
+        ticket_ = make_ref<Ticket>(until_.value_or(TimePoint{}), Suspended::Kind::slot);
+        ticket_->has_deadline = until_.has_value();
+        ticket_->lane = lane_;
+        ticket_->rank = rank_;
+        ticket_->load = load_;
+        scheduler_.suspend(ticket_, call_).await_suspend(continuation);
     }
 
-    Verdict await_resume() {
-        if (!suspended_) return Verdict::success;
-        if (suspended_->verdict == Verdict::success) admitted_at_ = scheduler_.admission().admitted_at;
-        return suspended_->verdict;
-    }
+    Verdict await_resume() const noexcept { return ticket_ ? ticket_->verdict : Verdict::success; }
 
    private:
-    Slot(Scheduler& scheduler, Suspended::Kind kind, Call* call, std::optional<TimePoint> until)
-        : scheduler_{scheduler}, kind_{kind}, call_{call}, until_{until} {}
+    Slot(Scheduler& scheduler, Call* call, std::optional<TimePoint> until, Lane lane, std::int64_t rank,
+         std::size_t load)
+        : scheduler_{scheduler}, call_{call}, until_{until}, lane_{lane}, rank_{rank}, load_{load} {}
 
     Scheduler& scheduler_;
-    const Suspended::Kind kind_;
     Call* const call_;
     const std::optional<TimePoint> until_;
-    SuspendedPtr suspended_;
-    std::optional<TimePoint> admitted_at_;
+    const Lane lane_;
+    const std::int64_t rank_;
+    const std::size_t load_;
+    Ref<Ticket> ticket_;
 };
 
 }}}  // namespace redlock::detail

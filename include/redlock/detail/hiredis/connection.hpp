@@ -70,6 +70,9 @@ class Connection {
 
     void keep_trying(bool is_wanted) noexcept { is_wanted_ = is_wanted; }
     void shorten_backoff(std::chrono::milliseconds longest) noexcept { backoff_.shorten(longest); }
+    void spare_seeds() {
+        if (is_watching()) watch_->rest(now());
+    }
 
     Sent connect() {
         REDLOCK_ASSERT(stream_ || (!is_held_ && unanswered_ == 0));
@@ -117,7 +120,8 @@ class Connection {
     [[nodiscard]] std::optional<SteadyTime> deadline() const noexcept {
         if (stream_ && stream_->is_broken()) return SteadyTime{};
         if (attempt_) return attempt_->deadline();
-        if (is_watching()) return std::min(watch_->deadline(), silent_until().value_or(SteadyTime::max()));
+        if (is_watching() && !watch_->is_resting())
+            return std::min(watch_->deadline(), silent_until().value_or(SteadyTime::max()));
         if (stream_) return silent_until();
         if (is_wanted_) return next_try();
         return std::nullopt;
@@ -247,6 +251,7 @@ class Connection {
     /// If no thread has run the I/O for a while, the master may have changed. Holds requests back until a
     /// seed answers or all have failed to. Callers must wait, or no thread would read the answer.
     Sent confirm_master() {
+        watch_->end_rest();
         if (is_subscription() || !watch_->is_stale(now())) return Sent::accepted;
         is_held_ = is_watching();
         if (is_held_) {

@@ -71,6 +71,7 @@ class BasicTransport : public TransportBase {
     void shorten_backoff(std::size_t node, std::chrono::milliseconds longest) override {
         connections_[node]->shorten_backoff(longest);
     }
+    void spare_seeds(std::size_t node) override { connections_[node]->spare_seeds(); }
 
     [[nodiscard]] bool unfinished() const override {
         for (const ConnectionPtr& connection : connections_) {

@@ -24,8 +24,8 @@
 #include "redlock/detail/engine/deferred_round.hpp"
 #include "redlock/detail/engine/scheduler.hpp"
 #include "redlock/detail/engine/slot.hpp"
+#include "redlock/detail/lock/change_guard.hpp"
 #include "redlock/detail/lock/commit.hpp"
-#include "redlock/detail/lock/extension_guard.hpp"
 #include "redlock/detail/lock/failures.hpp"
 #include "redlock/detail/lock/fences.hpp"
 #include "redlock/detail/lock/lease.hpp"
@@ -53,6 +53,11 @@ class Algorithm {
     /// Makes one attempt. If it fails, `failed_round` receives its last round.
     Task<Result<LeasePtr>> acquire(ClaimPtr claim, Attempt attempt, AttemptTiming& timing, Call* call,
                                    RoundPtr* failed_round = nullptr) {
+        if (!attempt.is_tie_break && scheduler_.obstructions().calls_for_probe(*claim)) {
+            const RoundPtr denied = co_await find_holder(claim, attempt, timing, call);
+            if (denied && failed_round != nullptr) *failed_round = denied;
+            if (denied) co_return failed_attempt(errc::contended, *claim, *denied);
+        }
         Token token = rounds_.fresh_token();
 
         // [8] Note the time. [9] [10] Ask all nodes, and wait for each much less than the ttl.
@@ -80,7 +85,7 @@ class Algorithm {
         // [14] [18] Otherwise release it on all nodes, also on those that failed or have not answered.
         const errc reason = reason_of(*last, verdict);
         report_attempt(claim, *last, reason, timing);
-        undo(*claim, token, *round, attempt.is_last && names_holder(last->ballots));
+        undo(*claim, token, *round);
         if (failed_round != nullptr) *failed_round = last;
         if (last == round && is_open_tie(attempt, *round, reason))
             co_return co_await break_tie(std::move(claim), attempt, std::move(last), call);
@@ -102,18 +107,21 @@ class Algorithm {
     Task<Result<void>> extend(LeasePtr lease, std::optional<std::chrono::milliseconds> ttl,
                               Call* call = nullptr) {
         const Options& options = scheduler_.options();
-        Slot slot = Slot::for_holder(scheduler_, call, lease->valid_until());
+        Slot slot = Slot::for_lease(scheduler_, ttl ? call : scheduler_.detached_call(), Lane::extensions,
+                                    lease->valid_until(), *lease->claim);
         if (co_await slot == Verdict::cancelled) co_return Failure{errc::cancelled, describe(*lease->claim)};
         const TimePoint asked = scheduler_.now();
         const Patience patience{ttl ? *ttl : lease->renewal->ttl, /*has_own_time=*/!ttl};
         Extension extension{.requested_ttl = ttl,
                             .requested_at = asked,
-                            .deadline = rounds_.end_of(asked, patience),
+                            .change = {rounds_.end_of(asked, patience)},
                             .patience = patience};
-        ExtensionStart start = lease->begin_extension(extension, asked, options);
-        if (start == ExtensionStart::busy) start = co_await wait_for_turn(*lease, extension);
-        if (start != ExtensionStart::begun) co_return unsent(start, *lease);
-        ExtensionGuard guard{scheduler_, *lease};
+        ChangeStart start = lease->begin_extension(extension, asked, options);
+        const auto begin = [&] { return lease->begin_extension(extension, scheduler_.now(), options); };
+        if (start == ChangeStart::busy)
+            start = co_await begin_in_order(scheduler_, *lease, extension.change, begin);
+        if (start != ChangeStart::begun) co_return unsent(start, *lease);
+        ChangeGuard guard{scheduler_, *lease};
         if (extension.may_shorten) events_.on_lease_cut_short(*lease);
 
         const TimePoint connect_by = asked + options.connect_timeout;
@@ -122,7 +130,7 @@ class Algorithm {
         Verdict verdict = co_await scheduler_.verdict_of(round, call);
         if (verdict == Verdict::deferred) {
             const auto rebuild = [&](Verdict /*waited*/) {
-                extension.deadline = rounds_.end_of(first_of(scheduler_.now(), connect_by), patience);
+                extension.change.deadline = rounds_.end_of(first_of(scheduler_.now(), connect_by), patience);
                 return lease->remaining(scheduler_.now()).count() > 0 ? rounds_.extend(*lease, extension)
                                                                       : nullptr;
             };
@@ -143,43 +151,39 @@ class Algorithm {
         co_return result;
     }
 
-    /// Raises the lease's ceiling to `number`, or to the one that is pending (R52). Returns true if a quorum
-    /// has confirmed that. It queues like an extension, because one with the old ceiling would be denied
-    /// after it.
-    Task<bool> raise(LeasePtr lease, std::int64_t number) {
-        const TimePoint asked = scheduler_.now();
-        Extension turn{.requested_ttl = std::nullopt,
-                       .deadline = rounds_.end_of(asked, rounds_.patience_for(*lease)),
-                       .only_takes_turn = true};
-        ExtensionStart start = lease->begin_extension(turn, asked, scheduler_.options());
-        if (start == ExtensionStart::busy) start = co_await wait_for_turn(*lease, turn);
-        if (start != ExtensionStart::begun) co_return false;
+    /// Returns true if a quorum still has the lease, and revokes it if a quorum does not. Unless `raise_to`
+    /// is 0, it raises the ceiling to that number, or to the one that is pending (R52). It queues like an
+    /// extension, because one with the old ceiling would be denied after it. Driver only.
+    Task<bool> confirm(LeasePtr lease, std::int64_t raise_to) {
+        const Patience patience{rounds_.patience_for(*lease).ttl, /*has_own_time=*/true};
+        Change change{rounds_.end_of(scheduler_.now(), patience)};
+        const auto begin = [&] { return lease->begin_change(change, scheduler_.now()); };
+        ChangeStart start = begin();
+        if (start == ChangeStart::busy) start = co_await begin_in_order(scheduler_, *lease, change, begin);
+        if (start != ChangeStart::begun) co_return false;
 
-        ExtensionGuard guard{scheduler_, *lease};
-        bool is_raised = false;
-        if (lease->begin_raise(number, scheduler_.now())) {
+        ChangeGuard guard{scheduler_, *lease};
+        Verdict verdict = Verdict::no_quorum;
+        if (raise_to == 0 || lease->begin_raise(raise_to, scheduler_.now())) {
             const RoundPtr round = rounds_.confirm(*lease);
-            const Verdict verdict = co_await scheduler_.verdict_of(round, nullptr);
-            is_raised = verdict == Verdict::success;
-            if (is_raised) lease->keys->confirm_raise(round->raise_to);
+            round->patience = patience;
+            round->deadline = first_of(change.deadline, lease->valid_until());
+            verdict = co_await scheduler_.verdict_of(round, nullptr);
+            if (verdict == Verdict::success) lease->keys->confirm_raise(round->raise_to);
+            if (round->tally.denied() >= round->tally.quorum()) {
+                lease->note_failure(std::make_shared<const Failure>(failure_of(errc::lost, *lease, *round)));
+                lease->revoke();
+                events_.on_lease_cut_short(*lease);
+                check_lost(*lease);
+            }
         }
         guard.was_sent = true;
-        lease->end_turn();
-        co_return is_raised;
-    }
-
-    /// Waits until the extensions before this one have ended, and tries to begin it.
-    Task<ExtensionStart> wait_for_turn(Lease& lease, Extension& extension) {
-        // Only the driver may use the queue. The running extension may have finished by then.
-        co_await scheduler_.next_turn(nullptr);
-        const ExtensionStart start = lease.begin_extension(extension, scheduler_.now(), scheduler_.options());
-        if (start != ExtensionStart::busy) co_return start;
-        co_await scheduler_.suspend(enqueue(lease, extension), nullptr);
-        co_return lease.begin_extension(extension, scheduler_.now(), scheduler_.options());
+        lease->end_change();
+        co_return verdict == Verdict::success;
     }
 
     /// Returns the result of an extension that did not begin.
-    [[nodiscard]] Result<void> unsent(ExtensionStart start, Lease& lease) const {
+    [[nodiscard]] Result<void> unsent(ChangeStart start, Lease& lease) const {
         Result<void> result = unsent_extension(start, *lease.claim, lease.state(), lease.was_revoked());
         check_lost(lease);
         return result;
@@ -199,7 +203,7 @@ class Algorithm {
             if (reporter_) reporter_->on_unlocked(*lease, began, {});
             co_return Result<void>{};
         }
-        Slot slot = Slot::for_holder(scheduler_, call, std::nullopt);
+        Slot slot = Slot::for_release(scheduler_, call);
         if (co_await slot == Verdict::timed_out) {  // the engine is shutting down, and sends nothing more
             Result<void> unsent_release = Failure{errc::unknown};
             if (reporter_ && before == LeaseState::held)
@@ -285,6 +289,21 @@ class Algorithm {
 
     // ---- helpers of acquire() ----------------------------------------------------------------------
 
+    /// Probes in place of an attempt; see Obstructions. Returns the round if a quorum names a holder.
+    Task<RoundPtr> find_holder(ClaimPtr claim, Attempt attempt, AttemptTiming& timing, Call* call) {
+        const RoundPtr round =
+            rounds_.probe(*claim, attempt, first_of(scheduler_.now() + round_time(attempt), timing.latest));
+        round->if_unconnected = IfUnconnected::defer;
+        co_await scheduler_.verdict_of(round, call);
+        if (!names_holder(round->ballots)) {
+            scheduler_.obstructions().forget(*claim);
+            co_return nullptr;
+        }
+        timing.took = scheduler_.now() - round->started;
+        report_attempt(claim, *round, errc::contended, timing);
+        co_return round;
+    }
+
     /// Sends a deferred round, unless the call is cancelled first.
     Task<Verdict> ask_when_connected(RoundPtr& round, const Claim& claim, const Token& token,
                                      Attempt& attempt, AttemptTiming& timing, Call* call) {
@@ -309,6 +328,7 @@ class Algorithm {
                                       const Attempt& attempt, const AttemptTiming& timing) {
         REDLOCK_ASSERT(round->tally.has_quorum() && fences.size() == claim->counter_count());
         rounds_.note_fences(fences);
+        scheduler_.obstructions().forget(*claim);
         round->forget_values();
         round->summary->took = timing.took;
         std::int64_t passes_left =
@@ -323,10 +343,14 @@ class Algorithm {
         return lease;
     }
 
-    /// Releases what `round` may have been granted, and waits for nothing. See Round::undoes_try.
-    void undo(const Claim& claim, const Token& token, const Round& round, bool undoes_try) {
+    /// Releases what `round` may have been granted, and waits for nothing.
+    void undo(const Claim& claim, const Token& token, const Round& round) {
         RoundPtr undoing = rounds_.release(claim, token, round.keys);
-        undoing->undoes_try = undoes_try;
+        for (const Ballot& ballot : round.ballots) {
+            if (ballot.vote == Vote::denied && !undoing->undoes &&
+                denials_for_one(round.ballots) > scheduler_.size() - round.tally.quorum())
+                undoing->undoes = {Obstructions::digest_of(claim), ballot.holder().value_or(0)};
+        }
         scheduler_.submit(std::move(undoing));
     }
 
@@ -407,17 +431,6 @@ class Algorithm {
 
     // ---- helpers of extend() -----------------------------------------------------------------------
 
-    /// Queues the extension after the one in progress. That one ends within the validity, and so does this
-    /// wait.
-    [[nodiscard]] SuspendedPtr enqueue(Lease& lease, Extension& extension) {
-        if (scheduler_.nodes().lacks_connections()) {  // the one in progress is waiting for them
-            extension.deadline = extension.deadline + scheduler_.options().connect_timeout;
-        }
-        extension.in_queue = make_ref<Suspended>(extension.deadline);
-        lease.enqueue(extension.in_queue);
-        return extension.in_queue;
-    }
-
     /// Applies the verdict to the lease.
     [[nodiscard]] Result<void> end_extension(const LeasePtr& lease, const Extension& extension,
                                              const RoundPtr& round, Verdict verdict) {
@@ -426,6 +439,7 @@ class Algorithm {
         if (lease->end_extension(extension, verdict == Verdict::success, scheduler_.now())) {
             round->forget_values();
             lease->keys->last_extension = round->summary;
+            lease->keys->last_extended_at = round->started;
             round->extended = lease;
             events_.on_lease_confirmed(lease);
             return {};
@@ -455,7 +469,7 @@ class Algorithm {
 
     /// Sends a cancelled release anyway. It takes a slot, so that thousands do not flood the nodes.
     Task<> resend_release(LeasePtr lease) {
-        Slot slot = Slot::for_holder(scheduler_, scheduler_.detached_call(), std::nullopt);
+        Slot slot = Slot::for_release(scheduler_, scheduler_.detached_call());
         co_await slot;
         const RoundPtr round = rounds_.release(*lease);
         co_await scheduler_.verdict_of(round, nullptr);

@@ -42,24 +42,10 @@ class Attempts {
         AttemptTiming timing{now + algorithm_.least_time(*claim, attempt),
                              now + scheduler_.options().connect_timeout};
         Task<Result<LeasePtr>> task = make(std::move(claim), attempt, timing, call);
-        Result<LeasePtr> result = co_await task;
-        if (!result && result.error() == errc::contended && is_in_holders_way(now)) {
-            slot.free();
-            const auto pause = std::chrono::duration_cast<std::chrono::nanoseconds>(
-                (1 + 2 * scheduler_.context().random_fraction()) * timing.took);
-            co_await scheduler_.sleep_until(first_of(scheduler_.now() + pause, timing.latest), call);
-        }
-        co_return result;
+        co_return co_await task;
     }
 
    private:
-    /// A loop of tries has the key nearly all the time on a node that the holder lacks, so that the holder
-    /// never gets it back. If an earlier try has just had such a key, a failed one ends with a pause (R12).
-    [[nodiscard]] bool is_in_holders_way(TimePoint began) const {
-        const std::optional<TimePoint>& undone_at = scheduler_.nodes().undone_at();
-        return undone_at && !has_passed(*undone_at + scheduler_.deadlines().round_time(), began);
-    }
-
     Scheduler& scheduler_;
     Algorithm<>& algorithm_;
     Permits<>& permits_;

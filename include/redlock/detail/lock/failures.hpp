@@ -78,7 +78,7 @@ namespace redlock { inline namespace v0_5 { namespace detail {
     return failure;
 }
 
-/// Reports an asynchronous call that was never sent; see Admission. If the nodes answer the calls ahead of
+/// Reports an asynchronous call that was never sent; see Window. If the nodes answer the calls ahead of
 /// it, they are not to blame.
 [[nodiscard]] inline Failure not_admitted(const Claim& claim, Verdict verdict, bool nodes_answer = false) {
     if (verdict == Verdict::cancelled) return Failure{errc::cancelled, describe(claim)};
@@ -113,10 +113,10 @@ namespace redlock { inline namespace v0_5 { namespace detail {
 
 /// Returns the result of an extension that was not sent. It is a success if the lease already lasts long
 /// enough.
-[[nodiscard]] inline Result<void> unsent_extension(ExtensionStart start, const Claim& claim, LeaseState state,
+[[nodiscard]] inline Result<void> unsent_extension(ChangeStart start, const Claim& claim, LeaseState state,
                                                    bool was_revoked) {
-    if (start == ExtensionStart::needless) return {};
-    if (start == ExtensionStart::busy) {
+    if (start == ChangeStart::needless) return {};
+    if (start == ChangeStart::busy) {
         return Failure{errc::unknown, joined({"another extension of ", describe(claim), " took too long"})};
     }
     if (state == LeaseState::released)

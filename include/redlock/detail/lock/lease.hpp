@@ -12,12 +12,12 @@
 #include <mutex>
 #include <optional>
 #include <utility>
-#include <vector>
 
 #include "redlock/detail/base/assert.hpp"
 #include "redlock/detail/base/ref.hpp"
 #include "redlock/detail/base/stop_token.hpp"
 #include "redlock/detail/base/time_point.hpp"
+#include "redlock/detail/lock/change_queue.hpp"
 #include "redlock/detail/lock/extension.hpp"
 #include "redlock/detail/lock/reading.hpp"
 #include "redlock/detail/lock/renewal_state.hpp"
@@ -36,12 +36,10 @@ using LeasePtr = Ref<Lease>;
 /// The holder may act only in state `held`, and only before valid_until().
 enum class LeaseState : std::uint8_t { held, lost, released };
 
-/// The holder's threads, the driver and the renewer share a lease. It is thread-safe, except for the queue of
-/// extensions.
-///
-/// Extensions run one at a time (R33). A node may run two concurrent extensions in either order, so neither
-/// could promise its ttl. If an extension is in progress, the next one waits in a queue. Only the driver uses
-/// that queue, and only the driver ends an extension.
+/// Where a lease comes from: the nodes, or another holder in this process.
+enum class Origin : std::uint8_t { granted, passed_on, joined };
+
+/// The holder's threads, the driver and the renewer share a lease. Thread-safe.
 class Lease : public RenewalState {
    public:
     using SummaryPtr = Ref<const RoundSummary>;
@@ -70,6 +68,7 @@ class Lease : public RenewalState {
           keys{before.keys},
           granted_at{before.granted_at},
           acquired_at{now},
+          origin{Origin::passed_on},
           held_mark{before.held_mark},  // until it gets its own, so that the count does not dip
           valid_until_{before.valid_until_} {}
 
@@ -82,6 +81,7 @@ class Lease : public RenewalState {
           keys{first.keys},
           granted_at{first.granted_at},
           acquired_at{now},
+          origin{Origin::joined},
           reading{first.reading},
           valid_until_{until} {}
 
@@ -101,12 +101,11 @@ class Lease : public RenewalState {
     const Ref<KeyRecords> keys;
     const TimePoint granted_at;   ///< when the granting round started, before its first byte was sent
     const TimePoint acquired_at;  ///< when this holder got the lease
+    const Origin origin = Origin::granted;
     /// Returns the time since the grant arrived, so that far nodes use up nothing of Options::pass_limit.
     [[nodiscard]] std::chrono::nanoseconds since_grant(TimePoint now) const {
         return now - granted_at - (summary ? summary->took : std::chrono::nanoseconds{0});
     }
-    /// Returns true if the lease came from another holder in this process.
-    [[nodiscard]] bool was_passed_on() const { return (acquired_at - granted_at).count() != 0; }
 
     /// The observer counts the lease as held until this is destroyed. Set it before the lease is shared.
     Ref<const Counted> held_mark;
@@ -119,13 +118,13 @@ class Lease : public RenewalState {
     /// Returns this holder's fencing token for a resource.
     [[nodiscard]] std::uint64_t fencing_token(std::size_t resource) const noexcept {
         if (fences.empty()) return 0;
-        return static_cast<std::uint64_t>(is_share_confirmed_ ? shared_->fences[resource]
-                                                              : fences[resource] - passes_left);
+        return static_cast<std::uint64_t>(share_ == Share::confirmed ? shared_->fences[resource]
+                                                                     : fences[resource] - passes_left);
     }
 
     /// Returns the values in the counters before any raise. They change when a share() is confirmed.
     [[nodiscard]] const Numbers& current_fences() const noexcept {
-        return is_share_confirmed_ ? shared_->fences : fences;
+        return share_ == Share::confirmed ? shared_->fences : fences;
     }
 
     /// Returns the largest counter that the nodes may have for each resource (R52).
@@ -142,7 +141,7 @@ class Lease : public RenewalState {
 
     /// Returns the claim with the modes that the nodes may have. They change when a share() begins.
     [[nodiscard]] const Claim& current_claim() const noexcept {
-        return is_sharing_ ? *shared_->claim : *claim;
+        return share_ != Share::none ? *shared_->claim : *claim;
     }
 
     [[nodiscard]] LeaseState state() const {
@@ -153,6 +152,14 @@ class Lease : public RenewalState {
     [[nodiscard]] TimePoint valid_until() const {
         const std::lock_guard lock{mutex_};
         return valid_until_;
+    }
+
+    /// Returns until when the keys must last, also for an extension in progress and for other readers. Driver
+    /// only.
+    [[nodiscard]] TimePoint keys_needed_until() const {
+        const std::lock_guard lock{mutex_};
+        const TimePoint own = extending_to_.value_or(valid_until_);
+        return reading ? last_of(own, reading->extended_until) : own;
     }
 
     /// Returns the validity that is left. Zero or less means that the lease has expired or is not held.
@@ -169,28 +176,23 @@ class Lease : public RenewalState {
         return useful_renewal_ttl(when, options);
     }
 
-    /// Call this before sending an extension, and again after it has waited for its turn. If the new end is
+    /// Call this before sending an extension, and again after it has waited in the queue. If the new end is
     /// earlier than the current one, the validity shrinks at once, because the request may run and its reply
     /// may be lost.
-    [[nodiscard]] ExtensionStart begin_extension(Extension& extension, TimePoint now,
-                                                 const Options& options) {
+    [[nodiscard]] ChangeStart begin_extension(Extension& extension, TimePoint now, const Options& options) {
         const std::lock_guard lock{mutex_};
-        if (!is_valid(now)) return ExtensionStart::over;
-        const bool is_next =
-            extension_state_ == (extension.in_queue ? ExtensionState::offered : ExtensionState::free);
-        if (!is_next || has_passed(extension.deadline, now)) return ExtensionStart::busy;
-        if (extension.only_takes_turn) {
-            extension_state_ = ExtensionState::taken;
-            return ExtensionStart::begun;
-        }
+        if (!is_valid(now)) return ChangeStart::over;
+        if (!changes_.is_next(extension.change, now)) return ChangeStart::busy;
         const auto ttl = extension.requested_ttl ? extension.requested_ttl : useful_renewal_ttl(now, options);
-        if (!ttl) return ExtensionStart::needless;
+        if (!ttl) return ChangeStart::needless;
         const std::chrono::nanoseconds validity = *ttl - drift_of(*ttl, options);
         const TimePoint end = now + validity;
-        if (extension.in_queue && is_served(extension.requested_at, extension.requested_at + validity, end)) {
-            return ExtensionStart::needless;
+        if (extension.change.in_queue &&
+            is_served(extension.requested_at, extension.requested_at + validity, end)) {
+            return ChangeStart::needless;
         }
-        extension_state_ = ExtensionState::taken;
+        changes_.enter();
+        extending_to_ = end;
         extension.ttl = *ttl;
         extension.started = now;
         extension.new_valid_until = end;
@@ -198,56 +200,64 @@ class Lease : public RenewalState {
         was_shortened_ = was_shortened_ || extension.may_shorten;
         valid_until_ = first_of(valid_until_, extension.new_valid_until);
         extension.valid_until = valid_until_;
-        return ExtensionStart::begun;
+        return ChangeStart::begun;
     }
 
-    /// Returns true if the lease now lasts until the extension's end. The driver calls this after the round,
-    /// and must then call next_extension().
+    /// Returns true if the lease now lasts until the extension's end. The driver calls this after the round.
     bool end_extension(const Extension& extension, bool succeeded, TimePoint now) {
         const std::lock_guard lock{mutex_};
-        offer_turn();
+        changes_.leave();
+        extending_to_.reset();
         if (!succeeded || !is_valid(now)) return false;
         REDLOCK_ASSERT(is_no_later(valid_until_, extension.new_valid_until));
         valid_until_ = extension.new_valid_until;
+        if (reading) reading->extended_until = last_of(reading->extended_until, valid_until_);
         confirmed_from_ = extension.started;
         failure_.reset();
         return true;
     }
 
-    /// Takes the validity that another holder's renewal, begun at `started`, has won for the token (R48). It
-    /// takes no more than a renewal of its own would have given.
-    void follow_renewal(TimePoint started, TimePoint until, TimePoint now, const Options& options) {
+    /// Takes the validity that another holder's renewal has won for the token (R48). It takes no more than a
+    /// renewal of its own would give.
+    void follow_renewal(TimePoint until, TimePoint now, const Options& options) {
         const std::lock_guard lock{mutex_};
-        if (!is_valid(now) || extension_state_ != ExtensionState::free) return;
-        const auto ttl = useful_renewal_ttl(started, options);
+        if (!is_valid(now) || extending_to_) return;
+        const auto ttl = useful_renewal_ttl(now, options);
         if (!ttl) return;
-        const TimePoint end = first_of(until, started + (*ttl - drift_of(*ttl, options)));
+        const TimePoint end = first_of(until, now + (*ttl - drift_of(*ttl, options)));
         if (is_no_later(valid_until_, end)) valid_until_ = end;
         failure_.reset();
     }
 
-    /// Ends the turn of a share() or a raise.
-    void end_turn() noexcept {
+    /// These two enclose a share() or a confirmation, which leave the validity as it is.
+    [[nodiscard]] ChangeStart begin_change(const Change& change, TimePoint now) {
         const std::lock_guard lock{mutex_};
-        offer_turn();
+        if (!is_valid(now)) return ChangeStart::over;
+        if (!changes_.is_next(change, now)) return ChangeStart::busy;
+        changes_.enter();
+        return ChangeStart::begun;
+    }
+    void end_change() noexcept {
+        const std::lock_guard lock{mutex_};
+        changes_.leave();
     }
 
-    /// Call it in the lease's turn. Returns false if the lease has ended: an adopter may rely on the ceiling.
+    /// Call it during a change. Returns false if the lease has ended: an adopter may rely on the ceiling.
     [[nodiscard]] bool begin_raise(std::int64_t number, TimePoint now) {
         const std::lock_guard lock{mutex_};
-        REDLOCK_ASSERT(extension_state_ == ExtensionState::taken);
+        REDLOCK_ASSERT(changes_.is_taken());
         if (is_valid(now)) keys->ceiling.propose(number);
         return is_valid(now);
     }
 
-    /// Call it in the lease's turn. From here on a node may have the token as a reader's. Returns false if
+    /// Call it during a change. From here on a node may have the token as a reader's. Returns false if
     /// the lease has ended.
     [[nodiscard]] bool begin_share(Ref<AsReader> as_reader, TimePoint now) {
         const std::lock_guard lock{mutex_};
         if (!is_valid(now)) return false;
-        REDLOCK_ASSERT(extension_state_ == ExtensionState::taken && !is_sharing_);
+        REDLOCK_ASSERT(changes_.is_taken() && share_ == Share::none);
         shared_ = std::move(as_reader);
-        is_sharing_ = true;
+        share_ = Share::pending;
         keys->will.erase();
         return true;
     }
@@ -255,7 +265,7 @@ class Lease : public RenewalState {
     /// Like end_extension(), for a share(). If it has failed, the lease is revoked.
     bool end_share(bool succeeded, Numbers new_fences, TimePoint now) {
         const std::lock_guard lock{mutex_};
-        offer_turn();
+        changes_.leave();
         if (!is_valid(now)) return false;
         if (!succeeded) {
             revoke_held();
@@ -265,35 +275,19 @@ class Lease : public RenewalState {
             if (claim->has_readers() && claim->modes[i] == '1') new_fences[i] = fences[i];
         }
         shared_->fences = std::move(new_fences);
-        is_share_confirmed_ = true;
+        share_ = Share::confirmed;
         return true;
     }
 
-    /// Ends an extension that ran out of memory before it was sent. Queued extensions then wait until their
-    /// deadlines. If it was a share(), the lease is lost.
-    void abandon_extension() noexcept {
+    /// Ends a change that ran out of memory before it was sent. If it was a share(), the lease is lost.
+    void abandon_change() noexcept {
         const std::lock_guard lock{mutex_};
-        if (state_ == LeaseState::held && is_sharing_ && !is_share_confirmed_) revoke_held();
-        extension_state_ = ExtensionState::free;
+        if (state_ == LeaseState::held && share_ == Share::pending) revoke_held();
+        extending_to_.reset();
+        changes_.abandon();
     }
 
-    // ---- the queue of extensions (driver only) -----------------------------------------------------
-
-    void enqueue(const SuspendedPtr& extension) { extensions_.push_back(extension); }
-
-    /// Returns the extension to resume, or null if one is in progress or none is queued. Call it after an
-    /// extension ends, and again if the resumed one did not begin.
-    [[nodiscard]] SuspendedPtr next_extension() {
-        const std::lock_guard lock{mutex_};
-        if (extension_state_ != ExtensionState::offered) return nullptr;
-        if (extensions_.empty()) {
-            extension_state_ = ExtensionState::free;
-            return nullptr;
-        }
-        SuspendedPtr next = std::move(extensions_.front());
-        extensions_.erase(extensions_.begin());
-        return next;
-    }
+    [[nodiscard]] ChangeQueue& changes() noexcept { return changes_; }
 
     // ---- ending the lease --------------------------------------------------------------------------
 
@@ -312,9 +306,9 @@ class Lease : public RenewalState {
     [[nodiscard]] LeasePtr pass_on(const ClaimPtr& next_claim, std::chrono::milliseconds asked_for,
                                    TimePoint now, const Options& options) {
         const std::lock_guard lock{mutex_};
-        const bool has_stable_ttl = extension_state_ == ExtensionState::free && !was_shortened_;
+        const bool has_stable_ttl = changes_.is_free() && !was_shortened_;
         if (state_ != LeaseState::held || !has_stable_ttl || passes_left == 0) return nullptr;
-        if (is_sharing_ || (keep_until && !is_no_later(*keep_until, now))) return nullptr;
+        if (share_ != Share::none || (keep_until && !is_no_later(*keep_until, now))) return nullptr;
         if (!suits(time_until(valid_until_, now), asked_for, options)) return nullptr;
         auto next = make_ref<Lease>(*this, next_claim, now);
         leave_held(LeaseState::released);
@@ -360,7 +354,7 @@ class Lease : public RenewalState {
     std::optional<LeaseState> begin_hand_over(TimePoint now) {
         const std::lock_guard lock{mutex_};
         if (state_ == LeaseState::held && was_shortened_ && fences.empty()) return std::nullopt;
-        if (state_ == LeaseState::held && is_sharing_ && !is_share_confirmed_) return std::nullopt;
+        if (state_ == LeaseState::held && share_ == Share::pending) return std::nullopt;
         return end_holding(now);
     }
 
@@ -374,7 +368,7 @@ class Lease : public RenewalState {
     /// Returns false once the lease has ended, and while a share() decides what the nodes have.
     [[nodiscard]] bool may_put_back(TimePoint now) const {
         const std::lock_guard lock{mutex_};
-        return is_valid(now) && is_sharing_ == is_share_confirmed_;
+        return is_valid(now) && share_ != Share::pending;
     }
 
     /// Marks an expired lease as lost. Returns true if the lease is lost, because it expired or was revoked.
@@ -433,15 +427,14 @@ class Lease : public RenewalState {
     }
 
    private:
+    /// Publishes `shared_`, so that a forked child can read it without the mutex: first its claim, then its
+    /// fences.
+    enum class Share : std::uint8_t { none, pending, confirmed };
+
     // These functions need the mutex.
     [[nodiscard]] bool is_valid(TimePoint now) const {
         REDLOCK_ASSERT(is_locked(mutex_));
         return state_ == LeaseState::held && !has_passed(valid_until_, now);
-    }
-
-    void offer_turn() noexcept {
-        REDLOCK_ASSERT(extension_state_ == ExtensionState::taken);
-        extension_state_ = ExtensionState::offered;
     }
 
     void leave_held(LeaseState next) noexcept {
@@ -495,16 +488,13 @@ class Lease : public RenewalState {
     bool was_revoked_ = false;
     bool is_loss_reported_ = false;
     bool has_token_ = false;  ///< it is the last holder of its reading
-    // Each flag publishes a part of `shared_`, so that a forked child can read it without the mutex.
-    std::atomic<bool> is_sharing_{false};          ///< its claim
-    std::atomic<bool> is_share_confirmed_{false};  ///< its fences
+    std::atomic<Share> share_{Share::none};
     Ref<AsReader> shared_;
-    ExtensionState extension_state_ = ExtensionState::free;
+    ChangeQueue changes_{mutex_};
+    std::optional<TimePoint> extending_to_;    ///< the end that the extension in progress asks for
     std::optional<TimePoint> confirmed_from_;  ///< when the last confirmed extension began
     std::shared_ptr<const Failure> failure_;
     std::stop_source lost_{std::nostopstate};  ///< created on first use
-
-    std::vector<SuspendedPtr> extensions_;  ///< driver only: the queued extensions, usually none
 };
 
 }}}  // namespace redlock::detail

@@ -2,6 +2,7 @@
 // The calls that run upwards from the parts that acquire, renew and release leases.
 #pragma once
 
+#include "redlock/detail/base/stop_token.hpp"
 #include "redlock/detail/base/time_point.hpp"
 #include "redlock/detail/lock/lease.hpp"
 
@@ -30,8 +31,13 @@ struct LeaseEvents {
 
     /// A lease is due sooner than Renewer::run_due() said, or a renewal has ended.
     virtual void on_due_changed() {}
-    /// The renewer has found the lease lost: trigger Lock::lost().
-    virtual void on_lost(Lease& lease) { lease.lost_source().request_stop(); }
+    /// The renewer has found a lease lost or expiring: trigger this token.
+    virtual void on_must_stop(const std::stop_source& source) { std::stop_source{source}.request_stop(); }
+    /// The renewer asks the repairer to look at a lease, or the watch to look at the nodes.
+    virtual void on_repair_due(const LeasePtr& /*lease*/) {}
+    virtual void on_watch_due(TimePoint /*now*/) {}
+    /// A connected node still lacks the lease's keys. Driver only.
+    virtual void on_repair_incomplete(const Lease& /*lease*/, TimePoint /*retry_at*/) noexcept {}
     /// A turn is needed at `when`, even if nobody calls. Replaces the previous request. Driver only.
     virtual void request_turn_at(TimePoint /*when*/) noexcept {}
 };

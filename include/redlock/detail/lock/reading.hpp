@@ -4,13 +4,10 @@
 
 #include <atomic>
 #include <cstdint>
-#include <memory>
-#include <optional>
 
 #include "redlock/detail/base/assert.hpp"
 #include "redlock/detail/base/ref.hpp"
 #include "redlock/detail/base/time_point.hpp"
-#include "redlock/result.hpp"
 
 namespace redlock { inline namespace v0_5 { namespace detail {
 
@@ -23,21 +20,7 @@ class Reading final : public Counted {
 
     const TimePoint valid_until;          ///< as the acquire gave it; the nodes never end the token earlier
     std::atomic<bool> is_revoked{false};  ///< a holder has found that a quorum lacks the token
-
-    /// The renewals of the token so far. The renewer's mutex guards them.
-    struct Renewals {
-        struct Success {
-            TimePoint started;
-            TimePoint valid_until;
-        };
-        bool has_looked_at_grant = false;
-        bool is_in_progress = false;
-        std::uint32_t count = 0;  ///< of those that have ended
-        TimePoint last_started{};
-        TimePoint last_ended{};
-        std::shared_ptr<const Failure> last_failure;  ///< null if the last one succeeded
-        std::optional<Success> last_success;
-    } renewals;
+    TimePoint extended_until = valid_until;  ///< the latest validity of any holder; driver only
 
     /// Returns false if the last holder has left.
     [[nodiscard]] bool join() noexcept {

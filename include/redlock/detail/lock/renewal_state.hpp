@@ -3,11 +3,13 @@
 #pragma once
 
 #include <chrono>
-#include <cstdint>
 #include <optional>
+#include <vector>
 
+#include "redlock/detail/base/stop_token.hpp"
 #include "redlock/detail/base/time_point.hpp"
 #include "redlock/detail/base/timers.hpp"
+#include "redlock/fwd.hpp"
 
 namespace redlock { inline namespace v0_5 { namespace detail {
 
@@ -17,15 +19,22 @@ struct Renewal {
     TimePoint limit;
 };
 
-/// The renewer's mutex guards it. The Timer says when the lease is due.
+/// A request to be warned some time before a lease ends (R66).
+struct Margin {
+    std::chrono::milliseconds time{0};
+    bool is_before_limit = false;  ///< only the end at Renewal::limit counts
+    std::stop_source source{};
+};
+
+/// The renewer's mutex guards it. The Timer says when the lease needs attention.
 struct RenewalState : Timer {
-    bool is_renewing = false;
-    bool has_failed_renewal = false;       ///< the last renewal failed
-    bool has_followed_revocation = false;  ///< another holder's renewal has found the token gone
+    std::optional<TimePoint> renew_at;        ///< empty if a renewal would gain nothing
+    std::chrono::nanoseconds retry_pause{0};  ///< 0 unless the last renewal failed
+    std::vector<Margin> margins;              ///< those that have not fired
+    Lease* previous = nullptr;                ///< see Holders
+    Lease* next = nullptr;
+    bool has_followed_revocation = false;  ///< another holder has found the token gone
     bool is_late = false;                  ///< the observer was notified that the renewal is late
-    TimePoint watched_since{};
-    std::optional<TimePoint> look_at;  ///< when to look whether all nodes have granted the lease
-    std::uint32_t renewals_seen = 0;   ///< see Reading::Renewals::count
 };
 
 }}}  // namespace redlock::detail

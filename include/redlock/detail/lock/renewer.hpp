@@ -9,35 +9,31 @@
 #include <mutex>
 #include <optional>
 #include <utility>
+#include <vector>
 
 #include "redlock/detail/base/assert.hpp"
 #include "redlock/detail/base/lazy.hpp"
 #include "redlock/detail/base/ref.hpp"
+#include "redlock/detail/base/stop_token.hpp"
 #include "redlock/detail/base/time_point.hpp"
 #include "redlock/detail/base/timers.hpp"
 #include "redlock/detail/engine/scheduler.hpp"
 #include "redlock/detail/lock/algorithm.hpp"
 #include "redlock/detail/lock/lease.hpp"
 #include "redlock/detail/lock/lease_events.hpp"
-#include "redlock/detail/lock/refiller.hpp"
-#include "redlock/detail/lock/renewal_line.hpp"
 #include "redlock/detail/lock/reporter.hpp"
 #include "redlock/result.hpp"
 #include "redlock/task.hpp"
 
 namespace redlock { inline namespace v0_5 { namespace detail {
 
-/// Thread-safe. The mutex is not held during I/O, callbacks or events.
+/// Keeps the time for all leases. It also tells the repairer and the watch when they are due. Thread-safe.
+/// The mutex is not held during I/O, callbacks or events.
 template <class = Lazy>
 class Renewer {
    public:
-    Renewer(Scheduler& scheduler, Algorithm<>& algorithm, Refiller<>& refiller, LeaseEvents& events,
-            const Reporter* reporter)
-        : scheduler_{scheduler},
-          algorithm_{algorithm},
-          refiller_{refiller},
-          events_{events},
-          reporter_{reporter} {}
+    Renewer(Scheduler& scheduler, Algorithm<>& algorithm, LeaseEvents& events, const Reporter* reporter)
+        : scheduler_{scheduler}, algorithm_{algorithm}, events_{events}, reporter_{reporter} {}
 
     /// Triggers lost() when the lease's validity ends, and renews the lease before that if it has a Renewal.
     /// This lasts until the lease is forgotten or lost.
@@ -49,250 +45,351 @@ class Renewer {
     /// already watched.
     bool add(const LeasePtr& lease) {
         const std::lock_guard lock{mutex_};
-        if (leases_.has(*lease)) return false;
-        if (lease->renewal && !lease->keys->presence.is_granted_by_all()) {
-            const auto wait = std::min<std::chrono::nanoseconds>(scheduler_.deadlines().round_time(),
-                                                                 lease->renewal->ttl / 16);
-            lease->look_at = lease->granted_at + wait;
+        return insert(lease);
+    }
+
+    /// Watches the lease, and returns a token that fires at the margin, or when the lease is lost.
+    [[nodiscard]] std::stop_token warn(const LeasePtr& lease, Margin margin) {
+        Lock lock{mutex_};
+        std::stop_token token = margin.source.get_token();
+        const LeaseState state = lease->state();
+        if (state == LeaseState::released) return token;
+        if (state == LeaseState::lost || has_passed(time_of(margin, *lease), scheduler_.now())) {
+            margin.source.request_stop();
+            return token;
         }
-        lease->watched_since = scheduler_.now();
-        lease->deadline = due_time(*lease, lease->watched_since);
-        leases_.add(lease);
-        return true;
+        for (const Margin& known : lease->margins) {
+            if (known.time == margin.time && known.is_before_limit == margin.is_before_limit)
+                return known.source.get_token();
+        }
+        insert(lease);
+        lease->margins.push_back(std::move(margin));
+        reschedule(*lease);
+        wake(lock);
+        return token;
     }
 
     void on_lease_cut_short(Lease& lease) {
-        {
-            const std::lock_guard lock{mutex_};
-            if (!leases_.has(lease)) return;
-            reschedule(lease, scheduler_.now());
-        }
-        events_.on_due_changed();
+        Lock lock{mutex_};
+        if (!leases_.has(lease)) return;
+        plan_renewal(lease, scheduler_.now());
+        wake(lock);
+    }
+
+    void on_repair_incomplete(const Lease& lease, TimePoint retry_at) {
+        Lock lock{mutex_};
+        Holders& holders = lease.keys->holders;
+        if (holders.leases.empty()) return;
+        holders.repair_at = retry_at;
+        reschedule(*holders.leases.first());
+        share_revocation(lease);
+        wake(lock);
+    }
+
+    /// Makes the watch due by `when`.
+    void watch_nodes_by(TimePoint when) {
+        Lock lock{mutex_};
+        if (!watch_at_ || is_no_later(*watch_at_, when)) return;
+        watch_at_ = first_of(*watch_at_, when);
+        wake(lock);
     }
 
     void forget(Lease& lease) {
         const std::lock_guard lock{mutex_};
-        leases_.remove(lease);
+        remove(lease);
     }
 
-    /// Renews all leases that are due, or triggers their lost(). Returns when the next one is due.
+    /// Attends to the leases that are due, and returns when to call it again. It takes only a batch of them,
+    /// so that the caller can read replies in between.
     ///
     /// If it renews a lease, it also renews those that are almost due, so that one write carries them all.
     std::optional<TimePoint> run_due() {
         Lock lock{mutex_};
+        if (const TimePoint now = scheduler_.now(); has_come(watch_at_, now)) {
+            watch_at_ = now + scheduler_.options().watch_interval;
+            unlocked(lock, [&] { events_.on_watch_due(now); });
+        }
         bool has_renewed = false;
-        for (;;) {
-            if (const LeasePtr next = line_.next()) {
-                renew(next, lock);
-                continue;
-            }
-            if (leases_.empty()) return std::nullopt;
+        for (std::size_t i = 0; i < batch && !leases_.empty(); ++i) {
             const TimePoint now = scheduler_.now();
-            LeasePtr lease = leases_.due(now);
-            if (!lease && has_renewed) lease = almost_due(now);
-            if (!lease) return leases_.next_due();
-            if (lease->remaining(now).count() <= 0) {
-                report_end(lease, now, lock);
-            } else if (lease->look_at) {
-                look_at_grant(lease, lock);
-            } else if (!follows_reading(*lease, now) && takes_renewal(lease, now)) {
-                has_renewed = true;
-                renew(lease, lock);
+            if (const LeasePtr due = leases_.due(now)) {
+                has_renewed = attend(due, now, lock) || has_renewed;
+            } else if (const LeasePtr next = leases_.earliest(); has_renewed && is_almost_due(*next, now)) {
+                renew(next, now, lock);
+            } else {
+                break;
             }
         }
+        if (leases_.empty()) return std::nullopt;
+        return first_of(watch_at_, leases_.next_due());
     }
 
-    /// Returns the number of its tasks that are in progress, and so need a driver.
+    /// Returns the number of renewals that are in progress, and so need a driver.
     [[nodiscard]] std::size_t tasks() const {
         const std::lock_guard lock{mutex_};
         return tasks_;
     }
 
+    [[nodiscard]] bool renews_any() const {
+        const std::lock_guard lock{mutex_};
+        return tokens_ != 0;
+    }
+
+    /// Returns one lease of each token that is renewed.
+    [[nodiscard]] std::vector<LeasePtr> renewed() const {
+        const std::lock_guard lock{mutex_};
+        std::vector<LeasePtr> list;
+        list.reserve(tokens_);
+        for (std::size_t i = 0; list.size() < tokens_; ++i) {
+            if (LeasePtr lease = leases_.at(i); repairs_token(*lease)) list.push_back(std::move(lease));
+        }
+        return list;
+    }
+
+    /// How many leases a thread may deal with before it reads replies again.
+    static constexpr std::size_t batch = 1024;
+
    private:
     using Lock = std::unique_lock<std::mutex>;
 
     static constexpr std::chrono::nanoseconds soonest = std::chrono::milliseconds{1};
+    static constexpr std::chrono::nanoseconds first_retry_pause = std::chrono::seconds{1};
 
-    // ---- what happens when a lease is due ----------------------------------------------------------
-
-    void report_end(const LeasePtr& lease, TimePoint now, Lock& lock) {
-        REDLOCK_ASSERT(lock.owns_lock());
-        leases_.remove(*lease);
-        if (lease->state() == LeaseState::released) return;
+    template <class Work>
+    static void unlocked(Lock& lock, const Work& work) {
         lock.unlock();
-        lease->expire_if_due(now);
-        // The extension that finds a lease revoked reports the loss itself, after its own event.
-        const bool is_reported = lease->was_revoked() && !lease->has_followed_revocation;
-        if (reporter_ && !is_reported) reporter_->on_lost(*lease, now);
-        events_.on_lost(*lease);
+        work();
         lock.lock();
     }
 
-    /// Under contention, a lock is often granted by a bare quorum. Its keys must reach the other nodes before
-    /// the first renewal (R12). A lock that is released sooner than this sends nothing.
-    void look_at_grant(const LeasePtr& lease, Lock& lock);
-
-    /// Lets the lease have the result of another holder's renewal, or wait for it (R48). Returns false if the
-    /// lease must renew the token itself, because it has seen all renewals so far.
-    [[nodiscard]] bool follows_reading(Lease& lease, TimePoint now) {
-        REDLOCK_ASSERT(is_locked(mutex_));
-        if (!lease.reading || !lease.renewal || lease.is_renewing) return false;
-        const auto& renewals = lease.reading->renewals;
-        if (std::exchange(lease.renewals_seen, renewals.count) == renewals.count) {
-            if (!renewals.is_in_progress) return false;
-            const auto pause = std::min<std::chrono::nanoseconds>(lease.remaining(now) / 16,
-                                                                  scheduler_.options().node_timeout);
-            lease.deadline = first_of(lease.valid_until(), now + std::max(soonest, pause));
-            leases_.update(lease);
-            return true;
-        }
-        if (const auto& success = renewals.last_success)
-            lease.follow_renewal(success->started, success->valid_until, now, scheduler_.options());
-        if (renewals.last_failure) lease.note_failure(renewals.last_failure);
-        note_lateness(lease, now);
-        lease.has_failed_renewal = renewals.last_failure != nullptr;
-        if (lease.reading->is_revoked) {
-            lease.has_followed_revocation = true;
-            lease.revoke();
-        }
-        if (reporter_)
-            reporter_->on_extended(lease, {std::nullopt, renewals.last_started}, renewals.last_failure.get(),
-                                   renewals.last_ended);
-        reschedule(lease, renewals.last_ended);
-        return true;
-    }
-
-    /// Returns true if the lease is to be renewed right now. It may have to wait in the line instead.
-    [[nodiscard]] bool takes_renewal(const LeasePtr& lease, TimePoint now) {
-        const bool should_renew = !lease->is_renewing && lease->renewal_ttl(now, scheduler_.options());
-        if (should_renew) {
-            lease->is_renewing = true;
-            if (lease->reading) lease->reading->renewals.is_in_progress = true;
-            note_lateness(*lease, now);
-        }
-        reschedule(*lease, now);
-        return should_renew && line_.enter(lease);
-    }
-
-    /// The ttl is chosen when the renewal runs, because the holder may extend the lease first.
-    void renew(const LeasePtr& lease, Lock& lock);
-
-    void on_renewed(Lease& lease, TimePoint started) noexcept {
-        const TimePoint now = scheduler_.now();
-        const std::shared_ptr<const Failure> failure = lease.failure();
-        const bool is_held = lease.remaining(now).count() > 0;
-        Lock lock{mutex_};
-        line_.leave(lease, is_held && !failure ? std::optional<std::chrono::nanoseconds>{now - started}
-                                               : std::nullopt);
-        REDLOCK_ASSERT(lease.is_renewing);
-        lease.is_renewing = false;
-        lease.has_failed_renewal = failure != nullptr;
-        if (lease.reading) {
-            auto& renewals = lease.reading->renewals;
-            renewals.is_in_progress = false;
-            // If only this holder has ended, another one renews.
-            if (is_held || lease.was_revoked()) {
-                lease.renewals_seen = ++renewals.count;
-                renewals.last_started = started;
-                renewals.last_ended = now;
-                renewals.last_failure = failure;
-                if (!failure) renewals.last_success = {started, lease.valid_until()};
-            }
-        }
-        reschedule(lease, now);
-        end_task(lock);
-    }
-
-    void end_task(Lock& lock) noexcept {
-        REDLOCK_ASSERT(lock.owns_lock() && tasks_ > 0);
-        --tasks_;
+    void wake(Lock& lock) {
         lock.unlock();
         events_.on_due_changed();
     }
 
-    // ---- when a lease is due -----------------------------------------------------------------------
+    // ---- the holders of a token --------------------------------------------------------------------
 
-    /// A lease is due once a third of a renewal's validity is used up. If less than a full validity is left,
-    /// it is due after a third of the rest, repeatedly. If a renewal would gain nothing, it is due when the
-    /// validity ends.
-    [[nodiscard]] TimePoint due_time(const Lease& lease, TimePoint from) const {
-        if (lease.state() != LeaseState::held) return from;
-        if (lease.look_at) return first_of(*lease.look_at, lease.valid_until());
-        const std::chrono::nanoseconds left = lease.remaining(from);
-        if (!lease.renewal) return lease.valid_until();
-        const std::chrono::nanoseconds full = validity_of(lease.renewal->ttl, {}, scheduler_.options());
-        const TimePoint next = from + std::max(soonest, left - 2 * (std::min(left, full) / 3));
-        const bool can_gain =
-            !lease.is_renewing && left > soonest && lease.renewal_ttl(next, scheduler_.options());
-        return can_gain ? next : lease.valid_until();
+    [[nodiscard]] static bool repairs_token(const Lease& lease) noexcept {
+        return lease.renewal && lease.keys->holders.leases.first() == &lease;
     }
 
-    /// Returns the next lease if its renewal is due within 10 ms, and within a 512th of the validity that it
-    /// has left. Leases that are renewed together stay together, so a batch must not grow beyond a small part
-    /// of the backlog.
-    [[nodiscard]] LeasePtr almost_due(TimePoint now) const {
-        if (tasks_ >= scheduler_.options().backlog / 16 || !line_.has_room()) return nullptr;
-        LeasePtr next = leases_.earliest();
-        const auto early_max =
-            std::min<std::chrono::nanoseconds>(std::chrono::milliseconds{10}, next->remaining(now) / 512);
-        const bool is_near = time_until(next->deadline, now) <= early_max;
-        const bool is_own = !next->is_renewing && !next->look_at &&
-                            !(next->reading && next->reading->renewals.is_in_progress);
-        return is_near && is_own && next->renewal_ttl(now, scheduler_.options()) ? next : nullptr;
+    bool insert(const LeasePtr& lease) {
+        if (leases_.has(*lease)) return false;
+        lease->deadline = lease->valid_until();
+        leases_.add(lease);
+        const TimePoint now = scheduler_.now();
+        if (lease->renewal) lease->keys->holders.leases.push_back(*lease);
+        if (repairs_token(*lease)) {
+            // Under contention, a lock is often granted by a bare quorum. Its keys must reach the other nodes
+            // before the first renewal (R12). A lock that is released sooner than this sends nothing.
+            const auto wait = std::min<std::chrono::nanoseconds>(scheduler_.deadlines().round_time(),
+                                                                 lease->renewal->ttl / 16);
+            lease->keys->holders.repair_at = lease->granted_at + wait;
+            const std::chrono::milliseconds interval = scheduler_.options().watch_interval;
+            if (tokens_++ == 0 && interval.count() > 0) watch_at_ = lease->granted_at + interval;
+        }
+        plan_renewal(*lease, now);
+        return true;
+    }
+
+    void remove(Lease& lease) {
+        if (!leases_.has(lease)) return;
+        if (lease.renewal) {
+            List<Lease>& others = lease.keys->holders.leases;
+            others.remove(lease);
+            if (!others.empty()) {
+                reschedule(*others.first());
+            } else if (--tokens_ == 0) {
+                watch_at_.reset();
+            }
+        }
+        leases_.remove(lease);
+    }
+
+    /// If a quorum lacks the token, all its holders have lost it.
+    void share_revocation(const Lease& finder) {
+        if (!finder.was_revoked()) return;
+        for (Lease* other = finder.keys->holders.leases.first(); other != nullptr; other = other->next) {
+            if (other->state() != LeaseState::held) continue;
+            other->has_followed_revocation = true;
+            other->note_failure(finder.failure());
+            other->revoke();
+            reschedule(*other);
+        }
+    }
+
+    // ---- what happens when a lease is due ----------------------------------------------------------
+
+    /// Does the most urgent thing. Returns true if that was a renewal.
+    bool attend(const LeasePtr& lease, TimePoint now, Lock& lock) {
+        if (lease->remaining(now).count() <= 0) {
+            report_end(lease, now, lock);
+        } else if (const std::stop_source warning = take_warning(*lease, now); warning.stop_possible()) {
+            unlocked(lock, [&] { events_.on_must_stop(warning); });
+        } else if (repairs_token(*lease) && has_come(lease->keys->holders.repair_at, now)) {
+            lease->keys->holders.repair_at.reset();
+            reschedule(*lease);
+            unlocked(lock, [&] { events_.on_repair_due(lease); });
+        } else if (has_come(lease->renew_at, now) && can_renew(*lease, now)) {
+            renew(lease, now, lock);
+            return true;
+        } else if (lease->renewal && lease->keys->holders.is_renewing) {
+            reschedule(*lease);  // on_renewed() brings it back
+        } else {
+            plan_renewal(*lease, now);
+        }
+        return false;
+    }
+
+    void report_end(const LeasePtr& lease, TimePoint now, Lock& lock) {
+        remove(*lease);
+        if (lease->state() == LeaseState::released) return;
+        const std::vector<Margin> margins = std::exchange(lease->margins, {});
+        unlocked(lock, [&] {
+            lease->expire_if_due(now);
+            // The extension that finds a lease revoked reports the loss itself, after its own event.
+            const bool is_reported = lease->was_revoked() && !lease->has_followed_revocation;
+            if (reporter_ && !is_reported) reporter_->on_lost(*lease, now);
+            events_.on_must_stop(lease->lost_source());
+            for (const Margin& margin : margins) events_.on_must_stop(margin.source);
+        });
+    }
+
+    /// Removes a margin that is reached, if any, and returns its source.
+    [[nodiscard]] std::stop_source take_warning(Lease& lease, TimePoint now) {
+        for (auto margin = lease.margins.begin(); margin != lease.margins.end(); ++margin) {
+            if (!has_passed(time_of(*margin, lease), now)) continue;
+            std::stop_source source = std::move(margin->source);
+            lease.margins.erase(margin);
+            reschedule(lease);
+            return source;
+        }
+        return std::stop_source{std::nostopstate};
+    }
+
+    [[nodiscard]] bool can_renew(const Lease& lease, TimePoint now) const {
+        return lease.renewal_ttl(now, scheduler_.options()) && !lease.keys->holders.is_renewing;
+    }
+
+    /// The ttl is chosen when the renewal runs, because the holder may extend the lease first.
+    void renew(const LeasePtr& lease, TimePoint now, Lock& lock);
+
+    /// One holder's renewal serves all holders of the token (R48). If only that holder has ended, another one
+    /// renews.
+    void on_renewed(Lease& lease, TimePoint started) noexcept {
+        const TimePoint now = scheduler_.now();
+        const std::shared_ptr<const Failure> failure = lease.failure();
+        const bool has_result = lease.remaining(now).count() > 0 || lease.was_revoked();
+        Lock lock{mutex_};
+        Holders& holders = lease.keys->holders;
+        REDLOCK_ASSERT(holders.is_renewing && tasks_ > 0);
+        holders.is_renewing = false;
+        for (Lease* each = holders.leases.first(); each != nullptr; each = each->next) {
+            if (!has_result || (each != &lease && !can_renew(*each, now))) {
+                reschedule(*each);
+                continue;
+            }
+            if (each != &lease) {
+                note_lateness(*each, started);
+                failure ? each->note_failure(failure)
+                        : each->follow_renewal(lease.valid_until(), now, scheduler_.options());
+                if (reporter_) reporter_->on_extended(*each, {std::nullopt, started}, failure.get(), now);
+            }
+            each->retry_pause = failure ? std::clamp<std::chrono::nanoseconds>(2 * each->retry_pause,
+                                                                               first_retry_pause, longest_ttl)
+                                        : std::chrono::nanoseconds{0};
+            plan_renewal(*each, now);
+        }
+        share_revocation(lease);
+        --tasks_;
+        wake(lock);
     }
 
     /// A renewal is late if the previous one failed and less than a third of a renewal's validity is left.
     void note_lateness(Lease& lease, TimePoint now) noexcept {
-        const std::chrono::nanoseconds full = validity_of(lease.renewal->ttl, {}, scheduler_.options());
-        const bool is_late = lease.has_failed_renewal && lease.remaining(now) < full / 3;
+        const bool is_late = lease.retry_pause.count() > 0 && lease.remaining(now) < full_validity(lease) / 3;
         const bool was_late = std::exchange(lease.is_late, is_late);
         if (reporter_ && is_late && !was_late) reporter_->on_renewal_late(lease, now);
     }
 
-    void reschedule(Lease& lease, TimePoint from) {
+    // ---- when a lease is due -----------------------------------------------------------------------
+
+    [[nodiscard]] static bool has_come(const std::optional<TimePoint>& time, TimePoint now) noexcept {
+        return time && has_passed(*time, now);
+    }
+
+    [[nodiscard]] std::chrono::nanoseconds full_validity(const Lease& lease) const {
+        return validity_of(lease.renewal->ttl, {}, scheduler_.options());
+    }
+
+    [[nodiscard]] TimePoint time_of(const Margin& margin, const Lease& lease) const {
+        if (!margin.is_before_limit || !lease.renewal) return lease.valid_until() + -margin.time;
+        return lease.renewal->limit + -(drift_of(lease.renewal->ttl, scheduler_.options()) + margin.time);
+    }
+
+    /// A renewal is due once a third of its validity is used up. If less than a full validity is left, it is
+    /// due after a third of the rest. After a failure it is due sooner, and in time for each margin.
+    void plan_renewal(Lease& lease, TimePoint from) {
+        lease.renew_at.reset();
+        const std::chrono::nanoseconds left = lease.remaining(from);
+        if (lease.renewal && left > soonest) {
+            std::chrono::nanoseconds pause = left - 2 * (std::min(left, full_validity(lease)) / 3);
+            if (lease.retry_pause.count() > 0 && left < full_validity(lease)) {
+                pause = std::min(pause, lease.retry_pause);
+                for (const Margin& margin : lease.margins)
+                    pause = std::min(pause, time_until(time_of(margin, lease), from) / 3);
+            }
+            const TimePoint next = from + std::max(soonest, pause);
+            if (lease.renewal_ttl(next, scheduler_.options())) lease.renew_at = next;
+        }
+        reschedule(lease);
+    }
+
+    /// Returns true if the lease's renewal is due within 10 ms, and within a 512th of the validity that it
+    /// has left. Leases that are renewed together stay together, so a batch must not grow beyond a small part
+    /// of the backlog.
+    [[nodiscard]] bool is_almost_due(const Lease& lease, TimePoint now) const {
+        if (tasks_ >= scheduler_.options().backlog / 16) return false;
+        const auto early_max =
+            std::min<std::chrono::nanoseconds>(std::chrono::milliseconds{10}, lease.remaining(now) / 512);
+        return has_come(lease.renew_at, now + early_max) && can_renew(lease, now);
+    }
+
+    void reschedule(Lease& lease) {
         REDLOCK_ASSERT(is_locked(mutex_));
-        lease.deadline = due_time(lease, from);
+        std::optional<TimePoint> due =
+            lease.state() == LeaseState::held ? lease.valid_until() : scheduler_.now();
+        if (lease.renewal && !lease.keys->holders.is_renewing) due = first_of(due, lease.renew_at);
+        if (repairs_token(lease)) due = first_of(due, lease.keys->holders.repair_at);
+        for (const Margin& margin : lease.margins) due = first_of(*due, time_of(margin, lease));
+        lease.deadline = *due;
         leases_.update(lease);
     }
 
     Scheduler& scheduler_;
     Algorithm<>& algorithm_;
-    Refiller<>& refiller_;
     LeaseEvents& events_;
     const Reporter* const reporter_;  ///< null without an observer
     mutable std::mutex mutex_;
     Timers<Lease> leases_;
-    RenewalLine line_{scheduler_.options()};
     std::size_t tasks_ = 0;
+    std::size_t tokens_ = 0;  ///< those that are renewed
+    std::optional<TimePoint> watch_at_;
 };
 
 // The members that start a task are defined outside the class; see Lazy.
 
 template <class L>
-void Renewer<L>::look_at_grant(const LeasePtr& lease, Lock& lock) {
-    lease->look_at.reset();
-    reschedule(*lease, lease->watched_since);
-    if (lease->keys->presence.is_granted_by_all()) return;
-    if (lease->reading && std::exchange(lease->reading->renewals.has_looked_at_grant, true)) return;
+void Renewer<L>::renew(const LeasePtr& lease, TimePoint now, Lock& lock) {
+    REDLOCK_ASSERT(lock.owns_lock() && lease->renewal && !lease->keys->holders.is_renewing);
+    lease->keys->holders.is_renewing = true;
     ++tasks_;
-    lock.unlock();
-    start_detached(refiller_.start_after_io(lease), [this](const Task<>& /*ended*/) {
-        Lock ending{mutex_};
-        end_task(ending);
+    note_lateness(*lease, now);
+    reschedule(*lease);
+    unlocked(lock, [&] {
+        start_detached(algorithm_.extend(lease, std::nullopt),
+                       [this, lease, now](const Task<Result<void>>& /*ended*/) { on_renewed(*lease, now); });
     });
-    lock.lock();
-}
-
-template <class L>
-void Renewer<L>::renew(const LeasePtr& lease, Lock& lock) {
-    REDLOCK_ASSERT(lock.owns_lock() && lease->is_renewing && lease->renewal);
-    ++tasks_;
-    lock.unlock();
-    start_detached(algorithm_.extend(lease, std::nullopt),
-                   [this, lease, started = scheduler_.now()](const Task<Result<void>>& /*ended*/) {
-                       on_renewed(*lease, started);
-                   });
-    lock.lock();
 }
 
 #ifdef REDLOCK_COMPILED

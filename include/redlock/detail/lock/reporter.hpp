@@ -169,8 +169,8 @@ class Reporter {
         const TimePoint now = context_.now();
         post(&Observer::on_acquired, lease, [&](AcquiredEvent& event) {
             event.way = way;
-            if (lease.was_passed_on())
-                event.way = lease.reading ? AcquiredEvent::Way::joined : AcquiredEvent::Way::passed_on;
+            if (lease.origin == Origin::joined) event.way = AcquiredEvent::Way::joined;
+            if (lease.origin == Origin::passed_on) event.way = AcquiredEvent::Way::passed_on;
             event.took = in_us(now - began);
             event.remaining = left_in_us(lease.remaining(now));
             event.fencing_token = lease.fencing_token(0);

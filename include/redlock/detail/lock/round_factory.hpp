@@ -132,7 +132,6 @@ class RoundFactory {
         set_key_lifetime(*round, ttl);
         reconnect_in_time(*round, ttl);
         round->keys = new_records();
-        round->is_first_of_token = true;
         if (!has_passed(timing.connect_by, started)) round->if_unconnected = IfUnconnected::defer;
         return round;
     }
@@ -168,14 +167,15 @@ class RoundFactory {
     [[nodiscard]] RoundPtr extend(const Lease& lease, const Extension& extension) const {
         RoundPtr round = extension_round(lease, extension.ttl, extension.may_shorten);
         round->patience = extension.patience;
-        round->deadline = first_of(extension.deadline, extension.valid_until);
+        round->deadline = first_of(extension.change.deadline, extension.valid_until);
         reconnect_in_time(*round, extension.ttl);
         return round;
     }
 
-    /// Restores the keys until the end of the lease's validity. The caller picks the nodes.
+    /// Restores the keys until the end of the lease's validity. The caller picks the nodes. Driver only.
     [[nodiscard]] RoundPtr put_back(const Lease& lease) const {
-        RoundPtr round = hold_round(Command::Kind::put_back, lease, lease.token, ttl_for(lease));
+        RoundPtr round =
+            hold_round(Command::Kind::put_back, lease, lease.token, ttl_for(lease.keys_needed_until()));
         round->keys = lease.keys;
         round->waits_for_all = true;
         return round;
@@ -217,15 +217,16 @@ class RoundFactory {
 
     /// Lets `token` read beside a reader, with its ceiling and until its validity ends.
     [[nodiscard]] RoundPtr copy(const Lease& lease, const Token& token) const {
-        RoundPtr round = hold_round(Command::Kind::put_back, lease, token, ttl_for(lease));
+        RoundPtr round = hold_round(Command::Kind::put_back, lease, token, ttl_for(lease.valid_until()));
         round->if_unconnected = IfUnconnected::extend_deadline;
         round->keys = new_records();
         return round;
     }
 
-    /// Asks whether the nodes still have the lease. The extension is too short to prolong anything.
+    /// Asks whether the nodes still have the lease. It gains no time, except on a node that has missed an
+    /// extension. Driver only.
     [[nodiscard]] RoundPtr confirm(const Lease& lease) const {
-        return extension_round(lease, std::chrono::milliseconds{1}, false);
+        return extension_round(lease, ttl_for(lease.keys_needed_until()), false);
     }
 
     /// Takes new fencing tokens for a token that another client held.
@@ -243,7 +244,6 @@ class RoundFactory {
         RoundPtr round = patient_round(
             build(Command::Kind::extend, claim, token, ttl, counter_ttl(), fences, false, 0), {ttl});
         round->waits_for_denial = true;
-        round->is_first_of_token = true;
         set_key_lifetime(*round, ttl);
         reconnect_in_time(*round, ttl);
         round->keys = new_records();
@@ -293,8 +293,8 @@ class RoundFactory {
         return round;
     }
 
-    [[nodiscard]] std::chrono::milliseconds ttl_for(const Lease& lease) const {
-        return std::max(ttl_until(lease.valid_until()), std::chrono::milliseconds{1});
+    [[nodiscard]] std::chrono::milliseconds ttl_for(TimePoint end) const {
+        return std::max(ttl_until(end), std::chrono::milliseconds{1});
     }
 
     /// Returns the ttl that keeps a key until `end` even on a fast clock, or 0 if `end` has passed.

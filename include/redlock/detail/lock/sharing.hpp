@@ -14,8 +14,8 @@
 #include "redlock/detail/engine/scheduler.hpp"
 #include "redlock/detail/engine/slot.hpp"
 #include "redlock/detail/lock/algorithm.hpp"
+#include "redlock/detail/lock/change_guard.hpp"
 #include "redlock/detail/lock/commit.hpp"
-#include "redlock/detail/lock/extension_guard.hpp"
 #include "redlock/detail/lock/failures.hpp"
 #include "redlock/detail/lock/fences.hpp"
 #include "redlock/detail/lock/lease.hpp"
@@ -49,27 +49,26 @@ class Sharing {
                               joined({describe(claim), " is a permit, which cannot be shared"})};
         if (claim.only_reads()) {
             const bool is_held = lease->remaining(scheduler_.now()).count() > 0;
-            co_return algorithm_.unsent(is_held ? ExtensionStart::needless : ExtensionStart::over, *lease);
+            co_return algorithm_.unsent(is_held ? ChangeStart::needless : ChangeStart::over, *lease);
         }
-        Slot slot = Slot::for_holder(scheduler_, call, lease->valid_until());
+        Slot slot = Slot::for_lease(scheduler_, call, Lane::extensions, lease->valid_until(), claim);
         if (co_await slot == Verdict::cancelled) co_return Failure{errc::cancelled, describe(claim)};
         const TimePoint asked = scheduler_.now();
-        Extension turn{.requested_ttl = std::nullopt,
-                       .deadline = rounds_.end_of(asked, rounds_.patience_for(*lease)),
-                       .only_takes_turn = true};
-        ExtensionStart start = lease->begin_extension(turn, asked, scheduler_.options());
-        if (start == ExtensionStart::busy) start = co_await algorithm_.wait_for_turn(*lease, turn);
-        if (start != ExtensionStart::begun) co_return algorithm_.unsent(start, *lease);
+        Change change{rounds_.end_of(asked, rounds_.patience_for(*lease))};
+        const auto begin = [&] { return lease->begin_change(change, scheduler_.now()); };
+        ChangeStart start = begin();
+        if (start == ChangeStart::busy) start = co_await begin_in_order(scheduler_, *lease, change, begin);
+        if (start != ChangeStart::begun) co_return algorithm_.unsent(start, *lease);
 
         // A cancelled round would cost the lease, so from here on the call runs to its end.
-        ExtensionGuard guard{scheduler_, *lease};
+        ChangeGuard guard{scheduler_, *lease};
         const auto as_reader = make_ref<AsReader>(claim);
-        std::optional<Result<void>> unsent = co_await prepare(lease, turn.deadline);
+        std::optional<Result<void>> unsent = co_await prepare(lease, change.deadline);
         if (!unsent && !lease->begin_share(as_reader, scheduler_.now()))
-            unsent = algorithm_.unsent(ExtensionStart::over, *lease);
+            unsent = algorithm_.unsent(ChangeStart::over, *lease);
         if (unsent) {
             guard.was_sent = true;
-            lease->end_turn();
+            lease->end_change();
             co_return *std::move(unsent);
         }
         RoundPtr round = rounds_.share(*lease);
@@ -177,7 +176,7 @@ class Sharing {
     static void note_missed(const Lease& lease, const Ballots& ballots) noexcept {
         for (std::size_t i = 0; i < ballots.size(); ++i) {
             const Vote vote = ballots[i].vote;
-            if (vote != Vote::granted && vote != Vote::pending) lease.keys->presence.on_answer(i, 0, false);
+            if (vote != Vote::granted && vote != Vote::pending) lease.keys->presence.on_no(i);
         }
     }
 

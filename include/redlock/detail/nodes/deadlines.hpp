@@ -57,6 +57,15 @@ class Deadlines {
 
     // ---- for the driver ----------------------------------------------------------------------------
 
+    /// Returns true if the round that has just ended spent much of its time in a queue. The node that has
+    /// decided it sets the measure, so it does not matter which nodes make the quorum (R53).
+    [[nodiscard]] bool has_queued() const noexcept { return has_queued_; }
+    void on_answer(std::size_t i, std::chrono::nanoseconds took) noexcept {
+        has_queued_ =
+            took > 2 * nodes_[i].round_trip.best() + std::chrono::nanoseconds{options().node_timeout} / 8;
+    }
+    void on_timeout() noexcept { has_queued_ = true; }
+
     /// Call it when a node's round trip or connection has changed.
     void on_distance_changed() {
         const Trips trips = round_trips_of([](std::size_t /*i*/) { return true; });
@@ -150,6 +159,7 @@ class Deadlines {
     NodesEvents& events_;
     std::atomic<std::chrono::nanoseconds> to_quorum_{};
     std::atomic<std::chrono::nanoseconds> to_farthest_{};
+    bool has_queued_ = false;
 };
 
 }}}  // namespace redlock::detail

@@ -14,6 +14,7 @@
 #include "redlock/detail/base/time_point.hpp"
 #include "redlock/detail/nodes/ceiling.hpp"
 #include "redlock/detail/nodes/presence.hpp"
+#include "redlock/detail/nodes/upkeep.hpp"
 #include "redlock/detail/nodes/will_entry.hpp"
 #include "redlock/detail/protocol/quorum.hpp"
 #include "redlock/detail/protocol/reply.hpp"
@@ -51,9 +52,11 @@ class KeyRecords final : public Counted {
     Ceiling ceiling;
     Presence presence;
     WillEntry will;
-    bool is_refilling = false;  ///< the Refiller is at work
+    Holders holders;
+    RepairState repair;
     /// The votes on the last extension that a quorum confirmed, if any (R35).
     Ref<const RoundSummary> last_extension;
+    TimePoint last_extended_at{};  ///< when that extension was sent
 
     /// A quorum has confirmed a raise. Only now may the will have its number: until then an adopter may draw
     /// a smaller one (R62).

@@ -57,6 +57,7 @@ class Node {
     Eligibility eligibility;
     ClockWatch clock_watch;
     RoundTrip round_trip;
+    Trust trust;
     /// Another node leads to the same server. This one gets no more requests and disconnects when idle (R24).
     bool is_duplicate = false;
 
@@ -88,7 +89,7 @@ class Node {
         round->ballots[index_].clock_jumped = clock_watch.jumped();
         if (!is_up && round->reconnect_within.count() > 0)
             transport().shorten_backoff(index_, round->reconnect_within);
-        const Sent state = ensure_connected();
+        const Sent state = is_up && round->traits().goes_alone ? Sent::accepted : ensure_connected();
         const bool must_wait = state != Sent::accepted && !round->traits().is_release;
         if (must_wait && state != Sent::connecting) {
             if (reporter) reporter->on_down(transport().fault(index_).text);
@@ -241,6 +242,7 @@ class Node {
         pending_releases.on_link(index_, link, context_.now());
         clock_watch.on_connection_changed();
         if (eligibility.is_replaced_by(info)) clock_watch.on_other_server();
+        if (eligibility.differs_from(info)) trust.suspect();
         eligibility.on_up(info, quarantine_of(options()), context_.now());
         owner_.on_login(index_, info);
     }
@@ -258,7 +260,7 @@ class Node {
     /// With seeds, a request waits until they confirm the master. A release does not, because it is
     /// harmless on a former master.
     [[nodiscard]] Sent confirm_master(const CommandTraits& traits) {
-        if (traits.is_release || !eligibility.is_replaceable()) return Sent::accepted;
+        if (traits.is_release || traits.goes_alone || !eligibility.is_replaceable()) return Sent::accepted;
         return ensure_connected();
     }
 
@@ -286,6 +288,7 @@ class Node {
     /// The node did not get the request, or its answer is lost.
     void fail(const RoundPtr& round, const Fault& fault) {
         if (round->traits().is_release) add_pending(round);
+        if (round->keys && round->key_lifetime.count() > 0) round->keys->presence.on_missed(index_);
         owner_.on_no_answer(index_, round, fault);
     }
 
@@ -304,7 +307,8 @@ class Node {
         Sent sent = confirm_master(traits);
         if (sent == Sent::accepted) {
             // TIME goes in the same write, so it costs no round trip, and is answered before the vote.
-            if (options().ask_nodes && clock_watch.is_due(round->started)) send_own(time_command());
+            if (options().ask_nodes && !traits.goes_alone && clock_watch.is_due(round->started))
+                send_own(time_command());
             if (forms_.needs_load_first(round->command)) send_own(load_command(*round->command.script()));
             by_text = forms_.needs_text(round->command);
             sent = forms_.write(round->command, by_text,
@@ -327,7 +331,6 @@ class Node {
     void expect_reply(const RoundPtr& round) {
         if (round->keys && round->key_lifetime.count() > 0)
             round->keys->on_sent(index_, link, round->key_lifetime);
-        if (round->is_first_of_token) round->keys->presence.on_asked(index_, link.number);
         if (round->may_need_resend()) ++resendable_in_flight;
         in_flight.push(round);
         if (checks_role(*round)) transport().send(index_, role_request);
@@ -416,7 +419,6 @@ class Node {
         if (reporter && !is_contradicted) reporter->on_answer(*round, answer);
         apply_quarantine(*round, answer);
         apply_clock_jump(*round, answer);
-        round->apply_raise(index_, answer);
         owner_.on_answer(index_, round, answer);
         if (round->traits().is_release && answer.vote == Vote::refused) on_release_refused(round);
         if (is_contradicted) return disconnect({answer.vote, answer.text});
@@ -440,9 +442,10 @@ class Node {
         if (may_have_run && !arrived_by_) arrived_by_ = context_.now();
         if (may_have_run) until = *arrived_by_ + round.key_lifetime_after(answer, options());
         round.keys->on_answered(index_, until);
+        if (answer.vote != Vote::granted) return round.keys->presence.on_no(index_);
         std::span<const std::int64_t> drawn;
         if (round.command.kind() == Command::Kind::acquire) drawn = answer.values;
-        round.keys->presence.on_answer(index_, link.number, answer.vote == Vote::granted, drawn);
+        round.keys->presence.on_yes(index_, trust, drawn);
     }
 
     void note_time(const Round& round, const Ballot& answer, const Reply& reply) {

@@ -22,6 +22,7 @@
 #include "redlock/detail/nodes/node.hpp"
 #include "redlock/detail/nodes/node_owner.hpp"
 #include "redlock/detail/nodes/nodes_events.hpp"
+#include "redlock/detail/nodes/obstructions.hpp"
 #include "redlock/detail/nodes/round.hpp"
 #include "redlock/detail/nodes/transport.hpp"
 #include "redlock/detail/protocol/quorum.hpp"
@@ -32,13 +33,16 @@ namespace redlock { inline namespace v0_5 { namespace detail {
 /// Driver only.
 class Nodes final : private NodeOwner {
    public:
-    Nodes(const Context& context, NodesEvents& events) : context_{context}, events_{events} {
+    Nodes(const Context& context, NodesEvents& events)
+        : obstructions{context.options().backlog}, context_{context}, events_{events} {
         NodeOwner& owner = *this;
         nodes_.reserve(context.size());
         for (std::size_t i = 0; i < context.size(); ++i) nodes_.emplace_back(context, owner, i);
     }
     Nodes(const Nodes&) = delete;
     Nodes& operator=(const Nodes&) = delete;
+
+    Obstructions obstructions;  ///< any thread may use it
 
     [[nodiscard]] Node& operator[](std::size_t i) noexcept { return nodes_[i]; }
     [[nodiscard]] ListWatch& lists() noexcept { return lists_; }
@@ -62,6 +66,7 @@ class Nodes final : private NodeOwner {
                        }));
         if (round.verdict == Verdict::success) ++successful_rounds_;
         if (round.verdict != Verdict::timed_out) return;
+        deadlines_.on_timeout();
         for (std::size_t i = 0; i < nodes_.size(); ++i) {
             if (round.ballots[i].vote != Vote::pending) continue;
             round.set_vote(i, Vote::timeout);
@@ -71,8 +76,12 @@ class Nodes final : private NodeOwner {
 
     [[nodiscard]] std::uint64_t successful_rounds() const noexcept { return successful_rounds_; }
 
-    /// Returns when a node last deleted the key of a try that a holder had denied, if ever.
-    [[nodiscard]] const std::optional<TimePoint>& undone_at() const noexcept { return undone_at_; }
+    /// Changes whenever a node is suspected.
+    [[nodiscard]] std::uint64_t suspicions() const noexcept {
+        std::uint64_t sum = 0;
+        for (const Node& node : nodes_) sum += node.trust.suspicions();
+        return sum;
+    }
 
     /// Returns the ballots in the form that users see.
     [[nodiscard]] std::vector<NodeReport> reports(const Ballots& ballots) const {
@@ -193,6 +202,7 @@ class Nodes final : private NodeOwner {
     void on_login(std::size_t i, const NodeInfo& info) override {
         lists_.on_login(i, info);
         if (needs_run_id(context_.options())) settle_marks(i);
+        events_.on_login(i);
     }
 
     void on_connection_changed() override {
@@ -210,6 +220,7 @@ class Nodes final : private NodeOwner {
         ballot.latency = std::chrono::duration_cast<std::chrono::microseconds>(latency);
         const bool was_awaited =
             round->decided ? round->verdict == Verdict::timed_out : round->continuation != nullptr;
+        deadlines_.on_answer(i, awake_at_ - round->asked_at);
         if (nodes_[i].round_trip.note(round->asked_at, awake_at_, was_awaited))
             deadlines_.on_distance_changed();
         if (!round->decided) ballot.values = answer.values;  // nobody reads late values
@@ -286,7 +297,7 @@ class Nodes final : private NodeOwner {
         const bool is_first = before == Vote::pending;  // a release may be sent, and answered, again
         if (ballot.text != text) ballot.text = text;    // both are usually empty
         if (round->decided && nodes_[i].reporter) nodes_[i].reporter->on_late_vote(*round, before);
-        if (round->undoes_try && vote == Vote::granted) undone_at_ = awake_at_;
+        if (round->undoes && vote == Vote::granted) obstructions.note(*std::exchange(round->undoes, {}));
         if (round->extended && vote != Vote::granted) events_.on_denied_late(*round);
         if (round->decided || !is_first) return;
         round->tally.count(vote);
@@ -348,7 +359,6 @@ class Nodes final : private NodeOwner {
     Deadlines deadlines_{context_, nodes_, events_};
     ListWatch lists_{context_, nodes_};
     std::uint64_t successful_rounds_ = 0;
-    std::optional<TimePoint> undone_at_;
     TimePoint awake_at_{};  ///< only for latencies; deadlines and leases read the clock themselves
 };
 

@@ -2,6 +2,8 @@
 // The calls that run upwards from the nodes to the engine.
 #pragma once
 
+#include <cstddef>
+
 #include "redlock/detail/base/time_point.hpp"
 #include "redlock/detail/nodes/round.hpp"
 
@@ -15,6 +17,8 @@ struct NodesEvents {
     virtual void on_new_deadline(Round& round, TimePoint deadline) = 0;
     /// A node has said no to an extension that a quorum had confirmed.
     virtual void on_denied_late(const Round& round) = 0;
+    /// A node has a new connection.
+    virtual void on_login(std::size_t node) = 0;
     virtual void on_connection_changed() = 0;
 
    protected:

@@ -45,6 +45,13 @@ class RequestQueue {
         return false;
     }
 
+    [[nodiscard]] bool has(const Round& round) const noexcept {
+        for (std::size_t i = 0; i < rounds_.size(); ++i) {
+            if (rounds_[i].get() == &round) return true;
+        }
+        return false;
+    }
+
     void push(RoundPtr round) {
         Load& load = loads_[round->traits().is_release ? 1 : 0];
         const std::size_t bytes = round->command.bytes().size();

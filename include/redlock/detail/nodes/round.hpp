@@ -15,6 +15,7 @@
 #include "redlock/detail/base/time_point.hpp"
 #include "redlock/detail/base/timers.hpp"
 #include "redlock/detail/nodes/key_records.hpp"
+#include "redlock/detail/nodes/obstructions.hpp"
 #include "redlock/detail/nodes/patience.hpp"
 #include "redlock/detail/protocol/command.hpp"
 #include "redlock/detail/protocol/quorum.hpp"
@@ -42,8 +43,7 @@ struct Suspended : Timer {
         turn,         ///< waits for the driver's next turn
         round,        ///< waits for the votes; the object is a Round
         connections,  ///< waits until a quorum is connected, or no more connections are expected
-        slot,         ///< waits for Admission
-        holder_slot,  ///< waits for Admission, for a call that holds a lock
+        slot,         ///< waits for room in the Window; the object is a Ticket
     };
 
     explicit Suspended(TimePoint until, Kind what = Kind::time) : Timer{until}, kind{what} {}
@@ -117,8 +117,6 @@ struct Round final : Suspended {
 
     IfUnconnected if_unconnected = IfUnconnected::send;
     std::optional<std::size_t> arbiter;  ///< the node to ask first; if empty, all are asked at once
-    bool is_first_of_token = false;      ///< it asks for the lease
-    bool undoes_try = false;             ///< it releases a last attempt that a holder has denied
     bool waits_for_all = false;          ///< wait for every vote
     bool passes_over_hung = false;       ///< but not for nodes that were hung when it started
     bool waits_for_denial = false;       ///< if no quorum can say yes, wait for a quorum's no (R11)
@@ -130,9 +128,10 @@ struct Round final : Suspended {
     /// has jumped by more than the drift since then, or since KeyRecords::last_extension (R35).
     Ref<const RoundSummary> granted_by;
 
-    /// The lease, once a quorum has confirmed its extension, so that a late no starts a refill.
+    /// The lease, once a quorum has confirmed its extension, so that a late no starts a repair.
     Ref<Counted> extended;
-    std::int64_t raise_to = 0;  ///< if a quorum says yes, this is the token's ceiling (R52)
+    std::optional<Obstruction> undoes;  ///< set if it releases an attempt that a holder has denied
+    std::int64_t raise_to = 0;          ///< if a quorum says yes, this is the token's ceiling (R52)
     /// If this is not 0, the round cuts a longer reconnect delay down to it (R22).
     std::chrono::milliseconds reconnect_within{0};
 
@@ -164,13 +163,6 @@ struct Round final : Suspended {
             longest = std::max<std::chrono::nanoseconds>(longest, left + drift_of(left, options));
         }
         return longest;
-    }
-
-    /// In a raise, only the yes of a node that had granted the lease counts (R52).
-    void apply_raise(std::size_t node, Ballot& answer) const {
-        if (raise_to == 0 || answer.vote != Vote::granted || keys->presence.counts_in_raise(node)) return;
-        answer.vote = Vote::refused;
-        answer.text = "it had not granted the lock when its ceiling was raised";
     }
 
     [[nodiscard]] const CommandTraits& traits() const noexcept { return traits_of(command.kind()); }

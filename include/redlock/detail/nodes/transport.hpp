@@ -165,6 +165,8 @@ class TransportBase {
     virtual void keep_trying(std::size_t node, bool is_wanted) = 0;
     /// Cuts the node's current reconnect delay down to `longest`.
     virtual void shorten_backoff(std::size_t /*node*/, std::chrono::milliseconds /*longest*/) {}
+    /// If no thread has been polling, the next polls leave the node's seeds alone, until connect() is called.
+    virtual void spare_seeds(std::size_t /*node*/) {}
 
     // ---- all nodes ---------------------------------------------------------------------------------
 

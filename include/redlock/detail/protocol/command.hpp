@@ -45,7 +45,8 @@ class Command {
         announce,
         share,
         vacancies,
-        will
+        will,
+        watch
     };
 
     /// If `script` is set, the request is an EVALSHA of it.
@@ -128,10 +129,12 @@ struct CommandTraits {
     bool checks_role = false;
     /// A node that refuses locks still answers it, so its answer must not end the backoff (R22).
     bool is_always_answered = false;
+    /// An idle client sends it, so it causes neither a TIME nor a query of the seeds (R64).
+    bool goes_alone = false;
 };
 
 /// Has one row per kind, in the order of Command::Kind.
-inline constexpr std::array<CommandTraits, 17> command_traits{{
+inline constexpr std::array<CommandTraits, 18> command_traits{{
     {.kind = Command::Kind::acquire,
      .reply = ReplyForm::grant,
      .asks_for_lease = true,
@@ -154,6 +157,7 @@ inline constexpr std::array<CommandTraits, 17> command_traits{{
     {.kind = Command::Kind::share, .reply = ReplyForm::grant, .obeys_quarantine = true, .checks_role = true},
     {.kind = Command::Kind::vacancies, .reply = ReplyForm::grant, .obeys_quarantine = true},
     {.kind = Command::Kind::will, .reply = ReplyForm::grant, .asks_for_lease = true, .may_run_late = true},
+    {.kind = Command::Kind::watch, .is_always_answered = true, .goes_alone = true},
 }};
 
 static_assert([] {

@@ -11,14 +11,15 @@
 #include "redlock/detail/protocol/queue_scripts.hpp"
 #include "redlock/detail/protocol/reader_scripts.hpp"
 #include "redlock/detail/protocol/scripts.hpp"
+#include "redlock/detail/protocol/watch_script.hpp"
 
 namespace redlock { inline namespace v0_5 { namespace detail {
 
-inline constexpr std::array<const Script*, 19> every_script{
+inline constexpr std::array<const Script*, 20> every_script{
     &acquire_script,       &fenced_acquire_script, &adopt_script,  &commit_script,       &extend_script,
     &put_back_script,      &release_script,        &enlist_script, &delist_script,       &peek_script,
     &vacancies_script,     &permit_delist_script,  &read_script,   &reader_adopt_script, &share_script,
-    &reader_commit_script, &reader_extend_script,  &leave_script,  &will_script};
+    &reader_commit_script, &reader_extend_script,  &leave_script,  &will_script,         &watch_script};
 
 static_assert(
     [] {

@@ -93,6 +93,16 @@ inline constexpr std::int64_t never_waited = fencing_token_max;
     return {kind, std::move(writer), &reader_extend_script};
 }
 
+/// Asks whether the token still holds the first resource, as a reader or a writer.
+[[nodiscard]] inline Command watch_command(const Claim& claim, const Token& token) {
+    Claim first{{claim.resources.front()}};
+    if (claim.modes.starts_with('1')) first.modes.push_back('1');
+    return {Command::Kind::watch,
+            begin_reader_script(watch_script, first, token.str(), /*with_counters=*/false,
+                                /*with_sets=*/first.has_readers()),
+            &watch_script};
+}
+
 /// Builds the release of a lock that reads, or that must last for `rest`.
 [[nodiscard]] inline Command leave_command(const Claim& claim, const Token& token,
                                            std::chrono::milliseconds rest = {}) {

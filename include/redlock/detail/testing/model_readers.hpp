@@ -15,6 +15,7 @@
 
 #include "redlock/detail/base/format.hpp"
 #include "redlock/detail/protocol/reader_scripts.hpp"
+#include "redlock/detail/protocol/watch_script.hpp"
 #include "redlock/detail/testing/model_channels.hpp"
 #include "redlock/detail/testing/model_store.hpp"
 #include "redlock/detail/testing/resp.hpp"
@@ -31,6 +32,7 @@ class ModelReaders {
         : store_{store}, channels_{channels}, keys_{keys}, arguments_{arguments} {}
 
     ModelReply run(const Script& script) {
+        if (&script == &watch_script) return watch();
         if (arguments_.size() < 3) return ModelReply::wrong_arguments();
         k_ = arguments_[1].size();
         fences_ = keys_.size() == 3 * k_ ? k_ : 0;
@@ -199,6 +201,13 @@ class ModelReaders {
         const bool has_queue = arguments_.size() > 7 && channels_ != nullptr && store_.exists(arguments_[7]);
         return fences_ == 1 && reads(i) && !has_queue && !store_.exists(keys_[i]) &&
                store_.exists(counter_key(i)) && counter(i) >= number(5) && counter(i) < number(6);
+    }
+
+    ModelReply watch() {
+        k_ = 1;
+        if (arguments_.size() != 2 || arguments_[1].size() != k_ || keys_.empty())
+            return ModelReply::wrong_arguments();
+        return ModelReply::number(holds(0) ? 1 : 0);
     }
 
     ModelReply adopt() {

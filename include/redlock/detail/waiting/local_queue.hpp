@@ -290,7 +290,7 @@ struct LocalQueue {
         constexpr std::size_t releases_per_yield = 16;
         busy += (now - lease.granted_at) / static_cast<std::int64_t>(std::max<std::size_t>(name->permits, 1));
         const bool yields =
-            lease.was_passed_on() || ++releases % std::max(releases_per_yield, name->permits) == 0;
+            lease.origin != Origin::granted || ++releases % std::max(releases_per_yield, name->permits) == 0;
         must_yield = must_yield || yields;
         return yields;
     }

@@ -290,7 +290,8 @@ class LocalQueues {
         if (may_spin && queue != nullptr && queue->has_local_rivals && queue->first_idle() == nullptr) {
             queue->has_local_rivals = false;
             const auto longest = std::min(engine_.deadlines().round_trip() / 2, longest_linger);
-            arrival_.wait(lock, spinner_, may_sleep && lease.was_passed_on() ? longest : 0 * longest);
+            arrival_.wait(lock, spinner_,
+                          may_sleep && lease.origin != Origin::granted ? longest : 0 * longest);
             queue = table_.find(*lease.claim);
         }
         const TimePoint now = engine_.now();

@@ -36,7 +36,7 @@ class MasterWatch {
     void begin(SteadyTime when, const NodeInfo& info) {
         run_id_ = discovery_.is_cluster() ? "" : info.run_id;  // the login has identified a member
         is_identified_ = info.is_identified;
-        is_doubted_ = false;
+        is_doubted_ = is_resting_ = false;
         began_ = when;
         followed_ = *discovery_.master();
         confirm(when);
@@ -81,10 +81,15 @@ class MasterWatch {
     /// Call when a connect starts, which queries the seeds itself.
     void suspend() noexcept { is_asked_ = false; }
 
+    /// A query that is overdue shows that the client is idle. It then waits until a request needs it (R64).
+    void rest(SteadyTime when) noexcept { is_resting_ = !is_asked_ && when >= ask_at_; }
+    void end_rest() noexcept { is_resting_ = false; }
+    [[nodiscard]] bool is_resting() const noexcept { return is_resting_; }
+
     // ---- for poll ----------------------------------------------------------------------------------
 
     void prepare(SteadyTime when) {
-        if (!is_asked_ && when >= ask_at_) ask(when);
+        if (!is_asked_ && !is_resting_ && when >= ask_at_) ask(when);
         discovery_.flush();
     }
     [[nodiscard]] SteadyTime deadline() const noexcept {
@@ -132,6 +137,7 @@ class MasterWatch {
     bool is_asked_ = false;
     bool is_identified_ = true;
     bool is_doubted_ = false;
+    bool is_resting_ = false;
 };
 
 }}}  // namespace redlock::detail

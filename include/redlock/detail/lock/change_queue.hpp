@@ -1,0 +1,89 @@
+// SPDX-License-Identifier: Apache-2.0
+// Runs the changes of one lease one at a time (R33).
+#pragma once
+
+#include <cstdint>
+#include <mutex>
+#include <utility>
+#include <vector>
+
+#include "redlock/detail/base/assert.hpp"
+#include "redlock/detail/base/time_point.hpp"
+#include "redlock/detail/nodes/round.hpp"
+
+namespace redlock { inline namespace v0_5 { namespace detail {
+
+/// An extension, a confirmation or a share() that wants to run.
+struct Change {
+    TimePoint deadline{};
+    SuspendedPtr in_queue{};  ///< null unless it had to wait
+};
+
+enum class ChangeStart : std::uint8_t {
+    begun,     ///< it is in progress until it leaves the queue
+    busy,      ///< another change is in progress
+    needless,  ///< the lease already lasts long enough
+    over,      ///< the lease is not held any more
+};
+
+/// A node may run two concurrent extensions in either order, so neither could promise its ttl. The queue
+/// shares the lease's mutex, so that a change begins and ends together with its effect on the lease.
+class ChangeQueue {
+   public:
+    explicit ChangeQueue(std::mutex& mutex) : mutex_{mutex} {}
+
+    // ---- for the lease, which holds the mutex ------------------------------------------------------
+
+    [[nodiscard]] bool is_free() const noexcept { return state_ == State::free; }
+    [[nodiscard]] bool is_taken() const noexcept { return state_ == State::taken; }
+
+    [[nodiscard]] bool is_next(const Change& change, TimePoint now) const noexcept {
+        return state_ == (change.in_queue ? State::offered : State::free) &&
+               !has_passed(change.deadline, now);
+    }
+
+    void enter() noexcept {
+        REDLOCK_ASSERT(is_locked(mutex_) && !is_taken());
+        state_ = State::taken;
+    }
+
+    /// The driver must then call next().
+    void leave() noexcept {
+        REDLOCK_ASSERT(is_locked(mutex_) && is_taken());
+        state_ = State::offered;
+    }
+
+    /// Like leave(), but from any thread. Queued changes then wait until their deadlines.
+    void abandon() noexcept { state_ = State::free; }
+
+    // ---- for the driver, without the mutex ---------------------------------------------------------
+
+    void enqueue(const Change& change) { waiting_.push_back(change.in_queue); }
+
+    /// Returns the change to resume, or null if one is in progress or none is queued. Call it again if the
+    /// resumed one did not begin.
+    [[nodiscard]] SuspendedPtr next() {
+        const std::lock_guard lock{mutex_};
+        if (state_ != State::offered) return nullptr;
+        if (waiting_.empty()) {
+            state_ = State::free;
+            return nullptr;
+        }
+        SuspendedPtr first = std::move(waiting_.front());
+        waiting_.erase(waiting_.begin());
+        return first;
+    }
+
+   private:
+    enum class State : std::uint8_t {
+        free,     ///< no change is in progress or queued
+        taken,    ///< a change is in progress
+        offered,  ///< a change has ended, and the driver resumes the first in the queue at once
+    };
+
+    std::mutex& mutex_;
+    State state_ = State::free;
+    std::vector<SuspendedPtr> waiting_;  ///< usually empty
+};
+
+}}}  // namespace redlock::detail

@@ -1,0 +1,229 @@
+// SPDX-License-Identifier: Apache-2.0
+// Gets a held lock's keys back onto the nodes that lack them (R12, R52, R65).
+#pragma once
+
+#include <algorithm>
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <new>
+#include <optional>
+#include <utility>
+
+#include "redlock/detail/base/assert.hpp"
+#include "redlock/detail/base/lazy.hpp"
+#include "redlock/detail/base/ref.hpp"
+#include "redlock/detail/base/scope_exit.hpp"
+#include "redlock/detail/base/time_point.hpp"
+#include "redlock/detail/engine/scheduler.hpp"
+#include "redlock/detail/engine/slot.hpp"
+#include "redlock/detail/lock/algorithm.hpp"
+#include "redlock/detail/lock/lease.hpp"
+#include "redlock/detail/lock/lease_events.hpp"
+#include "redlock/detail/lock/round_factory.hpp"
+#include "redlock/detail/nodes/round.hpp"
+#include "redlock/task.hpp"
+#include "redlock/token.hpp"
+
+namespace redlock { inline namespace v0_5 { namespace detail {
+
+/// What kept a put-back from succeeding.
+struct Obstacles {
+    explicit Obstacles(const Ballots& ballots = {}) noexcept {
+        for (const Ballot& ballot : ballots) {
+            if (ballot.values.empty()) continue;
+            const std::int64_t number = ballot.values[ballot.values.size() - 1];
+            if (ballot.vote == Vote::absent) counter = std::max(counter, number);
+            if (ballot.vote == Vote::denied) rival_ms = std::max(rival_ms.value_or(-1), number);
+        }
+    }
+
+    /// Returns true if another attempt than `before` has the key, whose ttl would have run down otherwise.
+    [[nodiscard]] bool has_new_rival(const Obstacles& before) const noexcept {
+        return !before.rival_ms || (rival_ms >= before.rival_ms && rival_ms >= 0);
+    }
+
+    std::int64_t counter = 0;              ///< the largest counter above the ceiling, or 0
+    std::optional<std::int64_t> rival_ms;  ///< the PTTL of a key that a rival has
+};
+
+/// A node lacks the keys if it has restarted, hung for a ttl, or voted for a rival. Without them there, the
+/// lock would end with the next node that fails. So a lease needs *repair* until each reachable node has
+/// confirmed its keys since that node was last suspected. Driver only, unless noted.
+template <class = Lazy>
+class Repairer {
+   public:
+    Repairer(Scheduler& scheduler, RoundFactory& rounds, Algorithm<>& algorithm, LeaseEvents& events)
+        : scheduler_{scheduler}, rounds_{rounds}, algorithm_{algorithm}, events_{events} {}
+
+    /// Call it when a quorum has confirmed the lease.
+    void on_confirmed(const LeasePtr& lease) noexcept {
+        lease->keys->repair.is_confirmed = true;
+        start(lease);
+    }
+
+    /// Call it when node `i` is suspected or reachable again.
+    void on_node_back(const LeasePtr& lease, std::size_t i) noexcept {
+        if (is_whole(*lease, i)) return;
+        lease->keys->repair.pause = {};
+        start(lease);
+    }
+
+    /// Starts a repair from any thread, after the answers that have arrived are read.
+    Task<> start_after_io(LeasePtr lease) {
+        co_await scheduler_.after_io();
+        start(lease);
+    }
+
+   private:
+    static constexpr std::chrono::nanoseconds shortest_pause = std::chrono::milliseconds{1};
+
+    /// Sends nothing if all nodes that answer have the keys.
+    void start(const LeasePtr& lease) noexcept {
+        REDLOCK_ASSERT(scheduler_.is_driver());
+        if (lease->keys->repair.is_running) return;
+        try {
+            if (count_nodes([&](std::size_t i) { return is_lacking(*lease, i); }) != 0)
+                return scheduler_.start_chore(repair(lease));
+        } catch (const std::bad_alloc&) {  // end() asks for another try
+        }
+        end(*lease);
+    }
+
+    /// Asks for another repair if this one was incomplete. The pause doubles until the renewals come sooner.
+    /// A node without a connection needs none, because its login starts one.
+    void end(Lease& lease) noexcept {
+        RepairState& state = lease.keys->repair;
+        state.is_running = state.is_confirmed = false;
+        const auto is_open = [&](std::size_t i) {
+            return scheduler_.nodes()[i].is_up && !is_whole(lease, i);
+        };
+        if (count_nodes(is_open) == 0) {
+            state.pause = {};
+            return;
+        }
+        state.pause = std::min(2 * std::max(state.pause, scheduler_.deadlines().round_time()),
+                               std::chrono::nanoseconds{lease.summary->ttl} / 2);
+        events_.on_repair_incomplete(lease, scheduler_.now() + state.pause);
+    }
+
+    /// Puts the keys back until no node has an obstacle that may pass. A raise overcomes a counter. A rival's
+    /// attempt ends within a round time; a key that stays longer is left to the next repair.
+    Task<> repair(LeasePtr lease) {
+        lease->keys->repair.is_running = true;
+        const ScopeExit on_end{[&] { end(*lease); }};
+        Progress progress{scheduler_.now(), scheduler_.nodes().suspicions()};
+        TimePoint rival_since = progress.began;
+        for (Obstacles before;;) {
+            const Obstacles found = co_await overcome(lease, before, progress);
+            const bool has_new_rival = found.has_new_rival(std::exchange(before, found));
+            if (found.counter != 0) continue;
+            if (!found.rival_ms) co_return;
+            if (has_new_rival) rival_since = scheduler_.now();
+            const std::chrono::nanoseconds waited = scheduler_.now() - rival_since;
+            if (waited > scheduler_.deadlines().round_time()) co_return;
+            co_await scheduler_.sleep_until(scheduler_.now() + pause_after(waited), nullptr);
+        }
+    }
+
+    struct Progress {
+        TimePoint began;
+        std::uint64_t suspicions = 0;  ///< when a quorum last confirmed the lease
+    };
+
+    /// Lets a quorum confirm the lease unless one just has, raises the ceiling if `known` calls for it, and
+    /// puts the keys back. Returns no obstacle if it is of no use to go on.
+    Task<Obstacles> overcome(LeasePtr lease, Obstacles known, Progress& progress) {
+        Slot slot = Slot::for_lease(scheduler_, scheduler_.detached_call(), Lane::repairs,
+                                    lease->valid_until(), *lease->claim);
+        const Verdict admitted = co_await slot;
+        if (admitted != Verdict::success) co_return Obstacles{};
+        std::int64_t raise_to = 0;
+        if (known.counter != 0) {
+            raise_to = raise_above(*lease, known.counter, scheduler_.now() - progress.began);
+            if (raise_to == 0) co_return Obstacles{};
+        }
+        while (raise_to != 0 || !is_on_quorum(*lease, progress)) {
+            progress.suspicions = scheduler_.nodes().suspicions();
+            const bool is_confirmed = co_await algorithm_.confirm(lease, raise_to);
+            if (!is_confirmed) co_return Obstacles{};
+            lease->keys->repair.is_confirmed = true;
+            raise_to = 0;
+            slot.adapt();
+        }
+        if (!lease->may_put_back(scheduler_.now())) co_return Obstacles{};
+        const auto round = rounds_.put_back(*lease);
+        for (std::size_t i = 0; i < scheduler_.size(); ++i) {
+            if (!is_lacking(*lease, i)) round->skip(i);
+        }
+        co_await scheduler_.verdict_of(round, nullptr);
+        co_return Obstacles{round->ballots};
+    }
+
+    /// A put-back must not bring back a lock that a quorum has forgotten.
+    [[nodiscard]] bool is_on_quorum(const Lease& lease, const Progress& progress) const {
+        return lease.keys->repair.is_confirmed && progress.suspicions == scheduler_.nodes().suspicions() &&
+               count_nodes([&](std::size_t i) { return has_keys(lease, i); }) >= quorum_of(scheduler_.size());
+    }
+
+    /// Returns the number to raise the ceiling to, or 0 if the counters have no room. A rival's next attempt
+    /// proposes its wall clock in microseconds, so the margin must last until the put-back. It grows with
+    /// each try, and stays small because the counters are then that far ahead of the clocks.
+    [[nodiscard]] std::int64_t raise_above(const Lease& lease, std::int64_t counter,
+                                           std::chrono::nanoseconds elapsed) const {
+        const Ceiling& ceiling = lease.keys->ceiling;
+        if (ceiling.pending() != 0) return ceiling.pending();
+        std::int64_t largest = std::max(counter, lease.ceiling_range().second);
+        for (std::size_t i = 0; i < scheduler_.size(); ++i)
+            largest = std::max(largest, lease.keys->presence.drawn(i));
+        const auto margin = std::chrono::ceil<std::chrono::microseconds>(
+            shortest_pause + 2 * std::min(elapsed, scheduler_.deadlines().round_time()));
+        constexpr auto room = static_cast<std::int64_t>(fencing_token_max - (std::uint64_t{1} << 32U));
+        return largest < room - margin.count() ? largest + margin.count() : 0;
+    }
+
+    /// The pause is random, so that it falls out of step with a rival that polls.
+    [[nodiscard]] std::chrono::nanoseconds pause_after(std::chrono::nanoseconds waited) const {
+        const double jitter = 1 + scheduler_.context().random_fraction();
+        return std::chrono::duration_cast<std::chrono::nanoseconds>(jitter *
+                                                                    std::max(shortest_pause, waited));
+    }
+
+    [[nodiscard]] bool has_keys(const Lease& lease, std::size_t i) const {
+        return scheduler_.nodes()[i].trust.covers(lease.keys->presence.since(i));
+    }
+
+    /// Returns true if the node would confirm an extension.
+    [[nodiscard]] bool is_whole(const Lease& lease, std::size_t i) const {
+        const std::int64_t drawn = lease.keys->presence.drawn(i);
+        REDLOCK_MARK("ahead_for_one_resource", has_keys(lease, i) && drawn > lease.ceiling_range().first &&
+                                                   drawn <= lease.ceiling_range().second);
+        return has_keys(lease, i) && (drawn == 0 || drawn <= lease.ceiling_range().first);
+    }
+
+    /// Returns true if the node is to get a put-back. One that is down or hung gets nothing. But a new lease
+    /// gives a connect its chance, because its own acquire may have ended the last connection.
+    [[nodiscard]] bool is_lacking(const Lease& lease, std::size_t i) const {
+        if (is_whole(lease, i) || lease.keys->presence.is_awaited(i)) return false;
+        auto& node = scheduler_.nodes()[i];
+        const bool is_connecting = !node.is_up && node.ensure_connected() == Sent::connecting;
+        const TimePoint now = scheduler_.now();
+        if (!is_connecting || lease.keys->last_extension) return !node.was_hung_at(now);
+        REDLOCK_MARK("new_lease_awaits_reconnect", node.was_hung_at(now) && node.unsent.empty());
+        return !node.unsent.has_waited(node.round_time(), now);
+    }
+
+    template <class Predicate>
+    [[nodiscard]] std::size_t count_nodes(const Predicate& holds) const {
+        std::size_t count = 0;
+        for (std::size_t i = 0; i < scheduler_.size(); ++i) count += holds(i) ? 1U : 0U;
+        return count;
+    }
+
+    Scheduler& scheduler_;
+    RoundFactory& rounds_;
+    Algorithm<>& algorithm_;
+    LeaseEvents& events_;
+};
+
+}}}  // namespace redlock::detail

@@ -1,0 +1,74 @@
+// SPDX-License-Identifier: Apache-2.0
+// Remembers where this process's failed attempts keep a holder from putting its key back (R12).
+#pragma once
+
+#include <atomic>
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <mutex>
+#include <new>
+#include <string>
+
+#include "redlock/detail/base/hash.hpp"
+#include "redlock/detail/protocol/claim.hpp"
+
+namespace redlock { inline namespace v0_5 { namespace detail {
+
+/// Says who has denied an attempt for which resources.
+struct Obstruction {
+    std::uint64_t resources = 0;  ///< see Obstructions::digest_of()
+    std::int64_t holder = 0;      ///< see Ballot::holder()
+};
+
+/// If a node lacks a holder's key, each failed attempt takes that key for a round trip. Enough pollers never
+/// leave it free. So a process that has done that twice to one holder probes before its next attempts.
+/// Thread-safe.
+class Obstructions {
+   public:
+    explicit Obstructions(std::size_t capacity) : capacity_{capacity} {}
+
+    [[nodiscard]] static std::uint64_t digest_of(const Claim& claim) noexcept {
+        std::uint64_t digest = hash_of(claim.modes);
+        for (const std::string& resource : claim.resources) digest = hash_of(resource, digest);
+        return digest;
+    }
+
+    /// A node has deleted the key of a denied attempt.
+    void note(const Obstruction& obstruction) noexcept try {
+        const std::lock_guard lock{mutex_};
+        if (entries_.size() == capacity_) entries_.clear();
+        const auto [entry, is_new] = entries_.try_emplace(obstruction.resources);
+        entry->second = {obstruction.holder, !is_new && entry->second.holder == obstruction.holder};
+        is_empty_ = false;
+    } catch (const std::bad_alloc&) {  // the next attempt is noted instead
+    }
+
+    [[nodiscard]] bool calls_for_probe(const Claim& claim) const {
+        if (is_empty_) return false;
+        const std::lock_guard lock{mutex_};
+        const auto entry = entries_.find(digest_of(claim));
+        return entry != entries_.end() && entry->second.is_repeated;
+    }
+
+    /// Call it when the holder is gone.
+    void forget(const Claim& claim) {
+        if (is_empty_) return;
+        const std::lock_guard lock{mutex_};
+        entries_.erase(digest_of(claim));
+        is_empty_ = entries_.empty();
+    }
+
+   private:
+    struct Entry {
+        std::int64_t holder = 0;
+        bool is_repeated = false;
+    };
+
+    const std::size_t capacity_;
+    mutable std::mutex mutex_;
+    std::map<std::uint64_t, Entry> entries_;
+    std::atomic<bool> is_empty_{true};
+};
+
+}}}  // namespace redlock::detail
