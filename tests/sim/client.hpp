@@ -179,6 +179,8 @@ class SimClient final {
     template <class Client>
     friend class Keeper;
     template <class Client>
+    friend class LargeKeeper;
+    template <class Client>
     friend class Caller;
 
     /// As long as a call blocks its thread.

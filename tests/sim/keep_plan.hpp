@@ -1,11 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 // Plans a schedule in which renewed locks must be kept: one minority of the nodes after another is faulty,
-// with a ttl in between, while rivals wait, poll and read.
+// while rivals wait, poll and read. The next fault comes 2 s after a restart, and a ttl after any other.
 #pragma once
 
 #include <algorithm>
 #include <array>
 #include <chrono>
+#include <cstddef>
 #include <cstdint>
 #include <utility>
 
@@ -27,11 +28,20 @@ class KeepPlanner {
         draw_times();
         draw_clocks();
         Instant at = random_.between(2 * plan_.time_to_spread(), Instant{plan_.ttl});
-        for (int left = random_.one_in(6) ? 3 : 2; left > 0; --left) {
+        draw_distances();
+        is_rolling_ = random_.one_in(3);
+        for (int left = is_rolling_ || random_.one_in(6) ? 3 : 2; left > 0; --left) {
+            const auto first = static_cast<std::ptrdiff_t>(plan_.faults.size());
             const Instant end = draw_outage(at);
-            plan_.outages.push_back({at, end});
-            at = end + plan_.ttl;
+            const bool is_restart = std::all_of(plan_.faults.begin() + first, plan_.faults.end(),
+                                                [](const Fault& fault) { return fault.is_restart(); });
+            Instant pause = plan_.ttl;
+            if (is_restart) pause = std::min(pause, Plan::restart_pause + plan_.time_to_confirm());
+            const Instant two_renewals = Instant{plan_.ttl} * 2 / 3 + plan_.time_to_spread();
+            plan_.outages.push_back({at, end, end + std::min(pause - Instant{1}, two_renewals)});
+            at = end + pause;
         }
+        plan_.holds_until = at;
         return std::move(plan_);
     }
 
@@ -70,12 +80,21 @@ class KeepPlanner {
         const std::chrono::microseconds longest = std::chrono::microseconds{options.node_timeout} / 16;
         plan_.delay = random_.spread(std::chrono::microseconds{50}, longest);
         plan_.poll_pause = random_.spread(Instant{plan_.ttl} / 4, Instant{plan_.ttl});
-        if (!random_.one_in(2048)) return;
-        // Such a poller has the key of a free node most of the time.
+        if (random_.one_in(128)) plan_.crowd = static_cast<std::uint32_t>(random_.between(8, 40));
+        if (plan_.crowd == 0 && !random_.one_in(2048)) return;
+        // Such pollers have the key of a free node most of the time.
         plan_.options.node_timeout = plan_.ttl / 60;
         plan_.delay = Instant{options.node_timeout} / 16;
         options.connect_timeout = std::max(options.connect_timeout, 4 * options.node_timeout);
-        plan_.poll_pause = plan_.delay / 64;
+        if (plan_.crowd == 0) plan_.poll_pause = plan_.delay / 64;
+    }
+
+    void draw_distances() {
+        if (random_.chance(50)) return;
+        const Instant farthest = Instant{plan_.options.node_timeout} / 16 - plan_.delay;
+        for (std::uint32_t node = 0; node < plan_.node_count; ++node) {
+            if (random_.chance(40)) plan_.set_distance(node, random_.between(farthest / 2, farthest));
+        }
     }
 
     void draw_clocks() {
@@ -86,12 +105,12 @@ class KeepPlanner {
 
     /// Adds the faults of one minority, and returns when the last has ended.
     [[nodiscard]] Instant draw_outage(Instant at) {
-        if (plan_.depth == Depth::streams && random_.one_in(16)) return fill_all_nodes(at);
+        if (!is_rolling_ && plan_.depth == Depth::streams && random_.one_in(16)) return fill_all_nodes(at);
         Instant end = at;
         const auto count = static_cast<std::uint32_t>(random_.between(1, (plan_.node_count - 1) / 2));
         for (std::uint32_t i = 0; i < count; ++i) {
             Fault fault{.kind = draw_kind(), .at = at, .node = next_node_++ % plan_.node_count};
-            fault.lasts = random_.chance(50)
+            fault.lasts = is_rolling_ || random_.chance(50)
                               ? random_.spread(Instant{milliseconds{1}}, Instant{plan_.ttl})
                               : random_.between(Instant{plan_.ttl} / 2, Instant{plan_.ttl} * 3 / 2);
             fault.client = static_cast<std::uint32_t>(random_.below(plan_.client_count));
@@ -120,6 +139,7 @@ class KeepPlanner {
                                     Kind::refuse,        Kind::demote,        Kind::half_reset,
                                     Kind::flush_scripts, Kind::clock_forward, Kind::clock_back};
         constexpr std::array of_streams{Kind::dead, Kind::hang_up, Kind::failover, Kind::resync};
+        if (is_rolling_) return Kind::crash_lose;
         if (random_.chance(60)) return usual[random_.below(usual.size())];
         if (plan_.depth == Depth::streams && random_.chance(30))
             return of_streams[random_.below(of_streams.size())];
@@ -133,6 +153,7 @@ class KeepPlanner {
         }
         if (fault.kind == Kind::crash_undo || fault.kind == Kind::failover)
             fault.amount = random_.between(1, 6);
+        if (fault.kind == Kind::crash_lose && random_.one_in(4)) fault.flush_in_place();
         if (fault.kind == Kind::refuse) fault.amount = random_.between(0, 4);
         if (fault.kind == Kind::hang_up) fault.amount = random_.between(0, 20);
         if (fault.kind == Kind::clock_forward || fault.kind == Kind::clock_back)
@@ -161,6 +182,7 @@ class KeepPlanner {
     Random random_;
     Plan plan_;
     std::uint32_t next_node_ = 0;
+    bool is_rolling_ = false;  ///< all faults are restarts without persistence
 };
 
 }  // namespace redlock::sim

@@ -25,11 +25,13 @@ class Keeper {
     void start() {
         for (std::uint32_t w = 0; w < plan_.worker_count[client_.index_]; ++w)
             client_.start(work(Random{plan_.seed, 6100 + client_.index_ * 10 + w}));
+        for (std::uint32_t w = client_.index_; w < plan_.crowd; w += plan_.client_count)
+            client_.start(crowd_in(Random{plan_.seed, 6200 + w}));
     }
 
    private:
     [[nodiscard]] Instant time_left() const {
-        return client_.is_over_ ? Instant{0} : kept_.end() - client_.network_.now();
+        return client_.is_over_ ? Instant{0} : plan_.holds_until - client_.network_.now();
     }
 
     [[nodiscard]] auto sleep(Instant time) const {
@@ -52,15 +54,36 @@ class Keeper {
         co_return true;
     }
 
+    /// The attempts of such a crowd overlap on a node that lacks the holder's key.
+    Task<bool> crowd_in(Random random) {
+        const Claims::Ptr claim = draw_claim(random);
+        const LockOptions how{.ttl = plan_.ttl};
+        co_await sleep(plan_.outages[0].end);
+        while (!client_.is_over_ && client_.network_.now() < plan_.outages[1].start) {
+            SimLeasePtr lease = co_await client_.acquire(claim, how, {});
+            if (lease && !client_.is_over_) co_return co_await client_.release(std::move(lease));
+            const Instant pause = random.between(Instant{0}, 4 * plan_.delay);
+            co_await sleep(pause);
+        }
+        co_return true;
+    }
+
+    /// No renewal is sent during the last ttl before the limit, or after a long extension.
+    Task<> start_renewing(SimLeasePtr lease, Random& random) {
+        const bool needs_no_renewal = plan_.has_only_restarts() && plan_.ttl > 2 * Plan::restart_pause;
+        const std::uint64_t how = needs_no_renewal ? random.below(4) : 0;
+        const Instant limit = how == 1 ? time_left() + plan_.ttl / 8 : std::chrono::hours{1};
+        lease->renewal = {plan_.ttl, lease->acquired_at + std::max<Instant>(limit, plan_.ttl)};
+        client_.keep(lease);
+        if (kept_.has_time_to_spread()) kept_.add(lease);
+        if (how == 2) co_await client_.extend(lease, 4 * plan_.ttl);
+    }
+
     /// Mostly holds until the end. Returns the lease to release, if any.
     Task<SimLeasePtr> hold(SimLeasePtr lease, Random& random) {
         while (lease && time_left().count() > 0) {
-            if (!lease->renewal) {
-                lease->renewal = {plan_.ttl, lease->acquired_at + std::chrono::hours{1}};
-                client_.keep(lease);
-                if (kept_.has_time_to_spread()) kept_.add(lease);
-            }
-            const Instant whole = time_left();
+            if (!lease->renewal) co_await start_renewing(lease, random);
+            const Instant whole = std::max(time_left(), Instant{0});
             const Instant holds = random.chance(70) ? whole : random.between(Instant{0}, whole);
             co_await sleep(holds);
             if (client_.is_over_) co_return nullptr;

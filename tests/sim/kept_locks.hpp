@@ -19,14 +19,6 @@ class KeptLocks {
     KeptLocks(const Plan& plan, const Instant& now, History& history)
         : plan_{plan}, now_{now}, history_{history} {}
 
-    /// Returns when the holders let go.
-    [[nodiscard]] Instant end() const { return plan_.outages.back().end + plan_.ttl; }
-
-    /// Returns by when every healthy node has every key again: after two renewals and the rounds that follow.
-    [[nodiscard]] Instant refilled_by(const Plan::Outage& outage) const {
-        return outage.end + Instant{plan_.ttl} * 2 / 3 + plan_.time_to_spread();
-    }
-
     /// Returns false if an outage begins so close to now that a new lock may still be on a bare quorum. No
     /// algorithm can keep that lock.
     [[nodiscard]] bool has_time_to_spread() const {
@@ -47,12 +39,12 @@ class KeptLocks {
     }
 
     /// Checks the leases that were held at the end of the outage.
-    void check_refilled(const Plan::Outage& outage, std::vector<SimNode>& nodes) {
+    void check_repaired(const Plan::Outage& outage, std::vector<SimNode>& nodes) {
         for (const auto& [lease, since] : leases_) {
             if (since > outage.end || lease->state() != detail::LeaseState::held) continue;
             for (std::size_t n = 0; n < nodes.size(); ++n) {
                 if (!lacks(nodes[n], *lease)) continue;
-                history_.report(Property::refilled, "node " + std::to_string(n) + " still lacks the key of " +
+                history_.report(Property::repaired, "node " + std::to_string(n) + " still lacks the key of " +
                                                         lease->token.str().substr(0, 6));
             }
         }

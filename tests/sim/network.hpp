@@ -2,6 +2,7 @@
 // Connections between clients and nodes. Each keeps its messages in order and guarantees nothing else.
 #pragma once
 
+#include <array>
 #include <cstddef>
 #include <cstdint>
 #include <deque>
@@ -365,8 +366,18 @@ class Network {
             if (!connections_[id].is_client_open) late_tokens_.emplace_back(token_of(words_));
             Message message{Message::Kind::reply};
             message.reply = std::move(reply);
+            if (plan_.service_time.count() > 0) queue_behind_work(connections_[id]);
             post_to_client(id, std::move(message));
         }
+    }
+
+    /// A node serves one request at a time, so the next reply waits until this request is done.
+    void queue_behind_work(Connection& connection) {
+        const std::int64_t keys = words_[0].starts_with("EVAL") ? ModelStore::number(words_[2]) : 1;
+        Instant& done = busy_until_[connection.node];
+        done = std::max(done, now_) + std::min<std::int64_t>(keys, plan_.lock_width) * plan_.service_time;
+        Instant& arrival = connection.to_client.last_arrival;
+        arrival = std::max(arrival, done + link(connection.client, connection.node).distance);
     }
 
     /// Sends a notice to a subscriber.
@@ -396,6 +407,7 @@ class Network {
     Timeline& timeline_;
     bool has_shortened_late_ = false;
     std::vector<SimNode> nodes_;
+    std::array<Instant, Plan::nodes_max> busy_until_{};
     Links links_;
     std::vector<Latest> latest_ = std::vector<Latest>(std::size_t{Plan::clients_max} * Plan::nodes_max);
     std::deque<Connection> connections_;

@@ -76,6 +76,17 @@ struct Fault {
     std::uint32_t node = 0;
     std::uint64_t links = 0;  ///< one bit per client and node
     std::int64_t amount = 0;  ///< writes to undo, microseconds to move a clock, or the fault's variant
+
+    [[nodiscard]] bool is_restart() const noexcept {
+        return kind == Kind::crash_keep || kind == Kind::crash_lose;
+    }
+
+    /// A variant of crash_lose that ends no connection, like FLUSHALL or a restart behind a proxy.
+    [[nodiscard]] bool is_flush() const noexcept { return kind == Kind::crash_lose && amount == -1; }
+    void flush_in_place() noexcept {
+        amount = -1;
+        lasts = {};
+    }
 };
 
 [[nodiscard]] constexpr std::string_view to_string(Fault::Kind kind) noexcept {
@@ -187,12 +198,15 @@ struct Plan {
     static constexpr std::uint32_t nodes_max = 7;
     static constexpr std::uint32_t clients_max = 7;
     static constexpr std::uint32_t working_clients_max = 4;  ///< only a race has more
+    /// After a restart, holders get this long and time_to_confirm() until the next fault.
+    static constexpr milliseconds restart_pause{2000};
     static constexpr milliseconds hoard_ttl = std::chrono::minutes{5};
 
     /// A time in which nodes are faulty: a minority if locks must be kept, and all if they must be granted.
     struct Outage {
         Instant start;
         Instant end;
+        Instant repaired_by{0};  ///< if locks must be kept, every node has every key again by then
     };
     /// A call that arrives at its time, whatever became of the earlier ones.
     struct Call {
@@ -244,7 +258,12 @@ struct Plan {
     std::vector<Call> calls;      ///< if there are any, free locks must be granted
     std::vector<Outage> outages;  ///< if there are any, but no calls, renewed locks must be kept
     Kept kept = Kept::writers;
-    Instant poll_pause{0};  ///< the longest pause of a rival between two calls
+    Instant poll_pause{0};         ///< the longest pause of a rival between two calls
+    Instant holds_until{0};        ///< when the holders of kept locks let go
+    std::uint32_t crowd = 0;       ///< this many more rivals poll without a rest after the first outage
+    std::uint32_t lock_count = 1;  ///< in a large world
+    std::uint32_t lock_width = 1;  ///< the resources of each
+    Instant service_time{0};       ///< how long a node works on each resource of a request
 
     Depth depth = Depth::messages;
     Wiring wiring;
@@ -259,6 +278,18 @@ struct Plan {
 
     /// Returns how long a holder may need to get its key onto a healthy node that lacks it.
     [[nodiscard]] Instant time_to_spread() const noexcept { return 4 * options.node_timeout; }
+    /// Returns how long the nodes need to confirm all locks and take their keys. Repairs begin slowly.
+    [[nodiscard]] Instant time_to_confirm() const noexcept {
+        const Instant for_requests = longest_round_trip() * (8 + 2 * lock_count / (options.backlog / 8));
+        return for_requests + 4 * lock_count * lock_width * service_time;
+    }
+    [[nodiscard]] bool has_only_restarts() const {
+        return std::all_of(faults.begin(), faults.end(),
+                           [](const Fault& fault) { return fault.is_restart(); });
+    }
+    void set_distance(std::uint32_t node, Instant one_way) noexcept {
+        for (std::uint32_t c = 0; c < clients_max; ++c) distances[c * nodes_max + node] = one_way;
+    }
     [[nodiscard]] Instant longest_round_trip() const noexcept {
         return 2 * *std::max_element(distances.begin(), distances.end()) + 3 * delay;
     }

@@ -28,7 +28,7 @@ enum class Property : std::uint8_t {
     writer_served,    ///< without faults, busy readers do not starve a writer
     few_permits,      ///< no more permits are held than exist
     kept,             ///< a renewed lock outlasts the faults of one minority after another
-    refilled,         ///< two renewals after such faults, every node has its key
+    repaired,         ///< before the next such fault, every node has its key
     granted,          ///< what is free stays idle for only a few round trips while a call waits for it
     true_reason,      ///< no call blames healthy nodes
     whole_wait,       ///< a call gives up only near the end of its wait
@@ -56,7 +56,7 @@ enum class Property : std::uint8_t {
         case Property::writer_served: return "writer_served";
         case Property::few_permits: return "few_permits";
         case Property::kept: return "kept";
-        case Property::refilled: return "refilled";
+        case Property::repaired: return "repaired";
         case Property::granted: return "granted";
         case Property::true_reason: return "true_reason";
         case Property::whole_wait: return "whole_wait";

@@ -47,7 +47,7 @@ TEST(Replay, R47_a_writer_behind_a_local_reader_does_not_enlist_without_a_pause)
 }
 
 // A node grants one of two resources with a value above its fencing token, but below that of the other.
-TEST(Replay, R52_a_node_that_is_ahead_for_only_one_resource_is_refilled) {
+TEST(Replay, R52_a_node_that_is_ahead_for_only_one_resource_is_repaired) {
     replay({Family::keeping, 100'050'685}, "ahead_for_one_resource");
 }
 

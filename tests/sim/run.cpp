@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "sim/run.hpp"
+#include "sim/large_plan.hpp"
 
 #include <unistd.h>
 
@@ -48,6 +49,7 @@ Outcome run_world(const Plan& plan, bool with_timeline) {
 
 Plan plan_of(const Schedule& schedule) {
     if (schedule.family == Family::keeping) return KeepPlanner{schedule}.draw();
+    if (schedule.family == Family::large) return LargePlanner{schedule}.draw();
     if (schedule.family == Family::granting) return GrantPlanner{schedule}.draw();
     Plan plan = Planner{schedule}.draw();
     return schedule.depth == Depth::streams ? deep::Planner{std::move(plan)}.draw() : plan;

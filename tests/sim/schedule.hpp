@@ -19,9 +19,10 @@ enum class Family : std::uint8_t {
     keeping,   ///< renewed locks must be kept; see KeepPlanner
     granting,  ///< free locks must be granted; see GrantPlanner
     moving,    ///< the members of clusters change addresses, or are cut off (R58 to R60)
+    large,     ///< thousands of renewed locks must be kept; see LargePlanner
 };
-inline constexpr std::array<std::string_view, 7> family_names{"plain",   "native",   "clusters", "readers",
-                                                              "keeping", "granting", "moving"};
+inline constexpr std::array<std::string_view, 8> family_names{"plain",   "native",   "clusters", "readers",
+                                                              "keeping", "granting", "moving",   "large"};
 
 /// How much library code runs: everything above the Transport, or everything above the connections' byte
 /// streams.

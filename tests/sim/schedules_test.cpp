@@ -40,7 +40,7 @@ struct Amount {
     std::uint64_t in_long = 0;  ///< in addition, with fresh seeds
 };
 
-constexpr std::array<Amount, 12> amounts{{{Family::plain, Depth::messages, 2000, 18'000, 2'000'000},
+constexpr std::array<Amount, 13> amounts{{{Family::plain, Depth::messages, 2000, 18'000, 2'000'000},
                                           {Family::plain, Depth::streams, 500, 3500, 200'000},
                                           {Family::native, Depth::messages, 400, 1600, 100'000},
                                           {Family::native, Depth::streams, 100, 400, 20'000},
@@ -51,7 +51,8 @@ constexpr std::array<Amount, 12> amounts{{{Family::plain, Depth::messages, 2000,
                                           {Family::granting, Depth::messages, 300, 2700, 1'000'000},
                                           {Family::granting, Depth::streams, 60, 540, 30'000},
                                           {Family::clusters, Depth::streams, 100, 400, 20'000},
-                                          {Family::moving, Depth::streams, 100, 0, 20'000}}};
+                                          {Family::moving, Depth::streams, 100, 0, 20'000},
+                                          {Family::large, Depth::messages, 4, 20, 500}}};
 
 // Cuts one column of the amounts into parts of at most `most` schedules. A deep one counts as five.
 std::vector<Part> parts_of(std::uint64_t Amount::*column, std::uint64_t most) {
@@ -81,7 +82,8 @@ void expect_all_faults(const Totals& totals, Depth depth) {
 void expect_substance(const Totals& totals, const Schedule& first) {
     const Redirections& redirected = totals.redirections;
     const ReaderCounts& read = totals.readers;
-    EXPECT_GT(totals.acquired, (first.family == Family::granting ? 4 : 1) * totals.schedules);
+    EXPECT_GT(first.family == Family::large ? totals.kept : totals.acquired,
+              (first.family == Family::granting ? 4 : 1) * totals.schedules);
     switch (first.family) {
         case Family::plain: return expect_all_faults(totals, first.depth);
         case Family::native:
@@ -97,6 +99,7 @@ void expect_substance(const Totals& totals, const Schedule& first) {
                       totals.schedules / 10);
             return;
         case Family::keeping: EXPECT_GT(totals.kept, totals.schedules); return;
+        case Family::large: EXPECT_GT(totals.kept, 1000 * totals.schedules); return;
         case Family::granting: EXPECT_TRUE(totals.are_races_decided()); return;
         case Family::moving: EXPECT_GT(redirected.strangers, 10U); return;
     }

@@ -27,16 +27,17 @@ constexpr const char* usage = R"(usage: redlock_simulator [option...]
 
 Runs schedules until one violates a property. With --seed alone, it runs one and prints its timeline.
 
-  --family NAME     plain (the default), native, readers, keeping, granting, clusters or moving;
-                    "all" mixes all of them, with and without --deep
+  --family NAME     plain (the default), native, readers, keeping, granting, clusters, moving or large;
+                    "all" mixes all but large, with and without --deep
   --deep            also simulate the connections, byte by byte; clusters and moving always do
   --seed N          begin with this seed (1); "fresh" draws one
-  --schedules N     run N schedules (20000); deep ones take 5 to 20 times as long
+  --schedules N     run N schedules (20000); deep ones take 5 to 20 times as long, and large ones 500 times
   --seconds N       run schedules for N seconds
   --shrink          with one schedule: take faults, clients and operations out while it still fails the same way
   --mark NAME       list the schedules that reach this REDLOCK_MARK
   --break WHAT      break an assumption of the algorithm: drift, jump (of nodes' clocks) or memory;
-                    then exclusion may fail, and the seeds where it does are reported. Not for keeping or granting
+                    then exclusion may fail, and the seeds where it does are reported. Not for keeping,
+                    granting or large
   --help
 
 docs/internals/correctness.md explains the families and the properties. The exit status is 1 if a property is
@@ -90,9 +91,12 @@ void check(const Command& command) {
     }
     if (command.shrinks && !command.is_one()) leave("--shrink needs one schedule: a family and a --seed");
     if (command.is_mixed && first.depth == Depth::streams) leave("--family all includes --deep");
-    const bool has_own_faults = first.family == Family::keeping || first.family == Family::granting;
+    const bool has_own_faults =
+        first.family == Family::keeping || first.family == Family::granting || first.family == Family::large;
+    if (first.family == Family::large && first.depth == Depth::streams)
+        leave("large schedules have no --deep");
     if (first.broken != Broken::none && (command.is_mixed || has_own_faults))
-        leave("--break does not work with keeping and granting schedules");
+        leave("--break does not work with keeping, granting and large schedules");
     if (!command.mark.empty() && !has_assertions) leave("--mark needs a build with REDLOCK_ASSERTIONS");
 }
 
@@ -273,7 +277,7 @@ bool run_series(const Command& command) {
     for (const Series& series : all) {
         if (!series.totals.failure) continue;
         std::printf("\n%s\n\n", series.totals.failure->text().c_str());
-        run_one(series.totals.failure->schedule, /*shrinks=*/true);
+        if (series.next.family != Family::large) run_one(series.totals.failure->schedule, /*shrinks=*/true);
         return false;
     }
     if (!std::all_of(all.begin(), all.end(),

@@ -20,6 +20,7 @@
 #include "sim/history.hpp"
 #include "sim/keeper.hpp"
 #include "sim/kept_locks.hpp"
+#include "sim/large_keeper.hpp"
 #include "sim/outcome.hpp"
 #include "sim/plan.hpp"
 #include "sim/race.hpp"
@@ -95,13 +96,16 @@ class World {
 
     void keep() {
         plan_faults();
-        for (Client& client : clients_) keepers_.emplace_back(client, kept_).start();
+        for (Client& client : clients_) {
+            plan_.family == Family::large ? large_keepers_.emplace_back(client, kept_).start()
+                                          : keepers_.emplace_back(client, kept_).start();
+        }
         for (std::uint32_t c = 0; c < clients_.size(); ++c) step(c);
         for (const Plan::Outage& outage : plan_.outages) {
-            const Instant until = kept_.refilled_by(outage);
+            const Instant until = outage.repaired_by;
             while (!queue_.empty() && queue_.next().at <= until && !history_.violation()) happen();
             now_ = until;
-            if (!history_.violation()) kept_.check_refilled(outage, network_.nodes());
+            if (!history_.violation()) kept_.check_repaired(outage, network_.nodes());
         }
         live_with_faults();
         if (!history_.violation()) settle();
@@ -387,6 +391,7 @@ class World {
         Client& client = clients_[fault.client];
         timeline_.note(now_, "*** ", to_string(fault.kind), " (client ", fault.client, ", node ", fault.node,
                        ") for ", fault.lasts);
+        if (fault.is_flush()) return node.redis().store().forget_all();
         switch (fault.kind) {
             case Kind::crash_keep:
             case Kind::crash_lose:
@@ -425,7 +430,7 @@ class World {
 
     /// Streams need more events: some clients send whole script texts, and some do so byte by byte.
     [[nodiscard]] std::size_t events_max() const noexcept {
-        return plan_.depth == Depth::streams ? 50'000'000 : 1'000'000;
+        return plan_.depth == Depth::streams || plan_.family == Family::large ? 50'000'000 : 1'000'000;
     }
 
     bool has_written_ = false;              ///< see check_writer()
@@ -440,6 +445,7 @@ class World {
     HandOvers handovers_;
     KeptLocks kept_{plan_, now_, history_};
     std::deque<Keeper<Client>> keepers_;
+    std::deque<LargeKeeper<Client>> large_keepers_;
     Grants grants_{plan_, history_};
     std::deque<Caller<Client>> callers_;
     std::deque<Client> clients_;

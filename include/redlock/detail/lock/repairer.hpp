@@ -77,6 +77,7 @@ class Repairer {
 
    private:
     static constexpr std::chrono::nanoseconds shortest_pause = std::chrono::milliseconds{1};
+    static constexpr std::chrono::nanoseconds first_retry_pause = std::chrono::milliseconds{100};
 
     /// Sends nothing if all nodes that answer have the keys.
     void start(const LeasePtr& lease) noexcept {
@@ -102,7 +103,7 @@ class Repairer {
             state.pause = {};
             return;
         }
-        state.pause = std::min(2 * std::max(state.pause, scheduler_.deadlines().round_time()),
+        state.pause = std::min(std::max(2 * state.pause, first_retry_pause),
                                std::chrono::nanoseconds{lease.summary->ttl} / 2);
         events_.on_repair_incomplete(lease, scheduler_.now() + state.pause);
     }

@@ -1,0 +1,95 @@
+// SPDX-License-Identifier: Apache-2.0
+// The workers of a large schedule. They bypass History, whose checks compare each lease with all others.
+#pragma once
+
+#include <algorithm>
+#include <chrono>
+#include <cstdint>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "redlock/task.hpp"
+#include "sim/claims.hpp"
+#include "sim/kept_locks.hpp"
+#include "sim/plan.hpp"
+#include "sim/random.hpp"
+
+namespace redlock::sim {
+
+/// Client 0 holds all locks, and the other client tries to get them.
+template <class Client>
+class LargeKeeper {
+   public:
+    LargeKeeper(Client& client, KeptLocks& kept) : client_{client}, plan_{client.plan_}, kept_{kept} {}
+
+    void start() {
+        if (client_.index_ != 0) return client_.start(poll());
+        const std::uint32_t workers = std::max(500 / plan_.lock_width, 1U);
+        for (std::uint32_t first = 0; first < workers; ++first) client_.start(hold(first, workers));
+    }
+
+   private:
+    [[nodiscard]] auto sleep_until(Instant time) const {
+        return client_.engine_.sleep_until(client_.engine_.now() + (time - client_.network_.now()), nullptr);
+    }
+
+    /// Readers share a few names, so most of them join.
+    [[nodiscard]] Claims::Ptr claim_of(std::uint64_t lock) const {
+        const bool has_readers = plan_.kept == Plan::Kept::readers;
+        std::vector<std::string> names;
+        for (std::uint32_t i = 0; i < plan_.lock_width; ++i)
+            names.push_back(detail::joined({has_readers ? lock % 4 : lock, "/", i}));
+        return client_.claims_.of(
+            std::move(names), std::string(has_readers && client_.index_ == 0 ? plan_.lock_width : 0, '1'));
+    }
+
+    Task<bool> hold(std::uint32_t first, std::uint32_t step) {
+        std::vector<SimLeasePtr> held;
+        const LockOptions how{.ttl = plan_.ttl, .wait = std::chrono::seconds{10}};
+        for (std::uint32_t lock = first; lock < plan_.lock_count; lock += step) {
+            const Claims::Ptr claim = claim_of(lock);
+            Result<SimLeasePtr> result = co_await client_.locker_.join_or_acquire(claim, how, nullptr);
+            if (client_.is_over_) co_return false;
+            if (!result) {
+                client_.history_.report(Property::progress, result.error().message());
+                co_return false;
+            }
+            const SimLeasePtr& lease = held.emplace_back(*std::move(result));
+            lease->renewal = {plan_.ttl, lease->acquired_at + std::chrono::hours{24}};
+            client_.keep(lease);
+            kept_.add(lease);
+        }
+        co_await sleep_until(plan_.holds_until);
+        for (const SimLeasePtr& lease : held) {
+            if (client_.is_over_) break;
+            kept_.check_kept(*lease, client_.engine_.now());
+            co_await client_.release(lease);
+        }
+        co_return true;
+    }
+
+    /// Its attempts take the counters of a node that has just come back above the ceilings.
+    Task<bool> poll() {
+        Random random{plan_.seed, 8100};
+        for (const Plan::Outage& outage : plan_.outages) {
+            co_await sleep_until(outage.end);
+            for (int i = 0;
+                 i < 200 && !client_.is_over_ && client_.network_.now() < outage.end + Plan::restart_pause;
+                 ++i) {
+                const Claims::Ptr claim = claim_of(random.below(plan_.lock_count));
+                const Result<SimLeasePtr> result =
+                    co_await client_.locker_.try_acquire(claim, plan_.ttl, nullptr);
+                if (result)
+                    client_.history_.report(Property::exclusion, "a rival got " + claim->resources[0]);
+            }
+        }
+        co_return true;
+    }
+
+    Client& client_;
+    const Plan& plan_;
+    KeptLocks& kept_;
+};
+
+}  // namespace redlock::sim

@@ -1,0 +1,87 @@
+// SPDX-License-Identifier: Apache-2.0
+// Plans a schedule in which one client must keep very many or very wide locks, with the default timeouts, on
+// nodes that are far apart and take time for their work.
+#pragma once
+
+#include <algorithm>
+#include <array>
+#include <chrono>
+#include <cstdint>
+#include <utility>
+
+#include "sim/plan.hpp"
+#include "sim/random.hpp"
+
+namespace redlock::sim {
+
+class LargePlanner {
+   public:
+    explicit LargePlanner(const Schedule& schedule) : random_{schedule.entropy(), 8000} {
+        plan_.family = schedule.family;
+        plan_.seed = schedule.entropy();
+    }
+
+    [[nodiscard]] Plan draw() {
+        draw_nodes();
+        draw_load();
+        Instant at =
+            Plan::warm_up_at + plan_.time_to_confirm() + random_.between(Instant{0}, Instant{plan_.ttl} / 2);
+        for (std::uint32_t node = 0; node < 3; ++node) at = draw_outage(at, node);
+        return std::move(plan_);
+    }
+
+   private:
+    using Kind = Fault::Kind;
+
+    void draw_nodes() {
+        plan_.node_count = random_.one_in(4) ? 5 : 3;
+        plan_.client_count = 2;
+        plan_.loads_scripts = true;
+        plan_.delay = std::chrono::microseconds{100};
+        plan_.service_time = random_.spread(Instant{3'000}, Instant{30'000});
+        for (std::uint32_t node = 0; node < plan_.node_count; ++node) {
+            if (random_.chance(50))
+                plan_.set_distance(node, random_.between(milliseconds{1}, milliseconds{75}));
+        }
+    }
+
+    /// The renewals take at most half of the nodes' time, and half of the backlog.
+    void draw_load() {
+        plan_.kept = random_.one_in(4) ? Plan::Kept::readers : Plan::Kept::writers;
+        if (random_.one_in(3)) plan_.lock_width = static_cast<std::uint32_t>(random_.spread(2, 200));
+        plan_.lock_count = static_cast<std::uint32_t>(random_.between(1000, 8000)) / plan_.lock_width;
+        const Instant one_pass =
+            std::max<Instant>(plan_.lock_count * plan_.lock_width * plan_.service_time,
+                              plan_.longest_round_trip() * plan_.lock_count / plan_.options.backlog);
+        const auto shortest = std::max(milliseconds{3000}, std::chrono::ceil<milliseconds>(6 * one_pass));
+        plan_.ttl = plan_.ttl_max =
+            random_.one_in(3) ? shortest : random_.spread(shortest, milliseconds{std::chrono::hours{1}});
+        if (random_.chance(50)) plan_.options.restart_quarantine = plan_.ttl;
+    }
+
+    /// Returns when the next outage may begin.
+    [[nodiscard]] Instant draw_outage(Instant at, std::uint32_t node) {
+        constexpr std::array kinds{Kind::crash_lose, Kind::crash_lose, Kind::crash_lose,
+                                   Kind::crash_keep, Kind::hang,       Kind::refuse};
+        Fault fault{.kind = kinds[random_.below(kinds.size())], .at = at, .node = node};
+        fault.lasts = random_.one_in(3)
+                          ? Instant{plan_.ttl} * 5 / 4
+                          : random_.spread(Instant{milliseconds{1}}, Instant{milliseconds{3000}});
+        if (fault.kind == Kind::crash_lose && random_.one_in(4)) fault.flush_in_place();
+        plan_.faults.push_back(fault);
+        if (fault.kind == Kind::hang && fault.lasts < plan_.ttl / 5) {  // so short a stall may hit all nodes
+            for (fault.node = 0; fault.node < plan_.node_count; ++fault.node) plan_.faults.push_back(fault);
+        }
+        const Instant end = at + fault.lasts;
+        const Instant next =
+            end + (fault.is_restart() ? Plan::restart_pause : plan_.ttl) + plan_.time_to_confirm();
+        plan_.outages.push_back({at, end, next});
+        plan_.holds_until = next + std::chrono::seconds{1};
+        return next + Instant{1};
+    }
+
+    Random random_;
+    Plan plan_;
+};
+
+}  // namespace redlock::sim
