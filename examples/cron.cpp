@@ -28,26 +28,29 @@ using namespace std::chrono_literals;
 
 namespace {
 
+/// If renewals fail, a job is asked to stop this long before the lock expires.
+constexpr auto stop_time = 500ms;
+
 void say(std::string_view name, const std::string& what) {
     std::cout << std::string{name} + ": " + what + "\n" << std::flush;
 }
 
-/// A long job should check `lost` now and then, and send the fencing token with every write.
-using Job = std::function<void(std::uint64_t fencing_token, const std::stop_token& lost)>;
+/// A long job should check `expiring` now and then, and send the fencing token with every write.
+using Job = std::function<void(std::uint64_t fencing_token, const std::stop_token& expiring)>;
 
 Job job_of(const std::string& name, const std::string& command) {
     if (!command.empty()) {
-        return [command](auto token, const auto& lost) { cron::run_command(command, token, lost); };
+        return [command](auto token, const auto& expiring) { cron::run_command(command, token, expiring); };
     }
-    return [name](auto token, const auto& lost) {
-        if (!lost.stop_requested()) say(name, "runs the job, fencing token " + std::to_string(token));
+    return [name](auto token, const auto& expiring) {
+        if (!expiring.stop_requested()) say(name, "runs the job, fencing token " + std::to_string(token));
     };
 }
 
 /// Runs the job once. A failed job does not end the program; it runs again on schedule.
 void run(std::string_view name, const Job& job, const redlock::Lock& lock) {
     try {
-        job(lock.fencing_token(), lock.lost());
+        job(lock.fencing_token(), lock.expiring(stop_time));
     } catch (const std::exception& error) {
         say(name, std::string{"the job failed: "} + error.what());
     }
@@ -62,7 +65,7 @@ void serve(redlock::Redlock& locks, std::string_view name, const Job& job, const
         }
         say(name, lock.owns_lock() ? "gives the lock back" : "has lost the lock");
     };
-    redlock::LeaderElection{locks, "example/report", lead, {.ttl = 2s}}.run(stop);
+    redlock::LeaderElection{locks, "example/report", lead, {.ttl = 2s, .stop_time = stop_time}}.run(stop);
 }
 
 }  // namespace

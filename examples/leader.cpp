@@ -36,7 +36,8 @@ void stand_by(const std::string& nodes, const std::string& address, const std::s
         while (!lost.stop_requested()) example::pause(1s, lost);  // serve requests here
         std::cout << address << " steps down" << std::endl;
     };
-    redlock::LeaderElection{locks, "example/leader", lead, {.ttl = 2s}}.run(stop);
+    // A leader that is cut off has 500 ms to step down before its lock expires.
+    redlock::LeaderElection{locks, "example/leader", lead, {.ttl = 2s, .stop_time = 500ms}}.run(stop);
 }
 // [lead end]
 

@@ -33,7 +33,8 @@ void serve(const std::string& nodes, const std::string& directory, const std::st
         {.ttl = 60s, .wait = redlock::forever, .renew = true, .renew_limit = redlock::forever, .stop = stop});
     if (!lock) return;
     std::cout << "holds the lock, fencing token " << lock->fencing_token() << std::endl;
-    while (lock->owns_lock() && !stop.stop_requested()) example::pause(1s, stop);  // do the work here
+    const std::stop_token expiring = lock->expiring(5s);  // leaves time to finish a piece of work
+    while (!expiring.stop_requested() && !stop.stop_requested()) example::pause(1s, stop);  // work here
 }
 
 }  // namespace

@@ -20,9 +20,9 @@ extern "C" char** environ;  // NOLINT(readability-redundant-declaration)
 namespace cron {
 
 /// Runs the command and waits for it. The command finds the fencing token in $FENCING_TOKEN, and gets SIGTERM
-/// if the lock is lost or this program dies. Throws std::runtime_error if the command fails.
+/// if the lock is expiring or this program dies. Throws std::runtime_error if the command fails.
 inline void run_command(const std::string& command, std::uint64_t fencing_token,
-                        const std::stop_token& lost) {
+                        const std::stop_token& expiring) {
     // Build these before the fork: the child of a multithreaded program may call very few functions.
     const std::string token = "FENCING_TOKEN=" + std::to_string(fencing_token);
     std::vector<const char*> environment;
@@ -38,7 +38,7 @@ inline void run_command(const std::string& command, std::uint64_t fencing_token,
     }
     {
         // The callback must be gone before waitpid() frees the process id for other processes.
-        const std::stop_callback on_lost{lost, [pid] { ::kill(pid, SIGTERM); }};
+        const std::stop_callback on_expiring{expiring, [pid] { ::kill(pid, SIGTERM); }};
         siginfo_t ended{};
         while (::waitid(P_PID, static_cast<id_t>(pid), &ended, WEXITED | WNOWAIT) != 0 && errno == EINTR) {
         }

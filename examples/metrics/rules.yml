@@ -11,6 +11,14 @@ groups:
           summary: "{{ $labels.instance }} lost a lock while using it ({{ $labels.reason }})"
           description: Two holders may have worked at the same time. Check the nodes and the ttl.
 
+      # This is only a warning, because leaders of 0.4 and older count the end of each term here.
+      - alert: RedlockRenewLimitReached
+        expr: increase(redlock_losses_total{reason="renew_limit"}[5m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} lost a lock at its renew_limit"
+          description: The work outlasted the lock. Unless it hangs, raise renew_limit, or a leader's stop_time.
+
       - alert: RedlockOtherList
         expr: increase(redlock_other_lists_total{two_holders="possible"}[5m]) > 0
         labels: {severity: critical}

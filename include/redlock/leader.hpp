@@ -4,6 +4,7 @@
 
 #include <unistd.h>
 
+#include <algorithm>
 #include <atomic>
 #include <chrono>
 #include <condition_variable>
@@ -17,6 +18,7 @@
 
 #include "redlock/detail/base/format.hpp"
 #include "redlock/detail/base/stop_token.hpp"
+#include "redlock/detail/protocol/margin.hpp"
 #include "redlock/inspect.hpp"
 #include "redlock/lock.hpp"
 #include "redlock/options.hpp"
@@ -31,7 +33,12 @@ struct LeaderOptions {
     /// node_timeout plus the drift.
     std::chrono::milliseconds ttl = std::chrono::seconds{10};
     /// How long a candidate leads before another may. At least `ttl`; `forever`: until its work returns.
+    /// The work is asked to stop `stop_time` before the end, or a third of the ttl if that is 0. Work that
+    /// outlasts the term has lost the lock.
     std::chrono::milliseconds term = forever;
+    /// How long the work needs to stop. It is asked to once less than this is left of the lock's validity,
+    /// so a leader survives only outages that are this much shorter. See Lock::expiring() for the range.
+    std::chrono::milliseconds stop_time{0};
 };
 
 /// A candidate in an election. The leader is whoever holds the lock on the resource.
@@ -45,13 +52,14 @@ template <class Transport, class Clock>
 class BasicLeaderElection {
    public:
     using lock_type = BasicLock<Transport, Clock>;
-    /// The leader's work. It must return soon after `lost` fires, which happens if the lock is lost, the term
-    /// ends or run() is stopped. Another candidate may already lead by then, so send the fencing token with
-    /// anything that must not happen twice.
+    /// The leader's work. It must return soon after `lost` fires, which happens if the lock is lost or has
+    /// less than LeaderOptions::stop_time left, the term is about to end, or run() is stopped. Another
+    /// candidate may already lead by then, so send the fencing token with anything that must not happen
+    /// twice.
     using Work = std::function<void(const lock_type& lock, std::stop_token lost)>;
 
     /// Creates a candidate. Throws std::invalid_argument if `work` or `resource` is empty, the ttl leaves no
-    /// time for renewals, or the term is shorter than the ttl.
+    /// time for renewals, the term is shorter than the ttl, or the stop_time is out of range.
     BasicLeaderElection(BasicRedlock<Transport, Clock>& locks, std::string_view resource, Work work,
                         const LeaderOptions& options = {})
         : locks_{locks}, resource_{resource}, work_{std::move(work)}, options_{options} {
@@ -144,6 +152,22 @@ class BasicLeaderElection {
                 detail::joined({"redlock: LeaderOptions::term is ", options_.term.count(),
                                 " ms, but must be at least the ttl"})};
         }
+        if (options_.stop_time.count() == 0) return;
+        const std::chrono::milliseconds longest =
+            detail::longest_margin(std::min(options_.ttl, detail::longest_ttl), options);
+        if (options_.stop_time.count() < 0 || options_.stop_time > longest) {
+            throw std::invalid_argument{
+                detail::joined({"redlock: LeaderOptions::stop_time is ", options_.stop_time.count(),
+                                " ms, but must be from 0 to ", longest.count(), " ms with a ttl of ",
+                                options_.ttl.count(), " ms"})};
+        }
+    }
+
+    /// Without a stop_time, an outage must not end the work early. Only the end of the term does.
+    [[nodiscard]] std::stop_token time_to_stop(const lock_type& lock) const {
+        if (options_.stop_time.count() > 0) return lock.expiring(options_.stop_time);
+        if (options_.term == forever) return {};
+        return detail::before_limit(lock, options_.ttl / 3);
     }
 
     void lead(const lock_type& lock, const std::stop_token& stop) {
@@ -151,6 +175,7 @@ class BasicLeaderElection {
         const auto request_end = [&] { end.request_stop(); };
         const Leading leading{*this, lock};
         const std::stop_callback on_lost{lock.lost(), request_end};
+        const std::stop_callback on_time{time_to_stop(lock), request_end};
         const std::stop_callback on_stop{stop, request_end};
         work_(lock, end.get_token());
     }

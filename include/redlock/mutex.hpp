@@ -50,7 +50,7 @@ template <class AnyClock, class Duration>
 /// - The Redlock must outlive it and must not be moved.
 /// - Two Mutexes for one resource compete with each other, so a std::scoped_lock over both never returns.
 /// - The lease expires with its ttl even if you have not unlocked. If the work may take longer, set `.renew =
-///   true` and watch lost().
+///   true` and watch lost() or expiring() of held().
 /// - In a forked child, locking throws and unlock() does nothing, because the parent still holds the lock.
 template <class Transport, class Clock>
 class BasicMutex {
@@ -95,7 +95,7 @@ class BasicMutex {
     /// Releases the lock as the destructor of a Lock does. Unconfirmed keys expire with their ttl.
     void unlock() noexcept;
 
-    /// Returns the held lock, for its fencing token, remaining time and lost(). Valid only while locked.
+    /// Returns the held lock, for its fencing token, lost() and expiring(). Valid only while locked.
     [[nodiscard]] lock_type& held() noexcept { return *lock_; }
 
    private:

@@ -15,9 +15,9 @@ namespace redlock { inline namespace v0_5 {
 /// The severity of a log line.
 enum class Level : std::uint8_t {
     debug,    ///< every attempt, acquisition and release
-    info,     ///< a node came back, or a lease reached its renew_limit
-    warning,  ///< a problem that cost no lock: a node, a clock or a late renewal
-    error,    ///< a lock was lost, too few nodes were available, or two lists allow two holders
+    info,     ///< a node came back
+    warning,  ///< a problem with a node or a clock, a late renewal, or a lock lost at its renew_limit
+    error,    ///< any other lock was lost, too few nodes were available, or two lists allow two holders
 };
 
 /// Returns the enumerator's name.

@@ -72,13 +72,13 @@ full_stderr_does_not_delay_the_end() {
 # Without CAP_KILL, root may not signal another user's process. A user whose job runs under sudo has the same
 # problem.
 forbidden_job_is_reported() {
-    local unprivileged=(setpriv --bounding-set -kill --inh-caps -kill) shape
+    local unprivileged=(setpriv --bounding-set -kill --inh-caps -kill) times=(--ttl 1s) shape
     if [[ -z $other_user ]] || ! "${unprivileged[@]}" true 2>/dev/null; then
         echo 'skipped: a job of another user, which needs root and setpriv'
         return
     fi
     start_forbidden() {
-        launch other.out "${unprivileged[@]}" "$redlock" run --ttl 1s --kill-after 100ms a sh -c "$1" sh \
+        launch other.out "${unprivileged[@]}" "$redlock" run "${times[@]}" --kill-after 100ms a sh -c "$1" sh \
             setpriv --reuid 65534 sh -c 'echo $$; exec sleep 100'
         says other.out '^[0-9]+$'
         pids+=("$(head -n 1 other.out)")
@@ -91,6 +91,16 @@ forbidden_job_is_reported() {
         ends_with 124
         if grep 'ending the command' other.out; then fail "$shape: it claims to end the job"; fi
     done
+
+    # If the nodes come back after --stop-time, the survivor keeps the lock.
+    times=(--ttl 4s --stop-time 1.5s)
+    start_forbidden '"$@" & wait'
+    kill -STOP "${pids[@]:0:2}"
+    says other.out 'it still runs, and may outlast the lock'
+    kill -CONT "${pids[@]:0:2}"
+    expect 1 '' run -w 2s a true
+    kill -KILL "${pids[-1]}"
+    ends_with 124
 
     start_forbidden 'exec "$@"'
     kill -KILL "$wrapper"

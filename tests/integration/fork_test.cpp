@@ -10,7 +10,9 @@
 #include <memory>
 #include <mutex>
 #include <optional>
+#include <shared_mutex>
 #include <stdexcept>
+#include <stop_token>
 #include <string>
 #include <system_error>
 #include <thread>
@@ -236,6 +238,33 @@ TEST(Fork, the_child_may_destroy_what_it_inherited_while_a_thread_of_the_library
     EXPECT_TRUE(lock->unlock());
 }
 
+TEST(Fork, lost_and_expiring_have_fired_in_the_child_and_not_in_the_parent) {
+#if REDLOCK_TEST_IS_SANITIZED
+    GTEST_SKIP() << unlike_a_child;
+#endif
+    Cluster cluster{3};
+    auto locks = connect_to(cluster);
+    const LockOptions how{.ttl = 60s, .renew = true};
+    const Lock plain = locks.try_lock("plain", 60s).value();
+    Mutex mutex{locks, "written", how};
+    const std::lock_guard writing{mutex};
+    SharedMutex shared_mutex{locks, "read", how};
+    const std::shared_lock reading{shared_mutex};
+    const auto count_fired = [&] {
+        const auto of = [](const Lock& lock) {
+            return (lock.lost().stop_requested() ? 1 : 0) + (lock.expiring(1s).stop_requested() ? 1 : 0);
+        };
+        return of(plain) + of(mutex.held()) + of(shared_mutex.held());
+    };
+    EXPECT_EQ(in_child(count_fired), 6);
+    EXPECT_EQ(count_fired(), 0);
+
+    // The parent has the tokens now. Its callbacks must not run in the child.
+    std::atomic<bool> was_called{false};
+    const std::stop_callback on_lost{plain.lost(), [&] { was_called = true; }};
+    EXPECT_EQ(in_child([&] { return count_fired() == 6 && !was_called ? 0 : 1; }), 0);
+}
+
 // Regression test: 5 of 200 children hung in detach(), because a parent thread held a mutex at the fork.
 TEST(Fork, nothing_in_the_child_waits_for_a_thread_that_was_inside_a_call) {
 #if REDLOCK_TEST_IS_SANITIZED
@@ -257,7 +286,7 @@ TEST(Fork, nothing_in_the_child_waits_for_a_thread_that_was_inside_a_call) {
     for (int i = 0; i < 40; ++i) {
         const auto status = in_child([&] {
             if (!lock.detach().token.str().empty() || lock.owns_lock() || !lock.nodes().empty()) return 1;
-            if (lock.lost().stop_possible() || lock.extend(60s) || lock.unlock()) return 2;
+            if (!lock.lost().stop_requested() || lock.extend(60s) || lock.unlock()) return 2;
             return got(locks.try_lock("name", 60s)) ? 3 : 0;
         });
         EXPECT_EQ(status, 0) << "an empty status means that the child hung";

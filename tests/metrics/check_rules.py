@@ -36,7 +36,7 @@ def last(what, instance, values, file="f"):
 # The input series, and the alerts that fire at given minutes.
 CASES = [
     ({'losses_total{reason="expired"}': STEP}, {4: "", 7: "LockLost", 15: ""}),
-    ({'losses_total{reason="renew_limit"}': STEP}, {7: ""}),
+    ({'losses_total{reason="renew_limit"}': STEP}, {4: "", 7: "RenewLimitReached", 15: ""}),
     ({'other_lists_total{two_holders="possible"}': STEP}, {4: "", 7: "OtherList", 15: ""}),
     ({'other_lists_total{two_holders="not_yet"}': STEP}, {7: ""}),
     ({"renewals_late_total": STEP}, {4: "", 7: "RenewalLate", 15: ""}),
@@ -85,6 +85,14 @@ def as_test(series, firing):
     }
 
 
+def severity_test(reason, severity):
+    return as_test({f'losses_total{{reason="{reason}"}}': STEP}, {}) | {"promql_expr_test": [{
+        "expr": "group by (severity) (ALERTS)",
+        "eval_time": "7m",
+        "exp_samples": [{"labels": f'{{severity="{severity}"}}', "value": 1}],
+    }]}
+
+
 def main():
     tested = {name for _, firing in CASES for names in firing.values() for name in names.split()}
     untested = set(re.findall(r"- alert: (?:Redlock)?(\w+)", RULES.read_text(encoding="utf-8"))) - tested
@@ -92,8 +100,10 @@ def main():
         sys.exit(f"FAILED: no case fires {sorted(untested)}")
     if not shutil.which("promtool"):
         sys.exit(77)
+    tests = [as_test(*case) for case in CASES]
+    tests += [severity_test("revoked", "critical"), severity_test("renew_limit", "warning")]
     with tempfile.NamedTemporaryFile("w", suffix=".yml") as file:
-        json.dump({"rule_files": [str(RULES)], "tests": [as_test(*case) for case in CASES]}, file)
+        json.dump({"rule_files": [str(RULES)], "tests": tests}, file)
         file.flush()
         sys.exit(subprocess.call(["promtool", "test", "rules", file.name]))
 

@@ -43,6 +43,16 @@ TEST(LeaderElection, rejects_invalid_arguments) {
     EXPECT_NE(refusal({.ttl = 10s, .term = 5s}, work).find("term is 5000 ms"), std::string::npos);
 }
 
+TEST(LeaderElection, rejects_a_stop_time_that_a_healthy_lock_would_reach) {
+    const auto work = [](const ScriptedLock&, const std::stop_token&) {};
+    EXPECT_EQ(refusal({.stop_time = 6548ms}, work), "none");
+    EXPECT_EQ(
+        refusal({.stop_time = 6549ms}, work),
+        "redlock: LeaderOptions::stop_time is 6549 ms, but must be from 0 to 6548 ms with a ttl of 10000 ms");
+    EXPECT_NE(refusal({.stop_time = -1ms}, work), "none");
+    EXPECT_NE(refusal({.stop_time = forever}, work), "none");
+}
+
 // A world whose clock advances while any thread waits.
 struct Office {
     Office() {
@@ -106,7 +116,7 @@ TEST(LeaderElection, the_work_is_asked_to_stop_when_its_term_is_over) {
     const auto began = office.world.clock.now();
     election.run(office.stop.get_token());
     EXPECT_TRUE(was_notified);
-    EXPECT_GE(office.world.clock.now() - began, 900ms);
+    EXPECT_GE(office.world.clock.now() - began, 890ms) << "the term, less a third of the ttl and the drift";
 }
 
 TEST(LeaderElection, R15_does_not_lead_after_a_pause_longer_than_the_ttl) {

@@ -14,6 +14,7 @@
 #include <string>
 #include <vector>
 
+#include "redlock/detail/base/times.hpp"
 #include "support/recorder.hpp"
 #include "unit/scripted_world.hpp"
 

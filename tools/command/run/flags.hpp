@@ -94,9 +94,13 @@ inline void add_run(CLI::App& app, Settings& settings, RunSettings& how, std::fu
                   "forward signals only to the command, not to its children");
     add_time("--hold", how.hold, "keep the lock at least this long, even if the command ends sooner");
     add_time("--ttl", how.ttl, "how soon others get the lock if this machine dies (30s)");
-    add_time("--kill-after", how.kill_after, "the time from SIGTERM to SIGKILL if the lock is lost (5s)");
+    add_time("--stop-time", how.stop_time,
+             "if renewals fail, send SIGTERM this long before the lock expires (0)");
+    add_time("--kill-after", how.kill_after,
+             "the time from SIGTERM to SIGKILL if the lock is lost or expiring (5s)");
     run->add_option("--metrics-file", how.metrics_file, "record the run in this textfile for node_exporter")
         ->type_name("FILE");
+    run->footer("Example: redlock run -n -E 0 --hold 1m --stop-time 5s backup -- ./backup.sh");
     run->callback([&, run, name, line, nonblock, shared, exclusive] {
         if (how.hold > std::chrono::days{364}) throw std::invalid_argument{"--hold is at most 52 weeks"};
         if (nonblock->count() > 0 && nonblock->as<bool>()) how.wait = {};

@@ -4,9 +4,12 @@
 #include <algorithm>
 #include <exception>
 #include <future>
+#include <stdexcept>
 #include <utility>
 #include <variant>
 
+#include <redlock/detail/base/format.hpp>
+#include <redlock/detail/protocol/margin.hpp>
 #include <redlock/redlock.hpp>
 
 #include "run/acquire.hpp"
@@ -21,6 +24,15 @@ namespace {
 using namespace std::chrono_literals;
 using Outcome = RunRecord::Outcome;
 
+/// Lock::expiring() would refuse it too, but only after the wait for the lock.
+void check_stop_time(const RunSettings& how, const redlock::Options& options) {
+    const std::chrono::milliseconds longest = redlock::detail::longest_margin(how.ttl, options);
+    if (how.stop_time <= longest) return;
+    throw std::invalid_argument{redlock::detail::joined(
+        {"--stop-time is ", how.stop_time.count(), " ms, but this --ttl and --node-timeout allow at most ",
+         longest.count(), " ms; raise --ttl"})};
+}
+
 void warn_of_slips(const RunSettings& how, const redlock::Options& options) {
     if (!how.metrics_file.empty() && !how.metrics_file.ends_with(".prom")) {
         say("--metrics-file: node_exporter reads only files whose names end in .prom");
@@ -28,6 +40,9 @@ void warn_of_slips(const RunSettings& how, const redlock::Options& options) {
     const auto quarantine = options.restart_quarantine.value_or(0ms);
     if (quarantine > 0ms && quarantine < std::max(how.ttl, how.hold)) {
         say("--quarantine is shorter than --ttl or --hold, so a restarted node may grant a held lock");
+    }
+    if (how.stop_time > 0ms && how.stop_time < how.kill_after) {
+        say("--stop-time is shorter than --kill-after, so a job that is slow to stop may outlast the lock");
     }
 }
 
@@ -124,6 +139,7 @@ int run(const Settings& settings, const RunSettings& how) {
         // These may wait for a pipe, so they come before any signal is blocked.
         const redlock::Endpoints nodes = nodes_of(settings);
         const redlock::Options options = options_of(settings, nodes);
+        check_stop_time(how, options);
         const bool is_verbose = settings.is_verbose();
         if (is_verbose) warn_of_slips(how, options);
         const SavedTerminal terminal;

@@ -17,6 +17,7 @@ struct RunSettings {
     std::chrono::milliseconds ttl{30'000};
     std::chrono::milliseconds wait = redlock::forever;
     std::chrono::milliseconds hold{0};
+    std::chrono::milliseconds stop_time{0};
     std::chrono::milliseconds kill_after{5'000};
     bool is_shared = false;
     std::size_t permits = 0;  ///< 0: an ordinary lock

@@ -72,8 +72,9 @@ std::optional<Exit> Supervisor::wait() try {
     await_command();
     if (job_.exit()) await_cleanup(job_.exit()->signal);
     if (front_.is_dead()) end_without_front();
-    if (lock_.owns_lock()) return job_.exit();
-    end_without_lock();
+    const bool must_stop = expiring_.stop_requested() && has_children();
+    if (lock_.owns_lock() && !must_stop) return job_.exit();
+    end_for_loss();
     return std::nullopt;
 } catch (...) {
     job_.signal_all(SIGKILL);  // the exception will release the lock
@@ -158,20 +159,25 @@ void Supervisor::end_without_front() {
     while (has_children() && lock_.owns_lock()) step();
 }
 
-void Supervisor::end_without_lock() {
-    const std::string lost = "the lock " + how_.quoted_names() + " is lost: ";
+void Supervisor::end_for_loss() {
+    const bool is_early = lock_.owns_lock();
+    const std::string lost = "the lock " + how_.quoted_names() +
+                             (is_early ? " is not renewed, and expires within --stop-time: " : " is lost: ");
+    const auto still_runs = [this](const std::string& why) {
+        return cannot_end(why) + (lock_.owns_lock() ? ", and may outlast the lock" : ", without the lock");
+    };
     if (!has_children()) return notices_.add(lost + "the command may have finished without it");
 
     const auto forbidden = job_.signal_all(SIGTERM);
     job_.signal_all(SIGCONT);
-    notices_.add(lost + (forbidden ? cannot_end(no_permission(*forbidden)) + ", without the lock"
-                                   : "ending the command"));
+    notices_.add(lost + (forbidden ? still_runs(no_permission(*forbidden)) : "ending the command"));
     const auto deadline = Clock::now() + how_.kill_after;
     while (has_children() && !front_.is_dead() && Clock::now() < deadline) step(deadline);
 
     const auto why = kill_job();
-    if (why && !forbidden) notices_.add(cannot_end(*why) + ", without the lock");
-    while (!job_.exit()) {
+    if (why && !forbidden) notices_.add(still_runs(*why));
+    // The nodes may be back. Then we must not release the lock under a process that still runs.
+    while (!job_.exit() || (has_children() && lock_.owns_lock())) {
         step(Clock::now() + 1s);
         job_.signal_all(SIGKILL);
     }

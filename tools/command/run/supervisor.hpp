@@ -3,6 +3,7 @@
 #pragma once
 
 #include <optional>
+#include <stop_token>
 #include <string>
 
 #include <redlock/lock.hpp>
@@ -19,7 +20,7 @@ class Supervisor {
     /// Starts the job.
     Supervisor(const redlock::Lock& lock, const RunSettings& how, const Front& front, Notices& notices);
 
-    /// Waits for the job. Returns how the command ended, or nothing if the lock was lost.
+    /// Waits for the job. Returns how the command ended, or nothing if the lock was lost or expiring.
     [[nodiscard]] std::optional<Exit> wait();
     /// Returns false if the command could not be started. Call it after wait().
     [[nodiscard]] bool has_started() const noexcept { return job_.exec_error() == 0; }
@@ -27,7 +28,9 @@ class Supervisor {
    private:
     /// Waits for one event, forwards signals and reaps children.
     void step(Clock::time_point deadline = never);
-    [[nodiscard]] bool may_run() const { return lock_.owns_lock() && !front_.is_dead(); }
+    [[nodiscard]] bool may_run() const {
+        return lock_.owns_lock() && !expiring_.stop_requested() && !front_.is_dead();
+    }
 
     void await_command();
     void await_cleanup(int signal);
@@ -35,7 +38,8 @@ class Supervisor {
     /// Waits for the processes that react to the signal. Returns one that still runs after that time.
     [[nodiscard]] std::optional<Process> await_handlers(int signal, std::chrono::milliseconds time);
     void end_without_front();
-    void end_without_lock();
+    /// Ends the job because the lock is lost, or has less than --stop-time left.
+    void end_for_loss();
     /// Kills the job. Returns why a part of it survived.
     [[nodiscard]] std::optional<std::string> kill_job();
 
@@ -44,6 +48,8 @@ class Supervisor {
     const Front& front_;
     Notices& notices_;
     const std::stop_callback<void (*)()> on_lost_{lock_.lost(), Signals::wake};
+    const std::stop_token expiring_{lock_.expiring(how_.stop_time)};
+    const std::stop_callback<void (*)()> on_expiring_{expiring_, Signals::wake};
     Job job_;
     bool has_stopped_job_ = false;
     int end_request_ = 0;  ///< the last signal that asked us to end, or 0

@@ -84,11 +84,13 @@ class LogObserver final : public Observer {
     }
     void on_lost(const LostEvent& event) override {
         using Reason = LostEvent::Reason;
-        const std::string_view why = event.reason == Reason::expired ? "it expired"
-                                     : event.reason == Reason::revoked
-                                         ? "a quorum of the nodes no longer has it"
-                                         : "it was renewed up to its renew_limit";
-        write(event.reason == Reason::renew_limit ? Level::info : Level::error,
+        const std::string_view why =
+            event.reason == Reason::expired ? "it expired"
+            : event.reason == Reason::revoked
+                ? "a quorum of the nodes no longer has it"
+                : "it was renewed up to its renew_limit (raise LockOptions::renew_limit, or for a leader "
+                  "LeaderOptions::stop_time)";
+        write(event.reason == Reason::renew_limit ? Level::warning : Level::error,
               {"lost ", in_quotes(event.resources), " after ", in_ms(event.held_for), ": ", why,
                event.nodes.empty() ? "" : "; the nodes last answered", votes_in_words(event.nodes)});
     }
