@@ -3,13 +3,10 @@
 // run_extend(). readers_scripts.hpp has the other scripts, which get the ceiling in place of the fencing
 // token.
 //
-// The model allows all that the first comment in readers.hpp lists, with one exception: the acquire of a
-// client that raises does not run on a node after a later request of that client. Also:
+// The model allows all that the first comment in readers.hpp lists. Also:
 //  - Every extension, raise and put-back that a client may have sent can run again at any time.
-//  - K' is any of the next few numbers above K, since any report may be lost. The reply to an acquire counts
-//    as received if K' is above what it drew, and as outstanding otherwise. All other grants are received.
+//  - K' is any of the next few numbers above K, since any report may be lost.
 //  - A raise that fails and is repeated needs no step: one round that stays open collects the same answers.
-//  - A lock that only reads counts every node, because its raise has no test for "exactly K'".
 //  - A joined reader's extension may carry a different pair (K, K') to each node.
 #pragma once
 
@@ -62,12 +59,14 @@ class Steps {
     // ---- what the nodes do: each request is atomic over the resources of its lock --------------
 
     // Calls run(script, resource) for each resource of the lock. Returns true if all of them agree.
+    // Every script that agrees writes the counter anew, and so removes a leading zero.
     template <class Run>
     bool run_all(int who, Node& node, Run&& run) const {
         for (int r = 0; r < resources_max; ++r) {
             Script script{node.resources[index(r)], token_of(who), writes(who, r), readers::Flaw::none};
             if (has(resources_of(who), r) && !run(script, r)) return false;
         }
+        node.zeros &= ~resources_of(who);
         return true;
     }
 
@@ -115,9 +114,6 @@ class Steps {
         if (!granted) return;
         Link& reply = changed.links[index(who)];
         ++reply.grants;
-        if (reply.counts_from == 0 && needs_grants(who, at(who))) {
-            reply.counts_from = m_.flaw == Flaw::target_ignores_draw ? 1 : std::ranges::max(step.values) + 1;
-        }
         if (at(who).phase == acquiring) {
             if (reply.vote != Numbers{}) emit(step, changed);  // the client uses the first reply
             reply.vote = step.values;
@@ -127,13 +123,6 @@ class Steps {
         emit(step, changed);
     }
 
-    // The node has granted a request other than the first.
-    void note_grant(int who, Node& node) const {
-        Link& reply = node.links[index(who)];
-        if (needs_grants(who, at(who))) reply.counts_from = 1;
-        if (client(who).raises > 0 && m_.flaw != Flaw::acquire_is_overtaken) reply.grants = deliveries(who);
-    }
-
     void commit(int who, int node) const {
         Node changed = at_node(node);
         const auto run = [&](Script& script, int r) {
@@ -141,7 +130,6 @@ class Steps {
         };
         if (run_all(who, changed, run)) {
             changed.links[index(who)].committed = 1;
-            note_grant(who, changed);
             emit({Kind::commit, who, node}, changed);
         }
     }
@@ -150,34 +138,38 @@ class Steps {
         const Lease& lease = at(who);
         for (int raises = 0; raises <= lease.begun; ++raises) {
             if (raises > 0) extend(who, node, {raises - 1, raises});
-            if (raises <= lease.confirmed) extend(who, node, {raises, raises});
-            if (raises <= lease.confirmed || m_.flaw == Flaw::puts_back_target) put_back(who, node, raises);
+            if (raises > lease.confirmed) break;
+            extend(who, node, {raises, raises});
+            put_back(who, node, raises);
         }
     }
 
-    // writer: R = token and (C <= K or C = K') -> C = K'
-    // reader: inside and floor <= K            -> C = max(C, K')
-    // Without a pending raise, K' is K.
+    // writer: R = token and (C <= K or C is the text 0K') -> C = 0K'
+    // reader: inside and floor <= K                       -> C = max(C, K')
+    // Without a pending raise, K' is K and gets no leading zero.
     bool run_extend(int who, Node& node, Pair pair) const {
-        return run_all(who, node, [&](Script& script, int r) {
+        const bool uses_zero = m_.flaw != Flaw::no_leading_zero;
+        const bool granted = run_all(who, node, [&](Script& script, int r) {
             int& counter = node.resources[index(r)].counter;
             const int from = ceiling(who, pair.from, r);
             const int to = ceiling(who, pair.to, r);
-            const bool passes = (writes(who, r) && counter == to) || ignores_counter(who) ||
-                                (m_.flaw == Flaw::raises_like_commit && counter <= to);
+            const bool is_repeated = writes(who, r) && counter == to && (has(node.zeros, r) || !uses_zero);
+            const bool passes =
+                is_repeated || ignores_counter(who) || (m_.flaw == Flaw::raises_like_commit && counter <= to);
             if (!script.extend(passes ? std::max(counter, from) : from)) return false;
             const bool keeps_counter = (m_.flaw == Flaw::reader_keeps_counter && !writes(who, r)) ||
                                        (m_.flaw == Flaw::raises_first_resource && r > 0);
             if (!keeps_counter) counter = std::max(counter, to);
             return true;
         });
+        if (granted && uses_zero && pair.to > pair.from) node.zeros |= client(who).writes;
+        return granted;
     }
 
     // Answers are recorded only for a raise, and for an extension that began too late and so must fail.
     void extend(int who, int node, Pair pair) const {
         Node changed = at_node(node);
         if (!run_extend(who, changed, pair)) return;
-        note_grant(who, changed);
         const Lease& lease = at(who);
         const bool is_joined = client(who).is_joined;
         const bool is_current = pair.from == lease.confirmed && pair.to == lease.begun;
@@ -186,12 +178,8 @@ class Steps {
         if (lease.phase == holding && (is_current || is_joined)) {
             step.kind = pair.to > pair.from ? Kind::raise : Kind::extend;
             Link& reply = changed.links[index(who)];
-            if (lease.is_pending() && counting(who) == Counting::strict && is_below(who, node)) {
-                reply.counts = 1;
-            }
-            const bool counts = !lease.is_pending() || reply.counts != 0;
-            if (counts && lease.too_late != 0) reply.yes = 1;
-            if (counts && lease.is_pending() && (lease.too_late == 0 || is_joined) &&
+            if (lease.too_late != 0) reply.yes = 1;
+            if (lease.is_pending() && (lease.too_late == 0 || is_joined) &&
                 (is_current || m_.flaw == Flaw::any_extension_confirms)) {
                 reply.confirms = 1;
             }
@@ -200,15 +188,6 @@ class Steps {
             }
         }
         emit(step, changed);
-    }
-
-    // Returns true if no resource that the lock writes has a counter above K.
-    [[nodiscard]] bool is_below(int who, int node) const {
-        for (int r = 0; r < resources_max; ++r) {
-            const int counter = at_node(node).resources[index(r)].counter;
-            if (writes(who, r) && counter > ceiling(who, at(who).confirmed, r)) return false;
-        }
-        return true;
     }
 
     void put_back(int who, int node, int raises) const {
@@ -223,7 +202,6 @@ class Steps {
                     std::max(step.values[index(r)], ignores_counter(who) ? resource.counter : 0));
             });
             if (!granted) return;
-            note_grant(who, changed);
             emit(step, changed);
         });
     }
@@ -234,6 +212,7 @@ class Steps {
         if (before.counter >= m_.failures_max) return;
         Node changed = at_node(node);
         changed.resources[index(r)] = {before.counter + 1};
+        changed.zeros &= ~only(r);
         Step step{Kind::fail, nobody, node, {}, before.owner == nobody ? 0 : only(r)};
         step.values[index(r)] = before.counter + 1;
         emit(step, changed);
@@ -252,9 +231,6 @@ class Steps {
         Lease& lease = next.leases[index(who)];
         const bool hands_over = client(who).start == Start::hand_over;
         if (hands_over || shares(who)) stop_first_holder(next);
-        for (Node& node : next.nodes) {
-            if (hands_over && !m_.acquire_outlives_hand_over) node.links[0].grants = deliveries(0);
-        }
         if (hands_over && (at(0).begun == 0 || m_.flaw == Flaw::hands_over_old_number)) {
             lease.phase = holding;
             lease.tops = at(0).tops;
@@ -350,7 +326,6 @@ class Steps {
             if (step.values == Numbers{}) return;
             State next = s_;
             next.nodes[index(node)] = changed;
-            next.nodes[index(node)].links[index(who)].grants = deliveries(who);
             pick(step, next);
         });
     }
@@ -361,14 +336,11 @@ class Steps {
         const int least =
             std::max(std::ranges::max(step.values), std::ranges::max(ceilings(who, lease.confirmed)));
         ++lease.begun;
+        for (Node& node : next.nodes) {
+            if (!client(who).is_joined) node.links[index(who)].yes = 0;
+        }
         for (step.target = least + 1; step.target <= least + m_.margin_max; ++step.target) {
             lease.targets[index(lease.confirmed)] = step.target;
-            for (Node& node : next.nodes) {
-                Link& reply = node.links[index(who)];
-                const bool has_granted = reply.counts_from != 0 && reply.counts_from <= step.target;
-                reply.counts = has_granted || counting(who) == Counting::every_node ? 1 : 0;
-                if (!client(who).is_joined) reply.yes = 0;
-            }
             emit(step, next);
         }
     }
@@ -376,22 +348,14 @@ class Steps {
     void confirm(int who) const {
         State next = s_;
         ++next.leases[index(who)].confirmed;
-        for (Node& node : next.nodes) {
-            node.links[index(who)].counts = 0;
-            node.links[index(who)].confirms = 0;
-        }
+        for (Node& node : next.nodes) node.links[index(who)].confirms = 0;
         emit({.kind = Kind::confirm, .who = who, .target = at(who).targets[index(at(who).confirmed)]}, next);
     }
 
-    // The next holder inherits the ceiling, a pending raise, and which nodes count for it.
+    // The next holder inherits the ceiling and a pending raise.
     void pass_on(int who) const {
         State next = s_;
         ++next.leases[index(who)].passes;
-        for (Node& node : next.nodes) {
-            if (m_.flaw == Flaw::pass_counts_every_node && at(who).is_pending()) {
-                node.links[index(who)].counts = 1;
-            }
-        }
         emit({Kind::pass_on, who}, next);
     }
 
@@ -504,18 +468,6 @@ class Steps {
         return {ceiling(who, raises, 0), ceiling(who, raises, 1)};
     }
 
-    [[nodiscard]] Counting counting(int who) const {
-        if (client(who).writes == 0) return Counting::every_node;
-        if (m_.counting != Counting::strict_after_hand_over) return m_.counting;
-        return client(who).start == Start::acquire ? Counting::granted_before : Counting::strict;
-    }
-
-    // Returns true if a later raise depends on which nodes have granted.
-    [[nodiscard]] bool needs_grants(int who, const Lease& lease) const {
-        return lease.phase != stopped && lease.begun < client(who).raises &&
-               counting(who) == Counting::granted_before;
-    }
-
     [[nodiscard]] int count(int who, int Link::*flag) const {
         int sum = 0;
         for (int node = 0; node < m_.nodes; ++node) sum += link(who, node).*flag;
@@ -538,20 +490,7 @@ class Steps {
         emit(step, next);
     }
 
-    // Forgets the draws that no later K' depends on, so that states which differ only in those count as one.
-    void emit(const Step& step, State next) const {
-        for (int who = 0; who < m_.size(); ++who) {
-            const Lease& lease = next.leases[index(who)];
-            if (client(who).raises == 0 || lease.phase < committing) continue;
-            const int exceeded = std::max(std::ranges::max(lease.tops), std::ranges::max(lease.targets));
-            for (Node& node : next.nodes) {
-                int& from = node.links[index(who)].counts_from;
-                if (from <= exceeded + 1) from = std::min(from, 1);
-                if (!needs_grants(who, lease)) from = 0;
-            }
-        }
-        visit_(step, next);
-    }
+    void emit(const Step& step, const State& next) const { visit_(step, next); }
 
     const Model& m_;
     const State& s_;

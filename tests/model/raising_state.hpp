@@ -37,26 +37,15 @@ struct Client {
     bool is_joined = false;  // several readers hold this lease, and their extensions are concurrent
 };
 
-// Says which yes counts while a raise is pending.
-enum class Counting {
-    granted_before,          // the node had granted a request of this client before K' was picked
-    strict,                  // the counter is at most K, or the node has answered this raise with that before
-    strict_after_hand_over,  // granted_before for a client that acquired, and strict for any other
-    every_node,
-};
-
 // Says what a wrong variant does differently.
 enum class Flaw {
     none,
     ignores_counter,
     raises_like_commit,
-    target_ignores_draw,
-    acquire_is_overtaken,
-    puts_back_target,
+    no_leading_zero,
     reader_keeps_counter,
     any_extension_confirms,
     raises_first_resource,
-    pass_counts_every_node,
     hands_over_old_number,
     shares_with_target,
 };
@@ -71,9 +60,7 @@ struct Model {
     int deliveries = 1;    // how often A's acquire may arrive at one node
     // If false, a holder may raise without cause. That covers more, but its traces are no runs of a client.
     bool needs_report = false;
-    bool acquire_outlives_hand_over = true;  // if false, A's acquire cannot run after A has handed over
-    bool checks_extensions = true;           // checks claim `not_overtaken`
-    Counting counting = Counting::granted_before;
+    bool checks_extensions = true;  // checks claim `not_overtaken`
     Flaw flaw = Flaw::none;
 
     [[nodiscard]] int size() const { return static_cast<int>(clients.size()); }
@@ -86,13 +73,11 @@ struct Model {
 
 // The history between one client and one node.
 struct Link {
-    int grants = 0;       // how many deliveries of the first request are used up
-    Numbers vote{};       // while acquiring: the granted values that the client may use
-    int committed = 0;    // while committing: the node granted M, or said ok to the commit
-    int counts_from = 0;  // the least K' for which the node's grants so far make it count; 0 without a grant
-    int counts = 0;       // while a raise is pending: the node's yes counts
-    int confirms = 0;     // while a raise is pending: the node said yes to it
-    int yes = 0;          // the node said yes to an extension that began too late
+    int grants = 0;     // how many deliveries of the first request are used up
+    Numbers vote{};     // while acquiring: the granted values that the client may use
+    int committed = 0;  // while committing: the node granted M, or said ok to the commit
+    int confirms = 0;   // while a raise is pending: the node said yes to it
+    int yes = 0;        // the node said yes to an extension that began too late
 
     auto operator<=>(const Link&) const = default;
 };
@@ -100,6 +85,7 @@ struct Link {
 struct Node {
     std::array<Resource, resources_max> resources{};
     std::array<Link, clients_max> links{};
+    int zeros = 0;  // the set of resources whose counters have a leading zero
 
     auto operator<=>(const Node&) const = default;
 };
@@ -215,6 +201,7 @@ void for_each_field(const Model& model, State& state, Use&& use) {
     };
     for (int n = 0; n < model.nodes; ++n) {
         Node& node = state.nodes[index(n)];
+        use(node.zeros, resources, 0);
         for (int r = 0; r < resources; ++r) {
             Resource& resource = node.resources[index(r)];
             use(resource.counter, number, 0);
@@ -228,10 +215,7 @@ void for_each_field(const Model& model, State& state, Use&& use) {
             use_numbers(link.vote);
             use(link.committed, 1, 0);
             use(link.yes, 1, 0);
-            if (model.clients[index(who)].raises == 0) continue;
-            use(link.counts_from, number, 0);
-            use(link.counts, 1, 0);
-            use(link.confirms, 1, 0);
+            if (model.clients[index(who)].raises > 0) use(link.confirms, 1, 0);
         }
     }
     for (int who = 0; who < model.size(); ++who) {

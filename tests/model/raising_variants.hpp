@@ -29,6 +29,7 @@ constexpr Client joined{.reads = x, .raises = 2, .is_joined = true};
 constexpr Client passing{.writes = x, .raises = 1, .block = 2};
 constexpr Client writer_of_both{.writes = x | y, .raises = 1};
 constexpr Client mixed{.writes = x, .reads = y, .raises = 1};
+constexpr Client adopter{.writes = x, .raises = 1, .start = Start::adopt};
 constexpr Client next_writer{.writes = x, .raises = 1, .start = Start::hand_over};
 constexpr Client next_reader{.reads = x, .raises = 1, .start = Start::hand_over};
 constexpr Client a_shares{.reads = x, .raises = 1, .start = Start::share};
@@ -89,47 +90,33 @@ inline Variants hand_over_variants() {
     const std::vector<Client> writers{writer, next_writer, old_writer};
     const std::vector<Client> readers{reader, next_reader, old_writer};
     return {
-        {"hand-over, no acquire in flight",
+        {"hand-over", holds, {.clients = writers, .margin_max = 2}},
+        {"hand-over, failed attempts",
          holds,
-         {.clients = writers, .margin_max = 2, .acquire_outlives_hand_over = false}},
-        {"hand-over, no acquire in flight, failed attempts",
-         holds,
-         {.clients = writers, .margin_max = 2, .failures_max = 3, .acquire_outlives_hand_over = false},
+         {.clients = writers, .margin_max = 2, .failures_max = 3},
          takes_long},
         {"hand-over of a reader", holds, {.clients = readers, .margin_max = 2}, takes_long},
         // The nodes that have K' refuse the receiver. That may cost it the lock, but breaks no claim.
-        {"hand-over of the old number after a raise, no acquire in flight",
+        {"hand-over of the old number after a raise",
          holds,
-         {.clients = writers,
-          .margin_max = 2,
-          .acquire_outlives_hand_over = false,
-          .flaw = Flaw::hands_over_old_number}},
+         {.clients = writers, .margin_max = 2, .flaw = Flaw::hands_over_old_number}},
     };
 }
 
-// In each of these, a request with the holder's token draws exactly K'.
-inline Variants gap_variants() {
-    const Variants gaps{
-        {"duplicate delivery", too_late, {.clients = {writer, old_writer}, .deliveries = 2}},
+// In each of these, another request with the holder's token may write exactly K'. README.md explains the gap.
+inline Variants same_token_variants() {
+    return {
+        {"duplicate delivery", holds, {.clients = {writer, old_writer}, .deliveries = 2}},
         {"an adopter while the holder goes on",
-         too_late,
+         holds,
          {.clients = {writer, old_adopter}, .proposal_max = 3, .failures_max = 2}},
-        {"hand-over with an acquire in flight",
+        {"gap: a holder and its adopter both raise",
          too_late,
-         {.clients = {writer, next_writer, old_writer}, .margin_max = 2}},
+         {.clients = {writer, adopter}, .proposal_max = 3, .failures_max = 4, .needs_report = true}},
+        {"a holder and its adopter both raise; only unique and ordered",
+         holds,
+         {.clients = {writer, adopter}, .proposal_max = 3, .failures_max = 4, .checks_extensions = false}},
     };
-    Variants all;
-    const auto add = [&](const Variant<Model>& gap, const char* suffix, Expect expect) -> Model& {
-        return all.emplace_back(Variant<Model>{gap.name + suffix, expect, gap.model}).model;
-    };
-    for (const Variant<Model>& gap : gaps) {
-        add(gap, "", gap.expect).needs_report = true;
-        add(gap, "; only unique and ordered", holds).checks_extensions = false;
-        add(gap, "; strict counting", holds).counting = Counting::strict;
-    }
-    add(gaps.back(), "; strict counting by the receiver only", holds).counting =
-        Counting::strict_after_hand_over;
-    return all;
 }
 
 inline Variants wrong_variants() {
@@ -139,16 +126,7 @@ inline Variants wrong_variants() {
          too_late,
          {.clients = writers, .flaw = Flaw::ignores_counter}},
         {"a raise with counter <= K'", too_late, {.clients = writers, .flaw = Flaw::raises_like_commit}},
-        {"every node counts for a raise", too_late, {.clients = writers, .counting = Counting::every_node}},
-        {"K' is not above the late acquire's draw",
-         too_late,
-         {.clients = writers, .flaw = Flaw::target_ignores_draw}},
-        {"the acquire runs after a later request",
-         too_late,
-         {.clients = writers, .flaw = Flaw::acquire_is_overtaken}},
-        {"a put-back with K' before a quorum confirmed it",
-         too_late,
-         {.clients = writers, .flaw = Flaw::puts_back_target}},
+        {"a raise without the leading zero", too_late, {.clients = writers, .flaw = Flaw::no_leading_zero}},
         {"a reader's raise does not raise the counter",
          too_late,
          {.clients = {reader, old_writer}, .flaw = Flaw::reader_keeps_counter}},
@@ -158,9 +136,6 @@ inline Variants wrong_variants() {
         {"a raise of the first resource only",
          too_late,
          {.clients = {writer_of_both, old_writer_of_y}, .flaw = Flaw::raises_first_resource}},
-        {"after passing on, every node counts",
-         too_late,
-         {.clients = {passing, old_writer}, .flaw = Flaw::pass_counts_every_node}},
         {"share() compares with a pending K'",
          Expect::writer_between,
          {.clients = {writer, a_shares, old_writer}, .flaw = Flaw::shares_with_target}},
@@ -170,7 +145,7 @@ inline Variants wrong_variants() {
 }
 
 inline std::vector<Variants> variants() {
-    return {holder_variants(), larger_holder_variants(), hand_over_variants(), gap_variants(),
+    return {holder_variants(), larger_holder_variants(), hand_over_variants(), same_token_variants(),
             wrong_variants()};
 }
 

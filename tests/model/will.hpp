@@ -94,11 +94,13 @@ class Steps {
                 changed.owner = owner;
                 changed.counter = counter;
                 changed.is_late = is_late;
+                changed.has_zero = kind == Kind::raise ? 1 : 0;
                 if (kind == Kind::raise) changed.has_raised = 1;
             });
         };
-        if (s_.target != 0 && node.owner == holders_token &&
-            (node.counter <= reserved || node.counter == s_.target)) {
+        const bool is_repeated =
+            node.counter == s_.target && (node.has_zero != 0 || m_.flaw == Flaw::no_leading_zero);
+        if (s_.target != 0 && node.owner == holders_token && (node.counter <= reserved || is_repeated)) {
             set(Kind::raise, holders_token, s_.target, node.is_late);
         }
         if (node.owner != no_key) return;
@@ -178,6 +180,7 @@ class Steps {
             return;
         Node node = s_.nodes[index(n)];
         const int value = run(client, who, node);
+        if (value != 0) node.has_zero = 0;
         node.votes[index(who)] = value + 1;
         take({Kind::vote, who, n, value, client.phase}, [&](State& next) { next.nodes[index(n)] = node; });
     }

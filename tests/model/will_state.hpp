@@ -26,6 +26,7 @@ enum class Flaw {
     writes_pending_raise,
     also_frees_pending_raise,
     forgets_raise,
+    no_leading_zero,
     erases_after_detach,
     previous_holder_keeps_entry,
     hands_over_fence,
@@ -52,6 +53,7 @@ enum Owner : int { no_key, holders_token, contenders_token };
 struct Node {
     int owner = no_key;
     int counter = 0;
+    int has_zero = 0;                  // a raise wrote the counter last, with a leading zero
     int is_late = 0;                   // the holder's acquire or put-back may still arrive
     int has_raised = 0;                // it has said yes to the raise
     int has_executed = 0;              // it has run the will's script
@@ -151,7 +153,7 @@ struct Step {
 inline State initial_state(const Model& model) {
     State state;
     for (int n = 0; n < model.nodes; ++n) {
-        state.nodes[index(n)] = n < model.quorum() ? Node{holders_token, reserved} : Node{no_key, 0, 1};
+        state.nodes[index(n)] = n < model.quorum() ? Node{holders_token, reserved} : Node{.is_late = 1};
     }
     return state;
 }
@@ -164,7 +166,8 @@ void for_each_field(const Model& model, State& state, Use&& use) {
         Node& node = state.nodes[index(n)];
         use(node.owner, 2, 0);
         use(node.counter, number, 0);
-        for (int* flag : {&node.is_late, &node.has_raised, &node.has_executed}) use(*flag, 1, 0);
+        for (int* flag : {&node.has_zero, &node.is_late, &node.has_raised, &node.has_executed})
+            use(*flag, 1, 0);
         for (int& vote : node.votes) use(vote, number, 0);
     }
     for (Client& client : state.others) {

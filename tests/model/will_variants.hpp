@@ -20,17 +20,15 @@ inline Variants right_variants() {
         {"passing on, raising", holds, {.passes_on = true, .raises = true}},
         {"the holder had adopted a hand-over that arrives again", holds, {.was_adopted = true}},
         {"an adopter while the holder lives", holds, {.adopts_early = true}},
+        {"an adopter while the holder lives, raising", holds, {.raises = true, .adopts_early = true}},
         {"an old copy replaces the file, raising", holds, {.raises = true, .restores_copy = true}},
     };
 }
 
-// The library has these; README.md explains them.
+// The library has this gap; README.md explains it.
 inline Variants gaps() {
     return {
         {"gap: the holder dies during a raise", Expect::not_freed, {.raises = true, .frees_in_raise = true}},
-        {"gap: an adopter draws K' while the holder lives",
-         Expect::not_exclusive,
-         {.raises = true, .adopts_early = true}},
     };
 }
 
@@ -49,9 +47,12 @@ inline Variants wrong_variants() {
         {"the entry has K' before a quorum has confirmed it",
          two_holders,
          {.raises = true, .flaw = Flaw::writes_pending_raise}},
-        {"the will also deletes a key whose counter is exactly a pending K'",
+        {"the will also deletes a key whose counter has the value of a pending K'",
          two_holders,
          {.raises = true, .flaw = Flaw::also_frees_pending_raise}},
+        {"a raise without the leading zero, and an adopter while the holder lives",
+         two_holders,
+         {.raises = true, .adopts_early = true, .flaw = Flaw::no_leading_zero}},
         {"the entry keeps its number after a raise",
          Expect::not_freed,
          {.raises = true, .flaw = Flaw::forgets_raise}},
