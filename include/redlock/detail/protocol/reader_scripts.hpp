@@ -126,6 +126,7 @@ end)";
 }  // namespace lua
 
 /// The fast path of the next script, as usual_acquire_text: one resource that nobody holds or waits for.
+/// The floor is the counter's text, so it may have the leading zero of a raise.
 inline constexpr std::string_view usual_read_text = R"(
 if #KEYS == 3 and ARGV[2] == '1' and not (ARGV[8] and redis.pcall('EXISTS', ARGV[8]) == 1) then
   local text, proposal = redis.pcall('GET', KEYS[2]), tonumber(ARGV[7])
@@ -227,6 +228,7 @@ inline constexpr Script reader_commit_script{
 /// it to, and optionally 'exactly' or 'restore'. Extends like extend_text, or with 'restore' puts back like
 /// put_back_text. A reader compares its ceiling with the floor, and its end is never lowered, because other
 /// threads may rely on it. If the node has missed our share(), 'restore' replaces the writer's key.
+/// A raise leaves its leading zero only in the counters of resources that we write.
 inline constexpr std::string_view reader_extend_text = R"(
 local how, ttl, raised = ARGV[#ARGV], tonumber(ARGV[3]), fenced and tonumber(ARGV[5 + k])
 local restores = how == 'restore'
@@ -235,12 +237,13 @@ for i = 1, k do
   local r = look(i)
   r.index, r.ceiling, r.counter = i, fenced and tonumber(ARGV[4 + i]) or 0, 0
   if fenced then r.counter, r.counter_left = counter_at(KEYS[k + i]) end
+  r.raised = raised and not r.reads and '0' .. ARGV[5 + k]
   local bar = r.floor or r.counter
   if r.value ~= false and r.value ~= token and not (r.reads and r.floor) then
     rival = rival or {0, i, redis.call('PTTL', r.key)}
   elseif not r.counter or r.ceiling > largest then
     return foreign(i)
-  elseif fenced and bar > r.ceiling and (r.reads or bar ~= raised) then
+  elseif fenced and bar > r.ceiling and not (r.raised and ask('GET', KEYS[k + i]) == r.raised) then
     above = math.max(above, bar)
   elseif has_foreign_set(r) then
     return foreign_set(i)
@@ -257,7 +260,8 @@ end
 local longest = 0
 for _, r in ipairs(all) do
   if fenced then
-    set_counter(KEYS[k + r.index], r.counter_left, digits(math.max(r.counter, raised or r.ceiling)), ARGV[4])
+    local text = r.raised or digits(math.max(r.counter, raised or r.ceiling))
+    set_counter(KEYS[k + r.index], r.counter_left, text, ARGV[4])
   end
   local left = r.reads and (time_left(r) or 0) or redis.call('PTTL', r.key)
   if left >= ttl and (r.reads or how ~= 'exactly') then

@@ -95,11 +95,14 @@ inline constexpr Script commit_script{3, {lua::ask, lua::counters, commit_text}}
 ///   - {1, PTTL} if that much was already left, and still is;
 ///   - 0 if a key is not ours, or a larger fencing value was given out since;
 ///   - -1 if a key is missing.
+///
+/// A raise writes its number with a leading zero, which no other request does. When it is repeated, it
+/// accepts only that text, because another request with our token may have drawn the same number.
 inline constexpr std::string_view extend_text = R"(
 local exactly = ARGV[#ARGV] == 'exactly'
 local fenced = #ARGV > (exactly and 3 or 2)
 local k = fenced and #KEYS / 2 or #KEYS
-local raised = fenced and tonumber(ARGV[4 + k])
+local raised = fenced and tonumber(ARGV[4 + k]) and '0' .. ARGV[4 + k]
 local absent = false
 local lefts = {}
 for i = 1, k do
@@ -108,7 +111,7 @@ for i = 1, k do
   if fenced then
     local counter, left = counter_at(KEYS[k + i])
     if not counter or tonumber(ARGV[3 + i]) > largest then return foreign(i) end
-    if counter > tonumber(ARGV[3 + i]) and counter ~= raised then return 0 end
+    if counter > tonumber(ARGV[3 + i]) and ask('GET', KEYS[k + i]) ~= raised then return 0 end
     lefts[i] = left
   end
   absent = absent or not owner
@@ -123,7 +126,7 @@ for i = 1, k do
     redis.call('PEXPIRE', KEYS[i], string.format('%.0f', left))
     longest = math.max(longest, left)
   end
-  if fenced then set_counter(KEYS[k + i], lefts[i], ARGV[raised and 4 + k or 3 + i], ARGV[3]) end
+  if fenced then set_counter(KEYS[k + i], lefts[i], raised or ARGV[3 + i], ARGV[3]) end
 end
 if longest > 0 then return {1, longest} end
 return 1)";

@@ -186,10 +186,12 @@ class ModelReaders {
         for (std::size_t i = 0; i < k_; ++i) {
             const std::int64_t before = counter(i);
             if (keeps_ttl(i)) {
-                store_.find(counter_key(i))->value = arguments_[6];
-            } else if (fences_ != 0) {
-                raise_counter(i, reply.elements[1 + i], 3);
+                const std::string floor = std::exchange(store_.find(counter_key(i))->value, arguments_[6]);
+                store_.put(keys_[i], joined({"redlock:readers ", floor, " ", token()}),
+                           store_.in_ms(arguments_[2]));
+                continue;
             }
+            if (fences_ != 0) raise_counter(i, reply.elements[1 + i], 3);
             reads(i) ? enter(i, before, number(2))
                      : store_.put(keys_[i], token(), store_.in_ms(arguments_[2]));
         }
@@ -278,8 +280,9 @@ class ModelReaders {
         if (fences_ != 0) {
             if (!store_.counter_at(counter_key(i)) || number(4 + i) > ModelStore::largest_counter)
                 return ModelReply::foreign();
-            if (bar(i) > number(4 + i) && (reads(i) || bar(i) != raised))
-                return ModelReply::numbers({-1, bar(i)});
+            const bool is_repeated =
+                raised != 0 && !reads(i) && store_.has(counter_key(i), joined({"0", raised}));
+            if (bar(i) > number(4 + i) && !is_repeated) return ModelReply::numbers({-1, bar(i)});
         }
         if (has_foreign_set(i)) return ModelReply::foreign();
         return std::nullopt;
@@ -291,7 +294,11 @@ class ModelReaders {
         std::int64_t longest = 0;
         for (const std::size_t i : resources) {
             const std::int64_t before = counter(i);
-            if (fences_ != 0) raise_counter(i, raised != 0 ? raised : number(4 + i), 3);
+            if (raised != 0 && !reads(i)) {
+                store_.put_counter(counter_key(i), joined({"0", raised}), store_.in_ms(arguments_[3]));
+            } else if (fences_ != 0) {
+                raise_counter(i, raised != 0 ? raised : number(4 + i), 3);
+            }
             const std::int64_t left = reads(i) ? time_left(i).value_or(0) : store_.pttl(keys_[i]);
             if (left >= number(2) && (reads(i) || !is_exact)) {
                 longest = std::max(longest, left);

@@ -13,6 +13,7 @@
 #include <utility>
 #include <vector>
 
+#include "redlock/detail/base/format.hpp"
 #include "redlock/detail/base/sha1.hpp"
 #include "redlock/detail/protocol/every_script.hpp"
 #include "redlock/detail/testing/model_channels.hpp"
@@ -168,12 +169,11 @@ class ModelScripts {
         return ModelReply::number(1);
     }
 
-    /// Returns the number that an extension raises the ceiling to, or 0.
-    [[nodiscard]] static std::int64_t raised_to(const Scope& scope) noexcept {
+    /// Returns the text that a raise writes into the counters, or nothing for another request.
+    [[nodiscard]] static std::optional<std::string> raised_to(const Scope& scope) {
         const std::size_t at = 3 + scope.companions.size();
-        return !scope.companions.empty() && at < scope.arguments.size()
-                   ? ModelStore::number(scope.arguments[at])
-                   : 0;
+        if (at >= scope.arguments.size()) return std::nullopt;
+        return joined({"0", scope.arguments[at]});
     }
 
     /// Returns the refusal if the key belongs to another client or its counter is above the ceiling, in the
@@ -186,14 +186,16 @@ class ModelScripts {
         const auto counter = store_.counter_at(scope.companions[i]);
         const std::int64_t fence = ModelStore::number(scope.arguments[3 + i]);
         if (!counter || fence > ModelStore::largest_counter) return ModelReply::foreign();
-        if (*counter <= fence || *counter == raised_to(scope)) return std::nullopt;
+        if (*counter <= fence) return std::nullopt;
+        const auto raised = raised_to(scope);
+        if (raised && store_.has(scope.companions[i], *raised)) return std::nullopt;
         return ModelReply::numbers({-1, *counter});
     }
 
     void raise_counter(const Scope& scope, std::size_t i) {
         if (scope.companions.empty()) return;
-        const std::size_t at = 3 + (raised_to(scope) != 0 ? scope.companions.size() : i);
-        store_.put_counter(scope.companions[i], scope.arguments[at], store_.in_ms(scope.arguments[2]));
+        const std::string text = raised_to(scope).value_or(std::string{scope.arguments[3 + i]});
+        store_.put_counter(scope.companions[i], text, store_.in_ms(scope.arguments[2]));
     }
 
     ModelReply extend(const Scope& scope) {
