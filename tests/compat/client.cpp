@@ -42,6 +42,7 @@ void run(auto& locks, redlock::Lock& lock, const std::string& command, const std
     if (command == "unlock") lock.unlock().value();
     if (command == "detach") std::cout << lock.detach().str();
     if (command == "inspect") std::cout << to_string(locks.inspect(argument).value().state);
+    if (command == "counter") std::cout << locks.inspect(argument).value().nodes.at(0).fence;
     if (command == "fenced")
         print_command(redlock::fenced_command("fence", std::stoull(argument), {"SET", "data", argument}));
 #if HAS_FORMAT_3

@@ -43,6 +43,7 @@ RIGHTS = ("on >secret ~orders/* ~{orders/* &redlock:* +set +get +del +exists +pt
           + {1: "+zpopmin", 2: "+zrange +zrank"}.get(FORMAT, "+zrange +zrank ~redlock-lists ~redlock-since"))
 MIGRATION_RIGHTS = "+zrange +zrank"
 QUEUE = "{orders/1}:queue" if IS_FORMAT_1 else "{orders/1}:redlock-queue"
+COUNTER = QUEUE.replace("queue", "fence")
 
 
 def set_clock(folder, hours_ahead):
@@ -148,6 +149,20 @@ class FleetCase(unittest.TestCase):
         send(waiter, command)
         wait_until(lambda: query(self.nodes[0], "ZCARD", QUEUE) == f":{place}")
 
+    def force_raise(self, holder):
+        """Makes a current client raise its ceiling, and returns that. All nodes then have it with a leading zero."""
+        wait_until(lambda: all(query(node, "EXISTS", NAME) == ":1" for node in self.nodes))
+        first, last = self.nodes[0], self.nodes[-1]
+        query(last, "SET", COUNTER, str(int(query(last, "GET", COUNTER)) + 1000))
+        query(last, "DEL", NAME)
+        self.assertEqual(ask(holder, "extend"), "")
+        # The holder may read the last node's no only in its next call. Another extension would remove the zero.
+        wait_until(lambda: ask(holder, "inspect") == "held" and query(last, "EXISTS", NAME) == ":1")
+        text = query(first, "GET", COUNTER)
+        self.assertRegex(text, "^0[1-9]")
+        query(last, "SET", COUNTER, text)  # the put-back's plain number could hide that a client misreads the others
+        return int(text)
+
     def fenced(self, client, command, token):
         """Sends the first node the fenced write or read that the client builds."""
         return query(self.nodes[0], *(bytes.fromhex(word).decode() for word in ask(client, command, token).split()))
@@ -167,11 +182,10 @@ class Fleet(FleetCase):
         holder, rival = self.new_client(), self.old_client()
         token = int(ask(holder, "wait"))
         wait_until(lambda: all(query(node, "EXISTS", NAME) == ":1" for node in self.nodes))
-        counter = QUEUE.replace("queue", "fence")
         for node, other in zip(self.nodes, self.nodes[1:] + self.nodes[:1]):
-            before = int(query(node, "GET", counter))
+            before = int(query(node, "GET", COUNTER))
             query(node, "DEL", NAME)
-            wait_until(lambda: ask(rival, "try").startswith("contended") and int(query(node, "GET", counter)) > before)
+            wait_until(lambda: ask(rival, "try").startswith("contended") and int(query(node, "GET", COUNTER)) > before)
             wait_until(lambda: ask(holder, "extend") == "" and query(node, "GET", NAME) == query(other, "GET", NAME))
         self.assertGreater(int(ask(rival, "adopt", ask(holder, "detach"))), token)
         self.assertEqual(ask(rival, "extend"), "")
@@ -235,6 +249,65 @@ class Fleet(FleetCase):
         self.enqueue(self.old_client("never_polls"))
         self.assertEqual(ask(new, "unlock"), "")
         self.assertEqual(query(self.nodes[0], "ZCARD", QUEUE), ":1")
+
+
+class LeadingZero(FleetCase):
+    """An old client finds the counters as a raise leaves them. If its clock is behind, it has to count on from them.
+    Otherwise it takes the fast paths."""
+
+    def setUp(self):
+        super().setUp()
+        self.start_nodes(3)
+        self.holder = self.new_client()
+        int(ask(self.holder, "wait"))
+        self.ceiling = self.force_raise(self.holder)
+        wait_until(lambda: time.time() * 10**6 > self.ceiling)
+
+    def release(self, client):
+        self.assertEqual(ask(client, "unlock"), "")
+        wait_until(lambda: all(query(node, "EXISTS", NAME) == ":0" for node in self.nodes))
+
+    def take_over(self, command, hours_ahead):
+        self.release(self.holder)
+        old = self.old_client(hours_ahead=hours_ahead)
+        token = int(ask(old, command))
+        wait_until(lambda: all(query(node, "GET", COUNTER) == str(token) for node in self.nodes))
+        self.assertEqual(ask(old, "extend"), "")
+        return old, token
+
+    def test_it_inspects_the_counter(self):
+        self.assertEqual(ask(self.old_client(), "counter"), str(self.ceiling))
+
+    def test_a_writer_counts_on(self):
+        self.assertEqual(self.take_over("wait", -1)[1], self.ceiling + 1)
+
+    def test_a_writer_proposes_more(self):
+        self.assertGreater(self.take_over("wait", 0)[1], self.ceiling)
+
+    def test_an_adopter_counts_on(self):
+        old = self.old_client(hours_ahead=-1)
+        self.assertEqual(int(ask(old, "adopt", ask(self.holder, "detach"))), self.ceiling + 1)
+        self.assertEqual(ask(old, "extend"), "")
+
+    def test_an_extension_compares_the_number(self):
+        old, token = self.take_over("wait", -1)
+        for counter, result in (token, "^$"), (token + 1, "^lost"):
+            for node in self.nodes:
+                query(node, "SET", COUNTER, f"0{counter}")
+            self.assertRegex(ask(old, "extend"), result)
+
+    @needs_format_3
+    def test_a_reader_counts_on(self):
+        self.assertEqual(self.take_over("read", -1)[1], self.ceiling + 1)
+
+    @needs_format_3
+    def test_readers_share_a_floor_that_has_the_zero(self):
+        old, token = self.take_over("read", 0)
+        self.assertRegex(query(self.nodes[0], "GET", NAME), f"^redlock:readers 0{self.ceiling} ")
+        self.assertEqual(ask(old, "readers"), "1")
+        self.assertEqual(int(ask(self.holder, "read")), token)
+        self.assertEqual(ask(old, "unlock"), "")
+        self.release(self.holder)
 
 
 @needs_format_3

@@ -65,6 +65,13 @@ class OldWillAndNewExecutor(FleetCase):
 class NewWillAndOldExecutor(OldWillAndNewExecutor):
     holder, executor = OldWillAndNewExecutor.executor, OldWillAndNewExecutor.holder
 
+    def test_it_frees_a_lock_whose_counters_have_a_leading_zero(self):
+        int(ask(self.owner, "try"))
+        ceiling = self.force_raise(self.owner)
+        self.kill_owner()
+        self.assertEqual(ask(self.heir, "execute_wills", self.wills), "1")
+        self.assertGreater(int(ask(self.heir, "try")), ceiling)
+
 
 if __name__ == "__main__":
     main()
