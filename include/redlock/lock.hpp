@@ -125,8 +125,8 @@ class BasicLock {
     /// the work has time to end. That happens in an outage, and before LockOptions::renew_limit. Renewals go
     /// on. If one succeeds after the token has fired, another call returns a new token.
     ///
-    /// Throws std::invalid_argument if `margin` is negative, or if the lock is renewed and would reach it on
-    /// healthy nodes. The limit is two thirds of the validity, minus Options::node_timeout.
+    /// Throws std::invalid_argument if `margin` is negative or over a year, or if the lock is renewed and
+    /// would reach it on healthy nodes. The limit is two thirds of the validity, minus Options::node_timeout.
     [[nodiscard]] std::stop_token expiring(std::chrono::milliseconds margin) const;
 
     /// Extends the lock to `ttl` from now, provided that a quorum still has it. Takes one round trip and

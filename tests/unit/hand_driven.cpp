@@ -26,7 +26,12 @@ HandDriven::HandDriven(World& world, const Options& options)
     warm_up();
 }
 
-HandDriven::~HandDriven() = default;
+// Ends the renewals and chores that are in progress.
+HandDriven::~HandDriven() {
+    if (locker_.renewer().tasks() == 0 && !engine_.has_chores()) return;
+    engine_.drain(engine_.now());
+    engine_.end_waits();
+}
 
 void HandDriven::pass(Nanoseconds time) {
     const auto end = world_.clock.now() + time;

@@ -193,7 +193,11 @@ TEST_F(Repair, R12_a_loop_of_tries_leaves_a_node_free_that_the_holder_lacks) {
         client.pass(1ms);
         free_steps += world.get(2, "name") ? 0 : 1;
     }
-    EXPECT_GT(free_steps, 100);
+    EXPECT_GT(free_steps, 180);
+    for (const std::size_t node : {0U, 1U}) world.erase(node, "name");
+    attempt = client.start_lock("name", {.ttl = 10s});
+    client.pass(20ms);
+    EXPECT_TRUE(attempt->task.take()) << "a probe must not cost a try its lock";
 }
 
 TEST_F(Repair, R12_a_key_that_a_rival_has_left_behind_costs_few_requests) {

@@ -169,8 +169,10 @@ class Algorithm {
             round->patience = patience;
             round->deadline = first_of(change.deadline, lease->valid_until());
             verdict = co_await scheduler_.verdict_of(round, nullptr);
-            if (verdict == Verdict::success) lease->keys->confirm_raise(round->raise_to);
-            if (round->tally.denied() >= round->tally.quorum()) {
+            if (verdict == Verdict::success) {
+                lease->keys->confirm_raise(round->raise_to);
+                round->extended = lease;
+            } else if (round->tally.denied() >= round->tally.quorum()) {
                 lease->note_failure(std::make_shared<const Failure>(failure_of(errc::lost, *lease, *round)));
                 lease->revoke();
                 events_.on_lease_cut_short(*lease);

@@ -53,7 +53,7 @@ class Renewer {
         Lock lock{mutex_};
         std::stop_token token = margin.source.get_token();
         const LeaseState state = lease->state();
-        if (state == LeaseState::released) return token;
+        if (state == LeaseState::released) return lease->lost_token();
         if (state == LeaseState::lost || has_passed(time_of(margin, *lease), scheduler_.now())) {
             margin.source.request_stop();
             return token;
