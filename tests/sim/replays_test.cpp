@@ -48,12 +48,12 @@ TEST(Replay, R47_a_writer_behind_a_local_reader_does_not_enlist_without_a_pause)
 
 // A node grants one of two resources with a value above its fencing token, but below that of the other.
 TEST(Replay, R52_a_node_that_is_ahead_for_only_one_resource_is_repaired) {
-    replay({Family::keeping, 100'050'685}, "ahead_for_one_resource");
+    replay({Family::keeping, 350}, "ahead_for_one_resource");
 }
 
 // The client is still connected to a replaced master, and only the acquire's write reveals that.
 TEST(Replay, R12_a_new_lock_reaches_a_node_whose_connection_its_acquire_has_ended) {
-    replay({Family::keeping, 2'621'407'454'434, Depth::streams}, "new_lease_awaits_reconnect");
+    replay({Family::keeping, 61, Depth::streams}, "new_lease_awaits_reconnect");
 }
 
 // An attempt that has waited for a far arbiter must not make a near node seem to hang.

@@ -123,6 +123,7 @@ TEST_F(Repair, R52_a_raise_whose_reply_is_lost_is_repeated_with_the_same_number)
     });
     ASSERT_TRUE(extend());
     EXPECT_FALSE(world.get(2, "name")) << "no quorum has confirmed the raise";
+    EXPECT_NE(lease->keys->ceiling.pending(), 0);
     const std::int64_t raised = counter(1);
     ASSERT_TRUE(extend());
     EXPECT_EQ(world.count_holding("name"), 3U);

@@ -260,7 +260,7 @@ int break_lock(const Settings& settings, const std::string& name, bool is_confir
                            " may be data, or another client's lock; --force deletes it anyway");
     }
     const std::string digests = digests_of(nodes, name, seen, kinds, settings, is_forced);
-    std::cout << "A holder that is alive learns of the loss only at its next renewal.\n"
+    std::cout << "A holder that is alive may learn of the loss only at its next renewal.\n"
                  "Until then it keeps working, even if somebody else has the lock.\n"
               << std::flush;
     if (!is_confirmed) {

@@ -142,7 +142,9 @@ class NodeWatch {
             vote = post.question->ballots[i].vote;
             if (node.is_up) break;
         }
-        const bool had_answered = std::exchange(post.has_answered, is_answer(vote));
+        // A server takes no keys until its sentinels have identified it, so they must be asked (R58).
+        const bool had_answered =
+            std::exchange(post.has_answered, is_answer(vote) && node.eligibility.is_identified());
         if (!post.has_answered) {
             if (node.is_up) node.ensure_connected();  // its seeds may know another master
             renewer_.watch_nodes_by(now + interval() / 2);

@@ -123,6 +123,8 @@ class Eligibility {
     /// Returns the latest time at which the current server can have taken the node's place.
     [[nodiscard]] TimePoint present_since() const noexcept { return present_since_; }
 
+    /// See NodeInfo::is_identified.
+    [[nodiscard]] bool is_identified() const noexcept { return is_identified_; }
     [[nodiscard]] bool reports_promotions() const noexcept { return reports_promotions_; }
     /// Changes whenever a quarantine may have started.
     [[nodiscard]] std::uint64_t quarantines() const noexcept { return quarantines_; }

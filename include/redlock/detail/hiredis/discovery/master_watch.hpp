@@ -60,7 +60,7 @@ class MasterWatch {
     /// answers, the master is held back only for the length of that query.
     [[nodiscard]] bool is_stale(SteadyTime when) const noexcept {
         REDLOCK_MARK("doubt_holds_requests", when <= fresh_until_ && is_doubted_ && when >= ask_at_);
-        return when > fresh_until_ || (is_doubted_ && when >= ask_at_);
+        return when > fresh_until_ || ((is_doubted_ || !is_identified_) && when >= ask_at_);
     }
 
     /// Starts a query. Restarts one that timed out while no thread was polling: it says nothing about the
