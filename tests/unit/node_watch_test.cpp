@@ -153,6 +153,20 @@ TEST_F(WatchedNodes, R65_a_node_that_has_missed_a_long_extension_gets_it_later) 
     EXPECT_EQ(world.count_holding("name"), 3U);
 }
 
+// The client knows of the missing key, so the watch has no witness left to miss.
+TEST_F(WatchedNodes, R65_a_no_to_an_extension_that_fails_starts_a_repair_too) {
+    const auto lease = hold_renewed(client, "name");
+    client.pass(100ms);
+    world.erase(2, "name");
+    refuse_requests(1, "extend");
+    const auto extension = client.start_extend(lease, 10min);
+    client.pass(10ms);
+    ASSERT_FALSE(extension->task.take());
+    world[1]->says = nullptr;
+    client.pass(500ms);
+    EXPECT_EQ(world.count_holding("name"), 3U);
+}
+
 TEST_F(WatchedNodes, R14_a_renewal_that_fails_is_retried_within_seconds) {
     const auto lease = hold_renewed(client, "name");
     for (const std::size_t node : {0U, 1U}) refuse_requests(node, "extend");

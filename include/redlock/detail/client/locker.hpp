@@ -107,7 +107,7 @@ class Locker : public EngineEvents, public LeaseEvents {
     void on_notice(std::size_t node, std::string_view payload) final {
         waiting_.node_queue().on_notice(node, payload);
     }
-    void on_denied_late(const Round& round) final;
+    void on_not_extended(const Round& round) final;
     void on_turn() final {
         queues_.forget_expired();
         waiting_.node_queue().close_idle();
@@ -116,8 +116,8 @@ class Locker : public EngineEvents, public LeaseEvents {
     void on_login(std::size_t node) final;
     void on_watch_due(TimePoint time) final;
     void on_repair_due(const LeasePtr& lease) final;
-    void on_repair_incomplete(const Lease& lease, TimePoint retry_at) noexcept final {
-        renewer_.on_repair_incomplete(lease, retry_at);
+    void request_repair_at(KeyRecords& keys, TimePoint when) noexcept final {
+        renewer_.repair_at(keys, when);
     }
 
     void on_lease_cut_short(Lease& lease) final {
@@ -241,8 +241,8 @@ Task<std::optional<Token>> Locker<L>::hand_over(LeasePtr lease) {
 }
 
 template <class L>
-void Locker<L>::on_denied_late(const Round& round) {
-    repairer_.on_confirmed(LeasePtr{static_cast<Lease*>(round.extended.get())});
+void Locker<L>::on_not_extended(const Round& round) {
+    repairer_.on_not_extended(round);
 }
 
 template <class L>

@@ -19,8 +19,8 @@ struct EngineEvents {
 
     /// A notice for a waiter has arrived. Driver only.
     virtual void on_notice(std::size_t /*node*/, std::string_view /*payload*/) {}
-    /// A node has said no to an extension that a quorum had confirmed. Driver only.
-    virtual void on_denied_late(const Round& /*round*/) {}
+    /// A node has not granted an extension, so it may lack the keys. Driver only.
+    virtual void on_not_extended(const Round& /*round*/) {}
     /// A node has a new connection. Driver only.
     virtual void on_login(std::size_t /*node*/) {}
     /// The first chore has started, or the last one has ended.

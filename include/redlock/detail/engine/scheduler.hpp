@@ -257,7 +257,7 @@ class Scheduler : protected TransportEvents, private NodesEvents {
 
     void on_verdict(Round& round, Verdict verdict) override { resume(round, verdict); }
     void on_new_deadline(Round& round, TimePoint deadline) override { move_deadline(round, deadline); }
-    void on_denied_late(const Round& round) override { events_.on_denied_late(round); }
+    void on_not_extended(const Round& round) override { events_.on_not_extended(round); }
     void on_login(std::size_t node) override { events_.on_login(node); }
     void on_connection_changed() override {
         if (awaiting_connections_.empty() || nodes_.lacks_connections()) return;

@@ -348,11 +348,9 @@ class Algorithm {
     /// Releases what `round` may have been granted, and waits for nothing.
     void undo(const Claim& claim, const Token& token, const Round& round) {
         RoundPtr undoing = rounds_.release(claim, token, round.keys);
-        for (const Ballot& ballot : round.ballots) {
-            if (ballot.vote == Vote::denied && !undoing->undoes &&
-                denials_for_one(round.ballots) > scheduler_.size() - round.tally.quorum())
-                undoing->undoes = {Obstructions::digest_of(claim), ballot.holder().value_or(0)};
-        }
+        if (const auto [count, holder] = most_named_holder(round.ballots);
+            count > scheduler_.size() - round.tally.quorum())
+            undoing->undoes = Obstruction{Obstructions::digest_of(claim), holder};
         scheduler_.submit(std::move(undoing));
     }
 

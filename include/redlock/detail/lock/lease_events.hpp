@@ -36,8 +36,8 @@ struct LeaseEvents {
     /// The renewer asks the repairer to look at a lease, or the watch to look at the nodes.
     virtual void on_repair_due(const LeasePtr& /*lease*/) {}
     virtual void on_watch_due(TimePoint /*now*/) {}
-    /// A connected node still lacks the lease's keys. Driver only.
-    virtual void on_repair_incomplete(const Lease& /*lease*/, TimePoint /*retry_at*/) noexcept {}
+    /// A connected node lacks these keys. Replaces the previous request. Driver only.
+    virtual void request_repair_at(KeyRecords& /*keys*/, TimePoint /*when*/) noexcept {}
     /// A turn is needed at `when`, even if nobody calls. Replaces the previous request. Driver only.
     virtual void request_turn_at(TimePoint /*when*/) noexcept {}
 };

@@ -73,16 +73,17 @@ class Renewer {
         Lock lock{mutex_};
         if (!leases_.has(lease)) return;
         plan_renewal(lease, scheduler_.now());
+        // A renewal in progress first tells the other holders its result.
+        if (lease.renewal && !lease.keys->holders.is_renewing) share_revocation(lease);
         wake(lock);
     }
 
-    void on_repair_incomplete(const Lease& lease, TimePoint retry_at) {
+    void repair_at(KeyRecords& keys, TimePoint when) {
         Lock lock{mutex_};
-        Holders& holders = lease.keys->holders;
+        Holders& holders = keys.holders;
         if (holders.leases.empty()) return;
-        holders.repair_at = retry_at;
+        holders.repair_at = when;
         reschedule(*holders.leases.first());
-        share_revocation(lease);
         wake(lock);
     }
 

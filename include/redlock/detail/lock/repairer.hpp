@@ -62,6 +62,14 @@ class Repairer {
         start(lease);
     }
 
+    /// If the round is not confirmed, and so starts no repair, one must follow all the same.
+    void on_not_extended(const Round& round) noexcept {
+        if (round.extended) return on_confirmed(LeasePtr{static_cast<Lease*>(round.extended.get())});
+        const RepairState& state = round.keys->repair;
+        if (!state.is_running && state.pause.count() == 0)
+            events_.request_repair_at(*round.keys, scheduler_.now() + first_retry_pause);
+    }
+
     /// Call it when node `i` is suspected or reachable again.
     void on_node_back(const LeasePtr& lease, std::size_t i) noexcept {
         if (is_whole(*lease, i)) return;
@@ -105,7 +113,7 @@ class Repairer {
         }
         state.pause = std::min(std::max(2 * state.pause, first_retry_pause),
                                std::chrono::nanoseconds{lease.summary->ttl} / 2);
-        events_.on_repair_incomplete(lease, scheduler_.now() + state.pause);
+        events_.request_repair_at(*lease.keys, scheduler_.now() + state.pause);
     }
 
     /// Puts the keys back until no node has an obstacle that may pass. A raise overcomes a counter. A rival's

@@ -298,7 +298,9 @@ class Nodes final : private NodeOwner {
         if (ballot.text != text) ballot.text = text;    // both are usually empty
         if (round->decided && nodes_[i].reporter) nodes_[i].reporter->on_late_vote(*round, before);
         if (round->undoes && vote == Vote::granted) obstructions.note(*std::exchange(round->undoes, {}));
-        if (round->extended && vote != Vote::granted) events_.on_denied_late(*round);
+        if (round->command.kind() == Command::Kind::extend && vote != Vote::granted &&
+            (round->extended || nodes_[i].is_up))
+            events_.on_not_extended(*round);
         if (round->decided || !is_first) return;
         round->tally.count(vote);
         if (is_answer(vote) && round->tally.answered() == round->tally.quorum())

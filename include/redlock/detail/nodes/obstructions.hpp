@@ -8,6 +8,7 @@
 #include <map>
 #include <mutex>
 #include <new>
+#include <optional>
 #include <string>
 
 #include "redlock/detail/base/hash.hpp"
@@ -17,8 +18,8 @@ namespace redlock { inline namespace v0_5 { namespace detail {
 
 /// Says who has denied an attempt for which resources.
 struct Obstruction {
-    std::uint64_t resources = 0;  ///< see Obstructions::digest_of()
-    std::int64_t holder = 0;      ///< see Ballot::holder()
+    std::uint64_t resources = 0;         ///< see Obstructions::digest_of()
+    std::optional<std::int64_t> holder;  ///< see Ballot::holder()
 };
 
 /// If a node lacks a holder's key, each failed attempt takes that key for a round trip. Enough pollers never
@@ -39,7 +40,9 @@ class Obstructions {
         const std::lock_guard lock{mutex_};
         if (entries_.size() == capacity_) entries_.clear();
         const auto [entry, is_new] = entries_.try_emplace(obstruction.resources);
-        entry->second = {obstruction.holder, !is_new && entry->second.holder == obstruction.holder};
+        Entry& known = entry->second;
+        const bool may_be_same = !known.holder || !obstruction.holder || known.holder == obstruction.holder;
+        known = {obstruction.holder, !is_new && may_be_same};
         is_empty_ = false;
     } catch (const std::bad_alloc&) {  // the next attempt is noted instead
     }
@@ -61,7 +64,7 @@ class Obstructions {
 
    private:
     struct Entry {
-        std::int64_t holder = 0;
+        std::optional<std::int64_t> holder;
         bool is_repeated = false;
     };
 

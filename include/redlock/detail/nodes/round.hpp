@@ -67,18 +67,27 @@ struct Suspended : Timer {
 
 using SuspendedPtr = Ref<Suspended>;
 
-/// Returns the largest number of denials that name the same holder. Denials that name nobody count as one
+struct Denials {
+    std::size_t count = 0;
+    std::optional<std::int64_t> holder;
+};
+
+/// Returns the largest group of denials that name the same holder. Denials that name nobody count as one
 /// holder's.
-[[nodiscard]] inline std::size_t denials_for_one(const Ballots& ballots) noexcept {
-    std::size_t most = 0;
+[[nodiscard]] inline Denials most_named_holder(const Ballots& ballots) noexcept {
+    Denials most;
     for (const Ballot& one : ballots) {
         std::size_t same = 0;
         for (const Ballot& other : ballots) {
             if (other.vote == Vote::denied && other.holder() == one.holder()) ++same;
         }
-        most = std::max(most, same);
+        if (same > most.count) most = {same, one.holder()};
     }
     return most;
+}
+
+[[nodiscard]] inline std::size_t denials_for_one(const Ballots& ballots) noexcept {
+    return most_named_holder(ballots).count;
 }
 
 /// Returns true if a quorum names the same holder.
