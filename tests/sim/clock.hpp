@@ -29,7 +29,9 @@ struct Pace {
 
     /// Returns the first instant at which the clock shows `local` or more.
     [[nodiscard]] Instant when(std::chrono::nanoseconds local) const noexcept {
-        constexpr std::chrono::nanoseconds beyond = std::chrono::hours{2};
+        if (ppm == 0 && local < std::chrono::hours{24}) return local;  // large schedules last for hours
+        constexpr std::chrono::nanoseconds beyond =
+            std::chrono::hours{2};  // the product below would overflow
         if (local > beyond) return never;
         Instant time{local.count() * 1'000'000 / (1'000'000 + ppm)};
         while (at(time) < local) ++time;
