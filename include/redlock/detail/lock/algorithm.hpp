@@ -53,7 +53,7 @@ class Algorithm {
     /// Makes one attempt. If it fails, `failed_round` receives its last round.
     Task<Result<LeasePtr>> acquire(ClaimPtr claim, Attempt attempt, AttemptTiming& timing, Call* call,
                                    RoundPtr* failed_round = nullptr) {
-        if (!attempt.is_tie_break && scheduler_.obstructions().calls_for_probe(*claim)) {
+        if (scheduler_.obstructions().calls_for_probe(*claim) && may_probe(attempt, timing)) {
             const RoundPtr denied = co_await find_holder(claim, attempt, timing, call);
             if (denied && failed_round != nullptr) *failed_round = denied;
             if (denied) co_return failed_attempt(errc::contended, *claim, *denied);
@@ -290,6 +290,12 @@ class Algorithm {
     }
 
     // ---- helpers of acquire() ----------------------------------------------------------------------
+
+    /// If the holder is gone, the attempt must still have time for an arbiter and a commit.
+    [[nodiscard]] bool may_probe(const Attempt& attempt, const AttemptTiming& timing) const {
+        return !attempt.is_tie_break &&
+               time_until(timing.latest, scheduler_.now()) > 4 * round_time(attempt) / round_trips_per_round;
+    }
 
     /// Probes in place of an attempt; see Obstructions. Returns the round if a quorum names a holder.
     Task<RoundPtr> find_holder(ClaimPtr claim, Attempt attempt, AttemptTiming& timing, Call* call) {

@@ -281,6 +281,10 @@ class Renewer {
         const TimePoint now = scheduler_.now();
         const std::shared_ptr<const Failure> failure = lease.failure();
         const bool has_result = lease.remaining(now).count() > 0 || lease.was_revoked();
+        // The same burst would overrun that node at each renewal, so the next ones come at random, earlier
+        // times.
+        const bool spreads = scheduler_.is_driver() && scheduler_.nodes().is_any_overrun();
+        const double earlier = spreads ? scheduler_.context().random_fraction() / 2 : 0;
         Lock lock{mutex_};
         Holders& holders = lease.keys->holders;
         REDLOCK_ASSERT(holders.is_renewing && tasks_ > 0);
@@ -299,7 +303,7 @@ class Renewer {
             each->retry_pause = failure ? std::clamp<std::chrono::nanoseconds>(2 * each->retry_pause,
                                                                                first_retry_pause, longest_ttl)
                                         : std::chrono::nanoseconds{0};
-            plan_renewal(*each, now);
+            plan_renewal(*each, now, earlier);
         }
         share_revocation(lease);
         --tasks_;
@@ -330,7 +334,7 @@ class Renewer {
 
     /// A renewal is due once a third of its validity is used up. If less than a full validity is left, it is
     /// due after a third of the rest. After a failure it is due sooner, and in time for each margin.
-    void plan_renewal(Lease& lease, TimePoint from) {
+    void plan_renewal(Lease& lease, TimePoint from, double earlier = 0) {
         lease.renew_at.reset();
         const std::chrono::nanoseconds left = lease.remaining(from);
         if (lease.renewal && left > soonest) {
@@ -340,6 +344,7 @@ class Renewer {
                 for (const Margin& margin : lease.margins)
                     pause = std::min(pause, time_until(time_of(margin, lease), from) / 3);
             }
+            pause -= std::chrono::duration_cast<std::chrono::nanoseconds>(earlier * pause);
             const TimePoint next = from + std::max(soonest, pause);
             if (lease.renewal_ttl(next, scheduler_.options())) lease.renew_at = next;
         }

@@ -115,6 +115,14 @@ class Nodes final : private NodeOwner {
         return has_quorum([&](const Node& node) { return node.is_up && !node.was_hung_at(now); });
     }
 
+    /// Returns true if a healthy node's backlog is nearly full, because a nearer quorum sets the pace.
+    [[nodiscard]] bool is_any_overrun() const {
+        return any_of(nodes_, [&](const Node& node) {
+            return node.in_flight.others().count > context_.options().backlog * 7 / 8 &&
+                   !node.was_hung_at(awake_at_);
+        });
+    }
+
     /// Returns true if so many nodes have left a request unanswered for this long that the rest is no quorum.
     [[nodiscard]] bool have_been_silent(std::chrono::nanoseconds time) const {
         const TimePoint now = context_.now();
