@@ -13,6 +13,8 @@
 namespace redlock::chaos {
 namespace {
 
+using namespace std::chrono_literals;
+
 // Returns after `time`, or as soon as a stop is requested.
 void idle(const std::stop_token& stop, std::chrono::milliseconds time) {
     std::mutex mutex;
@@ -38,10 +40,12 @@ Fleet::Fleet(std::vector<std::string> uris, const Settings& settings)
 
 Redlock& Fleet::new_client() {
     Options options;
-    options.node_timeout = settings_.ttl / 5;   // an election allows just under a quarter
-    options.reconnect_max = settings_.ttl / 5;  // the ratio of the defaults
+    if (!settings_.has_default_timeouts) {
+        options.node_timeout = settings_.ttl / 5;   // an election allows just under a quarter
+        options.reconnect_max = settings_.ttl / 5;  // the ratio of the defaults
+    }
     options.restart_quarantine = settings_.quarantine;
-    options.pass_limit = settings_.ttl;  // readers join even on a busy machine
+    options.pass_limit = std::min(settings_.ttl, 60'000ms);  // readers join even on a busy machine
     const auto log = [this](Level /*level*/, std::string_view line) {
         const std::lock_guard guard{mutex_};
         if (first_loss_.empty() && line.starts_with("lost ")) first_loss_ = line;
@@ -153,7 +157,7 @@ void Fleet::poll(Redlock& client, const std::stop_token& stop) {
             if (lock) on_granted(is_held(lock->resource()));
             ++polls_;
         }
-        idle(stop, settings_.ttl / 4);
+        idle(stop, std::min(settings_.ttl / 4, 1000ms));
     }
 }
 
@@ -194,6 +198,12 @@ std::vector<std::string> Fleet::problems() const {
     const std::lock_guard guard{mutex_};
     if (!found.empty() && !first_loss_.empty()) found.push_back("first " + first_loss_);
     return found;
+}
+
+std::size_t Fleet::unaware() const {
+    std::size_t holders = has_leader_lost_ ? 0 : 1;
+    for (const Holder& holder : holders_) holders += holder.lost.stop_requested() ? 0 : 1;
+    return holders;
 }
 
 bool Fleet::gives_way() {

@@ -24,6 +24,7 @@ class Fleet {
         std::chrono::milliseconds ttl{2000};
         std::chrono::milliseconds quarantine{0};
         std::size_t writers = 100;
+        bool has_default_timeouts = false;  // otherwise they follow the ttl
     };
 
     // Takes all locks, and then starts the rivals. Throws if it cannot get a lock.
@@ -34,6 +35,8 @@ class Fleet {
 
     // Returns what has gone wrong so far, such as "lost 3 of 100 writers".
     [[nodiscard]] std::vector<std::string> problems() const;
+    // Counts the holders, including the leader, whose lost() has not fired.
+    [[nodiscard]] std::size_t unaware() const;
     // Releases all locks. Returns true once every waiter has had its turn, which shows that it was waiting.
     [[nodiscard]] bool gives_way();
     // Says who took part.
