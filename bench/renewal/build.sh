@@ -1,0 +1,36 @@
+#!/usr/bin/env bash
+# SPDX-License-Identifier: Apache-2.0
+# Builds OUT/VERSION/PROGRAM with optimisation, from the root of the checkout. VERSION is a commit, or `tree`.
+#
+#   bench/renewal/build.sh OUT VERSION PROGRAM
+set -euo pipefail
+
+out=$1 version=$2 program=$3
+read -r -a compiler <<<"${CXX:-$(command -v clang++ || echo c++)}"
+mkdir -p "$out/$version"
+root=.
+if [[ $version != tree ]]; then
+    root=$out/$version
+    if ! git cat-file -e "$version"; then
+        echo "git finds no commit $version here; use a full clone, or run 'git fetch --unshallow'" >&2
+        exit 1
+    fi
+    git archive "$version" include src | tar -xC "$root"
+fi
+
+# compile <source> <object>: does nothing if the compiler, its flags and the preprocessed source are as before.
+compile() {
+    local command=("${compiler[@]}" -std=c++20 -O2 -DNDEBUG -DREDLOCK_COMPILED -Itests) key
+    key=$({ echo "${command[*]}" && "${compiler[@]}" --version && "${command[@]}" -I"$root/include" -E -P "$1"; } | sha256sum)
+    if [[ -f $2 && -f $2.key && $(<"$2.key") == "$key" ]]; then return; fi
+    echo "compiling $2" >&2
+    rm -f "$2.key"
+    "${command[@]}" -I"$root/include" -c "$1" -o "$2"
+    echo "$key" >"$2.key"
+}
+
+printf '#include "support/%s.cpp"\n' child_process cluster delay_proxy redis_client redis_server >"$out/support.cpp"
+compile "$out/support.cpp" "$out/support.o"
+compile "$root/src/redlock.cpp" "$out/$version/redlock.o"
+compile "bench/renewal/$program.cpp" "$out/$version/$program.o"
+"${compiler[@]}" "$out/$version/"{redlock,"$program"}.o "$out/support.o" -lhiredis -pthread -o "$out/$version/$program"
