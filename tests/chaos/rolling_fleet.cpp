@@ -38,8 +38,7 @@ Fleet::Fleet(std::vector<std::string> uris, const Settings& settings)
     }
 }
 
-Redlock& Fleet::new_client() {
-    Options options;
+Redlock& Fleet::new_client(Options options) {
     if (!settings_.has_default_timeouts) {
         options.node_timeout = settings_.ttl / 5;   // an election allows just under a quarter
         options.reconnect_max = settings_.ttl / 5;  // the ratio of the defaults
@@ -133,7 +132,10 @@ void Fleet::elect() {
 }
 
 void Fleet::start_rivals() {
-    const std::vector<Redlock*> clients{&new_client(), &new_client()};
+    // A blocked thread may wake four times per node_timeout. With the default, 1,000 of them fill two cores.
+    Options options;
+    options.node_timeout = 1s;
+    const std::vector<Redlock*> clients{&new_client(options), &new_client(options)};
     for (const Resources& resources : awaited_) {
         Redlock& client = *clients[waiters_.size() % clients.size()];
         waiters_.emplace_back([this, &client, &resources] { wait_for(client, resources); });

@@ -49,7 +49,7 @@ class Fleet {
         std::stop_token lost;
     };
 
-    Redlock& new_client();
+    Redlock& new_client(Options options = {});
     const Lock& hold(const std::string& kind, Redlock& client, const Resources& resources);
     void hold_writers();
     void hold_readers();
