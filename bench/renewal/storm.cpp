@@ -87,8 +87,11 @@ bool run() {
         "| fault | failed `try_lock()`s | p99, ms | longest, ms | leaders deposed | locks lost | repair, ms "
         "| verdict |\n"
         "|---|--:|--:|--:|--:|--:|--:|---|");
-    return measure("none", 0, fleet, cluster[0]) && measure("a node restarts", 1, fleet, cluster[0]) &&
-           measure("a node flaps", 6, fleet, cluster[1]);
+    const bool is_met = measure("none", 0, fleet, cluster[0]) &&
+                        measure("a node restarts", 1, fleet, cluster[0]) &&
+                        measure("a node flaps", 6, fleet, cluster[1]);
+    cluster.kill_first(cluster.size());  // so that no release is waited for
+    return is_met;
 }
 
 }  // namespace
