@@ -60,7 +60,8 @@ std::vector<std::string> names_of(std::size_t lock, std::size_t width) {
     return names;
 }
 
-// Returns the locks that were granted in time. Far nodes need many calls at once.
+// Returns the locks that were granted in time. Far nodes need many calls at once. Too many blocked threads
+// would fill the processors.
 std::deque<Lock> take(Redlock& locks, const Cell& cell) {
     std::deque<Lock> held;
     std::mutex mutex;
@@ -77,7 +78,7 @@ std::deque<Lock> take(Redlock& locks, const Cell& cell) {
     std::vector<microseconds> trips = cell.round_trips;
     std::sort(trips.begin(), trips.end());
     const auto quorum_ms = static_cast<std::size_t>(trips[trips.size() / 2] / 1ms);
-    std::vector<std::jthread> threads(std::min<std::size_t>(8 + cell.locks * quorum_ms / 1500, 1000));
+    std::vector<std::jthread> threads(std::min<std::size_t>(8 + cell.locks * quorum_ms / 1500, 300));
     for (std::jthread& thread : threads) thread = std::jthread{work};
     threads.clear();
     return held;
