@@ -190,6 +190,18 @@ TEST_F(WatchedNodes, every_holder_learns_that_a_quorum_has_forgotten) {
     }
 }
 
+TEST_F(WatchedNodes, no_key_returns_while_no_quorum_can_confirm_it) {
+    auto locks = connect_to(cluster, options);
+    const Lock lock = locks.lock("a", how).value();
+    ASSERT_TRUE(comes_to_all(lock));
+    cluster.kill_first(2);
+    restart(cluster[0]);
+    ASSERT_TRUE(is_asked(cluster[0], 30));
+    ASSERT_FALSE(has_token(cluster[0], lock));
+    restart(cluster[1]);
+    EXPECT_TRUE(eventually(patience, [&] { return lock.lost().stop_requested(); }));
+}
+
 // The failed reads overlap on the empty node, so its key is never free.
 TEST_F(WatchedNodes, a_writer_gets_its_key_back_beside_polling_readers) {
     DelayProxy to_writer{cluster.uris(), 5ms};
