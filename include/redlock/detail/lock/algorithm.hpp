@@ -167,6 +167,7 @@ class Algorithm {
         if (raise_to == 0 || lease->begin_raise(raise_to, scheduler_.now())) {
             const RoundPtr round = rounds_.confirm(*lease);
             round->patience = patience;
+            round->is_repair = true;
             round->deadline = first_of(change.deadline, lease->valid_until());
             verdict = co_await scheduler_.verdict_of(round, nullptr);
             if (verdict == Verdict::success) {

@@ -121,10 +121,10 @@ class Repairer {
     Task<> repair(LeasePtr lease) {
         lease->keys->repair.is_running = true;
         const ScopeExit on_end{[&] { end(*lease); }};
-        Progress progress{scheduler_.now(), scheduler_.nodes().suspicions()};
-        TimePoint rival_since = progress.began;
+        const TimePoint began = scheduler_.now();
+        TimePoint rival_since = began;
         for (Obstacles before;;) {
-            const Obstacles found = co_await overcome(lease, before, progress);
+            const Obstacles found = co_await overcome(lease, before, began);
             const bool has_new_rival = found.has_new_rival(std::exchange(before, found));
             if (found.counter != 0) continue;
             if (!found.rival_ms) co_return;
@@ -135,25 +135,19 @@ class Repairer {
         }
     }
 
-    struct Progress {
-        TimePoint began;
-        std::uint64_t suspicions = 0;  ///< when a quorum last confirmed the lease
-    };
-
     /// Lets a quorum confirm the lease unless one just has, raises the ceiling if `known` calls for it, and
     /// puts the keys back. Returns no obstacle if it is of no use to go on.
-    Task<Obstacles> overcome(LeasePtr lease, Obstacles known, Progress& progress) {
+    Task<Obstacles> overcome(LeasePtr lease, Obstacles known, TimePoint began) {
         Slot slot = Slot::for_lease(scheduler_, scheduler_.detached_call(), Lane::repairs,
                                     lease->valid_until(), *lease->claim);
         const Verdict admitted = co_await slot;
         if (admitted != Verdict::success) co_return Obstacles{};
         std::int64_t raise_to = 0;
         if (known.counter != 0) {
-            raise_to = raise_above(*lease, known.counter, scheduler_.now() - progress.began);
+            raise_to = raise_above(*lease, known.counter, scheduler_.now() - began);
             if (raise_to == 0) co_return Obstacles{};
         }
-        while (raise_to != 0 || !is_on_quorum(*lease, progress)) {
-            progress.suspicions = scheduler_.nodes().suspicions();
+        while (raise_to != 0 || !is_on_quorum(*lease)) {
             const bool is_confirmed = co_await algorithm_.confirm(lease, raise_to);
             if (!is_confirmed) co_return Obstacles{};
             lease->keys->repair.is_confirmed = true;
@@ -170,8 +164,9 @@ class Repairer {
     }
 
     /// A put-back must not bring back a lock that a quorum has forgotten.
-    [[nodiscard]] bool is_on_quorum(const Lease& lease, const Progress& progress) const {
-        return lease.keys->repair.is_confirmed && progress.suspicions == scheduler_.nodes().suspicions() &&
+    [[nodiscard]] bool is_on_quorum(const Lease& lease) const {
+        return lease.keys->repair.is_confirmed &&
+               lease.keys->repair.suspicions == scheduler_.nodes().suspicions() &&
                count_nodes([&](std::size_t i) { return has_keys(lease, i); }) >= quorum_of(scheduler_.size());
     }
 

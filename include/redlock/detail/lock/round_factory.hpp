@@ -178,6 +178,7 @@ class RoundFactory {
             hold_round(Command::Kind::put_back, lease, lease.token, ttl_for(lease.keys_needed_until()));
         round->keys = lease.keys;
         round->waits_for_all = true;
+        round->is_repair = true;
         return round;
     }
 

@@ -64,7 +64,10 @@ class Nodes final : private NodeOwner {
         REDLOCK_ASSERT(round.tally.pending() == count_if(round.ballots, [](const Ballot& each) {
                            return each.vote == Vote::pending;
                        }));
-        if (round.verdict == Verdict::success) ++successful_rounds_;
+        if (round.verdict == Verdict::success) {
+            ++successful_rounds_;
+            if (round.keys && round.traits().asks_for_lease) round.keys->repair.suspicions = suspicions();
+        }
         if (round.verdict != Verdict::timed_out) return;
         deadlines_.on_timeout();
         for (std::size_t i = 0; i < nodes_.size(); ++i) {
@@ -229,7 +232,7 @@ class Nodes final : private NodeOwner {
         const bool was_awaited =
             round->decided ? round->verdict == Verdict::timed_out : round->continuation != nullptr;
         deadlines_.on_answer(i, awake_at_ - round->asked_at);
-        if (nodes_[i].round_trip.note(round->asked_at, awake_at_, was_awaited))
+        if (nodes_[i].round_trip.note(round->asked_at, awake_at_, was_awaited && !round->is_repair))
             deadlines_.on_distance_changed();
         if (!round->decided) ballot.values = answer.values;  // nobody reads late values
         record(i, round, answer.vote, answer.text);

@@ -126,10 +126,13 @@ struct Round final : Suspended {
 
     IfUnconnected if_unconnected = IfUnconnected::send;
     std::optional<std::size_t> arbiter;  ///< the node to ask first; if empty, all are asked at once
-    bool waits_for_all = false;          ///< wait for every vote
-    bool passes_over_hung = false;       ///< but not for nodes that were hung when it started
-    bool waits_for_denial = false;       ///< if no quorum can say yes, wait for a quorum's no (R11)
-    bool waits_for_holder = false;       ///< if denied, wait until the votes show a holder or a split (R39)
+    /// A whole fleet repairs at once. Its queue must not pass for distance, or the windows would keep
+    /// growing.
+    bool is_repair = false;
+    bool waits_for_all = false;     ///< wait for every vote
+    bool passes_over_hung = false;  ///< but not for nodes that were hung when it started
+    bool waits_for_denial = false;  ///< if no quorum can say yes, wait for a quorum's no (R11)
+    bool waits_for_holder = false;  ///< if denied, wait until the votes show a holder or a split (R39)
 
     Ref<KeyRecords> keys;                      ///< the keys that the round creates, extends or deletes
     std::chrono::nanoseconds key_lifetime{0};  ///< how long the keys last at least, once the command runs

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <chrono>
+#include <cstdint>
 #include <optional>
 
 #include "redlock/detail/base/list.hpp"
@@ -21,6 +22,7 @@ struct Holders {
 /// Driver only.
 struct RepairState {
     std::chrono::nanoseconds pause{0};  ///< after the last repair, if that was incomplete
+    std::uint64_t suspicions = 0;       ///< Nodes::suspicions() when a quorum last confirmed the lease
     bool is_running = false;
     bool is_confirmed = true;  ///< a quorum has granted or extended the lease since the last repair
 };
