@@ -91,9 +91,18 @@ TEST(Replay, R56_a_reader_with_a_short_wait_asks_although_another_has_failed) {
     replay({Family::granting, 13'051'221}, "short_reader_after_failure");
 }
 
-// The call has been queued since before the far nodes logged in.
+// The call has been queued since before the far nodes logged in. Very few worlds lead there, so this one runs
+// with many different delays.
 TEST(Replay, R55_far_nodes_do_not_seem_silent_to_an_early_waiter) {
-    replay({Family::granting, 13'862'702}, "budget_older_than_far_login");
+    Plan plan = plan_of({Family::granting, 13'862'702});
+    bool has_reached_mark = false;
+    for (int i = 0; i < 2000 && !has_reached_mark; ++i, ++plan.seed) {
+        const Outcome outcome = run(plan);
+        ASSERT_FALSE(outcome.violation) << i << ": " << outcome.violation->what;
+        has_reached_mark = outcome.marks.contains("budget_older_than_far_login");
+    }
+    if (!has_assertions) GTEST_SKIP() << "marks need REDLOCK_ASSERTIONS";
+    EXPECT_TRUE(has_reached_mark);
 }
 
 // One client is ten times as far from a node as the others, and there is no node to spare.
