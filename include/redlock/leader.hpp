@@ -156,10 +156,10 @@ class BasicLeaderElection {
         const std::chrono::milliseconds longest =
             detail::longest_margin(std::min(options_.ttl, detail::longest_ttl), options);
         if (options_.stop_time.count() < 0 || options_.stop_time > longest) {
-            throw std::invalid_argument{
-                detail::joined({"redlock: LeaderOptions::stop_time is ", options_.stop_time.count(),
-                                " ms, but must be from 0 to ", longest.count(), " ms with a ttl of ",
-                                options_.ttl.count(), " ms"})};
+            throw std::invalid_argument{detail::joined(
+                {"redlock: LeaderOptions::stop_time is ", options_.stop_time.count(),
+                 " ms, but must be from 0 to ", longest.count(), " ms with a ttl of ", options_.ttl.count(),
+                 " ms", options_.stop_time > longest ? ": raise the ttl" : ""})};
         }
     }
 

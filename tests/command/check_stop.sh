@@ -47,7 +47,7 @@ lock_is_renewed_while_the_job_stops() {
     cut_off
     says job.out stopping
     reconnect
-    says job.out "the lock 'a' is not renewed, and expires within --stop-time: ending the command"
+    says job.out "the lock 'a' could not be renewed, and expires within --stop-time: ending the command"
     await 'the lock is not renewed' lasts_over a 3000
     expect 1 '' run -n a true
     touch go

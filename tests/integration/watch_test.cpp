@@ -131,8 +131,8 @@ TEST_F(WatchedNodes, a_leader_stays) {
 }
 
 TEST_F(WatchedNodes, a_lock_of_a_shard_is_kept) {
-    const RedisServer other;
-    Shards shards{{{"other", other.uri()}, {"ours", cluster.uris()}}, options};
+    const RedisServer elsewhere;
+    Shards shards{{{"other", elsewhere.uri()}, {"ours", cluster.uris()}}, options};
     std::string name = "a";
     while (shards.name(shards.place(name)->index) != "ours") name += 'a';
     expect_kept(shards.lock(name, how).value());

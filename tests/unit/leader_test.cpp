@@ -46,9 +46,9 @@ TEST(LeaderElection, rejects_invalid_arguments) {
 TEST(LeaderElection, rejects_a_stop_time_that_a_healthy_lock_would_reach) {
     const auto work = [](const ScriptedLock&, const std::stop_token&) {};
     EXPECT_EQ(refusal({.stop_time = 6548ms}, work), "none");
-    EXPECT_EQ(
-        refusal({.stop_time = 6549ms}, work),
-        "redlock: LeaderOptions::stop_time is 6549 ms, but must be from 0 to 6548 ms with a ttl of 10000 ms");
+    EXPECT_EQ(refusal({.stop_time = 6549ms}, work),
+              "redlock: LeaderOptions::stop_time is 6549 ms, but must be from 0 to 6548 ms with a ttl of "
+              "10000 ms: raise the ttl");
     EXPECT_NE(refusal({.stop_time = -1ms}, work), "none");
     EXPECT_NE(refusal({.stop_time = forever}, work), "none");
 }

@@ -80,6 +80,18 @@ TEST_F(WatchedNodes, R64_a_restart_is_suspected_although_the_witness_has_survive
     EXPECT_EQ(world.count_holding("young"), 3U);
 }
 
+TEST(NodesWithoutRunId, R64_are_suspected_after_a_new_connection) {
+    World world{3};
+    world[2]->info.run_id.clear();
+    HandDriven client{world};
+    hold_renewed(client, "old");
+    hold_renewed(client, "young");
+    world.cut(2);
+    world.erase(2, "young");
+    client.pass(1500ms);
+    EXPECT_EQ(world.count_holding("young"), 3U);
+}
+
 TEST_F(WatchedNodes, R64_a_new_connection_to_the_same_server_starts_nothing) {
     hold_renewed(client, "name");
     world.cut(2);

@@ -58,16 +58,16 @@ TEST(Renewer, R14_a_lease_is_renewed_up_to_its_limit_and_no_further) {
     EXPECT_TRUE(world.handed("extend").empty());
 }
 
-// Returns how long after the first lease the second is renewed, if it was acquired `later` than the first. It
-// is then due a third of that time later.
+// Returns how long after the first lease the second is renewed, if it was acquired `later` than the first.
 Nanoseconds time_between_renewals(std::chrono::milliseconds ttl, Nanoseconds later,
                                   std::uint32_t backlog = 4096) {
     World world{3};
     Options options = plain_options();
     options.backlog = backlog;
     HandDriven client{world, options};
-    const auto first = client.lock("first", {.ttl = ttl});
+    const auto call = client.start_lock("first", {.ttl = ttl});
     client.pass(later);
+    const auto first = call->task.take().value();
     const auto second = client.lock("second", {.ttl = ttl});
     for (const auto& lease : {first, second}) {
         lease->renewal = {ttl, lease->acquired_at + 1h};
@@ -79,10 +79,10 @@ Nanoseconds time_between_renewals(std::chrono::milliseconds ttl, Nanoseconds lat
 }
 
 TEST(Renewer, R14_a_lease_that_is_almost_due_is_renewed_with_one_that_is_due) {
-    EXPECT_EQ(time_between_renewals(30s, 15ms), 0ns);
-    EXPECT_GT(time_between_renewals(30s, 45ms), 10ms) << "at most 10 ms early";
-    EXPECT_GT(time_between_renewals(600ms, 15ms), 2ms) << "at most a 512th of the validity early";
-    EXPECT_GT(time_between_renewals(30s, 15ms, 16), 2ms) << "a batch fills at most a 16th of the backlog";
+    EXPECT_EQ(time_between_renewals(30s, 5ms), 0ns);
+    EXPECT_GT(time_between_renewals(30s, 15ms), 10ms) << "at most 10 ms early";
+    EXPECT_GT(time_between_renewals(600ms, 5ms), 2ms) << "at most a 512th of the validity early";
+    EXPECT_GT(time_between_renewals(30s, 5ms, 16), 2ms) << "a batch fills at most a 16th of the backlog";
 }
 
 // The process was paused, so that all its leases are due at once. A short lease comes due while they wait.
@@ -108,6 +108,23 @@ TEST(Renewer, R53_leases_that_are_due_together_are_renewed_in_portions_and_the_s
     EXPECT_GT(leases.back()->remaining(world.clock.point()), 0ns);
     leases.pop_back();
     for (const auto& lease : leases) ASSERT_GT(lease->remaining(pause_end), 29s);
+}
+
+// The leases share a token, as joined readers do. The first is due first, and its limit caps its renewals.
+TEST(Renewer, R48_a_holder_near_its_limit_does_not_drain_the_validity_of_another) {
+    World world{3};
+    HandDriven client{world};
+    const auto limited = client.lock("name", {.ttl = 3s});
+    const auto other = detail::make_ref<detail::Lease>(*limited, limited->claim, world.clock.point(),
+                                                       limited->valid_until());
+    limited->renewal = {3s, limited->acquired_at + 3100ms};
+    other->renewal = {3s, other->acquired_at + 1h};
+    client.keep(limited);
+    client.keep(other);
+    for (int i = 0; i < 400; ++i) {
+        client.pass(10ms);
+        ASSERT_GT(other->remaining(world.clock.point()), 1950ms);
+    }
 }
 
 TEST(Renewer, R15_a_lock_that_expires_says_what_the_nodes_answered) {

@@ -201,6 +201,19 @@ TEST_F(Repair, R12_a_loop_of_tries_leaves_a_node_free_that_the_holder_lacks) {
     EXPECT_TRUE(attempt->task.take()) << "a probe must not cost a try its lock";
 }
 
+TEST(RepairBesideTries, R12_a_try_that_has_time_for_only_one_round_does_not_probe) {
+    World world{3};
+    for (const std::size_t node : {0U, 1U, 2U}) world[node]->round_trip = world[node]->info.round_trip = 60ms;
+    Options options = plain_options();
+    options.fencing = true;
+    auto locks = connected_to(world, options);
+    for (const std::size_t node : {0U, 1U}) world.put(node, "name", "the holder's");
+    for (int i = 0; i < 4; ++i) ASSERT_EQ(locks.try_lock("name", 1s).error(), errc::contended);
+    for (const std::size_t node : {0U, 1U}) world.erase(node, "name");
+    const auto lock = locks.try_lock("name", 1s);
+    EXPECT_TRUE(lock);
+}
+
 TEST_F(Repair, R12_a_key_that_a_rival_has_left_behind_costs_few_requests) {
     acquire();
     world.put(2, "name", "of a client that crashed");

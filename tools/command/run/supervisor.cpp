@@ -161,8 +161,9 @@ void Supervisor::end_without_front() {
 
 void Supervisor::end_for_loss() {
     const bool is_early = lock_.owns_lock();
-    const std::string lost = "the lock " + how_.quoted_names() +
-                             (is_early ? " is not renewed, and expires within --stop-time: " : " is lost: ");
+    const std::string lost =
+        "the lock " + how_.quoted_names() +
+        (is_early ? " could not be renewed, and expires within --stop-time: " : " is lost: ");
     const auto still_runs = [this](const std::string& why) {
         return cannot_end(why) + (lock_.owns_lock() ? ", and may outlast the lock" : ", without the lock");
     };

@@ -88,8 +88,8 @@ class LogObserver final : public Observer {
             event.reason == Reason::expired ? "it expired"
             : event.reason == Reason::revoked
                 ? "a quorum of the nodes no longer has it"
-                : "it was renewed up to its renew_limit (raise LockOptions::renew_limit, or for a leader "
-                  "LeaderOptions::stop_time)";
+                : "it was renewed up to its renew_limit (raise LockOptions::renew_limit; if a leader has "
+                  "outlasted its term, raise LeaderOptions::stop_time)";
         write(event.reason == Reason::renew_limit ? Level::warning : Level::error,
               {"lost ", in_quotes(event.resources), " after ", in_ms(event.held_for), ": ", why,
                event.nodes.empty() ? "" : "; the nodes last answered", votes_in_words(event.nodes)});

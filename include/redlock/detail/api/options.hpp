@@ -62,7 +62,10 @@ REDLOCK_INLINE void Options::validate() const {
     using namespace std::chrono_literals;
     detail::check_range("Options::node_timeout", node_timeout, 1ms, 1min);
     if (quorum_timeout) detail::check_range("Options::quorum_timeout", *quorum_timeout, 1ms, 1min);
-    if (watch_interval != 0ms) detail::check_range("Options::watch_interval", watch_interval, 10ms, 1h);
+    if (watch_interval != 0ms && (watch_interval < 10ms || watch_interval > 1h)) {
+        detail::bad_option("Options::watch_interval", detail::joined({watch_interval.count(), " ms"}),
+                           "from 10 ms to 1 h, or 0 for never");
+    }
     if (!(drift_factor >= 0.0 && drift_factor <= 0.5)) {
         detail::bad_option("Options::drift_factor", std::to_string(drift_factor), "from 0 to 0.5");
     }

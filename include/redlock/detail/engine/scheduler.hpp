@@ -239,6 +239,7 @@ class Scheduler : protected TransportEvents, private NodesEvents {
 
     void admit_waiting() {
         while (const SuspendedPtr admitted = window_.next()) resume(*admitted);
+        nodes_.has_own_queue = window_.is_widened();
     }
 
     /// Makes every present and future wait time out.

@@ -41,6 +41,11 @@ class Window {
         return any_of(lanes_, [](const State& lane) { return !lane.waiting.empty(); });
     }
 
+    /// Returns true if background work may be what makes the nodes' answers slow.
+    [[nodiscard]] bool is_widened() noexcept {
+        return of(Lane::extensions).is_widened() || of(Lane::repairs).is_widened();
+    }
+
     void wait(Ref<Ticket> ticket) {
         std::vector<Place>& waiting = of(ticket->lane).waiting;
         waiting.push_back({ticket->rank, ++arrivals_, std::move(ticket)});
@@ -108,6 +113,8 @@ class Window {
         std::size_t count = 0;
         std::size_t load = 0;
         std::vector<Place> waiting{};  ///< a heap
+
+        [[nodiscard]] bool is_widened() const noexcept { return std::min(width, load) > width_min; }
 
         Ref<Ticket> pop() {
             std::pop_heap(waiting.begin(), waiting.end());

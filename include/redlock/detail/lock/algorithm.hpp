@@ -295,7 +295,7 @@ class Algorithm {
     /// If the holder is gone, the attempt must still have time for an arbiter and a commit.
     [[nodiscard]] bool may_probe(const Attempt& attempt, const AttemptTiming& timing) const {
         return !attempt.is_tie_break &&
-               time_until(timing.latest, scheduler_.now()) > 4 * round_time(attempt) / round_trips_per_round;
+               time_until(timing.latest, scheduler_.now()) > 4 * scheduler_.deadlines().longest_round_trip();
     }
 
     /// Probes in place of an attempt; see Obstructions. Returns the round if a quorum names a holder.

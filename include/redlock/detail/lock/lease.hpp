@@ -310,9 +310,9 @@ class Lease : public RenewalState {
         if (state_ != LeaseState::held || !has_stable_ttl || passes_left == 0) return nullptr;
         if (share_ != Share::none || (keep_until && !is_no_later(*keep_until, now))) return nullptr;
         if (!suits(time_until(valid_until_, now), asked_for, options)) return nullptr;
-        auto next = make_ref<Lease>(*this, next_claim, now);
+        auto passed = make_ref<Lease>(*this, next_claim, now);
         leave_held(LeaseState::released);
-        return next;
+        return passed;
     }
 
     /// Returns a lease with the same token and validity for another reader in this process, or null. This
@@ -437,12 +437,12 @@ class Lease : public RenewalState {
         return state_ == LeaseState::held && !has_passed(valid_until_, now);
     }
 
-    void leave_held(LeaseState next) noexcept {
+    void leave_held(LeaseState state) noexcept {
         REDLOCK_ASSERT(is_locked(mutex_));
-        REDLOCK_ASSERT(next == LeaseState::released ||
-                       (next == LeaseState::lost && state_ == LeaseState::held));
+        REDLOCK_ASSERT(state == LeaseState::released ||
+                       (state == LeaseState::lost && state_ == LeaseState::held));
         held_mark.reset();
-        state_ = next;
+        state_ = state;
     }
 
     void revoke_held() noexcept {

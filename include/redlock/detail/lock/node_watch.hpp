@@ -133,6 +133,7 @@ class NodeWatch {
         const std::uint64_t since = post.since;
         const Claim& claim = witness->current_claim();
         const bool was_settled = witness->may_put_back(now);
+        const bool was_connected = node.is_up;
         Vote vote = Vote::timeout;
         // The end of an idle connection shows only now, so the question may need a second try.
         for (bool was_up = true; was_up && !owes_answer(i);) {
@@ -155,6 +156,8 @@ class NodeWatch {
             was_settled && &claim == &witness->current_claim() && witness->may_put_back(scheduler_.now());
         const bool has_forgotten = vote != Vote::granted && is_unchanged && node.trust.covers(since);
         if (has_forgotten) node.trust.suspect();
+        // Behind a proxy, it may have restarted from a snapshot that has only the older keys.
+        if (!had_answered && was_connected && node.eligibility.server() == 0) node.trust.suspect();
         if (has_forgotten || !had_answered) on_node_back(i);
     }
 

@@ -303,7 +303,9 @@ class Renewer {
             each->retry_pause = failure ? std::clamp<std::chrono::nanoseconds>(2 * each->retry_pause,
                                                                                first_retry_pause, longest_ttl)
                                         : std::chrono::nanoseconds{0};
-            plan_renewal(*each, now, earlier);
+            // A holder near its renew_limit has won too little for the others, who stay due.
+            const bool is_served = each == &lease || failure || each->remaining(now) > due_validity(*each);
+            is_served ? plan_renewal(*each, now, earlier) : reschedule(*each);
         }
         share_revocation(lease);
         --tasks_;
@@ -327,28 +329,39 @@ class Renewer {
         return validity_of(lease.renewal->ttl, {}, scheduler_.options());
     }
 
+    /// Returns what is left of the validity when a renewal is due.
+    [[nodiscard]] std::chrono::nanoseconds due_validity(const Lease& lease) const {
+        return 2 * (full_validity(lease) / 3);
+    }
+
     [[nodiscard]] TimePoint time_of(const Margin& margin, const Lease& lease) const {
         if (!margin.is_before_limit || !lease.renewal) return lease.valid_until() + -margin.time;
         return lease.renewal->limit + -(drift_of(lease.renewal->ttl, scheduler_.options()) + margin.time);
     }
 
-    /// A renewal is due once a third of its validity is used up. If less than a full validity is left, it is
-    /// due after a third of the rest. After a failure it is due sooner, and in time for each margin.
+    /// A renewal is due once a third of its validity is used up. `earlier` is the part of the pause to leave
+    /// out.
     void plan_renewal(Lease& lease, TimePoint from, double earlier = 0) {
         lease.renew_at.reset();
         const std::chrono::nanoseconds left = lease.remaining(from);
         if (lease.renewal && left > soonest) {
-            std::chrono::nanoseconds pause = left - 2 * (std::min(left, full_validity(lease)) / 3);
-            if (lease.retry_pause.count() > 0 && left < full_validity(lease)) {
-                pause = std::min(pause, lease.retry_pause);
-                for (const Margin& margin : lease.margins)
-                    pause = std::min(pause, time_until(time_of(margin, lease), from) / 3);
-            }
+            std::chrono::nanoseconds pause = left - due_validity(lease);
+            if (pause.count() <= 0) pause = std::min(left / 3, pause_after_failure(lease, from));
             pause -= std::chrono::duration_cast<std::chrono::nanoseconds>(earlier * pause);
             const TimePoint next = from + std::max(soonest, pause);
             if (lease.renewal_ttl(next, scheduler_.options())) lease.renew_at = next;
         }
         reschedule(lease);
+    }
+
+    /// Returns the longest pause, which leaves a few more tries before each margin.
+    [[nodiscard]] std::chrono::nanoseconds pause_after_failure(const Lease& lease, TimePoint from) const {
+        std::chrono::nanoseconds pause = lease.retry_pause;
+        if (pause.count() == 0) return longest_ttl;
+        for (const Margin& margin : lease.margins)
+            pause = std::min(
+                pause, std::max(time_until(time_of(margin, lease), from) / 2, full_validity(lease) / 32));
+        return pause;
     }
 
     /// Returns true if the lease's renewal is due within 10 ms, and within a 512th of the validity that it

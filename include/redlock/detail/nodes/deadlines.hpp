@@ -37,6 +37,10 @@ class Deadlines {
         return to_quorum_.load(std::memory_order_relaxed);
     }
 
+    [[nodiscard]] std::chrono::nanoseconds longest_round_trip() const noexcept {
+        return to_farthest_.load(std::memory_order_relaxed);
+    }
+
     /// Returns the longest time that a round may wait.
     [[nodiscard]] std::chrono::nanoseconds limit(Patience patience) const noexcept {
         return patience.for_quorum(to_farthest_.load(std::memory_order_relaxed), options());
@@ -62,7 +66,7 @@ class Deadlines {
     [[nodiscard]] bool has_queued() const noexcept { return has_queued_; }
     void on_answer(std::size_t i, std::chrono::nanoseconds took) noexcept {
         has_queued_ =
-            took > 2 * nodes_[i].round_trip.best() + std::chrono::nanoseconds{options().node_timeout} / 8;
+            took > nodes_[i].round_trip.best() * 3 / 2 + std::chrono::nanoseconds{options().node_timeout} / 8;
     }
     void on_timeout() noexcept { has_queued_ = true; }
 

@@ -130,10 +130,9 @@ class Eligibility {
     [[nodiscard]] std::uint64_t quarantines() const noexcept { return quarantines_; }
 
     [[nodiscard]] const std::string& run_id() const noexcept { return run_id_; }
-    /// Returns true if a login shows another server or history than the previous one.
+    /// Returns false if a login shows the same server and history as the previous one.
     [[nodiscard]] bool differs_from(const NodeInfo& info) const {
-        if (run_id_.empty() || info.run_id.empty()) return false;
-        return info.run_id != run_id_ || info.history.value_or("") != history_;
+        return info.run_id.empty() || info.run_id != run_id_ || info.history.value_or("") != history_;
     }
     /// Returns true if a failover has replaced the node's server.
     [[nodiscard]] bool is_replaced_by(const NodeInfo& info) const noexcept {

@@ -242,7 +242,7 @@ class Node {
         pending_releases.on_link(index_, link, context_.now());
         clock_watch.on_connection_changed();
         if (eligibility.is_replaced_by(info)) clock_watch.on_other_server();
-        if (eligibility.differs_from(info)) trust.suspect();
+        if (link.number > 1 && eligibility.differs_from(info)) trust.suspect();
         eligibility.on_up(info, quarantine_of(options()), context_.now());
         owner_.on_login(index_, info);
     }

@@ -43,6 +43,8 @@ class Nodes final : private NodeOwner {
     Nodes& operator=(const Nodes&) = delete;
 
     Obstructions obstructions;  ///< any thread may use it
+    /// Slow answers then do not raise a round trip, or the window would keep growing on its own queue (R53).
+    bool has_own_queue = false;
 
     [[nodiscard]] Node& operator[](std::size_t i) noexcept { return nodes_[i]; }
     [[nodiscard]] ListWatch& lists() noexcept { return lists_; }
@@ -232,7 +234,8 @@ class Nodes final : private NodeOwner {
         const bool was_awaited =
             round->decided ? round->verdict == Verdict::timed_out : round->continuation != nullptr;
         deadlines_.on_answer(i, awake_at_ - round->asked_at);
-        if (nodes_[i].round_trip.note(round->asked_at, awake_at_, was_awaited && !round->is_repair))
+        if (nodes_[i].round_trip.note(round->asked_at, awake_at_,
+                                      was_awaited && !has_own_queue && !round->is_repair))
             deadlines_.on_distance_changed();
         if (!round->decided) ballot.values = answer.values;  // nobody reads late values
         record(i, round, answer.vote, answer.text);
