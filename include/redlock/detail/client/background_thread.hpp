@@ -168,6 +168,8 @@ class BackgroundThread final {
             // If more leases are due already, no wait below would read the replies.
             if (due && has_passed(*due, engine_.now())) static_cast<void>(engine_.try_take_turn());
             const bool is_renewing = renewer_.tasks() > 0;
+            // The chores of renewed leases must not wait for a caller, or for an event loop that is busy.
+            const bool has_chores = engine_.has_chores() && renewer_.renews_any();
             std::unique_lock lock{mutex_};
             if (stop_by_ && (!is_renewing || has_passed(*stop_by_, engine_.now()))) return;
             if (reminder_ && has_passed(*reminder_, engine_.now())) {
@@ -180,7 +182,7 @@ class BackgroundThread final {
             }
             due = first_of(due, wake_by_);
             due = first_of(due, reminder_);
-            if (is_renewing || engine_.has_chores()) {
+            if (is_renewing || has_chores) {
                 wait_in_engine(lock, due, Role::caller);
             } else if (has_unfinished_ && unfinished_before == unfinished_count_) {
                 // No caller came for a quiet period, so finish the work here.
