@@ -102,10 +102,17 @@ class Keeper {
     }
 
     Task<SimLeasePtr> hand_over_to_itself(SimLeasePtr lease, Random& random) {
-        co_await client_.hand_over(std::move(lease), random);
+        co_await client_.hand_over(lease, random);
         std::optional<HandedOver> handed = client_.handovers_.take_once();
         if (!handed || client_.is_over_) co_return nullptr;
-        co_return co_await client_.adopt(*std::move(handed), plan_.ttl);
+        const Token token = handed->token;
+        SimLeasePtr adopted = co_await client_.adopt(*std::move(handed), plan_.ttl);
+        // An abandoned key would block a node for a ttl after its fault, as that of a crashed client does.
+        if (!adopted && !client_.is_over_) {
+            const auto keys = token == lease->token ? lease->keys : nullptr;
+            client_.engine_.submit(client_.locker_.rounds().release(lease->current_claim(), token, keys));
+        }
+        co_return adopted;
     }
 
     [[nodiscard]] Claims::Ptr draw_claim(Random& random) const {
