@@ -56,6 +56,12 @@ TEST(Replay, R12_a_new_lock_reaches_a_node_whose_connection_its_acquire_has_ende
     replay({Family::keeping, 61, Depth::streams}, "new_lease_awaits_reconnect");
 }
 
+// The node is back, but the client is in its reconnect delay. The next restarts come before the watch's first
+// question.
+TEST(Replay, R65_a_new_lock_cuts_the_reconnect_delay_as_the_watch_does) {
+    replay({Family::keeping, 2'473'573'474'699}, "new_lease_awaits_reconnect");
+}
+
 // An attempt that has waited for a far arbiter must not make a near node seem to hang.
 TEST(Replay, R54_a_request_is_as_old_as_its_sending) {
     replay({Family::granting, 584}, "request_younger_than_round");

@@ -210,6 +210,10 @@ class Repairer {
     [[nodiscard]] bool is_lacking(const Lease& lease, std::size_t i) const {
         if (is_whole(lease, i) || lease.keys->presence.is_awaited(i)) return false;
         auto& node = scheduler_.nodes()[i];
+        // The watch limits the reconnect delay likewise, but it begins only an interval after the grant.
+        if (const auto interval = scheduler_.options().watch_interval;
+            !node.is_up && lease.renewal && interval.count() > 0)
+            scheduler_.transport().shorten_backoff(i, interval / 2);
         const bool is_connecting = !node.is_up && node.ensure_connected() == Sent::connecting;
         const TimePoint now = scheduler_.now();
         if (!is_connecting || lease.keys->last_extension) return !node.was_hung_at(now);

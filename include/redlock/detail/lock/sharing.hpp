@@ -141,7 +141,8 @@ class Sharing {
     /// the lease, by `deadline`. That also completes a pending raise.
     Task<std::optional<Result<void>>> prepare(LeasePtr lease, TimePoint deadline) {
         const TimePoint began = scheduler_.now();
-        co_await scheduler_.after_io();  // an unread reply would hide the end of a connection
+        // The second read finds the end of a connection behind its unread replies (R57).
+        for (int read = 0; read < 2; ++read) co_await scheduler_.after_io();
         if (lease->current_claim().only_reads()) co_return Result<void>{};
         co_await scheduler_.connections_until(began + scheduler_.options().connect_timeout, nullptr);
         const RoundPtr round = rounds_.confirm(*lease);
