@@ -47,6 +47,9 @@ class Keeper {
             LockOptions how{.ttl = plan_.ttl};
             if (!polls) how.wait = std::chrono::ceil<milliseconds>(time_left());
             SimLeasePtr lease = co_await client_.acquire(claim, how, {});
+            // If a majority is in quarantine, a try fails at once. A tight loop would use up the events.
+            if (!lease && client_.last_failure_ == errc::unreachable && plan_.poll_pause < plan_.delay)
+                co_await sleep(plan_.longest_round_trip());
             if (lease && !only_passes_by) lease = co_await hold(std::move(lease), random);
             if (lease && !client_.is_over_) co_await client_.release(std::move(lease));
             co_await sleep(random.between(Instant{0}, plan_.poll_pause));
