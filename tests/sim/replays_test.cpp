@@ -62,6 +62,11 @@ TEST(Replay, R65_a_new_lock_cuts_the_reconnect_delay_as_the_watch_does) {
     replay({Family::keeping, 2'473'573'474'699}, "new_lease_awaits_reconnect");
 }
 
+// The node lacks the script, so the acquire runs after a long extension. Its key would expire unnoticed.
+TEST(Replay, R65_a_late_grant_does_not_make_up_for_an_extension) {
+    replay({Family::keeping, 1'166'988'135'032}, "yes_after_a_later_no");
+}
+
 // An attempt that has waited for a far arbiter must not make a near node seem to hang.
 TEST(Replay, R54_a_request_is_as_old_as_its_sending) {
     replay({Family::granting, 584}, "request_younger_than_round");

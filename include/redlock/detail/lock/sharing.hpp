@@ -91,7 +91,7 @@ class Sharing {
         events_.on_lease_cut_short(*lease);
         if (is_shared) {
             if (reporter_) reporter_->on_shared(*lease, asked);
-            note_missed(*lease, first->ballots);
+            note_missed(*lease, *first);
             events_.on_lease_confirmed(lease);
             co_return Result<void>{};
         }
@@ -174,10 +174,10 @@ class Sharing {
     }
 
     /// A node that has not run the share still has the writer's key, which a put-back replaces.
-    static void note_missed(const Lease& lease, const Ballots& ballots) noexcept {
-        for (std::size_t i = 0; i < ballots.size(); ++i) {
-            const Vote vote = ballots[i].vote;
-            if (vote != Vote::granted && vote != Vote::pending) lease.keys->presence.on_no(i);
+    static void note_missed(const Lease& lease, const Round& share) noexcept {
+        for (std::size_t i = 0; i < share.ballots.size(); ++i) {
+            const Vote vote = share.ballots[i].vote;
+            if (vote != Vote::granted && vote != Vote::pending) lease.keys->presence.on_no(i, share.started);
         }
     }
 

@@ -288,7 +288,8 @@ class Node {
     /// The node did not get the request, or its answer is lost.
     void fail(const RoundPtr& round, const Fault& fault) {
         if (round->traits().is_release) add_pending(round);
-        if (round->keys && round->key_lifetime.count() > 0) round->keys->presence.on_missed(index_);
+        if (round->keys && round->key_lifetime.count() > 0)
+            round->keys->presence.on_missed(index_, round->started);
         owner_.on_no_answer(index_, round, fault);
     }
 
@@ -442,10 +443,10 @@ class Node {
         if (may_have_run && !arrived_by_) arrived_by_ = context_.now();
         if (may_have_run) until = *arrived_by_ + round.key_lifetime_after(answer, options());
         round.keys->on_answered(index_, until);
-        if (answer.vote != Vote::granted) return round.keys->presence.on_no(index_);
+        if (answer.vote != Vote::granted) return round.keys->presence.on_no(index_, round.started);
         std::span<const std::int64_t> drawn;
         if (round.command.kind() == Command::Kind::acquire) drawn = answer.values;
-        round.keys->presence.on_yes(index_, trust, drawn);
+        round.keys->presence.on_yes(index_, round.started, trust, drawn);
     }
 
     void note_time(const Round& round, const Ballot& answer, const Reply& reply) {

@@ -3,10 +3,13 @@
 #pragma once
 
 #include <algorithm>
+#include <chrono>
 #include <cstddef>
 #include <cstdint>
 #include <span>
 
+#include "redlock/detail/base/assert.hpp"
+#include "redlock/detail/base/time_point.hpp"
 #include "redlock/detail/protocol/quorum.hpp"
 
 namespace redlock { inline namespace v0_5 { namespace detail {
@@ -35,19 +38,23 @@ class Presence {
    public:
     explicit Presence(std::size_t node_count) : nodes_(node_count) {}
 
-    /// `drawn` has the fencing values in the grant of an acquire.
-    void on_yes(std::size_t node, Trust& trust, std::span<const std::int64_t> drawn) noexcept {
+    /// `drawn` has the fencing values in the grant of an acquire. A yes does not make up for a later request,
+    /// which may have asked for more time.
+    void on_yes(std::size_t node, TimePoint asked, Trust& trust,
+                std::span<const std::int64_t> drawn) noexcept {
         Record& record = nodes_[node];
+        record.drawn = drawn.empty() ? 0 : *std::max_element(drawn.begin(), drawn.end());
+        REDLOCK_MARK("yes_after_a_later_no", asked.reading(0) < record.failed_at);
+        if (asked.reading(0) < record.failed_at) return;
         record.answer = Answer::yes;
         if (!trust.covers(record.since)) record.since = trust.next_number();
-        record.drawn = drawn.empty() ? 0 : *std::max_element(drawn.begin(), drawn.end());
     }
 
-    void on_no(std::size_t node) noexcept { nodes_[node] = {nodes_[node].drawn, 0, Answer::no}; }
+    void on_no(std::size_t node, TimePoint asked) noexcept { nodes_[node].fail(Answer::no, asked); }
 
     /// The node did not get a request, or its answer is lost. If it has the keys, they may expire early.
-    void on_missed(std::size_t node) noexcept {
-        if (!has_said_no(node)) nodes_[node] = {nodes_[node].drawn, 0, Answer::missed};
+    void on_missed(std::size_t node, TimePoint asked) noexcept {
+        nodes_[node].fail(has_said_no(node) ? Answer::no : Answer::missed, asked);
     }
 
     /// Returns true until the request for the lease is answered or lost.
@@ -72,6 +79,14 @@ class Presence {
         std::int64_t drawn = 0;
         std::uint64_t since = 0;
         Answer answer = Answer::awaited;
+        /// When the latest request without a yes was made.
+        std::chrono::nanoseconds failed_at = std::chrono::nanoseconds::min();
+
+        void fail(Answer how, TimePoint asked) noexcept {
+            since = 0;
+            answer = how;
+            failed_at = std::max(failed_at, asked.reading(0));
+        }
     };
 
     PerNode<Record> nodes_;
