@@ -92,7 +92,7 @@ class Keeper {
             if (client_.is_over_) co_return nullptr;
             const std::uint64_t next = time_left().count() > 0 ? random.below(3) : 0;
             // A node that misses a share() leaves a bare quorum, as one that misses an acquire does.
-            if (next == 1 && kept_.has_time_to_spread()) {
+            if (next == 1 && kept_.has_time_to_spread() && kept_.has_quorum_for_share()) {
                 co_await client_.share(lease);
                 continue;
             }

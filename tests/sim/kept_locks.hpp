@@ -28,6 +28,16 @@ class KeptLocks {
         });
     }
 
+    /// A node in quarantine cannot vote on a share(). Beside the next fault, that makes more than a minority.
+    [[nodiscard]] bool has_quorum_for_share() const {
+        for (std::size_t i = 1; plan_.options.restart_quarantine && i < plan_.outages.size(); ++i) {
+            const Plan::Outage& outage = plan_.outages[i];
+            const bool is_early = outage.start < plan_.outages[i - 1].end + plan_.ttl;
+            if (is_early && now_ >= outage.start && now_ <= outage.end) return false;
+        }
+        return true;
+    }
+
     void add(SimLeasePtr lease) { leases_.push_back({std::move(lease), now_}); }
 
     /// Call it before the holder gives the lease up.

@@ -132,6 +132,19 @@ TEST_F(WatchedNodes, R64_repairs_back_off_for_a_node_that_flaps) {
     EXPECT_EQ(world.count_holding("name"), 3U);
 }
 
+TEST_F(WatchedNodes, R64_repairs_back_off_for_a_node_that_fails_every_other_question) {
+    hold_renewed(client, "name");
+    world.erase(2, "name");
+    world[2]->says = [count = 0](const Request& request) mutable -> std::optional<ScriptedReply> {
+        if (kind_of(request) == "watch" && ++count % 2 == 0) return std::nullopt;
+        return ScriptedReply::error("BUSY");
+    };
+    client.pass(25s);
+    world.forget_handed();
+    client.pass(20s);
+    EXPECT_LE(world.handed_to(0, "extend").size(), 12U);
+}
+
 TEST_F(WatchedNodes, R65_a_lock_that_a_quorum_has_forgotten_is_lost_and_not_put_back) {
     const auto lost = hold_renewed(client, "name")->lost_token();
     client.pass(100ms);

@@ -79,6 +79,8 @@ class NodeWatch {
         std::uint64_t suspicions = 0;  ///< at the start of the last repairs
         std::chrono::nanoseconds delay = shortest_delay;
         std::optional<TimePoint> flaps_until;
+        std::optional<TimePoint> returned_at;  ///< see counts_return()
+        std::chrono::nanoseconds return_gap = flap_time;
     };
 
     [[nodiscard]] std::chrono::nanoseconds interval() const noexcept {
@@ -156,9 +158,22 @@ class NodeWatch {
             was_settled && &claim == &witness->current_claim() && witness->may_put_back(scheduler_.now());
         const bool has_forgotten = vote != Vote::granted && is_unchanged && node.trust.covers(since);
         if (has_forgotten) node.trust.suspect();
+        const bool is_back = !had_answered && was_connected && counts_return(post, now);
         // Behind a proxy, it may have restarted from a snapshot that has only the older keys.
-        if (!had_answered && was_connected && node.eligibility.server() == 0) node.trust.suspect();
-        if (has_forgotten || !had_answered) on_node_back(i);
+        if (is_back && node.eligibility.server() == 0) node.trust.suspect();
+        if (has_forgotten || is_back) on_node_back(i);
+    }
+
+    /// A node that fails every other question would start all repairs again and again. So the gap between two
+    /// returns that count doubles while they keep coming.
+    [[nodiscard]] static bool counts_return(Post& post, TimePoint now) noexcept {
+        if (post.returned_at) {
+            const std::chrono::nanoseconds since = now - *post.returned_at;
+            if (since < post.return_gap) return false;
+            post.return_gap = since < 2 * post.return_gap ? 2 * post.return_gap : flap_time;
+        }
+        post.returned_at = now;
+        return true;
     }
 
     /// Questions must not pile up for a node that hangs.
