@@ -112,6 +112,7 @@ class SimClient final {
             if (is_keeping_) static_cast<void>(locker_.renewer().run_due());
             engine_.take_turn();
             if (is_keeping_) renewer_due_ = locker_.renewer().run_due();
+            if (engine_.has_chores()) engine_.flush_inbox();  // the background thread would drive them now
         } while ((async_.run_due() || transport().take_wants_turn()) && ++turns < enough);
         if (turns == enough) history_.report(Property::running, "a driver keeps spinning and never waits");
         if (transport().is_stopped_in_flush()) pause(pause_mid_send_);

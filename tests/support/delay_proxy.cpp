@@ -64,7 +64,7 @@ void DelayProxy::resume(std::size_t node) {
 void DelayProxy::cut(std::size_t node) {
     command([this, node] {
         for (auto& link : links_) {
-            if (link->node == nodes_.at(node).get()) link->close();
+            if (link->node == nodes_.at(node).get()) close(*link);
         }
     });
 }
@@ -195,6 +195,16 @@ void DelayProxy::release_due() {
     }
 }
 
+// Closes at once, although parcels in transit keep the object alive. A child that is starting a server has
+// copies of the sockets, so closing alone would not end their events.
+void DelayProxy::close(Link& link) const {
+    link.closed = true;
+    for (auto& source : link.sources) {
+        ::epoll_ctl(epoll_.get(), EPOLL_CTL_DEL, source.get(), nullptr);
+        source.reset();
+    }
+}
+
 void DelayProxy::deliver(Link& link, Direction direction) {
     if (link.closed) return;
     auto& bytes = link.ready[index(direction)];
@@ -206,10 +216,10 @@ void DelayProxy::deliver(Link& link, Direction direction) {
             ::send(link.sources[other(direction)].get(), bytes.data(), bytes.size(), MSG_NOSIGNAL);
         if (sent < 0 && errno == EINTR) continue;
         if (sent < 0 && (errno == EAGAIN || errno == ENOTCONN)) return;
-        if (sent < 0) return link.close();
+        if (sent < 0) return close(link);
         bytes.erase(0, static_cast<std::size_t>(sent));
     }
-    if (link.ended[index(direction)]) link.close();
+    if (link.ended[index(direction)]) close(link);
 }
 
 void DelayProxy::set_timer() {

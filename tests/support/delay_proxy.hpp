@@ -83,12 +83,6 @@ class DelayProxy {
         std::array<bool, 2> ended{};            // the end of the stream is due
         std::array<Mark, 2> marks;
         bool closed = false;
-
-        // Closes at once, although parcels in transit keep the object alive.
-        void close() {
-            closed = true;
-            for (auto& source : sources) source.reset();
-        }
     };
     struct Parcel {
         TimePoint due;
@@ -123,6 +117,7 @@ class DelayProxy {
     void release_due();
 
     // Forwards the bytes that are due in this direction, as far as mode and socket allow.
+    void close(Link& link) const;
     void deliver(Link& link, Direction direction);
 
     void set_timer();
