@@ -59,7 +59,7 @@ class Steps {
     // ---- what the nodes do: each request is atomic over the resources of its lock --------------
 
     // Calls run(script, resource) for each resource of the lock. Returns true if all of them agree.
-    // Every script that agrees writes the counter anew, and so removes a leading zero.
+    // Every script that agrees rewrites the counter, and so removes a leading zero.
     template <class Run>
     bool run_all(int who, Node& node, Run&& run) const {
         for (int r = 0; r < resources_max; ++r) {
