@@ -171,6 +171,33 @@ TEST(SentinelFailover, the_master_keeps_voting_while_all_sentinels_are_down_and_
     EXPECT_TRUE(comes_to_vote(newcomer, 0, Vote::granted));
 }
 
+// No renewal is due, so only the watch can find out that the sentinels name another run ID, or another
+// master.
+TEST(SentinelFailover, R64_an_idle_holder_puts_its_key_back_after_a_restart_and_after_a_failover) {
+    SentinelSetup setup{{.down_after = 3s}};
+    Cluster plain{2};
+    std::vector<std::string> uris = plain.uris();
+    uris.push_back(setup.uri());
+    Redlock locks{uris, with_quarantine()};
+    const Lock lock = locks.lock("name", {.ttl = 10min, .wait = patience, .renew = true}).value();
+    const auto comes_to = [&](RedisServer& server) {
+        return eventually(30s, [&] { return server.get("name") == lock.token().str(); });
+    };
+    ASSERT_TRUE(comes_to(setup.master()));
+
+    setup.master().restart(Data::discard);
+    ASSERT_TRUE(comes_to(setup.master()));
+
+    setup.wait_for_replica();
+    setup.master().kill();
+    setup.other().query({"CONFIG", "SET", "replica-read-only", "no"});
+    setup.other().query({"DEL", "name"});  // as if the replica had lagged
+    ASSERT_FALSE(setup.other().get("name"));
+    setup.wait_for_failover();
+    EXPECT_TRUE(comes_to(setup.master()));
+    EXPECT_TRUE(lock.owns_lock());
+}
+
 TEST(SentinelFailover, a_waiter_is_notified_by_the_current_master) {
     SentinelSetup setup;
     Redlock holder{setup.uri(), with_quarantine(0ms)};

@@ -22,9 +22,9 @@
 namespace redlock::test {
 namespace {
 
-class WatchedNodes : public testing::Test {
+class WatchedServers : public testing::Test {
    public:
-    WatchedNodes() {
+    WatchedServers() {
         options.watch_interval = 20ms;
         options.pass_limit = 60s;  // readers join even on a busy machine
     }
@@ -78,17 +78,17 @@ class WatchedNodes : public testing::Test {
     LockOptions how{.ttl = 10min, .wait = patience, .renew = true, .renew_limit = forever};
 };
 
-TEST_F(WatchedNodes, keys_return_after_restarts_in_turn) {
+TEST_F(WatchedServers, keys_return_after_restarts_in_turn) {
     auto locks = connect_to(cluster, options);
     expect_kept(hold_all(locks), restart);
 }
 
-TEST_F(WatchedNodes, keys_return_after_FLUSHALL) {
+TEST_F(WatchedServers, keys_return_after_FLUSHALL) {
     auto locks = connect_to(cluster, options);
     expect_kept(hold_all(locks), flush);
 }
 
-TEST_F(WatchedNodes, each_lock_is_watched_once_the_earlier_ones_are_released) {
+TEST_F(WatchedServers, each_lock_is_watched_once_the_earlier_ones_are_released) {
     auto locks = connect_to(cluster, options);
     auto all = hold_all(locks);
     ASSERT_TRUE(come_to_be_on(3, cluster, all));
@@ -99,7 +99,7 @@ TEST_F(WatchedNodes, each_lock_is_watched_once_the_earlier_ones_are_released) {
     }
 }
 
-TEST_F(WatchedNodes, a_lock_that_is_granted_after_FLUSHALL_does_not_hide_it) {
+TEST_F(WatchedServers, a_lock_that_is_granted_after_FLUSHALL_does_not_hide_it) {
     options.watch_interval = 200ms;
     auto locks = connect_to(cluster, options);
     const auto all = hold_all(locks);
@@ -112,14 +112,14 @@ TEST_F(WatchedNodes, a_lock_that_is_granted_after_FLUSHALL_does_not_hide_it) {
     EXPECT_TRUE(come_to_be_on(3, cluster, all));
 }
 
-TEST_F(WatchedNodes, a_mutex_is_kept) {
+TEST_F(WatchedServers, a_mutex_is_kept) {
     auto locks = connect_to(cluster, options);
     Mutex mutex{locks, "a", how};
     const std::lock_guard guard{mutex};
     expect_kept(mutex.held());
 }
 
-TEST_F(WatchedNodes, a_leader_stays) {
+TEST_F(WatchedServers, a_leader_stays) {
     auto locks = connect_to(cluster, options);
     std::stop_source end;
     const auto lead = [&](const Lock& lock, const std::stop_token& lost) {
@@ -130,7 +130,7 @@ TEST_F(WatchedNodes, a_leader_stays) {
     LeaderElection{locks, "leader", lead, {.ttl = how.ttl}}.run(end.get_token());
 }
 
-TEST_F(WatchedNodes, a_lock_of_a_shard_is_kept) {
+TEST_F(WatchedServers, a_lock_of_a_shard_is_kept) {
     const RedisServer elsewhere;
     Shards shards{{{"other", elsewhere.uri()}, {"ours", cluster.uris()}}, options};
     std::string name = "a";
@@ -138,13 +138,13 @@ TEST_F(WatchedNodes, a_lock_of_a_shard_is_kept) {
     expect_kept(shards.lock(name, how).value());
 }
 
-TEST_F(WatchedNodes, keys_return_to_nodes_in_quarantine) {
+TEST_F(WatchedServers, keys_return_to_nodes_in_quarantine) {
     options.restart_quarantine = 1s;
     auto locks = connect_to(cluster, options);
     expect_kept(hold_all(locks), restart);
 }
 
-TEST_F(WatchedNodes, keys_return_behind_a_proxy_that_shows_no_restart) {
+TEST_F(WatchedServers, keys_return_behind_a_proxy_that_shows_no_restart) {
     const Restrictions restrictions{.unknown_commands = {"INFO", "CLIENT", "SCRIPT", "ROLE"},
                                     .scripts_need_keys = true};
     std::deque<ManagedService> proxies;
@@ -158,7 +158,7 @@ TEST_F(WatchedNodes, keys_return_behind_a_proxy_that_shows_no_restart) {
     });
 }
 
-TEST_F(WatchedNodes, keys_return_with_all_the_time_of_a_long_extension) {
+TEST_F(WatchedServers, keys_return_with_all_the_time_of_a_long_extension) {
     auto locks = connect_to(cluster, options);
     auto all = hold_all(locks);
     ASSERT_TRUE(extend_all(all, 5h));
@@ -169,13 +169,13 @@ TEST_F(WatchedNodes, keys_return_with_all_the_time_of_a_long_extension) {
     }
 }
 
-TEST_F(WatchedNodes, keys_return_although_renew_limit_allows_no_more_renewals) {
+TEST_F(WatchedServers, keys_return_although_renew_limit_allows_no_more_renewals) {
     how.renew_limit = how.ttl;
     auto locks = connect_to(cluster, options);
     expect_kept(hold_all(locks), restart);
 }
 
-TEST_F(WatchedNodes, every_holder_learns_that_a_quorum_has_forgotten) {
+TEST_F(WatchedServers, every_holder_learns_that_a_quorum_has_forgotten) {
     auto locks = connect_to(cluster, options);
     const auto all = hold_all(locks);
     ASSERT_TRUE(come_to_be_on(3, cluster, all));
@@ -190,7 +190,7 @@ TEST_F(WatchedNodes, every_holder_learns_that_a_quorum_has_forgotten) {
     }
 }
 
-TEST_F(WatchedNodes, no_key_returns_while_no_quorum_can_confirm_it) {
+TEST_F(WatchedServers, no_key_returns_while_no_quorum_can_confirm_it) {
     auto locks = connect_to(cluster, options);
     const Lock lock = locks.lock("a", how).value();
     ASSERT_TRUE(comes_to_all(lock));
@@ -203,7 +203,7 @@ TEST_F(WatchedNodes, no_key_returns_while_no_quorum_can_confirm_it) {
 }
 
 // The failed reads overlap on the empty node, so its key is never free.
-TEST_F(WatchedNodes, a_writer_gets_its_key_back_beside_polling_readers) {
+TEST_F(WatchedServers, a_writer_gets_its_key_back_beside_polling_readers) {
     DelayProxy to_writer{cluster.uris(), 5ms};
     const DelayProxy to_readers{cluster.uris(), 5ms};
     Redlock writer{to_writer.uris(), options};
@@ -225,7 +225,7 @@ TEST_F(WatchedNodes, a_writer_gets_its_key_back_beside_polling_readers) {
     for (std::jthread& poller : pollers) poller.request_stop();
 }
 
-TEST_F(WatchedNodes, the_questions_of_an_idle_holder_leave_the_sentinels_alone) {
+TEST_F(WatchedServers, the_questions_of_an_idle_holder_leave_the_sentinels_alone) {
     RedisServer master{{.tcp = true}};
     const FakeSentinel sentinel{{.port = master.port()}};
     options.restart_quarantine = 0ms;
@@ -237,7 +237,7 @@ TEST_F(WatchedNodes, the_questions_of_an_idle_holder_leave_the_sentinels_alone) 
     EXPECT_EQ(sentinel.count(), before);
 }
 
-TEST_F(WatchedNodes, a_new_connection_to_the_same_server_starts_no_repair) {
+TEST_F(WatchedServers, a_new_connection_to_the_same_server_starts_no_repair) {
     auto locks = connect_to(cluster, options);
     std::vector<Lock> held(9);
     for (std::size_t i = 0; i < held.size(); ++i) held[i] = locks.lock(std::to_string(i), how).value();
