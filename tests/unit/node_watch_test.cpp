@@ -28,6 +28,16 @@ struct WatchedNodes : testing::Test {
         };
     }
 
+    // The node forgets "name", and then answers nothing but every other question.
+    void make_flaky(std::size_t node) {
+        client.pass(1500ms);  // the first question loads its script
+        world.erase(node, "name");
+        world[node]->says = [count = 0](const Request& request) mutable -> std::optional<ScriptedReply> {
+            if (kind_of(request) == "watch" && ++count % 2 == 0) return std::nullopt;
+            return ScriptedReply::error("BUSY");
+        };
+    }
+
     World world{3};
     HandDriven client{world};
 };
@@ -92,6 +102,23 @@ TEST(NodesWithoutRunId, R64_are_suspected_after_a_new_connection) {
     EXPECT_EQ(world.count_holding("young"), 3U);
 }
 
+TEST(NodesWithoutRunId, R64_are_suspected_after_a_return_that_closely_follows_another) {
+    World world{3};
+    world[2]->info.run_id.clear();
+    HandDriven client{world};
+    hold_renewed(client, "old");
+    hold_renewed(client, "young");
+    world[2]->says = [&, count = 0](const Request& request) mutable -> std::optional<ScriptedReply> {
+        if (kind_of(request) != "watch" || ++count == 2 || count > 3) return std::nullopt;
+        if (count == 3) world.erase(2, "young");
+        return ScriptedReply::error("LOADING");
+    };
+    client.pass(2800ms);
+    ASSERT_EQ(world.count_holding("young"), 2U);
+    client.pass(2s);
+    EXPECT_EQ(world.count_holding("young"), 3U);
+}
+
 TEST_F(WatchedNodes, R64_a_new_connection_to_the_same_server_starts_nothing) {
     hold_renewed(client, "name");
     world.cut(2);
@@ -134,15 +161,22 @@ TEST_F(WatchedNodes, R64_repairs_back_off_for_a_node_that_flaps) {
 
 TEST_F(WatchedNodes, R64_repairs_back_off_for_a_node_that_fails_every_other_question) {
     hold_renewed(client, "name");
-    world.erase(2, "name");
-    world[2]->says = [count = 0](const Request& request) mutable -> std::optional<ScriptedReply> {
-        if (kind_of(request) == "watch" && ++count % 2 == 0) return std::nullopt;
-        return ScriptedReply::error("BUSY");
-    };
+    make_flaky(2);
     client.pass(25s);
     world.forget_handed();
     client.pass(20s);
+    EXPECT_FALSE(world.handed("put_back").empty());
     EXPECT_LE(world.handed_to(0, "extend").size(), 12U);
+}
+
+TEST_F(WatchedNodes, R64_a_node_that_has_been_flaky_for_long_is_repaired_once_it_is_steady) {
+    hold_renewed(client, "name");
+    make_flaky(2);
+    client.pass(96s);
+    ASSERT_EQ(world.count_holding("name"), 2U);
+    world[2]->says = nullptr;
+    client.pass(12s);
+    EXPECT_EQ(world.count_holding("name"), 3U);
 }
 
 TEST_F(WatchedNodes, R65_a_lock_that_a_quorum_has_forgotten_is_lost_and_not_put_back) {

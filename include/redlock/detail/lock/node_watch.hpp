@@ -2,7 +2,6 @@
 // Notices between two renewals that a node has forgotten, and starts the repairs (R64).
 #pragma once
 
-#include <algorithm>
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
@@ -17,6 +16,7 @@
 #include "redlock/detail/engine/scheduler.hpp"
 #include "redlock/detail/lock/lease.hpp"
 #include "redlock/detail/lock/renewer.hpp"
+#include "redlock/detail/lock/repair_pace.hpp"
 #include "redlock/detail/lock/repairer.hpp"
 #include "redlock/detail/protocol/reader_commands.hpp"
 #include "redlock/task.hpp"
@@ -61,13 +61,6 @@ class NodeWatch {
     }
 
    private:
-    /// Each process of a fleet sees the same restart, so repairs wait for a random part of this time. It
-    /// doubles while a node flaps.
-    static constexpr std::chrono::nanoseconds shortest_delay = std::chrono::milliseconds{250};
-    static constexpr std::chrono::nanoseconds longest_delay = std::chrono::seconds{4};
-    /// A node flaps if it is suspected again this soon after its repairs were due.
-    static constexpr std::chrono::nanoseconds flap_time = std::chrono::seconds{2};
-
     struct Post {
         LeasePtr witness;
         std::uint64_t since = 0;  ///< see Presence::since()
@@ -77,10 +70,8 @@ class NodeWatch {
         bool has_answered = true;  ///< the last question, in time
         bool has_repair_planned = false;
         std::uint64_t suspicions = 0;  ///< at the start of the last repairs
-        std::chrono::nanoseconds delay = shortest_delay;
-        std::optional<TimePoint> flaps_until;
-        std::optional<TimePoint> returned_at;  ///< see counts_return()
-        std::chrono::nanoseconds return_gap = flap_time;
+        RepairDelay delay;
+        Returns returns;
     };
 
     [[nodiscard]] std::chrono::nanoseconds interval() const noexcept {
@@ -158,22 +149,10 @@ class NodeWatch {
             was_settled && &claim == &witness->current_claim() && witness->may_put_back(scheduler_.now());
         const bool has_forgotten = vote != Vote::granted && is_unchanged && node.trust.covers(since);
         if (has_forgotten) node.trust.suspect();
-        const bool is_back = !had_answered && was_connected && counts_return(post, now);
+        const bool is_back = post.returns.on_answer(!had_answered && was_connected, now);
         // Behind a proxy, it may have restarted from a snapshot that has only the older keys.
         if (is_back && node.eligibility.server() == 0) node.trust.suspect();
         if (has_forgotten || is_back) on_node_back(i);
-    }
-
-    /// A node that fails every other question would start all repairs again and again. So the gap between two
-    /// returns that count doubles while they keep coming.
-    [[nodiscard]] static bool counts_return(Post& post, TimePoint now) noexcept {
-        if (post.returned_at) {
-            const std::chrono::nanoseconds since = now - *post.returned_at;
-            if (since < post.return_gap) return false;
-            post.return_gap = since < 2 * post.return_gap ? 2 * post.return_gap : flap_time;
-        }
-        post.returned_at = now;
-        return true;
     }
 
     /// Questions must not pile up for a node that hangs.
@@ -215,15 +194,10 @@ class NodeWatch {
 
     [[nodiscard]] std::chrono::nanoseconds draw_delay(std::size_t i) {
         Post& post = posts_[i];
-        const TimePoint now = scheduler_.now();
-        const bool was_calm = !post.flaps_until || has_passed(*post.flaps_until, now);
-        if (was_calm) post.delay = shortest_delay;
-        if (post.suspicions != scheduler_.nodes()[i].trust.suspicions()) {
-            if (!was_calm) post.delay = std::min(2 * post.delay, longest_delay);
-            post.flaps_until = now + (post.delay + flap_time);
-        }
+        const bool is_suspected = post.suspicions != scheduler_.nodes()[i].trust.suspicions();
+        const std::chrono::nanoseconds longest = post.delay.next(is_suspected, scheduler_.now());
         return std::chrono::duration_cast<std::chrono::nanoseconds>(scheduler_.context().random_fraction() *
-                                                                    post.delay);
+                                                                    longest);
     }
 
     Scheduler& scheduler_;
