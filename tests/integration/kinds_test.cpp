@@ -88,6 +88,22 @@ TEST(Share, fails_and_leaves_the_writer_its_lock_if_a_majority_is_down) {
     EXPECT_TRUE(got(reader.lock(shared("name"), {.ttl = 60s, .wait = patience})));
 }
 
+// A destructor's release leaves a reply on each connection. The engine reads such replies by itself only
+// after 5 ms, so this kills the connections, which is quicker than killing the servers.
+TEST(Share, R57_unread_replies_do_not_hide_that_a_majority_is_gone) {
+    Cluster cluster{3};
+    auto locks = connect_to(cluster);
+    auto writer = locks.try_lock("name", 60s).value();
+    ASSERT_TRUE(eventually(patience, [&] { return nodes_with(cluster, writer) == 3; }));
+    for (const std::size_t node : {0U, 1U}) cluster[node].query({"CONFIG", "SET", "maxclients", "1"});
+    ASSERT_TRUE(got(locks.try_lock("other", 60s)));
+    for (const std::size_t node : {0U, 1U}) {
+        ASSERT_TRUE(eventually(patience, [&] { return !cluster[node].get("other"); }));
+        ASSERT_EQ(cluster[node].query({"CLIENT", "KILL", "TYPE", "normal"}).number(), 1);
+    }
+    expect_refused_share(writer, cluster);
+}
+
 // The nodes have just started. A client with a quarantine cannot acquire there, so it adopts the lock.
 TEST(Share, fails_and_leaves_the_writer_its_lock_if_a_majority_is_in_quarantine) {
     Cluster cluster{3};
