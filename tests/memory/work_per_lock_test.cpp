@@ -11,7 +11,6 @@
 #include <functional>
 #include <map>
 #include <string>
-#include <utility>
 #include <vector>
 
 #include "integration/fixture.hpp"
@@ -71,7 +70,7 @@ Task<> cycle_in_coroutine(Redlock& locks, std::string name, Between between, int
     };
 }
 
-[[nodiscard]] long allocations_of(const Way& way, const Cluster& cluster, bool is_fenced,
+[[nodiscard]] long allocations_of(const Way& way, Cluster& cluster, bool is_fenced,
                                   Options options = patient()) {
     options.fencing = is_fenced;
     Redlock locks{cluster.uris(), options};
@@ -79,8 +78,10 @@ Task<> cycle_in_coroutine(Redlock& locks, std::string name, Between between, int
     counts.reserve(cycles);
     long before = 0;
     way(locks, [&] {
-        const long now = memory::allocations();
-        counts.push_back(now - std::exchange(before, now));
+        counts.push_back(memory::allocations() - before);
+        // If a node lags behind the quorum, its unanswered rounds cannot be reused.
+        for (RedisServer& node : cluster) node.query({"PING"});
+        before = memory::allocations();
     });
     return most_frequent(counts);
 }
@@ -95,7 +96,7 @@ Task<> cycle_in_coroutine(Redlock& locks, std::string name, Between between, int
 
 // What remains are the caller's list of names, the lock's copy of it, and the token.
 TEST(WorkPerLock, A_coroutine_allocates_three_times) {
-    const Cluster cluster{5};
+    Cluster cluster{5};
     for (const bool is_fenced : {false, true}) {
         EXPECT_EQ(allocations_of(coroutines(1), cluster, is_fenced), 3);
         EXPECT_EQ(allocations_of(coroutines(16), cluster, is_fenced), 3 * 16);
@@ -103,7 +104,7 @@ TEST(WorkPerLock, A_coroutine_allocates_three_times) {
 }
 
 TEST(WorkPerLock, A_blocking_caller_allocates_fourteen_times) {
-    const Cluster cluster{5};
+    Cluster cluster{5};
     for (const bool is_fenced : {false, true}) EXPECT_EQ(allocations_of(blocking, cluster, is_fenced), 14);
 }
 
@@ -131,7 +132,7 @@ TEST(WorkPerLock, Five_nodes_take_ten_sends_and_no_other_kind_of_call) {
 }
 
 TEST(WorkPerLock, A_will_adds_no_allocation_and_no_system_call) {
-    const Cluster cluster{1};
+    Cluster cluster{1};
     const WillFolder folder;
     Options options = patient();
     options.will = will_in(folder.path());
