@@ -29,7 +29,8 @@ class History {
     // ---- recording ---------------------------------------------------------------------------------
 
     void acquired(std::uint32_t client, const SimLeasePtr& lease, const ClientTime& time) {
-        Tenure tenure{client, lease, &time, lease->valid_until()};
+        Tenure tenure{client, lease, &time, lease->valid_until(),
+                      plan_.forgets_right_after(time.when(lease->granted_at))};
         check_exclusion(tenure);
         tenures_.push_back(std::move(tenure));
         ++acquired_count_;
@@ -106,6 +107,7 @@ class History {
         SimLeasePtr lease;
         const ClientTime* time;  ///< the holder's clocks
         SimTime known_until;
+        bool is_exempt = false;  ///< see Plan::forgets_right_after()
 
         [[nodiscard]] bool is_valid() const {
             return lease->state() == detail::LeaseState::held &&
@@ -153,7 +155,7 @@ class History {
     void check_permits(const detail::Claim& pool) {
         ++readers_.permits;
         const auto held = std::count_if(tenures_.begin(), tenures_.end(), [](const Tenure& tenure) {
-            return tenure.lease->claim->pool && tenure.is_valid();
+            return tenure.lease->claim->pool && tenure.is_valid() && !tenure.is_exempt;
         });
         std::size_t most = pool.permits;  // while clients disagree, the largest number is the limit
         for (const Plan::Call& call : plan_.calls) most = std::max<std::size_t>(most, call.permits);
@@ -185,7 +187,8 @@ class History {
                                    tenure.lease->token.str().substr(0, 6) + ") and client " +
                                    std::to_string(other.client) + " (token " +
                                    other.lease->token.str().substr(0, 6) + ") hold " + resource;
-                if (plan_.is_sound() && !is_shortened_late_) {
+                REDLOCK_MARK("bare_quorum_forgets_new_lock", tenure.is_exempt || other.is_exempt);
+                if (plan_.is_sound() && !is_shortened_late_ && !tenure.is_exempt && !other.is_exempt) {
                     report(Property::exclusion, std::move(what));
                 } else {
                     timeline_.note(now_, "    an assumption is broken: ", what);

@@ -283,6 +283,19 @@ struct Plan {
         const Instant for_requests = longest_round_trip() * (8 + 2 * lock_count / (options.backlog / 8));
         return for_requests + 4 * lock_count * lock_width * service_time;
     }
+    /// Keeping schedules break the assumptions of exclusion, and rely on repairs. Returns true if a node
+    /// forgets and votes again so soon after this request that its lock may still be on a bare quorum.
+    [[nodiscard]] bool forgets_right_after(Instant asked) const {
+        using Kind = Fault::Kind;
+        return family == Family::keeping &&
+               std::any_of(faults.begin(), faults.end(), [&](const Fault& fault) {
+                   const bool loses_data = fault.kind == Kind::crash_lose || fault.kind == Kind::crash_undo ||
+                                           fault.kind == Kind::failover || fault.kind == Kind::resync;
+                   const bool votes_again = fault.kind == Kind::clock_forward || fault.is_flush() ||
+                                            (loses_data && !options.restart_quarantine);
+                   return votes_again && fault.at >= asked && fault.at < asked + time_to_spread();
+               });
+    }
     [[nodiscard]] bool has_only_restarts() const {
         return std::all_of(faults.begin(), faults.end(),
                            [](const Fault& fault) { return fault.is_restart(); });
@@ -319,7 +332,7 @@ struct Plan {
 
     /// Returns true if the algorithm's assumptions hold, which guarantees mutual exclusion.
     [[nodiscard]] bool is_sound() const {
-        if (!outages.empty()) return true;  // a quorum has the keys at all times
+        if (!outages.empty()) return true;  // repairs keep a quorum, but see forgets_right_after()
         constexpr std::int64_t bound_ppm = 5000;
         const auto is_wild = [](std::int64_t ppm) { return ppm > bound_ppm || ppm < -bound_ppm; };
         if (std::any_of(node_ppm.begin(), node_ppm.end(), is_wild)) return false;

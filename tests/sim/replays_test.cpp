@@ -67,6 +67,11 @@ TEST(Replay, R65_a_late_grant_does_not_make_up_for_an_extension) {
     replay({Family::keeping, 1'166'988'135'032}, "yes_after_a_later_no");
 }
 
+// A node's clock jumps by a ttl, 5 ms after a bare quorum has granted a lock. No repair is that quick.
+TEST(Replay, only_fencing_protects_a_new_lock_that_a_bare_quorum_forgets) {
+    replay({Family::keeping, 3'551'097'918'775}, "bare_quorum_forgets_new_lock");
+}
+
 // An attempt that has waited for a far arbiter must not make a near node seem to hang.
 TEST(Replay, R54_a_request_is_as_old_as_its_sending) {
     replay({Family::granting, 584}, "request_younger_than_round");
