@@ -106,7 +106,8 @@ struct Options {
     std::chrono::milliseconds connect_timeout{1000};
     /// Bounds of the delay before reconnecting to a node. The delay doubles, with jitter, until the node
     /// answers a request again. A call that takes or extends a lock cuts it down to a quarter of its ttl, but
-    /// not below 100 ms. While a lock is renewed, it is at most half of `watch_interval`. 1 ms to 1 h.
+    /// not below 100 ms. While a lock is renewed, or the node has missed a release, it is at most half of
+    /// `watch_interval`. 1 ms to 1 h.
     std::chrono::milliseconds reconnect_min{10};
     std::chrono::milliseconds reconnect_max{2000};
     /// Maximum unanswered requests per node. From seven eighths of it, the node is skipped in acquires and

@@ -177,5 +177,22 @@ TEST(ConnectionBackoff, R22_the_backoff_applies_to_a_node_that_answers_only_TIME
     EXPECT_GE(node.count("TIME"), 1U);
 }
 
+// Until the release arrives, the next holder cannot put its key on that node.
+TEST(ConnectionBackoff, R64_a_pending_release_reconnects_at_the_pace_of_the_watch) {
+    std::atomic<bool> is_down{false};
+    const FakeNode node = scripted_node([&](const Request& request) {
+        return is_down ? Answer{{}, true} : agreeable_answer(request);
+    });
+    Options options = patient();
+    options.reconnect_max = 1h;
+    options.watch_interval = 20ms;
+    options.fencing = false;
+    Redlock locks{{node.uri()}, options};
+    Lock lock = locks.try_lock("name", 10min).value();
+    is_down = true;
+    EXPECT_FALSE(lock.unlock());
+    EXPECT_TRUE(eventually(patience, [&] { return node.accepted() > 2 * a_few; }));
+}
+
 }  // namespace
 }  // namespace redlock::test

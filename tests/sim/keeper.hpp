@@ -51,6 +51,7 @@ class Keeper {
             if (!lease && client_.last_failure_ == errc::unreachable && plan_.poll_pause < plan_.delay)
                 co_await sleep(plan_.longest_round_trip());
             if (lease && !only_passes_by) lease = co_await hold(std::move(lease), random);
+            if (lease) kept_.on_release(*lease);
             if (lease && !client_.is_over_) co_await client_.release(std::move(lease));
             co_await sleep(random.between(Instant{0}, plan_.poll_pause));
         }

@@ -40,6 +40,8 @@ class KeptLocks {
 
     void add(SimLeasePtr lease) { leases_.push_back({std::move(lease), now_}); }
 
+    void on_release(const SimLease& lease) { released_.push_back(lease.token.str()); }
+
     /// Call it before the holder gives the lease up.
     void check_kept(const SimLease& lease, SimTime now) {
         if (std::erase_if(leases_, [&](const Kept& kept) { return kept.lease.get() == &lease; }) == 0) return;
@@ -69,8 +71,9 @@ class KeptLocks {
         Instant since;
     };
 
-    /// A node does not lack the keys if a rival's attempt has one of them.
-    [[nodiscard]] static bool lacks(SimNode& node, const SimLease& lease) {
+    /// A node does not lack the keys if a rival's attempt has one of them. The key of an earlier holder is no
+    /// such excuse.
+    [[nodiscard]] bool lacks(SimNode& node, const SimLease& lease) const {
         static_cast<void>(node.redis().entries_at(node.wall_us()));
         ModelStore& store = node.redis().store();
         const detail::Claim& claim = lease.current_claim();
@@ -86,7 +89,8 @@ class KeptLocks {
             } else if (!store.exists(resource)) {
                 is_lacking = true;
             } else if (!store.has(resource, token)) {
-                return false;
+                return std::any_of(released_.begin(), released_.end(),
+                                   [&](const std::string& earlier) { return store.has(resource, earlier); });
             }
         }
         return is_lacking;
@@ -96,6 +100,7 @@ class KeptLocks {
     const Instant& now_;
     History& history_;
     std::vector<Kept> leases_;
+    std::vector<std::string> released_;
     std::size_t count_ = 0;
 };
 

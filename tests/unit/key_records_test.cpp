@@ -279,11 +279,11 @@ TEST(PendingReleases, R34_a_release_that_a_node_refuses_for_now_is_repeated_with
         const auto unlock = client.start_unlock(lease);
         client.pass(5s);
         const std::size_t tries = world.handed_to(far, "release").size();
-        EXPECT_GE(tries, 4U) << error;
-        EXPECT_LE(tries, 10U) << error;
+        EXPECT_GE(tries, 10U) << error;
+        EXPECT_LE(tries, 14U) << error;
         EXPECT_FALSE(client.is_settled());
         world[far]->says = {};
-        client.pass(3s);
+        client.pass(510ms);  // half of the watch_interval
         EXPECT_FALSE(world.get(far, "name")) << error;
         EXPECT_TRUE(client.is_settled());
     }
@@ -302,7 +302,7 @@ TEST(PendingReleases, R34_only_one_release_is_retried_while_a_node_refuses_them)
     std::vector<HandDriven::StartedPtr<Result<void>>> unlocks;
     for (const auto& lease : leases) unlocks.push_back(client.start_unlock(lease));
     client.pass(5s);
-    EXPECT_LE(world.handed_to(far, "release").size(), 20U + 10U);
+    EXPECT_LE(world.handed_to(far, "release").size(), 20U + 14U);
     world[far]->says = {};
     client.pass(3s);
     EXPECT_TRUE(world[far]->memory.lock_keys(world.clock.now().time_since_epoch()).empty());

@@ -145,10 +145,11 @@ class Node {
         if (ensure_connected() == Sent::accepted) send_pending();
     }
 
-    /// Drops the pending releases whose keys have expired.
+    /// Drops the pending releases whose keys have expired, and limits the reconnect delay for the rest.
     void expire_releases() {
         if (!pending_releases.are_urgent()) return;
         pending_releases.expire(index_, link, context_.now());
+        if (!is_up) transport().shorten_backoff(index_, longest_release_pause(options()));
         keep_trying();
     }
 
@@ -385,7 +386,7 @@ class Node {
     /// The cause may pass before the keys expire: read-only, no replicas, no memory, no permission.
     void on_release_refused(const RoundPtr& round) {
         add_pending(round);
-        pending_releases.on_refused(context_.clock(), options().reconnect_max);
+        pending_releases.on_refused(context_.clock(), longest_release_pause(options()));
     }
 
     /// Tells the transport to reconnect by itself while releases are urgent.

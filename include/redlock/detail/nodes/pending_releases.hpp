@@ -18,8 +18,16 @@
 #include "redlock/detail/nodes/key_records.hpp"
 #include "redlock/detail/nodes/request_queue.hpp"
 #include "redlock/detail/nodes/round.hpp"
+#include "redlock/options.hpp"
 
 namespace redlock { inline namespace v0_5 { namespace detail {
+
+/// Returns the longest pause between two tries of an urgent release. Its key keeps the next holder off the
+/// node, so it must keep pace with that holder's watch (R64).
+[[nodiscard]] inline std::chrono::milliseconds longest_release_pause(const Options& options) noexcept {
+    if (options.watch_interval.count() == 0) return options.reconnect_max;
+    return std::min(options.reconnect_max, options.watch_interval / 2);
+}
 
 /// Holds one node's pending releases, and decides when to resend them.
 ///
