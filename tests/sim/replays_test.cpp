@@ -67,6 +67,11 @@ TEST(Replay, R65_a_late_grant_does_not_make_up_for_an_extension) {
     replay({Family::keeping, 1'166'988'135'032}, "yes_after_a_later_no");
 }
 
+// If the quorum set the pace, the restarted node would fall behind, seem to hang, and be passed over.
+TEST(Replay, R53_repairs_go_at_the_pace_of_the_node_that_gets_the_keys) {
+    replay({Family::large, 1'656'521'778'287}, "quorum_outruns_put_backs");
+}
+
 // A node's clock jumps by a ttl, 5 ms after a bare quorum has granted a lock. No repair is that quick.
 TEST(Replay, only_fencing_protects_a_new_lock_that_a_bare_quorum_forgets) {
     replay({Family::keeping, 3'551'097'918'775}, "bare_quorum_forgets_new_lock");

@@ -152,7 +152,9 @@ class Repairer {
             if (!is_confirmed) co_return Obstacles{};
             lease->keys->repair.is_confirmed = true;
             raise_to = 0;
-            slot.adapt();
+            REDLOCK_MARK("quorum_outruns_put_backs",
+                         do_put_backs_queue_ && !scheduler_.deadlines().has_queued());
+            if (!do_put_backs_queue_) slot.adapt();
         }
         if (!lease->may_put_back(scheduler_.now())) co_return Obstacles{};
         const auto round = rounds_.put_back(*lease);
@@ -160,6 +162,7 @@ class Repairer {
             if (!is_lacking(*lease, i)) round->skip(i);
         }
         co_await scheduler_.verdict_of(round, nullptr);
+        do_put_backs_queue_ = scheduler_.deadlines().has_queued();
         co_return Obstacles{round->ballots};
     }
 
@@ -232,6 +235,8 @@ class Repairer {
     RoundFactory& rounds_;
     Algorithm<>& algorithm_;
     LeaseEvents& events_;
+    /// The node under repair has twice the quorum's work, so a quick quorum is then no reason to send more.
+    bool do_put_backs_queue_ = false;
 };
 
 }}}  // namespace redlock::detail
