@@ -69,13 +69,16 @@ class LargeKeeper {
         co_return true;
     }
 
-    /// Its attempts take the counters of a node that has just come back above the ceilings.
+    /// Its attempts take the counters of a node that has just come back above the ceilings. Repairs yield
+    /// to calls, so it leaves them half of the nodes' time in the pause.
     Task<bool> poll() {
         Random random{plan_.seed, 8100};
+        const Instant work_of_one = 2 * plan_.lock_width * plan_.service_time;
+        const auto attempts = std::min<std::int64_t>(200, Plan::restart_pause / 2 / work_of_one);
         for (const Plan::Outage& outage : plan_.outages) {
             co_await sleep_until(outage.end);
-            for (int i = 0;
-                 i < 200 && !client_.is_over_ && client_.network_.now() < outage.end + Plan::restart_pause;
+            for (int i = 0; i < attempts && !client_.is_over_ &&
+                            client_.network_.now() < outage.end + Plan::restart_pause;
                  ++i) {
                 const Claims::Ptr claim = claim_of(random.below(plan_.lock_count));
                 const Result<SimLeasePtr> result =
