@@ -170,12 +170,12 @@ TEST_F(WatchedNodes, R64_repairs_back_off_for_a_node_that_fails_every_other_ques
 }
 
 TEST_F(WatchedNodes, R64_a_node_that_has_been_flaky_for_long_is_repaired_once_it_is_steady) {
-    hold_renewed(client, "name");
+    hold_renewed(client, "name", 30min);
     make_flaky(2);
-    client.pass(96s);
+    client.pass(190s);
     ASSERT_EQ(world.count_holding("name"), 2U);
     world[2]->says = nullptr;
-    client.pass(12s);
+    client.pass(24s);
     EXPECT_EQ(world.count_holding("name"), 3U);
 }
 

@@ -55,7 +55,8 @@ class Returns {
 
    private:
     static constexpr std::chrono::nanoseconds shortest_gap = std::chrono::seconds{2};
-    static constexpr std::chrono::nanoseconds steady_time = std::chrono::seconds{8};
+    /// So many answers in a row do not come by chance.
+    static constexpr std::chrono::nanoseconds steady_time = std::chrono::seconds{20};
 
     std::optional<TimePoint> last_;
     TimePoint acted_at_{};
