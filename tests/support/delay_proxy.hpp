@@ -116,8 +116,9 @@ class DelayProxy {
 
     void release_due();
 
-    // Forwards the bytes that are due in this direction, as far as mode and socket allow.
     void close(Link& link) const;
+
+    // Forwards the bytes that are due in this direction, as far as mode and socket allow.
     void deliver(Link& link, Direction direction);
 
     void set_timer();
