@@ -108,6 +108,7 @@ using redlock::MissedEvent;
 using redlock::NodeEvent;
 using redlock::NotAcquiredEvent;
 using redlock::NotCoveredEvent;
+using redlock::PatienceGrownEvent;
 using redlock::NotifiedEvent;
 using redlock::Observer;
 using redlock::OtherListEvent;

@@ -138,6 +138,13 @@ struct NotCoveredEvent : ResourceEvent {
     Reason reason = Reason::will_is_full;
 };
 
+/// A quorum has answered too late for a call, so calls without a `wait` now wait longer. That lasts until
+/// none has needed it for an hour. Set Options::quorum_timeout to keep the patience constant.
+struct PatienceGrownEvent : Event {
+    std::chrono::milliseconds answered_after{0};  ///< how long that quorum took
+    std::chrono::milliseconds patience{0};        ///< the new one; a call gets at most a tenth of its ttl
+};
+
 /// An event about one node.
 struct NodeEvent : Event {
     std::size_t node = 0;    ///< its index in the configuration
@@ -244,6 +251,9 @@ class Observer {
 
     /// The will does not cover a lock.
     virtual void on_not_covered(const NotCoveredEvent& /*event*/) {}
+
+    /// Not repeated while the longer patience lasts.
+    virtual void on_patience_grown(const PatienceGrownEvent& /*event*/) {}
 };
 
 }}  // namespace redlock

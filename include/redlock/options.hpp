@@ -170,6 +170,7 @@ struct Options {
     /// and beyond that never more than a tenth of the ttl. 1 ms to 1 min. If it is not set, the patience is:
     /// - 1 s for a renewal, and for lock() within its `wait`.
     /// - For other calls, 12 round trips to the nodes and at most 1 s, if `node_timeout` has its default.
+    ///   If a quorum has answered too late for a call, its time counts as the round trip for an hour.
     /// - Otherwise `node_timeout`.
     std::optional<std::chrono::milliseconds> quorum_timeout{};
 
@@ -182,6 +183,11 @@ struct Options {
     /// locks there are. 10 ms to 1 h. 0: do not ask, for services that bill each request; a restart then
     /// shows only at the next renewal.
     std::chrono::milliseconds watch_interval{1000};
+
+    /// How long the destructor may take to get its releases to a quorum, if `node_timeout` is not enough.
+    /// Otherwise those locks last until their ttl ends. This time is never spent on a minority, or on nodes
+    /// that refuse connections. 0 to 1 min; 1 s covers a lost packet or a new connection.
+    std::optional<std::chrono::milliseconds> close_timeout{};
 
     /// Returns the default options. They are shared because a temporary makes g++ 12 warn at -O3.
     [[nodiscard]] static const Options& defaults();

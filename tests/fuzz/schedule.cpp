@@ -41,7 +41,8 @@ class Bytes {
 
 /// Returns true if the properties are still guaranteed with this kind of fault.
 [[nodiscard]] bool is_allowed(const Plan& plan, Fault::Kind kind) {
-    if (Fault::is_of_messages(kind) || kind == Fault::Kind::clock_forward || kind == Fault::Kind::migration)
+    if (Fault::is_of_messages(kind) || kind == Fault::Kind::clock_forward || kind == Fault::Kind::migration ||
+        kind == Fault::Kind::throttle)
         return false;
     const bool forgets = kind == Fault::Kind::crash_lose || kind == Fault::Kind::crash_undo ||
                          kind == Fault::Kind::failover || kind == Fault::Kind::resync;
@@ -57,6 +58,7 @@ class Bytes {
         case Fault::Kind::refuse: return number % 5;
         case Fault::Kind::password: return number % 3;
         case Fault::Kind::hang_up: return number % 21;
+        case Fault::Kind::loss: return 1 + number % 30;
         case Fault::Kind::failover: return number % 7;
         case Fault::Kind::crash_undo: return 1 + number % 6;
         case Fault::Kind::clock_back:

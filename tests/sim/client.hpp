@@ -21,6 +21,7 @@
 #include "sim/handovers.hpp"
 #include "sim/history.hpp"
 #include "sim/relay.hpp"
+#include "sim/throttle.hpp"
 
 namespace redlock::sim {
 
@@ -103,6 +104,8 @@ class SimClient final {
     /// Does all the work that can be done now.
     void step() {
         if (is_crashed_ || network_.now() < paused_until_) return;
+        if (const Instant length = throttle_.on_step(network_.now()); length.count() > 0)
+            return pause(length);
         if (transport().is_stopped_in_flush()) transport().go_on();
         constexpr int enough = 10'000;
         int turns = 0;
@@ -149,6 +152,10 @@ class SimClient final {
         pause_mid_send_ = length;
         transport().pause_after_next_send();
     }
+    void throttle(Instant length, Instant until) {
+        if constexpr (requires { transport().obey(throttle_); }) transport().obey(throttle_);
+        throttle_.begin(length, until);
+    }
     void set_wall_clock_by(std::int64_t amount_us) noexcept { time_.wall_skew_us += amount_us; }
     void calm_down() {
         transport().calm_down();
@@ -183,6 +190,8 @@ class SimClient final {
     friend class LargeKeeper;
     template <class Client>
     friend class Caller;
+    template <class Client>
+    friend class Survivor;
 
     /// As long as a call blocks its thread.
     class Blocked {
@@ -441,6 +450,7 @@ class SimClient final {
         calls_.push_back({&call, cancel_at, {}});
         const TimePoint began = engine_.now();
         const auto delayed_before = delayed();
+        const auto paused_before = paused_total_;
         const milliseconds attempt_time = claim->rounds_per_attempt() * plan_.patience();
         note("wants ", claim->only_reads() ? "to read " : "", claim->resources.front(),
              claim->resources.size() > 1 ? " and more" : "", " for ", how.ttl);
@@ -463,6 +473,8 @@ class SimClient final {
                     std::min<std::chrono::nanoseconds>(plan_.options.connect_timeout, wait);
                 bound = std::max<std::chrono::nanoseconds>(wait, connecting + attempt_time);
             }
+            // A pause beyond the limit gives the next round new time (R67).
+            if (paused_total_ > paused_before) bound += plan_.patience();
             check_bound("acquire", began, bound + delayed() - delayed_before);
         }
         if (!result) {
@@ -590,7 +602,7 @@ class SimClient final {
         note("released ", lease->token.str().substr(0, 6), ": ",
              result ? "yes" : to_string(result.error().code()));
         check_bound("release", began, connected_timeout() + delayed() - delayed_before);
-        co_return true;
+        co_return result.has_value();
     }
 
     void keep(const SimLeasePtr& lease) {
@@ -678,6 +690,7 @@ class SimClient final {
     std::uint32_t index_;
     Claims claims_{plan_, index_};
     ClientTime time_;
+    Throttle throttle_{time_, Random{plan_.seed, 8100 + index_}};
 
     using Locker = detail::Locker<>;
     Locker locker_;

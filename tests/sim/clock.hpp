@@ -52,7 +52,7 @@ class SimClock {
         const Instant* now = nullptr;
         Pace steady;
         Pace slewed;
-        std::chrono::nanoseconds skipped{0};  ///< set only at shutdown, to end the remaining work
+        std::chrono::nanoseconds skipped{0};  ///< ends the remaining work at shutdown; see also Throttle
         std::int64_t wall_skew_us = 0;
         bool is_slewed_first = false;
 

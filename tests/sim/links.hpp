@@ -20,6 +20,8 @@ struct Link {
     Instant distance;
     Instant blocked_until{0};
     Instant slow_until{0};
+    Instant lossy_until{0};
+    unsigned loss_percent = 0;
     Instant mute_until{0};  ///< until then, notices are lost
     Instant echo_until{0};  ///< until then, notices arrive late or twice
     bool duplicates_next = false;
@@ -56,6 +58,12 @@ class Links {
     }
     void slow_down(std::uint64_t links, Instant until) {
         for_each(links, [=](Link& link) { link.slow_until = std::max(link.slow_until, until); });
+    }
+    void lose_packets(std::uint64_t links, unsigned percent, Instant until) {
+        for_each(links, [=](Link& link) {
+            link.lossy_until = until;
+            link.loss_percent = percent;
+        });
     }
     void lose_notices(std::uint64_t links, Instant until) {
         for_each(links, [=](Link& link) { link.mute_until = std::max(link.mute_until, until); });

@@ -61,8 +61,11 @@ struct Fault {
         moved,      ///< a node's addresses lead to another node's server for a while; see move_member()
         resync,     ///< a node is a replica for a while, and a full sync replaces its data
         migration,  ///< a cluster moves the slot to another master
+        loss,       ///< a set of links loses `amount` percent of its packets for a while
+        forget,  ///< a middlebox forgets the connections on a set of links; if `amount` is 1, it resets them
+        throttle,  ///< for a while, a client pauses again and again for `amount` microseconds
     };
-    static constexpr std::size_t kind_count = 31;
+    static constexpr std::size_t kind_count = 34;
     /// These kinds occur only at Depth::messages, because TCP neither repeats nor drops data.
     [[nodiscard]] static constexpr bool is_of_messages(Kind kind) noexcept {
         return kind == Kind::duplicate || kind == Kind::notice_lost || kind == Kind::notice_late;
@@ -120,7 +123,10 @@ struct Fault {
                                                                     "name unknown",
                                                                     "another node's server",
                                                                     "full sync",
-                                                                    "slot moves"};
+                                                                    "slot moves",
+                                                                    "packets lost",
+                                                                    "connections forgotten",
+                                                                    "client throttled"};
     return names[static_cast<std::size_t>(kind)];
 }
 
@@ -258,12 +264,15 @@ struct Plan {
     std::vector<Call> calls;      ///< if there are any, free locks must be granted
     std::vector<Outage> outages;  ///< if there are any, but no calls, renewed locks must be kept
     Kept kept = Kept::writers;
-    Instant poll_pause{0};         ///< the longest pause of a rival between two calls
-    Instant holds_until{0};        ///< when the holders of kept locks let go
-    std::uint32_t crowd = 0;       ///< this many more rivals poll without a rest after the first outage
-    std::uint32_t lock_count = 1;  ///< in a large world
-    std::uint32_t lock_width = 1;  ///< the resources of each
-    Instant service_time{0};       ///< how long a node works on each resource of a request
+    Instant poll_pause{0};               ///< the longest pause of a rival between two calls
+    Instant holds_until{0};              ///< when the holders of kept locks let go
+    std::uint32_t crowd = 0;             ///< this many more rivals poll without a rest after the first outage
+    std::uint32_t lock_count = 1;        ///< in a large world
+    std::uint32_t lock_width = 1;        ///< the resources of each
+    Instant service_time{0};             ///< how long a node works on each resource of a request
+    std::uint32_t failures_allowed = 0;  ///< for a Survivor, like the next two
+    bool renews = false;
+    bool exits = false;  ///< it leaves the release to the destructors
 
     Depth depth = Depth::messages;
     Wiring wiring;

@@ -34,6 +34,7 @@ enum class Property : std::uint8_t {
     whole_wait,       ///< a call gives up only near the end of its wait
     never_worse,      ///< a call succeeds if there is enough for all, however short its wait
     order,            ///< the readers and writers of a process are served in order
+    survives,         ///< with a healthy majority, calls get through the ordinary troubles of a network
     running,          ///< the simulation terminates
 };
 
@@ -62,6 +63,7 @@ enum class Property : std::uint8_t {
         case Property::whole_wait: return "whole_wait";
         case Property::never_worse: return "never_worse";
         case Property::order: return "order";
+        case Property::survives: return "survives";
         case Property::running: return "running";
     }
     return {};

@@ -22,6 +22,7 @@
 #include "sim/deep/planner.hpp"
 #include "sim/grant_plan.hpp"
 #include "sim/keep_plan.hpp"
+#include "sim/network_plan.hpp"
 #include "sim/plan.hpp"
 #include "sim/race.hpp"
 #include "sim/transport.hpp"
@@ -51,6 +52,7 @@ Plan plan_of(const Schedule& schedule) {
     if (schedule.family == Family::keeping) return KeepPlanner{schedule}.draw();
     if (schedule.family == Family::large) return LargePlanner{schedule}.draw();
     if (schedule.family == Family::granting) return GrantPlanner{schedule}.draw();
+    if (schedule.family == Family::network) return NetworkPlanner{schedule}.draw();
     Plan plan = Planner{schedule}.draw();
     return schedule.depth == Depth::streams ? deep::Planner{std::move(plan)}.draw() : plan;
 }

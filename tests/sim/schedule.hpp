@@ -20,9 +20,10 @@ enum class Family : std::uint8_t {
     granting,  ///< free locks must be granted; see GrantPlanner
     moving,    ///< the members of clusters change addresses, or are cut off (R58 to R60)
     large,     ///< thousands of renewed locks must be kept; see LargePlanner
+    network,   ///< calls must survive the troubles of TCP; see NetworkPlanner
 };
-inline constexpr std::array<std::string_view, 8> family_names{"plain",   "native",   "clusters", "readers",
-                                                              "keeping", "granting", "moving",   "large"};
+inline constexpr std::array<std::string_view, 9> family_names{
+    "plain", "native", "clusters", "readers", "keeping", "granting", "moving", "large", "network"};
 
 /// How much library code runs: everything above the Transport, or everything above the connections' byte
 /// streams.
@@ -44,9 +45,9 @@ inline constexpr std::array<std::string_view, 4> broken_names{"none", "drift", "
     return broken_names[static_cast<std::size_t>(broken)];
 }
 
-/// Clusters exist only below the Transport.
+/// Clusters and TCP exist only below the Transport.
 [[nodiscard]] constexpr bool is_always_deep(Family family) noexcept {
-    return family == Family::clusters || family == Family::moving;
+    return family == Family::clusters || family == Family::moving || family == Family::network;
 }
 
 struct Schedule {

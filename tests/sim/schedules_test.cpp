@@ -40,7 +40,7 @@ struct Amount {
     std::uint64_t in_long = 0;  ///< in addition, with fresh seeds
 };
 
-constexpr std::array<Amount, 13> amounts{{{Family::plain, Depth::messages, 2000, 18'000, 2'000'000},
+constexpr std::array<Amount, 14> amounts{{{Family::plain, Depth::messages, 2000, 18'000, 2'000'000},
                                           {Family::plain, Depth::streams, 500, 3500, 200'000},
                                           {Family::native, Depth::messages, 400, 1600, 100'000},
                                           {Family::native, Depth::streams, 100, 400, 20'000},
@@ -52,6 +52,7 @@ constexpr std::array<Amount, 13> amounts{{{Family::plain, Depth::messages, 2000,
                                           {Family::granting, Depth::streams, 60, 540, 30'000},
                                           {Family::clusters, Depth::streams, 100, 400, 20'000},
                                           {Family::moving, Depth::streams, 100, 0, 20'000},
+                                          {Family::network, Depth::streams, 160, 2000, 200'000},
                                           {Family::large, Depth::messages, 4, 20, 500}}};
 
 // Cuts one column of the amounts into parts of at most `most` schedules. A deep one counts as five.
@@ -72,8 +73,8 @@ void expect_all_faults(const Totals& totals, Depth depth) {
         const auto kind = static_cast<Fault::Kind>(i);
         const bool is_foreign =
             depth == Depth::streams ? Fault::is_of_messages(kind) : Fault::is_of_streams(kind);
-        const bool is_allowed =
-            kind != Fault::Kind::clock_forward && kind != Fault::Kind::migration && !is_foreign;
+        const bool is_allowed = kind != Fault::Kind::clock_forward && kind != Fault::Kind::migration &&
+                                kind != Fault::Kind::throttle && !is_foreign;
         EXPECT_EQ(totals.faults[i] > 0, is_allowed) << to_string(kind);
     }
 }
@@ -101,6 +102,7 @@ void expect_substance(const Totals& totals, const Schedule& first) {
         case Family::keeping: EXPECT_GT(totals.kept, totals.schedules); return;
         case Family::large: EXPECT_GT(totals.kept, 1000 * totals.schedules); return;
         case Family::granting: EXPECT_TRUE(totals.are_races_decided()); return;
+        case Family::network: EXPECT_GT(totals.acquired, 2 * totals.schedules); return;
         case Family::moving: EXPECT_GT(redirected.strangers, 10U); return;
     }
 }

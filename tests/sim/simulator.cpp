@@ -27,9 +27,9 @@ constexpr const char* usage = R"(usage: redlock_simulator [option...]
 
 Runs schedules until one violates a property. With --seed alone, it runs one and prints its timeline.
 
-  --family NAME     plain (the default), native, readers, keeping, granting, clusters, moving or large;
+  --family NAME     plain (the default), native, readers, keeping, granting, clusters, moving, network or large;
                     "all" mixes all but large, with and without --deep
-  --deep            also simulate the connections, byte by byte; clusters and moving always do
+  --deep            also simulate the connections, byte by byte; clusters, moving and network always do
   --seed N          begin with this seed (1); "fresh" draws one
   --schedules N     run N schedules (20000); deep ones take 5 to 20 times as long, and large ones 500 times
   --seconds N       run schedules for N seconds
@@ -91,12 +91,12 @@ void check(const Command& command) {
     }
     if (command.shrinks && !command.is_one()) leave("--shrink needs one schedule: a family and a --seed");
     if (command.is_mixed && first.depth == Depth::streams) leave("--family all includes --deep");
-    const bool has_own_faults =
-        first.family == Family::keeping || first.family == Family::granting || first.family == Family::large;
+    const bool has_own_faults = first.family == Family::keeping || first.family == Family::granting ||
+                                first.family == Family::large || first.family == Family::network;
     if (first.family == Family::large && first.depth == Depth::streams)
         leave("large schedules have no --deep");
     if (first.broken != Broken::none && (command.is_mixed || has_own_faults))
-        leave("--break does not work with keeping, granting and large schedules");
+        leave("--break does not work with keeping, granting, network and large schedules");
     if (!command.mark.empty() && !has_assertions) leave("--mark needs a build with REDLOCK_ASSERTIONS");
 }
 
@@ -208,7 +208,8 @@ std::vector<Series> series_of(const Command& command) {
             series(Family::readers, Depth::messages, 16),  series(Family::readers, Depth::streams, 1),
             series(Family::keeping, Depth::messages, 24),  series(Family::keeping, Depth::streams, 2),
             series(Family::granting, Depth::messages, 24), series(Family::granting, Depth::streams, 2),
-            series(Family::clusters, Depth::streams, 1),   series(Family::moving, Depth::streams, 1)};
+            series(Family::clusters, Depth::streams, 1),   series(Family::moving, Depth::streams, 1),
+            series(Family::network, Depth::streams, 4)};
 }
 
 /// Gives each series its turn, until one fails or the command's count or time is reached.

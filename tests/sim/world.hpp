@@ -25,6 +25,7 @@
 #include "sim/plan.hpp"
 #include "sim/race.hpp"
 #include "sim/relay.hpp"
+#include "sim/survivor.hpp"
 #include "sim/timeline.hpp"
 
 namespace redlock::sim {
@@ -48,7 +49,7 @@ class World {
     World& operator=(const World&) = delete;
 
     Outcome run() {
-        plan_.race_at ? race() : !plan_.calls.empty() ? grant() : plan_.outages.empty() ? work() : keep();
+        live();
         outcome_.violation = history_.violation();
         outcome_.acquired = history_.acquired_count();
         outcome_.kept = kept_.count();
@@ -68,6 +69,14 @@ class World {
 
    private:
     // ---- phases ------------------------------------------------------------------------------------
+
+    void live() {
+        if (plan_.race_at) return race();
+        if constexpr (requires(typename Floor::Transport & deep) { deep.block_with(nullptr); }) {
+            if (plan_.family == Family::network) return survive();
+        }
+        !plan_.calls.empty() ? grant() : plan_.outages.empty() ? work() : keep();
+    }
 
     void plan_faults() {
         for (std::uint32_t i = 0; i < plan_.faults.size(); ++i) {
@@ -117,6 +126,19 @@ class World {
         for (Client& client : clients_) callers_.emplace_back(client, grants_).start();
         live_with_faults();
         if (!history_.violation()) grants_.check();
+    }
+
+    void survive() {
+        plan_faults();
+        survivor_.emplace(clients_.front()).start();
+        if (!plan_.exits) return live_with_faults();
+        step(0);
+        while (!are_all_done() && !queue_.empty()) happen();
+        survivor_->exit([this](Instant until) {
+            const bool has_event = !queue_.empty() && queue_.next().at <= until;
+            now_ = has_event ? queue_.next().at : until;
+            if (has_event) network_.happen(queue_.take());
+        });
     }
 
     void race() {
@@ -415,6 +437,7 @@ class World {
                 step(fault.client);
                 break;
             case Kind::pause_mid_send: client.pause_after_next_send(fault.lasts); break;
+            case Kind::throttle: client.throttle(std::chrono::microseconds{fault.amount}, until); break;
             case Kind::client_crash:
                 client.crash(fault.amount == 0 ? Farewell::spoken : Farewell::none);
                 break;
@@ -448,6 +471,7 @@ class World {
     std::deque<LargeKeeper<Client>> large_keepers_;
     Grants grants_{plan_, history_};
     std::deque<Caller<Client>> callers_;
+    std::optional<Survivor<Client>> survivor_;
     std::deque<Client> clients_;
     Outcome outcome_;
 };

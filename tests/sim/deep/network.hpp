@@ -25,6 +25,7 @@
 #include "redlock/detail/hiredis/system.hpp"
 #include "sim/deep/connects.hpp"
 #include "sim/deep/server.hpp"
+#include "sim/deep/tcp.hpp"
 #include "sim/events.hpp"
 #include "sim/links.hpp"
 #include "sim/model.hpp"
@@ -156,6 +157,8 @@ class Network {
         connection.awaits_room = size < bytes.size();
         if (size == 0) return 0;
         if (!connection.is_dead) post_to_server(id, {Piece::Kind::bytes, std::string{bytes.substr(0, size)}});
+        if (std::exchange(connection.resets_sender, false))
+            post(connection.to_client, {Piece::Kind::reset}, Event::Kind::to_client, id);
         return static_cast<std::ptrdiff_t>(size);
     }
     [[nodiscard]] detail::Received receive(ConnectionId id, std::span<char> buffer) {
@@ -207,6 +210,8 @@ class Network {
         switch (fault.kind) {
             case Kind::partition: links_.block(fault.links, until); break;
             case Kind::slow: links_.slow_down(fault.links, until); break;
+            case Kind::loss: links_.lose_packets(fault.links, static_cast<unsigned>(amount), until); break;
+            case Kind::forget: forget(fault); break;
             case Kind::reset: reset_latest(fault, Cut::both_ends); break;
             case Kind::half_reset: return cut_at_client(fault, until);
             case Kind::unsubscribe: end_subscriptions(fault); break;
@@ -274,6 +279,7 @@ class Network {
     struct Pipe {
         std::deque<Piece> pieces{};
         Instant last_arrival{0};
+        Instant resent_at{0};  ///< a lost packet arrives then, and holds up those behind it
         std::size_t size = 0;  ///< bytes in flight
 
         Piece take() {
@@ -295,6 +301,7 @@ class Network {
         bool was_connected = false;
         bool is_client_open = true;
         bool is_dead = false;
+        bool resets_sender = false;   ///< it is dead, and the next packet gets a reset
         bool awaits_room = false;     ///< the client's last write did not fit
         bool is_turned_away = false;  ///< the server has answered "too many clients"
         Instant held_until{0};        ///< sent data arrives no earlier than this
@@ -359,6 +366,15 @@ class Network {
         pipe.last_arrival = arrival;
     }
 
+    /// Returns when the pipe's next piece, which is due now, gets through.
+    [[nodiscard]] Instant passage(Pipe& pipe, const Connection& connection) {
+        if (pipe.pieces.empty() || pipe.resent_at >= now_) return pipe.resent_at;
+        Link& link = link_of(connection);
+        const Instant arrival = Resends{link, connection.stage == Stage::connecting}.arrival(link, now_);
+        if (arrival > now_) pipe.resent_at = arrival;
+        return arrival;
+    }
+
     void reply(ConnectionId id, std::string bytes) {
         post_to_client(id, {Piece::Kind::bytes, std::move(bytes)});
     }
@@ -375,7 +391,7 @@ class Network {
 
     std::optional<std::uint32_t> deliver_to_client(ConnectionId id) {
         Connection& connection = connections_[id];
-        const Instant free_at = links_.between(connection.client, connection.node).blocked_until;
+        const Instant free_at = passage(connection.to_client, connection);
         if (free_at > now_) {
             queue_.add(free_at, Event::Kind::to_client, id);
             return std::nullopt;
@@ -448,8 +464,8 @@ class Network {
         if (connection.to_server.pieces.empty()) return;
         const bool is_kernels = connection.to_server.pieces.front().kind == Piece::Kind::open;
         const Instant process_free_at = is_kernels ? Instant{0} : node.hung_until();
-        const Instant free_at = std::max({process_free_at, connection.held_until,
-                                          links_.between(connection.client, connection.node).blocked_until});
+        const Instant free_at =
+            std::max({process_free_at, connection.held_until, passage(connection.to_server, connection)});
         if (free_at > now_) return queue_.add(free_at, Event::Kind::to_node, id);
         const Piece piece = connection.to_server.take();
         switch (piece.kind) {
@@ -640,10 +656,24 @@ class Network {
             if (cut == Cut::both_ends) {
                 end_both(id);
             } else {
-                connections_[id].is_dead = true;
-                connections_[id].to_client.pieces.clear();
-                connections_[id].to_server.pieces.clear();
+                silence(connections_[id]);
             }
+        }
+    }
+
+    static void silence(Connection& connection) {
+        connection.is_dead = true;
+        connection.to_client.pieces.clear();
+        connection.to_server.pieces.clear();
+    }
+
+    void forget(const Fault& fault) {
+        for (Connection& connection : connections_) {
+            const bool is_hit =
+                (fault.links >> (connection.client * Plan::nodes_max + connection.node) & 1U) != 0;
+            if (!is_hit || !connection.is_client_open || !connection.session) continue;
+            silence(connection);
+            connection.resets_sender = fault.amount == 1;
         }
     }
 

@@ -34,6 +34,7 @@ class Planner {
         if (plan_.options.restart_quarantine >= plan_.ttl_max && random_.chance(40)) draw_resyncs();
         if (plan_.family == Family::clusters) random_.chance(80) ? draw_clusters() : draw_replacement();
         if (plan_.has_moving_members()) draw_deployments();
+        if (!plan_.faults.empty()) draw_tcp_faults();
         return std::move(plan_);
     }
 
@@ -122,6 +123,12 @@ class Planner {
         }
         const bool may_forget = plan_.options.restart_quarantine >= plan_.ttl_max && !plan_.hides_run_ids;
         if (random_.one_in(6) && may_forget) add(Kind::failover, random_.between(1, 2));
+    }
+
+    void draw_tcp_faults() {
+        for (const Kind kind : {Kind::loss, Kind::forget}) {
+            if (random_.one_in(4)) add(kind, random_.between(1, 3));
+        }
     }
 
     /// A node restarts and its clock is then set back by more than its uptime. Some clients see only the new
@@ -242,6 +249,9 @@ class Planner {
         if (kind == Kind::hang_up) fault.amount = random_.between(0, 20);
         if (kind == Kind::password) fault.amount = random_.between(0, 2);
         if (kind == Kind::failover) fault.amount = random_.between(0, 6);
+        if (kind == Kind::loss) fault.amount = random_.between(1, 30);
+        if (kind == Kind::forget) fault.amount = random_.between(0, 1);
+        if (kind == Kind::loss || kind == Kind::forget) fault.links = random_.next();
         return fault;
     }
 

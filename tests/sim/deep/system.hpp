@@ -8,6 +8,7 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <span>
@@ -23,6 +24,7 @@
 #include "sim/clock.hpp"
 #include "sim/deep/network.hpp"
 #include "sim/random.hpp"
+#include "sim/throttle.hpp"
 
 namespace redlock::sim::deep {
 
@@ -51,6 +53,10 @@ struct Machine {
     bool was_ready = false;
     bool was_used = false;  ///< since the last poll started waiting
     Instant blocks_until{0};
+    Throttle* throttle = nullptr;
+    /// If this is set, a wait blocks. It lets the next event happen, or else the time pass until its
+    /// argument.
+    std::function<void(Instant)> pass_time{};
 
     /// steady_clock's epoch lies far in the past.
     static constexpr std::chrono::nanoseconds since_boot = std::chrono::hours{1};
@@ -78,6 +84,7 @@ class Socket final : public detail::ByteStream {
     [[nodiscard]] int connect_error() override { return machine_->network.connect_error(id_); }
 
     [[nodiscard]] std::ptrdiff_t send(std::string_view bytes) override {
+        if (machine_->throttle != nullptr) machine_->throttle->on_send();
         if (machine_->pause_after_sends > 0 && --machine_->pause_after_sends == 0)
             machine_->is_stopped = true;
         return machine_->is_stopped ? 0 : machine_->network.send(id_, bytes);
@@ -136,17 +143,17 @@ class System {
     void wait(std::vector<pollfd>& watched, std::optional<std::chrono::nanoseconds> timeout) {
         machine_->was_ready = machine_->network.take_has_looked_up(machine_->client);
         machine_->was_used = false;
-        for (pollfd& one : watched) {
-            one.revents = 0;
-            if (one.fd < 0 || !machine_->is_read) continue;
-            if (machine_->is_shut) {
-                one.revents = POLLIN | POLLHUP;
-            } else {
-                one.revents = machine_->network.readiness(static_cast<ConnectionId>(one.fd), one.events);
-            }
-            machine_->was_ready |= one.revents != 0;
-        }
         machine_->blocks_until = timeout ? machine_->true_time(now() + *timeout) : never;
+        if (machine_->throttle != nullptr && machine_->throttle->on_wait()) {
+            machine_->was_ready = true;  // so that the step goes on
+            return;
+        }
+        look_at(watched);
+        while (machine_->pass_time && !machine_->was_ready &&
+               machine_->network.now() < machine_->blocks_until) {
+            machine_->pass_time(machine_->blocks_until);
+            look_at(watched);
+        }
     }
 
     void random(std::span<unsigned char> bytes) const {
@@ -157,6 +164,19 @@ class System {
     }
 
    private:
+    void look_at(std::vector<pollfd>& watched) {
+        for (pollfd& one : watched) {
+            one.revents = 0;
+            if (one.fd < 0 || !machine_->is_read) continue;
+            if (machine_->is_shut) {
+                one.revents = POLLIN | POLLHUP;
+            } else {
+                one.revents = machine_->network.readiness(static_cast<ConnectionId>(one.fd), one.events);
+            }
+            machine_->was_ready |= one.revents != 0;
+        }
+    }
+
     Machine* machine_;
 };
 

@@ -5,6 +5,7 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <span>
 #include <string>
@@ -96,11 +97,12 @@ class Transport : private HasMachine, public detail::BasicTransport<System> {
         Base::listen(channel);
     }
 
-    /// Never blocks. The world calls the client again when a real thread would wake up.
+    /// Blocks only after block_with(). Otherwise the world calls the client again when a real thread would
+    /// wake up.
     [[nodiscard]] bool poll(detail::TransportEvents& events,
-                            std::optional<std::chrono::nanoseconds> /*timeout*/) override {
+                            std::optional<std::chrono::nanoseconds> timeout) override {
         Watch watch{machine, events};
-        return Base::poll(watch, std::nullopt);
+        return Base::poll(watch, machine.pass_time ? timeout : std::nullopt);
     }
     [[nodiscard]] bool take_over() override { return false; }  // there is only one thread
 
@@ -116,6 +118,12 @@ class Transport : private HasMachine, public detail::BasicTransport<System> {
 
     /// Sets whether a thread is running the I/O.
     void set_driven(bool is_driven) noexcept { machine.is_read = is_driven; }
+
+    void block_with(std::function<void(Instant)> pass_time) {
+        machine.pass_time = std::move(pass_time);
+        machine.is_read = true;
+    }
+    void obey(Throttle& throttle) noexcept { machine.throttle = &throttle; }
 
     void pause_after_next_send() noexcept { machine.pause_after_sends = 2; }
     [[nodiscard]] bool is_stopped_in_flush() const noexcept { return machine.is_stopped; }

@@ -62,6 +62,17 @@ Exit report_error(const std::exception& error, const RunSettings& how, RunRecord
     return {failed};
 }
 
+void say_unconfirmed(const redlock::Failure& failure, Notices& notices) {
+    notices.add((failure == redlock::errc::lost
+                     ? "the lock was gone when the command finished: "
+                     : "the release is not confirmed, so the lock may last until its ttl ends: ") +
+                failure.message());
+}
+
+void unlock(redlock::Lock& lock, Notices& notices) {
+    if (const auto released = lock.unlock(); !released) say_unconfirmed(released.error(), notices);
+}
+
 /// LockOptions::at_least cannot exceed the ttl. So for a longer --hold we adopt our own lock, with a ttl that
 /// covers the `rest` of the hold.
 void release(redlock::Redlock& locks, redlock::Lock& lock, const RunSettings& how,
@@ -72,21 +83,19 @@ void release(redlock::Redlock& locks, redlock::Lock& lock, const RunSettings& ho
         if (!longer) return notices.add("--hold is not confirmed: " + longer.error().message());
         lock = *std::move(longer);
     }
-    const auto released = lock.unlock();  // any remaining keys will expire
-    if (!released && released.error() == redlock::errc::lost) {
-        notices.add("the lock was gone when the command finished: " + released.error().message());
-    }
+    unlock(lock, notices);
 }
 
 /// A command that did not start must not keep others from running theirs. An adoption drops the hold.
-void release_without_hold(redlock::Redlock& locks, redlock::Lock& lock, const RunSettings& how) {
+void release_without_hold(redlock::Redlock& locks, redlock::Lock& lock, const RunSettings& how,
+                          Notices& notices) {
     if (!lock.owns_lock()) return;
     if (how.hold > 0ms) {
         auto adopted = locks.adopt(lock.detach(), how.ttl);
-        if (!adopted) return;  // its keys will expire
+        if (!adopted) return say_unconfirmed(adopted.error(), notices);
         lock = *std::move(adopted);
     }
-    static_cast<void>(lock.unlock());
+    unlock(lock, notices);
 }
 
 /// The keeper's work, from the first attempt to the release.
@@ -115,7 +124,7 @@ Exit lock_and_run(redlock::Redlock& locks, const RunSettings& how, bool is_verbo
         try {
             return Supervisor{lock, how, front, notices};
         } catch (const std::exception&) {
-            release_without_hold(locks, lock, how);
+            release_without_hold(locks, lock, how, notices);
             throw;
         }
     }();
@@ -125,7 +134,7 @@ Exit lock_and_run(redlock::Redlock& locks, const RunSettings& how, bool is_verbo
     record.ran = Clock::now() - acquired_at;
     const auto rest = std::chrono::ceil<std::chrono::milliseconds>(acquired_at + how.hold - Clock::now());
     supervisor.has_started() ? release(locks, lock, how, rest, notices)
-                             : release_without_hold(locks, lock, how);
+                             : release_without_hold(locks, lock, how, notices);
     written.wait();
     if (!exit) return finish(Outcome::lost, {.status = lock_lost, .has_lost_lock = true});
     return finish(exit->status == 0 ? Outcome::succeeded : Outcome::job_failed, *exit);

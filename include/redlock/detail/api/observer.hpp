@@ -123,6 +123,11 @@ class LogObserver final : public Observer {
     void on_other_list(const OtherListEvent& event) override {
         write(event.allows_two_holders ? Level::error : Level::warning, {event.endpoint, ": ", event.detail});
     }
+    void on_patience_grown(const PatienceGrownEvent& event) override {
+        write(Level::warning, {"a call failed because a quorum took ", event.answered_after.count(),
+                               " ms to answer, so the patience has grown to ", event.patience.count(),
+                               " ms; set Options::quorum_timeout to keep it constant"});
+    }
     void on_missed(const MissedEvent& event) override {
         write(Level::warning, {event.count, " events were dropped: the log is too slow"});
     }

@@ -62,6 +62,7 @@ REDLOCK_INLINE void Options::validate() const {
     using namespace std::chrono_literals;
     detail::check_range("Options::node_timeout", node_timeout, 1ms, 1min);
     if (quorum_timeout) detail::check_range("Options::quorum_timeout", *quorum_timeout, 1ms, 1min);
+    if (close_timeout) detail::check_range("Options::close_timeout", *close_timeout, 0ms, 1min);
     if (watch_interval != 0ms && (watch_interval < 10ms || watch_interval > 1h)) {
         detail::bad_option("Options::watch_interval", detail::joined({watch_interval.count(), " ms"}),
                            "from 10 ms to 1 h, or 0 for never");

@@ -57,6 +57,9 @@ class TransportOf final : public TransportBase {
         if constexpr (requires { own_->shorten_backoff(node, longest); })
             own_->shorten_backoff(node, longest);
     }
+    void limit_silence(std::size_t node, std::chrono::nanoseconds longest) override {
+        if constexpr (requires { own_->limit_silence(node, longest); }) own_->limit_silence(node, longest);
+    }
     [[nodiscard]] int native_handle() override {
         if constexpr (is_pollable) return own_->native_handle();
         return -1;

@@ -17,7 +17,6 @@
 #include <algorithm>
 #include <chrono>
 #include <cstddef>
-#include <cstdint>
 #include <memory>
 #include <mutex>
 #include <optional>
@@ -189,25 +188,10 @@ class Engine final : public Scheduler {
         if (election_.has_callbacks()) wake_driver(lock);
     }
 
-    /// Drives until all requests are answered or `until` has passed. If thousands of releases wait for
-    /// a slot, it continues as long as a quorum confirms them. No other thread may use the engine.
-    void drain(TimePoint until) noexcept {
-        Lock lock{mutex_};
-        election_.become_driver();
-        take_inbox(lock);
-        const auto step =
-            std::max<std::chrono::nanoseconds>(options().node_timeout, 2 * deadlines().round_trip());
-        const TimePoint latest = until + 20 * step;
-        if (window().has_waiting()) until = until + (step - options().node_timeout);
-        while (!is_over(until) &&
-               (!inbox_.empty() || transport().unfinished() || nodes().have_unanswered())) {
-            const std::uint64_t successes = nodes().successful_rounds();
-            static_cast<void>(turn(lock, nullptr, until));
-            if (window().has_waiting() && nodes().successful_rounds() != successes) {
-                until = first_of(latest, now() + step);
-            }
-        }
-    }
+    /// Drives until the healthy nodes have answered or `until` has passed. Releases that lack a quorum also
+    /// get what close_timeout adds to node_timeout. If thousands of releases wait for a slot, it continues as
+    /// long as a quorum confirms them. No other thread may use the engine.
+    void drain(TimePoint until) noexcept;
 
     /// After drain(): every present and future wait times out, and nothing more is sent.
     void end_waits() noexcept;
@@ -337,7 +321,7 @@ class Engine final : public Scheduler {
         for (int again = 0; again < 2; ++again) {  // an asynchronous call may arrive meanwhile
             take_inbox(lock);
             lock.unlock();
-            transport().flush();
+            flush();
             election_.unpark_finished();
             was_idle = is_idle();
             lock.lock();
@@ -367,7 +351,7 @@ class Engine final : public Scheduler {
         while (!inbox_.empty()) {  // for example, the release of a failed attempt
             take_inbox(lock);
             lock.unlock();
-            transport().flush();
+            flush();
             lock.lock();
             if (election_.has_parked()) break;  // the next driver sends the rest
         }
@@ -379,7 +363,7 @@ class Engine final : public Scheduler {
     /// mutex stays locked until the descriptor is armed, so a concurrent poll() finds it up to date.
     void leave_to_loop(Lock& lock) {
         REDLOCK_ASSERT(lock.owns_lock() && !election_.has_driver());
-        loop_.arm(time_left(std::nullopt));
+        loop_.arm(time_left(std::nullopt, now()));
         must_wake_driver_ = true;
         if (!has_queued_work()) return;
         wake_driver(lock);

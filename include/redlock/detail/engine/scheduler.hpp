@@ -187,11 +187,12 @@ class Scheduler : protected TransportEvents, private NodesEvents {
         return timers_.empty() ? due : first_of(due, timers_.next_due());
     }
 
-    /// Returns the time until the next timer or `until`, whichever comes first.
-    [[nodiscard]] std::optional<std::chrono::nanoseconds> time_left(std::optional<TimePoint> until) const {
+    /// Returns how long it is from `time` to the next timer or `until`, whichever comes first.
+    [[nodiscard]] std::optional<std::chrono::nanoseconds> time_left(std::optional<TimePoint> until,
+                                                                    TimePoint time) const {
         until = first_of(until, next_timer());
         if (!until) return std::nullopt;
-        return std::max(std::chrono::nanoseconds{0}, time_until(*until, now()));
+        return std::max(std::chrono::nanoseconds{0}, time_until(*until, time));
     }
 
    protected:
@@ -228,11 +229,17 @@ class Scheduler : protected TransportEvents, private NodesEvents {
         nodes_.send(round);
     }
 
+    void flush() {
+        if (!nodes_.write_rounds()) transport().flush();
+    }
+
+    /// A timer fires only after a poll that began when it was due, so no unread reply counts as late (R67).
     void fire_timers() {
         REDLOCK_ASSERT(is_driver());
-        if (!timers_.empty()) {
-            const TimePoint time = now();
-            while (const SuspendedPtr due = timers_.due(time)) resume(*due, Verdict::timed_out);
+        const TimePoint time = nodes_.read_until();
+        while (const SuspendedPtr due = timers_.due(time)) {
+            if (due->kind == Kind::round) nodes_.on_due(static_cast<Round&>(*due));
+            if (has_passed(due->deadline, time)) resume(*due, Verdict::timed_out);
         }
         nodes_.expire_releases();
     }

@@ -5,14 +5,17 @@
 // simulator that drives an Engine does not compile that code again.
 #pragma once
 
+#include <algorithm>
 #include <chrono>
 #include <cstddef>
+#include <cstdint>
 #include <optional>
 #include <utility>
 
 #include "redlock/detail/base/assert.hpp"
 #include "redlock/detail/base/inline.hpp"
 #include "redlock/detail/engine/engine.hpp"
+#include "redlock/detail/nodes/closing.hpp"
 
 namespace redlock { inline namespace v0_5 { namespace detail {
 
@@ -34,8 +37,12 @@ REDLOCK_INLINE bool Engine::turn(Lock& lock, const Call* own, const std::optiona
 
     nodes().repeat_releases();
     events().on_turn();
-    const bool drives = transport().poll(*this, may_block ? time_left(until) : std::chrono::nanoseconds{0});
+    const std::optional<TimePoint> written = nodes().write_rounds();
+    const TimePoint began = written ? *written : now();
+    const bool drives =
+        transport().poll(*this, may_block ? time_left(until, began) : std::chrono::nanoseconds{0});
     if (drives) {
+        nodes().on_polled(began);
         if (context().events() != nullptr) nodes().report_silence();
         fire_timers();
         admit_waiting();
@@ -71,6 +78,29 @@ REDLOCK_INLINE void Engine::take_inbox(Lock& lock) {
         starting_.clear();
         admit_waiting();
         lock.lock();
+    }
+}
+
+REDLOCK_INLINE void Engine::drain(TimePoint until) noexcept {
+    Lock lock{mutex_};
+    election_.become_driver();
+    take_inbox(lock);
+    flush();
+    const std::chrono::milliseconds node_timeout = options().node_timeout;
+    const auto close_timeout = std::max(node_timeout, options().close_timeout.value_or(node_timeout));
+    const TimePoint close_by = until + (close_timeout - node_timeout);
+    const auto step = std::max<std::chrono::nanoseconds>(node_timeout, 2 * deadlines().round_trip());
+    const TimePoint latest = until + 20 * step;
+    if (window().has_waiting()) until = until + (step - node_timeout);
+    for (Closing closing{nodes(), transport(), close_timeout};;) {
+        const bool lacks_quorum = !inbox_.empty() || closing.awaits_quorum();
+        const TimePoint end = lacks_quorum ? last_of(until, close_by) : until;
+        if (is_over(end) || !(lacks_quorum || closing.awaits_healthy_node())) return;
+        closing.limit_silence();
+        const std::uint64_t successes = nodes().successful_rounds();
+        static_cast<void>(turn(lock, nullptr, end));
+        if (window().has_waiting() && nodes().successful_rounds() != successes)
+            until = first_of(latest, now() + step);
     }
 }
 

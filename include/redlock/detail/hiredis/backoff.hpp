@@ -20,8 +20,12 @@ class Backoff {
     Backoff(std::chrono::milliseconds min, std::chrono::milliseconds max, TimePoint now)
         : min_{min}, max_{max}, jitter_{static_cast<std::uint32_t>(now.time_since_epoch().count())} {}
 
-    /// Returns true if nothing has failed since the last answer, or since the start.
-    [[nodiscard]] bool is_clear() const noexcept { return failures_ == 0; }
+    /// Returns true if no failure says anything about a connect that starts `now`. A failure counts during
+    /// its delay, and then for as long as it took. So a steady stream of calls never waits for a second
+    /// connect to time out.
+    [[nodiscard]] bool is_clear(TimePoint now) const noexcept {
+        return failures_ == 0 || now > until_ + took_;
+    }
     [[nodiscard]] TimePoint until() const noexcept { return until_; }
 
     /// Call when a request is answered.
@@ -39,14 +43,15 @@ class Backoff {
         if (!has_answered || is_flapping(up_since, now)) grow(up_since);
     }
 
-    /// Records a failure. The delay counts from `since`.
-    void grow(TimePoint since) {
+    /// Records a failure, and how long it `took` if it is a connect's. The delay counts from `since`.
+    void grow(TimePoint since, TimePoint::duration took = {}) {
         constexpr unsigned doublings = 20;
         const std::int64_t longest = std::min<std::int64_t>(min_.count() << failures_, max_.count());
         failures_ = std::min(failures_ + 1, doublings);
         jitter_ = jitter_ * 1664525U + 1013904223U;  // any spread will do
         const std::int64_t shortest = (longest + 1) / 2;
         since_ = since;
+        took_ = took;
         until_ = since + std::chrono::milliseconds{shortest + jitter_ % (longest - shortest + 1)};
     }
 
@@ -70,6 +75,7 @@ class Backoff {
     std::uint32_t jitter_;
     TimePoint since_{};
     TimePoint until_{};
+    TimePoint::duration took_{};
 };
 
 }}}  // namespace redlock::detail

@@ -97,6 +97,13 @@ class ConnectAttempt {
         return stage_ >= Stage::logging_in && login_ && login_->has_ended_previous();
     }
 
+    [[nodiscard]] SteadyTime began() const noexcept { return until_ - route_.options.connect_timeout; }
+
+    /// Returns the stream whose TCP handshake is in progress, or null.
+    [[nodiscard]] Stream* connecting() const noexcept {
+        if (stage_ == Stage::asking) return route_.discovery->connecting();
+        return stage_ == Stage::connecting ? stream_.get() : nullptr;
+    }
     [[nodiscard]] pollfd interest() const noexcept {
         if (stage_ == Stage::asking) return route_.discovery->interest();
         return stream_ ? stream_->interest(stage_ == Stage::connecting) : pollfd{-1, 0, 0};
@@ -104,6 +111,7 @@ class ConnectAttempt {
     [[nodiscard]] SteadyTime deadline() const noexcept {
         if (stage_ == Stage::asking) return std::min(until_, route_.discovery->deadline());
         if (stream_ && stream_->is_broken()) return {};
+        if (stage_ == Stage::connecting) return std::min({until_, address_until_, stream_->second->due()});
         return has_share() ? std::min(until_, address_until_) : until_;
     }
     void flush() {
@@ -263,6 +271,7 @@ class ConnectAttempt {
         }
         stream_ = std::make_unique<Stream>(route_.system.connect(server_), std::move(session));
         if (stream_->error().empty()) {
+            stream_->second.emplace(server_, now(), address_until_);
             stage_ = Stage::connecting;
             return true;
         }

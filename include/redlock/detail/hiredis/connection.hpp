@@ -47,7 +47,7 @@ class Connection {
           route_{system, std::move(endpoint), options, wake_up, std::move(channel), std::move(memory)},
           backoff_{options.reconnect_min, options.reconnect_max, system.now()},
           is_wanted_{is_subscription()},
-          silence_limit_{
+          usual_silence_limit_{
               std::max<std::chrono::milliseconds>(std::chrono::seconds{2}, 10 * options.node_timeout)} {
         if (route_.discovery) watch_.emplace(*route_.discovery, options.connect_timeout);
     }
@@ -57,7 +57,7 @@ class Connection {
     [[nodiscard]] bool is_up() const noexcept { return stream_ != nullptr; }
     [[nodiscard]] Fault fault() const noexcept { return fault_.view(); }
     [[nodiscard]] bool is_promising() const noexcept {
-        return is_held_ || (attempt_ && !stream_ && backoff_.is_clear());
+        return is_held_ || (attempt_ && !stream_ && backoff_.is_clear(attempt_->began()));
     }
 
     void drop(const Fault& fault) {
@@ -70,6 +70,9 @@ class Connection {
 
     void keep_trying(bool is_wanted) noexcept { is_wanted_ = is_wanted; }
     void shorten_backoff(std::chrono::milliseconds longest) noexcept { backoff_.shorten(longest); }
+    void limit_silence(std::chrono::nanoseconds longest) noexcept {
+        silence_limit_ = std::min(silence_limit_, longest);
+    }
     void spare_seeds() {
         if (is_watching()) watch_->rest(now());
     }
@@ -113,8 +116,12 @@ class Connection {
         watched.push_back(attempt_           ? attempt_->interest()
                           : is_seed_watched_ ? route_.discovery->interest()
                                              : pollfd{-1, 0, 0});
+        const Stream* const opening = connecting();
+        is_second_watched_ = opening != nullptr && opening->second->has_started();
+        if (is_second_watched_) watched.push_back(opening->second->interest());
     }
-    static constexpr std::size_t sockets = 2;  ///< how many prepare() adds
+    /// Returns how many sockets prepare() has added.
+    [[nodiscard]] std::size_t sockets() const noexcept { return is_second_watched_ ? 3 : 2; }
 
     /// Returns when advance() is due even if no socket is ready.
     [[nodiscard]] std::optional<SteadyTime> deadline() const noexcept {
@@ -135,6 +142,8 @@ class Connection {
             receive(events);
         if (!stream_ && !attempt_) return;
         const SteadyTime when = now();
+        if (Stream* const opening = connecting(); opening != nullptr && ready[1].revents == 0)
+            advance_second(*opening, is_second_watched_ && ready[2].revents != 0, when);
         const auto ready_if = [&](bool is_watched) { return is_watched ? ready[1].revents : short{0}; };
         if (attempt_) return advance_attempt(ready_if(watched_attempt_ == attempt_serial_), when, events);
         check_silence(when);
@@ -208,9 +217,21 @@ class Connection {
 
     void end_attempt() {
         if (!stream_) fault_.set(attempt_->fault());
+        const SteadyTime began = attempt_->began();
         attempt_.reset();
         route_.doubt_seeds();
-        backoff_.grow(now());
+        backoff_.grow(now(), now() - began);
+    }
+
+    [[nodiscard]] Stream* connecting() const noexcept {
+        if (attempt_) return attempt_->connecting();
+        return is_watching() ? route_.discovery->connecting() : nullptr;
+    }
+
+    /// If the second connect wins, the next poll reports it in place of the first.
+    void advance_second(Stream& opening, bool is_ready, SteadyTime when) {
+        if (is_ready && opening.second->has_started()) return opening.take_second();
+        opening.second->start_if_due(route_.system, when);
     }
 
     void advance_attempt(short ready, SteadyTime when, TransportEvents& events) {
@@ -226,8 +247,10 @@ class Connection {
     void come_up(TransportEvents& events) {
         REDLOCK_ASSERT(attempt_->stage() == Stage::ready);
         if (stream_) {  // it was silent, and the new one replaces it
-            const auto seconds = std::chrono::duration_cast<std::chrono::seconds>(now() - silent_since());
-            const std::string text = joined({"no answer for ", seconds.count(), " s"});
+            const auto ms = std::chrono::floor<std::chrono::milliseconds>(now() - silent_since()).count();
+            const std::string text =
+                joined({"no answer for ", ms < 2000 ? ms : ms / 1000, ms < 2000 ? " ms" : " s"});
+            backoff_.on_end(up_since_, now(), has_answered_);
             if (!retire_stream({Vote::timeout, text}, events)) return;
         }
         info_ = attempt_->info();
@@ -306,6 +329,7 @@ class Connection {
 
     void note_sign_of_life() {
         heard_at_ = now();
+        silence_limit_ = usual_silence_limit_;
         // Cancel the second connection, unless it has already killed this one on the server.
         if (attempt_ && !attempt_->has_ended_previous()) attempt_.reset();
         if (!is_subscription()) return;
@@ -420,6 +444,7 @@ class Connection {
         ++stream_serial_;
         stream_.reset();
         unanswered_ = login_replies_ = 0;
+        silence_limit_ = usual_silence_limit_;
         has_answered_ = false;
         refusal_.clear();
         is_held_ = false;
@@ -434,20 +459,23 @@ class Connection {
     std::optional<ConnectAttempt<System>> attempt_;
     std::uint64_t attempt_serial_ = 0;
     std::uint64_t watched_attempt_ = 0;  ///< the serial number that prepare() saw
+    bool is_second_watched_ = false;     ///< prepare() added the socket of a SecondConnect
     StoredFault fault_{Vote::unreachable, "not connected yet"};
 
     std::unique_ptr<Stream> stream_;
     std::uint64_t stream_serial_ = 0;  ///< changes whenever a stream opens or closes
     std::uint64_t watched_stream_ = 0;
     SteadyTime up_since_{};
-    std::chrono::milliseconds silence_limit_;  ///< a stream that is silent for longer may be dead (R19)
-    SteadyTime heard_at_{};                    ///< when the last bytes arrived
-    SteadyTime asked_at_{};                    ///< when unanswered_ last rose from zero
-    std::size_t unanswered_ = 0;               ///< requests in flight
-    std::size_t login_replies_ = 0;            ///< how many of them are the login's; their replies come first
-    bool has_answered_ = false;                ///< this stream has had a useful reply
-    bool has_spoken_ = false;                  ///< this stream has had any reply, even in the login
-    std::string refusal_;                      ///< the stream's only reply, if that is an error
+    std::chrono::nanoseconds usual_silence_limit_;
+    /// A stream that is silent for longer may be dead (R19).
+    std::chrono::nanoseconds silence_limit_ = usual_silence_limit_;
+    SteadyTime heard_at_{};          ///< when the last bytes arrived
+    SteadyTime asked_at_{};          ///< when unanswered_ last rose from zero
+    std::size_t unanswered_ = 0;     ///< requests in flight
+    std::size_t login_replies_ = 0;  ///< how many of them are the login's; their replies come first
+    bool has_answered_ = false;      ///< this stream has had a useful reply
+    bool has_spoken_ = false;        ///< this stream has had any reply, even in the login
+    std::string refusal_;            ///< the stream's only reply, if that is an error
     std::vector<Reply> elements_;
     NodeInfo info_;  ///< what the stream's login found
 

@@ -15,6 +15,7 @@
 
 #include "redlock/detail/base/format.hpp"
 #include "redlock/detail/base/tls_faults.hpp"
+#include "redlock/detail/hiredis/second_connect.hpp"
 #include "redlock/detail/hiredis/system.hpp"
 #include "redlock/detail/hiredis/tls_stream.hpp"
 #include "redlock/detail/hiredis/wire.hpp"
@@ -53,9 +54,14 @@ class Stream {
     Stream& operator=(const Stream&) = delete;
     [[gnu::noinline]] ~Stream() = default;
 
+    std::optional<SecondConnect> second;  ///< set while the stream connects
+
     /// Why the stream could not connect, why it ended, or why its last bytes are not a reply.
     [[nodiscard]] const std::string& error() const noexcept { return error_; }
-    void abandon() const noexcept { bytes_->abandon(); }
+    void abandon() const noexcept {
+        bytes_->abandon();
+        if (second) second->abandon();
+    }
 
     /// What poll() should wait for.
     [[nodiscard]] pollfd interest(bool is_connecting = false) const noexcept {
@@ -63,8 +69,15 @@ class Stream {
                 static_cast<short>(is_connecting || has_unwritten() ? POLLIN | POLLOUT : POLLIN), 0};
     }
 
+    /// The second connect has got its answer first. This closes the other one.
+    void take_second() noexcept {
+        bytes_ = second->take();
+        if (tls_) tls_->move_to(*bytes_);
+    }
+
     /// Call when the socket first becomes writable. Returns true if it is connected.
     [[nodiscard]] bool finish_connect() {
+        second.reset();
         const int error = bytes_->connect_error();
         if (error != 0) error_ = std::strerror(error);
         return error == 0;

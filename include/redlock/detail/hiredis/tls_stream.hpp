@@ -46,9 +46,12 @@ namespace redlock { inline namespace v0_5 { namespace detail {
 class TlsStream {
    public:
     TlsStream(ByteStream& bytes, std::unique_ptr<TlsSession> session)
-        : bytes_{bytes}, session_{std::move(session)} {
+        : bytes_{&bytes}, session_{std::move(session)} {
         take_outgoing();
     }
+
+    /// Nothing may have been written to the previous stream.
+    void move_to(ByteStream& bytes) noexcept { bytes_ = &bytes; }
 
     /// Why TLS ended. Empty after an orderly close or a socket error.
     [[nodiscard]] const std::string& error() const noexcept { return error_; }
@@ -63,7 +66,7 @@ class TlsStream {
     /// Writes pending ciphertext. Returns false if the socket is broken.
     [[nodiscard]] bool flush() {
         while (!wire_.empty()) {
-            const auto size = bytes_.send(wire_.pending());
+            const auto size = bytes_->send(wire_.pending());
             if (size < 0) return false;
             if (size == 0) break;
             wire_.consume(static_cast<std::size_t>(size));
@@ -101,7 +104,7 @@ class TlsStream {
     /// TLS's own messages, such as session tickets, do not count.
     [[nodiscard]] bool has_news() {
         if (has_plain_or_end()) return true;
-        if (!bytes_.has_news()) return false;
+        if (!bytes_->has_news()) return false;
         for (int reads = 0; reads < max_reads && receive_wire() && !has_plain_or_end(); ++reads) {
         }
         return has_plain_or_end();
@@ -124,7 +127,7 @@ class TlsStream {
     bool receive_wire() {
         // Fits about one TLS record. Zeroing the buffer would cost more than the read.
         std::array<char, 17408> wire;  // NOLINT(cppcoreguidelines-pro-type-member-init)
-        const Received received = bytes_.receive(wire);
+        const Received received = bytes_->receive(wire);
         if (received.kind == Received::Kind::nothing) return false;
         if (received.kind == Received::Kind::end) {
             end_ = received;
@@ -156,7 +159,7 @@ class TlsStream {
         }
     }
 
-    ByteStream& bytes_;
+    ByteStream* bytes_;
     std::unique_ptr<TlsSession> session_;
     std::string unencrypted_;      ///< waits for the end of the handshake
     std::string outgoing_;         ///< scratch space, kept to avoid allocations

@@ -71,6 +71,9 @@ class BasicTransport : public TransportBase {
     void shorten_backoff(std::size_t node, std::chrono::milliseconds longest) override {
         connections_[node]->shorten_backoff(longest);
     }
+    void limit_silence(std::size_t node, std::chrono::nanoseconds longest) override {
+        connections_[node]->limit_silence(longest);
+    }
     void spare_seeds(std::size_t node) override { connections_[node]->spare_seeds(); }
 
     [[nodiscard]] bool unfinished() const override {
@@ -98,9 +101,10 @@ class BasicTransport : public TransportBase {
         system_.wait(sockets, timeout);
         if (!events.on_awake()) return false;
         if (sockets[1].revents != 0) wake_up_->clear();
-        for (std::size_t i = 0; i < connections_.size() + subscribers_.size(); ++i) {
+        for (std::size_t i = 0, socket = 2; i < connections_.size() + subscribers_.size(); ++i) {
             const ConnectionPtr& connection = i < size() ? connections_[i] : subscribers_[i - size()];
-            connection->advance(&sockets[2 + i * Connection<System>::sockets], events);
+            connection->advance(&sockets[socket], events);
+            socket += connection->sockets();
         }
         return true;
     }

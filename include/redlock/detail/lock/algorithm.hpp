@@ -86,6 +86,7 @@ class Algorithm {
         const errc reason = reason_of(*last, verdict);
         report_attempt(claim, *last, reason, timing);
         undo(*claim, token, *round);
+        timing.latest = timing.latest + round->held_up;
         if (failed_round != nullptr) *failed_round = last;
         if (last == round && is_open_tie(attempt, *round, reason))
             co_return co_await break_tie(std::move(claim), attempt, std::move(last), call);
@@ -218,6 +219,9 @@ class Algorithm {
         const RoundPtr round = rounds_.release(*lease);
         round->if_unconnected = if_unconnected;
         if (is_brief) round->deadline = round->started + scheduler_.options().node_timeout;
+        round->repeat_until = round->deadline;
+        if (if_unconnected != IfUnconnected::send)
+            round->repeat_until = round->deadline + scheduler_.options().connect_timeout;
         round->waits_for_denial = true;
         // A named variable, because g++ 12 destroys some temporaries of a co_await twice.
         const auto then = [this, lease] { events_.on_lease_ended(*lease); };

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <chrono>
+#include <cstddef>
 #include <optional>
 #include <utility>
 
@@ -26,10 +27,9 @@ class Attempts {
 
     /// Makes one attempt: for one of the claim's permits, or else for its resources.
     [[nodiscard]] Task<Result<LeasePtr>> make(ClaimPtr claim, const Attempt& attempt, AttemptTiming& timing,
-                                              Call* call, RoundPtr* failed_round = nullptr) {
-        if (claim->permits != 0)
-            return permits_.acquire(std::move(claim), attempt, timing, call, failed_round);
-        return algorithm_.acquire(std::move(claim), attempt, timing, call, failed_round);
+                                              Call* call, RoundPtr& failed) {
+        if (claim->permits != 0) return permits_.acquire(std::move(claim), attempt, timing, call, &failed);
+        return algorithm_.acquire(std::move(claim), attempt, timing, call, &failed);
     }
 
     /// Makes a call's only attempt, starting now.
@@ -39,10 +39,36 @@ class Attempts {
         if (admitted != Verdict::success) co_return not_admitted(*claim, admitted);
         const TimePoint now = scheduler_.now();
         const Attempt attempt{.ttl = ttl, .is_last = true};
-        AttemptTiming timing{now + algorithm_.least_time(*claim, attempt),
-                             now + scheduler_.options().connect_timeout};
-        Task<Result<LeasePtr>> task = make(std::move(claim), attempt, timing, call);
-        co_return co_await task;
+        const TimePoint connect_by = now + scheduler_.options().connect_timeout;
+        AttemptTiming timing{now + algorithm_.least_time(*claim, attempt), connect_by};
+        RoundPtr failed;
+        Task<Result<LeasePtr>> task = make(claim, attempt, timing, call, failed);
+        Result<LeasePtr> result = co_await task;
+        if (!result) co_await make_again(result, claim, attempt, timing, connect_by, call, failed);
+        co_return result;
+    }
+
+    /// If the attempt has failed because connections were dead, replaces `result` by that of a new attempt
+    /// with a new token (R9). That waits for connections as a first one does. Each node may cost an attempt,
+    /// because a far one's reset comes later. Driver only.
+    Task<> make_again(Result<LeasePtr>& result, ClaimPtr claim, Attempt attempt, AttemptTiming& timing,
+                      TimePoint connect_by, Call* call, RoundPtr& failed) {
+        const auto is_worth_it = [&] {
+            return !result && result.error() == errc::unreachable && failed &&
+                   failed->command.kind() != Command::Kind::commit &&
+                   !has_passed(connect_by, scheduler_.now()) &&
+                   scheduler_.nodes().has_lost_connections(*failed);
+        };
+        attempt.arbiter.reset();
+        for (std::size_t i = 0; i < scheduler_.size() && is_worth_it(); ++i) {
+            const Verdict waited = co_await scheduler_.connections_until(connect_by, call);
+            if (waited == Verdict::cancelled)
+                result = Failure{errc::cancelled, describe(*claim), result.error().nodes()};
+            if (!is_worth_it()) break;
+            timing.latest = last_of(timing.latest, scheduler_.now() + algorithm_.least_time(*claim, attempt));
+            Task<Result<LeasePtr>> task = make(claim, attempt, timing, call, failed);
+            result = co_await task;
+        }
     }
 
    private:

@@ -169,6 +169,11 @@ class RoundFactory {
         round->patience = extension.patience;
         round->deadline = first_of(extension.change.deadline, extension.valid_until);
         reconnect_in_time(*round, extension.ttl);
+        round->silence_limit =
+            std::min(round->silence_limit, (extension.valid_until - extension.started) / 4);
+        const TimePoint connect_by = extension.requested_at + context_.options().connect_timeout;
+        if (!extension.may_shorten)
+            round->repeat_until = first_of(end_of(connect_by, extension.patience), extension.valid_until);
         return round;
     }
 
@@ -312,8 +317,11 @@ class RoundFactory {
     }
 
     /// A node that is back must get the lease's keys within a renewal's time, however long it was down (R22).
+    /// No round of the lease waits for more than a tenth of the ttl, so a longer silence is worth a connect
+    /// (R19).
     static void reconnect_in_time(Round& round, std::chrono::milliseconds ttl) noexcept {
         round.reconnect_within = std::max(ttl / 4, std::chrono::milliseconds{100});
+        round.silence_limit = std::chrono::nanoseconds{ttl} / 10;
     }
 
     [[nodiscard]] Ref<KeyRecords> new_records() const { return make_ref<KeyRecords>(context_.size()); }

@@ -15,6 +15,7 @@
 #include "redlock/detail/base/time_point.hpp"
 #include "redlock/detail/base/times.hpp"
 #include "redlock/detail/nodes/context.hpp"
+#include "redlock/detail/nodes/lateness.hpp"
 #include "redlock/detail/nodes/node.hpp"
 #include "redlock/detail/nodes/nodes_events.hpp"
 #include "redlock/detail/nodes/patience.hpp"
@@ -24,11 +25,14 @@
 namespace redlock { inline namespace v0_5 { namespace detail {
 
 /// A call gives its round a limit, which allows for the farthest node. The round then waits only as long as
-/// the nearest quorum may need. Once a quorum has answered, the others get what healthy nodes need.
+/// the nearest quorum may need, unless prolong() finds a reason for more. Once a quorum has answered, the
+/// others get what healthy nodes need.
 class Deadlines {
    public:
     Deadlines(const Context& context, const std::vector<Node>& nodes, NodesEvents& events)
-        : context_{context}, nodes_{nodes}, events_{events} {}
+        : lateness{context, nodes}, context_{context}, nodes_{nodes}, events_{events} {}
+
+    Lateness lateness;
 
     // ---- for any thread ----------------------------------------------------------------------------
 
@@ -43,7 +47,7 @@ class Deadlines {
 
     /// Returns the longest time that a round may wait.
     [[nodiscard]] std::chrono::nanoseconds limit(Patience patience) const noexcept {
-        return patience.for_quorum(to_farthest_.load(std::memory_order_relaxed), options());
+        return patience.for_quorum(std::max(longest_round_trip(), lateness.round_trip()), options());
     }
 
     /// Returns the time that a round may need on healthy nodes.
@@ -78,29 +82,62 @@ class Deadlines {
         to_farthest_.store(trips[trips.size() - 1], std::memory_order_relaxed);
     }
 
+    /// The transport has just tried to write the round's request. The round gets back the time that this
+    /// process has taken until then (R67).
+    ///
+    /// If this process was paused before it even made the round, only the part of the pause beyond the limit
+    /// is known. The round gets that much, up to a round time.
+    void on_written(Round& round, TimePoint now) {
+        if (round.decided) return;
+        auto own = std::max(time_until(now, round.asked_at), std::chrono::nanoseconds{0});
+        round.held_up += own;
+        if (const auto beyond = time_until(round.asked_at, round.limit); beyond.count() > 0 && round.patience)
+            own += beyond + std::min(beyond, round_time(*round.patience));
+        round.limit = round.limit + own;
+        events_.on_new_deadline(round, round.deadline + own);
+    }
+
     /// Call it when the round has gone to all nodes, and when one of them has failed. If no quorum can be
     /// expected to answer, the round gets just enough to notice a recovery. So only the first calls of an
-    /// outage wait long.
-    void wait_for_quorum(Round& round) {
+    /// outage wait long. No round trip counts as less than `least_trip`.
+    void wait_for_quorum(Round& round, std::chrono::nanoseconds least_trip = {}) {
         const bool follows_quorum = round.command.kind() == Command::Kind::commit;
         if (!may_be_shortened(round) || follows_quorum || round.tally.answered() >= quorum()) return;
+        lateness.forget_if_due(round.started);
+        const auto patience_at = [&](std::chrono::nanoseconds trip) {
+            return round.patience->for_quorum(std::max(trip, least_trip), options());
+        };
         const Trips trips = round_trips_of([&](std::size_t i) {
             const Node& node = nodes_[i];
-            const auto patience = round.patience->for_quorum(node.round_trip.best(), options());
             if (round.ballots[i].vote != Vote::pending) return is_answer(round.ballots[i].vote);
-            return !node.in_flight.has_waited(patience, round.started);
+            return !node.in_flight.has_waited(patience_at(node.round_trip.best()), round.started);
         });
         auto patience = std::max<std::chrono::nanoseconds>(options().node_timeout, 2 * round_trip());
-        if (trips.size() >= quorum()) patience = round.patience->for_quorum(trips[quorum() - 1], options());
-        events_.on_new_deadline(round, first_of(round.limit, round.started + patience));
+        if (trips.size() >= quorum()) patience = patience_at(trips[quorum() - 1]);
+        events_.on_new_deadline(round, first_of(round.limit, round.timed_from() + patience));
+    }
+
+    /// The round's deadline has come. If no quorum has answered, it gets the patience that was learned, or
+    /// the time to repeat its request on a new connection.
+    void prolong(Round& round, TimePoint now) {
+        if (!round.patience || round.arbiter || round.tally.answered() >= quorum()) return;
+        const auto is_repeated = [](const Ballot& ballot) {
+            return ballot.was_cut && ballot.vote == Vote::pending;
+        };
+        if (round.repeat_until && any_of(round.ballots, is_repeated)) {
+            round.limit = *round.repeat_until + round.held_up;
+            return events_.on_new_deadline(round, round.limit);
+        }
+        lateness.on_late(round, round_trip(), now);
+        if (lateness.round_trip().count() > 0) wait_for_quorum(round, lateness.round_trip());
     }
 
     /// A quorum has said yes or no, but that may not decide the round.
     void wait_for_others(Round& round, TimePoint now) {
         if (!may_be_shortened(round)) return;
-        const auto enough = std::max<std::chrono::nanoseconds>(round_time(*round.patience),
-                                                               round_trips_per_round * (now - round.started));
-        events_.on_new_deadline(round, first_of(round.limit, round.started + enough));
+        const auto enough = std::max<std::chrono::nanoseconds>(
+            round_time(*round.patience), round_trips_per_round * (now - round.timed_from()));
+        events_.on_new_deadline(round, first_of(round.limit, round.timed_from() + enough));
     }
 
     /// Says what to do if connected nodes were too slow for the round. Returns an empty string otherwise.
@@ -111,12 +148,12 @@ class Deadlines {
             if (round.ballots[i].vote == Vote::timeout && nodes_[i].is_up) ++answered;
         }
         if (answered < quorum()) return {};
-        const std::chrono::nanoseconds waited = round.deadline - round.started;
+        const std::chrono::nanoseconds waited = round.deadline - round.timed_from();
         return joined({"no quorum answered within ",
                        std::chrono::round<std::chrono::milliseconds>(waited).count(),
                        " ms, and the best recent round trip is ",
                        in_ms(std::chrono::ceil<std::chrono::microseconds>(round_trip())), ": check the nodes",
-                       remedy_for(round, waited)});
+                       remedy_for(round, std::chrono::ceil<std::chrono::milliseconds>(waited))});
     }
 
    private:
@@ -126,22 +163,22 @@ class Deadlines {
     [[nodiscard]] std::size_t quorum() const noexcept { return quorum_of(context_.size()); }
 
     [[nodiscard]] bool may_be_shortened(const Round& round) const {
-        return round.patience && !round.decided && round.limit - round.started > options().node_timeout;
+        return round.patience && !round.decided && round.limit - round.timed_from() > options().node_timeout;
     }
 
     /// Names what has limited the wait. A round that did not use up its limit was one of an outage.
-    [[nodiscard]] std::string_view remedy_for(const Round& round, std::chrono::nanoseconds waited) const {
+    [[nodiscard]] std::string_view remedy_for(const Round& round, std::chrono::milliseconds waited) const {
         const auto [ttl, has_own_time] = *round.patience;
-        if (waited < round.patience->for_quorum(round_trip(), options())) {
+        const auto trip = std::max(round_trip(), lateness.round_trip());
+        if (waited < round.patience->for_quorum(trip, options())) {
             if (!has_passed(round.limit, round.deadline)) return ", which were silent before this call";
             const bool is_waiter = has_own_time && round.command.kind() != Command::Kind::extend;
             return is_waiter ? ", or raise LockOptions::wait or wait_unreachable" : "";
         }
         const bool is_chosen = !options().quorum_timeout && options().node_timeout != default_node_timeout;
         if (is_chosen) return ", or raise Options::node_timeout";
-        if (ttl / 10 > std::chrono::ceil<std::chrono::milliseconds>(waited))
-            return ", or raise Options::quorum_timeout";
-        if (waited < Patience{forever, has_own_time}.for_quorum(round_trip(), options()))
+        if (ttl / 10 > waited) return ", or raise Options::quorum_timeout";
+        if (waited < Patience{forever, has_own_time}.for_quorum(trip, options()))
             return ", or raise the ttl, of which a round gets a tenth";
         return ", or raise Options::quorum_timeout, and the ttl to ten times that";
     }

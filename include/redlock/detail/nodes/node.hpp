@@ -6,6 +6,7 @@
 // token's KeyRecords say that the key may exist.
 #pragma once
 
+#include <algorithm>
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
@@ -31,6 +32,7 @@
 #include "redlock/detail/nodes/round.hpp"
 #include "redlock/detail/nodes/round_trip.hpp"
 #include "redlock/detail/nodes/transport.hpp"
+#include "redlock/detail/nodes/void_votes.hpp"
 #include "redlock/detail/protocol/command.hpp"
 #include "redlock/detail/protocol/info.hpp"
 #include "redlock/detail/protocol/reply.hpp"
@@ -118,6 +120,11 @@ class Node {
     [[nodiscard]] bool was_hung_at(TimePoint time) const {
         const bool is_overdue = (is_up ? in_flight : unsent).has_waited(round_time(), time);
         return is_overdue || (!is_up && !transport().is_promising(index_));
+    }
+
+    /// Replaces the connection if it owes an answer, and stays silent for this long (R19).
+    void limit_silence(std::chrono::nanoseconds longest) {
+        if (!in_flight.empty()) transport().limit_silence(index_, std::max(longest, 2 * round_trip.best()));
     }
 
     /// Returns why the node would not vote on an acquire now. The vote is pending if it would.
@@ -208,7 +215,7 @@ class Node {
         if (reporter) reporter->on_down(text);
         auto lost = in_flight.take_all();
         auto queued = unsent.take_all();
-        while (!lost.empty()) fail(lost.pop(), {fault.vote, text});
+        while (!lost.empty()) on_cut(lost.pop(), {fault.vote, text});
         while (!queued.empty()) fail(queued.pop(), {fault.vote, text});
         owner_.on_connection_changed();
     }
@@ -292,6 +299,17 @@ class Node {
         if (round->keys && round->key_lifetime.count() > 0)
             round->keys->presence.on_missed(index_, round->started);
         owner_.on_no_answer(index_, round, fault);
+    }
+
+    /// The connection has ended with the request in flight. It goes again at most once, because it may be
+    /// what ends connections (R9).
+    void on_cut(const RoundPtr& round, const Fault& fault) {
+        Ballot& ballot = round->ballots[index_];
+        const bool is_first = !std::exchange(ballot.was_cut, true) && ballot.vote == Vote::pending;
+        const bool repeats = round->repeat_until && is_first && !round->decided;
+        if (!repeats || ensure_connected() != Sent::connecting) return fail(round, fault);
+        ballot.knows_script = true;
+        unsent.push(round);
     }
 
     /// Gives the request to the transport, or queues it until the node is connected.
@@ -419,8 +437,9 @@ class Node {
 
         if (round->traits().is_release) forms_.native_release.on_answer(round->command, answer.vote);
         if (reporter && !is_contradicted) reporter->on_answer(*round, answer);
-        apply_quarantine(*round, answer);
-        apply_clock_jump(*round, answer);
+        apply_quarantine(*round, eligibility, context_.clock(), answer);
+        apply_clock_jump(*round, index_, clock_watch, answer);
+        apply_repeat(*round, index_, answer);
         owner_.on_answer(index_, round, answer);
         if (round->traits().is_release && answer.vote == Vote::refused) on_release_refused(round);
         if (is_contradicted) return disconnect({answer.vote, answer.text});
@@ -462,29 +481,6 @@ class Node {
         if (jump)
             reporter->on_clock_jumped(jump->by,
                                       [&] { return describe_jump(jump->by, jump->is_of_another_server); });
-    }
-
-    /// In quarantine, neither a grant nor "there is no such key" counts (R25).
-    void apply_quarantine(const Round& round, Ballot& answer) const {
-        const bool has_no_key = round.command.kind() == Command::Kind::peek && answer.text.empty();
-        if (answer.vote != Vote::granted || !(has_no_key || round.traits().obeys_quarantine)) return;
-        const auto reason = quarantine();
-        if (!reason) return;
-        answer.vote = Vote::quarantined;
-        answer.text = reason->text();
-    }
-
-    /// A yes does not count if the node's clock has jumped by more than the drift since the lease was granted
-    /// or last extended. A no still counts, because the key is gone (R35).
-    void apply_clock_jump(const Round& round, Ballot& answer) const {
-        round.ballots[index_].clock_jumped = clock_watch.jumped();
-        if (!round.granted_by || answer.vote != Vote::granted) return;
-        const RoundSummary& granted =
-            round.keys->last_extension ? *round.keys->last_extension : *round.granted_by;
-        if (clock_watch.jumped() - granted.ballots[index_].clock_jumped <= granted.drift) return;
-        answer.vote = Vote::refused;
-        answer.text =
-            describe_jump(clock_watch.last_jump()->by, clock_watch.last_jump()->is_of_another_server);
     }
 
     const Context& context_;

@@ -55,9 +55,30 @@ class Nodes final : private NodeOwner {
 
     void send(const RoundPtr& round) {
         round->limit = round->deadline;
+        if (round->continuation) unwritten_.push_back(round);
         if (round->arbiter) return nodes_[*round->arbiter].offer(round);
         offer_to_all(round);
         deadlines_.wait_for_quorum(*round);
+    }
+
+    /// Writes the requests, and returns the time afterwards if any round is waiting for that.
+    std::optional<TimePoint> write_rounds() {
+        if (unwritten_.empty()) return std::nullopt;
+        context_.transport().flush();
+        const TimePoint now = context_.now();
+        for (const RoundPtr& round : unwritten_) deadlines_.on_written(*round, now);
+        unwritten_.clear();
+        return now;
+    }
+
+    /// The round's deadline has come, and its missing votes had not arrived by then. It may get a later one.
+    void on_due(Round& round) {
+        const auto silence_limit =
+            std::max<std::chrono::nanoseconds>(round.silence_limit, context_.options().node_timeout);
+        for (std::size_t i = 0; i < nodes_.size() && round.silence_limit.count() > 0; ++i) {
+            if (round.ballots[i].vote == Vote::pending) nodes_[i].limit_silence(silence_limit);
+        }
+        deadlines_.prolong(round, read_until_);
     }
 
     /// The round has its verdict. After a timeout, the missing votes become Vote::timeout.
@@ -68,6 +89,7 @@ class Nodes final : private NodeOwner {
                        }));
         if (round.verdict == Verdict::success) {
             ++successful_rounds_;
+            deadlines_.lateness.on_success(round);
             if (round.keys && round.traits().asks_for_lease) round.keys->repair.suspicions = suspicions();
         }
         if (round.verdict != Verdict::timed_out) return;
@@ -114,6 +136,19 @@ class Nodes final : private NodeOwner {
         return connected < quorum && connected + promised >= quorum;
     }
 
+    /// Returns true if the round has failed only because connections have ended, and new ones may serve.
+    [[nodiscard]] bool has_lost_connections(const Round& round) {
+        if (!any_of(round.ballots, [](const Ballot& ballot) { return ballot.was_cut; })) return false;
+        std::size_t usable = 0;
+        for (std::size_t i = 0; i < nodes_.size(); ++i) {
+            const Ballot& ballot = round.ballots[i];
+            if (!ballot.was_cut && ballot.vote != Vote::pending && !is_answer(ballot.vote)) continue;
+            if (nodes_[i].ensure_connected() == Sent::accepted || context_.transport().is_promising(i))
+                ++usable;
+        }
+        return usable >= quorum_of(nodes_.size());
+    }
+
     /// Returns true if a quorum is connected, and has no overdue answer.
     [[nodiscard]] bool has_healthy_quorum() const {
         const TimePoint now = context_.now();
@@ -130,8 +165,7 @@ class Nodes final : private NodeOwner {
 
     /// Returns true if so many nodes have left a request unanswered for this long that the rest is no quorum.
     [[nodiscard]] bool have_been_silent(std::chrono::nanoseconds time) const {
-        const TimePoint now = context_.now();
-        return !has_quorum([&](const Node& node) { return !node.in_flight.has_waited(time, now); });
+        return !has_quorum([&](const Node& node) { return !node.in_flight.has_waited(time, read_until_); });
     }
 
     /// Returns the node that all contenders for `resource` ask first. A hash of resource and server picks it
@@ -160,6 +194,11 @@ class Nodes final : private NodeOwner {
     void on_awake(TimePoint now) noexcept { awake_at_ = now; }
     [[nodiscard]] TimePoint awake_at() const noexcept { return awake_at_; }
 
+    /// A poll that began at `time` has ended, so all that had arrived by then is read. A later time proves
+    /// nothing, because this process may have been paused after its look at the sockets (R67).
+    void on_polled(TimePoint time) noexcept { read_until_ = time; }
+    [[nodiscard]] TimePoint read_until() const noexcept { return read_until_; }
+
     /// Returns true if no node has an urgent release, or a request whose reply may call for another. An
     /// unread reply to an announcement would also hide the end of an idle connection from the next call.
     [[nodiscard]] bool are_idle() const {
@@ -168,7 +207,7 @@ class Nodes final : private NodeOwner {
             if (node.pending_releases.are_urgent() || node.resendable_in_flight != 0) return false;
             if (!node.in_flight.empty() && lists_.awaits_answer(i)) return false;
         }
-        return true;
+        return !deadlines_.lateness.awaits_answers();
     }
 
     [[nodiscard]] bool have_unanswered() const {
@@ -202,10 +241,9 @@ class Nodes final : private NodeOwner {
     /// Requires an observer.
     void report_silence() {
         for (const Node& node : nodes_) {
-            // All replies that had arrived by then have been read.
             const std::chrono::nanoseconds timeout = node.round_time();
-            if (awake_at_ - node.link.since >= timeout && node.in_flight.has_waited(timeout, awake_at_))
-                node.reporter->on_silent(awake_at_);
+            if (read_until_ - node.link.since >= timeout && node.in_flight.has_waited(timeout, read_until_))
+                node.reporter->on_silent(read_until_);
         }
     }
 
@@ -315,6 +353,7 @@ class Nodes final : private NodeOwner {
         if (round->command.kind() == Command::Kind::extend && vote != Vote::granted &&
             (round->extended || nodes_[i].is_up))
             events_.on_not_extended(*round);
+        deadlines_.lateness.on_vote(*round, awake_at_);
         if (round->decided || !is_first) return;
         round->tally.count(vote);
         if (is_answer(vote) && round->tally.answered() == round->tally.quorum())
@@ -329,6 +368,8 @@ class Nodes final : private NodeOwner {
         round->arbiter.reset();
         if (vote == Vote::denied) return events_.on_verdict(*round, Verdict::no_quorum);
         round->asked_at = context_.now();
+        if (!any_of(unwritten_, [&](const RoundPtr& each) { return each == round; }))
+            unwritten_.push_back(round);
         offer_to_all(round);
     }
 
@@ -374,7 +415,9 @@ class Nodes final : private NodeOwner {
     std::vector<Node> nodes_;
     Deadlines deadlines_{context_, nodes_, events_};
     ListWatch lists_{context_, nodes_};
+    std::vector<RoundPtr> unwritten_;  ///< awaited rounds, until the transport tries to write them
     std::uint64_t successful_rounds_ = 0;
+    TimePoint read_until_{};
     TimePoint awake_at_{};  ///< only for latencies; deadlines and leases read the clock themselves
 };
 

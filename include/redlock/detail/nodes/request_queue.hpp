@@ -40,7 +40,7 @@ class RequestQueue {
             if (!round.traits().asks_for_lease) continue;
             REDLOCK_MARK("request_younger_than_round",
                          now - round.started >= time && now - round.asked_at < time);
-            return now - round.asked_at >= time;
+            return round.age(now) >= time;
         }
         return false;
     }

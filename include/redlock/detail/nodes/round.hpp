@@ -117,9 +117,14 @@ struct Round final : Suspended {
 
     TimePoint started;
     TimePoint asked_at;  ///< later than `started` if an arbiter or an earlier round came first
+    /// How long this process took to write the request. That time does not count against the nodes (R67).
+    std::chrono::nanoseconds held_up{0};
     /// If this is set, Deadlines may shorten the wait. `limit` keeps the deadline that the call has set.
     std::optional<Patience> patience;
     TimePoint limit{};
+    /// Set if the request may run twice. It then goes again to a node whose connection ends, and may wait
+    /// until then for the new one (R9).
+    std::optional<TimePoint> repeat_until;
     Tally tally;
     const Ref<RoundSummary> summary;
     Ballots& ballots = summary->ballots;
@@ -146,8 +151,17 @@ struct Round final : Suspended {
     std::int64_t raise_to = 0;          ///< if a quorum says yes, this is the token's ceiling (R52)
     /// If this is not 0, the round cuts a longer reconnect delay down to it (R22).
     std::chrono::milliseconds reconnect_within{0};
+    /// If this is not 0 and a node is late, a connection that is silent for this long is replaced (R19).
+    std::chrono::nanoseconds silence_limit{0};
 
     Command command;  ///< last, so that its bytes do not separate the fields that each reply reads
+
+    /// Returns how long the nodes have had the request by `now`.
+    [[nodiscard]] std::chrono::nanoseconds age(TimePoint now) const noexcept {
+        return now - asked_at - held_up;
+    }
+    /// Returns when its patience began.
+    [[nodiscard]] TimePoint timed_from() const noexcept { return started + held_up; }
 
     /// Records a vote on behalf of a node whose answer is known, or missing.
     void set_vote(std::size_t node, Vote vote) {

@@ -155,8 +155,8 @@ class TransportBase {
     [[nodiscard]] virtual Fault fault(std::size_t node) const = 0;
     /// Returns what is wrong with the node's seeds, or an empty string.
     [[nodiscard]] virtual std::string seed_faults(std::size_t /*node*/) const { return {}; }
-    /// Returns true if a connect is in progress and the node has no known trouble: this is the first connect,
-    /// or the first since a healthy connection ended.
+    /// Returns true if a connect is in progress and the node has no known trouble: nothing has failed since
+    /// its last answer, or the failure is too old to say anything (R22).
     [[nodiscard]] virtual bool is_promising(std::size_t node) const = 0;
     /// Ends a useless connection without reporting it; fault() then gives the reason. The next connect waits
     /// for the backoff, and looks up the node's name, address and role again.
@@ -165,6 +165,8 @@ class TransportBase {
     virtual void keep_trying(std::size_t node, bool is_wanted) = 0;
     /// Cuts the node's current reconnect delay down to `longest`.
     virtual void shorten_backoff(std::size_t /*node*/, std::chrono::milliseconds /*longest*/) {}
+    /// Until the node next sends anything, a new connection replaces one that is silent for `longest` (R19).
+    virtual void limit_silence(std::size_t /*node*/, std::chrono::nanoseconds /*longest*/) {}
     /// If no thread has been polling, the next polls leave the node's seeds alone, until connect() is called.
     virtual void spare_seeds(std::size_t /*node*/) {}
 

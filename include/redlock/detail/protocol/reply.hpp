@@ -80,6 +80,7 @@ struct Ballot {
 
     // The node fills in the rest.
     bool knows_script = true;  ///< false once the script's text had to be sent
+    bool was_cut = false;      ///< a connection has ended with the request in flight, so it may have run (R9)
     std::uint64_t server = 0;  ///< the server that was asked, see server_of(); 0 if none or unknown
     std::chrono::microseconds latency{0};
     /// ClockWatch::jumped() when the node answered or, until then, when it was asked (R35).

@@ -137,9 +137,15 @@ class Waiting {
             if (waiter.failure && waiter.budget.is_over(started)) co_return;
             AttemptTiming timing{latest_end(waiter, started), waiter.budget.connect_by()};
             RoundPtr failed;
-            Task<Result<LeasePtr>> attempt = next_attempt(waiter, timing, failed);
+            const Attempt attempt = next_attempt(waiter);
+            Task<Result<LeasePtr>> task = attempts_.make(waiter.claim, attempt, timing, waiter.call, failed);
             queues_.begin_attempt(waiter);
-            Result<LeasePtr> result = co_await attempt;
+            Result<LeasePtr> result = co_await task;
+            if (!result) {
+                const TimePoint connect_by = waiter.budget.connect_by();
+                co_await attempts_.make_again(result, waiter.claim, attempt, timing, connect_by, waiter.call,
+                                              failed);
+            }
             slot.free();
             queues_.end_attempt(waiter, /*has_failed=*/!result, timing.took);
             if (!is_writer_behind_readers(*waiter.claim, failed.get()))
@@ -183,17 +189,15 @@ class Waiting {
         return first_of(end, last_of(silence_end, full));
     }
 
-    [[nodiscard]] Task<Result<LeasePtr>> next_attempt(Waiter& waiter, AttemptTiming& timing,
-                                                      RoundPtr& failed) {
-        const Attempt attempt{.ttl = waiter.how.ttl,
-                              .arbiter = waiter.arbiter,
-                              .tokens_to_reserve = queues_.of(waiter)->tokens_to_reserve,
-                              .is_last = is_last_attempt(waiter),
-                              .is_tie_break = false,
-                              .since_us = waiter.since_us,
-                              .permit = std::exchange(waiter.permit, std::nullopt),
-                              .has_own_time = true};
-        return attempts_.make(waiter.claim, attempt, timing, waiter.call, &failed);
+    [[nodiscard]] Attempt next_attempt(Waiter& waiter) {
+        return {.ttl = waiter.how.ttl,
+                .arbiter = waiter.arbiter,
+                .tokens_to_reserve = queues_.of(waiter)->tokens_to_reserve,
+                .is_last = is_last_attempt(waiter),
+                .is_tie_break = false,
+                .since_us = waiter.since_us,
+                .permit = std::exchange(waiter.permit, std::nullopt),
+                .has_own_time = true};
     }
 
     /// If the resources are free after such a round, their holder has left, so another attempt is worth it.

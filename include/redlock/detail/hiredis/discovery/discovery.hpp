@@ -139,6 +139,10 @@ class Discovery {
 
     // ---- for poll ----------------------------------------------------------------------------------
 
+    /// Returns the stream whose TCP handshake is in progress, or null.
+    [[nodiscard]] Stream* connecting() const noexcept {
+        return state_ == State::connecting ? stream().get() : nullptr;
+    }
     [[nodiscard]] pollfd interest() noexcept {
         watched_ = serial_;
         if (!stream() || (!is_asking() && current().late_replies > 0)) return {-1, 0, 0};
@@ -146,6 +150,7 @@ class Discovery {
     }
     /// Precondition: is_asking().
     [[nodiscard]] SteadyTime deadline() const noexcept {
+        if (connecting() != nullptr) return std::min(share_until_, stream()->second->due());
         return stream() && stream()->is_broken() ? SteadyTime{} : share_until_;
     }
     void flush() {
@@ -289,6 +294,7 @@ class Discovery {
     [[nodiscard]] bool open(const HostPort& server, std::unique_ptr<TlsSession> session) {
         ++serial_;
         stream() = std::make_unique<Stream>(system_.connect(server), std::move(session));
+        stream()->second.emplace(server, now(), share_until_);
         current().late_replies = 0;
         is_reused_ = false;
         state_ = State::connecting;

@@ -1,0 +1,47 @@
+// SPDX-License-Identifier: Apache-2.0
+// Turns an answer that proves nothing into a vote that does not count.
+#pragma once
+
+#include <cstddef>
+
+#include "redlock/detail/base/clock_base.hpp"
+#include "redlock/detail/nodes/clock_watch.hpp"
+#include "redlock/detail/nodes/eligibility.hpp"
+#include "redlock/detail/nodes/round.hpp"
+#include "redlock/detail/protocol/reply.hpp"
+
+namespace redlock { inline namespace v0_5 { namespace detail {
+
+/// In quarantine, neither a grant nor "there is no such key" counts (R25).
+inline void apply_quarantine(const Round& round, const Eligibility& eligibility, const ClockBase& clock,
+                             Ballot& answer) {
+    const bool has_no_key = round.command.kind() == Command::Kind::peek && answer.text.empty();
+    if (answer.vote != Vote::granted || !(has_no_key || round.traits().obeys_quarantine)) return;
+    const auto reason = eligibility.quarantine(clock);
+    if (!reason) return;
+    answer.vote = Vote::quarantined;
+    answer.text = reason->text();
+}
+
+/// A yes does not count if the node's clock has jumped by more than the drift since the lease was granted
+/// or last extended. A no still counts, because the key is gone (R35).
+inline void apply_clock_jump(const Round& round, std::size_t node, const ClockWatch& clock_watch,
+                             Ballot& answer) {
+    round.ballots[node].clock_jumped = clock_watch.jumped();
+    if (!round.granted_by || answer.vote != Vote::granted) return;
+    const RoundSummary& granted =
+        round.keys->last_extension ? *round.keys->last_extension : *round.granted_by;
+    if (clock_watch.jumped() - granted.ballots[node].clock_jumped <= granted.drift) return;
+    answer.vote = Vote::refused;
+    answer.text = describe_jump(clock_watch.last_jump()->by, clock_watch.last_jump()->is_of_another_server);
+}
+
+/// A no to a repeated release does not count, because the first one may have deleted the keys (R9).
+inline void apply_repeat(const Round& round, std::size_t node, Ballot& answer) {
+    if (!round.ballots[node].was_cut || !round.traits().is_release) return;
+    if (answer.vote == Vote::granted || !is_answer(answer.vote)) return;
+    answer.vote = Vote::unreachable;
+    answer.text = "the connection ended before the answer; the key is gone now";
+}
+
+}}}  // namespace redlock::detail
