@@ -15,6 +15,7 @@
 #include "joining_variants.hpp"
 #include "raising_variants.hpp"
 #include "readers_variants.hpp"
+#include "repeating_variants.hpp"
 #include "report.hpp"
 #include "search.hpp"
 #include "will_variants.hpp"
@@ -127,5 +128,6 @@ int main(int argc, char** argv) {
     checker.check("joining", "threads that share a lease", model::joining::variants());
     checker.check("raising", "a holder that gets its key back", model::raising::variants());
     checker.check("will", "a will that frees a dead holder's lock", model::will::variants());
+    checker.check("repeating", "a writer that asks again", model::repeating::variants());
     return checker.exit_status();
 }

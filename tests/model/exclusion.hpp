@@ -3,7 +3,8 @@
 // `few_permits`.
 //
 // Exclusion needs keys that stay. So here, unlike in the models of the fencing tokens, a key goes only after
-// its client has ended: it released, gave up, or its validity is over. joining.hpp checks that assumption.
+// its client has ended: it released, gave up, or its validity is over. joining.hpp and repeating.hpp check
+// that assumption.
 //  - Each client is one attempt with a token of its own. It picks any lock: for each resource it writes,
 //  reads
 //    or does neither. For a permit it picks any k in a range, and any one of the k slots.

@@ -4,6 +4,7 @@
 //
 //  - No key expires: the model covers the time before the ttl ends.
 //  - The holder may die between any two steps. Its acquire, put-back and raise may still run afterwards.
+//  - A raise may run any number of times. With `repeats`, so may the holder's and the adopter's extensions.
 //  - The file lock is taken as proof of the death. The will's requests then run in any order, or never.
 //  - The adopter has the holder's token from a hand-over, or because the holder saved it.
 //  - Failed attempts of further clients raise the counter of a free node.
@@ -30,6 +31,7 @@ class Steps {
         land_write();
         for (int node = 0; node < m_.nodes; ++node) {
             late_requests(node);
+            if (m_.repeats) late_extensions(node);
             run_will(node);
             for (const int who : {adopter, contender}) vote(who, node);
         }
@@ -109,6 +111,19 @@ class Steps {
         set(Kind::late_acquire, holders_token, node.counter + reserved, 0);
         for (const int ceiling : {reserved, s_.ceiling}) {
             if (node.counter <= ceiling) set(Kind::late_put_back, holders_token, ceiling, 0);
+        }
+    }
+
+    // Nobody counts the reply. The extension writes its number to the counter, without a leading zero.
+    void late_extensions(int n) const {
+        const Node& node = s_.nodes[index(n)];
+        const Client& client = s_.others[adopter];
+        for (const int number : {reserved, s_.ceiling, client.phase >= extending ? client.fence : 0}) {
+            if (node.owner != holders_token || node.counter > number) continue;
+            take({Kind::late_extend, nobody, n, number}, [&](State& next) {
+                next.nodes[index(n)].counter = number;
+                next.nodes[index(n)].has_zero = 0;
+            });
         }
     }
 

@@ -43,6 +43,7 @@ struct Model {
     bool restores_copy = false;   // after the death, the file may go back to any earlier content
     bool adopts_early = false;    // the adopter may begin while the holder lives
     bool frees_in_raise = false;  // claim `will_frees` is checked while a raise is pending too
+    bool repeats = false;         // extensions without a raise may run again at any time
     Flaw flaw = Flaw::none;
 
     [[nodiscard]] int quorum() const { return nodes / 2 + 1; }
@@ -95,6 +96,7 @@ enum class Kind {
     confirm,
     late_acquire,
     late_put_back,
+    late_extend,
     fail,
     execute,
     run_will,
@@ -133,6 +135,7 @@ struct Step {
         case Kind::confirm: return "the holder has a quorum for " + number + ", which is its ceiling now";
         case Kind::late_acquire: return node + " runs the holder's acquire, and draws " + number;
         case Kind::late_put_back: return node + " gets the holder's key put back with " + number;
+        case Kind::late_extend: return node + " runs a copy of an extension with " + number;
         case Kind::fail: return node + " grants " + number + " to an attempt that fails";
         case Kind::execute: return "the will is executed with " + number;
         case Kind::run_will: return node + (step.number == 0 ? " keeps its key" : " deletes its key");

@@ -22,6 +22,10 @@ inline Variants right_variants() {
         {"an adopter while the holder lives", holds, {.adopts_early = true}},
         {"an adopter while the holder lives, raising", holds, {.raises = true, .adopts_early = true}},
         {"an old copy replaces the file, raising", holds, {.raises = true, .restores_copy = true}},
+        {"repeated extensions, passing on", holds, {.passes_on = true, .repeats = true}},
+        {"repeated extensions, an adopter while the holder lives, raising",
+         holds,
+         {.raises = true, .adopts_early = true, .repeats = true}},
     };
 }
 
@@ -79,6 +83,7 @@ inline std::vector<Due<Kind>> steps_due(const Model& m) {
                                   {Kind::late_put_back, "late put-back"},
                                   {Kind::take_over, "the contender holds"},
                                   {Kind::adopt_beside_will, "the adopter holds beside the will"}};
+    if (m.repeats) due.push_back({Kind::late_extend, "late extension"});
     if (m.passes_on) due.push_back({Kind::pass_on, "pass on"});
     due.push_back(m.raises ? Due<Kind>{Kind::confirm, "raise"} : Due<Kind>{Kind::land_write, "late write"});
     return due;
