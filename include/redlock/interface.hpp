@@ -59,9 +59,9 @@ template <class Transport, class Clock>
 ///   | check()    | connect_timeout + node_timeout      | –                               |
 ///   | destructor | node_timeout; twice that with an observer; see ~BasicRedlock() | –    |
 ///
-/// Options::quorum_timeout defines the patience; on near nodes it is node_timeout by default. Without a wait,
-/// lock() is a try_lock(). one_of() may take three times the patience or node_timeout. However short its
-/// wait, lock() gets three round trips, or seven for one_of().
+/// Options::quorum_timeout defines the patience; on near nodes it is node_timeout by default, until a quorum
+/// has been late. Without a wait, lock() is a try_lock(). one_of() may take three times the patience or
+/// node_timeout. However short its wait, lock() gets three round trips, or seven for one_of().
 ///
 /// The async_…() calls never block. They fail in the same ways and take as long, or longer if thousands are
 /// queued (see docs/guide/async.md).
@@ -69,7 +69,8 @@ template <class Transport, class Clock>
 /// If fewer than a quorum of nodes are connected, a call first waits for connects in progress to nodes with
 /// no known problem. That happens on first use and after the nodes have closed idle connections. It takes at
 /// most connect_timeout, and in lock() at most `wait`. The limits above and the validity count from the end
-/// of that wait. The destructor does not wait for connects.
+/// of that wait. The destructor connects only within its own limit. If connections break during a call, it
+/// may wait for new ones in the same way.
 ///
 /// - A moved-from Redlock fails every call with errc::invalid_argument.
 /// - So does a Redlock in a forked child: create a new one there. Its calls touch nothing, and its destructor
@@ -125,6 +126,7 @@ class BasicRedlock {
     /// inside an executor. Work that an executor does not start within node_timeout stays queued and may run
     /// later. Does not wait for lost() callbacks. If thousands of releases are queued, keeps sending them
     /// while a quorum confirms them, for up to 20 more node_timeouts or 40 round trips.
+    /// Options::close_timeout gives more time to releases that lack a quorum.
     ~BasicRedlock();
 
     /// Tries once to acquire the lock. Takes one round trip, however many nodes there are; none for a reader

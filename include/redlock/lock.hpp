@@ -75,7 +75,7 @@ class BasicLock {
     /// this process are sent after it. If the release is not confirmed, or memory runs out, the keys expire
     /// with their ttl. Waits for another thread that is about to send the release. Waits for the nodes, at
     /// most node_timeout, only if a quarter of Options::backlog such releases are in flight, or if this Lock
-    /// is the last to outlive its Redlock.
+    /// is the last to outlive its Redlock. Options::close_timeout applies to that last one too.
     ~BasicLock();
 
     /// Returns the first resource, or all of them. Empty if moved-from.

@@ -55,6 +55,12 @@ late_loss_is_reported() {
     expect 0 'the lock was gone' run a sh -c 'for n in 1 2 3; do redis-cli -s node$n.sock set a other px 1; done'
 }
 
+unconfirmed_release_is_reported() {
+    expect 0 'the release is not confirmed' run unconfirmed \
+        sh -c 'for n in 1 2 3; do redis-cli -s node$n.sock config set min-replicas-to-write 1; done'
+    at_nodes config set min-replicas-to-write 0 >/dev/null
+}
+
 # This happens with `2>&1 | less`.
 full_stderr_does_not_delay_the_end() {
     mkfifo full
@@ -175,4 +181,4 @@ loss_ends_the_job_without_proc() {
 
 run_cases loss_ends_the_whole_job clean_exit_after_loss_is_no_success late_loss_is_reported full_stderr_does_not_delay_the_end \
     forbidden_job_is_reported kill_9_ends_the_job_and_then_the_lock dead_keeper_ends_the_job bystanders_survive \
-    daemon_survives_a_normal_end first_process_reaps_orphans loss_ends_the_job_without_proc
+    daemon_survives_a_normal_end first_process_reaps_orphans loss_ends_the_job_without_proc unconfirmed_release_is_reported

@@ -93,7 +93,7 @@ TEST(ConnectionBackoff, R22_a_working_connection_that_is_closed_while_idle_is_re
     EXPECT_TRUE(driven.transport().is_promising(0));
 }
 
-TEST(ConnectionBackoff, R22_a_connect_is_promising_only_if_nothing_has_failed) {
+TEST(ConnectionBackoff, R22_a_connect_is_promising_again_after_the_reconnect_delay) {
     const FakeNode node = hanging_up();
     DrivenTransport driven{{node.uri()}, tries_often()};
     EXPECT_FALSE(driven.transport().is_promising(0)) << "no connect is in progress";
@@ -104,7 +104,24 @@ TEST(ConnectionBackoff, R22_a_connect_is_promising_only_if_nothing_has_failed) {
     ASSERT_EQ(driven.send({"SET", "name", "token"}), Sent::accepted);
     ASSERT_TRUE(driven.poll_until([&] { return driven.downs.size() == 1; }));
     ASSERT_TRUE(eventually(patience, [&] { return driven.connect() == Sent::connecting; }));
-    EXPECT_FALSE(driven.transport().is_promising(0)) << "the last connection failed right after the login";
+    EXPECT_TRUE(driven.transport().is_promising(0)) << "the node may have recovered since";
+}
+
+TEST(ConnectionBackoff, R22_a_timeout_counts_for_as_long_as_it_took) {
+    const redlock::detail::SteadyTime failed{1h};
+    redlock::detail::Backoff backoff{10ms, 2s, failed};
+    backoff.grow(failed, 1s);
+    EXPECT_FALSE(backoff.is_clear(failed + 900ms));
+    EXPECT_TRUE(backoff.is_clear(failed + 1100ms));
+}
+
+TEST(ConnectionBackoff, R22_a_connect_right_after_a_timeout_is_not_promising) {
+    const FakeNode node = scripted_node([](const Request& /*request*/) { return Answer{}; });
+    DrivenTransport driven{{node.uri()}, {.connect_timeout = 500ms}};
+    ASSERT_EQ(driven.connect(), Sent::connecting);
+    ASSERT_TRUE(driven.poll_until([&] { return driven.downs.size() == 1; }));
+    ASSERT_TRUE(eventually(patience, [&] { return driven.connect() == Sent::connecting; }));
+    EXPECT_FALSE(driven.transport().is_promising(0));
 }
 
 TEST(ConnectionBackoff, R22_a_subscription_that_is_closed_right_away_is_retried_less_and_less_often) {

@@ -167,6 +167,8 @@ class KeepPlanner {
         const milliseconds silence = std::max(milliseconds{2000}, 10 * options.node_timeout);
         switch (fault.kind) {
             case Kind::slow: return 6 * options.node_timeout;
+            case Kind::partition:  // until TCP's next resend
+                return plan_.depth == Depth::streams ? fault.lasts + std::chrono::seconds{1} : Instant{0};
             case Kind::dead:
                 return plan_.ttl / 3 + 2 * silence;  // until a client gives the connection up
             // Nobody knows of a jump before asking for the time, which happens at most once a second.

@@ -30,13 +30,13 @@ class NetworkPlanner {
             case 2: throttle(); break;
             case 3: reset_idle_connections(); break;
             case 4: exit_without_connections(); break;
-            case 5: return restart_in_turn(), std::move(plan_);
+            case 5: restart_in_turn(); return std::move(plan_);
             case 6: silence_holder(); break;
             default: lose_first_syns();
         }
         const std::uint64_t down = random_.below(plan_.node_count / 2 + 1);
         for (std::uint32_t node = 0; node < down; ++node)
-            plan_.faults.push_back({.kind = Kind::crash_keep, .lasts = end(), .node = node});
+            plan_.faults.push_back({.kind = Kind::crash_keep, .at = down_at_, .lasts = end(), .node = node});
         return std::move(plan_);
     }
 
@@ -132,7 +132,9 @@ class NetworkPlanner {
         plan_.ttl = random_.spread(least, plan_.ttl_max);
         plan_.calls.resize(1);
         plan_.calls.front().hold = 3 * plan_.ttl + apart / 8;
-        forget(apart / 8 + random_.between(Instant{0}, Instant{plan_.ttl}), false);
+        const Instant at = apart / 8 + random_.between(Instant{0}, Instant{plan_.ttl});
+        forget(at, false);
+        if (random_.chance(50)) down_at_ = at + plan_.ttl;  // a silent minority must still have its keys then
     }
 
     void lose_first_syns() {
@@ -143,6 +145,7 @@ class NetworkPlanner {
 
     Random random_;
     Plan plan_;
+    Instant down_at_{0};  ///< when a minority may go down
 };
 
 }  // namespace redlock::sim

@@ -21,13 +21,16 @@ struct Port {
     Instant opened_at{0};
     Instant connect_by{0};
     Instant failed_at{0};
+    Instant failure_took{0};
     Instant retry_at{0};
     unsigned failures = 0;      ///< since the last answered request
     bool has_answered = false;  ///< on this connection
+    bool is_promising = false;  ///< as Backoff::is_clear() decides
 
     /// Connects, and subscribes if a channel is given.
     void open(Network& network, std::uint32_t client, std::uint32_t node, std::string_view channel = {}) {
         stage = Stage::connecting;
+        is_promising = failures == 0 || network.now() > retry_at + failure_took;
         opened_at = network.now();
         connect_by = network.now() + network.plan().options.connect_timeout;
         connection = network.open(client, node, channel);
@@ -45,6 +48,7 @@ struct Port {
         network.hang_up(connection);
         connection = no_connection;
         retry_at = failed_at = network.now();
+        failure_took = stage == Stage::connecting ? failed_at - opened_at : Instant{0};
         if (!std::exchange(has_answered, false)) retry_at += backoff(network.plan().options, random);
         stage = Stage::down;
     }

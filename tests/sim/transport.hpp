@@ -50,7 +50,7 @@ class SimTransport : public detail::TransportBase {
     }
 
     [[nodiscard]] bool is_promising(std::size_t node) const override {
-        return ports_[node].stage == Stage::connecting && ports_[node].failures == 0;
+        return ports_[node].stage == Stage::connecting && ports_[node].is_promising;
     }
     void drop(std::size_t node, const detail::Fault& fault) override {
         NodePort& port = ports_[node];

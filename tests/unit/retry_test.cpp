@@ -202,7 +202,7 @@ TEST(Retry, R9_every_attempt_has_a_token_of_its_own) {
 }
 
 // A request whose connection broke may have run.
-TEST(Retry, R9_nothing_is_sent_again_after_its_connection_was_lost) {
+TEST(Retry, R9_an_acquire_is_not_sent_again_after_its_connection_was_lost) {
     World world{3};
     auto locks = connected_to(world);
     world[1]->round_trip = world[2]->round_trip = 2ms;

@@ -96,6 +96,7 @@ class World {
         bool is_troubled = false;  // dropped or cut before it answered anything
         bool is_wanted = false;    // to be connected as soon as possible
         std::size_t drops = 0;
+        Nanoseconds silence_limit{0};  // the last that the client has asked for
         bool hides_time = false;
         std::size_t times_asked = 0;  // TIME requests; they bypass handed() and says()
         std::string why = "connection refused";
@@ -232,6 +233,9 @@ class ScriptedTransport : public detail::TransportBase {
     [[nodiscard]] bool is_promising(std::size_t node) const override { return world_.is_promising(node); }
     void drop(std::size_t node, const detail::Fault& fault) override { world_.drop(node, fault); }
     void keep_trying(std::size_t node, bool is_wanted) override { world_.keep_trying(node, is_wanted); }
+    void limit_silence(std::size_t node, Nanoseconds longest) override {
+        world_[node]->silence_limit = longest;
+    }
     [[nodiscard]] detail::Fault fault(std::size_t node) const override { return world_.fault(node); }
     [[nodiscard]] bool unfinished() const override { return world_.is_connecting(); }
     void flush() override {}

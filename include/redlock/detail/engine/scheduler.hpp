@@ -238,8 +238,9 @@ class Scheduler : protected TransportEvents, private NodesEvents {
         REDLOCK_ASSERT(is_driver());
         const TimePoint time = nodes_.read_until();
         while (const SuspendedPtr due = timers_.due(time)) {
-            if (due->kind == Kind::round) nodes_.on_due(static_cast<Round&>(*due));
-            if (has_passed(due->deadline, time)) resume(*due, Verdict::timed_out);
+            const auto is_due = [&] { return has_passed(due->deadline, time); };
+            if (due->kind == Kind::round && is_due()) nodes_.on_due(static_cast<Round&>(*due));
+            is_due() ? resume(*due, Verdict::timed_out) : timers_.update(*due);
         }
         nodes_.expire_releases();
     }

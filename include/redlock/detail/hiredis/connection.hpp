@@ -98,7 +98,7 @@ class Connection {
     }
 
     void flush() {
-        if (stream_) stream_->flush();
+        if (stream_ && stream_->has_unwritten()) stream_->flush();
         if (attempt_) attempt_->flush();
     }
 
@@ -140,7 +140,7 @@ class Connection {
         const bool is_readable = (ready[0].revents & ~POLLOUT) != 0;
         if (stream_ && watched_stream_ == stream_serial_ && (is_readable || stream_->is_broken()))
             receive(events);
-        if (!stream_ && !attempt_) return;
+        if (!attempt_ && !is_watching() && !(stream_ && silent_until())) return;
         const SteadyTime when = now();
         if (Stream* const opening = connecting(); opening != nullptr && ready[1].revents == 0)
             advance_second(*opening, is_second_watched_ && ready[2].revents != 0, when);

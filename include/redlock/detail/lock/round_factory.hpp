@@ -170,7 +170,8 @@ class RoundFactory {
         round->deadline = first_of(extension.change.deadline, extension.valid_until);
         reconnect_in_time(*round, extension.ttl);
         round->silence_limit =
-            std::min(round->silence_limit, (extension.valid_until - extension.started) / 4);
+            std::clamp<std::chrono::nanoseconds>((extension.valid_until - extension.started) / 4,
+                                                 context_.options().node_timeout, round->silence_limit);
         const TimePoint connect_by = extension.requested_at + context_.options().connect_timeout;
         if (!extension.may_shorten)
             round->repeat_until = first_of(end_of(connect_by, extension.patience), extension.valid_until);
@@ -293,6 +294,7 @@ class RoundFactory {
         const std::int64_t raise_to = lease.keys->ceiling.pending();
         RoundPtr round = hold_round(Command::Kind::extend, lease, lease.token, ttl, exactly, raise_to);
         round->raise_to = raise_to;
+        round->may_shorten = exactly;
         round->keys = lease.keys;
         round->granted_by = lease.summary;
         round->waits_for_denial = true;
@@ -319,9 +321,9 @@ class RoundFactory {
     /// A node that is back must get the lease's keys within a renewal's time, however long it was down (R22).
     /// No round of the lease waits for more than a tenth of the ttl, so a longer silence is worth a connect
     /// (R19).
-    static void reconnect_in_time(Round& round, std::chrono::milliseconds ttl) noexcept {
+    void reconnect_in_time(Round& round, std::chrono::milliseconds ttl) const noexcept {
         round.reconnect_within = std::max(ttl / 4, std::chrono::milliseconds{100});
-        round.silence_limit = std::chrono::nanoseconds{ttl} / 10;
+        round.silence_limit = std::max(ttl / 10, context_.options().node_timeout);
     }
 
     [[nodiscard]] Ref<KeyRecords> new_records() const { return make_ref<KeyRecords>(context_.size()); }

@@ -94,7 +94,7 @@ class Deadlines {
         if (const auto beyond = time_until(round.asked_at, round.limit); beyond.count() > 0 && round.patience)
             own += beyond + std::min(beyond, round_time(*round.patience));
         round.limit = round.limit + own;
-        events_.on_new_deadline(round, round.deadline + own);
+        round.deadline = round.deadline + own;  // its timer moves only if it fires
     }
 
     /// Call it when the round has gone to all nodes, and when one of them has failed. If no quorum can be

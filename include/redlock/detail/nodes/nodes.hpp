@@ -73,10 +73,8 @@ class Nodes final : private NodeOwner {
 
     /// The round's deadline has come, and its missing votes had not arrived by then. It may get a later one.
     void on_due(Round& round) {
-        const auto silence_limit =
-            std::max<std::chrono::nanoseconds>(round.silence_limit, context_.options().node_timeout);
-        for (std::size_t i = 0; i < nodes_.size() && round.silence_limit.count() > 0; ++i) {
-            if (round.ballots[i].vote == Vote::pending) nodes_[i].limit_silence(silence_limit);
+        for (std::size_t i = 0; i < nodes_.size(); ++i) {
+            if (round.ballots[i].vote == Vote::pending) nodes_[i].limit_silence(round.silence_limit);
         }
         deadlines_.prolong(round, read_until_);
     }
@@ -227,7 +225,10 @@ class Nodes final : private NodeOwner {
     /// Returns when repeat_releases() or expire_releases() has work to do.
     [[nodiscard]] std::optional<TimePoint> next_due() const {
         std::optional<TimePoint> next;
-        for (const Node& node : nodes_) next = first_of(next, node.pending_releases.next_due());
+        for (const Node& node : nodes_) {
+            const PendingReleases& pending = node.pending_releases;
+            if (pending.are_urgent() || pending.are_paused()) next = first_of(next, pending.next_due());
+        }
         return next;
     }
 

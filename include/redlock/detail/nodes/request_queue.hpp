@@ -31,6 +31,7 @@ class RequestQueue {
     [[nodiscard]] bool empty() const noexcept { return rounds_.empty(); }
     [[nodiscard]] const Load& releases() const noexcept { return loads_[1]; }
     [[nodiscard]] const Load& others() const noexcept { return loads_[0]; }
+    [[nodiscard]] bool has_shortening() const noexcept { return shortenings_ > 0; }
 
     /// Returns true if the oldest acquire or extension has waited for this long by `now`.
     [[nodiscard]] bool has_waited(std::chrono::nanoseconds time, TimePoint now) const {
@@ -55,6 +56,7 @@ class RequestQueue {
     void push(RoundPtr round) {
         Load& load = loads_[round->traits().is_release ? 1 : 0];
         const std::size_t bytes = round->command.bytes().size();
+        if (round->may_shorten) ++shortenings_;
         rounds_.push_back(std::move(round));
         load = load + Load{1, bytes};
     }
@@ -67,6 +69,7 @@ class RequestQueue {
         RoundPtr round = rounds_.pop_front();
         Load& load = loads_[round->traits().is_release ? 1 : 0];
         --load.count;
+        if (round->may_shorten) --shortenings_;
         load.bytes -= round->command.bytes().size();
         REDLOCK_ASSERT(releases().count + others().count == rounds_.size());
         REDLOCK_ASSERT(load.count > 0 || load.bytes == 0);
@@ -79,6 +82,7 @@ class RequestQueue {
    private:
     Ring<RoundPtr> rounds_;
     std::array<Load, 2> loads_;  ///< [0] counts other requests, [1] releases
+    std::size_t shortenings_ = 0;
 };
 
 }}}  // namespace redlock::detail

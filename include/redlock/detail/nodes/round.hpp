@@ -134,6 +134,7 @@ struct Round final : Suspended {
     /// A whole fleet repairs at once. Its queue must not pass for distance, or the windows would keep
     /// growing.
     bool is_repair = false;
+    bool may_shorten = false;       ///< it is an extension that must not run after a later one
     bool waits_for_all = false;     ///< wait for every vote
     bool passes_over_hung = false;  ///< but not for nodes that were hung when it started
     bool waits_for_denial = false;  ///< if no quorum can say yes, wait for a quorum's no (R11)
@@ -151,7 +152,8 @@ struct Round final : Suspended {
     std::int64_t raise_to = 0;          ///< if a quorum says yes, this is the token's ceiling (R52)
     /// If this is not 0, the round cuts a longer reconnect delay down to it (R22).
     std::chrono::milliseconds reconnect_within{0};
-    /// If this is not 0 and a node is late, a connection that is silent for this long is replaced (R19).
+    /// Unless this is 0, an extension or a late round replaces connections that are silent for this long
+    /// (R19).
     std::chrono::nanoseconds silence_limit{0};
 
     Command command;  ///< last, so that its bytes do not separate the fields that each reply reads
