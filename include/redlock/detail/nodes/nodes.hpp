@@ -125,12 +125,12 @@ class Nodes final : private NodeOwner {
     [[nodiscard]] bool lacks_connections() {
         std::size_t connected = 0;
         std::size_t promised = 0;
-        for (std::size_t i = 0; i < nodes_.size(); ++i) {
+        const std::size_t quorum = quorum_of(nodes_.size());
+        for (std::size_t i = 0; i < nodes_.size() && connected < quorum; ++i) {
             const Sent state = nodes_[i].ensure_connected();
             if (state == Sent::accepted) ++connected;
             if (state == Sent::connecting && context_.transport().is_promising(i)) ++promised;
         }
-        const std::size_t quorum = quorum_of(nodes_.size());
         return connected < quorum && connected + promised >= quorum;
     }
 
