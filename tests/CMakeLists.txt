@@ -219,6 +219,7 @@ add_subdirectory(docs)
 add_subdirectory(mutants)
 add_subdirectory(runner)
 add_subdirectory(chaos)
+add_subdirectory(network)
 
 # Builds what the part "suites" of tests/run.sh runs.
 add_custom_target(redlock_gate)
