@@ -57,6 +57,16 @@ jobs:
       - if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
         run: .ci/run --all
 
+  # The jobs above skip this part: it needs root, and namespaces that their containers may not create.
+  network:
+    if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
+    runs-on: ubuntu-24.04
+    timeout-minutes: 45
+    steps:
+      - uses: actions/checkout@v4
+      - run: sudo .ci/run --leg network
+      - run: test ! -s build/skipped
+
   # The suites that start servers need Linux. This runs the others, and the README's program on a real server.
   macos:
     runs-on: macos-26

@@ -5,7 +5,7 @@
 # --all runs the parts in this order. The function leg_<name> (with _ for -) runs a part, and fails if it
 # does.
 legs_in_order=(format shell python site asan-ubsan tsan-clang fuzz bare matrix libcxx newest-gcc aarch64 arm32 musl macos freebsd
-    packages seeds mutants model tidy tsan posix long docs main asan suites tests chaos)
+    packages seeds mutants model tidy tsan posix long docs main network asan suites tests chaos)
 gate_legs=(format shell python asan tsan-clang tidy suites)
 # --all repeats these if only a document has changed, and these on each new day.
 legs_of_documents=(site docs)
@@ -37,6 +37,7 @@ declare -A about=(
     [posix]='long: all tests with g++ and the POSIX calls instead of those of Linux'
     [long]='long: tests that take minutes each, all mutants, and other slow checks'
     [main]='g++: all tests except those of the model and the documents; with micromamba, native releases and clusters on Redis 8.8 and Valkey 9.1'
+    [network]='resets, lost packets and stalls between hosts in network namespaces; needs root'
     [asan]='AddressSanitizer, without the slow integration tests'
     [suites]='g++: simulations, memory, the command, the documents, frozen programs, the last release, find_package'
     [tests]='g++: unit tests, simulations and integration tests'
@@ -70,6 +71,7 @@ declare -A needs=(
     [posix]='build run test headers servers main'
     [long]='build run test headers servers main root'
     [main]='build run test headers servers main'
+    [network]='build run test network'
     [asan]='build run test headers servers sanitize'
     [suites]='build run test headers servers main'
     [tests]='build run test'
@@ -361,6 +363,17 @@ test_new_servers() {
             python3 -B tests/runner/results.py skips build/new-server.xml | note_skips && continue
         echo "native releases and clusters on $package" >>build/leg-reasons
         status=1
+    done
+    return "$status"
+}
+
+leg_network() {
+    local status=0 tests
+    noting_skips tests/network/run.sh probe || return $(($? != 77))
+    build ci redlock_network_client redlock_network_referee redlock_command
+    for tests in cases loss; do
+        tests/network/run.sh "$tests" build/ci 2>&1 | tee "build/network-$tests.log" || status=1
+        grep -E '^(FAIL|ERROR|[A-Za-z.]*Error): ' "build/network-$tests.log" | cut -c 1-300 >>build/leg-reasons || true
     done
     return "$status"
 }
