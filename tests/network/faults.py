@@ -14,7 +14,7 @@ WITH_RESET = "reject with tcp reset"
 class Faults:
     def __init__(self, router):
         self._router = router
-        router.run("nft", "add table ip faults; add chain ip faults rules { type filter hook forward priority 0; }")
+        router.run("nft", "add table ip faults; add chain ip faults transit { type filter hook forward priority 0; }")
 
     def lose(self, host, percent):
         """Drops that share of the host's packets in each direction."""
@@ -52,8 +52,8 @@ class Faults:
 
     def unused_rules(self):
         """Returns the rules that should have hit a packet, and have not."""
-        rules = self._router.run("nft", "list chain ip faults rules").splitlines()
+        rules = self._router.run("nft", "list chain ip faults transit").splitlines()
         return [rule.strip() for rule in rules if "counter packets 0 " in rule]
 
     def _add(self, *rules):
-        self._router.run("nft", "; ".join(f"add rule ip faults rules {rule}" for rule in rules))
+        self._router.run("nft", "; ".join(f"add rule ip faults transit {rule}" for rule in rules))
