@@ -2,7 +2,9 @@
 // Tests which calls ask again after a dead connection (R9), and what an exit waits for (R69).
 #include <gmock/gmock.h>
 
+#include <cerrno>
 #include <cstddef>
+#include <cstring>
 #include <optional>
 #include <stdexcept>
 #include <string>
@@ -62,6 +64,37 @@ TEST_F(DeadConnection, R9_an_acquire_is_undone_and_made_again_with_a_new_token) 
     EXPECT_EQ(sent[1].kind(), "release");
     EXPECT_EQ(sent[1].token(), sent[0].token());
     EXPECT_NE(sent[2].token(), sent[0].token());
+}
+
+TEST_F(DeadConnection, R9_a_new_attempt_does_not_wait_for_a_silent_minority) {
+    options.quorum_timeout = 1s;
+    connect();
+    reset_at("acquire");
+    world[1]->says = nullptr;
+    world.hang(2);
+    const auto before = world.clock.now();
+    EXPECT_TRUE(got(locks->try_lock("name", 10s)));
+    EXPECT_LT(world.clock.now() - before, 70ms);
+}
+
+TEST_F(DeadConnection, R9_a_round_keeps_its_patience_if_the_node_does_not_return) {
+    options.quorum_timeout = 1s;
+    connect();
+    world[0]->round_trip = world[2]->round_trip = 400ms;
+    world.before_telling = [&] { world.refuse(0); };
+    EXPECT_TRUE(got(locks->try_lock("name", 10s)));
+}
+
+TEST_F(DeadConnection, R69_a_missing_route_is_no_refusal) {
+    options.close_timeout = 1s;
+    connect();
+    for (std::size_t i = 0; i < world.size(); ++i) {
+        world[i]->why = std::strerror(EHOSTUNREACH);
+        world[i]->retry_at = world.clock.now() + 200ms;
+    }
+    reset_at("release");
+    EXPECT_LT(exit(), 300ms);
+    EXPECT_LE(world.count_holding("held"), 1U);
 }
 
 TEST_F(DeadConnection, R9_a_waiter_does_not_spend_its_only_attempt_on_it) {
@@ -126,18 +159,22 @@ TEST_F(DeadConnection, R19_a_holder_bears_less_silence_as_its_validity_runs_out)
     connect();
     world.hang(2);
     ASSERT_TRUE(lock->extend(10s));
-    EXPECT_EQ(world[2]->silence_limit, 1s);
-    world.clock.advance(lock->remaining() - 800ms);
+    EXPECT_GT(world[2]->silence_limit, 3s) << "other calls on the connection may still get their answers";
+    world.clock.advance(lock->remaining() - 600ms);
     ASSERT_TRUE(lock->extend(10s));
     EXPECT_LE(world[2]->silence_limit, 201ms);
 }
 
-TEST_F(DeadConnection, R19_a_connection_that_carries_a_shortening_is_not_replaced_early) {
+TEST_F(DeadConnection, R19_a_shortening_that_cannot_be_killed_delays_the_replacement) {
+    world[2]->info.run_id.clear();
     connect();
     world.hang(2);
     ASSERT_TRUE(lock->extend(1s));
     ASSERT_TRUE(lock->extend(2s));
     EXPECT_EQ(world[2]->silence_limit, 0s);
+    world.hang(1);
+    EXPECT_FALSE(lock->extend(300ms));
+    EXPECT_LE(world[1]->silence_limit, 100ms);
 }
 
 TEST_F(DeadConnection, R69_an_exit_connects_again) {

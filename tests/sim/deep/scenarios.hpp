@@ -76,7 +76,7 @@ struct Scenario {
 inline constexpr std::array<Scenario, 4> all{{
     {"dead_connection",
      R"(
-The connection to node 0 silently stops delivering data. Two seconds after the first unanswered request, the
+The connection to node 0 silently stops delivering data. In time for the validity of its renewed lock, the
 client opens a second connection. It kills the first one on the server, and sends the releases that were
 never confirmed.
 )",

@@ -92,7 +92,9 @@ REDLOCK_INLINE void Engine::drain(TimePoint until) noexcept {
     const auto step = std::max<std::chrono::nanoseconds>(node_timeout, 2 * deadlines().round_trip());
     const TimePoint latest = until + 20 * step;
     if (window().has_waiting()) until = until + (step - node_timeout);
-    for (Closing closing{nodes(), transport(), close_timeout};;) {
+    const auto silence_limit =
+        std::min<std::chrono::nanoseconds>(std::chrono::nanoseconds{close_timeout} / 4, node_timeout);
+    for (Closing closing{nodes(), transport(), silence_limit};;) {
         const bool lacks_quorum = !inbox_.empty() || closing.awaits_quorum();
         const TimePoint end = lacks_quorum ? last_of(until, close_by) : until;
         if (is_over(end) || !(lacks_quorum || closing.awaits_healthy_node())) return;

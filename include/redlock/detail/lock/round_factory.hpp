@@ -169,9 +169,8 @@ class RoundFactory {
         round->patience = extension.patience;
         round->deadline = first_of(extension.change.deadline, extension.valid_until);
         reconnect_in_time(*round, extension.ttl);
-        round->silence_limit =
-            std::clamp<std::chrono::nanoseconds>((extension.valid_until - extension.started) / 4,
-                                                 context_.options().node_timeout, round->silence_limit);
+        round->silence_limit = std::max<std::chrono::nanoseconds>(
+            (extension.valid_until - extension.started) / 3, context_.options().node_timeout);
         const TimePoint connect_by = extension.requested_at + context_.options().connect_timeout;
         if (!extension.may_shorten)
             round->repeat_until = first_of(end_of(connect_by, extension.patience), extension.valid_until);
@@ -319,11 +318,8 @@ class RoundFactory {
     }
 
     /// A node that is back must get the lease's keys within a renewal's time, however long it was down (R22).
-    /// No round of the lease waits for more than a tenth of the ttl, so a longer silence is worth a connect
-    /// (R19).
-    void reconnect_in_time(Round& round, std::chrono::milliseconds ttl) const noexcept {
+    static void reconnect_in_time(Round& round, std::chrono::milliseconds ttl) noexcept {
         round.reconnect_within = std::max(ttl / 4, std::chrono::milliseconds{100});
-        round.silence_limit = std::max(ttl / 10, context_.options().node_timeout);
     }
 
     [[nodiscard]] Ref<KeyRecords> new_records() const { return make_ref<KeyRecords>(context_.size()); }

@@ -2,8 +2,10 @@
 // Decides what a client that is being destroyed still waits for (R69).
 #pragma once
 
+#include <cerrno>
 #include <chrono>
 #include <cstddef>
+#include <cstring>
 
 #include "redlock/detail/nodes/node.hpp"
 #include "redlock/detail/nodes/nodes.hpp"
@@ -16,8 +18,8 @@ namespace redlock { inline namespace v0_5 { namespace detail {
 class Closing {
    public:
     /// Nodes that have missed a release get a connect at once, whatever their reconnect delay is.
-    Closing(Nodes& nodes, TransportBase& transport, std::chrono::nanoseconds time)
-        : nodes_{nodes}, transport_{transport}, silence_limit_{time / 4} {
+    Closing(Nodes& nodes, TransportBase& transport, std::chrono::nanoseconds silence_limit)
+        : nodes_{nodes}, transport_{transport}, silence_limit_{silence_limit} {
         for (std::size_t i = 0; i < transport_.size(); ++i) {
             if (nodes_[i].is_up || !owes_release(i)) continue;
             transport_.shorten_backoff(i, {});
@@ -49,7 +51,7 @@ class Closing {
         return false;
     }
 
-    /// Leaves most of the time for replacing a silent connection.
+    /// Call it before each turn, because a reply ends the limit.
     void limit_silence() {
         for (std::size_t i = 0; i < transport_.size(); ++i) nodes_[i].limit_silence(silence_limit_);
     }
@@ -61,11 +63,14 @@ class Closing {
                (node.in_flight.releases() + node.unsent.releases()).count > 0;
     }
 
-    /// Returns true if the node has just refused a connection or a release.
+    /// Returns true if the node has just refused a connection or a release. A missing route may return.
     [[nodiscard]] bool refuses(std::size_t i) const {
         Node& node = nodes_[i];
         if (node.is_up) return node.pending_releases.are_paused();
-        return node.ensure_connected() == Sent::down && transport_.fault(i).vote != Vote::timeout;
+        if (node.ensure_connected() != Sent::down) return false;
+        const Fault fault = transport_.fault(i);
+        const auto says = [&](int error) { return fault.text.starts_with(std::strerror(error)); };
+        return fault.vote != Vote::timeout && !says(EHOSTUNREACH) && !says(ENETUNREACH);
     }
 
     Nodes& nodes_;

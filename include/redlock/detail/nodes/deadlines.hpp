@@ -117,6 +117,13 @@ class Deadlines {
         events_.on_new_deadline(round, first_of(round.limit, round.timed_from() + patience));
     }
 
+    /// Makes the round due once healthy nodes have answered. wait_for_quorum() gives it the rest back.
+    void review_early(Round& round) {
+        if (!may_be_shortened(round)) return;
+        events_.on_new_deadline(round,
+                                first_of(round.deadline, round.timed_from() + round_time(*round.patience)));
+    }
+
     /// The round's deadline has come. If no quorum has answered, it gets the patience that was learned, or
     /// the time to repeat its request on a new connection.
     void prolong(Round& round, TimePoint now) {

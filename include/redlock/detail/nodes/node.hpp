@@ -89,7 +89,7 @@ class Node {
     /// Sends the round, queues it for the next connection, or records why the node cannot vote.
     void offer(const RoundPtr& round) {
         round->ballots[index_].clock_jumped = clock_watch.jumped();
-        if ((!is_up || round->command.kind() == Command::Kind::extend) && round->reconnect_within.count() > 0)
+        if ((!is_up || round->silence_limit.count() > 0) && round->reconnect_within.count() > 0)
             transport().shorten_backoff(index_, round->reconnect_within);
         const Sent state = is_up && round->traits().goes_alone ? Sent::accepted : ensure_connected();
         const bool must_wait = state != Sent::accepted && !round->traits().is_release;
@@ -122,12 +122,11 @@ class Node {
         return is_overdue || (!is_up && !transport().is_promising(index_));
     }
 
-    /// Replaces the connection if it owes an answer, and stays silent for this long (R19). 0 does nothing.
-    /// If the old one cannot be killed, a shortening on it could cut a later extension, so that gets no
-    /// hurry.
+    /// Replaces the connection if it owes an answer, and stays silent for this long (R19).
     void limit_silence(std::chrono::nanoseconds longest) {
-        if (longest.count() > 0 && !in_flight.empty() && !in_flight.has_shortening())
-            transport().limit_silence(index_, std::max(longest, 2 * round_trip.best()));
+        // Without a run ID the old connection cannot be killed, and a shortening could cut a later extension.
+        if (in_flight.empty() || (in_flight.has_shortening() && eligibility.server() == 0)) return;
+        transport().limit_silence(index_, std::max(longest, 2 * round_trip.best()));
     }
 
     /// Returns why the node would not vote on an acquire now. The vote is pending if it would.
@@ -342,7 +341,7 @@ class Node {
         round->ballots[index_].server = eligibility.server();
         if (by_text) round->ballots[index_].knows_script = false;
         expect_reply(round);
-        if (round->command.kind() == Command::Kind::extend) limit_silence(round->silence_limit);
+        if (round->silence_limit.count() > 0) limit_silence(round->silence_limit);
         NativeRelease& native = forms_.native_release;
         if (native.begin_trial(round->command)) send_own(native.replacement_of(round->command));
         owner_.on_sent(index_, *round);

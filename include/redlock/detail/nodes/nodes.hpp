@@ -73,8 +73,11 @@ class Nodes final : private NodeOwner {
 
     /// The round's deadline has come, and its missing votes had not arrived by then. It may get a later one.
     void on_due(Round& round) {
-        for (std::size_t i = 0; i < nodes_.size(); ++i) {
-            if (round.ballots[i].vote == Vote::pending) nodes_[i].limit_silence(round.silence_limit);
+        if (round.is_cut_acquire()) {
+            const bool has_time = round.age(read_until_) < context_.options().connect_timeout;
+            if (has_time && has_lost_connections(round)) return;  // a new attempt is quicker (R9)
+            deadlines_.wait_for_quorum(round);
+            if (!has_passed(round.deadline, read_until_)) return;
         }
         deadlines_.prolong(round, read_until_);
     }
@@ -134,13 +137,15 @@ class Nodes final : private NodeOwner {
         return connected < quorum && connected + promised >= quorum;
     }
 
-    /// Returns true if the round has failed only because connections have ended, and new ones may serve.
+    /// Returns true if the round lacks a quorum only because connections have ended, and new ones may serve.
+    /// A node without a vote counts only if the round has ended before its time.
     [[nodiscard]] bool has_lost_connections(const Round& round) {
-        if (!any_of(round.ballots, [](const Ballot& ballot) { return ballot.was_cut; })) return false;
+        if (!round.was_cut()) return false;
         std::size_t usable = 0;
         for (std::size_t i = 0; i < nodes_.size(); ++i) {
             const Ballot& ballot = round.ballots[i];
-            if (!ballot.was_cut && ballot.vote != Vote::pending && !is_answer(ballot.vote)) continue;
+            const bool is_untried = ballot.vote == Vote::pending && round.decided;
+            if (!ballot.was_cut && !is_untried && !is_answer(ballot.vote)) continue;
             if (nodes_[i].ensure_connected() == Sent::accepted || context_.transport().is_promising(i))
                 ++usable;
         }
@@ -360,7 +365,10 @@ class Nodes final : private NodeOwner {
         if (is_answer(vote) && round->tally.answered() == round->tally.quorum())
             deadlines_.wait_for_others(*round, awake_at_);
         if (round->arbiter) return follow_arbiter(round, vote);
-        if (!is_answer(vote)) deadlines_.wait_for_quorum(*round);
+        if (!is_answer(vote)) {
+            deadlines_.wait_for_quorum(*round);
+            if (round->is_cut_acquire()) deadlines_.review_early(*round);
+        }
         conclude(*round);
     }
 

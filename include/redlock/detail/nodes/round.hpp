@@ -11,6 +11,7 @@
 #include <utility>
 
 #include "redlock/detail/base/assert.hpp"
+#include "redlock/detail/base/loops.hpp"
 #include "redlock/detail/base/ref.hpp"
 #include "redlock/detail/base/time_point.hpp"
 #include "redlock/detail/base/timers.hpp"
@@ -152,8 +153,7 @@ struct Round final : Suspended {
     std::int64_t raise_to = 0;          ///< if a quorum says yes, this is the token's ceiling (R52)
     /// If this is not 0, the round cuts a longer reconnect delay down to it (R22).
     std::chrono::milliseconds reconnect_within{0};
-    /// Unless this is 0, an extension or a late round replaces connections that are silent for this long
-    /// (R19).
+    /// If this is not 0, connections that are silent for this long are replaced (R19).
     std::chrono::nanoseconds silence_limit{0};
 
     Command command;  ///< last, so that its bytes do not separate the fields that each reply reads
@@ -164,6 +164,14 @@ struct Round final : Suspended {
     }
     /// Returns when its patience began.
     [[nodiscard]] TimePoint timed_from() const noexcept { return started + held_up; }
+
+    [[nodiscard]] bool was_cut() const {
+        return any_of(ballots, [](const Ballot& ballot) { return ballot.was_cut; });
+    }
+    /// Returns true if it is an acquire that has lost a connection, and no quorum has answered.
+    [[nodiscard]] bool is_cut_acquire() const {
+        return command.kind() == Command::Kind::acquire && tally.answered() < tally.quorum() && was_cut();
+    }
 
     /// Records a vote on behalf of a node whose answer is known, or missing.
     void set_vote(std::size_t node, Vote vote) {
