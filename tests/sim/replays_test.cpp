@@ -32,7 +32,7 @@ TEST(Replay, R25_a_master_that_loses_the_slot_in_a_failover_and_regains_it_is_qu
 }
 
 TEST(Replay, R60_a_client_that_makes_only_short_calls_leaves_a_master_that_is_cut_off) {
-    replay({Family::moving, 1'005'184}, "doubt_holds_requests");
+    replay({Family::moving, 520}, "doubt_holds_requests");
 }
 
 // A node refuses EVALSHA, and the script that reads is larger than the socket's buffer. No reply wakes the

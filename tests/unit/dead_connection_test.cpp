@@ -160,7 +160,7 @@ TEST_F(DeadConnection, R19_a_holder_bears_less_silence_as_its_validity_runs_out)
     world.hang(2);
     ASSERT_TRUE(lock->extend(10s));
     EXPECT_GT(world[2]->silence_limit, 3s) << "other calls on the connection may still get their answers";
-    world.clock.advance(lock->remaining() - 600ms);
+    world.clock.advance(lock->remaining() - 400ms);
     ASSERT_TRUE(lock->extend(10s));
     EXPECT_LE(world[2]->silence_limit, 201ms);
 }
@@ -174,7 +174,7 @@ TEST_F(DeadConnection, R19_a_shortening_that_cannot_be_killed_delays_the_replace
     EXPECT_EQ(world[2]->silence_limit, 0s);
     world.hang(1);
     EXPECT_FALSE(lock->extend(300ms));
-    EXPECT_LE(world[1]->silence_limit, 100ms);
+    EXPECT_LE(world[1]->silence_limit, 150ms);
 }
 
 TEST_F(DeadConnection, R69_an_exit_connects_again) {

@@ -170,7 +170,7 @@ class RoundFactory {
         round->deadline = first_of(extension.change.deadline, extension.valid_until);
         reconnect_in_time(*round, extension.ttl);
         round->silence_limit = std::max<std::chrono::nanoseconds>(
-            (extension.valid_until - extension.started) / 3, context_.options().node_timeout);
+            (extension.valid_until - extension.started) / 2, context_.options().node_timeout);
         const TimePoint connect_by = extension.requested_at + context_.options().connect_timeout;
         if (!extension.may_shorten)
             round->repeat_until = first_of(end_of(connect_by, extension.patience), extension.valid_until);

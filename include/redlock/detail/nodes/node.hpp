@@ -116,10 +116,11 @@ class Node {
         return Patience{}.round_time(round_trip.best(), options());
     }
 
-    /// Returns true if an answer was already overdue at `time`, or no connection can be expected.
+    /// Returns true if an answer was already overdue at `time`, or no connection can be expected. Only a call
+    /// without a quorum of connections waits for a node whose last connect has failed.
     [[nodiscard]] bool was_hung_at(TimePoint time) const {
         const bool is_overdue = (is_up ? in_flight : unsent).has_waited(round_time(), time);
-        return is_overdue || (!is_up && !transport().is_promising(index_));
+        return is_overdue || (!is_up && (has_failed_ || !transport().is_promising(index_)));
     }
 
     /// Replaces the connection if it owes an answer, and stays silent for this long (R19).
@@ -199,6 +200,7 @@ class Node {
             other.disconnect_duplicate();
         }
         is_up = true;
+        has_failed_ = false;
         if (in_flight.empty()) begin_link(info);
         if (reporter) reporter->on_up();
         send_pending();
@@ -207,6 +209,7 @@ class Node {
     }
 
     void on_down(const Fault& fault) {
+        has_failed_ = !is_up || fault.vote == Vote::refused;
         is_up = is_duplicate = false;
         pending_releases.on_connection_changed();
         clock_watch.on_connection_changed();
@@ -229,8 +232,6 @@ class Node {
         std::string text;
         Ballot answer;
     };
-
-    static constexpr std::size_t unanswered_bytes_max = std::size_t{16} << 20U;
 
     [[nodiscard]] TransportBase& transport() const noexcept { return context_.transport(); }
     [[nodiscard]] const Options& options() const noexcept { return context_.options(); }
@@ -276,23 +277,20 @@ class Node {
 
     // ---- sending -----------------------------------------------------------------------------------
 
-    [[nodiscard]] bool fits_backlog(const Load& load) const noexcept {
-        return load.count < options().backlog && load.bytes < unanswered_bytes_max;
-    }
-
     /// Releases have a backlog of their own, or extensions would queue behind thousands of them. Releases
     /// beyond it stay pending, without a limit, so they count against new keys. New keys also leave an eighth
     /// of the backlog free for extensions.
     [[nodiscard]] bool has_room_for(const Round& round) {
         const Load others = in_flight.others() + unsent.others();
         const Load kept_free{options().backlog / 8, unanswered_bytes_max / 8};
-        if (round.traits().makes_keys) return fits_backlog(others + pending_releases.load() + kept_free);
-        if (!round.traits().is_release) return fits_backlog(others);
+        if (round.traits().makes_keys)
+            return fits_backlog(others + pending_releases.load() + kept_free, options());
+        if (!round.traits().is_release) return fits_backlog(others, options());
         const Load releases = in_flight.releases() + unsent.releases();
-        if (fits_backlog(releases + others)) return true;
+        if (fits_backlog(releases + others, options())) return true;
         const bool may_have_keys =
             !round.keys || round.keys->release_needed_until(index_, link, context_.now()).has_value();
-        return may_have_keys && fits_backlog(releases);
+        return may_have_keys && fits_backlog(releases, options());
     }
 
     /// The node did not get the request, or its answer is lost.
@@ -397,7 +395,7 @@ class Node {
         std::size_t share = replaces_one ? 1 : portions;
         for (std::size_t left = pending_releases.sendable(); left > 0; --left) {
             const Load& load = in_flight.releases();
-            if (!fits_backlog({share * load.count, share * load.bytes})) break;
+            if (!fits_backlog({share * load.count, share * load.bytes}, options())) break;
             send(pending_releases.pop_random());
             share = portions;
         }
@@ -493,6 +491,7 @@ class Node {
     /// The current reply had arrived by then. The clock is read once for all replies that came together.
     std::optional<TimePoint> arrived_by_;
     RequestForms forms_;
+    bool has_failed_ = false;  ///< the last connect has failed, or its connection was of no use
 };
 
 }}}  // namespace redlock::detail

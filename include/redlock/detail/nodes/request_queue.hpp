@@ -12,6 +12,7 @@
 #include "redlock/detail/base/ring.hpp"
 #include "redlock/detail/base/time_point.hpp"
 #include "redlock/detail/nodes/round.hpp"
+#include "redlock/options.hpp"
 
 namespace redlock { inline namespace v0_5 { namespace detail {
 
@@ -24,6 +25,12 @@ struct Load {
         return {one.count + other.count, one.bytes + other.bytes};
     }
 };
+
+inline constexpr std::size_t unanswered_bytes_max = std::size_t{16} << 20U;
+
+[[nodiscard]] inline bool fits_backlog(const Load& load, const Options& options) noexcept {
+    return load.count < options.backlog && load.bytes < unanswered_bytes_max;
+}
 
 /// Keeps rounds in order, and counts their load.
 class RequestQueue {
