@@ -20,7 +20,7 @@ TEST_P(LostSyn, R22_a_second_connect_reaches_the_server_before_the_kernel_resend
     const FileDescriptor in_queue = connect_to(address);
     const std::string seed = "redis+sentinel://127.0.0.1:" + std::to_string(address.port) + "/name";
     DrivenTransport driven{{GetParam() ? seed : address.uri()}, {.connect_timeout = 950ms}};
-    ASSERT_EQ(driven.connect(), Sent::connecting);
+    ASSERT_EQ(driven.connect(), redlock::detail::Sent::connecting);
 
     const auto accept = [&] { return FileDescriptor{::accept(listener.get(), nullptr, nullptr)}; };
     ASSERT_GE(accept().get(), 0);
