@@ -232,9 +232,11 @@ TEST_F(WatchedServers, the_questions_of_an_idle_holder_leave_the_sentinels_alone
     Redlock locks{sentinel_uri({sentinel.place()}), options};
     const Lock lock = locks.lock("a", how).value();
     ASSERT_TRUE(is_asked(master, 5));
-    const std::size_t before = sentinel.count();
-    ASSERT_TRUE(is_asked(master, 100));
-    EXPECT_EQ(sentinel.count(), before);
+    // A query that falls due during a question is still sent. Without the rest, each such stretch has one.
+    EXPECT_TRUE(eventually(patience, [&] {
+        const std::size_t before = sentinel.count();
+        return is_asked(master, 100) && sentinel.count() == before;
+    }));
 }
 
 TEST_F(WatchedServers, a_new_connection_to_the_same_server_starts_no_repair) {
