@@ -198,7 +198,7 @@ class Steps {
         emit({Kind::begin, nobody, ttl, request}, next);
     }
 
-    // Only wrong variants take this step. The acquire asks all nodes anew, and the extension keeps its votes.
+    // Only wrong variants take this step. The acquire asks all nodes again; the extension keeps its votes.
     void restart() const {
         State next = s_;
         if (m_.flaw == Flaw::accepts_own_key && s_.round.request == acquire) {

@@ -38,7 +38,7 @@ inline Variants wrong_variants() {
         {"an extension's validity counts from the second send",
          unprotected,
          {.flaw = Flaw::counts_from_second_send}},
-        {"an acquire begins anew and accepts its own old key", unprotected, {.flaw = Flaw::accepts_own_key}},
+        {"an acquire starts over and accepts its own old key", unprotected, {.flaw = Flaw::accepts_own_key}},
         {"the attempt after an undo has the old token", unprotected, {.flaw = Flaw::reuses_token}},
     };
 }
