@@ -118,6 +118,7 @@ TEST_F(Patient, R54_follows_a_route_that_has_become_longer) {
 }
 
 TEST_F(Patient, R54_does_not_take_a_stall_for_distance) {
+    place_all(200us);
     auto locks = connected_to(world, options);
     hang_all();
     for (int i = 0; i < 10; ++i) time_to_fail(locks, {});
@@ -125,7 +126,9 @@ TEST_F(Patient, R54_does_not_take_a_stall_for_distance) {
     for (std::size_t i = 0; i < 3; ++i) world.resume(i);
     locks.run_for(1ms);
     hang_all();
-    EXPECT_EQ(time_to_fail(locks, {}), 50ms);
+    EXPECT_EQ(time_to_fail(locks, {}), 1s) << "the stall has raised the patience (R68)";
+    EXPECT_THAT(message, HasSubstr("the best recent round trip is 0.20 ms"));
+    EXPECT_EQ(time_to_fail(locks, {}), 50ms) << "far nodes would get two round trips";
 }
 
 TEST_F(Patient, R54_a_waiting_call_and_a_renewal_ride_out_a_stall) {

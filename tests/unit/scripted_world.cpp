@@ -38,15 +38,16 @@ void World::refuse(std::size_t node) {
 }
 
 void World::resume(std::size_t node) {
-    serving(node, Serving::yes);
     const std::lock_guard lock{mutex_};
-    std::deque<Event> parked;
-    parked.swap(parked_);
-    for (Event& event : parked) {
+    serving(node, Serving::yes);
+    // The parked requests are older than all that are on their way.
+    const auto next = events_.begin();
+    const auto at = events_.empty() ? clock.now() : std::min(clock.now(), next->first);
+    for (Event& event : std::exchange(parked_, {})) {
         if (event.node != node) {
             parked_.push_back(std::move(event));
         } else {
-            schedule(clock.now(), std::move(event));
+            events_.emplace_hint(next, at, std::move(event));
         }
     }
     if (nodes_[node].is_connecting) schedule(clock.now(), Event{Event::Kind::up, node});
@@ -144,6 +145,16 @@ void World::let_arrive() {
 void World::serving(std::size_t node, Serving how) {
     const std::lock_guard lock{mutex_};
     nodes_.at(node).serving = how;
+}
+
+void World::schedule(ManualClock::time_point at, Event event) {
+    const bool is_data = event.kind == Event::Kind::arrival || event.kind == Event::Kind::reply;
+    for (auto later = events_.upper_bound(at); is_data && later != events_.end(); ++later) {
+        const Event& other = later->second;
+        if (other.kind == event.kind && other.node == event.node && other.connection == event.connection)
+            at = later->first;
+    }
+    events_.emplace(at, std::move(event));
 }
 
 detail::Sent World::connect(std::size_t i) {

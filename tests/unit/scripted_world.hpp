@@ -181,7 +181,8 @@ class World {
 
     void serving(std::size_t node, Serving how);
 
-    void schedule(ManualClock::time_point at, Event event) { events_.emplace(at, std::move(event)); }
+    // A request or a reply never overtakes an earlier one of its connection.
+    void schedule(ManualClock::time_point at, Event event);
 
     detail::Sent connect(std::size_t i);
 
