@@ -83,14 +83,25 @@ class Keeper {
         if (how == 2) co_await client_.extend(lease, 4 * plan_.ttl);
     }
 
+    /// A holder that ignored lost() would abandon its remaining keys.
+    Task<> sleep_while_held(SimLeasePtr lease, Instant time) {
+        detail::Engine& engine = client_.engine_;
+        detail::Call call;
+        const std::stop_callback on_lost{lease->lost_token(), [&] { engine.cancel(call); }};
+        co_await engine.sleep_until(engine.now() + time, &call);
+        engine.finish(call);
+    }
+
     /// Mostly holds until the end. Returns the lease to release, if any.
     Task<SimLeasePtr> hold(SimLeasePtr lease, Random& random) {
         while (lease && time_left().count() > 0) {
             if (!lease->renewal) co_await start_renewing(lease, random);
             const Instant whole = std::max(time_left(), Instant{0});
             const Instant holds = random.chance(70) ? whole : random.between(Instant{0}, whole);
-            co_await sleep(holds);
+            co_await sleep_while_held(lease, holds);
             if (client_.is_over_) co_return nullptr;
+            REDLOCK_MARK("holder_unlocks_lost_lock", lease->state() == detail::LeaseState::lost);
+            if (lease->state() == detail::LeaseState::lost) break;
             const std::uint64_t next = time_left().count() > 0 ? random.below(3) : 0;
             // A node that misses a share() leaves a bare quorum, as one that misses an acquire does.
             if (next == 1 && kept_.has_time_to_spread() && kept_.has_quorum_for_share()) {

@@ -77,6 +77,11 @@ TEST(Replay, only_fencing_protects_a_new_lock_that_a_bare_quorum_forgets) {
     replay({Family::keeping, 3'551'097'918'775}, "bare_quorum_forgets_new_lock");
 }
 
+// Such a lock is lost, but two of five nodes still have its key. Its successor needs them for the next fault.
+TEST(Replay, R12_the_successor_of_a_lost_lock_gets_its_nodes_after_the_unlock) {
+    replay({Family::keeping, 1'349'221'830'174}, "holder_unlocks_lost_lock");
+}
+
 // An attempt that has waited for a far arbiter must not make a near node seem to hang.
 TEST(Replay, R54_a_request_is_as_old_as_its_sending) {
     replay({Family::granting, 584}, "request_younger_than_round");
