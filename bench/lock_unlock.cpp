@@ -150,8 +150,7 @@ void measure_observer(benchmark::State& state, const Setting& setting) {
     measure_option(state, setting, options, "observed");
 }
 
-void measure_will(benchmark::State& state, std::size_t nodes) {
-    const test::WillFolder folder;
+void measure_will(benchmark::State& state, std::size_t nodes, const test::TemporaryDirectory& folder) {
     Options options = patient_options();
     options.will = will_in(folder.path());
     measure_option(state, {Path::unix_socket, Mode::fenced, nodes}, options, "covered");
@@ -168,7 +167,11 @@ void add(const Setting& setting) {
 void register_lock_unlock() {
     for (const std::size_t nodes : {1U, 5U}) {
         add_benchmark("will/unix/N" + std::to_string(nodes), [=](benchmark::State& state) {
-            measure_will(state, nodes);
+            measure_will(state, nodes, test::WillFolder{});
+        })->Unit(benchmark::kMicrosecond);
+        if (redlock::detail::why_unsuitable("/var/tmp")) continue;  // as in a container
+        add_benchmark("will/disk/N" + std::to_string(nodes), [=](benchmark::State& state) {
+            measure_will(state, nodes, test::TemporaryDirectory{"/var/tmp"});
         })->Unit(benchmark::kMicrosecond);
     }
     for (const auto mode : {Mode::plain, Mode::fenced}) {

@@ -20,7 +20,8 @@ using namespace std::chrono_literals;
 
 namespace {
 
-void serve(const std::string& nodes, const std::string& directory, const std::stop_token& stop) {
+// Returns false if it has lost the lock.
+bool serve(const std::string& nodes, const std::string& directory, const std::stop_token& stop) {
     // [will]
     redlock::Redlock locks{nodes, {.will = redlock::will_in(directory)}};
     const auto freed = redlock::execute_wills(locks, directory);  // the locks of our earlier lives
@@ -31,10 +32,12 @@ void serve(const std::string& nodes, const std::string& directory, const std::st
     const auto lock = locks.lock(
         "example/will",
         {.ttl = 60s, .wait = redlock::forever, .renew = true, .renew_limit = redlock::forever, .stop = stop});
-    if (!lock) return;
+    if (stop.stop_requested()) return true;
+    if (!lock) throw redlock::Error{lock.error()};
     std::cout << "holds the lock, fencing token " << lock->fencing_token() << std::endl;
     const std::stop_token expiring = lock->expiring(5s);  // leaves time to finish a piece of work
     while (!expiring.stop_requested() && !stop.stop_requested()) example::pause(1s, stop);  // work here
+    return stop.stop_requested();
 }
 
 }  // namespace
@@ -42,7 +45,8 @@ void serve(const std::string& nodes, const std::string& directory, const std::st
 int main(int argc, char** argv) try {
     if (argc != 3) return std::cerr << "usage: will URI,URI,... DIRECTORY\n", 2;
     const example::StopOnSignals signals;
-    serve(argv[1], argv[2], signals.token());
+    // A failure makes the supervisor start the service again.
+    if (!serve(argv[1], argv[2], signals.token())) return std::cerr << "has lost the lock\n", 1;
 } catch (const std::exception& error) {
     return std::cerr << error.what() << '\n', 1;
 }

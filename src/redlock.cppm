@@ -119,6 +119,7 @@ using redlock::ResourceEvent;
 using redlock::SharedEvent;
 using redlock::StatusEvent;
 using redlock::WaitingEvent;
+using redlock::WillEvent;
 
 // coroutines
 using redlock::Async;

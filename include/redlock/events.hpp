@@ -138,6 +138,19 @@ struct NotCoveredEvent : ResourceEvent {
     Reason reason = Reason::will_is_full;
 };
 
+/// Something has happened to the file of a will.
+struct WillEvent : Event {
+    enum class Kind : std::uint8_t {
+        missing,   ///< this Redlock cannot create its file, so it covers no lock; it tries again each second
+        restored,  ///< this Redlock has a new file with all its locks, because the old one was gone
+        other_boot,  ///< execute_wills() has removed a will with another boot ID, and freed nothing
+        other_user,  ///< execute_wills() has skipped a will that it may not read
+    };
+    Kind kind = Kind::missing;
+    std::string path;    ///< the directory, or the file that execute_wills() has found
+    std::string detail;  ///< why the file is missing
+};
+
 /// A quorum has answered too late for a call, so calls without a `wait` now wait longer. That lasts until
 /// none has needed it for an hour. Set Options::quorum_timeout to keep the patience constant.
 struct PatienceGrownEvent : Event {
@@ -254,6 +267,9 @@ class Observer {
 
     /// Not repeated while the longer patience lasts.
     virtual void on_patience_grown(const PatienceGrownEvent& /*event*/) {}
+
+    /// A will is missing, is back, or was not executed.
+    virtual void on_will(const WillEvent& /*event*/) {}
 };
 
 }}  // namespace redlock

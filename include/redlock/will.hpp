@@ -11,8 +11,8 @@
 #include <utility>
 
 #include "redlock/detail/api/will.hpp"
+#include "redlock/detail/will/directory.hpp"
 #include "redlock/detail/will/names.hpp"
-#include "redlock/detail/will/will_file.hpp"
 #include "redlock/redlock.hpp"
 
 namespace redlock { inline namespace v0_5 {
@@ -31,8 +31,12 @@ struct WillOptions {
 ///     redlock::Redlock locks{nodes, {.will = redlock::will_in("/run/orders")}};
 ///
 /// Each Redlock then lists its locks in a file there, and keeps a file lock on it until it and its Locks are
-/// destroyed. A lock costs no system call more. If the process dies, execute_wills() or `redlock wills` gets
-/// that file lock, and frees the locks.
+/// destroyed. If the process dies, execute_wills() or `redlock wills` gets that file lock, and frees the
+/// locks. The directory must outlive the process, so in a container it must be a volume. If the file is
+/// removed, it comes back within about a second, or Observer::on_will() says why not.
+///
+/// Prefer tmpfs, on which a lock costs no system call more. If a disk stalls, a call that gets or detaches a
+/// covered lock waits for it, but never returns a lock that has expired meanwhile. Renewals and lost() go on.
 ///
 /// **A covered lock's validity ends when its process dies.** A write that the process has already sent may
 /// arrive after the next holder has begun, and only the fencing token stops it. A successful exec()
@@ -47,7 +51,8 @@ struct WillOptions {
 /// Throws:
 /// - std::invalid_argument: the directory is not on tmpfs, ext4 or XFS, or the capacity is out of range.
 /// - std::system_error: the directory cannot be created. The constructor of a Redlock throws that too if it
-///   cannot create its file, as on a full disk.
+///   cannot create its file, as on a full disk. If dead wills take the room, it creates the file later
+///   instead.
 [[nodiscard]] inline std::shared_ptr<const Will> will_in(const std::filesystem::path& directory,
                                                          const WillOptions& options = {}) {
     return std::make_shared<const detail::WillDirectory>(directory, options.capacity);
@@ -57,8 +62,9 @@ struct WillOptions {
 /// how many resources it has freed. Call it when your service starts. `locks` needs no will of its own.
 ///
 /// It leaves the wills of live processes alone, however slow they are, and locks that were adopted since. It
-/// removes wills from before the last boot without executing them. Thread-safe; several processes may call it
-/// at once.
+/// skips another user's wills unless it may read them, as root may. It removes wills with another boot ID
+/// without executing them. Observer::on_will() reports both. Thread-safe; several processes may call it at
+/// once.
 ///
 /// If there is nothing to free, it asks no node. Otherwise it blocks at most for connect_timeout, plus the
 /// patience of a renewal for each 256 resources (or each quarter of a smaller backlog). If it fails for one
@@ -71,7 +77,7 @@ template <class Transport, class Clock>
 [[nodiscard]] Result<std::size_t> execute_wills(BasicRedlock<Transport, Clock>& locks,
                                                 const std::filesystem::path& directory) {
     detail::WillTotals totals;
-    totals.add(detail::execute_each_will(detail::door_of(locks), directory, detail::skips_none));
+    totals.execute(detail::door_of(locks), directory);
     return std::move(totals).result();
 }
 
@@ -84,7 +90,7 @@ template <std::same_as<Shards> AllShards>
     for (std::size_t i = 0; i < shards.size(); ++i) {
         const std::filesystem::path own = directory / detail::directory_name_of(shards.name(i));
         if (std::error_code error; !std::filesystem::exists(own, error) && !error) continue;
-        totals.add(detail::execute_each_will(detail::door_of(shards[i]), own, detail::skips_none));
+        totals.execute(detail::door_of(shards[i]), own);
     }
     return std::move(totals).result();
 }

@@ -128,11 +128,44 @@ in_a_container() {
     ends_with 1
     says full.out 'cannot create a will of 524800 bytes in .*: No space left on device'
 
+    # A container loses its own /run and /dev/shm at each restart.
+    mkdir "$wills"/{image,upper,work,root}
+    # shellcheck disable=SC2016
+    launch overlay.out "${in_namespaces[@]}" sh -c \
+        'cd "$2/.." && mount -t overlay -o lowerdir=image,upperdir=upper,workdir=work none root && exec "$0" "$@"' \
+        "$program" "$REDLOCK_NODES" "$wills/root" refused
+    ends_with 1
+    says overlay.out 'is on overlayfs, .*: mount a volume there that outlives the container$'
+    chmod -R u+rwx "$wills/work"
+
     # The first process of a container gets only the signals that it handles.
     launch watcher.out "${in_namespaces[@]}" "$redlock" wills --watch "$wills"
     says watcher.out '^Watching'
     kill -TERM "$(<"/proc/$wrapper/task/$wrapper/children")"
     ends_with 0
+}
+
+another_user() {
+    if [[ $EUID -ne 0 ]]; then echo "skipped: another user's will needs root" && return; fi
+    hold theirs
+    kill_holder
+    chown 61001 "$wills"/*.will
+    hold ours
+    kill_holder
+    launch user.out setpriv --bounding-set -all --inh-caps -all "$redlock" wills "$wills"
+    ends_with 0
+    says user.out 'skipping the wills of other users'
+    says user.out "^Freed 'ours'"
+    expect 0 "^Freed 'theirs'" wills "$wills"
+}
+
+# The will has 49 MiB.
+little_memory() {
+    CAPACITY=100000 hold large
+    kill_holder
+    launch large.out prlimit --data=$((40 << 20)) "$redlock" wills "$wills"
+    ends_with 0
+    says large.out "^Freed 'large'"
 }
 
 is_up() { query member cluster info | grep -q 'cluster_state:ok'; }
@@ -155,4 +188,5 @@ print(*(probe.getsockname()[1] for probe in probes))')
     has_no_will || fail 'a will is left'
 }
 
-run_cases once failures watching watching_with_a_blocked_output watching_through_an_outage in_a_container shards
+run_cases once failures watching watching_with_a_blocked_output watching_through_an_outage in_a_container another_user \
+    little_memory shards

@@ -2,10 +2,12 @@
 // Holds locks with a will until it is killed, for check_wills.sh. With SHARDS, the URIs are those of
 // clusters.
 //
-//   redlock_will_holder URI,URI,... DIRECTORY NAME [SHARDS]
+//   [CAPACITY=N] redlock_will_holder URI,URI,... DIRECTORY NAME [SHARDS]
 #include <unistd.h>
 
 #include <chrono>
+#include <cstdint>
+#include <cstdlib>
 #include <exception>
 #include <iostream>
 #include <string>
@@ -27,8 +29,11 @@ template <class Locks>
 
 int main(int argc, char** argv) try {
     if (argc < 4) return 2;
+    redlock::WillOptions will;
+    if (const char* const capacity = std::getenv("CAPACITY"))
+        will.capacity = static_cast<std::uint32_t>(std::stoul(capacity));
     const redlock::Options options{.restart_quarantine = std::chrono::seconds{0},
-                                   .will = redlock::will_in(argv[2])};
+                                   .will = redlock::will_in(argv[2], will)};
     if (argc == 4) hold(redlock::Redlock{argv[1], options}, argv[3]);
     hold(redlock::Shards::over_tags(argv[1], std::stoul(argv[4]), options), argv[3]);
 } catch (const std::exception& error) {

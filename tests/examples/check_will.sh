@@ -60,6 +60,12 @@ kill -TERM "$last"
 wait "$last" || fail 'the standby did not end well'
 has_no_will || fail 'a will is left'
 
+run loser sh -c "$(line_of ExecStart)"
+holds loser
+for node in a b c; do query "$node" DEL example/will >/dev/null; done
+! wait "$last" || fail 'the service ends well after a lost lock, so Restart=on-failure leaves it down'
+grep -q 'has lost the lock' "$directory/loser.log" || fail 'the service does not say why it ends'
+
 echo '--- beside a second container'
 # in_container <name> <first word of its command>: each has the volume at a path of its own.
 in_container() {

@@ -10,6 +10,7 @@
 #include "fuzz/fuzz.hpp"
 #include "redlock/detail/will/format.hpp"
 #include "redlock/detail/will/names.hpp"
+#include "support/parse_will.hpp"
 
 namespace redlock::test {
 namespace {
@@ -30,7 +31,8 @@ void edit(std::string& bytes, std::size_t at, const Change& change) {
     std::string bytes{input};
     bytes.resize((bytes.size() / will_block + 1) * will_block);
     edit<detail::WillHeader>(bytes, 0, [&](detail::WillHeader& header) {
-        if (header.slots == 0) header.slots = static_cast<std::uint32_t>(bytes.size() / will_block - 1);
+        if (header.slot_count == 0)
+            header.slot_count = static_cast<std::uint32_t>(bytes.size() / will_block - 1);
         header.seal = header.due_seal();
     });
     for (std::size_t at = will_block; at < bytes.size(); at += will_block) {
@@ -44,15 +46,15 @@ void edit(std::string& bytes, std::size_t at, const Change& change) {
 
 void check(std::string_view bytes) {
     std::string why;
-    const auto will = detail::parse_will(bytes, why);
+    const auto will = parse_will(bytes, why);
     if (!will) {
         // The file has tokens, so the reason must not quote it.
         must(!why.empty() && why.size() < 80 && detail::printable(why) == why, "a refusal has a plain reason",
              why);
         return;
     }
-    must(bytes.size() == detail::will_size(will->header.slots), "a will has the size that it states");
-    must(will->locks.size() <= will->header.slots, "a slot has at most one lock");
+    must(bytes.size() == detail::will_size(will->header.slot_count), "a will has the size that it states");
+    must(will->locks.size() <= will->header.slot_count, "a slot has at most one lock");
     must(!detail::text_in(will->header.fence_suffix).empty(), "a will names the counters");
     for (const detail::ListedLock& lock : will->locks) {
         must(!lock.awaited.empty() && lock.resource.starts_with(lock.awaited),

@@ -89,7 +89,12 @@ TEST_F(WillFiles, R61_a_will_of_another_boot_frees_nothing) {
 
     set_content(file, "a power failure has garbled it");
     std::filesystem::rename(file, wills_.path() / redlock::detail::will_name(header.file));
-    EXPECT_EQ(execute(), "0");
+    WillLog log;
+    {
+        Redlock logged{cluster_.uris(), log.added_to(patient())};
+        EXPECT_EQ(outcome_of(execute_wills(logged, wills_.path())), "0");
+    }
+    EXPECT_THAT(log.lines(), testing::ElementsAre(HasSubstr(".will' has another boot ID")));
     EXPECT_THAT(files(), IsEmpty());
     EXPECT_EQ(cluster_.count_holding("name"), 3U);
 }
@@ -140,6 +145,65 @@ TEST_F(WillFiles, a_foreign_file_is_named_and_keeps_no_will_from_being_executed)
                 AllOf(HasSubstr("2026-12-30.will' is not a will"), HasSubstr("resources freed: 1")));
     EXPECT_EQ(cluster_.count_holding("name"), 0U);
     EXPECT_THAT(files(), SizeIs(2));
+}
+
+TEST_F(WillFiles, a_will_that_a_cleaner_removes_comes_back) {
+    const std::filesystem::path directory = wills_.path() / "orders";
+    Mortal holder{holds_one, cluster_.uris(), directory};
+    const auto comes_back = [&] {
+        return eventually(patience, [&] { return is_listed_in(directory, holder.note); });
+    };
+    holder.process.stop();
+    std::filesystem::remove_all(directory);
+    holder.process.resume();
+    ASSERT_TRUE(comes_back());
+    std::filesystem::resize_file(files().at(0), 0);
+    ASSERT_TRUE(comes_back());
+    EXPECT_EQ(outcome_of(execute_wills(locks_, directory)), "0");
+    holder.process.kill();
+    EXPECT_EQ(outcome_of(execute_wills(locks_, directory)), "1");
+}
+
+TEST_F(WillFiles, R61_a_will_that_was_moved_away_stays_locked) {
+    const Mortal holder{holds_one, cluster_.uris(), wills_.file("here")};
+    std::filesystem::rename(wills_.file("here"), wills_.file("there"));
+    ASSERT_TRUE(eventually(patience, [&] { return is_listed_in(wills_.file("here"), holder.note); }));
+    EXPECT_EQ(outcome_of(execute_wills(locks_, wills_.file("there"))), "0");
+    EXPECT_EQ(cluster_.count_holding("name"), 3U);
+}
+
+TEST_F(WillFiles, the_log_says_if_a_will_cannot_come_back) {
+    WillLog log;
+    Options options = log.added_to(patient());
+    const std::filesystem::path directory = wills_.path() / "orders";
+    options.will = will_in(directory);
+    {
+        Redlock locks{cluster_.uris(), options};
+        std::filesystem::remove_all(directory);
+        set_content(directory, "a file is in the way");
+        const Lock lock = locks.try_lock("name", beyond_the_test).value();
+        std::filesystem::remove(directory);
+        ASSERT_TRUE(eventually(patience, [&] { return log.lines().size() == 2; }));
+        EXPECT_TRUE(is_listed_in(directory, lock.token().str()));
+    }
+    EXPECT_THAT(log.lines(), testing::ElementsAre(
+                                 HasSubstr("covers no lock until it has a file: cannot create the directory"),
+                                 HasSubstr("is back")));
+    EXPECT_THAT(files(), IsEmpty());
+}
+
+const Story changes_its_root{"changes_its_root", [](Life& life) {
+                                 Redlock locks{life.nodes, life.options()};
+                                 static_cast<void>(locks.nodes());  // connects
+                                 if (::chroot(life.notes.c_str()) != 0) return life.note("refused");
+                                 life.notes = "/";
+                                 const Lock lock = locks.try_lock("name", beyond_the_test).value();
+                                 life.note();
+                             }};
+
+TEST_F(WillFiles, a_holder_that_changes_its_root_keeps_its_will) {
+    if (dies_after(changes_its_root) == "refused") GTEST_SKIP() << "chroot needs root";
+    EXPECT_EQ(execute(), "1");
 }
 
 const Story has_no_space{"has_no_space", [](Life& life) {

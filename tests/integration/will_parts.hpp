@@ -5,6 +5,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdlib>
 #include <filesystem>
@@ -12,11 +13,14 @@
 #include <iterator>
 #include <map>
 #include <memory>
+#include <mutex>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
 #include "integration/fixture.hpp"
+#include "redlock/observer.hpp"
 #include "redlock/will.hpp"
 #include "support/child_process.hpp"
 #include "support/will_folder.hpp"
@@ -139,6 +143,38 @@ inline const Story holds_one{"holds_one", [](Life& life) {
                                  static_cast<void>(locks.inspect("name"));  // waits for every node
                                  life.note(lock.token().str());
                              }};
+
+// Returns true if a will in the directory has the text, such as a token.
+[[nodiscard]] inline bool is_listed_in(const std::filesystem::path& directory, const std::string& text) {
+    std::error_code missing;
+    const std::filesystem::recursive_directory_iterator all{directory, missing};
+    return std::any_of(begin(all), end(all), [&](const auto& entry) {
+        return entry.path().extension() == ".will" &&
+               content_of(entry.path()).find(text) != std::string::npos;
+    });
+}
+
+// Collects the warnings about wills. It must outlive the Redlock.
+class WillLog {
+   public:
+    [[nodiscard]] Options added_to(Options options) {
+        const auto add = [this](Level /*level*/, std::string_view text) {
+            const std::lock_guard lock{mutex_};
+            if (text.starts_with("the will")) lines_.emplace_back(text);
+        };
+        options.observer = combine_observers({log_to(add, Level::warning)});
+        return options;
+    }
+
+    [[nodiscard]] std::vector<std::string> lines() const {
+        const std::lock_guard lock{mutex_};
+        return lines_;
+    }
+
+   private:
+    mutable std::mutex mutex_;
+    std::vector<std::string> lines_;
+};
 
 class WillsFixture : public testing::Test {
    protected:

@@ -18,7 +18,6 @@
 #include "redlock/async.hpp"
 #include "redlock/leader.hpp"
 #include "redlock/mutex.hpp"
-#include "redlock/observer.hpp"
 #include "redlock/shards.hpp"
 #include "support/delay_proxy.hpp"
 #include "support/recorder.hpp"
@@ -402,17 +401,9 @@ TEST_F(Wills, the_same_nodes_may_have_other_uris_even_if_the_locks_have_expired)
 }
 
 TEST_F(Wills, a_lock_without_room_is_held_but_reported_once) {
-    std::mutex mutex;
-    std::vector<std::string> lines;
-    Options options = with_will({.capacity = 2});
-    options.observer = combine_observers({log_to(
-        [&](Level, std::string_view text) {
-            const std::lock_guard lock{mutex};
-            lines.emplace_back(text);
-        },
-        Level::warning)});
+    WillLog log;
     {
-        Redlock locks{cluster_.uris(), options};
+        Redlock locks{cluster_.uris(), log.added_to(with_will({.capacity = 2}))};
         const auto is_listed = [&](const Resources& resources) {
             const Lock lock = locks.try_lock(resources, beyond_the_test).value();
             return content_of(files().at(0)).find(lock.token().str()) != std::string::npos;
@@ -423,9 +414,8 @@ TEST_F(Wills, a_lock_without_room_is_held_but_reported_once) {
             EXPECT_TRUE(is_listed({"a", std::string(360, 'n')}));
         }
     }
-    const std::lock_guard lock{mutex};
-    EXPECT_THAT(lines, testing::ElementsAre(HasSubstr("'a', 'b', 'c' and locks like it: it is full"),
-                                            HasSubstr("use names of at most 360 bytes")));
+    EXPECT_THAT(log.lines(), testing::ElementsAre(HasSubstr("'a', 'b', 'c' and locks like it: it is full"),
+                                                  HasSubstr("use names of at most 360 bytes")));
 }
 
 }  // namespace

@@ -143,7 +143,7 @@ class AsyncUser final : private detail::CallHost {
    private:
     [[nodiscard]] bool is_forked() const noexcept override { return false; }
     void prepare(const LockOptions& /*how*/) override {}
-    void hold(const LeasePtr& /*lease*/, const LockOptions& /*how*/) override {}
+    bool hold(const LeasePtr& /*lease*/, const LockOptions& /*how*/) override { return true; }
     void end_calls_if_closed(const detail::SyncWaits& /*callers*/) noexcept override {}
 
     struct Item {

@@ -9,12 +9,12 @@
 
 #include "redlock/detail/will/format.hpp"
 #include "redlock/detail/will/names.hpp"
+#include "support/parse_will.hpp"
 
 namespace redlock::test {
 namespace {
 
 using namespace std::string_view_literals;
-using redlock::detail::parse_will;
 
 // A permit, a slot in which the process died, and a free slot. Never change these bytes: users have such
 // files.

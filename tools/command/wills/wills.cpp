@@ -160,9 +160,14 @@ class WillFolders {
         const std::size_t listed = will.contents.locks.size();
         if (will.failure) {
             note(will.path, *will.failure);
+        } else if (will.is_of_other_user) {
+            if (std::exchange(has_seen_other_user_, true)) return;
+            printer_.problem("skipping the wills of other users, such as " + path_in_quotes(will.path) +
+                             ": run as their user to execute them");
         } else if (will.is_of_other_boot) {
             printer_.problem(path_in_quotes(will.path) +
-                             " is from an earlier boot or another machine, so it frees nothing: removed");
+                             " is from an earlier boot, another machine or a container with its own boot ID, "
+                             "so it frees nothing: removed");
         } else if (listed > will.freed.size()) {
             printer_.result(redlock::detail::joined({"Left ", listed - will.freed.size(), " of ", listed,
                                                      " alone: expired, already freed or adopted."}));
@@ -175,6 +180,7 @@ class WillFolders {
     std::optional<redlock::Shards> shards_;
     std::vector<Folder> folders_;
     Problems problems_;
+    bool has_seen_other_user_ = false;
 };
 
 }  // namespace

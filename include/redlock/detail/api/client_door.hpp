@@ -73,10 +73,17 @@ class ClientDoor final : public Door {
         client_.prepare(how);
         const ClaimPtr claim = claim_of(resources, how, options());
         if (LeasePtr joined = client_.join(claim, how)) return held(std::move(joined), how);
-        Call call;
-        call.stop = how.stop.itself();
-        if (how.wait.count() != 0) call.closing = client_.calls().closing();
-        return held(engine_.run(call, client_.acquire(claim, how, &call)), how);
+        // If a lease ends while the will waits for its disk, the rest of the wait serves for another one.
+        const TimePoint began = options().will ? client_.now() : TimePoint{};
+        for (LockOptions rest = how;;) {
+            Result<LeasePtr> granted = acquire(claim, rest);
+            if (!granted) return granted;
+            Result<LeasePtr> lease = held(std::move(granted), how);
+            if (lease) return lease;
+            if (how.wait != forever)
+                rest.wait = how.wait - std::chrono::ceil<std::chrono::milliseconds>(client_.now() - began);
+            if (rest.wait.count() <= 0) return lease;
+        }
     }
 
     [[nodiscard]] Result<LeasePtr> adopt(const Resources& resources, const Token& token,
@@ -86,7 +93,8 @@ class ClientDoor final : public Door {
         if (auto bad = check_adoption(resources, token, fencing_tokens, how, fences)) return *std::move(bad);
         client_.prepare(how);
         const ClaimPtr claim = claim_of(resources, how, options());
-        return held(engine_.run(client_.adopt(claim, token, std::move(fences), how.ttl, nullptr)), how);
+        return held(engine_.run(client_.adopt(claim, token, std::move(fences), how.ttl, nullptr)), how,
+                    /*is_adoption=*/true);
     }
 
     [[nodiscard]] Locking async_lock(const Owner& self, const Resources& resources, const LockOptions& how,
@@ -258,6 +266,7 @@ class ClientDoor final : public Door {
         if (client_.is_forked()) return handoff;
         std::optional<Token> proof = engine_.run(client_.hand_over(lease));
         if (!proof) return handoff;
+        client_.save_will(*lease);
         // From here on, no other thread extends or shortens the lease.
         const std::chrono::nanoseconds left = time_until(lease->valid_until(), client_.now());
         handoff.resources = lease->claim->resources;
@@ -298,10 +307,19 @@ class ClientDoor final : public Door {
         delete last;
     }
 
-    /// Starts the renewals of a new lease.
-    [[nodiscard]] Result<LeasePtr> held(Result<LeasePtr>&& lease, const LockOptions& how) {
-        if (lease) client_.hold(*lease, how);
-        return std::move(lease);
+    [[nodiscard]] Result<LeasePtr> acquire(const ClaimPtr& claim, const LockOptions& how) {
+        Call call;
+        call.stop = how.stop.itself();
+        if (how.wait.count() != 0) call.closing = client_.calls().closing();
+        return engine_.run(call, client_.acquire(claim, how, &call));
+    }
+
+    /// Starts the renewals of a new lease, and lists it in the will.
+    [[nodiscard]] Result<LeasePtr> held(Result<LeasePtr>&& lease, const LockOptions& how,
+                                        bool is_adoption = false) {
+        if (!lease || client_.hold(*lease, how)) return std::move(lease);
+        client_.give_up(*lease, is_adoption);
+        return listed_too_late(*(*lease)->claim);
     }
 
     [[nodiscard]] std::optional<Failure> check_name(std::string_view resource) const {

@@ -51,6 +51,7 @@ class CombinedObserver final : public Observer {
     void on_patience_grown(const PatienceGrownEvent& event) override {
         forward(all_, &Observer::on_patience_grown, event);
     }
+    void on_will(const WillEvent& event) override { forward(all_, &Observer::on_will, event); }
     void on_not_covered(const NotCoveredEvent& event) override {
         forward(all_, &Observer::on_not_covered, event);
     }

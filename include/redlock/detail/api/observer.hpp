@@ -109,6 +109,20 @@ class LogObserver final : public Observer {
                                    ? "use names of at most 360 bytes"
                                    : "it is full, so raise WillOptions::capacity"});
     }
+    void on_will(const WillEvent& event) override {
+        switch (event.kind) {
+            case WillEvent::Kind::missing:
+                return write(Level::warning, {"the will covers no lock until it has a file: ", event.detail});
+            case WillEvent::Kind::restored:
+                return write(Level::warning,
+                             {"the will in '", event.path, "' was gone, and is back with all locks"});
+            case WillEvent::Kind::other_boot:
+                return write(Level::warning, {"the will '", event.path,
+                                              "' has another boot ID, so it frees nothing: removed"});
+            case WillEvent::Kind::other_user:
+                return write(Level::info, {"the will '", event.path, "' belongs to another user: skipped"});
+        }
+    }
 
     void on_node_up(const NodeEvent& event) override { write(Level::info, {event.endpoint, " is up"}); }
     void on_node_down(const NodeEvent& event) override {

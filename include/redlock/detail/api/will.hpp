@@ -17,6 +17,7 @@
 #include "redlock/detail/lock/failures.hpp"
 #include "redlock/detail/will/execution.hpp"
 #include "redlock/detail/will/reading.hpp"
+#include "redlock/detail/will/report.hpp"
 #include "redlock/result.hpp"
 
 namespace redlock { inline namespace v0_5 { namespace detail {
@@ -47,14 +48,22 @@ template <class Skips>
     return wills;
 }
 
-/// Adds up the results of one or more directories.
+/// Executes one or more directories, and adds up the results.
 class WillTotals {
    public:
-    void add(const Result<std::vector<FoundWill>>& wills) {
+    void execute(const Door::Owner& door, const std::filesystem::path& directory) {
+        const auto wills = execute_each_will(door, directory, [](const auto& /*path*/) { return false; });
         if (!wills) return add(wills.error());
+        EventQueue* const events = door->scheduler()->context().events();
         for (const FoundWill& will : *wills) {
             freed_ += will.freed.size();
-            if (will.failure) add(*will.failure);
+            if (will.failure) {
+                add(*will.failure);
+            } else if (will.is_of_other_boot) {
+                report_will(events, WillEvent::Kind::other_boot, will.path);
+            } else if (will.is_of_other_user) {
+                report_will(events, WillEvent::Kind::other_user, will.path);
+            }
         }
     }
 
@@ -76,7 +85,5 @@ class WillTotals {
     std::size_t failures_ = 0;
     std::optional<Failure> failure_;
 };
-
-inline constexpr auto skips_none = [](const std::filesystem::path& /*path*/) { return false; };
 
 }}}  // namespace redlock::detail

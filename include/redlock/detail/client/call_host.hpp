@@ -21,8 +21,8 @@ class CallHost {
     [[nodiscard]] virtual bool is_forked() const noexcept = 0;
     /// Call it before acquiring: if there is no thread for the renewals, it throws while nothing is held.
     virtual void prepare(const LockOptions& how) = 0;
-    /// Starts the renewals of a new lease.
-    virtual void hold(const LeasePtr& lease, const LockOptions& how) = 0;
+    /// Starts the renewals of a new lease, and lists it in the will. Returns false if it has ended meanwhile.
+    [[nodiscard]] virtual bool hold(const LeasePtr& lease, const LockOptions& how) = 0;
     /// Ends the calls on this thread if the Redlock is destroyed, because no other thread drives then.
     virtual void end_calls_if_closed(const SyncWaits& callers) noexcept = 0;
 

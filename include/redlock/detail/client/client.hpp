@@ -59,18 +59,18 @@ class Client : public Locker<>, public CallHost {
         if (how.renew) background_thread_.start();
     }
 
-    /// A lease without renewals is still watched if an observer needs its expiry.
-    void hold(const LeasePtr& lease, const LockOptions& how) override {
-        if (will_ && lease->claim->is_coverable()) cover(*lease);
-        if (how.at_least.count() > 0) lease->keep_until = lease->acquired_at + how.at_least;
-        if (how.renew) {
-            lease->renewal = {how.ttl, lease->acquired_at + std::min(how.renew_limit, max_duration)};
-            return renewer().watch(lease);
-        }
-        try {
-            if (reporter() && renewer().add(lease)) background_thread_.wake_by(lease->valid_until());
-        } catch (const std::bad_alloc&) {  // the release will report the loss
-        }
+    /// The will may wait for a disk, so the renewals start before it, and the last check follows it (R70).
+    [[nodiscard]] bool hold(const LeasePtr& lease, const LockOptions& how) override {
+        const bool is_covered = will_ && lease->claim->is_coverable() && cover(*lease);
+        start_watching(lease, how);
+        if (!is_covered) return true;
+        will_->save();
+        return lease->remaining(now()).count() > 0;
+    }
+
+    /// Call it after a hand-over, or our death could still free the lock.
+    void save_will(const Lease& lease) noexcept {
+        if (will_ && lease.claim->is_coverable()) will_->save();
     }
 
     /// Makes sure that lost() is triggered when the lease ends.
@@ -137,12 +137,26 @@ class Client : public Locker<>, public CallHost {
    private:
     [[nodiscard]] TimePoint end() const { return end_by_ ? *end_by_ : now() + options().node_timeout; }
 
+    /// A lease without renewals is still watched if an observer needs its expiry.
+    void start_watching(const LeasePtr& lease, const LockOptions& how) {
+        if (how.at_least.count() > 0) lease->keep_until = lease->acquired_at + how.at_least;
+        if (how.renew) {
+            lease->renewal = {how.ttl, lease->acquired_at + std::min(how.renew_limit, max_duration)};
+            return renewer().watch(lease);
+        }
+        try {
+            if (reporter() && renewer().add(lease)) background_thread_.wake_by(lease->valid_until());
+        } catch (const std::bad_alloc&) {  // the release will report the loss
+        }
+    }
+
     /// A lease that was passed on has its entry already, unless the previous holder was not covered.
-    void cover(Lease& lease) noexcept {
+    [[nodiscard]] bool cover(Lease& lease) noexcept {
         KeyRecords& keys = *lease.keys;
         const WillWriter::Refusal refusal = keys.will.write(will_, *lease.claim, lease.token, lease.fences);
         keys.will.raise(keys.ceiling.confirmed());
         if (refusal && reporter()) reporter()->on_not_covered(lease, *refusal);
+        return !refusal;
     }
 
     template <class T>
@@ -160,7 +174,7 @@ class Client : public Locker<>, public CallHost {
     void on_must_stop(const std::stop_source& source) override { background_thread_.trigger(source); }
 
     const Ref<WillWriter> will_ =
-        options().will ? options().will->open(options(), engine().list_digest(), engine().size()) : nullptr;
+        options().will ? options().will->open(engine().context(), engine().list_digest()) : nullptr;
     BackgroundThread<> background_thread_{engine(), renewer()};
     OuterLoop<> outer_loop_{engine()};
     IoThread io_thread_{calls()};

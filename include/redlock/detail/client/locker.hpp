@@ -99,6 +99,16 @@ class Locker : public EngineEvents, public LeaseEvents {
     /// Like release(), but waits for nothing. Returns false if another thread has yet to send the release.
     bool release_in_background(const LeasePtr& lease) noexcept;
 
+    /// Releases a new lease that its caller will not get. An adopted one keeps its keys, so that the adoption
+    /// can be retried.
+    void give_up(const LeasePtr& lease, bool is_adoption) noexcept {
+        if (!is_adoption) return static_cast<void>(release_in_background(lease));
+        renewer_.forget(*lease);
+        const TimePoint ended = now();
+        if (lease->begin_hand_over(ended) == LeaseState::held && reporter_)
+            reporter_->on_handed_over(*lease, ended);
+    }
+
     /// Returns the token for the adopter, or nothing; see Algorithm::hand_over().
     Task<std::optional<Token>> hand_over(LeasePtr lease);
 

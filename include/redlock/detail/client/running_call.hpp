@@ -118,7 +118,10 @@ class RunningCall final : public AsyncCall<Result<Value>>, private Call, private
                 result = seen_too_late(*(*result)->claim);
             }
             if (result) (*result)->is_asynchronous = true;
-            if (result) host_.hold(*result, lock_options_);
+            if (result && !host_.hold(*result, lock_options_)) {
+                give_up(*result);
+                result = listed_too_late(*(*result)->claim);
+            }
         }
         return result;
     }
@@ -239,14 +242,8 @@ class RunningCall final : public AsyncCall<Result<Value>>, private Call, private
         }
     }
 
-    /// Releases a new lease. An adopted one keeps its keys, so that the adoption can be retried.
     void give_up(const LeasePtr& lease) noexcept {
-        if (host_.is_forked()) return;
-        if (!is_adoption_) return static_cast<void>(host_.locker().release_in_background(lease));
-        const auto now = host_.locker().now();
-        auto* const reporter = host_.locker().reporter();
-        if (lease->begin_hand_over(now) == LeaseState::held && reporter)
-            reporter->on_handed_over(*lease, now);
+        if (!host_.is_forked()) host_.locker().give_up(lease, is_adoption_);
     }
 
     CallHost& host_;

@@ -92,6 +92,11 @@ namespace redlock { inline namespace v0_5 { namespace detail {
                    joined({"the validity of ", describe(claim), " ended before the coroutine resumed"})};
 }
 
+[[nodiscard]] inline Failure listed_too_late(const Claim& claim) {
+    return Failure{errc::too_slow,
+                   joined({"the validity of ", describe(claim), " ended while the will was being written"})};
+}
+
 /// Reports a failed adoption or release. The code is errc::lost if a quorum said no.
 [[nodiscard]] inline Failure unconfirmed(const Claim& claim, const Tally& tally,
                                          std::vector<NodeReport> nodes) {

@@ -161,7 +161,7 @@ class EventQueue final : public Counted {
 
     /// Starts or wakes the thread, and unlocks the mutex.
     void wake(std::unique_lock<std::mutex>& lock) noexcept {
-        if (!thread_.joinable() && !is_closed_) start();
+        if (!is_closed_ && !thread_.joinable()) start();
         const bool was_idle = std::exchange(is_idle_, false);
         lock.unlock();
         if (was_idle) changed_.notify_all();

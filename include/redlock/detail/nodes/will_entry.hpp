@@ -2,7 +2,6 @@
 // What the library needs of a will. <redlock/will.hpp> implements it, so other programs compile only this.
 #pragma once
 
-#include <cstddef>
 #include <cstdint>
 #include <memory>
 #include <optional>
@@ -18,7 +17,9 @@ namespace redlock { inline namespace v0_5 {
 
 namespace detail {
 
-/// Lists the locks of one Redlock. Thread-safe. Listing a lock makes no system call and does not allocate.
+class Context;
+
+/// Lists the locks of one Redlock. Thread-safe. Only save() may wait for a disk (R70).
 class WillWriter : public Counted {
    public:
     using Refusal = std::optional<NotCoveredEvent::Reason>;
@@ -30,6 +31,9 @@ class WillWriter : public Counted {
                                       std::span<const std::int64_t> fences) noexcept = 0;
     virtual void raise(const Place& place, std::int64_t ceiling) noexcept = 0;
     virtual void erase(Place& place) noexcept = 0;
+    /// Returns when the file has all changes so far. Call it after add(), outside the engine and with no
+    /// mutex.
+    virtual void save() noexcept = 0;
     /// In a forked child: lets go of the file lock, and leaves the file to the parent.
     virtual void abandon() noexcept = 0;
 };
@@ -74,9 +78,8 @@ class Will {
     virtual ~Will() = default;
 
     /// Creates the file of one Redlock. `digest` is that of its list of nodes.
-    [[nodiscard]] virtual detail::Ref<detail::WillWriter> open(const Options& options,
-                                                               std::string_view digest,
-                                                               std::size_t node_count) const = 0;
+    [[nodiscard]] virtual detail::Ref<detail::WillWriter> open(const detail::Context& context,
+                                                               std::string_view digest) const = 0;
     [[nodiscard]] virtual std::shared_ptr<const Will> for_shard(std::string_view name) const = 0;
 };
 

@@ -49,6 +49,9 @@ class Descriptor {
     /// Returns -1 if there is none.
     [[nodiscard]] int get() const noexcept { return fd_; }
 
+    /// Gives up the descriptor without closing it.
+    void forget() noexcept { fd_ = -1; }
+
    private:
     int fd_ = -1;
 };

@@ -72,7 +72,7 @@ class Execution {
         const std::string ours = scheduler_.list_digest();
         for (std::size_t i = 0; i < wills_.size(); ++i) {
             FoundWill& will = wills_[i];
-            if (will.failure) continue;
+            if (will.failure || will.is_of_other_user) continue;
             // The same nodes may have other URIs here, so the digest alone does not decide.
             if (!will.contents.locks.empty() && !is_known_[i] &&
                 text_in(will.contents.header.nodes) != ours) {

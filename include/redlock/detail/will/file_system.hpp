@@ -18,6 +18,7 @@
 #include <cstdint>
 #include <filesystem>
 #include <optional>
+#include <stdexcept>
 #include <string>
 #include <string_view>
 #include <system_error>
@@ -66,18 +67,20 @@ namespace redlock { inline namespace v0_5 { namespace detail {
 
 #ifdef __linux__
 
+inline constexpr std::uint32_t tmpfs_magic = 0x0102'1994;
+inline constexpr std::uint32_t overlayfs_magic = 0x794C'7630;
+
 /// Returns why the directory cannot hold wills, if it cannot (R61). On a network a file lock is itself a
-/// lease. On overlayfs a mapping keeps no lock. With copy on write, a full disk would kill the holder with
-/// SIGBUS.
+/// lease. On overlayfs a mapping keeps no lock. With copy on write, each change needs a new block.
 [[nodiscard]] inline std::optional<std::string> why_unsuitable(const std::filesystem::path& directory) {
     struct Type {
         std::uint32_t magic;
         const char* name;  ///< null if it is suitable
     };
-    constexpr std::array<Type, 10> types{{{0x0102'1994, nullptr},  // tmpfs
+    constexpr std::array<Type, 10> types{{{tmpfs_magic, nullptr},
                                           {0xEF53, nullptr},       // ext2 to ext4
                                           {0x5846'5342, nullptr},  // XFS
-                                          {0x794C'7630, "overlayfs"},
+                                          {overlayfs_magic, "overlayfs"},
                                           {0x9123'683E, "btrfs"},
                                           {0x2FC1'2FC1, "ZFS"},
                                           {0x6969, "NFS"},
@@ -94,8 +97,16 @@ namespace redlock { inline namespace v0_5 { namespace detail {
         if (type.magic == static_cast<std::uint32_t>(about.f_type)) name = type.name;
     }
     if (name == nullptr) return std::nullopt;
-    return joined({path_in_quotes(directory), " is on ", name,
-                   ", but wills need tmpfs, ext4 or XFS: use /run, /dev/shm or a volume"});
+    // A container loses its own /run and /dev/shm at each restart.
+    const bool is_container = static_cast<std::uint32_t>(about.f_type) == overlayfs_magic;
+    return joined({path_in_quotes(directory), " is on ", name, ", but wills need tmpfs, ext4 or XFS: ",
+                   is_container ? "mount a volume there that outlives the container"
+                                : "use a directory under /run on a host, or a volume in a container"});
+}
+
+[[nodiscard]] inline bool is_on_tmpfs(const Descriptor& file) noexcept {
+    struct statfs about {};
+    return ::fstatfs(file.get(), &about) == 0 && static_cast<std::uint32_t>(about.f_type) == tmpfs_magic;
 }
 
 /// Creates a file without a name, so that a death leaves nothing half made. Returns -1 and sets errno on
@@ -116,6 +127,7 @@ namespace redlock { inline namespace v0_5 { namespace detail {
 [[nodiscard]] inline std::optional<std::string> why_unsuitable(const std::filesystem::path& /*directory*/) {
     return "wills need Linux";
 }
+[[nodiscard]] inline bool is_on_tmpfs(const Descriptor& /*file*/) noexcept { return false; }
 [[nodiscard]] inline int create_unnamed(const std::filesystem::path& /*directory*/) noexcept {
     errno = ENOSYS;
     return -1;
@@ -125,5 +137,16 @@ namespace redlock { inline namespace v0_5 { namespace detail {
 }
 
 #endif
+
+/// Throws as will_in() says.
+inline void make_will_directory(const std::filesystem::path& directory) {
+    std::error_code error;
+    std::filesystem::create_directories(directory, error);
+    if (error) {
+        throw std::system_error{error,
+                                joined({"redlock: cannot create the directory ", path_in_quotes(directory)})};
+    }
+    if (const auto why = why_unsuitable(directory)) throw std::invalid_argument{joined({"redlock: ", *why})};
+}
 
 }}}  // namespace redlock::detail

@@ -61,7 +61,7 @@ struct WillHeader {
     std::array<char, 12> magic{};
     std::uint32_t format = 0;
     std::uint32_t seal = 0;  ///< of all that follows
-    std::uint32_t slots = 0;
+    std::uint32_t slot_count = 0;
     FileIdentity file{};
     std::array<char, 16> nodes{};  ///< ListWatch::digest()
     std::array<char, 64> fence_suffix{};
@@ -70,7 +70,7 @@ struct WillHeader {
     std::array<char, 316> unused{};
 
     [[nodiscard]] std::uint32_t due_seal() const noexcept {
-        return seal_of(bytes_of(*this).substr(offsetof(WillHeader, slots)));
+        return seal_of(bytes_of(*this).substr(offsetof(WillHeader, slot_count)));
     }
 };
 
@@ -95,8 +95,8 @@ struct WillSlot {
 
 inline constexpr std::size_t will_name_max = sizeof(WillSlot::name);
 
-[[nodiscard]] constexpr std::size_t will_size(std::uint32_t slots) noexcept {
-    return (std::size_t{slots} + 1) * will_block;
+[[nodiscard]] constexpr std::size_t will_size(std::uint32_t slot_count) noexcept {
+    return (std::size_t{slot_count} + 1) * will_block;
 }
 
 // ---- reading ---------------------------------------------------------------------------------------
@@ -140,12 +140,16 @@ struct WillContents {
     }
 }
 
-/// Parses a whole file. If it returns nothing, `why` completes the sentence that begins with the file's name.
-[[nodiscard]] inline std::optional<WillContents> parse_will(std::string_view bytes, std::string& why) {
+/// Parses a file of `size` bytes. `next(count)` returns its next bytes, and fewer than `count` only at its
+/// end. If the result is empty, `why` completes the sentence that begins with the file's name.
+template <class Next>
+[[nodiscard]] std::optional<WillContents> parse_will(std::uint64_t size, const Next& next, std::string& why) {
+    constexpr std::size_t piece = 128 * will_block;
     const auto refuse = [&why](std::string text) {
         why = std::move(text);
         return std::nullopt;
     };
+    std::string_view bytes = next(will_block);
     if (!will_magic.starts_with(bytes.substr(0, will_magic.size()))) return refuse("is not a will");
     if (bytes.size() < will_block) return refuse(joined({"is truncated to ", bytes.size(), " bytes"}));
     WillContents will;
@@ -155,14 +159,15 @@ struct WillContents {
         return refuse(
             joined({"has format ", header.format, ", but this release reads format ", will_format}));
     }
-    const bool is_sound = header.slots <= will_slots_max && !text_in(header.fence_suffix).empty();
+    const bool is_sound = header.slot_count <= will_slots_max && !text_in(header.fence_suffix).empty();
     if (header.seal != header.due_seal() || !is_sound) return refuse("has a damaged header");
-    if (const std::size_t size = will_size(header.slots); bytes.size() != size) {
-        return refuse(bytes.size() < size ? joined({"is truncated to ", bytes.size(), " of ", size, " bytes"})
-                                          : joined({"is longer than its ", size, " bytes"}));
-    }
-    for (std::size_t at = will_block; at < bytes.size(); at += will_block) {
-        if (!read_slot(bytes.substr(at, will_block), will.locks))
+    const std::size_t due = will_size(header.slot_count);
+    if (size > due) return refuse(joined({"is longer than its ", due, " bytes"}));
+    for (std::size_t at = will_block; at < due; at += will_block) {
+        bytes = bytes.size() > will_block ? bytes.substr(will_block) : next(piece);
+        if (bytes.size() < will_block)
+            return refuse(joined({"is truncated to ", at + bytes.size(), " of ", due, " bytes"}));
+        if (!read_slot(bytes.substr(0, will_block), will.locks))
             return refuse(joined({"has a damaged slot at byte ", at}));
     }
     return will;

@@ -18,7 +18,6 @@
 #include <utility>
 #include <vector>
 
-#include "redlock/detail/base/as_size.hpp"
 #include "redlock/detail/base/format.hpp"
 #include "redlock/detail/platform/descriptor.hpp"
 #include "redlock/detail/will/file_system.hpp"
@@ -28,11 +27,12 @@
 
 namespace redlock { inline namespace v0_5 { namespace detail {
 
-/// A file that no live process has locked, and what has become of it.
+/// A file that no live process is known to have locked, and what has become of it.
 struct FoundWill {
     std::filesystem::path path;
     WillContents contents{};  ///< has no locks unless they may be freed
     bool is_of_other_boot = false;
+    bool is_of_other_user = false;     ///< we may not open it, so it stays
     std::optional<Failure> failure{};  ///< if it is set, the file stays
     std::vector<std::string> freed{};
 
@@ -59,10 +59,29 @@ struct FoundWill {
     return paths;
 }
 
-/// Returns nothing if the will's process lives, or if the file is gone.
+/// Opens a will and takes its file lock. If that fails, the result is empty and errno is set.
 ///
-/// The file lock is shared, so one reader never hides a death from another. It need not last beyond this
-/// call: nobody locks a will for writing a second time.
+/// The file lock is shared, so one reader never hides a death from another. It need not last: nobody locks a
+/// will for writing a second time.
+[[nodiscard]] inline Descriptor open_if_dead(const std::filesystem::path& path) noexcept {
+    Descriptor file{::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK)};
+    if (file.get() >= 0 && ::flock(file.get(), LOCK_SH | LOCK_NB) != 0) return {};
+    return file;
+}
+
+/// Also looks into the directories of shards.
+[[nodiscard]] inline bool has_dead_will(const std::filesystem::path& directory) {
+    constexpr auto options = std::filesystem::directory_options::skip_permission_denied;
+    std::error_code error;
+    for (std::filesystem::recursive_directory_iterator at{directory, options, error}, end;
+         !error && at != end; at.increment(error)) {
+        if (at.depth() > 0) at.disable_recursion_pending();
+        if (boot_in(at->path().filename().native()) && open_if_dead(at->path()).get() >= 0) return true;
+    }
+    return false;
+}
+
+/// Returns nothing if the will's process lives, or if the file is gone.
 [[nodiscard]] inline std::optional<FoundWill> read_will(const std::filesystem::path& path,
                                                         std::uint64_t boot) {
     constexpr std::string_view advice = ", so it frees nothing: delete it";
@@ -71,31 +90,36 @@ struct FoundWill {
         will.refuse(joined({why, more}));
         return std::move(will);
     };
-    const auto unreadable = [&] {
-        const int error = errno;
+    const auto unreadable = [&](int error) {
         return refused(joined({"cannot be read: ", words_for_error(error)}),
                        error == EACCES ? "; run as the user of its process" : "");
     };
 
     struct stat about {};
-    if (::lstat(path.c_str(), &about) == 0 && !S_ISREG(about.st_mode))
-        return refused("is not a regular file", advice);
-    const Descriptor file{::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK)};
-    if (file.get() < 0 || ::flock(file.get(), LOCK_SH | LOCK_NB) != 0) {
+    const bool is_visible = ::lstat(path.c_str(), &about) == 0;
+    if (is_visible && !S_ISREG(about.st_mode)) return refused("is not a regular file", advice);
+    const Descriptor file = open_if_dead(path);
+    if (file.get() < 0) {
         if (errno == ENOENT || would_block(errno)) return std::nullopt;
-        return unreadable();
+        will.is_of_other_user = errno == EACCES && is_visible && about.st_uid != ::geteuid();
+        if (will.is_of_other_user) return will;
+        return unreadable(errno);
     }
-    if (::fstat(file.get(), &about) != 0) return unreadable();
+    if (::fstat(file.get(), &about) != 0) return unreadable(errno);
     if (about.st_nlink == 0) return std::nullopt;
     will.is_of_other_boot = boot_in(path.filename().native()).value_or(boot) != boot;
     if (will.is_of_other_boot) return will;
 
-    const auto size =
-        std::min<std::uint64_t>(static_cast<std::uint64_t>(about.st_size), will_size(will_slots_max));
-    const std::optional<std::string> bytes = read_up_to(file, as_size(size) + 1);
-    if (!bytes) return unreadable();
+    std::optional<std::string> piece;
+    int error = 0;
+    const auto next = [&](std::size_t count) {
+        piece = read_up_to(file, count);
+        if (!piece) error = errno;
+        return piece ? std::string_view{*piece} : std::string_view{};
+    };
     std::string why;
-    std::optional<WillContents> contents = parse_will(*bytes, why);
+    std::optional<WillContents> contents = parse_will(static_cast<std::uint64_t>(about.st_size), next, why);
+    if (error != 0) return unreadable(error);
     if (!contents) return refused(why, advice);
     if (contents->header.file != identity_of(about, boot)) return refused("is a copy of a will", advice);
     will.contents = *std::move(contents);

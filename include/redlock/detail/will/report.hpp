@@ -1,0 +1,27 @@
+// SPDX-License-Identifier: Apache-2.0
+// Tells the observer what has happened to the file of a will.
+#pragma once
+
+#include <filesystem>
+#include <string_view>
+
+#include "redlock/detail/nodes/event_queue.hpp"
+#include "redlock/events.hpp"
+
+namespace redlock { inline namespace v0_5 { namespace detail {
+
+/// `events` is null without an observer.
+inline void report_will(EventQueue* events, WillEvent::Kind kind, const std::filesystem::path& path,
+                        std::string_view detail = {}) noexcept {
+    if (events == nullptr) return;
+    constexpr std::string_view prefix = "redlock: ";  // of an exception's text
+    events->post(&Observer::on_will, [&] {
+        WillEvent event;
+        event.kind = kind;
+        event.path = path.native();
+        event.detail = detail.substr(detail.starts_with(prefix) ? prefix.size() : 0);
+        return event;
+    });
+}
+
+}}}  // namespace redlock::detail
