@@ -67,6 +67,7 @@ using redlock::Finding;
 using redlock::Inspection;
 using redlock::NodeStatus;
 using redlock::operator<<;
+using redlock::operator==;
 using redlock::Severity;
 
 // fencing

@@ -197,6 +197,9 @@ if(NOT REDLOCK_SANITIZE) # sanitizers replace operator new themselves
                                                           GTest::gtest_main)
   target_compile_options(redlock_unsanitized_tests PRIVATE -O0)
   redlock_unity(redlock_unsanitized_tests)
+  if(CMAKE_SYSTEM_NAME STREQUAL "Linux")
+    add_subdirectory(host)
+  endif()
   redlock_each_test(redlock_unsanitized_tests unsanitized "-*Long.*" LABELS unsanitized TIMEOUT 120)
 endif()
 

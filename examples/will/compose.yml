@@ -20,5 +20,5 @@ services:
     command: redlock wills --watch /wills
 
 volumes:
-  wills:
+  wills: # it keeps its files while either container runs
     driver_opts: { type: tmpfs, device: tmpfs }

@@ -4,6 +4,7 @@
 // This header is for standalone Asio; use <redlock/boost_asio.hpp> for Boost.Asio.
 #pragma once
 
+#include "redlock/detail/base/fork.hpp"
 #include "redlock/version.hpp"  // first: it says what the compiler lacks
 
 #if !defined(REDLOCK_BOOST_ASIO) && !__has_include(<asio/version.hpp>)
@@ -100,6 +101,7 @@ class Pump : public std::enable_shared_from_this<Pump> {
 
     /// Drops the reference to the Redlock, which another thread may still be polling. Thread-safe.
     void close() {
+        if (fork_mark_.is_forked()) return abandon();
         const std::shared_ptr<Blocking> last = take_locks();
         net::post(strand_, [self = shared_from_this()] { self->descriptor_.cancel(); });
     }
@@ -129,6 +131,13 @@ class Pump : public std::enable_shared_from_this<Pump> {
 
     using Strand = net::strand<net::any_io_executor>;
     using Descriptor = net::posix::basic_stream_descriptor<Strand>;
+
+    /// A forked child never destroys the descriptor: it may have reused the number, and it shares the
+    /// parent's epoll set. Nor does it take the mutex, which a thread of the parent may have held.
+    void abandon() {
+        abandoned_ = shared_from_this();
+        locks_.reset();
+    }
 
     void begin_work() {
         if (guard_count_.fetch_add(1) == 0) net::post(strand_, Turn{shared_from_this()});
@@ -173,6 +182,8 @@ class Pump : public std::enable_shared_from_this<Pump> {
     Descriptor descriptor_;
     std::atomic<std::size_t> guard_count_{0};
     bool is_waiting_ = false;
+    redlock::detail::ForkMark fork_mark_;
+    std::shared_ptr<Pump> abandoned_;
 };
 
 /// An asynchronous call that completes an Asio handler. It is allocated with the handler's allocator.

@@ -5,6 +5,7 @@
 #pragma once
 
 #include <chrono>
+#include <concepts>
 #include <cstddef>
 #include <cstdint>
 #include <optional>
@@ -74,7 +75,7 @@ enum class Vote : std::uint8_t {
 
 namespace detail {
 
-class ErrorCategory final : public std::error_category {
+class __attribute__((visibility("default"))) ErrorCategory final : public std::error_category {
    public:
     [[nodiscard]] const char* name() const noexcept override { return "redlock"; }
     [[nodiscard]] std::string message(int value) const override {
@@ -90,6 +91,14 @@ class ErrorCategory final : public std::error_category {
 /// Lets an errc convert to a std::error_code.
 [[nodiscard]] inline std::error_code make_error_code(errc code) noexcept {
     return {static_cast<int>(code), error_category()};
+}
+
+/// Also recognizes a code from a shared library that has its own copy of the category, as a plugin may. It is
+/// a template so that an operator of your own comes first.
+template <std::same_as<std::error_code> Code, std::same_as<errc> Errc>
+[[nodiscard]] bool operator==(const Code& code, Errc wanted) noexcept {
+    return code.value() == static_cast<int>(wanted) &&
+           std::string_view{code.category().name()} == error_category().name();
 }
 
 }}  // namespace redlock
@@ -167,7 +176,7 @@ class Failure {
 };
 
 /// Thrown by Result::value() and by the calls that cannot return an error.
-class Error : public std::system_error {
+class __attribute__((visibility("default"))) Error : public std::system_error {
    public:
     explicit Error(Failure failure);
 

@@ -35,6 +35,7 @@
 #include <thread>
 
 #include "integration/fixture.hpp"
+#include "support/reused_descriptors.hpp"
 
 namespace redlock::test {
 namespace {
@@ -47,6 +48,16 @@ using AsioRedlock = redlock::asio::Redlock;
 #else
 #define ASIO_SUITE Asio
 #endif
+
+TEST(ASIO_SUITE, a_forked_child_keeps_the_descriptors_that_it_has_reused) {
+    net::io_context context;
+    std::optional<AsioRedlock> locks{std::in_place, context, "unix:///none"};
+    const auto destroy = [&] {
+        locks.reset();
+        context.poll();
+    };
+    EXPECT_EQ(reused_descriptors_closed_by(destroy), 0);
+}
 
 TEST(ASIO_SUITE, coroutines) {
     Cluster cluster{3};

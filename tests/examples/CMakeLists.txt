@@ -35,6 +35,12 @@ foreach(name IN ITEMS example_epoll example_libuv example_accounts)
 endforeach()
 redlock_example_test(examples.loops check_loops.sh ${loops})
 
+if(TARGET example_global_log)
+  redlock_example_test(examples.global_log check_global_log.sh $<TARGET_FILE:example_global_log>)
+else()
+  redlock_not_built(examples.global_log examples spdlog)
+endif()
+
 if(TARGET example_metrics)
   redlock_example_test(examples.metrics check_metrics.py $<TARGET_FILE:example_metrics>)
   set_property(TEST examples.metrics APPEND PROPERTY LABELS manual)

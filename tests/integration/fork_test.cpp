@@ -22,9 +22,12 @@
 #include "integration/kinds.hpp"
 #include "redlock/async.hpp"
 #include "redlock/mutex.hpp"
+#include "redlock/will.hpp"
 #include "support/asleep.hpp"
+#include "support/reused_descriptors.hpp"
 #include "support/sanitizers.hpp"
 #include "support/started.hpp"
+#include "support/will_folder.hpp"
 
 namespace redlock::test {
 namespace {
@@ -322,6 +325,30 @@ TEST(Fork, a_program_that_is_executed_inherits_no_connection) {
     EXPECT_FALSE(got(locks.lock("name", {.ttl = 60s, .wait = 300ms})))
         << "this wait must time out; it is here to open the subscriber connections";
     EXPECT_EQ(inheritable_sockets(), before);
+}
+
+TEST(Fork, the_child_closes_its_copies_of_the_connections_and_nothing_that_has_their_numbers) {
+#if REDLOCK_TEST_IS_SANITIZED
+    GTEST_SKIP() << unlike_a_child;
+#endif
+    Cluster cluster{3};
+    const WillFolder wills;
+    Options options = patient();
+    options.will = will_in(wills.path());
+    auto locks = std::make_unique<Redlock>(cluster.uris(), options);
+    warm_up(*locks);
+    ASSERT_GE(locks->native_handle(), 0);
+    EXPECT_EQ(reused_descriptors_closed_by([&] { locks.reset(); }), 0);
+
+    const auto closed = in_child([&] {
+        const auto count = [] {
+            return std::distance(std::filesystem::directory_iterator{"/proc/self/fd"}, {});
+        };
+        const auto before = count();
+        locks.reset();
+        return static_cast<int>(before - count());
+    });
+    EXPECT_EQ(closed, 4) << "three connections and the will";
 }
 
 TEST(Fork, the_child_makes_a_redlock_of_its_own) {

@@ -18,6 +18,7 @@
 
 #include "redlock/check.hpp"
 #include "redlock/detail/api/door.hpp"
+#include "redlock/detail/base/detached.hpp"
 #include "redlock/detail/base/lazy.hpp"
 #include "redlock/detail/base/stop_token.hpp"
 #include "redlock/detail/check/inspection.hpp"
@@ -303,8 +304,13 @@ class ClientDoor final : public Door {
     static void destroy(Door* door) noexcept {
         auto* const last = static_cast<ClientDoor*>(door);
         if (last->client_.is_forked()) return last->client_.abandon();
-        if (must_not_wait() || !last->client_.stop_threads()) return run_detached([last] { delete last; });
-        delete last;
+        const ModulePin pin = last->client_.take_pin();
+        if (must_not_wait() || !last->client_.stop_threads()) {
+            try_start_detached([last] { delete last; });
+        } else {
+            delete last;
+        }
+        prepare_for_unloading();
     }
 
     [[nodiscard]] Result<LeasePtr> acquire(const ClaimPtr& claim, const LockOptions& how) {

@@ -35,13 +35,15 @@ namespace detail {
     return joined({", held for another ", in_seconds(*left)});
 }
 
-}  // namespace detail
-
-// Defined out of line so that a program with hidden symbols shares the compiled library's category.
-REDLOCK_INLINE const std::error_category& error_category() noexcept {
-    static const detail::ErrorCategory category;
+/// It is inline in the compiled library too, and visible, so that all shared libraries use one object.
+[[nodiscard, gnu::visibility("default")]] inline const ErrorCategory& shared_category() noexcept {
+    static const ErrorCategory category;
     return category;
 }
+
+}  // namespace detail
+
+REDLOCK_INLINE const std::error_category& error_category() noexcept { return detail::shared_category(); }
 
 REDLOCK_INLINE void Failure::add_details(const std::vector<std::string>& words) {
     for (std::size_t i = 0; i < nodes_.size() && i < words.size(); ++i) {

@@ -8,6 +8,7 @@
 
 #include <atomic>
 #include <cstddef>
+#include <memory>
 
 namespace redlock { inline namespace v0_5 { namespace detail {
 
@@ -59,5 +60,17 @@ class ForkMark {
     Byte* page_ = page_of_process();
     pid_t pid_ = ::getpid();
 };
+
+/// Returns the object in `current`, which is created on first use and never destroyed, because threads may
+/// outlive everything else. A forked child gets a new one, because it has none of those threads.
+template <class T>
+[[nodiscard]] T& of_this_process(std::atomic<T*>& current) {
+    T* known = current.load(std::memory_order_acquire);
+    while (known == nullptr || known->fork_mark.is_forked()) {
+        auto fresh = std::make_unique<T>();
+        if (current.compare_exchange_strong(known, fresh.get())) known = fresh.release();
+    }
+    return *known;
+}
 
 }}}  // namespace redlock::detail

@@ -79,11 +79,13 @@ class AsyncCalls {
     /// Counts a call that is about to start. Returns false if it is bounded and too many are in progress.
     [[nodiscard]] bool admit(bool is_bounded) noexcept {
         const std::size_t others = count_.fetch_add(1);
+        was_used_.store(true, std::memory_order_relaxed);
         if (closing_.stop_requested()) ++late_calls_;
         if (others < engine_.options().async_calls || !is_bounded) return true;
         on_ended();
         return false;
     }
+    [[nodiscard]] bool was_used() const noexcept { return was_used_; }
     void on_ended() noexcept {
         REDLOCK_ASSERT(count_ > 0);
         count_.fetch_sub(1);
@@ -221,6 +223,7 @@ class AsyncCalls {
 
     Engine& engine_;
     std::stop_source closing_;
+    std::atomic<bool> was_used_{false};
     std::atomic<std::size_t> count_{0};
     std::atomic<std::size_t> late_calls_{0};
     std::atomic<std::size_t> resumed_{0};

@@ -14,6 +14,7 @@
 #include <utility>
 
 #include "redlock/detail/base/assert.hpp"
+#include "redlock/detail/base/detached.hpp"
 #include "redlock/detail/base/ref.hpp"
 #include "redlock/detail/base/threads.hpp"
 
@@ -49,9 +50,10 @@ class CallbackThreads final : public Counted {
         std::unique_lock lock{mutex_};
         is_closed_ = true;
         changed_.notify_all();
-        if (!is_idle()) return;
-        while (!threads_.empty()) changed_.wait(lock);
-        if (ended_.joinable()) ended_.join();
+        const bool may_wait = is_idle();
+        lock.unlock();
+        if (may_wait) return join();
+        try_start_detached([self = Ref<CallbackThreads>{this}] { self->join(); });
     }
 
    private:
@@ -60,6 +62,12 @@ class CallbackThreads final : public Counted {
     static constexpr std::chrono::milliseconds idle_time{100};
 
     [[nodiscard]] bool is_idle() const noexcept { return queue_.empty() && running_ == 0; }
+
+    void join() noexcept {
+        std::unique_lock lock{mutex_};
+        while (!threads_.empty()) changed_.wait(lock);
+        if (ended_.joinable()) ended_.join();
+    }
 
     void keep_one_free() {
         REDLOCK_ASSERT(is_locked(mutex_) && running_ <= threads_.size());

@@ -10,6 +10,7 @@
 
 #include "redlock/detail/base/fork.hpp"
 #include "redlock/detail/base/lazy.hpp"
+#include "redlock/detail/base/module_pin.hpp"
 #include "redlock/detail/base/stop_token.hpp"
 #include "redlock/detail/client/background_thread.hpp"
 #include "redlock/detail/client/call_host.hpp"
@@ -110,7 +111,11 @@ class Client : public Locker<>, public CallHost {
         calls().end(/*waits_for_coroutines=*/true, callers);
         engine().let_any_run_callbacks();  // for the calls that could not end here
         outer_loop().end_polling();
+        // A call that has just ended on one of our threads may be the last owner (R71).
+        if (calls().was_used() && background_thread_.owner().use_count() > 1) pin_ = ModulePin::take();
     }
+
+    [[nodiscard]] ModulePin take_pin() noexcept { return std::move(pin_); }
 
     void end_calls_if_closed(const SyncWaits& callers) noexcept override {
         if (calls().closing().stop_requested()) calls().end(/*waits_for_coroutines=*/false, callers);
@@ -179,6 +184,7 @@ class Client : public Locker<>, public CallHost {
     OuterLoop<> outer_loop_{engine()};
     IoThread io_thread_{calls()};
     std::optional<TimePoint> end_by_;  ///< set by the last owner
+    ModulePin pin_;
     ForkMark fork_mark_;
 };
 

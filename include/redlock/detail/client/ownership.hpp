@@ -2,12 +2,10 @@
 // Lets an owner of a Client leave without waiting for its destructor.
 #pragma once
 
-#include <exception>
-#include <functional>
 #include <memory>
 #include <utility>
 
-#include "redlock/detail/base/threads.hpp"
+#include "redlock/version.hpp"
 
 namespace redlock { inline namespace v0_5 { namespace detail {
 
@@ -22,15 +20,6 @@ inline void drop_without_waiting(std::shared_ptr<void> owner) noexcept {
     const bool before = std::exchange(must_not_wait(), true);
     owner.reset();
     must_not_wait() = before;
-}
-
-/// Does nothing if no thread can be started.
-template <class Work>
-void run_detached(Work work) noexcept {
-    try {
-        start_thread(work).detach();
-    } catch (const std::exception&) {
-    }
 }
 
 }}}  // namespace redlock::detail

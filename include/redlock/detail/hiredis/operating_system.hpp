@@ -5,6 +5,7 @@
 #include <fcntl.h>
 #include <poll.h>
 #include <sys/socket.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include <atomic>
@@ -74,7 +75,10 @@ class Socket final : public ByteStream {
 
     [[nodiscard]] const std::string& error() const noexcept override { return error_; }
     [[nodiscard]] int fd() const noexcept override { return fd_; }
-    void abandon() const noexcept override { ::close(fd_); }
+    /// The child may have closed the socket and reused its number.
+    void abandon() const noexcept override {
+        if (inode_ != 0 && inode_of_socket(fd_) == inode_) ::close(fd_);
+    }
 
     [[nodiscard]] int connect_error() noexcept override {
         int error = 0;
@@ -125,6 +129,13 @@ class Socket final : public ByteStream {
         }
         fd_ = redisFreeKeepFd(context);
         ::fcntl(fd_, F_SETFD, FD_CLOEXEC);  // child programs must not keep it open
+        inode_ = inode_of_socket(fd_);
+    }
+
+    /// Returns 0 if it is no socket, or if the system does not number them.
+    [[nodiscard]] static ino_t inode_of_socket(int fd) noexcept {
+        struct stat about {};
+        return ::fstat(fd, &about) == 0 && S_ISSOCK(about.st_mode) ? about.st_ino : 0;
     }
 
     template <class Function>
@@ -143,6 +154,7 @@ class Socket final : public ByteStream {
     }
 
     int fd_ = -1;
+    ino_t inode_ = 0;
     std::string error_;  ///< why the connect could not start
     const OuterHandleSlot& outer_;
 };

@@ -17,10 +17,10 @@
 #include <utility>
 #include <vector>
 
+#include "redlock/detail/base/detached.hpp"
 #include "redlock/detail/base/fork.hpp"
 #include "redlock/detail/base/format.hpp"
 #include "redlock/detail/base/loops.hpp"
-#include "redlock/detail/base/threads.hpp"
 #include "redlock/detail/hiredis/awaited.hpp"
 #include "redlock/detail/hiredis/system.hpp"
 #include "redlock/detail/platform/ip_address.hpp"
@@ -52,15 +52,9 @@ class Lookups {
    public:
     using StatePtr = std::shared_ptr<LookupState>;
 
-    /// A forked child gets a new instance, because it has none of the parent's threads.
     [[nodiscard]] static Lookups& of_process() {
         static std::atomic<Lookups*> current{nullptr};
-        Lookups* known = current.load(std::memory_order_acquire);
-        while (known == nullptr || known->fork_mark_.is_forked()) {
-            auto fresh = std::make_unique<Lookups>();
-            if (current.compare_exchange_strong(known, fresh.get())) known = fresh.release();
-        }
-        return *known;  // never destroyed: the threads may outlive everything else
+        return of_this_process(current);
     }
 
     /// If no thread can be started, the returned lookup has already failed.
@@ -72,17 +66,19 @@ class Lookups {
         auto state = std::make_shared<LookupState>(host);
         in_progress_.push_back(state);
         try {
-            start_thread([this, state] {
+            start_detached([this, state] {
                 LookupOutcome outcome = ask(state->host());
                 forget(state);
                 state->end(std::move(outcome));
-            }).detach();
+            });
         } catch (const std::exception& error) {
             erase(state);
             state->end({{}, joined({"could not start a thread for the lookup: ", error.what()}), true});
         }
         return state;
     }
+
+    const ForkMark fork_mark{};
 
    private:
     void forget(const StatePtr& state) {
@@ -122,7 +118,6 @@ class Lookups {
 
     std::mutex mutex_;
     std::vector<StatePtr> in_progress_;
-    ForkMark fork_mark_;
 };
 
 /// The addresses of one server. Every connect resolves the name again and tries all addresses (R22). The one

@@ -16,6 +16,7 @@
 #include <vector>
 
 #include "redlock/detail/base/assert.hpp"
+#include "redlock/detail/base/detached.hpp"
 #include "redlock/detail/base/fork.hpp"
 #include "redlock/detail/base/ignore_exceptions.hpp"
 #include "redlock/detail/base/ref.hpp"
@@ -101,10 +102,11 @@ class EventQueue final : public Counted {
         is_closed_ = true;
         changed_.notify_all();
         if (!thread_.joinable()) return;
-        if (thread_.get_id() == std::this_thread::get_id()) return thread_.detach();
-        const bool is_done = changed_.wait_for(lock, longest, [this] { return is_done_; });
+        const bool is_done = thread_.get_id() != std::this_thread::get_id() &&
+                             changed_.wait_for(lock, longest, [this] { return is_done_; });
         lock.unlock();
-        is_done ? thread_.join() : thread_.detach();
+        if (is_done) return thread_.join();
+        if (!try_start_detached([self = Ref<EventQueue>{this}] { self->thread_.join(); })) thread_.detach();
     }
 
    private:
