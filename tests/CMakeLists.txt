@@ -3,8 +3,8 @@
 # suites use the compiled library if it is built. header/ and consumer/ test header-only use.
 #
 # tests/run.sh selects tests by label: unit, sim, integration, tls, async, asio, testing, metrics, opentelemetry, memory,
-# fuzz, model, unsanitized, pretended, header, consumer, compat, command, docs, mutants, runner, chaos, examples and
-# bench. A test may have a second label:
+# fuzz, model, unsanitized, pretended, header, consumer, compat, command, docs, mutants, runner, chaos, examples,
+# mysql and bench. A test may have a second label:
 #
 # - gate: the gate runs it, although it does not run its whole folder.
 # - manual: it reads a document, so it runs again if only documents have changed.
@@ -183,6 +183,13 @@ if(TARGET redlock::prometheus)
   add_dependencies(redlock_metrics_tests redlock_clock_shim)
   add_test(NAME metrics.rules COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/metrics/check_rules.py")
   set_tests_properties(metrics.rules PROPERTIES LABELS metrics TIMEOUT 120 SKIP_RETURN_CODE 77)
+endif()
+find_path(redlock_mysql_INCLUDE mysql.h PATH_SUFFIXES mariadb mysql)
+find_library(redlock_mysql_LIBRARY NAMES mariadb mysqlclient)
+mark_as_advanced(redlock_mysql_INCLUDE redlock_mysql_LIBRARY)
+if(redlock_mysql_INCLUDE AND redlock_mysql_LIBRARY)
+  redlock_suite(mysql 120 ${redlock_waiting} redlock_test_support "${redlock_mysql_LIBRARY}" TOGETHER FencedMysql)
+  target_include_directories(redlock_mysql_tests SYSTEM PRIVATE "${redlock_mysql_INCLUDE}")
 endif()
 if(NOT REDLOCK_SANITIZE) # sanitizers replace operator new themselves
   redlock_suite(memory 120 ${redlock_busy} redlock_scripted_world redlock_test_support)

@@ -54,6 +54,7 @@ has_postgres_program() {
 
 present() {
     case $1 in
+    *'|'*) present "${1%%|*}" || present "${1#*|}" ;;
     cmd:*) command -v "${1#cmd:}" >/dev/null ;;
     file:*) [[ -e ${1#file:} ]] ;;
     header:*) has_header "${1#header:}" ;;

@@ -46,6 +46,8 @@ class Postgres final : public Store {
     redlock::Result<void> write(const std::string& text, std::uint64_t token, bool is_fenced) override {
         run("BEGIN");
         if (is_fenced) {
+            // If this process stalls before COMMIT, the server frees the fence's row for the next holder.
+            run("SET LOCAL idle_in_transaction_session_timeout = '10s'");
             const Rows admitted = run(redlock::postgres_fence, {"screws", std::to_string(token)});
             if (PQntuples(admitted.get()) == 0) {
                 run("ROLLBACK");

@@ -37,6 +37,9 @@ inline constexpr std::string_view postgres_fence_table =
 /// - 23514: the token is 0 or above fencing_token_max.
 /// - 22021: the name is not valid in the database's encoding.
 /// - 54000: the name is too long (from about 2,600 bytes).
+///
+/// A holder that stalls before its commit blocks its successors. To bound that, precede the statement with
+/// SET LOCAL idle_in_transaction_session_timeout; see docs/guide/fencing-postgres.md.
 inline constexpr std::string_view postgres_fence =
     "INSERT INTO redlock_fence AS f (resource, token) VALUES ($1, $2) "
     "ON CONFLICT (resource) DO UPDATE SET token = EXCLUDED.token WHERE f.token <= EXCLUDED.token "

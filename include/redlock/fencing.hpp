@@ -10,5 +10,6 @@
 #pragma once
 
 #include "redlock/fence_guard.hpp"
+#include "redlock/fence_mysql.hpp"
 #include "redlock/fence_postgres.hpp"
 #include "redlock/fence_redis.hpp"

@@ -8,6 +8,7 @@
 #ifdef REDLOCK_HAS_LIBPQ
 
 #include <algorithm>
+#include <chrono>
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -17,9 +18,11 @@
 
 #include <redlock/fencing.hpp>
 
+#include "../../examples/fencing/postgres_recipe.hpp"
 #include "support/eventually.hpp"
 #include "support/fence_rule.hpp"
 #include "support/postgres_server.hpp"
+#include "support/redis_server.hpp"
 
 namespace redlock::test {
 namespace {
@@ -191,6 +194,56 @@ TEST_F(FencedPostgres, a_table_that_another_session_is_creating_is_not_shadowed)
     second.rows();
     second.run("COMMIT");
     EXPECT_FALSE(admits(second, resource, any_day - 1));
+}
+
+// --- the guide's recipe ------------------------------------------------------------------------------------
+
+TEST_F(FencedPostgres, the_recipe_pays_an_order) {
+    const RedisServer node;
+    Redlock locks{node.uri(), {.node_timeout = std::chrono::seconds{2}}};
+    PostgresSession session{*server};
+    session.run("CREATE TEMPORARY TABLE orders AS SELECT 42 AS id, 'open' AS state");
+    EXPECT_TRUE(pay_order(locks, session.get()));
+    EXPECT_THAT(session.run("SELECT state FROM orders"), ElementsAre("paid"));
+    EXPECT_FALSE(admits(session, "orders/42", 1));
+}
+
+TEST_F(FencedPostgres, a_stalled_holder_lets_its_successor_in_and_cannot_commit) {
+    PostgresSession stalled{*server};
+    PostgresSession next{*server};
+    next.run("CREATE TABLE authors (name text)");
+    next.run("SET statement_timeout = '20s'");
+    const auto write_and_stall = [&] {
+        stalled.run("INSERT INTO authors VALUES ('stalled')");
+        EXPECT_TRUE(write_fenced(next.get(), resource, 2, patience,
+                                 [&] { next.run("INSERT INTO authors VALUES ('next')"); }));
+    };
+    EXPECT_THROW(write_fenced(stalled.get(), resource, 1, std::chrono::seconds{3}, write_and_stall),
+                 std::runtime_error);
+    EXPECT_THAT(next.run("SELECT name FROM authors"), ElementsAre("next"));
+}
+
+TEST_F(FencedPostgres, a_successor_gives_up_on_a_holder_without_a_limit) {
+    PostgresSession stalled{*server};
+    PostgresSession next{*server};
+    stalled.run("BEGIN");
+    ASSERT_TRUE(admits(stalled, resource, 1));
+    next.run("SET statement_timeout = '20s'");
+    EXPECT_THAT([&] { write_fenced(next.get(), resource, 2, std::chrono::seconds{2}, [] {}); },
+                ::testing::ThrowsMessage<std::runtime_error>(::testing::HasSubstr("lock timeout")));
+}
+
+TEST_F(FencedPostgres, the_recipe_leaves_a_connection_as_it_was) {
+    PostgresSession session{*server};
+    session.run("SET idle_in_transaction_session_timeout = '1h'");
+    EXPECT_TRUE(write_fenced(session.get(), resource, 2, patience, [] {}));
+    EXPECT_FALSE(write_fenced(session.get(), resource, 1, patience, [] { ADD_FAILURE() << "a late write"; }));
+    EXPECT_EQ(PQtransactionStatus(session.get()), PQTRANS_IDLE);
+    EXPECT_THROW(write_fenced(session.get(), resource, 3, patience, [&] { session.run("nonsense"); }),
+                 PostgresError);
+    EXPECT_THAT(remembered(session, resource), ElementsAre("2"));
+    EXPECT_THAT(session.run("SHOW idle_in_transaction_session_timeout"), ElementsAre("1h"));
+    EXPECT_THAT(session.run("SHOW lock_timeout"), ElementsAre("0"));
 }
 
 // --- whatever the isolation level --------------------------------------------------------------------------

@@ -5,7 +5,7 @@
 # --all runs the parts in this order. The function leg_<name> (with _ for -) runs a part, and fails if it
 # does.
 legs_in_order=(format shell python site asan-ubsan tsan-clang fuzz bare matrix libcxx newest-gcc aarch64 arm32 musl macos freebsd
-    packages seeds mutants model tidy tsan posix long docs main network asan suites tests chaos)
+    packages seeds mutants model tidy tsan posix long docs main mysql network asan suites tests chaos)
 gate_legs=(format shell python asan tsan-clang tidy suites)
 # --all repeats these if only a document has changed, and these on each new day.
 legs_of_documents=(site docs)
@@ -36,7 +36,8 @@ declare -A about=(
     [tsan]='long: ThreadSanitizer with g++'
     [posix]='long: all tests with g++ and the POSIX calls instead of those of Linux'
     [long]='long: tests that take minutes each, all mutants, and other slow checks'
-    [main]='g++: all tests except those of the model and the documents; with micromamba, native releases and clusters on Redis 8.8 and Valkey 9.1'
+    [main]='g++: all tests except those of the model, the documents and MySQL; with micromamba, native releases and clusters on Redis 8.8 and Valkey 9.1'
+    [mysql]='the fence for MySQL and MariaDB, on MariaDB; MYSQL_SERVER names another server program'
     [network]='resets, lost packets and stalls between hosts in network namespaces; needs root'
     [asan]='AddressSanitizer, without the slow integration tests'
     [suites]='g++: simulations, memory, the command, the documents, frozen programs, the last release, find_package'
@@ -71,6 +72,7 @@ declare -A needs=(
     [posix]='build run test headers servers main'
     [long]='build run test headers servers main root'
     [main]='build run test headers servers main'
+    [mysql]='build run test headers tidy mysql'
     [network]='build run test network'
     [asan]='build run test headers servers sanitize'
     [suites]='build run test headers servers main'
@@ -146,8 +148,8 @@ leg_tidy() {
 new_tests() {
     local release=69b8ca7
     if git cat-file -e "$release"; then
-        git diff -z --name-only --diff-filter=A "$release" -- 'tests/*.cpp' ':!*opentelemetry*'
-        git ls-files -z --others --exclude-standard -- 'tests/*.cpp' ':!*opentelemetry*'
+        git diff -z --name-only --diff-filter=A "$release" -- 'tests/*.cpp' ':!*opentelemetry*' ':!tests/mysql'
+        git ls-files -z --others --exclude-standard -- 'tests/*.cpp' ':!*opentelemetry*' ':!tests/mysql'
     else
         skip 'clang-tidy on the tests, because git cannot tell which are new' >&2
     fi
@@ -327,7 +329,7 @@ leg_long() {
     noting_skips tests/roots/bare.sh 12
 }
 
-# Every label but model, long, docs and manual.
+# Every label but model, long, docs, manual and mysql.
 main_labels='unit sim sim-slow integration integration-slow tls async asio testing metrics opentelemetry memory fuzz'
 main_labels+=' unsanitized pretended header header-slow consumer compat command mutants runner chaos examples bench'
 
@@ -335,7 +337,7 @@ leg_main() {
     build ci all
     local status=0
     test_new_servers || status=1
-    python3 -B tests/runner/results.py unknown build/ci "$main_labels model long docs manual" | note_skips
+    python3 -B tests/runner/results.py unknown build/ci "$main_labels model long docs manual mysql" | note_skips
     run_tests ci "$main_labels"
     return "$status"
 }
@@ -365,6 +367,15 @@ test_new_servers() {
         status=1
     done
     return "$status"
+}
+
+leg_mysql() {
+    build ci redlock_mysql_tests
+    run_tests ci mysql
+    # The part "tidy" belongs to the gate, which does not install the client's headers.
+    has_our_clang_tidy || return 0
+    configure dev-clang
+    tests/tidy.py build/dev-clang tests/mysql/*.cpp
 }
 
 leg_network() {

@@ -145,6 +145,7 @@ class PostgresSession {
         if (!failure.empty()) throw PostgresError{error(), failure};
         return all;
     }
+    [[nodiscard]] PGconn* get() const noexcept { return connection_.get(); }
     [[nodiscard]] int backend() const { return PQbackendPID(connection_.get()); }
 
    private:
