@@ -24,17 +24,14 @@ jobs:
       matrix:
         include:
           - name: ubuntu-22.04
-            runner: ubuntu-22.04
+            container: ubuntu:22.04
           - name: ubuntu-24.04
-            runner: ubuntu-24.04
           - name: debian-12
-            runner: ubuntu-24.04
             container: debian:12
           - name: debian-13
-            runner: ubuntu-24.04
             container: debian:13
     name: ${{ matrix.name }}
-    runs-on: ${{ matrix.runner }}
+    runs-on: ubuntu-24.04
     container: ${{ matrix.container }}
     timeout-minutes: ${{ (github.event_name == 'push' || github.event_name == 'pull_request') && 90 || 300 }}
     steps:
