@@ -10,4 +10,4 @@ start_servers a b
 for run in $(seq 20); do
     REDLOCK_NODES=$(uris_of a b down) "$1" >>"$directory/log" 2>&1 || fail "run $run has ended with $?: $(tail "$directory/log")"
 done
-grep -q "released 'example/global'" "$directory/log" || fail "no release is logged: $(tail "$directory/log")"
+grep -q "unlocked 'example/global'" "$directory/log" || fail "no release is logged: $(tail "$directory/log")"

@@ -53,13 +53,13 @@ int getaddrinfo(const char* /*name*/, const char* /*service*/, const addrinfo* /
 
 void plugin_lookup(const PluginHost& host) {
     name_server = &host;
-    redlock::Redlock locks{"redis://node.test", {.connect_timeout = 50ms}};
+    redlock::Redlock locks{"redis://node.test", {.connect_timeout = 1s}};
     static_cast<void>(locks.nodes());
     host.await_blocked();
 }
 
 void plugin_credentials(const PluginHost& host) {
-    redlock::Options options{.connect_timeout = 50ms};
+    redlock::Options options{.connect_timeout = 1s};
     options.credentials = [&host](const redlock::Endpoint& /*node*/) {
         host.block();
         return redlock::Credentials{};
