@@ -35,7 +35,7 @@ bool serve(const std::string& nodes, const std::string& directory, const std::st
     if (stop.stop_requested()) return true;
     if (!lock) throw redlock::Error{lock.error()};
     std::cout << "holds the lock, fencing token " << lock->fencing_token() << std::endl;
-    const std::stop_token expiring = lock->expiring(5s);  // leaves time to finish a piece of work
+    const std::stop_token expiring = lock->expiring(2s);  // leaves time to finish a piece of work
     while (!expiring.stop_requested() && !stop.stop_requested()) example::pause(1s, stop);  // work here
     return stop.stop_requested();
 }
