@@ -42,6 +42,7 @@ using redlock::Token;
 // options
 using redlock::Credentials;
 using redlock::CredentialsFunction;
+using redlock::endless;
 using redlock::Endpoint;
 using redlock::Endpoints;
 using redlock::forever;

@@ -35,7 +35,7 @@ struct LeaderOptions {
     /// How long a candidate leads before another may. At least `ttl`; `forever`: until its work returns.
     /// The work is asked to stop `stop_time` before the end, or a third of the ttl if that is 0. Work that
     /// outlasts the term has lost the lock.
-    std::chrono::milliseconds term = forever;
+    std::chrono::milliseconds term = endless;
     /// How long the work needs to stop. It is asked to once less than this is left of the lock's validity,
     /// so a leader survives only outages that are this much shorter. See Lock::expiring() for the range.
     std::chrono::milliseconds stop_time{0};
@@ -76,7 +76,7 @@ class BasicLeaderElection {
     /// - std::system_error: a thread cannot be started.
     void run(const std::stop_token& stop) {
         const LockOptions how{
-            .ttl = options_.ttl, .wait = forever, .renew = true, .renew_limit = options_.term, .stop = stop};
+            .ttl = options_.ttl, .wait = endless, .renew = true, .renew_limit = options_.term, .stop = stop};
         while (!stop.stop_requested()) {
             auto lock = locks_.lock(resource_, how);
             if (lock) {
@@ -166,7 +166,7 @@ class BasicLeaderElection {
     /// Without a stop_time, an outage must not end the work early. Only the end of the term does.
     [[nodiscard]] std::stop_token time_to_stop(const lock_type& lock) const {
         if (options_.stop_time.count() > 0) return lock.expiring(options_.stop_time);
-        if (options_.term == forever) return {};
+        if (options_.term == endless) return {};
         return detail::before_limit(lock, options_.ttl / 3);
     }
 

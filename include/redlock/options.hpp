@@ -19,7 +19,13 @@
 namespace redlock { inline namespace v0_5 {
 
 /// Means "no limit". As LockOptions::wait: wait until the lock is acquired or a stop is requested.
-inline constexpr std::chrono::milliseconds forever = std::chrono::milliseconds::max();
+inline constexpr std::chrono::milliseconds endless = std::chrono::milliseconds::max();
+
+#pragma push_macro("forever")
+#undef forever
+/// The same as `endless`, which you need if Qt defines `forever` as a macro.
+inline constexpr std::chrono::milliseconds forever = endless;
+#pragma pop_macro("forever")
 
 /// The user and password for logging in to a node. Each has at most 16,384 bytes and no NUL.
 struct Credentials {
@@ -213,7 +219,7 @@ struct LockOptions {
     /// Gives up early if no quorum has answered for this long, counted from the start of the first unanswered
     /// attempt. That attempt gets at least node_timeout or three round trips. 0: give up after it. Up to 10
     /// years; `forever`: use all of `wait`.
-    std::chrono::milliseconds wait_unreachable = forever;
+    std::chrono::milliseconds wait_unreachable = endless;
     /// The minimum time of holding, counted from acquisition. If you unlock earlier, the keys stay for the
     /// rest of it, so that a short job does not run again on a machine whose clock is behind. 0 to `ttl`. An
     /// extend() that shortens a writer's lease overrides it, and so does detach().

@@ -159,7 +159,7 @@ template <class Transport, class Clock>
 void BasicMutex<Transport, Clock>::lock_or_throw(Mode mode) {
     constexpr std::chrono::milliseconds patience = std::chrono::seconds{1};
     check();
-    const bool is_bounded = how_.wait.count() != 0 && how_.wait != forever;
+    const bool is_bounded = how_.wait.count() != 0 && how_.wait != endless;
     std::optional<SteadyTime> end;
     if (is_bounded) end = std::chrono::steady_clock::now() + how_.wait;
     LockOptions how = how_;
@@ -186,7 +186,7 @@ Result<void> BasicMutex<Transport, Clock>::enter(Mode mode, LockOptions& how,
         return Failure{errc::invalid_argument, "this thread already holds the SharedMutex as the writer"};
     }
     for (;;) {
-        how.wait = end ? std::chrono::ceil<std::chrono::milliseconds>(detail::left_until(*end)) : forever;
+        how.wait = end ? std::chrono::ceil<std::chrono::milliseconds>(detail::left_until(*end)) : endless;
         // With no time to wait, Redlock::lock() would ask the nodes instead of queueing.
         if (how.wait.count() == 0 && occupancy_->is_taken(reads)) return detail::held_here(resources_, how_);
         auto lock = locks_.lock(reads ? *to_read_ : resources_, how);
@@ -215,7 +215,7 @@ auto BasicMutex<Transport, Clock>::attempt_for(Mode mode, Nanoseconds left) -> O
     const bool was_short = locks_.door_->clock().now() - began < left;
     // The user's options can end a wait early.
     const RetryPolicy& retry = locks_.door_->options().retry;
-    const bool may_give_up = retry.decide || retry.max_attempts != 0 || how_.wait_unreachable != forever;
+    const bool may_give_up = retry.decide || retry.max_attempts != 0 || how_.wait_unreachable != endless;
     return was_short && may_give_up ? Outcome::gave_up : Outcome::timed_out;
 }
 

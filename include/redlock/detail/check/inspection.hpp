@@ -60,7 +60,7 @@ namespace redlock { inline namespace v0_5 { namespace detail {
     PerNode<std::chrono::milliseconds> ttls;
     for (const Inspection::Node& node : nodes) {
         if (node.report.vote != Vote::granted || node.holder != holder) continue;
-        ttls.push_back(node.ttl.count() < 0 ? forever : node.ttl);
+        ttls.push_back(node.ttl.count() < 0 ? endless : node.ttl);
     }
     return ttls;
 }

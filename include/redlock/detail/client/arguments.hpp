@@ -116,7 +116,7 @@ inline constexpr std::size_t most_name_bytes = std::size_t{1} << 20U;
 
 [[nodiscard]] inline std::optional<Failure> check_wait(const char* name, std::chrono::milliseconds wait) {
     using namespace std::chrono_literals;
-    if (wait >= 0ms && (wait <= 87'600h || wait == forever)) return std::nullopt;
+    if (wait >= 0ms && (wait <= 87'600h || wait == endless)) return std::nullopt;
     return invalid(
         joined({name, " is ", wait.count(), " ms, but must be from 0 to ten years, or redlock::forever"}));
 }

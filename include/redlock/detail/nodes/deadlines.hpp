@@ -185,7 +185,7 @@ class Deadlines {
         const bool is_chosen = !options().quorum_timeout && options().node_timeout != default_node_timeout;
         if (is_chosen) return ", or raise Options::node_timeout";
         if (ttl / 10 > waited) return ", or raise Options::quorum_timeout";
-        if (waited < Patience{forever, has_own_time}.for_quorum(trip, options()))
+        if (waited < Patience{endless, has_own_time}.for_quorum(trip, options()))
             return ", or raise the ttl, of which a round gets a tenth";
         return ", or raise Options::quorum_timeout, and the ttl to ten times that";
     }

@@ -17,7 +17,7 @@ inline constexpr int round_trips_per_round = 12;
 
 /// What decides how long a round waits, apart from the options and the distance of the nodes.
 struct Patience {
-    std::chrono::milliseconds ttl = forever;  ///< of the lease that the round is about
+    std::chrono::milliseconds ttl = endless;  ///< of the lease that the round is about
     bool has_own_time = false;                ///< the call has a `wait`, or is a renewal
 
     /// Returns how long the round waits for a quorum to answer.
@@ -32,7 +32,7 @@ struct Patience {
         } else if (options.node_timeout == default_node_timeout) {
             wanted = std::min(round_trips_per_round * round_trip, longest);
         }
-        if (ttl != forever) wanted = std::min<std::chrono::nanoseconds>(wanted, ttl / 10);
+        if (ttl != endless) wanted = std::min<std::chrono::nanoseconds>(wanted, ttl / 10);
         return std::max<std::chrono::nanoseconds>(options.node_timeout, wanted);
     }
 

@@ -50,7 +50,7 @@ struct LocalQueue {
     LeasePtr joinable{};  ///< a lease of the latest reading, until that is released
     /// When the nodes stopped answering. It is empty while a quorum answers.
     std::optional<TimePoint> silent_since{};
-    std::chrono::milliseconds wait_unreachable = forever;  ///< the shortest since the list was last empty
+    std::chrono::milliseconds wait_unreachable = endless;  ///< the shortest since the list was last empty
     std::optional<TimePoint> taken_until{};                ///< the holder's end, by the last denial
     std::chrono::nanoseconds attempt_took{0};              ///< a cautious estimate, from the recent attempts
     bool is_overloaded = false;  ///< a wait has run out in the list since rivals last went first
@@ -272,7 +272,7 @@ struct LocalQueue {
 
     /// Returns when the nodes will have been silent for longer than the waiter accepts, if ever.
     [[nodiscard]] std::optional<TimePoint> unreachable_deadline(const Waiter& waiter) const {
-        if (!silence() || waiter.how.wait_unreachable == forever) return std::nullopt;
+        if (!silence() || waiter.how.wait_unreachable == endless) return std::nullopt;
         return last_of(*silence(), waiter.budget.began) + std::min(waiter.how.wait_unreachable, max_duration);
     }
 

@@ -406,7 +406,7 @@ class LocalQueues {
             waiter.was_queued = waiter.was_held_back = queue.has_local_rivals = true;
             arrival_.signal();
             // An attempt that is in progress may wait for the nodes for longer than this waiter accepts.
-            if (!waiter.has_checked_silence && waiter.silence_limit() < deadlines.limit({forever, true}))
+            if (!waiter.has_checked_silence && waiter.silence_limit() < deadlines.limit({endless, true}))
                 waiter.wakes_at = first_of(waiter.wakes_at, waiter.budget.began + waiter.silence_limit());
         }
         if (is_queued || waiter.state == WaiterState::queued) {

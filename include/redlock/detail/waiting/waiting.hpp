@@ -181,7 +181,7 @@ class Waiting {
         const TimePoint end =
             waiter.is_like_try() && has_passed(waiter.budget.end(), full) ? full : waiter.budget.end();
         const auto queue = queues_.of(waiter);
-        const auto of_twin = queue->twin != nullptr ? queue->twin->wait_unreachable : forever;
+        const auto of_twin = queue->twin != nullptr ? queue->twin->wait_unreachable : endless;
         const auto accepted =
             std::min({queue->wait_unreachable, of_twin, waiter.how.wait_unreachable, max_duration});
         const TimePoint silence_end =

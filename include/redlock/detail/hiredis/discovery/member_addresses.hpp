@@ -28,10 +28,10 @@ namespace redlock { inline namespace v0_5 { namespace detail {
 /// Finds the master of a slot in the reply to CLUSTER SLOTS, which alone shows the preferred endpoint:
 /// [first, last, [host, port, id, …], replicas…]. The host is empty if clients should use that of the seed,
 /// and "?" if the master lacks the host name that the cluster prefers.
-[[nodiscard]] inline std::optional<HostPort> preferred_endpoint(const redisReply& slots, std::uint16_t slot,
+[[nodiscard]] inline std::optional<HostPort> preferred_endpoint(const redisReply& ranges, std::uint16_t slot,
                                                                 std::string_view id) {
-    for (std::size_t i = 0; i < slots.elements; ++i) {
-        const redisReply& range = *slots.element[i];
+    for (std::size_t i = 0; i < ranges.elements; ++i) {
+        const redisReply& range = *ranges.element[i];
         if (range.elements < 3 || slot < range.element[0]->integer || slot > range.element[1]->integer)
             continue;
         const redisReply& master = *range.element[2];
