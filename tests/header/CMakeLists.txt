@@ -86,6 +86,17 @@ set_tests_properties(header.ctags PROPERTIES LABELS header TIMEOUT 60 SKIP_RETUR
 set_tests_properties(header.layers header.namespace header.suspending header.licence PROPERTIES LABELS header TIMEOUT 60)
 set_tests_properties(header.each_alone_and_all_linked PROPERTIES LABELS header-slow TIMEOUT 60)
 
+# The headers must compile after those of Qt and Xlib, and leave their macros intact.
+add_test(NAME header.macros COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/macros.py" "${root}")
+set(source "${CMAKE_CURRENT_BINARY_DIR}/forever.cpp")
+file(CONFIGURE OUTPUT "${source}" CONTENT "#define forever for (;;)
+#include <redlock/options.hpp>
+void loop() { forever break; }
+#undef forever
+static_assert(redlock::endless == redlock::forever);\n" @ONLY)
+add_test(NAME header.forever COMMAND "${CMAKE_CXX_COMPILER}" -std=c++20 -fsyntax-only "-I${root}" "${source}")
+set_tests_properties(header.macros header.forever PROPERTIES LABELS header TIMEOUT 60)
+
 # In a user's build, with or without NDEBUG, an assertion is nothing.
 set(source "${CMAKE_CURRENT_BINARY_DIR}/no_assertions.cpp")
 file(CONFIGURE OUTPUT "${source}" CONTENT "#include <redlock/detail/base/assert.hpp>
