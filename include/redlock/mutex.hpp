@@ -66,10 +66,11 @@ class BasicMutex {
     ~BasicMutex();
 
     /// Locks the mutex, waiting for other threads of this process and then as Redlock::lock() does. Throws
-    /// redlock::Error if that fails or a stop is requested.
+    /// redlock::Error if that fails or a stop is requested, and at once with errc::invalid_argument if this
+    /// thread already holds the mutex.
     void lock();
 
-    /// Tries once, and blocks as Redlock::try_lock() does. Returns false if another thread or process holds
+    /// Tries once, and blocks as Redlock::try_lock() does. Returns false if any thread or process holds
     /// the lock or the nodes cannot decide; last_failure() says why. All three try functions throw
     /// redlock::Error with errc::invalid_argument if locking can never work, as after a fork.
     [[nodiscard]] bool try_lock();

@@ -320,6 +320,7 @@ TEST_F(SharedMutexes, refuse_what_cannot_work) {
     SharedMutex other{a, "other"};
     const std::unique_lock writer{other};
     EXPECT_THROW(static_cast<void>(other.try_lock_shared()), Error);
+    EXPECT_THROW(other.lock(), Error);
 }
 
 }  // namespace

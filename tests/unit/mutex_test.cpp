@@ -49,6 +49,25 @@ TEST(Mutex, throws_if_the_policy_gives_up) {
     EXPECT_EQ(attempts_in(world), 2U);
 }
 
+TEST(Mutex, refuses_its_own_holder_and_stays_locked) {
+    World world{3};
+    auto locks = connected_to(world);
+    ScriptedMutex mutex{locks, "name", {.ttl = 1h, .wait = 1s}};
+    mutex.lock();
+    try {
+        mutex.lock();
+        ADD_FAILURE() << "it locked twice";
+    } catch (const Error& error) {
+        EXPECT_EQ(error.failure(), errc::invalid_argument);
+    }
+    EXPECT_FALSE(mutex.try_lock());
+    EXPECT_FALSE(mutex.try_lock_for(1ms));
+    EXPECT_TRUE(mutex.held().owns_lock());
+    mutex.unlock();
+    EXPECT_NO_THROW(mutex.lock());
+    mutex.unlock();
+}
+
 TEST(Mutex, keeps_its_place_in_the_queues_for_as_long_as_it_waits) {
     Options options = plain_options();
     options.notify = true;

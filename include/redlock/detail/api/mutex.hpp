@@ -159,6 +159,10 @@ template <class Transport, class Clock>
 void BasicMutex<Transport, Clock>::lock_or_throw(Mode mode) {
     constexpr std::chrono::milliseconds patience = std::chrono::seconds{1};
     check();
+    if (mode == Mode::write && occupancy_->is_written_by_this_thread()) {
+        throw Error{
+            Failure{errc::invalid_argument, "this thread already holds the mutex, which is not recursive"}};
+    }
     const bool is_bounded = how_.wait.count() != 0 && how_.wait != endless;
     std::optional<SteadyTime> end;
     if (is_bounded) end = std::chrono::steady_clock::now() + how_.wait;
