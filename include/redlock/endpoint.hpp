@@ -7,8 +7,10 @@
 #include <cstdint>
 #include <initializer_list>
 #include <iterator>
+#include <stdexcept>
 #include <string>
 #include <string_view>
+#include <type_traits>
 #include <utility>
 #include <vector>
 
@@ -26,6 +28,19 @@ concept StringLike = std::convertible_to<const T&, std::string_view>;
 template <class T, class Element>
 concept RangeOf =
     !StringLike<T> && std::constructible_from<Element, decltype(*std::begin(std::declval<const T&>()))>;
+
+/// Returns the text of one or more URIs. Throws for the null pointer that std::getenv() may return.
+template <StringLike String>
+[[nodiscard]] std::string_view uri_text(const String& text) {
+    if constexpr (std::is_pointer_v<String> || std::is_null_pointer_v<String>) {
+        const char* const pointer = text;
+        if (pointer != nullptr) return pointer;
+        throw std::invalid_argument{
+            "redlock: a node's URI is a null pointer; is an environment variable unset?"};
+    } else {
+        return std::string_view{text};
+    }
+}
 
 /// Redis rejects a longer user or password from a client that is not logged in yet.
 inline constexpr std::size_t credential_max = 16'384;
@@ -78,7 +93,7 @@ class Endpoint {
     template <detail::StringLike String>
     // NOLINTNEXTLINE(google-explicit-constructor): lists of URIs are lists of endpoints
     Endpoint(const String& uri) {
-        parse(std::string_view{uri});
+        parse(detail::uri_text(uri));
     }
 
     /// Returns the URI's scheme.
@@ -159,16 +174,16 @@ class Endpoint {
 };
 
 /// The nodes of a Redlock. Converts from a comma-separated string of URIs, a brace list of URIs or any range
-/// of URIs. In the string, write a comma inside a URI as %2C, except between seeds. Throws
-/// std::invalid_argument if the list is empty, a node appears twice, a URI is bad (saying which), or two
-/// clusters have different tags.
+/// of URIs. In the string, write a comma inside a URI as %2C, except between seeds. Ignores spaces, tabs and
+/// line ends around a URI. Throws std::invalid_argument if the list is empty, a pointer is null, a node
+/// appears twice, a URI is bad (saying which), or two clusters have different tags.
 class Endpoints {
    public:
     /// An element of a brace list. It is parsed later, so that an error can give its position.
     struct Item {
         template <detail::StringLike String>
-        Item(const String& text) : uri{text} {}          // NOLINT(google-explicit-constructor)
-        Item(const Endpoint& made) : endpoint{&made} {}  // NOLINT(google-explicit-constructor)
+        Item(const String& text) : uri{detail::uri_text(text)} {}  // NOLINT(google-explicit-constructor)
+        Item(const Endpoint& made) : endpoint{&made} {}            // NOLINT(google-explicit-constructor)
         [[nodiscard]] explicit operator Endpoint() const { return endpoint ? *endpoint : Endpoint{uri}; }
         std::string_view uri{};
         const Endpoint* endpoint = nullptr;
@@ -178,7 +193,7 @@ class Endpoints {
     template <detail::StringLike String>
     // NOLINTNEXTLINE(google-explicit-constructor)
     Endpoints(const String& comma_separated_uris) {
-        split(std::string_view{comma_separated_uris});
+        split(detail::uri_text(comma_separated_uris));
     }
 
     /// Takes a brace list of URIs or endpoints.

@@ -105,9 +105,11 @@ void must_be_stable(const Endpoint& node) {
          "parsing the output of display() gives the same node", shown);
 }
 
+constexpr std::string_view padding = " \t\r\n";
+
 /// Returns true if a comma after `item` separates seeds and so belongs to the same URI.
 [[nodiscard]] bool is_among_seeds(std::string_view item) {
-    item.remove_prefix(std::min(item.find_first_not_of(' '), item.size()));
+    item.remove_prefix(std::min(item.find_first_not_of(padding), item.size()));
     std::string lower{item.substr(0, 20)};
     detail::to_lower(lower);
     for (const std::string_view scheme :
@@ -118,7 +120,7 @@ void must_be_stable(const Endpoint& node) {
     return false;
 }
 
-/// Splits a list by the documented rules: commas separate URIs, and spaces around them are ignored. A comma
+/// Splits a list by the documented rules: commas separate URIs, and padding around them is ignored. A comma
 /// between seeds does not separate URIs, unless another URI begins before the master's name or the tag.
 [[nodiscard]] std::vector<std::string> split(std::string_view text) {
     std::vector<std::string> items{1};
@@ -140,8 +142,8 @@ void must_be_stable(const Endpoint& node) {
         }
     }
     for (std::string& item : items) {
-        const std::size_t first = item.find_first_not_of(' ');
-        const std::size_t last = item.find_last_not_of(' ');
+        const std::size_t first = item.find_first_not_of(padding);
+        const std::size_t last = item.find_last_not_of(padding);
         item = first == std::string::npos ? "" : item.substr(first, last - first + 1);
     }
     return items;

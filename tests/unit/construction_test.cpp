@@ -156,7 +156,7 @@ TEST(Construction, the_same_node_twice_is_refused_and_named) {
     EXPECT_EQ(message.find("hunter2"), std::string::npos);
     EXPECT_NE(complaint([] { Redlock locks{"unix:///a,unix:///a?db=1"}; }), "");
     EXPECT_NE(complaint([] { Redlock locks{"redis://a,redis://b", "redis://a"}; }), "");
-    EXPECT_NE(complaint([] { Redlock locks{"redis://a\n"}; }).find("'redis://***': "), std::string::npos);
+    EXPECT_NE(complaint([] { Redlock locks{"redis://a\nb"}; }).find("'redis://***': "), std::string::npos);
 }
 
 TEST(Construction, a_bad_uri_or_option_is_refused_by_name) {

@@ -348,5 +348,31 @@ TEST(Endpoint, one_server_is_recognised_whatever_the_login_and_the_db) {
     EXPECT_FALSE(Endpoint{"unix:///a"}.same_server(Endpoint{"unix:///b"}));
 }
 
+TEST(Endpoints, reject_a_null_pointer_in_every_form) {
+    char* const unset = nullptr;
+    const std::vector<const char*> range{"redis://a", unset};
+    EXPECT_THROW(Endpoint{unset}, std::invalid_argument);
+    EXPECT_THROW(static_cast<void>(Endpoints(unset)), std::invalid_argument);
+    EXPECT_THROW(Endpoints{unset}, std::invalid_argument);
+    EXPECT_THROW((Endpoints{"redis://a", unset}), std::invalid_argument);
+    EXPECT_THROW(Endpoints{range}, std::invalid_argument);
+}
+
+TEST(Endpoints, ignore_line_ends_around_a_uri) {
+    for (const std::string end : {"\n", "\r\n", "\r", " \t\n\n"}) {
+        const std::string first = "redis://a," + end;
+        const std::string last = "redis+sentinel://b,c/master" + end;
+        const std::vector<std::string> lines{"redis://a" + end, last};
+        for (const Endpoints& nodes :
+             {Endpoints(first + last), Endpoints(lines), Endpoints{lines[0], last}}) {
+            ASSERT_EQ(nodes.list().size(), 2U);
+            EXPECT_EQ(nodes.list()[0].host(), "a");
+            EXPECT_EQ(nodes.list()[1].master_name(), "master");
+        }
+        EXPECT_THROW(static_cast<void>(Endpoints(end)), std::invalid_argument);
+        EXPECT_THROW(static_cast<void>(Endpoints(first)), std::invalid_argument);
+    }
+}
+
 }  // namespace
 }  // namespace redlock

@@ -63,11 +63,18 @@ REDLOCK_INLINE Endpoints Endpoints::all_of(std::initializer_list<Endpoints> list
 
 namespace detail {
 
+inline constexpr std::string_view white_space = " \t\r\n";
+
+[[nodiscard]] inline std::string_view without_padding(std::string_view text) noexcept {
+    text.remove_prefix(std::min(text.find_first_not_of(white_space), text.size()));
+    return text.empty() ? text : text.substr(0, text.find_last_not_of(white_space) + 1);
+}
+
 /// Returns the comma that ends the first URI of a list. Commas between the seeds of a URI belong to it. The
 /// seeds end at the next '/', unless that is part of the next URI's "://" because the name is missing.
 [[nodiscard]] inline std::size_t end_of_first(std::string_view uris) {
     constexpr auto none = std::string_view::npos;
-    const std::size_t first = std::min(uris.find_first_not_of(' '), uris.size());
+    const std::size_t first = std::min(uris.find_first_not_of(white_space), uris.size());
     const std::size_t colon = uris.find("://", first);
     if (!has_seeds(uris.substr(first, uris.find(',') - first))) return uris.find(',');
     const std::size_t slash = uris.find('/', colon + 3);
@@ -100,9 +107,7 @@ REDLOCK_INLINE void Endpoints::split(std::string_view uris) {
     for (bool is_last = uris.empty(); !is_last;) {
         const std::size_t comma = detail::end_of_first(uris);
         is_last = comma == std::string_view::npos;
-        std::string_view uri = uris.substr(0, comma);
-        while (uri.starts_with(' ')) uri.remove_prefix(1);
-        while (uri.ends_with(' ')) uri.remove_suffix(1);
+        const std::string_view uri = detail::without_padding(uris.substr(0, comma));
         if (!is_last) uris.remove_prefix(comma + 1);
         if (uri.empty()) {
             throw std::invalid_argument{"redlock: there is an empty URI in the list of nodes"};
@@ -114,7 +119,7 @@ REDLOCK_INLINE void Endpoints::split(std::string_view uris) {
 }
 
 REDLOCK_INLINE void Endpoints::add(const Item& item, std::size_t count) try {
-    list_.push_back(static_cast<Endpoint>(item));
+    list_.push_back(item.endpoint != nullptr ? *item.endpoint : Endpoint{detail::without_padding(item.uri)});
 } catch (const std::invalid_argument& error) {
     if (count == 1) throw;
     constexpr std::string_view prefix = "redlock: ";
