@@ -25,6 +25,11 @@ else
     echo 'skipped: the manual page, because mandoc is not installed'
 fi
 
+help=$("$redlock" run --help)
+for fact in 'TIME is in seconds' REDLOCK_{NAME,FENCING_TOKEN,PERMIT} '^ *'{1,124,125,126,127}' ' '\* \* \* redlock run'; do
+    grep -q -e "$fact" <<<"$help" || fail "run --help lacks $fact"
+done
+
 # complete_words <word>...: what a shell offers for the last word. bash splits words at : and =.
 complete_words() {
     bash -c '

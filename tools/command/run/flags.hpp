@@ -16,6 +16,27 @@
 
 namespace command {
 
+inline constexpr const char* run_footer =
+    R"(A TIME is in seconds unless it has a unit: 30, 500ms, 1m30s, 2h, 1d.
+
+The command gets these variables:
+  REDLOCK_NAME           the name of the lock
+  REDLOCK_FENCING_TOKEN  its fencing token; send it with each write
+  REDLOCK_PERMIT         with --permits: the number of the permit, from 0
+With --also, it gets REDLOCK_NAME_2, REDLOCK_FENCING_TOKEN_2 and so on too.
+
+The exit status is that of the command, or:
+  1    another client holds the lock (see -E)
+  124  the lock was lost, or had less than --stop-time left
+  125  redlock itself failed, or found no majority
+  126  the command cannot be run
+  127  the command was not found
+
+To run a nightly job on one of several machines, put this in each crontab:
+  0 3 * * * redlock run -n -E 0 --hold 1m --stop-time 5s backup -- ./backup.sh
+
+See redlock --help for the nodes, and man redlock for the rest.)";
+
 /// The parser stops at the NAME, and leaves the rest in `how.job`. As in flock(1), -c may follow the name,
 /// and so may --also. A bare second name cannot: `run a git checkout -- file` runs git.
 inline void parse_after_name(RunSettings& how, std::vector<std::string> shell_lines) {
@@ -100,7 +121,7 @@ inline void add_run(CLI::App& app, Settings& settings, RunSettings& how, std::fu
              "the time from SIGTERM to SIGKILL if the lock is lost or expiring (5s)");
     run->add_option("--metrics-file", how.metrics_file, "record the run in this textfile for node_exporter")
         ->type_name("FILE");
-    run->footer("Example: redlock run -n -E 0 --hold 1m --stop-time 5s backup -- ./backup.sh");
+    run->footer(run_footer);
     run->callback([&, run, name, line, nonblock, shared, exclusive] {
         if (how.hold > std::chrono::days{364}) throw std::invalid_argument{"--hold is at most 52 weeks"};
         if (nonblock->count() > 0 && nonblock->as<bool>()) how.wait = {};
