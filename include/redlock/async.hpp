@@ -24,8 +24,8 @@ namespace detail {
 
 template <class T>
 inline constexpr bool holds_lock = false;
-template <class T>
-inline constexpr bool holds_lock<Result<T>> = is_held_by_scope<T>;
+template <class Transport, class Clock>
+inline constexpr bool holds_lock<Result<BasicLock<Transport, Clock>>> = true;
 
 /// The call behind an Async<T>. The library knows no BasicLock, so it gives a lease instead.
 template <class T>

@@ -10,6 +10,7 @@
 #include <span>
 #include <string>
 #include <string_view>
+#include <type_traits>
 #include <vector>
 
 #include "redlock/clock.hpp"
@@ -34,9 +35,6 @@ template <class Transport, class Clock>
                                            std::chrono::milliseconds margin) {
     return lock.before_limit(margin);
 }
-
-template <class Transport, class Clock>
-inline constexpr bool is_held_by_scope<BasicLock<Transport, Clock>> = true;
 }
 
 /// Owns one lease and unlocks it at the end of its scope. Move-only.
@@ -101,6 +99,13 @@ class BasicLock {
     /// Returns true if the lease is held and still valid. Does no I/O and never blocks.
     [[nodiscard]] bool owns_lock() const noexcept { return remaining().count() > 0; }
     [[nodiscard]] explicit operator bool() const noexcept { return owns_lock(); }
+
+    /// Warns if you test a temporary: the body of `if (locks.try_lock("a", 5s).value())` runs unlocked.
+    [[deprecated("a temporary Lock is released at once; keep it in a variable")]] explicit
+    operator const bool&() && noexcept {
+        // A second conversion to plain bool would make `&Lock::operator bool` ambiguous.
+        return owns_lock() ? std::true_type::value : std::false_type::value;
+    }
 
     /// Returns the validity that is left, or 0. Does no I/O and never blocks.
     [[nodiscard]] std::chrono::nanoseconds remaining() const noexcept;

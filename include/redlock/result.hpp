@@ -15,6 +15,8 @@
 #include <utility>
 #include <vector>
 
+#include "redlock/detail/base/lifetime.hpp"
+#include "redlock/fwd.hpp"
 #include "redlock/version.hpp"
 
 namespace redlock { inline namespace v0_5 {
@@ -192,19 +194,12 @@ class __attribute__((visibility("default"))) Error : public std::system_error {
 
 namespace detail {
 
-/// True for a RAII type such as Lock, which must be kept in a named variable.
-template <class T>
-inline constexpr bool is_held_by_scope = false;
-
 /// Returns the Failure that noexcept calls report if memory runs out. Does not allocate.
 [[nodiscard]] inline Failure out_of_memory() noexcept { return Failure{errc::unknown, "out of memory"}; }
 
 }  // namespace detail
 
 /// Holds either a T or a Failure. Accessing the wrong one is undefined behavior, except that value() throws.
-///
-/// Testing a temporary that holds a lock does not compile, because the body of `if (locks.try_lock("a", 5s))`
-/// would run unlocked. Write `if (auto lock = locks.try_lock("a", 5s))`.
 template <class T>
 class Result {
    public:
@@ -216,25 +211,71 @@ class Result {
     /// Returns true if there is a value.
     [[nodiscard]] bool has_value() const& noexcept { return value_.has_value(); }
     [[nodiscard]] explicit operator bool() const& noexcept { return has_value(); }
-    bool has_value() const&& requires(detail::is_held_by_scope<T>) = delete;          // give it a name
-    explicit operator bool() const&& requires(detail::is_held_by_scope<T>) = delete;  // give it a name
 
     /// Returns the value. Precondition: has_value().
     [[nodiscard]] T& operator*() & noexcept { return *value_; }
     [[nodiscard]] const T& operator*() const& noexcept { return *value_; }
-    [[nodiscard]] T&& operator*() && noexcept { return *std::move(value_); }
+    [[nodiscard]] T&& operator*() && noexcept REDLOCK_LIFETIMEBOUND { return *std::move(value_); }
     [[nodiscard]] T* operator->() noexcept { return &**this; }
     [[nodiscard]] const T* operator->() const noexcept { return &**this; }
 
     /// Returns the value, or throws the failure as a redlock::Error.
     [[nodiscard]] T& value() & { return check(), **this; }
     [[nodiscard]] const T& value() const& { return check(), **this; }
-    [[nodiscard]] T&& value() && { return check(), *std::move(*this); }
+    [[nodiscard]] T&& value() && REDLOCK_LIFETIMEBOUND { return check(), *std::move(*this); }
 
     /// Returns the failure. Precondition: !has_value().
     [[nodiscard]] Failure& error() & noexcept { return *failure_; }
     [[nodiscard]] const Failure& error() const& noexcept { return *failure_; }
-    [[nodiscard]] Failure&& error() && noexcept { return *std::move(failure_); }
+    [[nodiscard]] Failure&& error() && noexcept REDLOCK_LIFETIMEBOUND { return *std::move(failure_); }
+
+   private:
+    void check() const {
+        if (!has_value()) throw Error{error()};
+    }
+
+    std::optional<T> value_;
+    std::optional<Failure> failure_;  ///< set if and only if value_ is empty
+};
+
+/// Holds either a Lock or a Failure. Dropping it releases the lock, so the compiler warns about that.
+///
+/// Testing a temporary that holds a lock does not compile, because the body of `if (locks.try_lock("a", 5s))`
+/// would run unlocked. Write `if (auto lock = locks.try_lock("a", 5s))`.
+template <class Transport, class Clock>
+class [[nodiscard]] Result<BasicLock<Transport, Clock>> {
+    // Only a specialization can be [[nodiscard]] alone. A common base would change pointers to members.
+    using T = BasicLock<Transport, Clock>;
+
+   public:
+    /// Convert from a lock and from a failure.
+    // NOLINTNEXTLINE(google-explicit-constructor): `return lock;` and `return failure;` are the point
+    Result(T value) : value_{std::move(value)} {}
+    // NOLINTNEXTLINE(google-explicit-constructor)
+    Result(Failure failure) : failure_{std::move(failure)} {}
+
+    /// Returns true if there is a value.
+    [[nodiscard]] bool has_value() const& noexcept { return value_.has_value(); }
+    [[nodiscard]] explicit operator bool() const& noexcept { return has_value(); }
+    bool has_value() const&& = delete;          // give it a name
+    explicit operator bool() const&& = delete;  // give it a name
+
+    /// Returns the value. Precondition: has_value().
+    [[nodiscard]] T& operator*() & noexcept { return *value_; }
+    [[nodiscard]] const T& operator*() const& noexcept { return *value_; }
+    [[nodiscard]] T&& operator*() && noexcept REDLOCK_LIFETIMEBOUND { return *std::move(value_); }
+    [[nodiscard]] T* operator->() noexcept { return &**this; }
+    [[nodiscard]] const T* operator->() const noexcept { return &**this; }
+
+    /// Returns the value, or throws the failure as a redlock::Error.
+    [[nodiscard]] T& value() & { return check(), **this; }
+    [[nodiscard]] const T& value() const& { return check(), **this; }
+    [[nodiscard]] T&& value() && REDLOCK_LIFETIMEBOUND { return check(), *std::move(*this); }
+
+    /// Returns the failure. Precondition: !has_value().
+    [[nodiscard]] Failure& error() & noexcept { return *failure_; }
+    [[nodiscard]] const Failure& error() const& noexcept { return *failure_; }
+    [[nodiscard]] Failure&& error() && noexcept REDLOCK_LIFETIMEBOUND { return *std::move(failure_); }
 
    private:
     void check() const {
@@ -265,7 +306,7 @@ class Result<void> {
     /// Returns the failure. Precondition: !has_value().
     [[nodiscard]] Failure& error() & noexcept { return *failure_; }
     [[nodiscard]] const Failure& error() const& noexcept { return *failure_; }
-    [[nodiscard]] Failure&& error() && noexcept { return *std::move(failure_); }
+    [[nodiscard]] Failure&& error() && noexcept REDLOCK_LIFETIMEBOUND { return *std::move(failure_); }
 
    private:
     std::optional<Failure> failure_;

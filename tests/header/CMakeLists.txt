@@ -104,6 +104,18 @@ void check() { REDLOCK_ASSERT(not even compiled); REDLOCK_MARK(neither, is this)
 add_test(NAME header.no_assertions COMMAND "${CMAKE_CXX_COMPILER}" -std=c++20 -fsyntax-only "-I${root}" "${source}")
 set_tests_properties(header.no_assertions PROPERTIES LABELS header TIMEOUT 60)
 
+# Only clang++ finds dangling references, so try it in every build.
+find_program(REDLOCK_CLANG clang++)
+mark_as_advanced(REDLOCK_CLANG)
+add_test(NAME header.warnings COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/warnings.sh" "${CMAKE_CXX_COMPILER}")
+set_tests_properties(header.warnings PROPERTIES LABELS header TIMEOUT 60)
+if(REDLOCK_CLANG)
+  add_test(NAME header.warnings_of_clang COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/warnings.sh" "${REDLOCK_CLANG}")
+  set_tests_properties(header.warnings_of_clang PROPERTIES LABELS header TIMEOUT 60)
+else()
+  redlock_not_built(header.warnings_of_clang header "clang++")
+endif()
+
 # The compiler must warn if the result of one of these calls is ignored.
 set(call_admit "admit(\"a\", 1)")
 set(call_apply "apply(\"a\", 1, [] {})")

@@ -278,5 +278,15 @@ TEST(Lease, R27_an_extension_without_an_answer_prolongs_no_reading_of_the_clock)
     EXPECT_LE(lease.remaining(Point{1h + 9200ms, 1h + 10s}), 0ns);
 }
 
+#pragma GCC diagnostic push
+#pragma GCC diagnostic ignored "-Wdeprecated-declarations"
+TEST(TemporaryLock, is_true_if_it_is_held) {
+    World world{3};
+    auto locks = connected_to(world);
+    EXPECT_TRUE(static_cast<bool>(locks.try_lock("name", 1h).value()));
+    EXPECT_FALSE(static_cast<bool>(ScriptedRedlock::lock_type{}));
+}
+#pragma GCC diagnostic pop
+
 }  // namespace
 }  // namespace redlock::test
