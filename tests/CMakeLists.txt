@@ -20,6 +20,11 @@ find_package(GTest REQUIRED)
 include(GoogleTest)
 find_program(REDLOCK_PYTHON3 python3)
 mark_as_advanced(REDLOCK_PYTHON3)
+include(CheckIncludeFileCXX)
+if(NOT REDLOCK_HAS_FMT)
+  unset(REDLOCK_HAS_FMT CACHE) # look again, because the setup may have installed it since
+endif()
+check_include_file_cxx(fmt/core.h REDLOCK_HAS_FMT)
 
 # Builds the programs of the suites below, and nothing else under tests/.
 add_custom_target(redlock_suites)

@@ -9,6 +9,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <optional>
+#include <ostream>
 #include <string>
 #include <string_view>
 #include <system_error>
@@ -120,8 +121,21 @@ struct NodeReport {
     std::chrono::microseconds latency{0};
 };
 
+// Our operator<< takes these instead of a Failure and an errc. That needs a conversion, so a program's own
+// operator is a better match. Their namespace keeps the rest of detail out of argument-dependent lookup.
+namespace detail::printing {
+
+class FailureBase {};
+
+struct Code {
+    Code(errc code) noexcept : value{code} {}  // NOLINT(google-explicit-constructor)
+    errc value;
+};
+
+}  // namespace detail::printing
+
 /// Explains why an operation failed, both as text and as values.
-class Failure {
+class Failure : public detail::printing::FailureBase {
    public:
     explicit Failure(errc code, std::string what = {}, std::vector<NodeReport> nodes = {})
         : code_{code}, what_{std::move(what)}, nodes_{std::move(nodes)} {}
@@ -176,6 +190,16 @@ class Failure {
     std::string advice_;
     std::vector<NodeReport> nodes_;
 };
+
+/// Writes the message() of a Failure, unless the program has its own operator for it.
+inline std::ostream& operator<<(std::ostream& out, const detail::printing::FailureBase& failure) {
+    return out << static_cast<const Failure&>(failure).message();
+}
+
+/// Writes the name of an errc, unless the program has its own operator for it.
+inline std::ostream& operator<<(std::ostream& out, detail::printing::Code code) {
+    return out << to_string(code.value);
+}
 
 /// Thrown by Result::value() and by the calls that cannot return an error.
 class __attribute__((visibility("default"))) Error : public std::system_error {

@@ -31,6 +31,13 @@ consumer_case(default_install)
 
 consumer_case(add_subdirectory)
 consumer_case(misuse)
+consumer_case(streams)
+# tests/matrix runs the case std_format, which needs a newer standard library.
+if(REDLOCK_HAS_FMT)
+  consumer_case(fmt)
+else()
+  redlock_not_built(consumer.fmt consumer "fmt")
+endif()
 consumer_case(requirements)
 consumer_case(fetch_content)
 consumer_case(build_tree)

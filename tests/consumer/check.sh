@@ -84,9 +84,18 @@ is_usable() {
     */tls.hpp) needed=openssl/ssl.h ;;
     */boost_asio.hpp) needed=boost/asio.hpp ;;
     */asio.hpp) needed=asio.hpp ;;
+    */fmt.hpp) needed=fmt/format.h ;;
     */opentelemetry.hpp) needed=opentelemetry/version.h ;;
     esac
     [[ -z $needed ]] || "$CXX" -E -x c++ - <<<"#include <$needed>" >/dev/null 2>&1
+}
+
+# prints <text> <file in printing/> [compiler argument...]: builds the program, which must print this text.
+prints() {
+    local output
+    "$CXX" -std=c++20 "${strict[@]}" "-I$source_dir/include" "$here/printing/$2" "${@:3}" -o "$scratch/printing"
+    output=$("$scratch/printing")
+    [[ $output == "$1" ]] || fail "${*:2} prints: $output"
 }
 
 # run_with_node <program>: starts a node and runs the program with the node's URI.
@@ -416,6 +425,16 @@ misuse)
         reason=$(sed -n 's|^// expected: ||p' "$source")
         grep -qE -- "$reason" <<<"$output" || fail "$source fails, but not because of '$reason': $output"
     done
+    ;;
+streams)
+    prints "lost: 'a' lost: 'a';lost lost;" streams.cpp
+    for form in GLOBAL IN_REDLOCK FOR_ANY_STREAM FOR_MANY_TYPES PRINT_TO; do
+        prints 'own own;own own;' streams.cpp "-DOWN_$form" -lgtest -pthread
+    done
+    ;;
+fmt | std_format)
+    prints "lost: '{a}'| lost" formatters.cpp "-D${case_name^^}"
+    for form in FULL PARTIAL; do prints 'own|  own' formatters.cpp "-D${case_name^^}" "-DOWN_$form"; done
     ;;
 requirements)
     # The first error must name the missing requirement, whichever header is included first.

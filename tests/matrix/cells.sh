@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: Apache-2.0
 # Runs inside the root that run.sh creates. It checks each public header on its own, the suites with the
-# POSIX calls, the simulator's model of Redis against the real server, OpenTelemetry, Catch2 3 and the module.
+# POSIX calls, the simulator's model of Redis against the real server, OpenTelemetry, Catch2 3, the module
+# and std::format.
 #
 #   tests/matrix/cells.sh JOBS
 set -euo pipefail
@@ -29,4 +30,5 @@ run_tests_in build/matrix 'opentelemetry frameworks' || status=1
 run_tests_in build/matrix sim -R AgainstRedis || status=1
 unset REDIS_SERVER
 CXX=clang++ tests/consumer/check.sh module build/module || status=1
+CXX=clang++ tests/consumer/check.sh std_format build/std_format || status=1
 exit "$status"

@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 
 #include <memory>
+#include <sstream>
 #include <string>
 #include <system_error>
 #include <type_traits>
@@ -23,6 +24,14 @@ Failure sample() {
                    {{"redis://a:6379", Vote::granted, "", 100us},
                     {"redis://b:6379", Vote::refused, "OOM no memory", 200us},
                     {"redis://c:6379", Vote::timeout, "", 0us}}};
+}
+
+TEST(Failure, and_its_code_print_as_text) {
+    std::ostringstream out;
+    out << sample() << '|' << errc::lost << '|' << make_error_code(errc::lost);
+    EXPECT_EQ(out.str(), sample().message() + "|lost|redlock:5");
+    EXPECT_EQ(::testing::PrintToString(sample()), sample().message());
+    EXPECT_EQ(::testing::PrintToString(errc::lost), "lost");
 }
 
 TEST(Failure, its_message_is_one_line_with_code_subject_and_every_node) {

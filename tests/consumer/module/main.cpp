@@ -3,6 +3,7 @@
 #include <chrono>
 #include <cstdio>
 #include <functional>
+#include <sstream>
 #include <stdexcept>
 
 import redlock;
@@ -13,6 +14,9 @@ int main() {
     const auto lock = locks.try_lock("orders/42", 10s);
     if (lock || lock.error() != redlock::errc::unreachable) return 1;
     if (redlock::Executor{redlock::AsyncOptions{}.executor}) return 1;
+    std::ostringstream text;
+    text << lock.error().code();
+    if (text.view().compare("unreachable") != 0 || redlock::endless != redlock::forever) return 1;
     try {
         const redlock::Redlock none{"http://127.0.0.1"};
         return 1;

@@ -1,0 +1,29 @@
+// SPDX-License-Identifier: Apache-2.0
+// The formatter behind fmt.hpp and format.hpp.
+#pragma once
+
+#include <concepts>
+#include <string_view>
+
+#include "redlock/result.hpp"
+
+namespace redlock { inline namespace v0_5 { namespace detail {
+
+/// Selects our formatters. They name no type, so a program's own are more specialized, and win.
+template <class T, class Char>
+concept FormattedAsText = std::same_as<Char, char> &&(std::same_as<T, Failure> || std::same_as<T, errc>);
+
+/// `Base` formats a std::string_view, and reads the width and the alignment.
+template <class Base>
+struct TextFormatter : Base {
+    template <class Context>
+    auto format(const Failure& failure, Context& context) const {
+        return Base::format(std::string_view{failure.message()}, context);
+    }
+    template <class Context>
+    auto format(errc code, Context& context) const {
+        return Base::format(to_string(code), context);
+    }
+};
+
+}}}  // namespace redlock::detail
