@@ -81,7 +81,7 @@ class ClientDoor final : public Door {
             if (!granted) return granted;
             Result<LeasePtr> lease = held(std::move(granted), how);
             if (lease) return lease;
-            if (how.wait != forever)
+            if (how.wait != endless)
                 rest.wait = how.wait - std::chrono::ceil<std::chrono::milliseconds>(client_.now() - began);
             if (rest.wait.count() <= 0) return lease;
         }
