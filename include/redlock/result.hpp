@@ -78,7 +78,7 @@ enum class Vote : std::uint8_t {
 
 namespace detail {
 
-class __attribute__((visibility("default"))) ErrorCategory final : public std::error_category {
+class ErrorCategory final : public std::error_category {
    public:
     [[nodiscard]] const char* name() const noexcept override { return "redlock"; }
     [[nodiscard]] std::string message(int value) const override {

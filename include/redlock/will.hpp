@@ -33,7 +33,7 @@ struct WillOptions {
 /// Each Redlock then lists its locks in a file there, and keeps a file lock on it until it and its Locks are
 /// destroyed. If the process dies, execute_wills() or `redlock wills` gets that file lock, and frees the
 /// locks. The directory must outlive the process, so in a container it must be a volume. If the file is
-/// removed, it comes back within about a second, or Observer::on_will() says why not.
+/// removed, it comes back with the first lock or within about a second, or Observer::on_will() says why not.
 ///
 /// Prefer tmpfs, on which a lock costs no system call more. If a disk stalls, a call that gets or detaches a
 /// covered lock waits for it, but never returns a lock that has expired meanwhile. Renewals and lost() go on.

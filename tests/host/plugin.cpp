@@ -2,8 +2,10 @@
 // A plugin with its own copy of the library. Most functions destroy their Redlock while one of the library's
 // threads is in `block`.
 #include <netdb.h>
+#include <unistd.h>
 
 #include <chrono>
+#include <cstdlib>
 #include <functional>
 #include <memory>
 #include <optional>
@@ -37,6 +39,18 @@ void block_when(const std::stop_token& fired, const PluginHost& host, std::share
         kept.first->block();
     });
     host.await_blocked();
+}
+
+int initializations = 0;
+
+[[gnu::constructor]] void count_initialization() { ++initializations; }
+
+// Exits with 7 if all is well.
+[[gnu::destructor]] void end_a_redlock_at_exit() {
+    if (std::getenv("ENDS_AT_EXIT") == nullptr) return;
+    const auto hang = [](redlock::Level /*level*/, std::string_view /*text*/) { ::pause(); };
+    static_cast<void>(redlock::Redlock{"unix:///none", {.observer = redlock::log_to(hang)}}.nodes());
+    std::_Exit(initializations == 1 ? 7 : 1);
 }
 
 }  // namespace
@@ -99,6 +113,18 @@ void plugin_destructor(const PluginHost& host) {
     auto locks = std::make_unique<redlock::Redlock>(host.nodes, std::exchange(options, {}));
     const auto lock = redlock::sync_wait(locks->async_lock("last", {.wait = 1min}));
     locks.reset();
+}
+
+// The call has returned, but its thread has not ended.
+void plugin_thread_exit(const PluginHost& host) {
+    redlock::Options options;
+    options.credentials = [&host](const redlock::Endpoint& /*node*/) {
+        thread_local const std::shared_ptr<void> kept = slow_to_destroy(host);
+        return redlock::Credentials{};
+    };
+    redlock::Redlock locks{host.nodes, options};
+    static_cast<void>(locks.nodes());
+    host.await_blocked();
 }
 
 void plugin_quick(const PluginHost& host) {

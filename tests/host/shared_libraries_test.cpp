@@ -4,6 +4,7 @@
 #include <gtest/gtest.h>
 
 #include <atomic>
+#include <cstdlib>
 #include <system_error>
 
 #include "host/plugin.hpp"
@@ -59,11 +60,19 @@ TEST_F(Plugin, R71_stays_loaded_while_our_thread_is_the_last_owner) { expect_lat
 TEST_F(Plugin, R71_stays_loaded_while_our_thread_destroys_the_redlock) {
     expect_late_unloading("plugin_destructor");
 }
+TEST_F(Plugin, R71_stays_loaded_while_a_thread_destroys_its_variables) {
+    expect_late_unloading("plugin_thread_exit");
+}
 
 TEST_F(Plugin, is_unloaded_at_once_if_no_thread_is_left) {
     call("plugin_quick");
     ::dlclose(handle_);
     EXPECT_FALSE(is_loaded());
+}
+
+// A preloaded library ends like one that the program is linked with.
+TEST(LinkedLibrary, is_not_initialized_again_if_a_redlock_ends_during_the_exit) {
+    EXPECT_EQ(std::system("ENDS_AT_EXIT=1 LD_PRELOAD='" REDLOCK_TEST_PLUGIN "' /bin/true"), 7 << 8);
 }
 
 template <class Function>

@@ -149,6 +149,7 @@ TEST_F(WillFiles, a_foreign_file_is_named_and_keeps_no_will_from_being_executed)
 
 TEST_F(WillFiles, a_will_that_a_cleaner_removes_comes_back) {
     const std::filesystem::path directory = wills_.path() / "orders";
+    ASSERT_EQ(::mkdir(directory.c_str(), 0700), 0);
     Mortal holder{holds_one, cluster_.uris(), directory};
     const auto comes_back = [&] {
         return eventually(patience, [&] { return is_listed_in(directory, holder.note); });
@@ -157,6 +158,7 @@ TEST_F(WillFiles, a_will_that_a_cleaner_removes_comes_back) {
     std::filesystem::remove_all(directory);
     holder.process.resume();
     ASSERT_TRUE(comes_back());
+    EXPECT_EQ(status(directory).permissions(), std::filesystem::perms::owner_all);
     std::filesystem::resize_file(files().at(0), 0);
     ASSERT_TRUE(comes_back());
     EXPECT_EQ(outcome_of(execute_wills(locks_, directory)), "0");
@@ -164,10 +166,11 @@ TEST_F(WillFiles, a_will_that_a_cleaner_removes_comes_back) {
     EXPECT_EQ(outcome_of(execute_wills(locks_, directory)), "1");
 }
 
-TEST_F(WillFiles, R61_a_will_that_was_moved_away_stays_locked) {
+TEST_F(WillFiles, R61_a_will_that_was_moved_away_frees_nothing) {
     const Mortal holder{holds_one, cluster_.uris(), wills_.file("here")};
     std::filesystem::rename(wills_.file("here"), wills_.file("there"));
     ASSERT_TRUE(eventually(patience, [&] { return is_listed_in(wills_.file("here"), holder.note); }));
+    EXPECT_FALSE(is_listed_in(wills_.file("there"), holder.note));
     EXPECT_EQ(outcome_of(execute_wills(locks_, wills_.file("there"))), "0");
     EXPECT_EQ(cluster_.count_holding("name"), 3U);
 }

@@ -197,11 +197,11 @@ TEST_F(WillWithoutRoom, dead_wills_stop_no_restart) {
 TEST_F(WillWithoutRoom, a_lock_is_covered_once_the_dead_will_is_gone) {
     const Volume small = Volume::tmpfs("1m");
     if (!small.is_mounted()) GTEST_SKIP() << Volume::needs;
-    Mortal{holds_one, cluster_.uris(), small.path()}.process.kill();
+    Mortal{holds_one, cluster_.uris(), small.path() / "neighbour"}.process.kill();
     WillLog log;
-    Redlock locks{cluster_.uris(), log.added_to(with_will_on(small))};
+    Redlock locks{cluster_.uris(), log.added_to(Life{{}, small.path() / "own", {}, {}}.options())};
     const Lock lock = locks.try_lock("early", beyond_the_test).value();
-    EXPECT_EQ(outcome_of(execute_wills(locks_, small.path())), "1");
+    EXPECT_EQ(outcome_of(execute_wills(locks_, small.path() / "neighbour")), "1");
     ASSERT_TRUE(eventually(patience, [&] { return log.lines().size() == 2; }));
     EXPECT_THAT(log.lines()[0], testing::HasSubstr("No space left"));
     EXPECT_TRUE(is_listed_in(small.path(), lock.token().str()));

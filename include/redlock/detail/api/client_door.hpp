@@ -306,7 +306,7 @@ class ClientDoor final : public Door {
         if (last->client_.is_forked()) return last->client_.abandon();
         const ModulePin pin = last->client_.take_pin();
         if (must_not_wait() || !last->client_.stop_threads()) {
-            try_start_detached([last] { delete last; });
+            run_detached([last] { delete last; });
         } else {
             delete last;
         }

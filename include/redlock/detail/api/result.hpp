@@ -35,11 +35,16 @@ namespace detail {
     return joined({", held for another ", in_seconds(*left)});
 }
 
-/// It is inline in the compiled library too, and visible, so that all shared libraries use one object.
-[[nodiscard, gnu::visibility("default")]] inline const ErrorCategory& shared_category() noexcept {
+[[nodiscard]] inline const std::error_category& own_category() noexcept {
     static const ErrorCategory category;
     return category;
 }
+
+/// All shared libraries call one copy of a visible weak function, because it is never inlined. With g++, a
+/// visible static object would keep a plugin from being unloaded.
+[[nodiscard, gnu::weak, gnu::visibility("default")]] const std::error_category& shared_category() noexcept;
+// NOLINTNEXTLINE(misc-definitions-in-headers)
+const std::error_category& shared_category() noexcept { return own_category(); }
 
 }  // namespace detail
 

@@ -1,10 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-// Runs the threads that may outlive their Redlock, and keeps their code loaded (R71).
+// Detaches the threads that may outlive their Redlock, and keeps their code loaded (R71).
 #pragma once
 
 #include <atomic>
 #include <exception>
-#include <functional>
 #include <list>
 #include <mutex>
 #include <thread>
@@ -16,15 +15,16 @@
 
 namespace redlock { inline namespace v0_5 { namespace detail {
 
-/// The detached threads of one shared library. Each joins the one that ended before it, so the last to end
-/// knows that no other is in our code. Thread-safe.
+/// The detached threads of one shared library. Each has a *watcher*, a thread that joins it and then the
+/// watcher that ended before. So the last watcher knows that no other thread is in our code. Thread-safe.
 class DetachedThreads {
    public:
-    void start(std::function<void()> work) {
+    /// Takes the thread, unless it throws.
+    void add(std::thread& thread) {
         const std::lock_guard lock{mutex_};
         std::list<Running> added(1);
-        added.front().thread = start_thread([this, place = added.begin()] { run(place); });
-        added.front().work = std::move(work);
+        added.front().watcher = start_thread([this, place = added.begin()] { watch(place); });
+        added.front().thread = std::move(thread);
         running_.splice(running_.end(), added);
     }
 
@@ -43,7 +43,7 @@ class DetachedThreads {
    private:
     struct Running {
         std::thread thread;
-        std::function<void()> work;
+        std::thread watcher;
     };
 
     [[nodiscard]] bool is_any_running() noexcept {
@@ -51,12 +51,12 @@ class DetachedThreads {
         return !running_.empty();
     }
 
-    void run(std::list<Running>::iterator place) noexcept {
-        std::unique_lock lock{mutex_};  // waits until start() has stored the work
+    void watch(std::list<Running>::iterator place) noexcept {
+        std::unique_lock lock{mutex_};  // waits until add() has stored the thread
         lock.unlock();
-        std::exchange(place->work, {})();
+        place->thread.join();
         lock.lock();
-        std::thread previous = std::exchange(ended_, std::move(place->thread));
+        std::thread previous = std::exchange(ended_, std::move(place->watcher));
         running_.erase(place);
         if (running_.empty() && pin_) {
             ended_.detach();
@@ -75,19 +75,22 @@ class DetachedThreads {
 /// Each shared library has its own.
 [[gnu::visibility("hidden")]] inline std::atomic<DetachedThreads*> detached_threads{nullptr};
 
-/// Starts a thread for which nobody waits. Throws std::system_error if the system cannot create one.
-inline void start_detached(std::function<void()> work) {
-    if (this_module() == nullptr) return start_thread(std::move(work)).detach();
-    of_this_process(detached_threads).start(std::move(work));
+/// Use it in place of std::thread::detach().
+inline void detach_thread(std::thread thread) noexcept {
+    try {
+        if (this_module.name != nullptr) return of_this_process(detached_threads).add(thread);
+    } catch (const std::exception&) {  // no thread or no memory
+    }
+    thread.detach();
 }
 
-/// Returns false if no thread can be started.
+/// Does nothing if no thread can be started.
 template <class Work>
-bool try_start_detached(const Work& work) noexcept try {
-    start_detached(work);
-    return true;
-} catch (const std::exception&) {
-    return false;
+void run_detached(const Work& work) noexcept {
+    try {
+        detach_thread(start_thread(work));
+    } catch (const std::exception&) {
+    }
 }
 
 /// Call it at the end of a Redlock. dlclose() then takes effect only when the detached threads have ended.

@@ -53,7 +53,7 @@ class CallbackThreads final : public Counted {
         const bool may_wait = is_idle();
         lock.unlock();
         if (may_wait) return join();
-        try_start_detached([self = Ref<CallbackThreads>{this}] { self->join(); });
+        run_detached([self = Ref<CallbackThreads>{this}] { self->join(); });
     }
 
    private:

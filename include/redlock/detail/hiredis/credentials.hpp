@@ -15,6 +15,7 @@
 #include "redlock/detail/base/detached.hpp"
 #include "redlock/detail/base/format.hpp"
 #include "redlock/detail/base/scrub.hpp"
+#include "redlock/detail/base/threads.hpp"
 #include "redlock/detail/hiredis/awaited.hpp"
 #include "redlock/detail/hiredis/system.hpp"
 #include "redlock/endpoint.hpp"
@@ -71,8 +72,8 @@ using CredentialsCall = Awaited<CredentialsAnswer>;
         ended.end(std::move(answer));
     };
     try {
-        start_detached(
-            [call, credentials, endpoint, end] { end(*call, call_credentials(credentials, endpoint)); });
+        detach_thread(start_thread(
+            [call, credentials, endpoint, end] { end(*call, call_credentials(credentials, endpoint)); }));
     } catch (const std::exception& error) {
         end(*call, {{}, joined({"could not start a thread for the call: ", error.what()}), {}});
     }

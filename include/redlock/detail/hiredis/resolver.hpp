@@ -21,6 +21,7 @@
 #include "redlock/detail/base/fork.hpp"
 #include "redlock/detail/base/format.hpp"
 #include "redlock/detail/base/loops.hpp"
+#include "redlock/detail/base/threads.hpp"
 #include "redlock/detail/hiredis/awaited.hpp"
 #include "redlock/detail/hiredis/system.hpp"
 #include "redlock/detail/platform/ip_address.hpp"
@@ -66,11 +67,11 @@ class Lookups {
         auto state = std::make_shared<LookupState>(host);
         in_progress_.push_back(state);
         try {
-            start_detached([this, state] {
+            detach_thread(start_thread([this, state] {
                 LookupOutcome outcome = ask(state->host());
                 forget(state);
                 state->end(std::move(outcome));
-            });
+            }));
         } catch (const std::exception& error) {
             erase(state);
             state->end({{}, joined({"could not start a thread for the lookup: ", error.what()}), true});

@@ -105,8 +105,7 @@ class EventQueue final : public Counted {
         const bool is_done = thread_.get_id() != std::this_thread::get_id() &&
                              changed_.wait_for(lock, longest, [this] { return is_done_; });
         lock.unlock();
-        if (is_done) return thread_.join();
-        if (!try_start_detached([self = Ref<EventQueue>{this}] { self->thread_.join(); })) thread_.detach();
+        is_done ? thread_.join() : detach_thread(std::move(thread_));
     }
 
    private:

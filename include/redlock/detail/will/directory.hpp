@@ -66,7 +66,7 @@ class WillDirectory final : public Will {
         } catch (const std::system_error& error) {
             if (error.code().value() != ENOSPC && error.code().value() != EDQUOT) throw;
         }
-        if (has_dead_will(top_)) return nullptr;
+        if (has_dead_will_near(top_)) return nullptr;
         return std::make_unique<LockedFile>(directory_, header);  // an executor may just have removed one
     }
 

@@ -138,15 +138,16 @@ inline constexpr std::uint32_t overlayfs_magic = 0x794C'7630;
 
 #endif
 
-/// Throws as will_in() says.
-inline void make_will_directory(const std::filesystem::path& directory) {
+/// Returns true if it was missing. Throws as will_in() says.
+inline bool make_will_directory(const std::filesystem::path& directory) {
     std::error_code error;
-    std::filesystem::create_directories(directory, error);
+    const bool is_new = std::filesystem::create_directories(directory, error);
     if (error) {
         throw std::system_error{error,
                                 joined({"redlock: cannot create the directory ", path_in_quotes(directory)})};
     }
     if (const auto why = why_unsuitable(directory)) throw std::invalid_argument{joined({"redlock: ", *why})};
+    return is_new;
 }
 
 }}}  // namespace redlock::detail

@@ -72,8 +72,11 @@ class LockedFile {
     }
     LockedFile(const LockedFile&) = delete;
     LockedFile& operator=(const LockedFile&) = delete;
+    /// The file may have been moved, or have a second link. It must free no live lock, so it stays locked
+    /// unless it is harmless.
     ~LockedFile() {
-        remove();
+        ::unlink(path_.c_str());
+        if (!make_harmless()) static_cast<void>(memory_.release());
         close();
     }
 
@@ -112,14 +115,6 @@ class LockedFile {
         return identity_of(about, identity_.boot) == identity_ && about.st_size == static_cast<off_t>(size_);
     }
 
-    void remove() noexcept { ::unlink(path_.c_str()); }
-
-    /// Returns true if the file has no name in any directory, so that nobody can execute it.
-    [[nodiscard]] bool is_unlinked() const noexcept {
-        struct stat about {};
-        return has_descriptor() && ::fstat(file_.get(), &about) == 0 && about.st_nlink == 0;
-    }
-
     /// Ends this process's share in the file lock.
     void close() noexcept {
         memory_.reset();
@@ -141,6 +136,14 @@ class LockedFile {
     /// The program may have closed the descriptor and reused its number. The offset tells, because nothing
     /// moves it. An fstat() would make the next write update the file's time in the journal.
     [[nodiscard]] bool has_descriptor() const noexcept { return ::lseek(file_.get(), 0, SEEK_CUR) == mark_; }
+
+    /// Returns true if the file has no name or no entry left.
+    [[nodiscard]] bool make_harmless() noexcept {
+        struct stat about {};
+        if (!has_descriptor() || ::fstat(file_.get(), &about) != 0) return false;
+        return about.st_nlink == 0 || (::ftruncate(file_.get(), will_block) == 0 &&
+                                       ::ftruncate(file_.get(), static_cast<off_t>(size_)) == 0);
+    }
 
     /// Sets errno on failure. A block lies within one page, so a death leaves all of it or none.
     [[nodiscard]] bool write_block(std::uint32_t number, std::string_view bytes) noexcept {

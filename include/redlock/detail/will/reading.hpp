@@ -69,14 +69,22 @@ struct FoundWill {
     return file;
 }
 
-/// Also looks into the directories of shards.
-[[nodiscard]] inline bool has_dead_will(const std::filesystem::path& directory) {
-    constexpr auto options = std::filesystem::directory_options::skip_permission_denied;
-    std::error_code error;
-    for (std::filesystem::recursive_directory_iterator at{directory, options, error}, end;
-         !error && at != end; at.increment(error)) {
-        if (at.depth() > 0) at.disable_recursion_pending();
-        if (boot_in(at->path().filename().native()) && open_if_dead(at->path()).get() >= 0) return true;
+/// Looks into the directory, its neighbours on the same file system, and their shards.
+[[nodiscard]] inline bool has_dead_will_near(const std::filesystem::path& directory) {
+    const auto device_of = [](const std::filesystem::path& path) {
+        struct stat about {};
+        return ::stat(path.c_str(), &about) == 0 ? about.st_dev : 0;
+    };
+    const auto device = device_of(directory);
+    for (const std::filesystem::path& top : {directory, directory / ".."}) {
+        if (device_of(top) != device) break;
+        constexpr auto options = std::filesystem::directory_options::skip_permission_denied;
+        std::error_code error;
+        for (std::filesystem::recursive_directory_iterator at{top, options, error}, end; !error && at != end;
+             at.increment(error)) {
+            if (at.depth() > 1 || device_of(at->path()) != device) at.disable_recursion_pending();
+            if (boot_in(at->path().filename().native()) && open_if_dead(at->path()).get() >= 0) return true;
+        }
     }
     return false;
 }

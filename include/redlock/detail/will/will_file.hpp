@@ -12,7 +12,6 @@
 #include <span>
 #include <thread>
 #include <utility>
-#include <vector>
 
 #include "redlock/detail/base/assert.hpp"
 #include "redlock/detail/base/fork.hpp"
@@ -131,32 +130,21 @@ class WillFile final : public WillWriter {
     void replace_file() noexcept {
         const bool had_file = file_ != nullptr;
         try {
-            retire_file();  // first, because the new file may need its room
-            make_will_directory(directory_);
+            exchange_file(nullptr);  // first, because the new file may need its room
+            if (make_will_directory(directory_) && permissions_ != std::filesystem::perms::unknown)
+                std::filesystem::permissions(directory_, permissions_);
             exchange_file(std::make_unique<LockedFile>(directory_, header_));
             write_to_disk();
             if (std::exchange(is_missing_, false) || had_file)
                 report_will(events_.get(), WillEvent::Kind::restored, directory_);
         } catch (const std::exception& error) {
-            retire_file();
+            exchange_file(nullptr);
             if (!std::exchange(is_missing_, true))
                 report_will(events_.get(), WillEvent::Kind::missing, directory_, error.what());
         }
     }
 
-    /// A file that was moved or has a second link must stay locked, or it would free live locks (R61).
-    void retire_file() noexcept {
-        std::unique_ptr<LockedFile> old = exchange_file(nullptr);
-        if (!old) return;
-        old->remove();
-        try {
-            retired_.push_back(std::move(old));
-        } catch (const std::exception&) {
-            static_cast<void>(old.release());
-        }
-        std::erase_if(retired_, [](const auto& file) { return file->is_unlinked(); });
-    }
-
+    /// Returns the old file, so that it is removed without mutex_.
     std::unique_ptr<LockedFile> exchange_file(std::unique_ptr<LockedFile> file) noexcept {
         const std::lock_guard lock{mutex_};
         file_.swap(file);
@@ -183,6 +171,7 @@ class WillFile final : public WillWriter {
     }
 
     const std::filesystem::path directory_;
+    const std::filesystem::perms permissions_ = std::filesystem::status(directory_).permissions();
     const WillHeader header_;
     const Ref<EventQueue> events_;
     ForkMark fork_mark_;
@@ -195,7 +184,6 @@ class WillFile final : public WillWriter {
 
     std::mutex disk_mutex_;             ///< lock it before mutex_
     std::unique_ptr<LockedFile> file_;  ///< changes only with both mutexes
-    std::vector<std::unique_ptr<LockedFile>> retired_;
     bool is_missing_ = false;
     std::thread keeper_;
 };
