@@ -22,7 +22,9 @@ inline constexpr std::string_view lock_functions = R"(
 local function says(reply, pattern)
   return type(reply) == 'table' and reply.err and string.find(reply.err, pattern)
 end
-local function is_key_denied(reply) return says(reply, 'access.* key') end
+local function is_key_denied(reply)
+  return says(reply, 'access.* key') and not says(reply, 'accessing undeclared key')
+end
 local function call(name, ...)
   local reply = redis.pcall(name, ...)
   if not says(reply, '') then return reply end

@@ -45,6 +45,23 @@ local function denial(i)
   return {0, i, redis.call('PTTL', KEYS[i]), tonumber(string.sub(digest, 1, 12), 16)}
 end)";
 
+/// Sets the first `k` keys, which the script has found free, to the token. With `values`, it sets only the
+/// keys that have one. If the server runs scripts side by side, a rival may have been faster. Then this
+/// deletes what it has set, and returns the denial.
+inline constexpr std::string_view take = R"(
+local function take(k, ttl, values)
+  for i = 1, k do
+    local value = not values and ARGV[1] or values[i]
+    if value and not redis.call('SET', KEYS[i], value, 'NX', 'PX', ttl) then
+      for j = 1, i - 1 do
+        local ours = not values and ARGV[1] or values[j]
+        if redis.pcall('GET', KEYS[j]) == ours then redis.call('DEL', KEYS[j]) end
+      end
+      return denial(i)
+    end
+  end
+end)";
+
 /// counter_at() returns a counter and its PTTL: 0 and -2 if it is missing, or nothing if it is not in our
 /// format. set_counter() does not add a ttl to a counter that has none.
 inline constexpr std::string_view counters = R"(
@@ -98,13 +115,30 @@ local function waiter_in(member)
   if channel and #channel == 48 then return channel, number end
 end)";
 
-/// Returns the PTTL of a queue: -2 if it is missing, or nothing if it is not ours.
+/// Returns the PTTL of a queue: -2 if it is missing, or nothing if it is not ours. Kvrocks still reports the
+/// PTTL of a queue whose last waiter has left.
 inline constexpr std::string_view queues = R"(
 local function left_of(queue)
   local left = redis.call('PTTL', queue)
   if left == -2 then return left end
   local first = left >= 0 and ask('ZRANGE', queue, 0, 0)
+  if first and not first[1] then return -2 end
   if first and waiter_in(first[1]) then return left end
+end)";
+
+/// Returns an error if the server keeps a script from keys that are not in KEYS, as the queues of a release
+/// are not. The probe changes nothing. Redis and Valkey allow such keys, and would log a probe that the ACL
+/// denies, so they are spared: they have REPL_ALL, which Dragonfly and Kvrocks lack.
+///
+/// Kvrocks raises this refusal even from redis.pcall, so a write to an undeclared key also needs Lua's pcall.
+inline constexpr std::string_view no_notices = R"(
+local function no_notices()
+  if redis.REPL_ALL then return end
+  local _, reply = pcall(redis.pcall, 'ZREM', KEYS[#KEYS] .. ':probe', '')
+  local why = tostring(type(reply) == 'table' and reply.err or reply)
+  if string.find(why, 'undeclared key') or string.find(why, 'allowed keys') then
+    return redis.error_reply('UNDECLARED scripts may use only declared keys, so a release notifies nobody')
+  end
 end)";
 
 /// Notifies the first waiter in one of our queues: removes "channel number" from the queue, and publishes
@@ -127,7 +161,7 @@ local function notify_next(queue, resource, is_read, skipped)
     if is_read and zeros > 1 then
       at = at + 1
     else
-      if redis.pcall('ZREM', queue, first[1]) ~= 1 then break end
+      if select(2, pcall(redis.pcall, 'ZREM', queue, first[1])) ~= 1 then break end
       local heard = redis.pcall('PUBLISH', channel, number .. ' ' .. resource)
       if type(heard) ~= 'number' then break end
       if heard > 0 and zeros ~= 1 then return 1, zeros == 0 and first[1], left end
@@ -170,10 +204,10 @@ local function writer_ahead(queue, since, free)
           left = math.min(life, math.floor((score - called) / 1000) + 100 - now_ms())
         end
         if left > 0 and redis.pcall('PUBLISH', channel, calls and number .. ' ' .. free or '0') ~= 0 then
-          if calls then redis.pcall('ZADD', queue, string.format('%.0f', score), list[i]) end
+          if calls then pcall(redis.pcall, 'ZADD', queue, string.format('%.0f', score), list[i]) end
           return left
         end
-        redis.pcall('ZREM', queue, list[i])
+        pcall(redis.pcall, 'ZREM', queue, list[i])
       end
     end
     if since == -math.huge then return end

@@ -12,7 +12,7 @@ namespace redlock { inline namespace v0_5 { namespace detail {
 /// ttl, and the modes if it reads any. Returns 0 if all resources are free for it, so the waiter should try
 /// at once. Otherwise it queues the waiter and returns {1, PTTL, rank, holder}: the resource is held for at
 /// most PTTL (2^53 - 1 if it has no ttl), `rank` waiters are ahead, and `holder` is a digest of the holder's
-/// token.
+/// token. If no release can notify the waiter, the reply is an error, so the waiter polls.
 ///
 /// A reader that waits behind a writer does not prolong the queue, so a writer that hangs keeps readers out
 /// only until the queue expires.
@@ -48,9 +48,10 @@ for i = 1, k do
     if holder and not reading_in(holder) then holders = holders .. string.sub(holder, 1, 1024) end
   end
 end
-return {1, longest, last, tonumber(string.sub(redis.sha1hex(holders), 1, 12), 16)})";
-inline constexpr Script enlist_script{
-    7, {lua::ask, lua::waiters, lua::queues, lua::clock, lua::writer_ahead, lua::reading_in, enlist_text}};
+return no_notices() or {1, longest, last, tonumber(string.sub(redis.sha1hex(holders), 1, 12), 16)})";
+inline constexpr Script enlist_script{7,
+                                      {lua::ask, lua::waiters, lua::queues, lua::clock, lua::writer_ahead,
+                                       lua::reading_in, lua::no_notices, enlist_text}};
 
 /// KEYS: resources, then their queues. ARGV: "channel number" of the waiter that leaves. If the waiter was
 /// notified and the resource is still free, the notice went unused, so the next waiter is notified. If the
@@ -91,8 +92,9 @@ redis.call('ZADD', queue, ARGV[2], ARGV[1])
 if life < tonumber(ARGV[3]) then redis.call('PEXPIRE', queue, ARGV[3]) end
 local rank = redis.pcall('ZRANK', queue, ARGV[1])
 if type(rank) == 'number' then reply[2] = rank end
-return reply)";
-inline constexpr Script vacancies_script{10, {lua::ask, lua::waiters, lua::queues, vacancies_text}};
+return no_notices() or reply)";
+inline constexpr Script vacancies_script{
+    10, {lua::ask, lua::waiters, lua::queues, lua::no_notices, vacancies_text}};
 
 /// KEYS: any number of permits, then their queue. ARGV as for delist. If the waiter was notified and one of
 /// these permits is free, the next waiter is notified. If ARGV[2] says when the waiter began to wait, that is

@@ -77,9 +77,10 @@ local function set_end(r, ms)
   redis.call('PEXPIRE', r.set, digits(left))
   return true
 end
+local function new_reading(floor) return 'redlock:readers ' .. digits(floor) .. ' ' .. token end
 local function enter(r, floor, ms)
   if not r.floor then
-    redis.call('SET', r.key, 'redlock:readers ' .. digits(floor) .. ' ' .. token, 'PX', digits(ms))
+    redis.call('SET', r.key, new_reading(floor), 'PX', digits(ms))
   elseif (time_left(r) or 0) < ms then
     set_end(r, ms)
   end
@@ -98,11 +99,13 @@ end)";
 
 /// Takes a fencing value for each resource, and notes its previous counter. A reader that joins a reading
 /// gets the counter as it is, unless that is not above the floor. The arguments are those of next_values().
+/// `take_keys` runs before the counters are written, and may return a denial.
 inline constexpr std::string_view take_values = R"(
-local function take_values(all, at, fence_ttl)
-  if not fenced then return {1} end
-  local values, lefts = next_values(k, at, 1, all)
+local function take_values(all, at, fence_ttl, take_keys)
+  local values, lefts = next_values(fenced and k or 0, at, 1, all)
   if not values then return foreign(lefts) end
+  local denied = take_keys and take_keys()
+  if denied or not fenced then return denied or {1} end
   for i, r in ipairs(all) do
     if r.floor then values[i] = r.counter > r.floor and r.counter or math.max(values[i], r.floor + 1) end
     set_counter(KEYS[k + i], lefts[i], digits(values[i]), fence_ttl)
@@ -152,16 +155,22 @@ for i = 1, k do
   all[i] = r
 end
 if ttl == 0 then return {1} end
-local reply = take_values(all, 6, ARGV[4])
-if reply.err then return reply end
+local reply = take_values(all, 6, ARGV[4], function()
+  local values = {}
+  for i, r in ipairs(all) do
+    if not r.floor then values[i] = r.reads and new_reading(r.counter or 0) or token end
+  end
+  return take(k, ARGV[3], values)
+end)
+if reply[1] ~= 1 then return reply end
 for _, r in ipairs(all) do
-  if r.reads then enter(r, r.counter or 0, ttl) else redis.call('SET', r.key, token, 'PX', ARGV[3]) end
+  if r.floor then enter(r, r.floor, ttl) end
 end
 return reply)";
-inline constexpr Script read_script{
-    12,
-    {usual_read_text, lua::ask, lua::clock, lua::reading_in, lua::resources, lua::readers, lua::denial,
-     lua::counters, lua::next_values, lua::take_values, lua::waiters, lua::writer_ahead, read_text}};
+inline constexpr Script read_script{12,
+                                    {usual_read_text, lua::ask, lua::clock, lua::reading_in, lua::resources,
+                                     lua::readers, lua::denial, lua::take, lua::counters, lua::next_values,
+                                     lua::take_values, lua::waiters, lua::writer_ahead, read_text}};
 
 /// ARGV: token, modes, fence_ttl, a proposal per resource. See adopt_text.
 inline constexpr std::string_view reader_adopt_text = R"(
@@ -259,12 +268,16 @@ if not restores then
 end
 local longest = 0
 for _, r in ipairs(all) do
-  if fenced then
+  local is_lost = not r.value and
+    not redis.call('SET', r.key, r.reads and new_reading(r.counter) or token, 'NX', 'PX', ARGV[3])
+  if fenced and not is_lost then
     local text = r.raised or digits(math.max(r.counter, raised or r.ceiling))
     set_counter(KEYS[k + r.index], r.counter_left, text, ARGV[4])
   end
   local left = r.reads and (time_left(r) or 0) or redis.call('PTTL', r.key)
-  if left >= ttl and (r.reads or how ~= 'exactly') then
+  if not r.value then
+    if is_lost then rival = rival or {0, r.index, math.max(redis.call('PTTL', r.key), 0)} end
+  elseif left >= ttl and (r.reads or how ~= 'exactly') then
     longest = math.max(longest, left)
   elseif r.reads then
     enter(r, r.counter, ttl)

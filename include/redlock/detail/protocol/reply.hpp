@@ -166,14 +166,21 @@ using Ballots = PerNode<Ballot>;
     return answer;
 }
 
+/// Reads one part of the reply to TIME. Redis sends it as text, and Dragonfly as an integer.
+[[nodiscard]] inline bool read_time_part(const Reply& part, std::uint64_t& number) {
+    if (part.kind != Reply::Kind::integer) return read_number(part.text, number);
+    number = static_cast<std::uint64_t>(part.integer);
+    return part.integer >= 0;
+}
+
 /// TIME returns two integers: the seconds, and the microseconds within that second.
 [[nodiscard]] inline Ballot read_time_reply(const Reply& reply) {
     constexpr std::uint64_t seconds_max = 100'000'000'000;  // about three thousand years after 1970
     std::uint64_t seconds = 0;
     std::uint64_t microseconds = 0;
     const bool is_time = reply.kind == Reply::Kind::array && reply.elements.size() == 2 &&
-                         read_number(reply.elements[0].text, seconds) && seconds < seconds_max &&
-                         read_number(reply.elements[1].text, microseconds) && microseconds < 1'000'000;
+                         read_time_part(reply.elements[0], seconds) && seconds < seconds_max &&
+                         read_time_part(reply.elements[1], microseconds) && microseconds < 1'000'000;
     if (!is_time) return {Vote::refused, "an unexpected reply", {}};
     return {Vote::granted, {}, {static_cast<std::int64_t>(seconds * 1'000'000 + microseconds)}};
 }

@@ -19,9 +19,8 @@ for i = 1, #KEYS do
   if redis.call('EXISTS', KEYS[i]) == 1 then return denial(i) end
 end
 if #ARGV == 0 then return {1} end
-for i = 1, #KEYS do redis.call('SET', KEYS[i], ARGV[1], 'NX', 'PX', ARGV[2]) end
-return {1})";
-inline constexpr Script acquire_script{0, {lua::denial, acquire_text}};
+return take(#KEYS, ARGV[2]) or {1})";
+inline constexpr Script acquire_script{0, {lua::denial, lua::take, acquire_text}};
 
 /// The fast path of the next script, which saves a third of the time. It handles one resource whose counter
 /// is below the proposal and at least ARGV[6], which means that its ttl was renewed recently.
@@ -37,8 +36,8 @@ if #KEYS == 2 then
 end)";
 
 /// ARGV: token, ttl, fence_ttl, a proposal per resource, how many fencing numbers to take from each counter,
-/// and FenceRequest::renewed_since. A grant returns the last of those numbers for each resource. The counter
-/// is written first, so a failure between the two writes only skips numbers.
+/// and FenceRequest::renewed_since. A grant returns the last of those numbers for each resource. The counters
+/// are written last, so that an acquire that loses in take() cannot lower the winner's.
 inline constexpr std::string_view fenced_acquire_text = R"(
 local k = #KEYS / 2
 for i = 1, k do
@@ -46,13 +45,15 @@ for i = 1, k do
 end
 local values, lefts = next_values(k, 3, tonumber(ARGV[4 + k]))
 if not values then return foreign(lefts) end
+local denied = take(k, ARGV[2])
+if denied then return denied end
 for i = 1, k do
   set_counter(KEYS[k + i], lefts[i], string.format('%.0f', values[i]), ARGV[3])
-  redis.call('SET', KEYS[i], ARGV[1], 'NX', 'PX', ARGV[2])
 end
 return {1, unpack(values)})";
-inline constexpr Script fenced_acquire_script{
-    1, {lua::denial, usual_acquire_text, lua::ask, lua::counters, lua::next_values, fenced_acquire_text}};
+inline constexpr Script fenced_acquire_script{1,
+                                              {lua::denial, usual_acquire_text, lua::ask, lua::counters,
+                                               lua::next_values, lua::take, fenced_acquire_text}};
 
 /// ARGV: token, fence_ttl, a proposal per resource. Works like an acquire, but for resources that this token
 /// already holds. The adopter gets its own fencing value, above the previous holder's.
@@ -141,7 +142,7 @@ inline constexpr Script extend_script{4, {lua::ask, lua::counters, extend_text}}
 inline constexpr std::string_view put_back_text = R"(
 local fenced = #ARGV > 2
 local k = fenced and #KEYS / 2 or #KEYS
-local lefts, above, rival = {}, 0, nil
+local lefts, free, above, rival = {}, {}, 0, nil
 for i = 1, k do
   local owner, counter, left = ask('GET', KEYS[i]), 0, -2
   if fenced then counter, left = counter_at(KEYS[k + i]) end
@@ -153,12 +154,15 @@ for i = 1, k do
   elseif counter > ceiling then
     above = math.max(above, counter)
   else
-    lefts[i] = left
+    lefts[i], free[i] = left, not owner
   end
 end
 for i = 1, k do
+  if free[i] and not redis.call('SET', KEYS[i], ARGV[1], 'NX', 'PX', ARGV[2]) then
+    lefts[i], rival = nil, rival or {0, i, math.max(redis.call('PTTL', KEYS[i]), 0)}
+  end
   if lefts[i] and fenced then set_counter(KEYS[k + i], lefts[i], ARGV[3 + i], ARGV[3]) end
-  if lefts[i] and redis.call('PTTL', KEYS[i]) < tonumber(ARGV[2]) then
+  if lefts[i] and not free[i] and redis.call('PTTL', KEYS[i]) < tonumber(ARGV[2]) then
     redis.call('SET', KEYS[i], ARGV[1], 'PX', ARGV[2])
   end
 end
