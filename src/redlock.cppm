@@ -119,6 +119,7 @@ using redlock::PatienceGrownEvent;
 using redlock::NotifiedEvent;
 using redlock::Observer;
 using redlock::OtherListEvent;
+using redlock::UnsafeNodeEvent;
 using redlock::QuarantinedEvent;
 using redlock::ReleasedEvent;
 using redlock::RenewalLateEvent;

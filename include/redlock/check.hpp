@@ -58,6 +58,8 @@ struct Finding {
         lists_unknown,        ///< the key that shows other lists cannot be used
         eviction_unknown,     ///< the node does not say whether it evicts keys
         address_unusable,     ///< the master was reached, but not at the first of its addresses
+        atomicity_unknown,    ///< the server may run scripts side by side
+        undeclared_keys,      ///< scripts may use only declared keys, so waiters poll
     };
 
     Severity severity = Severity::note;  ///< how bad it is
@@ -76,7 +78,7 @@ struct CheckReport {
         /// True if the node is usable; otherwise a finding says why not. The fields below are set only if
         /// this is true and the node reports them.
         bool has_answered = false;
-        std::string product;  ///< "Redis", "Valkey"
+        std::string product;  ///< "Redis", "Valkey", "Dragonfly", "Garnet", "Kvrocks"
         std::string version;
         std::chrono::microseconds latency{0};  ///< one round trip, including local scheduling delays
         /// The node's wall clock minus the local one, accurate to half the latency.
@@ -148,6 +150,8 @@ struct CheckReport {
         case Code::lists_unknown: return "lists_unknown";
         case Code::eviction_unknown: return "eviction_unknown";
         case Code::address_unusable: return "address_unusable";
+        case Code::atomicity_unknown: return "atomicity_unknown";
+        case Code::undeclared_keys: return "undeclared_keys";
     }
     return "unspecified";
 }

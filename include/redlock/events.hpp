@@ -182,6 +182,13 @@ struct OtherListEvent : NodeEvent {
     bool allows_two_holders = false;  ///< enough servers run for a quorum of each list
 };
 
+/// A node's settings let it lose a lock, which it may then grant to a second client. `detail` says what to
+/// set.
+struct UnsafeNodeEvent : NodeEvent {
+    bool may_evict = false;   ///< it evicts keys when its memory is full
+    bool may_forget = false;  ///< it has no append-only file, and Options::restart_quarantine is off
+};
+
 /// The observer fell behind, and `count` events were dropped.
 struct MissedEvent : Event {
     std::size_t count = 0;
@@ -270,6 +277,9 @@ class Observer {
 
     /// A will is missing, is back, or was not executed.
     virtual void on_will(const WillEvent& /*event*/) {}
+
+    /// A login has found a risk that was not yet reported for this node. Redlock::check() finds more.
+    virtual void on_node_unsafe(const UnsafeNodeEvent& /*event*/) {}
 };
 
 }}  // namespace redlock

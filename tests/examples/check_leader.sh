@@ -13,7 +13,7 @@ start() {
     pid_of[$1]=$!
     pids+=("$!")
 }
-talks_to() { [[ $(tail -n 1 -- "$directory/follow.log") == "the client talks to $1" ]]; }
+talks_to() { [[ $(grep "^the client" "$directory/follow.log" | tail -n 1) == "the client talks to $1" ]]; }
 token_of() { sed -n 's/.* leads, fencing token //p' "$directory/$1.log" | tail -n 1; }
 has_standby() { [[ $(query a EXISTS '{example/leader}:redlock-queue') == 1 ]]; }
 

@@ -47,7 +47,11 @@ TEST_F(Granting, R54_nodes_that_are_55_ms_away_need_no_setting_and_raise_no_alar
     std::atomic<int> warnings{0};
     Options options;
     options.connect_timeout = 10s;
-    options.observer = log_to([&](Level, std::string_view) { ++warnings; }, Level::warning);
+    options.observer = log_to(
+        [&](Level, std::string_view text) {
+            warnings += text.find("no append-only file") == std::string_view::npos ? 1 : 0;
+        },
+        Level::warning);
     {
         Redlock locks{far.uris(), options};
         auto lock = locks.try_lock(one_of("gpu", 2), 60s);

@@ -278,6 +278,8 @@ TEST_F(ModelAgainstRedis, agrees_on_marks_and_lists) {
         const std::string list = std::to_string(random.below(24));
         switch (random.below(16)) {
             case 0:
+                if (random.chance(30))
+                    return {"EVAL", std::string{detail::mark_text}, "1", "blue", "any", "read"};
                 return {"EVAL", std::string{detail::mark_text}, "1", "blue",
                         random.chance(50) ? "1f" : "any"};
             case 1: return {"SET", "blue", random.chance(50) ? "since 99999999999 in any" : "since 5 in any"};

@@ -20,6 +20,7 @@ struct Restrictions {
     std::vector<std::string> not_in_scripts{};  // commands, in lower case
     std::vector<std::string> hidden_fields{};   // of INFO
     bool scripts_need_keys = false;
+    std::string before_scripts{};  // Lua that runs before the text of each EVAL
 };
 
 // It confirms a subscription, but delivers no messages.
@@ -45,7 +46,7 @@ class ManagedService {
     }
 
    private:
-    Answer answer(const Request& request) {
+    Answer answer(Request request) {
         const std::string& name = request[0];
         if (std::ranges::count(restrictions_.unknown_commands, name) > 0)
             return name == "CLUSTER" ? "-ERR command is not allowed\r\n"
@@ -54,6 +55,7 @@ class ManagedService {
         const bool is_script = name.starts_with("EVAL");
         if (is_script && request[2] == "0" && restrictions_.scripts_need_keys)
             return "-ERR Lua scripts without any input keys are not supported.\r\n";
+        if (name == "EVAL") request[1].insert(0, restrictions_.before_scripts);
         Reply reply = (is_script ? for_scripts_ : for_others_).query(request);
         const auto says = [&](const char* words) { return reply.text.find(words) != std::string::npos; };
         if (reply.is_error() && (says("The user executing the script") || says("ACL failure in script")))

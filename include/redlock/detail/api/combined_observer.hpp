@@ -41,6 +41,9 @@ class CombinedObserver final : public Observer {
     void on_node_quarantined(const QuarantinedEvent& event) override {
         forward(all_, &Observer::on_node_quarantined, event);
     }
+    void on_node_unsafe(const UnsafeNodeEvent& event) override {
+        forward(all_, &Observer::on_node_unsafe, event);
+    }
     void on_clock_jumped(const ClockJumpedEvent& event) override {
         forward(all_, &Observer::on_clock_jumped, event);
     }

@@ -131,6 +131,9 @@ class LogObserver final : public Observer {
     void on_node_quarantined(const QuarantinedEvent& event) override {
         write(Level::warning, {event.endpoint, " does not vote: ", event.detail});
     }
+    void on_node_unsafe(const UnsafeNodeEvent& event) override {
+        write(Level::warning, {event.endpoint, " may grant a lock twice: ", event.detail});
+    }
     void on_clock_jumped(const ClockJumpedEvent& event) override {
         write(Level::warning, {event.endpoint, ": ", event.detail});
     }

@@ -25,6 +25,7 @@
 #include "redlock/detail/nodes/transport.hpp"
 #include "redlock/detail/protocol/cluster_nodes.hpp"
 #include "redlock/detail/protocol/info.hpp"
+#include "redlock/detail/protocol/products.hpp"
 #include "redlock/options.hpp"
 #include "redlock/result.hpp"
 
@@ -68,6 +69,8 @@ class NodeExamination {
     }
 
    private:
+    using Kind = Product::Kind;
+
     void found(Severity severity, Code code, std::string what, std::string_view why, std::string remedy) {
         findings_.push_back(
             {severity, code, index_, facts_.endpoint, std::move(what), std::string{why}, std::move(remedy)});
@@ -222,7 +225,8 @@ class NodeExamination {
         if (is_misnamed) found_cluster();
         if (mode_of(facts_.server) == "sentinel") found_sentinel();
         const std::string version{info_field(facts_.server, "redis_version")};
-        const std::uint64_t number = version_number(version);
+        // Other products only imitate that version: Kvrocks says 4.0.0.
+        const std::uint64_t number = product_.kind == Kind::redis ? version_number(version) : 0;
         if (number != 0 && number < 5'00) {
             found(Severity::error, Code::too_old, joined({"it is Redis ", version}),
                   "the library needs Redis 5 or later; in older versions a script may not write after "
@@ -283,6 +287,7 @@ class NodeExamination {
     }
 
     void examine_memory() {
+        if (product_.kind == Kind::kvrocks) return;  // its keys are on disk
         const std::string_view info = facts_.memory;
         const std::string_view policy = info_field(info, "maxmemory_policy");
         std::uint64_t most = 0;
@@ -290,6 +295,13 @@ class NodeExamination {
         const bool has_limit = read_number(info_field(info, "maxmemory"), most);
         if (has_limit ? most == 0 : denial_of(info) != Denial::none) return;
         const std::string limit{has_limit ? info_field(info, "maxmemory_human") : "hidden"};
+        if (product_.kind == Kind::garnet) {
+            return found(Severity::warning, Code::eviction_unknown,
+                         "INFO does not say whether it has a storage tier",
+                         "without one it drops old keys when its memory is full, and may grant a held lock "
+                         "to a second client",
+                         joined({"make sure that it has ", product_.against_eviction}));
+        }
         if (!has_limit && policy.empty()) {
             return found(
                 Severity::warning, Code::eviction_unknown, "INFO has neither maxmemory nor maxmemory_policy",
@@ -297,12 +309,12 @@ class NodeExamination {
                 "make sure in the service's console that the eviction policy is noeviction "
                 "(docs/operate/managed.md)");
         }
-        if (!policy.empty() && policy != "noeviction") {
+        if (may_evict(info)) {
             return found(
                 Severity::error, Code::evicts,
                 joined({"maxmemory is ", limit, ", maxmemory-policy ", policy}),
                 "when its memory is full it evicts keys, and may grant a held lock to a second client",
-                "maxmemory-policy noeviction");
+                std::string{product_.against_eviction});
         }
         const bool is_known = read_number(info_field(info, "used_memory"), used);
         if (has_limit && is_known && used >= most / 10 * 9) {
@@ -319,21 +331,27 @@ class NodeExamination {
         if (has_quarantine()) return;
         constexpr std::string_view why =
             "after a restart it may forget a held lock and grant it to a second client";
-        const std::string remedy =
-            "appendonly yes and appendfsync always; or Options::restart_quarantine, at least the longest ttl";
-        const std::string_view aof = info_field(facts_.persistence, "aof_enabled");
+        const std::string remedy{product_.against_forgetting};
+        const auto warn = [&](std::string what, std::string fix) {
+            found(Severity::warning, Code::not_durable, std::move(what), why, std::move(fix));
+        };
+        const bool shows_aof = !info_field(facts_.persistence, "aof_enabled").empty();
+        if (lacks_append_only_file(product_, facts_.persistence))
+            return warn(shows_aof ? "appendonly is no" : "it has no append-only file", remedy);
+        const std::string_view sync = config_value(facts_.kvrocks_sync);
+        if (sync == "yes") return;
+        if (sync == "no") return warn("rocksdb.write_options.sync is no", remedy);
         const std::string_view fsync = config_value(facts_.fsync);
-        if (aof == "0") return found(Severity::warning, Code::not_durable, "appendonly is no", why, remedy);
-        if (!fsync.empty() && fsync != "always") {
-            return found(Severity::warning, Code::not_durable, joined({"appendfsync is ", fsync}), why,
-                         remedy);
+        if (config_value(facts_.fsync_pause) == "yes") {
+            warn("no-appendfsync-on-rewrite is yes, so it syncs nothing during a snapshot or a rewrite",
+                 "no-appendfsync-on-rewrite no; or Options::restart_quarantine, at least the longest ttl");
         }
-        if (aof.empty() || fsync.empty()) {
-            found(Severity::note, Code::durability_unknown,
-                  aof.empty() ? "INFO does not say whether it has an append-only file"
-                              : "CONFIG GET appendfsync is not permitted",
-                  why, joined({"make sure that it has ", remedy}));
-        }
+        if (!fsync.empty() && fsync != "always") return warn(joined({"appendfsync is ", fsync}), remedy);
+        if (shows_aof && !fsync.empty()) return;
+        found(Severity::note, Code::durability_unknown,
+              shows_aof ? "CONFIG GET appendfsync is not permitted"
+                        : "INFO does not say whether it syncs each write",
+              why, joined({"make sure that it has ", remedy}));
     }
 
     void examine_replication() {
@@ -392,6 +410,19 @@ class NodeExamination {
     }
 
     void examine_scripts() {
+        if (product_.kind == Kind::garnet) {
+            found(Severity::warning, Code::atomicity_unknown,
+                  "Garnet does not say whether its scripts are atomic",
+                  "by default they are not, so a release or an extension may hit the next holder's lock",
+                  "make sure that it has --lua-transaction-mode (docs/reference/support.md)");
+        }
+        if (facts_.refuses_undeclared_keys) {
+            found(options_.notify ? Severity::warning : Severity::note, Code::undeclared_keys,
+                  "its scripts may use only the keys that they declare",
+                  "a release notifies nobody, so waiters poll, and are not served in order",
+                  product_.kind == Kind::kvrocks ? "lua-strict-key-accessing no"
+                                                 : "--default_lua_flags=allow-undeclared-keys, on Dragonfly");
+        }
         if (facts_.has_time_in_scripts) return;
         found(options_.fencing ? Severity::error : Severity::note, Code::missing_rights,
               "its scripts may not call TIME", "fencing tokens and readers need the node's time",
@@ -447,6 +478,7 @@ class NodeExamination {
 
     const std::vector<NodeFacts>& all_;
     const NodeFacts& facts_;
+    const Product product_ = product_of(facts_.server);
     std::size_t index_;
     const std::vector<RightProbe>& probes_;
     const Options& options_;

@@ -28,15 +28,29 @@ namespace redlock { inline namespace v0_5 { namespace detail {
 
 /// Indexes self_questions().
 struct SelfQuestion {
-    enum Index : std::size_t { server, memory, persistence, replication, fsync, count };
+    enum Index : std::size_t {
+        server,
+        memory,
+        persistence,
+        replication,
+        fsync,
+        fsync_pause,
+        kvrocks_sync,
+        notices,
+        count
+    };
 };
 
-[[nodiscard]] inline std::vector<std::vector<std::string>> self_questions() {
+/// `unused` is a key that does not exist.
+[[nodiscard]] inline std::vector<std::vector<std::string>> self_questions(const std::string& unused) {
     return {{"INFO", "server"},
             {"INFO", "memory"},
             {"INFO", "persistence"},
             {"INFO", "replication"},
-            {"CONFIG", "GET", "appendfsync"}};
+            {"CONFIG", "GET", "appendfsync"},
+            {"CONFIG", "GET", "no-appendfsync-on-rewrite"},
+            {"CONFIG", "GET", "rocksdb.write_options.sync"},
+            {"EVAL", joined({lua::no_notices, " return no_notices() or 1"}), "1", unused}};
 }
 
 /// A harmless request that fails with NOPERM only if the user lacks the right. It reads, names a key that
@@ -158,7 +172,10 @@ struct NodeFacts {
     std::string memory{};
     std::string persistence{};
     std::string replication{};
-    std::string fsync{};  ///< the reply to CONFIG GET appendfsync; empty after an error
+    std::string fsync{};         ///< the reply to CONFIG GET appendfsync; empty after an error
+    std::string fsync_pause{};   ///< likewise, no-appendfsync-on-rewrite
+    std::string kvrocks_sync{};  ///< likewise, rocksdb.write_options.sync
+    bool refuses_undeclared_keys = false;
     Denial info = Denial::none;
     Denial time = Denial::none;
     std::vector<Denial> rights{};        ///< one per RightProbe

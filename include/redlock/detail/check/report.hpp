@@ -20,6 +20,7 @@
 #include "redlock/detail/check/findings.hpp"
 #include "redlock/detail/check/questions.hpp"
 #include "redlock/detail/protocol/info.hpp"
+#include "redlock/detail/protocol/products.hpp"
 #include "redlock/detail/protocol/quorum.hpp"
 #include "redlock/options.hpp"
 #include "redlock/tls/session.hpp"
@@ -169,13 +170,11 @@ inline void examine_own_tls(const std::vector<NodeFacts>& all, const Options& op
     examine_own_tls(all, options, now, report.findings);
     for (std::size_t i = 0; i < all.size(); ++i) {
         const NodeFacts& facts = all[i];
-        const std::string_view info = facts.server;
-        const std::string_view valkey = info_field(info, "valkey_version");
-        const std::string_view redis = info_field(info, "redis_version");
+        const Product product = product_of(facts.server);
         CheckReport::Node node{facts.endpoint, facts.has_answered, {},        {},
                                facts.latency,  facts.clock_offset, facts.jump};
-        if (!redis.empty() || !valkey.empty()) node.product = valkey.empty() ? "Redis" : "Valkey";
-        node.version = valkey.empty() ? redis : valkey;
+        node.version = info_field(facts.server, product.version_field);
+        if (!node.version.empty()) node.product = product.name;
         node.master = facts.placement.master;
         node.epoch = facts.placement.epoch;
         node.slot = facts.placement.slot;

@@ -165,7 +165,7 @@ class Survey {
     /// Returns the questions about the server, then the right probes, two probes per key, and last TIME in a
     /// script.
     [[nodiscard]] std::vector<Words> all_questions() const {
-        std::vector<Words> all = self_questions();
+        std::vector<Words> all = self_questions(unused_key_);
         for (const RightProbe& probe : probes_) all.push_back(probe.words);
         for (const std::string& key : keys_) {
             for (const Words& words : key_probes(key)) all.push_back(words);
@@ -190,6 +190,10 @@ class Survey {
         const Ballot& ballot = round->ballots[node];
         const bool has_replied = ballot.vote == Vote::granted || ballot.vote == Vote::refused;
         return has_replied ? ballot.text : std::string{};
+    }
+    [[nodiscard]] std::string setting(SelfQuestion::Index question, std::size_t node) const {
+        const Ballot& ballot = answer_on_self(question)->ballots[node];
+        return ballot.vote == Vote::granted ? ballot.text : std::string{};
     }
     [[nodiscard]] static Denial denial(const RoundPtr& round, std::size_t node) {
         const Ballot& ballot = round->ballots[node];
@@ -240,8 +244,12 @@ class Survey {
         facts.memory = reply_text(answer_on_self(SelfQuestion::memory), i);
         facts.persistence = reply_text(answer_on_self(SelfQuestion::persistence), i);
         facts.replication = reply_text(answer_on_self(SelfQuestion::replication), i);
-        const Ballot& fsync = answer_on_self(SelfQuestion::fsync)->ballots[i];
-        if (fsync.vote == Vote::granted) facts.fsync = fsync.text;
+        facts.fsync = setting(SelfQuestion::fsync, i);
+        facts.fsync_pause = setting(SelfQuestion::fsync_pause, i);
+        facts.kvrocks_sync = setting(SelfQuestion::kvrocks_sync, i);
+        facts.refuses_undeclared_keys =
+            reply_text(answer_on_self(SelfQuestion::notices), i).find("UNDECLARED scripts") !=
+            std::string::npos;
         facts.info = denial(answer_on_self(SelfQuestion::server), i);
         facts.time = denial(time_, i);
         facts.has_time_in_scripts = !is_forbidden_in_scripts(reply_text(answers_.back(), i));

@@ -26,6 +26,7 @@
 #include "redlock/detail/protocol/errors.hpp"
 #include "redlock/detail/protocol/info.hpp"
 #include "redlock/detail/protocol/meta_scripts.hpp"
+#include "redlock/detail/protocol/products.hpp"
 #include "redlock/endpoint.hpp"
 #include "redlock/options.hpp"
 
@@ -69,6 +70,9 @@ class FormerConnections {
 /// Sends all commands in one write. Before the mark of a cluster, or after an earlier connection, it takes
 /// two: the first replies identify the server, and the old connection to that process is killed before the
 /// rest is sent. Skips commands that the node refused recently (R29).
+///
+/// A server runs the commands behind a refused AUTH or SELECT as its default user, or in database 0. So
+/// nothing that writes a key or kills a connection goes out before their replies.
 class Login {
    public:
     enum class Outcome : std::uint8_t { in_progress, done, failed };
@@ -102,6 +106,7 @@ class Login {
         if (may_ask(Question::info)) {
             send(out, Step::info_server, {"INFO", "server"});
             send(out, Step::info_replication, {"INFO", "replication"});
+            if (options_.observer && channel_.empty()) ask_about_risks(out);
         }
         if (may_ask(Question::id)) send(out, Step::id, {"CLIENT", "ID"});
         if (!member_.empty()) send(out, Step::member, {"CLUSTER", "NODES"});
@@ -136,6 +141,7 @@ class Login {
         }
         if (!is_over()) return Outcome::in_progress;
         keep_refusals();
+        write_mark(out);
         load_rest(out);
         return Outcome::done;
     }
@@ -163,6 +169,8 @@ class Login {
         info_server,
         info_replication,
         info_stats,
+        info_memory,
+        info_persistence,
         id,
         member,
         set_name,
@@ -214,6 +222,20 @@ class Login {
         return !is_view_of_master(text, member_, slot_of(endpoint_.tag()));
     }
 
+    /// Only the observer needs these. Before Redis 7, INFO takes one section at a time.
+    void ask_about_risks(OutBuffer& out) {
+        send(out, Step::info_memory, {"INFO", "memory"});
+        if (!needs_run_id(options_)) send(out, Step::info_persistence, {"INFO", "persistence"});
+    }
+
+    /// Returns true if AUTH or SELECT may still be refused.
+    [[nodiscard]] bool is_unconfirmed() const noexcept {
+        for (std::size_t i = answered_; i < sent_; ++i) {
+            if (steps_[i] == Step::auth || steps_[i] == Step::select) return true;
+        }
+        return false;
+    }
+
     /// SELECT is confirmed before the first request goes out.
     void prepare_for_requests(OutBuffer& out) {
         if (!options_.client_name.empty() && may_ask(Question::set_name))
@@ -239,14 +261,28 @@ class Login {
     /// A cluster needs its mark, which names the replication ID; a plain node can do without (R43). Sentinels
     /// know their master's age.
     void keep_mark(OutBuffer& out) {
-        const std::string key = meta_key(endpoint_.tag(), options_.meta_prefix, "since");
+        const std::string key = mark_key();
         if (!endpoint_.tag().empty()) {
             const std::string id = std::exchange(info_.history, "").value_or("");
             if (fits_mark(id)) send(out, Step::slot_mark, {"EVAL", mark_text, "1", key, id});
             return;
         }
         const bool is_wanted = endpoint_.seeds().empty() && !options_.meta_prefix.empty();
-        if (is_wanted && may_ask(Question::mark)) send(out, Step::mark, {"EVAL", mark_text, "1", key, "any"});
+        if (!is_wanted || !may_ask(Question::mark)) return;
+        only_reads_mark_ = is_unconfirmed();
+        if (only_reads_mark_) return send(out, Step::mark, {"EVAL", mark_text, "1", key, "any", "read"});
+        send(out, Step::mark, {"EVAL", mark_text, "1", key, "any"});
+    }
+
+    /// A mark that is missing reads as new. This writes it ahead of the first request, without waiting.
+    void write_mark(OutBuffer& out) {
+        if (!only_reads_mark_ || info_.marked_for != std::chrono::seconds{0}) return;
+        out.append_command({"EVAL", mark_text, "1", mark_key(), "any"});
+        ++trailing_replies_;
+    }
+
+    [[nodiscard]] std::string mark_key() const {
+        return meta_key(endpoint_.tag(), options_.meta_prefix, "since");
     }
 
     /// Reads "now since history". A cluster whose reply is unreadable has no known history, and so no vote.
@@ -292,6 +328,7 @@ class Login {
         if (step == Step::auth || step == Step::select || step == Step::subscribe || step == Step::member ||
             step == Step::slot_mark)
             return false;
+        if (step == Step::info_memory || step == Step::info_persistence) return true;
         if (step == Step::mark) return !begins_with_any(text, {"BUSY", "LOADING"});
         if (is_lasting_refusal(text)) return true;
         // These errors mean that scripts are allowed, but this one is unknown or cannot run right now.
@@ -309,6 +346,7 @@ class Login {
             note_mark(step, text);
         } else if (step == Step::info_server) {
             is_sentinel_ = mode_of(text) == "sentinel";
+            info_.product = product_of(text);
             info_.run_id = info_field(text, "run_id");
             refusals_.on_server(info_.run_id);
             if (!info_.run_id.empty() && !options_.meta_prefix.empty())
@@ -326,6 +364,10 @@ class Login {
         } else if (step == Step::info_stats) {
             // A restart from a snapshot looks like a promotion, but such a process never read from a master.
             if (info_field(text, "total_net_repl_input_bytes") == "0") info_.is_promotion_recent = false;
+        } else if (step == Step::info_memory) {
+            info_.may_evict = may_evict(text);
+        } else if (step == Step::info_persistence) {
+            info_.may_forget = lacks_append_only_file(info_.product, text);
         } else if (step == Step::id) {
             id_ = reply.integer;
         }
@@ -385,7 +427,7 @@ class Login {
     const FormerConnections& former_;
     Refusals& refusals_;
     SteadyTime now_;
-    std::array<Step, 14> steps_{};  ///< in the order sent; each step occurs at most once
+    std::array<Step, 16> steps_{};  ///< in the order sent; each step occurs at most once
     std::size_t sent_ = 0;
     std::size_t answered_ = 0;
     NodeInfo info_;
@@ -397,6 +439,7 @@ class Login {
     bool has_sent_rest_ = false;
     bool leaves_out_scripts_ = false;
     bool has_loaded_ = false;
+    bool only_reads_mark_ = false;
     std::size_t trailing_replies_ = 0;
     std::array<bool, Refusals::question_count> refused_{};
 };

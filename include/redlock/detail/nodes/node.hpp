@@ -202,7 +202,7 @@ class Node {
         is_up = true;
         has_failed_ = false;
         if (in_flight.empty()) begin_link(info);
-        if (reporter) reporter->on_up();
+        if (reporter) reporter->on_login(info);
         send_pending();
         for (auto queued = unsent.take_all(); !queued.empty();) send(queued.pop());
         owner_.on_connection_changed();

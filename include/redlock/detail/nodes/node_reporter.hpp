@@ -19,6 +19,7 @@
 #include "redlock/detail/nodes/node_lists.hpp"
 #include "redlock/detail/nodes/node_owner.hpp"
 #include "redlock/detail/nodes/round.hpp"
+#include "redlock/detail/nodes/transport.hpp"
 #include "redlock/detail/protocol/command.hpp"
 #include "redlock/detail/protocol/reply.hpp"
 #include "redlock/events.hpp"
@@ -36,15 +37,9 @@ class NodeReporter {
           queue_{*context.events()},
           index_{index} {}
 
-    /// A new connection to the same server is not reported, because idle connections come and go.
-    void on_up() {
-        if (server_ != eligibility_.server()) {
-            server_ = eligibility_.server();
-            quarantine_.reset();
-            failed_at_.reset();
-            report_state(true, {});
-        }
-        check_quarantine();
+    void on_login(const NodeInfo& info) {
+        on_up();
+        report_risks(info);
     }
 
     /// Repeated connects that fail for the same reason are reported once.
@@ -144,6 +139,39 @@ class NodeReporter {
     }
 
    private:
+    /// A new connection to the same server is not reported, because idle connections come and go.
+    void on_up() {
+        if (server_ != eligibility_.server()) {
+            server_ = eligibility_.server();
+            quarantine_.reset();
+            failed_at_.reset();
+            report_state(true, {});
+        }
+        check_quarantine();
+    }
+
+    /// Reports each risk once, however often the node reconnects or restarts.
+    void report_risks(const NodeInfo& info) {
+        const bool evicts = info.may_evict && !std::exchange(may_evict_, true);
+        const bool forgets = info.may_forget && !std::exchange(may_forget_, true);
+        if (!evicts && !forgets) return;
+        queue_.post(&Observer::on_node_unsafe, [&] {
+            auto event = make_event<UnsafeNodeEvent>({});
+            if (evicts) {
+                event.detail = joined(
+                    {"it evicts keys when its memory is full (set ", info.product.against_eviction, ")"});
+            }
+            if (forgets) {
+                event.detail += joined({evicts ? ", and " : "",
+                                        "it has no append-only file, so a restart forgets its locks (set ",
+                                        info.product.against_forgetting, ")"});
+            }
+            event.may_evict = evicts;
+            event.may_forget = forgets;
+            return event;
+        });
+    }
+
     void on_failing(TimePoint at, std::string_view why) {
         if (!std::exchange(failed_at_, at)) report_state(false, why);
     }
@@ -180,6 +208,8 @@ class NodeReporter {
     /// Set if the node is connected but counts as down. Votes on earlier requests do not change that.
     std::optional<TimePoint> failed_at_;
     std::optional<std::uint64_t> quarantine_;  ///< see Eligibility::quarantines()
+    bool may_evict_ = false;
+    bool may_forget_ = false;
 };
 
 }}}  // namespace redlock::detail

@@ -11,6 +11,7 @@
 #include <string_view>
 
 #include "redlock/detail/protocol/command.hpp"
+#include "redlock/detail/protocol/products.hpp"
 #include "redlock/detail/protocol/reply.hpp"
 #include "redlock/result.hpp"
 #include "redlock/tls/session.hpp"
@@ -57,6 +58,10 @@ struct NodeInfo {
     std::chrono::nanoseconds round_trip{0};  ///< as the login measured it; 0 if unknown
     /// False if the sentinels still name the run ID of its predecessor. It then gets no new keys (R58).
     bool is_identified = true;
+    Product product{};
+    /// See UnsafeNodeEvent. The login asks only if there is an observer.
+    bool may_evict = false;
+    bool may_forget = false;
 };
 
 /// The result of send() or connect().

@@ -20,7 +20,7 @@ namespace redlock { inline namespace v0_5 { namespace detail {
 /// Keeps the mark, which says since when the node has had our data (R43). A server that started empty has no
 /// mark, whatever its uptime. ARGV[1] is 'any' or, in a cluster, the replication ID, so that the mark does
 /// not outlast a failover or a move of its slot. Some services forbid INFO in scripts, so the client passes
-/// it. Returns "now since history", with times in seconds.
+/// it. With ARGV[2], it writes nothing. Returns "now since history", with times in seconds.
 inline constexpr std::string_view mark_text = R"(
 local history = ARGV[1]
 local now = redis.call('TIME')[1]
@@ -29,7 +29,7 @@ local since, known = string.match(mark or '', '^since (%d+) in (%w+)$')
 if mark and not since then return redis.error_reply('FOREIGN the key ' .. KEYS[1] .. ' is not ours') end
 if known ~= history or tonumber(since) > tonumber(now) then
   since = now
-  redis.pcall('SET', KEYS[1], 'since ' .. since .. ' in ' .. history)
+  if not ARGV[2] then redis.pcall('SET', KEYS[1], 'since ' .. since .. ' in ' .. history) end
 end
 return now .. ' ' .. since .. ' ' .. history)";
 

@@ -23,7 +23,7 @@ class ModelMeta {
     ModelMeta(ModelStore& store, std::string_view key) : store_{store}, key_{key} {}
 
     /// Runs mark_text. `history` is the replication ID, or "any".
-    ModelReply mark(std::string_view history) {
+    ModelReply mark(std::string_view history, bool writes) {
         const std::int64_t now = store_.now_ms() / 1000;
         std::int64_t since = now;
         bool is_current = false;
@@ -36,7 +36,7 @@ class ModelMeta {
         }
         if (!is_current) {
             since = now;
-            set(joined({"since ", since, " in ", history}), ModelStore::forever_ms);
+            if (writes) set(joined({"since ", since, " in ", history}), ModelStore::forever_ms);
         }
         return ModelReply::words(joined({now, " ", since, " ", history}));
     }

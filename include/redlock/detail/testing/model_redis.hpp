@@ -201,7 +201,7 @@ class ModelRedis {
     ModelReply eval(Words words) {
         if (words.size() >= 5 && words[2] == "1") {
             ModelMeta meta{store_, words[3]};
-            if (words[1] == mark_text) return meta.mark(words[4]);
+            if (words[1] == mark_text) return meta.mark(words[4], /*writes=*/words.size() == 5);
             if (words[1] == lists_text) return meta.lists(words.subspan(4));
         }
         for (std::size_t i = 0; i < every_script.size(); ++i) {

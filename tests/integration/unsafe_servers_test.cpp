@@ -1,0 +1,186 @@
+// SPDX-License-Identifier: Apache-2.0
+// The log and check() name the settings with which a server loses locks, and a refused login writes nothing.
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include <functional>
+#include <future>
+#include <map>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "integration/connection_parts.hpp"
+#include "integration/growth_parts.hpp"
+#include "redlock/observer.hpp"
+
+namespace redlock::test {
+namespace {
+
+using testing::AllOf;
+using testing::ElementsAre;
+using testing::HasSubstr;
+using testing::IsEmpty;
+using testing::Not;
+
+// Returns the warnings about unsafe nodes from the whole life of a Redlock.
+std::vector<std::string> risks_logged(const std::vector<std::string>& uris, Options options = patient(),
+                                      const std::function<void(Redlock&)>& use = warm_up) {
+    struct End : Observer {
+        void on_closed(const Event& /*event*/) override { closed.set_value(); }
+        std::promise<void> closed;
+    };
+    std::vector<std::string> lines;
+    const auto end = std::make_shared<End>();
+    const auto closed = end->closed.get_future();
+    const auto log = [&](Level level, std::string_view text) {
+        if (level == Level::warning && text.find("lock twice") != std::string_view::npos)
+            lines.emplace_back(text);
+    };
+    options.observer = combine_observers({log_to(log), end});
+    {
+        Redlock locks{uris, options};
+        use(locks);
+    }
+    closed.wait();
+    return lines;
+}
+
+void let_evict(RedisServer& server, const std::string& limit = "100mb") {
+    server.query({"CONFIG", "SET", "maxmemory", limit});
+    server.query({"CONFIG", "SET", "maxmemory-policy", "volatile-lru"});
+}
+
+TEST(UnsafeServers, each_node_gets_one_warning) {
+    Cluster cluster{2};
+    let_evict(cluster[1]);
+    EXPECT_THAT(
+        risks_logged(cluster.uris()),
+        testing::UnorderedElementsAre(
+            AllOf(HasSubstr(cluster[0].uri()), HasSubstr("appendonly yes"), Not(HasSubstr("evict"))),
+            AllOf(HasSubstr(cluster[1].uri()), HasSubstr("appendonly yes"), HasSubstr("noeviction"))));
+}
+
+TEST(UnsafeServers, a_later_login_warns_only_of_a_new_risk) {
+    RedisServer server;
+    const auto lines = risks_logged({server.uri()}, patient(), [&](Redlock& locks) {
+        warm_up(locks);
+        server.restart();
+        for (const char* name : {"a", "b", "c"}) {
+            EXPECT_TRUE(got(locks.lock(name, {.ttl = 60s, .wait = patience})));
+            let_evict(server);
+            server.query({"CLIENT", "KILL", "TYPE", "normal"});
+        }
+    });
+    EXPECT_THAT(lines,
+                ElementsAre(HasSubstr("append-only"), AllOf(HasSubstr("evicts"), Not(HasSubstr("append")))));
+}
+
+TEST(UnsafeServers, a_durable_node_without_a_memory_limit_gets_no_warning) {
+    RedisServer server{{.append_only = true}};
+    let_evict(server, "0");
+    EXPECT_THAT(risks_logged({server.uri()}), IsEmpty());
+}
+
+TEST(UnsafeServers, a_quarantine_excuses_only_the_missing_file) {
+    RedisServer server;
+    let_evict(server);
+    EXPECT_THAT(risks_logged({server.uri()}, quarantined_for(1ms)), ElementsAre(Not(HasSubstr("append"))));
+}
+
+TEST(UnsafeServers, a_user_without_INFO_locks_and_gets_no_warning) {
+    RedisServer server{{.users = {"poor on >secret ~* +@all -info"}}};
+    let_evict(server);
+    EXPECT_THAT(risks_logged({"unix://poor:secret@" + server.socket_path()}), IsEmpty());
+}
+
+// The node answers once, when it has the login's last probe. It refuses the sections about risks.
+TEST(UnsafeServers, the_login_still_takes_one_round_trip) {
+    for (Options options : {quarantined_for(0s), quarantined_for(1s)}) {
+        std::string replies;
+        const FakeNode node = scripted_node(
+            [&](const Request& request) {
+                const bool is_refused =
+                    says(request, "INFO", "memory") || says(request, "INFO", "persistence");
+                replies += is_refused ? "-NOSECTION\r\n" : agreeable_answer(request).bytes;
+                return says(request, "EVAL", "return 1") ? Answer{replies} : Answer{};
+            },
+            Family::tcp);
+        options.observer = std::make_shared<Observer>();
+        DrivenTransport driven{{"redis://:secret@127.0.0.1:" + std::to_string(node.port()) + "/1"}, options};
+        EXPECT_TRUE(driven.comes_up());
+        EXPECT_THAT(node.requests(), testing::Contains(Request{"INFO", "memory"}));
+    }
+}
+
+TEST(UnsafeServers, R43_only_an_accepted_login_writes_the_mark) {
+    RedisServer server{
+        {.tcp = true, .users = {"app on >secret ~* +@all", "fixed on >secret ~* +@all -select"}}};
+    for (const std::string& uri :
+         {server.tcp_uri("app:wrong"), server.tcp_uri("nobody:secret"), server.tcp_uri(":needless"),
+          server.tcp_uri() + "/99", server.tcp_uri("fixed:secret") + "/1"}) {
+        DrivenTransport driven{{uri}, quarantined_for(1ms)};
+        EXPECT_FALSE(driven.comes_up()) << uri;
+        EXPECT_EQ(server.query({"DEL", "redlock-since"}).number(), 0) << uri;
+    }
+    DrivenTransport driven{{server.tcp_uri("app:secret") + "/1"}, quarantined_for(1ms)};
+    ASSERT_TRUE(driven.comes_up());
+    EXPECT_EQ(driven.ups[0].marked_for, 0s);
+    ASSERT_TRUE(driven.is_answered({"GET", "redlock-since"}));
+    EXPECT_THAT(driven.replies, ElementsAre(testing::StartsWith("since ")));
+    EXPECT_THAT(server.keys(), IsEmpty());
+}
+
+TEST(UnsafeServers, check_finds_a_node_that_does_not_sync_during_a_rewrite) {
+    const RedisServer server{{.append_only = true, .arguments = {"--no-appendfsync-on-rewrite", "yes"}}};
+    Redlock locks{server.uri(), patient()};
+    EXPECT_THAT(finding_of(locks, Finding::Code::not_durable).value().remedy,
+                HasSubstr("no-appendfsync-on-rewrite no"));
+    Redlock with_quarantine{server.uri(), quarantined_for(1ms)};
+    EXPECT_FALSE(finding_of(with_quarantine, Finding::Code::not_durable));
+}
+
+// Returns check()'s report and the log for a server with these sections of INFO and these settings.
+std::string all_said_about(std::map<std::string, std::string> facts) {
+    const FakeNode node = scripted_node([&](const Request& request) -> Answer {
+        if (says(request, "TIME")) return "*2\r\n:1700000000\r\n:5\r\n";  // integers, as Dragonfly sends them
+        if (says(request, "INFO")) return bulk(facts[request[1]]);
+        if (!says(request, "CONFIG")) return agreeable_answer(request);
+        return facts.contains(request[2]) ? "*2\r\n" + bulk(request[2]) + bulk(facts[request[2]]) : "*0\r\n";
+    });
+    std::string said;
+    const auto check = [&](Redlock& locks) { said = to_string(locks.check().value()); };
+    for (const std::string& line : risks_logged({node.uri()}, patient(), check)) said += line;
+    return said;
+}
+
+TEST(UnsafeServers, Kvrocks_is_not_too_old_and_has_its_own_setting_for_syncs) {
+    const auto with_sync = [](const char* sync) {
+        return all_said_about({{"server", "kvrocks_version:2.14.0\r\nredis_version:4.0.0\r\n"},
+                               {"rocksdb.write_options.sync", sync}});
+    };
+    EXPECT_THAT(with_sync("yes"),
+                AllOf(HasSubstr("Kvrocks 2.14.0"), Not(testing::ContainsRegex("too_old|evict|durab|twice"))));
+    EXPECT_THAT(with_sync("no"), HasSubstr("set: rocksdb.write_options.sync yes"));
+}
+
+TEST(UnsafeServers, Dragonfly_has_no_file_and_evicts_as_a_cache) {
+    EXPECT_THAT(all_said_about({{"server", "redis_version:7.4.0\r\ndragonfly_version:df-v1.40.0\r\n"},
+                                {"memory", "maxmemory:1000\r\nmaxmemory_policy:eviction\r\n"}}),
+                AllOf(HasSubstr("Dragonfly df-v1.40.0"), HasSubstr("set: --cache_mode=false"),
+                      HasSubstr("warning not_durable"), HasSubstr("a restart forgets"),
+                      HasSubstr("clock_offset"), Not(HasSubstr("quarantine"))));
+}
+
+TEST(UnsafeServers, Garnet_needs_its_transaction_mode) {
+    const std::string server = "garnet_version:2.1.4\r\nredis_version:7.4.3\r\n";
+    EXPECT_THAT(
+        all_said_about({{"server", server}}),
+        AllOf(HasSubstr("Garnet 2.1.4"), HasSubstr("warning atomicity_unknown"), HasSubstr("--storage-tier"),
+              HasSubstr("warning not_durable"), HasSubstr("(set --aof")));
+    EXPECT_THAT(all_said_about({{"server", server}, {"persistence", "TailAddress:64\r\n"}}),
+                AllOf(HasSubstr("note durability_unknown"), Not(HasSubstr("twice"))));
+}
+
+}  // namespace
+}  // namespace redlock::test
