@@ -121,16 +121,12 @@ struct NodeReport {
     std::chrono::microseconds latency{0};
 };
 
-// Our operator<< takes these instead of a Failure and an errc. That needs a conversion, so a program's own
-// operator is a better match. Their namespace keeps the rest of detail out of argument-dependent lookup.
+// Our operator<< takes this base instead of a Failure. It needs a conversion and is a template, so a
+// program's own operator is a better match. The namespace keeps the rest of detail out of argument-dependent
+// lookup.
 namespace detail::printing {
 
 class FailureBase {};
-
-struct Code {
-    Code(errc code) noexcept : value{code} {}  // NOLINT(google-explicit-constructor)
-    errc value;
-};
 
 }  // namespace detail::printing
 
@@ -192,13 +188,22 @@ class Failure : public detail::printing::FailureBase {
 };
 
 /// Writes the message() of a Failure, unless the program has its own operator for it.
-inline std::ostream& operator<<(std::ostream& out, const detail::printing::FailureBase& failure) {
+template <class = void>
+std::ostream& operator<<(std::ostream& out, const detail::printing::FailureBase& failure) {
     return out << static_cast<const Failure&>(failure).message();
 }
 
 /// Writes the name of an errc, unless the program has its own operator for it.
-inline std::ostream& operator<<(std::ostream& out, detail::printing::Code code) {
-    return out << to_string(code.value);
+template <class = void>
+std::ostream& operator<<(std::ostream& out, const std::error_code&& converted) {
+    // An errc converts to a temporary, so this beats the operator of std::error_code, and nothing else.
+    return converted.category() == error_category() ? out << converted.message() : out << converted;
+}
+
+/// Leaves a temporary std::error_code to its own operator, even after `using namespace redlock`.
+template <std::same_as<std::error_code> Code>
+std::ostream& operator<<(std::ostream& out, Code&& code) {
+    return out << code;
 }
 
 /// Thrown by Result::value() and by the calls that cannot return an error.

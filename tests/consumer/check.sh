@@ -428,7 +428,8 @@ misuse)
     ;;
 streams)
     prints "lost: 'a' lost: 'a';lost lost;" streams.cpp
-    for form in GLOBAL IN_REDLOCK FOR_ANY_STREAM FOR_MANY_TYPES PRINT_TO; do
+    prints "lost: 'a' lost: 'a';lost lost;" streams.cpp -DOWN_FOR_ERROR_CODES
+    for form in GLOBAL IN_REDLOCK FOR_ANY_STREAM FOR_MANY_TYPES FOR_A_WRAPPER PRINT_TO; do
         prints 'own own;own own;' streams.cpp "-DOWN_$form" -lgtest -pthread
     done
     ;;

@@ -28,6 +28,14 @@ requires std::is_enum_v<T> || std::is_same_v<T, Failure> std::ostream& operator<
                                                                                   const T&) {
     return out << "own";
 }
+#elif defined(OWN_FOR_A_WRAPPER)
+struct Status {
+    Status(errc /*code*/) {}  // NOLINT(google-explicit-constructor)
+};
+std::ostream& operator<<(std::ostream& out, const Failure&) { return out << "own"; }
+std::ostream& operator<<(std::ostream& out, const Status&) { return out << "own"; }
+#elif defined(OWN_FOR_ERROR_CODES)
+std::ostream& operator<<(std::ostream& out, const std::error_code&) { return out << "own"; }
 #elif defined(OWN_PRINT_TO)
 #include <gtest/gtest.h>
 namespace redlock {

@@ -33,6 +33,8 @@ The exit status is that of the command, or:
   127  the command was not found
 
 To run a nightly job on one of several machines, put this in each crontab:
+  PATH=/usr/local/bin:/usr/bin:/bin
+  REDLOCK_NODES_FILE=/etc/redlock/nodes
   0 3 * * * redlock run -n -E 0 --hold 1m --stop-time 5s backup -- ./backup.sh
 
 See redlock --help for the nodes, and man redlock for the rest.)";

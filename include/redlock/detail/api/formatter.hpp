@@ -13,6 +13,12 @@ namespace redlock { inline namespace v0_5 { namespace detail {
 template <class T, class Char>
 concept FormattedAsText = std::same_as<Char, char> &&(std::same_as<T, Failure> || std::same_as<T, errc>);
 
+/// A program's format_as() is a formatter of its own for fmt.
+template <class T>
+concept LacksFormatAs = !requires(const T& value) {
+    format_as(value);
+};
+
 /// `Base` formats a std::string_view, and reads the width and the alignment.
 template <class Base>
 struct TextFormatter : Base {

@@ -10,6 +10,7 @@
 #endif
 
 #include <atomic>
+#include <bit>
 #include <cstddef>
 #include <cstdint>
 #include <utility>
@@ -26,7 +27,7 @@ struct ThisModule {
     int open_flags = 0;
     void* close = nullptr;
 };
-[[gnu::visibility("hidden")]] inline constinit ThisModule this_module;
+[[gnu::visibility("hidden")]] inline ThisModule this_module;
 
 /// One reference to this shared library, or none. Taking and dropping it waits for the dynamic loader, so do
 /// neither in the engine or with a mutex.
@@ -41,7 +42,7 @@ class ModulePin {
     }
     /// Another reference must exist, because this returns into the library.
     ~ModulePin() {
-        if (handle_ != nullptr) reinterpret_cast<int (*)(void*)>(close_)(handle_);
+        if (handle_ != nullptr) std::bit_cast<int (*)(void*)>(close_)(handle_);
     }
 
     [[nodiscard, gnu::visibility("hidden")]] static ModulePin take() noexcept {
@@ -64,7 +65,7 @@ class ModulePin {
    private:
     struct ExitKey {
         explicit ExitKey(void* close) noexcept
-            : exists{::pthread_key_create(&id, reinterpret_cast<void (*)(void*)>(close)) == 0} {}
+            : exists{::pthread_key_create(&id, std::bit_cast<void (*)(void*)>(close)) == 0} {}
         ExitKey(const ExitKey&) = delete;
         ExitKey& operator=(const ExitKey&) = delete;
         ~ExitKey() {
@@ -104,7 +105,7 @@ struct LoadedModule {
     LoadedModule ours{0, ""};
     visit_modules(keep_nearest, &ours);
     if (*ours.name == '\0') return;
-    this_module.open = reinterpret_cast<decltype(this_module.open)>(find_symbol(RTLD_DEFAULT, "dlopen"));
+    this_module.open = std::bit_cast<decltype(this_module.open)>(find_symbol(RTLD_DEFAULT, "dlopen"));
     this_module.open_flags = RTLD_LAZY | RTLD_NOLOAD;
     this_module.close = find_symbol(RTLD_DEFAULT, "dlclose");
     if (this_module.open == nullptr || this_module.close == nullptr) return;
