@@ -15,15 +15,15 @@
 
 namespace redlock { inline namespace v0_5 { namespace detail {
 
-/// The detached threads of one shared library. Each has a *watcher*, a thread that joins it and then the
-/// watcher that ended before. So the last watcher knows that no other thread is in our code. Thread-safe.
+/// The detached threads of one shared library. Each has a *joiner*, a thread that joins it and then the
+/// joiner that ended before. So the last joiner knows that no other thread is in our code. Thread-safe.
 class DetachedThreads {
    public:
     /// Takes the thread, unless it throws.
     void add(std::thread& thread) {
         const std::lock_guard lock{mutex_};
         std::list<Running> added(1);
-        added.front().watcher = start_thread([this, place = added.begin()] { watch(place); });
+        added.front().joiner = start_thread([this, place = added.begin()] { join(place); });
         added.front().thread = std::move(thread);
         running_.splice(running_.end(), added);
     }
@@ -43,7 +43,7 @@ class DetachedThreads {
    private:
     struct Running {
         std::thread thread;
-        std::thread watcher;
+        std::thread joiner;
     };
 
     [[nodiscard]] bool is_any_running() noexcept {
@@ -51,12 +51,12 @@ class DetachedThreads {
         return !running_.empty();
     }
 
-    void watch(std::list<Running>::iterator place) noexcept {
+    void join(std::list<Running>::iterator place) noexcept {
         std::unique_lock lock{mutex_};  // waits until add() has stored the thread
         lock.unlock();
         place->thread.join();
         lock.lock();
-        std::thread previous = std::exchange(ended_, std::move(place->watcher));
+        std::thread previous = std::exchange(ended_, std::move(place->joiner));
         running_.erase(place);
         if (running_.empty() && pin_) {
             ended_.detach();
