@@ -17,7 +17,6 @@
 #include <vector>
 
 #include "redlock/detail/base/lifetime.hpp"
-#include "redlock/fwd.hpp"
 #include "redlock/version.hpp"
 
 namespace redlock { inline namespace v0_5 {
@@ -266,6 +265,9 @@ class Result {
     std::optional<T> value_;
     std::optional<Failure> failure_;  ///< set if and only if value_ is empty
 };
+
+template <class Transport, class Clock>
+class BasicLock;
 
 /// Holds either a Lock or a Failure. Dropping it releases the lock, so the compiler warns about that.
 ///

@@ -280,6 +280,7 @@ TEST(Lease, R27_an_extension_without_an_answer_prolongs_no_reading_of_the_clock)
 
 #pragma GCC diagnostic push
 #pragma GCC diagnostic ignored "-Wdeprecated-declarations"
+#pragma GCC diagnostic ignored "-Wconversion"
 TEST(TemporaryLock, is_true_if_it_is_held) {
     World world{3};
     auto locks = connected_to(world);
