@@ -653,15 +653,16 @@ TEST(AsyncMany, locks_that_are_dropped_together_leave_no_key) {
         if (lock) held.push_back(*std::move(lock));
     };
     std::vector<Started> all;
-    for (std::size_t i = 0; i < count; ++i) all.push_back(work(i));
-    while (done < count) {  // a busy machine may take long, as long as it makes progress
-        const std::size_t before = done;
-        ASSERT_TRUE(driven_until(locks, [&] { return done > before; })) << done;
+    // No node may fall behind and miss a lock. Its release would wait for the hung node, for a node_timeout.
+    warm_up(locks);
+    while (all.size() < count) {
+        for (int i = 0; i < 500 && all.size() < count; ++i) all.push_back(work(all.size()));
+        ASSERT_TRUE(driven_until(locks, [&] { return done == all.size(); })) << done;
+        static_cast<void>(locks.inspect("name0"));  // waits for every node
     }
     EXPECT_EQ(held.size(), count);
     cluster[2].pause();
     held.clear();
-    // On a busy machine a node may have missed some locks, and then has no counters for them.
     const auto is_lock = [](const std::string& key) { return key.starts_with("name"); };
     EXPECT_TRUE(eventually(patience, [&] {
         const std::vector<std::string> keys = cluster[0].keys();
