@@ -280,6 +280,15 @@ TEST_F(FencingOrder, an_extension_does_not_count_a_node_whose_counter_is_past_ou
     ASSERT_TRUE(eventually(patience, [&] { return count_at(nodes, token_of(lock)) == 3; }));
     set_counter(nodes[0], token_of(lock) + 1);
     EXPECT_TRUE(lock->extend(10s)) << "the other two nodes still count";
+
+    // That holder may raise its ceiling at any time now, so the rest needs another.
+    ASSERT_TRUE(lock->unlock());
+    static_cast<void>(client.locks.inspect("name"));  // waits for every node
+    for (auto& node : nodes) node.query({"DEL", core::fence_key("name")});
+    lock = client.locks.try_lock("name", 10s);
+    ASSERT_TRUE(lock);
+    ASSERT_TRUE(eventually(patience, [&] { return count_at(nodes, token_of(lock)) == 3; }));
+    set_counter(nodes[0], token_of(lock) + 1);
     set_counter(nodes[1], token_of(lock) + 1);
     const auto refused = lock->extend(10s);
     ASSERT_FALSE(refused);

@@ -138,17 +138,19 @@ TEST(Fencing, both_rounds_are_within_one_deadline) {
 }
 
 // Otherwise a node could count even though its late grant came after another holder's.
+// Each case has a lock of its own, because a holder that survives raises its ceiling.
 TEST(Fencing, an_extension_does_not_count_a_node_whose_counter_is_past_our_token) {
-    World world{3};
-    auto locks = fenced_locks(world);
-    auto lock = locks.try_lock("name", 10s);
-    ASSERT_TRUE(lock);
-    world.let_arrive();
-    const auto larger = static_cast<std::int64_t>(lock->fencing_token()) + 1;
-    set_fence(world, 0, larger);
-    EXPECT_TRUE(lock->extend(10s));
-    set_fence(world, 1, larger);
-    const auto extended = lock->extend(10s);
+    const auto extend_with_larger_counters = [](std::size_t count) {
+        World world{3};
+        auto locks = fenced_locks(world);
+        auto lock = locks.try_lock("name", 10s).value();
+        world.let_arrive();
+        for (std::size_t i = 0; i < count; ++i)
+            set_fence(world, i, static_cast<std::int64_t>(lock.fencing_token()) + 1);
+        return lock.extend(10s);
+    };
+    EXPECT_TRUE(extend_with_larger_counters(1));
+    const auto extended = extend_with_larger_counters(2);
     ASSERT_FALSE(extended);
     EXPECT_EQ(extended.error().code(), errc::lost);
 }
