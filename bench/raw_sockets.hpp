@@ -44,7 +44,7 @@ struct CycleBytes {
         }
         const auto token = Token::parse("0123456789abcdef0123456789abcdef01234567");
         // The request asks for no new number, so the same bytes act like a fresh clock proposal every time.
-        return {std::string{detail::acquire_command(claim, token, 10s, {24h, proposals, 0, 1}).bytes()},
+        return {std::string{detail::acquire_command(claim, token, 10s, {24h, proposals, 0}).bytes()},
                 std::string{detail::release_command(claim, token).bytes()}};
     }
 };
@@ -70,10 +70,10 @@ struct CycleBytes {
     return length;
 }
 
-// Returns true for +OK from a SET, 1 from a script, or {1, …} from the acquire script.
+// Returns true for +OK from a SET, 1 from a script, or a grant from the acquire script.
 [[nodiscard]] inline bool is_yes(std::string_view reply) {
     if (reply.starts_with('*')) reply.remove_prefix(reply.find('\n') + 1);
-    return reply.starts_with("+OK") || reply.starts_with(":1\r");
+    return reply.starts_with("+OK") || reply.starts_with(":1\r") || reply.starts_with("$16\r");
 }
 
 // One connection to each node.

@@ -78,8 +78,9 @@ struct Options {
     /// Issues fencing tokens. If off, acquiring sends a plain SET NX PX and the fencing token is 0. If a
     /// resource relies on fencing tokens, all its clients must have this on.
     bool fencing = true;
-    /// How long a node keeps a resource's fencing counter after its last use. Must be longer than any lease,
-    /// or the counter may expire while the lock is held. 1 s to 10 years.
+    /// How long a node keeps a resource's fencing counter after its last use. For a lock per order, set ten
+    /// minutes; see docs/operate/memory.md. The clients' wall clocks must differ by less. Give all clients of
+    /// a resource the same value, longer than any ttl. 1 s to 10 years.
     std::chrono::milliseconds fence_ttl = std::chrono::hours{24};
     /// Key suffixes of a resource's fencing counter and queue, as in `{name}:redlock-fence`. They must differ
     /// from each other and be the same for all clients of a resource. 1 to 64 printable characters, without

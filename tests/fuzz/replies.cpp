@@ -66,6 +66,11 @@ const std::vector<Command>& commands() {
     return true;
 }
 
+[[nodiscard]] bool is_digits(const redisReply& reply) {
+    const std::string_view text = hiredis::text_of(reply);
+    return !text.empty() && text.find_first_not_of("0123456789") == std::string_view::npos;
+}
+
 [[nodiscard]] bool is_yes_with(std::size_t values, const redisReply& reply) {
     return is_numbers(reply) && reply.elements == values + 1 && reply.element[0]->integer == 1;
 }
@@ -78,7 +83,7 @@ const std::vector<Command>& commands() {
         case Kind::acquire:
         case Kind::adopt:
         case Kind::will:
-            if (is_text) return hiredis::text_of(reply) == "OK";
+            if (is_text) return hiredis::text_of(reply) == "OK" || is_digits(reply);
             return is_numbers(reply) && reply.element[0]->integer == 1;
         case Kind::peek: return reply.type == REDIS_REPLY_ARRAY && reply.elements % 3 == 0;
         case Kind::extend: return is_one || is_yes_with(1, reply);
@@ -101,7 +106,7 @@ void must_be_sound(const Command& command, const redisReply& reply, const redloc
     must(answer.vote == Vote::granted || answer.vote == Vote::denied || answer.vote == Vote::absent ||
              answer.vote == Vote::refused,
          "every reply maps to a valid vote", command.bytes());
-    must(answer.values.size() <= reply.elements || command.kind() == Kind::release,
+    must(answer.values.size() <= (is_digits(reply) ? 1 : reply.elements) || command.kind() == Kind::release,
          "an answer has no more values than the reply has elements");
     if (!is_error) return;
     constexpr std::string_view advice = redlock::detail::no_time_in_scripts;

@@ -77,8 +77,7 @@ TEST(FencingCost, an_acquisition_is_one_command_to_each_node_with_fencing_and_wi
     EXPECT_TRUE(eventually(10s, [&] { return by_name(fenced) == requests; }));
     EXPECT_EQ(sum(fenced, "set", "calls"), 2 * requests);
     EXPECT_EQ(sum(fenced, "get", "calls"), requests) << "the script must read the counter once";
-    EXPECT_EQ(sum(fenced, "exists", "calls") + sum(fenced, "pttl", "calls"), 0)
-        << "later acquisitions must not call EXISTS or PTTL either";
+    EXPECT_EQ(sum(fenced, "exists", "calls") + sum(fenced, "pttl", "calls"), requests) << "and its PTTL once";
     print("with fencing, the next ones", fenced, "evalsha");
 
     Cluster plain{3};

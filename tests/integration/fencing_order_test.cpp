@@ -429,33 +429,11 @@ TEST_F(FencingOrder, the_counters_expire_fence_ttl_after_their_last_use) {
         EXPECT_LE(*left, 1h + most_more);
     }
     spread_counters();
-    for (auto& node : nodes) node.query({"PEXPIRE", core::fence_key("name"), "7200000"});
+    for (auto& node : nodes) node.query({"PEXPIRE", core::fence_key("name"), "60000"});
     ASSERT_TRUE(client.locks.try_lock("name", 10s));
     for (auto& node : nodes) {
-        const bool is_used =
-            eventually(patience, [&] { return node.pttl(core::fence_key("name")) <= 1h + most_more; });
+        const bool is_used = eventually(patience, [&] { return node.pttl(core::fence_key("name")) >= 1h; });
         EXPECT_TRUE(is_used);
-    }
-}
-
-// The acquire script avoids KEEPTTL if the server lacks it, as Redis 5 does.
-TEST(FencedAcquire, needs_no_KEEPTTL) {
-    RedisServer node;
-    std::string script{core::text_of(core::fenced_acquire_script)};
-    const std::size_t option = script.find("'KEEPTTL'");
-    ASSERT_NE(option, std::string::npos);
-    script.replace(option, 9, "'UNKNOWN'");
-    for (const bool has_ttl : {true, false}) {
-        set_counter(node, 5);
-        if (has_ttl) node.query({"PEXPIRE", core::fence_key("name"), "60000"});
-        const Reply reply = node.query({"EVAL", script, "2", "name", core::fence_key("name"), "ours", "10000",
-                                        "3600000", "7", "1", "1"});
-        ASSERT_FALSE(reply.is_error()) << reply;
-        EXPECT_EQ(reply.elements.at(1).number(), 7);
-        EXPECT_EQ(node.get("name"), "ours");
-        EXPECT_EQ(counter(node), 7);
-        EXPECT_EQ(node.query({"PTTL", core::fence_key("name")}).number() > 0, has_ttl);
-        node.query({"DEL", "name"});
     }
 }
 

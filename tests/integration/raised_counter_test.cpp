@@ -82,7 +82,7 @@ TEST_F(RaisedCounter, R52_a_raise_refuses_its_number_if_another_request_drew_it)
 
         reset("19");
         send({"DEL", "x"});
-        on_x(core::fenced_acquire_script, {"ours", "600000", "600000", "10", "1", "0"});
+        on_x(core::fenced_acquire_script, {"ours", "600000", "600000", "10"});
         EXPECT_FALSE(extend(is_mixed, "10", "20")) << "after a late acquire";
         EXPECT_EQ(get("x:fence"), "20");
         EXPECT_EQ(get("y:fence"), "10");
@@ -114,12 +114,11 @@ TEST_F(RaisedCounter, the_next_raise_keeps_one_zero_and_an_extension_removes_it)
     }
 }
 
-// The proposal 21 takes the fast path, and 1 does not.
 TEST_F(RaisedCounter, a_writer_counts_on_from_it_without_the_zero) {
     for (const char* proposal : {"21", "1"}) {
         reset("020");
         send({"DEL", "x"});
-        on_x(core::fenced_acquire_script, {"next", "600000", "600000", proposal, "1", "0"});
+        on_x(core::fenced_acquire_script, {"next", "600000", "600000", proposal});
         EXPECT_EQ(get("x:fence"), "21");
     }
 }
@@ -129,12 +128,12 @@ TEST_F(RaisedCounter, a_reader_takes_it_as_its_floor) {
     for (const char* proposal : {"21", "1"}) {
         reset("020");
         send({"DEL", "x"});
-        run(core::read_script, keys, {"first", "1", "600000", "600000", "0", "0", proposal});
+        run(core::read_script, keys, {"first", "1", "600000", "600000", "0", proposal});
         EXPECT_EQ(run(core::reader_extend_script, keys, {"first", "1", "700000", "600000", "19"}).number(),
                   0);
         EXPECT_EQ(run(core::reader_extend_script, keys, {"first", "1", "700000", "600000", "21"}).number(),
                   1);
-        run(core::read_script, keys, {"second", "1", "600000", "600000", "0", "0", proposal});
+        run(core::read_script, keys, {"second", "1", "600000", "600000", "0", proposal});
         EXPECT_EQ(get("x"), "redlock:readers 20");
         EXPECT_EQ(get("x:fence"), "21");
     }

@@ -19,10 +19,13 @@ namespace {
 // A rival takes "b", with the fencing value 900, between the script's tests and its first SET.
 constexpr const char* with_faster_rival = R"(
 local real = redis
-local redis = setmetatable({call = function(name, ...)
-  if name == 'SET' and real.call('SET', 'b', 'rival', 'NX', 'PX', 50000) then real.call('SET', 'b#', 900) end
-  return real.call(name, ...)
-end}, {__index = real})
+local function raced(call)
+  return function(name, ...)
+    if name == 'SET' and call('SET', 'b', 'rival', 'NX', 'PX', 50000) then call('SET', 'b#', 900) end
+    return call(name, ...)
+  end
+end
+local redis = setmetatable({call = raced(real.call), pcall = raced(real.pcall)}, {__index = real})
 )";
 
 class RacedScripts : public ::testing::Test {
@@ -50,17 +53,17 @@ class RacedScripts : public ::testing::Test {
 TEST_F(RacedScripts, a_writer_that_loses_is_denied_and_leaves_nothing) {
     using redlock::detail::fenced_acquire_script;
     expect_no_trace(redlock::detail::acquire_script, {"3", "a", "b", "c", "us", "60000"});
-    expect_no_trace(fenced_acquire_script, {"2", "b", "b#", "us", "60000", "60000", "5", "1", "0"}, 1);
-    expect_no_trace(fenced_acquire_script,
-                    {"4", "a", "b", "a#", "b#", "us", "60000", "60000", "5", "5", "1", "0"});
+    expect_no_trace(fenced_acquire_script, {"2", "b", "b#", "us", "60000", "60000", "5"}, 1);
+    expect_no_trace(fenced_acquire_script, {"4", "a", "b", "a#", "b#", "us", "60000", "60000", "5", "5"});
 }
 
 TEST_F(RacedScripts, a_reader_that_loses_is_denied_and_leaves_nothing) {
     using redlock::detail::read_script;
+    expect_no_trace(read_script, {"3", "b", "b#", "b*", "us", "1", "60000", "60000", "0", "5"}, 1);
     for (const char* modes : {"11", "10", "01"}) {
-        expect_no_trace(read_script, {"4", "a", "b", "a*", "b*", "us", modes, "60000", "60000", "0", "0"});
+        expect_no_trace(read_script, {"4", "a", "b", "a*", "b*", "us", modes, "60000", "60000", "0"});
         expect_no_trace(read_script, {"6", "a", "b", "a#", "b#", "a*", "b*", "us", modes, "60000", "60000",
-                                      "0", "0", "5", "5"});
+                                      "0", "5", "5"});
     }
 }
 

@@ -36,7 +36,7 @@ declare -A about=(
     [tsan]='long: ThreadSanitizer with g++'
     [posix]='long: all tests with g++ and the POSIX calls instead of those of Linux'
     [long]='long: tests that take minutes each, all mutants, and other slow checks'
-    [main]='g++: all tests except those of the model, the documents and MySQL; with micromamba, native releases and clusters on Redis 8.8 and Valkey 9.1'
+    [main]='g++: all tests except those of the model, the documents and MySQL; with micromamba, some on Redis 6.2, Redis 8.8 and Valkey 9.1'
     [mysql]='the fence for MySQL and MariaDB, on MariaDB; MYSQL_SERVER names another server program'
     [network]='resets, lost packets and stalls between hosts in network namespaces; needs root'
     [asan]='AddressSanitizer, without the slow integration tests'
@@ -336,34 +336,36 @@ main_labels+=' unsanitized pretended header header-slow consumer compat command 
 leg_main() {
     build ci all
     local status=0
-    test_new_servers || status=1
+    test_other_servers || status=1
     python3 -B tests/runner/results.py unknown build/ci "$main_labels model long docs manual mysql" | note_skips
     run_tests ci "$main_labels"
     return "$status"
 }
 
 # Debian's servers have neither DELEX nor DELIFEQ, and word some errors differently. So this runs the tests of
-# those on servers from conda-forge.
-test_new_servers() {
+# those on servers from conda-forge. The fast paths also run on the oldest server there.
+test_other_servers() {
     if ! command -v micromamba >/dev/null; then
-        skip 'the tests on Redis 8.8 and Valkey 9.1 need micromamba'
+        skip 'the tests on Redis 6.2, Redis 8.8 and Valkey 9.1 need micromamba'
         return 0
     fi
-    local package prefix server status=0
-    for package in redis-server=8.8.0 valkey-server=9.1.0; do
+    local package prefix server tests status=0
+    for package in redis-server=6.2.6 redis-server=8.8.0 valkey-server=9.1.0; do
         prefix=${XDG_CACHE_HOME:-${HOME:-/root}/.cache}/redlock/${package/=/-}
         server=$prefix/bin/${package%=*}
         if [[ ! -x $server && $setup == no ]]; then
             skip "$package is not installed, and --no-setup installs nothing"
             continue
         fi
-        echo "native releases and clusters on $package"
+        tests='FastPaths.*:UsualRequests.*:*/CounterLife.*'
+        [[ $package == *=6.* ]] || tests+=':NativeRelease*:Managed.*:RealCluster.R5*:RealCluster.needs_*'
+        echo "the tests on $package"
         { [[ -x $server ]] || micromamba create -q -y -p "$prefix" --override-channels -c conda-forge "$package"; } &&
             REDIS_SERVER=$server REDLOCK_EXPECT_NATIVE_RELEASE=1 timeout 300 build/ci/tests/redlock_integration_tests \
-                --gtest_filter='NativeRelease*:Managed.*:RealCluster.R5*:RealCluster.needs_*' --gtest_brief=1 \
+                --gtest_filter="$tests" --gtest_brief=1 \
                 --gtest_output=xml:build/new-server.xml &&
             python3 -B tests/runner/results.py skips build/new-server.xml | note_skips && continue
-        echo "native releases and clusters on $package" >>build/leg-reasons
+        echo "the tests on $package" >>build/leg-reasons
         status=1
     done
     return "$status"

@@ -43,7 +43,7 @@ class SimClient final {
           index_{index},
           time_{make_time()},
           locker_{std::make_unique<Transport>(network, index, time_), detail::clock_of(SimClock{time_}),
-                  plan_.options},
+                  plan_.options_of(index)},
           async_{locker_, Random{plan_.seed, 400 + index}} {}
     SimClient(const SimClient&) = delete;
     SimClient& operator=(const SimClient&) = delete;

@@ -63,6 +63,15 @@ std::string words_of(const test::Reply& reply) {
     return words;
 }
 
+/// The model has no fast paths, which grant with a text in place of {1, value}.
+test::Reply in_general_form(const std::vector<std::string>& request, test::Reply reply) {
+    using Kind = test::Reply::Kind;
+    const std::vector<std::string_view> words{request.begin(), request.end()};
+    if (reply.kind != Kind::string || (name_of(words) != "acquire" && name_of(words) != "read")) return reply;
+    return {
+        Kind::array, {}, 0, {{Kind::integer, {}, 1, {}}, {Kind::integer, {}, std::stoll(reply.text), {}}}};
+}
+
 std::int64_t time_of(const test::Reply& reply) {
     return std::stoll(reply.elements.at(0).text) * 1'000'000 + std::stoll(reply.elements.at(1).text);
 }
@@ -86,7 +95,7 @@ class ModelAgainstRedis : public testing::Test {
         is_blurred_ = before_us / 1000 != time_of(replies.elements.at(2)) / 1000;
         // A command still sees a key in its last millisecond, but Redis 8 may remove it beforehand.
         is_expiring_ = model_.store().is_last_of_a_key(now_us_ / 1000);
-        return replies.elements.at(1);
+        return in_general_form(words, replies.elements.at(1));
     }
     test::Reply ask(const std::vector<std::string>& words) { return ask(client_, words); }
 
@@ -147,6 +156,7 @@ class ModelAgainstRedis : public testing::Test {
             }
             if (i % 100 == 99 && &user == &client_) change_subscription(i / 100 % 2);
             compare(source.next(), user);
+            if (i % 3 == 0) compare(RequestSource::request({"PTTL", "{red}:redlock-fence"}), user);
         }
     }
 
@@ -232,7 +242,7 @@ TEST_F(ModelAgainstRedis, agrees_on_what_a_full_node_refuses) {
         ASSERT_TRUE(take_request(stream, words_));
         const std::vector<std::string> words{words_.begin(), words_.end()};
         client_.query({"CONFIG", "SET", "maxmemory", "1"});
-        const test::Reply reply = client_.query(words);
+        const test::Reply reply = in_general_form(words, client_.query(words));
         client_.query({"CONFIG", "SET", "maxmemory", "0"});
         const std::string what{name_of(words_)};
         if (reply.is_error() && detail::has_code(reply.text, "OOM")) {

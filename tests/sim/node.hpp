@@ -13,6 +13,7 @@
 
 #include "redlock/detail/nodes/transport.hpp"
 #include "sim/clock.hpp"
+#include "sim/counter_watch.hpp"
 #include "sim/model.hpp"
 #include "sim/plan.hpp"
 #include "sim/timeline.hpp"
@@ -88,10 +89,14 @@ class SimNode {
             if (!refusal.is_of_writes) return ModelReply::error(std::string{refusal.text});
             write_refusal = refusal.text;
         }
+        const CounterWatch counters{redis_.store(), words};
         ModelReply reply = redis_.execute(words, wall_us(), is_replica() ? read_only : write_refusal);
         if (is_native_delete(words[0]) && reply.integer == 1) ++native_deletes_;
+        if (counter_fault_.empty()) counter_fault_ = counters.fault();
         return reply;
     }
+    /// Returns the first thing that a request did wrong to a counter, or nothing.
+    [[nodiscard]] std::string_view counter_fault() const noexcept { return counter_fault_; }
     /// Returns false if subscribing is not permitted.
     bool subscribe(std::uint32_t subscriber, std::string_view channel) {
         redis_.permit({*now_ >= no_channels_until_, *now_ >= no_queues_until_});
@@ -173,6 +178,7 @@ class SimNode {
     Instant replica_until_{0};
     std::size_t refusal_count_ = 0;
     std::size_t native_deletes_ = 0;
+    std::string_view counter_fault_;
     std::size_t native_refusals_ = 0;
 };
 

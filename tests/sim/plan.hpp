@@ -285,6 +285,13 @@ struct Plan {
     [[nodiscard]] bool has_moving_members() const noexcept { return family == Family::moving; }
     [[nodiscard]] bool has_readers() const noexcept { return family == Family::readers; }
 
+    /// The clients' values of fence_ttl differ.
+    [[nodiscard]] Options options_of(std::uint32_t client) const {
+        Options own = options;
+        own.fence_ttl *= 1 + client % 3;
+        return own;
+    }
+
     /// Returns how long a holder may need to get its key onto a healthy node that lacks it.
     [[nodiscard]] Instant time_to_spread() const noexcept { return 4 * options.node_timeout; }
     /// Returns how long the nodes need to confirm all locks and take their keys. Repairs begin slowly.

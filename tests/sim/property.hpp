@@ -17,6 +17,7 @@ enum class Property : std::uint8_t {
     progress,
     loss_reported,    ///< lost() is triggered no later than the validity ends
     fencing,          ///< tokens are unique, and increase from one acquisition to the next
+    counter_lasts,    ///< a counter outlives the leases that use it, and no request lowers its expiry
     service,          ///< a node votes again within a bounded time after its fault ends
     few_connects,     ///< the number of connects to a node per second is bounded
     no_secrets,       ///< no message reveals a password
@@ -46,6 +47,7 @@ enum class Property : std::uint8_t {
         case Property::progress: return "progress";
         case Property::loss_reported: return "loss_reported";
         case Property::fencing: return "fencing";
+        case Property::counter_lasts: return "counter_lasts";
         case Property::service: return "service";
         case Property::few_connects: return "few_connects";
         case Property::no_secrets: return "no_secrets";

@@ -37,13 +37,13 @@ class RequestSource {
         const detail::Claim claim = draw_claim(is_fenced);
         const Token token = Token::parse(random_.chance(50) ? "ours" : "theirs:" + std::string(40, 'a'));
         const milliseconds ttl = draw_ttl();
+        const milliseconds fence_ttl = milliseconds{1000} + draw_ttl();
         std::vector<std::int64_t> fences;
         for (std::size_t i = 0; i < claim.counter_count(); ++i) fences.push_back(random_.between(1, 12));
         switch (which) {
             case 0:
             case 1: {
-                const detail::FenceRequest fence{fence_ttl, fences, random_.between(1, 3),
-                                                 random_.between(0, 12)};
+                const detail::FenceRequest fence{fence_ttl, fences, random_.between(1, 3)};
                 return bytes(detail::acquire_command(claim, token, ttl, fence));
             }
             case 2:
@@ -63,6 +63,12 @@ class RequestSource {
         }
     }
 
+    [[nodiscard]] static std::string request(std::initializer_list<std::string_view> words) {
+        detail::RequestWriter writer;
+        for (const std::string_view word : words) writer.arg(word);
+        return std::string{writer.finish()};
+    }
+
     /// The number of requests generated on behalf of other applications.
     [[nodiscard]] std::size_t foreign_count() const noexcept { return foreign_count_; }
 
@@ -75,8 +81,6 @@ class RequestSource {
                                                          "redlock:0000000000000000000000000000000000000000"};
 
    private:
-    static constexpr milliseconds fence_ttl = std::chrono::hours{1};
-
     /// Uses few waiters, so that they return, leave and get notified, and few timestamps, so that some are
     /// equal.
     [[nodiscard]] std::string of_waiting(std::uint64_t which) {
@@ -110,9 +114,10 @@ class RequestSource {
         const std::array<std::string, 3> tokens{"ours", "theirs:" + std::string(40, 'a'), "third"};
         const Token token = Token::parse(tokens[random_.below(tokens.size())]);
         const milliseconds ttl = draw_ttl();
+        const milliseconds fence_ttl = milliseconds{1000} + draw_ttl();
         std::vector<std::int64_t> fences;
         for (std::size_t i = 0; i < claim.counter_count(); ++i) fences.push_back(random_.between(1, 12));
-        const detail::FenceRequest fence{fence_ttl, fences, 1, random_.between(0, 12)};
+        const detail::FenceRequest fence{fence_ttl, fences};
         const std::string resource = claim.resources.front();
         switch (which) {
             case 0: return bytes(detail::reader_adopt_command(claim, token, fence_ttl, fences));
@@ -166,12 +171,6 @@ class RequestSource {
                     return bytes(detail::pass_notice_command(pool, waiter, since, random_.below(3)));
                 return bytes(detail::permit_delist_command(pool, waiter, random_.chance(70)));
         }
-    }
-
-    [[nodiscard]] static std::string request(std::initializer_list<std::string_view> words) {
-        detail::RequestWriter writer;
-        for (const std::string_view word : words) writer.arg(word);
-        return std::string{writer.finish()};
     }
 
     [[nodiscard]] std::string peek() {

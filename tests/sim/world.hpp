@@ -394,6 +394,8 @@ class World {
         Client& client = clients_[index];
         for (SimNode& node : network_.nodes()) {
             if (node.redis().store().has_forgotten_counter()) history_.set_counters_lost();
+            if (!node.counter_fault().empty())
+                history_.report(Property::counter_lasts, std::string{node.counter_fault()});
         }
         if (network_.has_shortened_late()) history_.set_shortened_late();
         if (const auto& breach = network_.breach()) history_.report(breach->first, breach->second);

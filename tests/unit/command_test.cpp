@@ -64,7 +64,7 @@ TEST(Command, a_fenced_acquire_is_a_script_with_resource_and_counter_as_keys) {
     const Command command = acquire_command(fenced, some_token, 10s, {24h, proposals});
     EXPECT_EQ(words_of(command.bytes()), (Request{"EVALSHA", name_of(fenced_acquire_script), "2", "orders/42",
                                                   "{orders/42}:redlock-fence", some_token.str(), "10000",
-                                                  "86400000", "1700000000000000", "1", "9007199254740991"}));
+                                                  "86400000", "1700000000000000"}));
 }
 
 TEST(Command, several_resources_are_taken_by_one_script) {
@@ -73,8 +73,7 @@ TEST(Command, several_resources_are_taken_by_one_script) {
     const std::vector<std::int64_t> proposals{7, 8};
     EXPECT_EQ(words_of(acquire_command(two_fenced, some_token, 5s, {24h, proposals}).bytes()),
               (Request{"EVALSHA", name_of(fenced_acquire_script), "4", "a", "b", "{a}:redlock-fence",
-                       "{b}:redlock-fence", some_token.str(), "5000", "86400000", "7", "8", "1",
-                       "9007199254740991"}));
+                       "{b}:redlock-fence", some_token.str(), "5000", "86400000", "7", "8"}));
 }
 
 TEST(Command, commit_extend_put_back_and_release) {

@@ -294,7 +294,9 @@ void MemoryNode::set_counter(const Call& call, std::size_t i, const std::string&
                              const std::string& ttl, Time now) {
     const std::string& key = call.keys[call.count + i];
     const bool stays = get(key, now) && keys_.at(key).expires == Time::max();
-    set(key, value, milliseconds(ttl), now);
+    const std::chrono::milliseconds left{pttl(key, now)};
+    const std::chrono::milliseconds held{pttl(call.keys[i], now)};
+    set(key, value, std::max({milliseconds(ttl), left, held + detail::counter_margin}), now);
     if (stays) persist(key);
 }
 

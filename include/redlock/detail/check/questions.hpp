@@ -86,7 +86,7 @@ inline constexpr std::string_view no_second_reader = "readers cannot share a res
          Severity::error,
          {"EXISTS", unused},
          options.fencing ? no_lock : "it cannot lock several resources at once"},
-        {"pttl", Severity::error, {"PTTL", unused}, no_extension},
+        {"pttl", Severity::error, {"PTTL", unused}, options.fencing ? no_lock : no_extension},
         {"pexpire", Severity::error, {"PEXPIRE", unused, "1"}, no_extension},
         {"evalsha", Severity::warning, {"EVALSHA", release_sha1, "0", "-"}, "every script is sent as text"},
         {"eval",

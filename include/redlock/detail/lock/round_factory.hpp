@@ -20,6 +20,7 @@
 #include "redlock/detail/nodes/patience.hpp"
 #include "redlock/detail/nodes/round.hpp"
 #include "redlock/detail/protocol/command.hpp"
+#include "redlock/detail/protocol/counter_ttl.hpp"
 #include "redlock/detail/protocol/quorum.hpp"
 
 #include "redlock/detail/base/ref.hpp"
@@ -116,8 +117,7 @@ class RoundFactory {
         const std::int64_t wall_us = claim.is_fenced() ? context_.clock().wall_us() : 0;
         const std::int64_t proposal = highest_fence_.proposal(wall_us, attempt.tokens_to_reserve);
         const Fences proposals(claim.counter_count(), proposal);
-        const FenceRequest fence{counter_ttl(), proposals, attempt.tokens_to_reserve,
-                                 proposal == wall_us ? renewed_since(wall_us) : FenceRequest::never};
+        const FenceRequest fence{counter_ttl(wall_us), proposals, attempt.tokens_to_reserve};
         // If the arbiter stalls, the next attempt asks another node.
         const auto limit = std::min(attempt.arbiter ? deadlines_.round_time(attempt.patience())
                                                     : deadlines_.limit(attempt.patience()),
@@ -264,16 +264,11 @@ class RoundFactory {
     }
 
    private:
-    /// To save work, only the first acquire in each such period renews a counter's ttl.
-    [[nodiscard]] std::chrono::milliseconds renewal_period() const {
-        return std::min<std::chrono::milliseconds>(context_.options().fence_ttl / 16, std::chrono::hours{1});
-    }
     [[nodiscard]] std::chrono::milliseconds counter_ttl() const {
-        return context_.options().fence_ttl + renewal_period();
+        return counter_ttl(context_.clock().wall_us());
     }
-    /// Returns the start of the current period. A counter at or above it was used in this period.
-    [[nodiscard]] std::int64_t renewed_since(std::int64_t wall_us) const {
-        return wall_us - wall_us % std::chrono::microseconds{renewal_period()}.count();
+    [[nodiscard]] std::chrono::milliseconds counter_ttl(std::int64_t wall_us) const {
+        return with_slack(context_.options().fence_ttl, wall_us);
     }
 
     [[nodiscard]] RoundPtr hold_round(Command::Kind kind, const Lease& lease, const Token& token,

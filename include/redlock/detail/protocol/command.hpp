@@ -18,6 +18,7 @@
 #include "redlock/detail/base/format.hpp"
 #include "redlock/detail/base/small_vector.hpp"
 #include "redlock/detail/protocol/claim.hpp"
+#include "redlock/detail/protocol/counter_ttl.hpp"
 #include "redlock/detail/protocol/every_script.hpp"
 #include "redlock/detail/protocol/meta_scripts.hpp"
 #include "redlock/detail/protocol/request_writer.hpp"
@@ -185,13 +186,9 @@ static_assert([] {
 
 /// The fencing arguments of an acquire.
 struct FenceRequest {
-    static constexpr std::int64_t never = fencing_token_max;
-
-    std::chrono::milliseconds ttl{0};           ///< the counters' ttl
+    std::chrono::milliseconds ttl{0};           ///< the counters' ttl, unless the lease is longer
     std::span<const std::int64_t> proposals{};  ///< one per resource; empty without fencing
     std::int64_t numbers = 1;                   ///< how many numbers to take from each counter
-    /// A counter between this value and the proposal had its ttl renewed recently.
-    std::int64_t renewed_since = never;
 };
 
 /// Builds SET resource token NX PX ttl, or a script for fencing or several resources. Only a script's denial
@@ -211,9 +208,9 @@ struct FenceRequest {
         return {kind, std::move(writer), &acquire_script};
     }
     RequestWriter writer = begin_script(fenced_acquire_script, claim, claim.fence_suffix);
-    writer.secret(token.str()).arg(ttl).arg(fence.ttl);
+    writer.secret(token.str()).arg(ttl).arg(outliving(ttl, fence.ttl));
     for (const std::int64_t proposal : fence.proposals) writer.arg(proposal);
-    writer.arg(fence.numbers).arg(fence.renewed_since);
+    if (fence.numbers != 1) writer.arg(fence.numbers);
     return {kind, std::move(writer), &fenced_acquire_script};
 }
 
@@ -251,7 +248,7 @@ struct FenceRequest {
     const Script& script = kind == Command::Kind::put_back ? put_back_script : extend_script;
     RequestWriter writer = begin_script(script, claim, claim.fence_suffix);
     writer.secret(token.str()).arg(ttl);
-    if (claim.is_fenced()) writer.arg(fence_ttl);
+    if (claim.is_fenced()) writer.arg(outliving(ttl, fence_ttl));
     for (const std::int64_t fence : fences) writer.arg(fence);
     if (raise_to != 0) writer.arg(raise_to);
     if (exactly) writer.arg("exactly");

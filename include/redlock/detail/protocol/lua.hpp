@@ -63,21 +63,32 @@ local function take(k, ttl, values)
 end)";
 
 /// counter_at() returns a counter and its PTTL: 0 and -2 if it is missing, or nothing if it is not in our
-/// format. set_counter() does not add a ttl to a counter that has none.
+/// format.
 inline constexpr std::string_view counters = R"(
 local largest = 9007199254740991
 local function counter_at(key)
   local text = ask('GET', key)
   if text == false then return 0, -2 end
-  local number = text and string.find(text, '^%d+$') and tonumber(text)
+  local number = text and string.find(text, '^[0-9]+$') and text + 0
   if number and number <= largest then return number, redis.call('PTTL', key) end
-end
-local function set_counter(key, left, text, ttl)
-  if left == -1 then redis.call('SET', key, text) else redis.call('SET', key, text, 'PX', ttl) end
 end
 local function foreign(i)
   return redis.error_reply('FOREIGN the fencing counter of resource ' .. i ..
     ' is no number, or has no room below 2^53')
+end)";
+
+/// Writes a counter whose PTTL is `left`. The counter then lasts for at least `ttl`, and no less than before
+/// (R72). `ttl` covers the lease that the request asks for. If the resource may be held for longer, pass its
+/// PTTL as `held`. Redis 5 does not know KEEPTTL.
+inline constexpr std::string_view set_counter = R"(
+local function set_counter(key, left, text, ttl, held)
+  if left == -1 then return redis.call('SET', key, text) end
+  if held and held + 1000 > ttl + 0 then ttl = string.format('%.0f', held + 1000) end
+  if left > 0 and left >= ttl + 0 then
+    if not redis.pcall('SET', key, text, 'KEEPTTL').err then return end
+    ttl = string.format('%.0f', left)
+  end
+  redis.call('SET', key, text, 'PX', ttl)
 end)";
 
 /// Returns the next values of k counters, and their PTTLs. Each value is the counter plus `numbers`, or the
@@ -121,7 +132,7 @@ inline constexpr std::string_view queues = R"(
 local function left_of(queue)
   local left = redis.call('PTTL', queue)
   if left == -2 then return left end
-  local first = left >= 0 and ask('ZRANGE', queue, 0, 0)
+  local first = left >= 0 and ask('ZRANGE', queue, '0', '0')
   if first and not first[1] then return -2 end
   if first and waiter_in(first[1]) then return left end
 end)";
@@ -150,7 +161,7 @@ inline constexpr std::string_view notify_next = R"(
 local function notify_next(queue, resource, is_read, skipped)
   local left = redis.pcall('PTTL', queue)
   if type(left) ~= 'number' or left < 0 then return end
-  local at, notified = skipped or 0, nil
+  local at, notified = skipped or '0', nil
   for _ = 1, 100 do
     local first = redis.pcall('ZRANGE', queue, at, at)
     if first.err or not first[1] then break end

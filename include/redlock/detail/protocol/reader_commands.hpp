@@ -40,7 +40,7 @@ inline constexpr std::int64_t never_waited = fencing_token_max;
                                           std::chrono::milliseconds ttl, const FenceRequest& fence,
                                           std::int64_t since_us) {
     RequestWriter writer = begin_reader_script(read_script, claim, token);
-    writer.arg(ttl).arg(fence.ttl).arg(since_us).arg(fence.renewed_since);
+    writer.arg(ttl).arg(outliving(ttl, fence.ttl)).arg(since_us);
     for (const std::int64_t proposal : fence.proposals) writer.arg(proposal);
     writer.companion_keys(claim, claim.queue_suffix);
     return {ttl.count() == 0 ? Command::Kind::probe : Command::Kind::acquire, std::move(writer),
@@ -86,7 +86,7 @@ inline constexpr std::int64_t never_waited = fencing_token_max;
                                                  std::int64_t raise_to = 0) {
     const std::string_view how = kind == Command::Kind::put_back ? "restore" : exactly ? "exactly" : "";
     RequestWriter writer = begin_reader_script(reader_extend_script, claim, token.str());
-    writer.arg(ttl).arg(fence_ttl);
+    writer.arg(ttl).arg(outliving(ttl, fence_ttl));
     for (const std::int64_t fence : fences) writer.arg(fence);
     if (raise_to != 0) writer.arg(raise_to);
     if (!how.empty()) writer.arg(how);

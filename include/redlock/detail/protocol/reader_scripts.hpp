@@ -14,14 +14,16 @@
 
 #include <string_view>
 
+#include "redlock/detail/protocol/fast_paths.hpp"
 #include "redlock/detail/protocol/lua.hpp"
 
 namespace redlock { inline namespace v0_5 { namespace detail {
 
 namespace lua {
 
-/// look() describes resource `i`. time_left() returns the ms that our token has left as a reader, or nothing
-/// if it is not one. A reader that has expired is none, although it may still be in the set.
+/// look() describes resource `i`. held_for() returns its PTTL before this script, if it is held. time_left()
+/// returns the ms that our token has left as a reader, or nothing if it is not one. A reader that has expired
+/// is none, although it may still be in the set.
 ///
 /// A full node lets a script finish if its first write takes no memory. So a holder's scripts begin with
 /// go_on_if_full(), which changes nothing.
@@ -34,8 +36,12 @@ local function look(i)
   return {key = KEYS[i], set = KEYS[#KEYS - k + i], reads = string.byte(ARGV[2], i) == 49, value = value,
     floor = floor, sole = sole}
 end
+local function held_for(r)
+  r.held = r.held or r.value and redis.call('PTTL', r.key)
+  return r.held
+end
 local function time_left(r)
-  if r.sole == token then return redis.call('PTTL', r.key) end
+  if r.sole == token then return held_for(r) end
   local rank = r.floor and not r.sole and ask('ZRANK', r.set, token)
   local left = rank and redis.call('ZRANGE', r.set, rank, rank, 'WITHSCORES')[2] - now_ms()
   return left and left >= 0 and left or nil
@@ -57,7 +63,7 @@ local function set_end(r, ms)
     return ms > 0
   end
   if r.sole then
-    local left = math.max(redis.call('PTTL', r.key), 0) + 1
+    local left = math.max(held_for(r), 0) + 1
     if r.set_left ~= -2 then redis.call('DEL', r.set) end
     redis.call('ZADD', r.set, digits(now_ms() + left), r.sole, digits(now_ms() + ms), token)
     left = digits(math.max(left, ms))
@@ -66,9 +72,9 @@ local function set_end(r, ms)
     return true
   end
   redis.call(unpack(ms > 0 and {'ZADD', r.set, digits(now_ms() + ms), token} or {'ZREM', r.set, token}))
-  local first = redis.call('ZRANGE', r.set, 0, 0, 'WITHSCORES')
+  local first = redis.call('ZRANGE', r.set, '0', '0', 'WITHSCORES')
   if first[1] and tonumber(first[2]) < now_ms() then redis.call('ZREM', r.set, first[1]) end
-  local left = (redis.call('ZRANGE', r.set, -1, -1, 'WITHSCORES')[2] or 0) - now_ms()
+  local left = (redis.call('ZRANGE', r.set, '-1', '-1', 'WITHSCORES')[2] or 0) - now_ms()
   if left <= 0 then
     redis.call('DEL', r.key, r.set)
     return false
@@ -90,7 +96,7 @@ local function has_foreign_set(r)
   local left = redis.call('PTTL', r.set)
   r.set_left = left
   if left < 0 then return left == -1 end
-  local last = ask('ZRANGE', r.set, -1, -1, 'WITHSCORES')
+  local last = ask('ZRANGE', r.set, '-1', '-1', 'WITHSCORES')
   return not last or last[2] and math.abs(last[2] - now_ms() - left) > 1000
 end
 local function foreign_set(i)
@@ -108,7 +114,7 @@ local function take_values(all, at, fence_ttl, take_keys)
   if denied or not fenced then return denied or {1} end
   for i, r in ipairs(all) do
     if r.floor then values[i] = r.counter > r.floor and r.counter or math.max(values[i], r.floor + 1) end
-    set_counter(KEYS[k + i], lefts[i], digits(values[i]), fence_ttl)
+    set_counter(KEYS[k + i], lefts[i], digits(values[i]), fence_ttl, held_for(r))
   end
   return {1, unpack(values)}
 end)";
@@ -128,25 +134,12 @@ end)";
 
 }  // namespace lua
 
-/// The fast path of the next script, as usual_acquire_text: one resource that nobody holds or waits for.
-/// The floor is the counter's text, so it may have the leading zero of a raise.
-inline constexpr std::string_view usual_read_text = R"(
-if #KEYS == 3 and ARGV[2] == '1' and not (ARGV[8] and redis.pcall('EXISTS', ARGV[8]) == 1) then
-  local text, proposal = redis.pcall('GET', KEYS[2]), tonumber(ARGV[7])
-  local counter = type(text) == 'string' and string.find(text, '^%d+$') and tonumber(text)
-  if counter and counter >= tonumber(ARGV[6]) and counter < proposal
-      and redis.call('SET', KEYS[1], 'redlock:readers ' .. text .. ' ' .. ARGV[1], 'NX', 'PX', ARGV[3]) then
-    if not redis.pcall('SET', KEYS[2], ARGV[7], 'KEEPTTL').err then return {1, proposal} end
-    redis.call('DEL', KEYS[1])
-  end
-end)";
-
-/// ARGV: token, modes, ttl, fence_ttl, since when the caller has waited, FenceRequest::renewed_since, with
-/// fencing a proposal per resource, and the queues. Replies like an acquire. With a ttl of 0 it is a probe.
+/// ARGV: token, modes, ttl, fence_ttl, since when the caller has waited, with fencing a proposal per
+/// resource, and the queues. Replies like an acquire. With a ttl of 0 it is a probe.
 inline constexpr std::string_view read_text = R"(
 local all, ttl = {}, tonumber(ARGV[3])
 for i = 1, k do
-  local r, queue = look(i), ARGV[6 + (fenced and k or 0) + i]
+  local r, queue = look(i), ARGV[5 + (fenced and k or 0) + i]
   if r.value ~= false and not (r.reads and r.floor) then return denial(i) end
   if r.reads and queue and writer_ahead(queue, tonumber(ARGV[5]), not r.value and r.key) then
     return {0, i, math.max(redis.call('PTTL', r.key), 0), 0}
@@ -155,7 +148,7 @@ for i = 1, k do
   all[i] = r
 end
 if ttl == 0 then return {1} end
-local reply = take_values(all, 6, ARGV[4], function()
+local reply = take_values(all, 5, ARGV[4], function()
   local values = {}
   for i, r in ipairs(all) do
     if not r.floor then values[i] = r.reads and new_reading(r.counter or 0) or token end
@@ -167,10 +160,11 @@ for _, r in ipairs(all) do
   if r.floor then enter(r, r.floor, ttl) end
 end
 return reply)";
-inline constexpr Script read_script{12,
-                                    {usual_read_text, lua::ask, lua::clock, lua::reading_in, lua::resources,
-                                     lua::readers, lua::denial, lua::take, lua::counters, lua::next_values,
-                                     lua::take_values, lua::waiters, lua::writer_ahead, read_text}};
+inline constexpr Script read_script{
+    12,
+    {lua::set_counter, fast_path::takes_proposal, fast_path::read, lua::ask, lua::clock, lua::reading_in,
+     lua::resources, lua::readers, lua::denial, lua::take, lua::counters, lua::next_values, lua::take_values,
+     lua::waiters, lua::writer_ahead, read_text}};
 
 /// ARGV: token, modes, fence_ttl, a proposal per resource. See adopt_text.
 inline constexpr std::string_view reader_adopt_text = R"(
@@ -182,8 +176,8 @@ end
 return take_values(all, 3, ARGV[3]))";
 inline constexpr Script reader_adopt_script{
     13,
-    {lua::ask, lua::clock, lua::reading_in, lua::resources, lua::counters, lua::next_values, lua::take_values,
-     reader_adopt_text}};
+    {lua::ask, lua::clock, lua::reading_in, lua::resources, lua::counters, lua::set_counter, lua::next_values,
+     lua::take_values, reader_adopt_text}};
 
 /// ARGV: token, the modes so far, fence_ttl, with fencing a proposal and then our ceiling per resource,
 /// and the queues. Each resource that we write becomes one that we read, for the time that it has left and
@@ -203,17 +197,18 @@ for i = 1, k do
 end
 go_on_if_full(all[1])
 for i, r in ipairs(all) do
-  if fenced then set_counter(KEYS[k + i], lefts[i], digits(math.max(values[i], r.counter)), ARGV[3]) end
+  local held = held_for(r)
+  if fenced then set_counter(KEYS[k + i], lefts[i], digits(math.max(values[i], r.counter)), ARGV[3], held) end
   if not r.reads then
-    enter(r, r.counter, math.max(redis.call('PTTL', r.key), 1))
+    enter(r, r.counter, math.max(held, 1))
     wake(ARGV[3 + (fenced and 2 * k or 0) + i], r.key, true)
   end
 end
 return {1, unpack(values)})";
 inline constexpr Script share_script{
     14,
-    {lua::ask, lua::clock, lua::reading_in, lua::resources, lua::readers, lua::counters, lua::next_values,
-     lua::waiters, lua::notify_next, lua::writer_ahead, lua::wake, share_text}};
+    {lua::ask, lua::clock, lua::reading_in, lua::resources, lua::readers, lua::counters, lua::set_counter,
+     lua::next_values, lua::waiters, lua::notify_next, lua::writer_ahead, lua::wake, share_text}};
 
 /// ARGV: token, modes, then as for commit_text. A reader's value must be above the floor. The counter may be
 /// higher, because other readers commit too.
@@ -228,10 +223,14 @@ for i = 1, k do
   if (r.reads and r.floor + 1 or counters[i] + above) > fence then return 0 end
   go_on_if_full(r)
 end
-for i = 1, k do set_counter(KEYS[k + i], lefts[i], digits(math.max(counters[i], ARGV[3 + i])), ARGV[3]) end
+for i = 1, k do
+  local text = digits(math.max(counters[i], ARGV[3 + i]))
+  set_counter(KEYS[k + i], lefts[i], text, ARGV[3], redis.call('PTTL', KEYS[i]))
+end
 return 1)";
-inline constexpr Script reader_commit_script{
-    15, {lua::ask, lua::clock, lua::reading_in, lua::resources, lua::counters, reader_commit_text}};
+inline constexpr Script reader_commit_script{15,
+                                             {lua::ask, lua::clock, lua::reading_in, lua::resources,
+                                              lua::counters, lua::set_counter, reader_commit_text}};
 
 /// ARGV: token, modes, ttl, fence_ttl, with fencing our ceiling per resource and perhaps the number to raise
 /// it to, and optionally 'exactly' or 'restore'. Extends like extend_text, or with 'restore' puts back like
@@ -272,9 +271,9 @@ for _, r in ipairs(all) do
     not redis.call('SET', r.key, r.reads and new_reading(r.counter) or token, 'NX', 'PX', ARGV[3])
   if fenced and not is_lost then
     local text = r.raised or digits(math.max(r.counter, raised or r.ceiling))
-    set_counter(KEYS[k + r.index], r.counter_left, text, ARGV[4])
+    set_counter(KEYS[k + r.index], r.counter_left, text, ARGV[4], held_for(r))
   end
-  local left = r.reads and (time_left(r) or 0) or redis.call('PTTL', r.key)
+  local left = r.reads and (time_left(r) or 0) or held_for(r)
   if not r.value then
     if is_lost then rival = rival or {0, r.index, math.max(redis.call('PTTL', r.key), 0)} end
   elseif left >= ttl and (r.reads or how ~= 'exactly') then
@@ -290,16 +289,8 @@ if longest > 0 and not restores then return {1, longest} end
 return rival or 1)";
 inline constexpr Script reader_extend_script{
     16,
-    {lua::ask, lua::clock, lua::reading_in, lua::resources, lua::readers, lua::counters, reader_extend_text}};
-
-/// The fast path of the next script: the sole reader leaves a resource that nobody waits for.
-inline constexpr std::string_view usual_leave_text = R"(
-if ARGV[2] == '1' and ARGV[3] == '0' and not (ARGV[4] and redis.pcall('EXISTS', ARGV[4]) == 1) then
-  local value = redis.pcall('GET', KEYS[1])
-  if type(value) == 'string' and string.match(value, '^redlock:readers %d+ (.*)$') == ARGV[1] then
-    return redis.call('DEL', KEYS[1])
-  end
-end)";
+    {fast_path::reader_extend, lua::ask, lua::clock, lua::reading_in, lua::resources, lua::readers,
+     lua::counters, lua::set_counter, reader_extend_text}};
 
 /// KEYS: the resources, then their sets if any is read. ARGV: token, modes, the ms that the lock must still
 /// last, and the queues. Releases the token whether it reads or writes, because a node may have missed a
@@ -320,7 +311,7 @@ if freed < k then return 0 end
 return notified and 2 or 1)";
 inline constexpr Script leave_script{
     17,
-    {usual_leave_text, lua::ask, lua::clock, lua::reading_in, lua::resources, lua::readers, lua::waiters,
+    {fast_path::leave, lua::ask, lua::clock, lua::reading_in, lua::resources, lua::readers, lua::waiters,
      lua::notify_next, lua::writer_ahead, lua::wake, leave_text}};
 
 }}}  // namespace redlock::detail

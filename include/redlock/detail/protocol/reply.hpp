@@ -125,6 +125,9 @@ using Ballots = PerNode<Ballot>;
 [[nodiscard]] inline Ballot read_acquire_reply(const Reply& reply) {
     if (reply.kind == Reply::Kind::text && reply.text == "OK") return {Vote::granted, {}, {}};
     if (reply.kind == Reply::Kind::nil) return {Vote::denied, {}, {}};
+    std::uint64_t fence = 0;  // a fast path grants with the fencing value as text
+    if (reply.kind == Reply::Kind::text && read_number(reply.text, fence) && fence <= fencing_token_max)
+        return {Vote::granted, {}, {static_cast<std::int64_t>(fence)}};
     Ballot answer{Vote::refused};
     if (reply.kind == Reply::Kind::array && !reply.elements.empty()) {
         const std::int64_t verdict = reply.elements.front().integer;

@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <string_view>
 
+#include "redlock/detail/protocol/fast_paths.hpp"
 #include "redlock/detail/protocol/lua.hpp"
 
 namespace redlock { inline namespace v0_5 { namespace detail {
@@ -22,28 +23,15 @@ if #ARGV == 0 then return {1} end
 return take(#KEYS, ARGV[2]) or {1})";
 inline constexpr Script acquire_script{0, {lua::denial, lua::take, acquire_text}};
 
-/// The fast path of the next script, which saves a third of the time. It handles one resource whose counter
-/// is below the proposal and at least ARGV[6], which means that its ttl was renewed recently.
-inline constexpr std::string_view usual_acquire_text = R"(
-if #KEYS == 2 then
-  local text, proposal = redis.pcall('GET', KEYS[2]), tonumber(ARGV[4])
-  local counter = type(text) == 'string' and string.find(text, '^%d+$') and tonumber(text)
-  if counter and counter >= tonumber(ARGV[6]) and counter + ARGV[5] <= proposal then
-    if not redis.call('SET', KEYS[1], ARGV[1], 'NX', 'PX', ARGV[2]) then return denial(1) end
-    if not redis.pcall('SET', KEYS[2], ARGV[4], 'KEEPTTL').err then return {1, proposal} end
-    redis.call('DEL', KEYS[1])  -- the rest can do without KEEPTTL, which Redis 5 does not know
-  end
-end)";
-
-/// ARGV: token, ttl, fence_ttl, a proposal per resource, how many fencing numbers to take from each counter,
-/// and FenceRequest::renewed_since. A grant returns the last of those numbers for each resource. The counters
-/// are written last, so that an acquire that loses in take() cannot lower the winner's.
+/// ARGV: token, ttl, fence_ttl, a proposal per resource, and how many fencing numbers to take from each
+/// counter if that is not 1. A grant returns the last of those numbers for each resource. The counters are
+/// written last, so that an acquire that loses in take() cannot lower the winner's.
 inline constexpr std::string_view fenced_acquire_text = R"(
 local k = #KEYS / 2
 for i = 1, k do
   if redis.call('EXISTS', KEYS[i]) == 1 then return denial(i) end
 end
-local values, lefts = next_values(k, 3, tonumber(ARGV[4 + k]))
+local values, lefts = next_values(k, 3, tonumber(ARGV[4 + k] or 1))
 if not values then return foreign(lefts) end
 local denied = take(k, ARGV[2])
 if denied then return denied end
@@ -51,9 +39,10 @@ for i = 1, k do
   set_counter(KEYS[k + i], lefts[i], string.format('%.0f', values[i]), ARGV[3])
 end
 return {1, unpack(values)})";
-inline constexpr Script fenced_acquire_script{1,
-                                              {lua::denial, usual_acquire_text, lua::ask, lua::counters,
-                                               lua::next_values, lua::take, fenced_acquire_text}};
+inline constexpr Script fenced_acquire_script{
+    1,
+    {lua::denial, lua::set_counter, fast_path::takes_proposal, fast_path::acquire, lua::ask, lua::counters,
+     lua::next_values, lua::take, fenced_acquire_text}};
 
 /// ARGV: token, fence_ttl, a proposal per resource. Works like an acquire, but for resources that this token
 /// already holds. The adopter gets its own fencing value, above the previous holder's.
@@ -64,9 +53,12 @@ for i = 1, k do
 end
 local values, lefts = next_values(k, 2, 1)
 if not values then return foreign(lefts) end
-for i = 1, k do set_counter(KEYS[k + i], lefts[i], string.format('%.0f', values[i]), ARGV[2]) end
+for i = 1, k do
+  set_counter(KEYS[k + i], lefts[i], string.format('%.0f', values[i]), ARGV[2], redis.call('PTTL', KEYS[i]))
+end
 return {1, unpack(values)})";
-inline constexpr Script adopt_script{2, {lua::ask, lua::counters, lua::next_values, adopt_text}};
+inline constexpr Script adopt_script{
+    2, {lua::ask, lua::counters, lua::set_counter, lua::next_values, adopt_text}};
 
 /// ARGV: token, fence_ttl, the agreed fencing value per resource, and optionally 'above'. Raises the counters
 /// to those values if the resources are still ours and nothing larger was given out.
@@ -84,9 +76,9 @@ for i = 1, k do
   if counter + above > tonumber(ARGV[2 + i]) then return 0 end
   lefts[i] = left
 end
-for i = 1, k do set_counter(KEYS[k + i], lefts[i], ARGV[2 + i], ARGV[2]) end
+for i = 1, k do set_counter(KEYS[k + i], lefts[i], ARGV[2 + i], ARGV[2], redis.call('PTTL', KEYS[i])) end
 return 1)";
-inline constexpr Script commit_script{3, {lua::ask, lua::counters, commit_text}};
+inline constexpr Script commit_script{3, {lua::ask, lua::counters, lua::set_counter, commit_text}};
 
 /// ARGV: token, ttl, with fencing also fence_ttl, our ceiling per resource and perhaps the number to raise it
 /// to (R52), and optionally 'exactly'. Only 'exactly' may shorten the ttl, because a request may arrive after
@@ -127,11 +119,12 @@ for i = 1, k do
     redis.call('PEXPIRE', KEYS[i], string.format('%.0f', left))
     longest = math.max(longest, left)
   end
-  if fenced then set_counter(KEYS[k + i], lefts[i], raised or ARGV[3 + i], ARGV[3]) end
+  if fenced then set_counter(KEYS[k + i], lefts[i], raised or ARGV[3 + i], ARGV[3], left) end
 end
 if longest > 0 then return {1, longest} end
 return 1)";
-inline constexpr Script extend_script{4, {lua::ask, lua::counters, extend_text}};
+inline constexpr Script extend_script{
+    4, {fast_path::extend, lua::ask, lua::counters, lua::set_counter, extend_text}};
 
 /// ARGV as for extend, but never a raise or 'exactly'. Restores a lease on a node that lacks it while a
 /// quorum has it, and prolongs a key that has missed an extension. It takes each resource that it can,
@@ -161,14 +154,13 @@ for i = 1, k do
   if free[i] and not redis.call('SET', KEYS[i], ARGV[1], 'NX', 'PX', ARGV[2]) then
     lefts[i], rival = nil, rival or {0, i, math.max(redis.call('PTTL', KEYS[i]), 0)}
   end
-  if lefts[i] and fenced then set_counter(KEYS[k + i], lefts[i], ARGV[3 + i], ARGV[3]) end
-  if lefts[i] and not free[i] and redis.call('PTTL', KEYS[i]) < tonumber(ARGV[2]) then
-    redis.call('SET', KEYS[i], ARGV[1], 'PX', ARGV[2])
-  end
+  local held = lefts[i] and not free[i] and redis.call('PTTL', KEYS[i])
+  if lefts[i] and fenced then set_counter(KEYS[k + i], lefts[i], ARGV[3 + i], ARGV[3], held) end
+  if held and held < tonumber(ARGV[2]) then redis.call('SET', KEYS[i], ARGV[1], 'PX', ARGV[2]) end
 end
 if above > 0 then return {-1, above} end
 return rival or 1)";
-inline constexpr Script put_back_script{5, {lua::ask, lua::counters, put_back_text}};
+inline constexpr Script put_back_script{5, {lua::ask, lua::counters, lua::set_counter, put_back_text}};
 
 /// ARGV: token, then the resources' queues if waiters are to be notified. The queues are not KEYS, because a
 /// client without permission for them must still be able to release. Deletes only the keys that are ours, and
@@ -185,7 +177,8 @@ for i = 1, #KEYS do
 end
 if freed < #KEYS then return 0 end
 return called and 2 or 1)";
-inline constexpr Script release_script{6, {lua::ask, lua::waiters, lua::notify_next, release_text}};
+inline constexpr Script release_script{
+    6, {fast_path::release, lua::ask, lua::waiters, lua::notify_next, release_text}};
 
 /// What the next script says about a dead holder's key.
 enum class KeyFate : std::uint8_t {

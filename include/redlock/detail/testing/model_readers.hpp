@@ -38,7 +38,7 @@ class ModelReaders {
         fences_ = keys_.size() == 3 * k_ ? k_ : 0;
         const bool is_leave = &script == &leave_script;
         const std::size_t needed = is_leave                           ? 3
-                                   : &script == &read_script          ? 6 + fences_
+                                   : &script == &read_script          ? 5 + fences_
                                    : &script == &share_script         ? 3 + 2 * fences_
                                    : &script == &reader_extend_script ? 4 + fences_
                                                                       : 3 + k_;
@@ -139,8 +139,8 @@ class ModelReaders {
     }
 
     void raise_counter(std::size_t i, std::int64_t value, std::size_t ttl_at) {
-        store_.put_counter(counter_key(i), std::to_string(std::max(value, counter(i))),
-                           store_.in_ms(arguments_[ttl_at]));
+        store_.put_counter(counter_key(i), std::to_string(std::max(value, counter(i))), arguments_[ttl_at],
+                           keys_[i]);
     }
 
     /// Returns the reply of a grant, but changes nothing. The proposals start at this argument.
@@ -170,7 +170,7 @@ class ModelReaders {
                 denial.elements.push_back(store_.holder_of(keys_[i]));
                 return denial;
             }
-            const std::size_t queue_at = 6 + fences_ + i;
+            const std::size_t queue_at = 5 + fences_ + i;
             if (reads(i) && channels_ != nullptr && queue_at < arguments_.size() &&
                 channels_->writer_ahead(store_, arguments_[queue_at], keys_[i], number(4))) {
                 return ModelReply::numbers({0, denial.elements[1],
@@ -180,29 +180,16 @@ class ModelReaders {
             if (has_foreign_set(i)) return ModelReply::foreign();
         }
         if (number(2) == 0) return ModelReply::numbers({1});  // a probe
-        ModelReply reply = next_values(6);
+        ModelReply reply = next_values(5);
         if (reply.kind == ModelReply::Kind::error) return reply;
         store_.before_write();
         for (std::size_t i = 0; i < k_; ++i) {
             const std::int64_t before = counter(i);
-            if (keeps_ttl(i)) {
-                const std::string floor = std::exchange(store_.find(counter_key(i))->value, arguments_[6]);
-                store_.put(keys_[i], joined({"redlock:readers ", floor, " ", token()}),
-                           store_.in_ms(arguments_[2]));
-                continue;
-            }
             if (fences_ != 0) raise_counter(i, reply.elements[1 + i], 3);
             reads(i) ? enter(i, before, number(2))
                      : store_.put(keys_[i], token(), store_.in_ms(arguments_[2]));
         }
         return reply;
-    }
-
-    /// Returns true if usual_read_text handles the request.
-    [[nodiscard]] bool keeps_ttl(std::size_t i) {
-        const bool has_queue = arguments_.size() > 7 && channels_ != nullptr && store_.exists(arguments_[7]);
-        return fences_ == 1 && reads(i) && !has_queue && !store_.exists(keys_[i]) &&
-               store_.exists(counter_key(i)) && counter(i) >= number(5) && counter(i) < number(6);
     }
 
     ModelReply watch() {
@@ -295,7 +282,7 @@ class ModelReaders {
         for (const std::size_t i : resources) {
             const std::int64_t before = counter(i);
             if (raised != 0 && !reads(i)) {
-                store_.put_counter(counter_key(i), joined({"0", raised}), store_.in_ms(arguments_[3]));
+                store_.put_counter(counter_key(i), joined({"0", raised}), arguments_[3], keys_[i]);
             } else if (fences_ != 0) {
                 raise_counter(i, raised != 0 ? raised : number(4 + i), 3);
             }

@@ -88,7 +88,7 @@ class ModelScripts {
         const std::size_t k = scope.companions.size();
         if (k != 0 && k != scope.resources.size()) return false;
         if (&script == &acquire_script) return count != 1;
-        if (&script == &fenced_acquire_script) return count >= 4 + k;
+        if (&script == &fenced_acquire_script) return count >= 3 + k;
         if (&script == &adopt_script || &script == &commit_script) return count >= 2 + k;
         if (&script == &extend_script || &script == &put_back_script) return count >= (k == 0 ? 2 : 3 + k);
         if (&script == &peek_script) return k == 1 && count == 1;
@@ -104,9 +104,10 @@ class ModelScripts {
         }
         if (scope.arguments.empty()) return {ModelReply::Kind::array, 0, {}, {1}};  // a probe
         store_.before_write();
-        const bool is_fenced = !scope.companions.empty();
+        const std::size_t numbers_at = 3 + scope.resources.size();
         ModelReply reply = count_on(
-            scope, 2, is_fenced ? ModelStore::number(scope.arguments[3 + scope.resources.size()]) : 1);
+            scope, 2,
+            numbers_at < scope.arguments.size() ? ModelStore::number(scope.arguments[numbers_at]) : 1);
         if (reply.kind == ModelReply::Kind::error) return reply;
         for (const std::string_view resource : scope.resources) {
             store_.put(resource, scope.arguments[0], store_.in_ms(scope.arguments[1]));
@@ -135,23 +136,9 @@ class ModelScripts {
         }
         for (std::size_t i = 0; i < scope.companions.size(); ++i) {
             const std::string value = std::to_string(reply.elements[1 + i]);
-            if (keeps_ttl(scope, numbers)) {
-                store_.find(scope.companions[i])->value = value;
-            } else {
-                store_.put_counter(scope.companions[i], value, store_.in_ms(scope.arguments[ttl]));
-            }
+            store_.put_counter(scope.companions[i], value, scope.arguments[ttl], scope.resources[i]);
         }
         return reply;
-    }
-
-    /// Returns true if this acquires a single resource whose counter had its ttl renewed recently.
-    [[nodiscard]] bool keeps_ttl(const Scope& scope, std::int64_t numbers) {
-        constexpr std::size_t renewed_since = 5;
-        if (scope.companions.size() != 1 || scope.arguments.size() <= renewed_since) return false;
-        const auto counter = store_.counter_at(scope.companions[0]);
-        return store_.exists(scope.companions[0]) &&
-               *counter >= ModelStore::number(scope.arguments[renewed_since]) &&
-               *counter + numbers <= ModelStore::number(scope.arguments[3]);
     }
 
     ModelReply commit(const Scope& scope) {
@@ -164,7 +151,8 @@ class ModelScripts {
         }
         store_.before_write();
         for (std::size_t i = 0; i < scope.companions.size(); ++i) {
-            store_.put_counter(scope.companions[i], scope.arguments[2 + i], store_.in_ms(scope.arguments[1]));
+            store_.put_counter(scope.companions[i], scope.arguments[2 + i], scope.arguments[1],
+                               scope.resources[i]);
         }
         return ModelReply::number(1);
     }
@@ -195,7 +183,7 @@ class ModelScripts {
     void raise_counter(const Scope& scope, std::size_t i) {
         if (scope.companions.empty()) return;
         const std::string text = raised_to(scope).value_or(std::string{scope.arguments[3 + i]});
-        store_.put_counter(scope.companions[i], text, store_.in_ms(scope.arguments[2]));
+        store_.put_counter(scope.companions[i], text, scope.arguments[2], scope.resources[i]);
     }
 
     ModelReply extend(const Scope& scope) {
@@ -207,6 +195,7 @@ class ModelScripts {
             if (!store_.exists(resource)) return ModelReply::number(-1);
         }
         store_.before_write();
+        for (std::size_t i = 0; i < scope.resources.size(); ++i) raise_counter(scope, i);
         std::int64_t longest = 0;
         for (const std::string_view resource : scope.resources) {
             const std::int64_t left = store_.pttl(resource);
@@ -216,7 +205,6 @@ class ModelScripts {
                 longest = std::max(longest, left);
             }
         }
-        for (std::size_t i = 0; i < scope.resources.size(); ++i) raise_counter(scope, i);
         if (longest > 0) return {ModelReply::Kind::array, 0, {}, {1, longest}};
         return ModelReply::number(1);
     }

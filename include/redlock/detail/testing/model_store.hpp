@@ -15,6 +15,7 @@
 #include <vector>
 
 #include "redlock/detail/base/sha1.hpp"
+#include "redlock/detail/protocol/counter_ttl.hpp"
 #include "redlock/detail/protocol/lua.hpp"
 #include "redlock/version.hpp"
 
@@ -227,9 +228,12 @@ class ModelStore {
         next_expiry_ms_ = std::min(next_expiry_ms_, expires_ms);
     }
 
-    /// If the key exists without a ttl, it stays without one.
-    void put_counter(std::string_view key, std::string_view value, std::int64_t expires_ms) {
-        put(key, value, pttl(key) == -1 ? forever_ms : expires_ms);
+    /// Does what lua::set_counter does. Call it before the request changes the resource's ttl.
+    void put_counter(std::string_view key, std::string_view value, std::string_view ttl_ms,
+                     std::string_view resource) {
+        std::int64_t end = std::max(in_ms(ttl_ms), now_ms() + pttl(resource) + counter_margin.count());
+        if (const Entry* counter = find(key)) end = std::max(end, counter->expires_ms);
+        put(key, value, end);
     }
 
     void put_other(std::string_view key) {

@@ -1,0 +1,34 @@
+// SPDX-License-Identifier: Apache-2.0
+// How long a request asks the nodes to keep its fencing counters (R72).
+#pragma once
+
+#include <algorithm>
+#include <chrono>
+#include <cstdint>
+
+namespace redlock { inline namespace v0_5 { namespace detail {
+
+/// A counter outlives its lease by this much, so that the order of a script's writes does not matter.
+/// lua::set_counter has the same number.
+inline constexpr std::chrono::milliseconds counter_margin{1000};
+
+/// Adds up to a sixteenth to Options::fence_ttl, and at most an hour. Clients of 0.4 rely on that: they do
+/// not renew a counter that was written in the same `period` of the wall clock.
+///
+/// The requests within one `step` ask for the same expiry, so a node seldom has to set it. A longer step
+/// would let many counters expire at once.
+[[nodiscard]] constexpr std::chrono::milliseconds with_slack(std::chrono::milliseconds fence_ttl,
+                                                             std::int64_t wall_us) noexcept {
+    const auto period = std::min<std::chrono::milliseconds>(fence_ttl / 16, std::chrono::hours{1});
+    const auto step = period / 16;
+    const std::chrono::milliseconds wall{std::max<std::int64_t>(wall_us, 0) / 1000};
+    return fence_ttl + period - wall % period % step;
+}
+
+/// Returns the counters' ttl in a request for a lease of `ttl`.
+[[nodiscard]] constexpr std::chrono::milliseconds outliving(std::chrono::milliseconds ttl,
+                                                            std::chrono::milliseconds fence_ttl) noexcept {
+    return std::max(fence_ttl, ttl + counter_margin);
+}
+
+}}}  // namespace redlock::detail

@@ -1,0 +1,97 @@
+// SPDX-License-Identifier: Apache-2.0
+// The fast paths of the Lua scripts, for one resource in its usual state.
+//
+// A fast path precedes its general script. It either does what that script would do, or changes nothing and
+// falls through (R73). It saves commands, closures, tables and conversions of numbers, which are most of
+// what a lock costs a node. bench/node_cost.sh measures that.
+#pragma once
+
+#include <string_view>
+
+namespace redlock { inline namespace v0_5 { namespace detail { namespace fast_path {
+
+/// If the proposal is the counter's next value, returns the counter's PTTL and its present value; see
+/// lua::next_values. It leaves a counter with a leading zero to the general script.
+inline constexpr std::string_view takes_proposal = R"(
+local function takes_proposal(key, proposal, numbers)
+  local text = redis.pcall('GET', key)
+  if not text then
+    local seconds, step = redis.pcall('TIME')[1], proposal + 0
+    return seconds and step >= numbers and step <= (seconds + 86400) * 1000000 and -2, '0'
+  end
+  local step = #text > 0 and string.find(text, '^[1-9][0-9]*$') and proposal - text
+  return step and step >= numbers and step <= 86400000000 and redis.call('PTTL', key), text
+end)";
+
+/// A writer takes a new or a known name. The grant is the fencing value as text, in place of {1, value}.
+inline constexpr std::string_view acquire = R"(
+if #KEYS == 2 then
+  local args, counter = ARGV, KEYS[2]
+  local left = takes_proposal(counter, args[4], (args[5] or 1) + 0)
+  if left then
+    local set = redis.pcall('SET', KEYS[1], args[1], 'NX', 'PX', args[2])
+    if not set then return denial(1) end
+    if not set.err then
+      set_counter(counter, left, args[4], args[3])
+      return args[4]
+    end
+  end
+end)";
+
+/// A reader takes a name that nobody holds or waits for. It replies like the writer.
+inline constexpr std::string_view read = R"(
+if #KEYS == 3 and ARGV[2] == '1' and ARGV[3] ~= '0'
+    and redis.pcall('EXISTS', KEYS[1], ARGV[7] or KEYS[1]) == 0 then
+  local left, floor = takes_proposal(KEYS[2], ARGV[6], 1)
+  local reading = left and 'redlock:readers ' .. floor .. ' ' .. ARGV[1]
+  if reading and redis.call('SET', KEYS[1], reading, 'NX', 'PX', ARGV[3]) then
+    set_counter(KEYS[2], left, ARGV[6], ARGV[4])
+    return ARGV[6]
+  end
+end)";
+
+/// A writer gains time, and its counter is at the ceiling. GT came with Redis 7, as did REDIS_VERSION_NUM.
+inline constexpr std::string_view extend = R"(
+if redis.REDIS_VERSION_NUM then
+  local try, keys, args = redis.pcall, KEYS, ARGV
+  local fenced = #keys == 2 and (#args == 4 or args[5] == 'exactly')
+  if (fenced and try('GET', keys[2]) == args[4] or #keys == 1) and try('GET', keys[1]) == args[1]
+      and try('PEXPIRE', keys[1], args[2], 'GT') == 1 then
+    if fenced then redis.call('PEXPIRE', keys[2], args[3], 'GT') end
+    return 1
+  end
+end)";
+
+/// The sole reader gains time, and its counter is at the ceiling.
+inline constexpr std::string_view reader_extend = R"(
+if redis.REDIS_VERSION_NUM and #KEYS == 3 and ARGV[2] == '1' and (#ARGV == 5 or ARGV[6] == 'exactly') then
+  local floor, sole = string.match(tostring(redis.pcall('GET', KEYS[1])), '^redlock:readers (%d+) (.*)$')
+  if sole == ARGV[1] and floor - ARGV[5] <= 0 and redis.pcall('GET', KEYS[2]) == ARGV[5]
+      and redis.pcall('PEXPIRE', KEYS[1], ARGV[3], 'GT') == 1 then
+    redis.call('PEXPIRE', KEYS[2], ARGV[4], 'GT')
+    return 1
+  end
+end)";
+
+/// A writer releases a name that nobody waits for.
+inline constexpr std::string_view release = R"(
+if #KEYS == 1 then
+  local try, key, queue = redis.pcall, KEYS[1], ARGV[2]
+  local owner = try('GET', key)
+  if owner ~= ARGV[1] then
+    if not owner or not owner.err then return 0 end
+  elseif not queue or try('EXISTS', queue) == 0 then
+    return redis.call('DEL', key)
+  end
+end)";
+
+/// The sole reader leaves a name that nobody waits for.
+inline constexpr std::string_view leave = R"(
+if ARGV[2] == '1' and ARGV[3] == '0' and not (ARGV[4] and redis.pcall('EXISTS', ARGV[4]) == 1) then
+  local value = redis.pcall('GET', KEYS[1])
+  if type(value) == 'string' and string.match(value, '^redlock:readers %d+ (.*)$') == ARGV[1] then
+    return redis.call('DEL', KEYS[1])
+  end
+end)";
+
+}}}}  // namespace redlock::detail::fast_path

@@ -1,0 +1,59 @@
+// SPDX-License-Identifier: Apache-2.0
+// Checks what one request does to the expiry of its fencing counters (R72).
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string_view>
+#include <vector>
+
+#include "sim/model.hpp"
+
+namespace redlock::sim {
+
+class CounterWatch {
+   public:
+    /// Construct it before the request runs.
+    CounterWatch(ModelStore& store, ModelRedis::Words words) : store_{store} {
+        if (!words[0].starts_with("EVAL") || words.size() < 3) return;
+        const auto keys = words.subspan(3, static_cast<std::size_t>(ModelStore::number(words[2])));
+        for (const std::string_view key : keys) {
+            if (!key.ends_with("fence")) continue;
+            const std::string_view resource = keys[counters_.size()];
+            counters_.push_back({key, resource, end_of(key), end_of(resource), store.counter_at(key)});
+        }
+    }
+
+    /// Returns what the request did wrong, or nothing.
+    [[nodiscard]] std::string_view fault() const {
+        for (const Counter& counter : counters_) {
+            if (!store_.exists(counter.key)) continue;
+            if (end_of(counter.key) < counter.end) return "a request has lowered the expiry of a counter";
+            const bool is_used = end_of(counter.resource) > counter.lease_end ||
+                                 store_.counter_at(counter.key) != counter.value;
+            if (is_used && end_of(counter.key) <= end_of(counter.resource))
+                return "a counter ends before the lease that uses it";
+        }
+        return {};
+    }
+
+   private:
+    struct Counter {
+        std::string_view key;
+        std::string_view resource;
+        std::int64_t end;
+        std::int64_t lease_end;
+        std::optional<std::int64_t> value;
+    };
+
+    [[nodiscard]] std::int64_t end_of(std::string_view key) const {
+        const ModelStore::Entry* entry = store_.find(key);
+        return entry == nullptr ? 0 : entry->expires_ms;
+    }
+
+    ModelStore& store_;
+    std::vector<Counter> counters_;
+};
+
+}  // namespace redlock::sim
