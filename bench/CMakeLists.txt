@@ -67,11 +67,16 @@ target_link_libraries(redlock_bench_shards PRIVATE redlock_test_support)
 # For compare.sh.
 add_executable(redlock_compare EXCLUDE_FROM_ALL compare/redlock.cpp)
 redlock_use(redlock_compare)
+# The same program with the headers of release 0.4, which compare.sh unpacks.
+add_executable(redlock_compare_release EXCLUDE_FROM_ALL compare/redlock.cpp)
+target_include_directories(redlock_compare_release PRIVATE "${CMAKE_CURRENT_BINARY_DIR}/release/include")
+target_link_libraries(redlock_compare_release PRIVATE hiredis::hiredis Threads::Threads)
+target_compile_features(redlock_compare_release PRIVATE cxx_std_20)
 add_executable(redlock_compare_delay EXCLUDE_FROM_ALL compare/delay.cpp)
 redlock_use(redlock_compare_delay)
 target_link_libraries(redlock_compare_delay PRIVATE redlock_test_support)
 list(PREPEND CMAKE_MODULE_PATH "${PROJECT_SOURCE_DIR}/cmake") # it looks for hiredis too
-find_package(redis++ CONFIG QUIET)
+find_package(redis++ 1.3.15 EXACT CONFIG QUIET)
 if(redis++_FOUND)
   add_executable(redlock_compare_redis_plus_plus EXCLUDE_FROM_ALL compare/redis_plus_plus.cpp)
   target_link_libraries(redlock_compare_redis_plus_plus PRIVATE redis++::redis++_static hiredis::hiredis)

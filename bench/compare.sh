@@ -1,50 +1,70 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: Apache-2.0
-# Compares this library with other ways to lock: Redlock clients in other languages, etcd, ZooKeeper and
-# PostgreSQL. It installs them from Debian, Ubuntu or npm, and starts its own servers. It skips those that are
-# not available.
+# Compares this library with other ways to lock: other Redlock clients, etcd, ZooKeeper and PostgreSQL, each
+# with its defaults and tuned. It installs them from Debian, Ubuntu or npm, starts its own servers on loopback,
+# and prints Markdown. It names the peers that are not available, and leaves them out.
 #
-#   bench/compare.sh            about ten minutes
-#   bench/compare.sh --quick    one second per figure
-#   --seconds N                 seconds per figure (default: 5)
+#   bench/compare.sh            about 15 minutes after the build
+#   bench/compare.sh --quick    one short turn, to see that it works
+#   --only PART                 new-names (about 3 minutes), one-name or holders; may be repeated
+#   --seconds N                 how long a rate is measured; the other times scale with it (default: 1)
+#   --repetitions N             the number of turns (default: 3)
 #   --way NAME                  only the ways whose names start with NAME; may be repeated
 #   --no-setup                  install nothing
-#   --out DIR                   where compare.json and compare.svg go (default: build/compare)
+#   --out DIR                   where compare.md, compare.json, compare.svg and the servers' data go; it must be
+#                               on a disk (default: build/compare)
 #
-# redis-plus-plus is measured if CMake finds it (CMAKE_PREFIX_PATH).
+# redis-plus-plus is measured if CMake finds version 1.3.15 (CMAKE_PREFIX_PATH). new-names needs the git history.
+# The exit status is 1 if an installed way could not be measured, or two processes held a lock at once. A missed
+# target does not change it.
 set -euo pipefail
 
 cd -- "$(dirname -- "${BASH_SOURCE[0]}")/.."
+release=e654e3a # 0.4
 out=build/compare
 setup=yes
+parts=
 options=()
 
 while [[ $# -gt 0 ]]; do
     case $1 in
-    --quick) options+=(--seconds 1) ;;
-    --seconds) options+=(--seconds "$2") && shift ;;
-    --way) options+=(--way "$2") && shift ;;
+    --quick) options+=(--seconds 0.2 --repetitions 1) ;;
+    --only) options+=("$1" "${2:?$1 needs a value}") && parts+=" $2" && shift ;;
+    --seconds | --repetitions | --way) options+=("$1" "${2:?$1 needs a value}") && shift ;;
     --no-setup) setup=no ;;
-    --out) out=$2 && shift ;;
+    --out) out=${2:?$1 needs a value} && shift ;;
     -h | --help) sed -n '3,/^set/{/^set/d;s/^# \{0,1\}//;p}' bench/compare.sh && exit 0 ;;
     *) printf 'bench/compare.sh: unknown option %s (see --help)\n' "$1" >&2 && exit 2 ;;
     esac
     shift
 done
+wants() { [[ -z $parts || $parts == *"$1"* ]]; }
 
-[[ $setup == no ]] || tools/setup.sh build run bench compare
+[[ $setup == no ]] || tools/setup.sh build run bench compare >&2
 mkdir -p -- "$out/packages"
 out=$(realpath -- "$out")
 if command -v npm >/dev/null && [[ $setup == yes ]]; then
-    (cd -- "$out/packages" && npm install --no-audit --no-fund redlock redis-semaphore ioredis) >"$out/npm.log" 2>&1 ||
-        printf 'cannot install the Node.js packages: %s\n' "$(tail -n 1 -- "$out/npm.log")" >&2
+    cp -- bench/compare/package{,-lock}.json "$out/packages"
+    (cd -- "$out/packages" && npm ci --ignore-scripts --no-audit --no-fund) >"$out/npm.log" 2>&1 ||
+        printf 'cannot install the Node.js packages; see %s\n' "$out/npm.log" >&2
+fi
+targets=(redlock_compare)
+if wants one-name || wants holders; then targets+=(redlock_compare_delay redlock_command); fi
+if wants new-names; then
+    if ! git cat-file -e "$release"; then
+        echo "git finds no commit $release here; use a full clone, or run 'git fetch --unshallow'" >&2
+        exit 1
+    fi
+    mkdir -p build/release/bench/release
+    git archive "$release" include | tar -xC build/release/bench/release
+    targets+=(redlock_compare_release)
 fi
 build() {
     bench/configure.sh && cmake --preset release -DREDLOCK_BUILD_TOOLS=ON || return
-    local targets=(redlock_compare redlock_compare_delay redlock_command)
     if grep -q '^redis++_DIR:PATH=/' build/release/CMakeCache.txt; then targets+=(redlock_compare_redis_plus_plus); fi
     cmake --build --preset release --target "${targets[@]}"
 }
+printf 'building; see %s\n' "$out/build.log" >&2
 build >"$out/build.log" 2>&1 || {
     cat -- "$out/build.log" >&2
     exit 1
@@ -52,6 +72,5 @@ build >"$out/build.log" 2>&1 || {
 # Debian's packages install into its own Python.
 python=python3
 if [[ -x /usr/bin/python3 ]]; then python=/usr/bin/python3; fi
-"$python" -B bench/compare/compare.py --build build/release/bench --packages "$out/packages" --out "$out" \
+exec "$python" -B bench/compare/compare.py --build build/release/bench --packages "$out/packages" --out "$out" \
     ${options[@]+"${options[@]}"}
-printf '\nWritten: %s, %s\n' "$out/compare.json" "$out/compare.svg"

@@ -2,12 +2,15 @@
 # SPDX-License-Identifier: Apache-2.0
 """Clients of other lock services, for compare.py.
 
-The first argument is the client's name; the other arguments and the output are as in worker.hpp.
+The first argument is the client's name; the other arguments and the output are as in worker.hpp, with one caller
+and without new names. docs/internals/benchmarks.md explains the settings.
 """
 
 import base64
+import functools
 import http.client
 import json
+import random
 import sys
 import time
 
@@ -15,14 +18,15 @@ import time
 class RedisPy:
     """Uses one node, because redis-py has no Redlock."""
 
-    def __init__(self, uris):
+    def __init__(self, uris, is_tuned):
         import redis
 
-        self.name = f"redis-py Lock {redis.__version__}"
+        self.version = redis.__version__
+        self.tuning = {"sleep": random.uniform(0.1, 0.3), "thread_local": False} if is_tuned else {}
         self.client = redis.Redis.from_url(uris[0])
 
     def lock(self, resource):
-        self.held = self.client.lock(resource, timeout=10)
+        self.held = self.client.lock(resource, timeout=10, **self.tuning)
         self.held.acquire()
 
     def unlock(self):
@@ -30,26 +34,26 @@ class RedisPy:
 
 
 class Etcd:
-    """Uses etcd's lock service through JSON. Asks another server if one does not answer within a second."""
+    """Uses etcd's lock service through JSON. Asks another server if one does not answer in time."""
 
-    def __init__(self, uris):
+    def __init__(self, uris, is_tuned):
         self.addresses = [uri.partition("://")[2] for uri in uris]
         self.connection = None
-        version = self.get("/version")["etcdserver"]
-        self.name = f"etcd {version}"
-        self.lease = self.ask("/v3/lease/grant", {"TTL": 60})["ID"]
+        self.timeout = 0.3 if is_tuned else 1
+        self.version = self.get("/version")["etcdserver"]
+        self.lease = self.ask("/v3/lease/grant", {"TTL": 3600})["ID"]
 
     def get(self, path):
         connection = http.client.HTTPConnection(self.addresses[0], timeout=5)
         connection.request("GET", path)
         return json.loads(connection.getresponse().read())
 
-    def ask(self, path, body, timeout=1):
+    def ask(self, path, body):
         while True:
             try:
                 request = json.dumps(body() if callable(body) else body)
                 if not self.connection:
-                    self.connection = http.client.HTTPConnection(self.addresses[0], timeout=timeout)
+                    self.connection = http.client.HTTPConnection(self.addresses[0], timeout=self.timeout)
                 self.connection.request("POST", path, request)
                 reply = json.loads(self.connection.getresponse().read())
                 if "error" in reply:
@@ -75,18 +79,21 @@ class Etcd:
 class ZooKeeper:
     """Uses kazoo's lock recipe."""
 
-    def __init__(self, uris):
-        import kazoo
+    def __init__(self, uris, is_tuned):
         import kazoo.client
+        import kazoo.version
 
         hosts = ",".join(uri.partition("://")[2] for uri in uris)
-        self.client = kazoo.client.KazooClient(hosts=hosts, timeout=4)
+        tuning = {"timeout": 2, "connection_retry": {"max_tries": -1, "delay": 0.05, "backoff": 1}} if is_tuned else {}
+        self.client = kazoo.client.KazooClient(hosts=hosts, **tuning)
         self.client.start(timeout=20)
         version = ".".join(str(part) for part in self.client.server_version())
-        self.name = f"ZooKeeper {version}"
+        self.version = f"{version}, kazoo {kazoo.version.__version__}"
+        # A new Lock first checks that its path exists.
+        self.lock_at = functools.cache(self.client.Lock) if is_tuned else self.client.Lock
 
     def lock(self, resource):
-        self.held = self.client.Lock("/" + resource.replace("/", "-"))
+        self.held = self.lock_at("/" + resource.replace("/", "-"))
         self.held.acquire()
 
     def unlock(self):
@@ -96,53 +103,62 @@ class ZooKeeper:
 class PostgreSQL:
     """Uses a session-level advisory lock."""
 
-    def __init__(self, uris):
+    def __init__(self, uris, is_tuned):
         import psycopg2
 
         host, port = uris[0].partition("://")[2].split(":")
         self.connection = psycopg2.connect(host=host, port=port, user="bench", dbname="postgres")
         self.connection.autocommit = True
         self.cursor = self.connection.cursor()
-        self.name = f"PostgreSQL {self.connection.server_version // 10000}"
+        major, minor = divmod(self.connection.server_version, 10000)
+        self.version = f"{major}.{minor}, psycopg2 {psycopg2.__version__.split()[0]}"
+        self.queries = {}
+        for verb in ("lock", "unlock"):
+            query = f"SELECT pg_advisory_{verb}(hashtextextended(%s, 0))"
+            if is_tuned:
+                self.cursor.execute(f"PREPARE do_{verb}(text) AS {query % '$1'}")
+            self.queries[verb] = f"EXECUTE do_{verb}(%s)" if is_tuned else query
 
     def lock(self, resource):
         self.resource = resource
-        self.cursor.execute("SELECT pg_advisory_lock(hashtextextended(%s, 0))", (resource,))
+        self.cursor.execute(self.queries["lock"], (resource,))
 
     def unlock(self):
-        self.cursor.execute("SELECT pg_advisory_unlock(hashtextextended(%s, 0))", (self.resource,))
+        self.cursor.execute(self.queries["unlock"], (self.resource,))
 
 
 CLIENTS = {"redis-py": RedisPy, "etcd": Etcd, "zookeeper": ZooKeeper, "postgresql": PostgreSQL}
 
 
-def main():
-    name, mode, seconds, resource, uris = sys.argv[1:]
-    client = CLIENTS[name](uris.split(","))
-    client.lock(f"{resource}/warm-up/{time.monotonic_ns()}")
-    client.unlock()
-    print("ready", client.name, flush=True)
-    sys.stdin.readline()
+def obey(client, mode, length_ms, resource):
+    """Returns the numbers of locks and of failures."""
     if mode == "hold":
         getattr(client, "hold", client.lock)(resource)
-        print(time.monotonic_ns(), flush=True)
-        sys.stdin.readline()
-        return
-    end = time.monotonic_ns() + int(seconds) * 10**9
-    cycles = []
+        return 1, 0
+    end = time.monotonic_ns() + int(length_ms) * 10**6
+    locks = failures = 0
     while time.monotonic_ns() < end:
         try:
             asked = time.monotonic_ns()
             client.lock(resource)
             got = time.monotonic_ns()
-            if mode != "alone":
+            if mode == "contend":
                 time.sleep(0.001)
             given = time.monotonic_ns()
             client.unlock()
-            cycles.append((asked, got, given, time.monotonic_ns()))
-        except Exception as error:  # pylint: disable=broad-except  # each library has its own; the cycle does not count
-            print(repr(error), file=sys.stderr)
-    print("\n".join(" ".join(map(str, cycle)) for cycle in cycles), flush=True)
+            print(f"lock {asked} {got} {given} {time.monotonic_ns()}", flush=True)
+            locks += 1
+        except Exception:  # pylint: disable=broad-except  # each library has its own
+            failures += 1
+    return locks, failures
+
+
+def main():
+    name, settings, _, uris = sys.argv[1:]
+    client = CLIENTS[name](uris.split(","), settings == "tuned")
+    print("ready", client.version, flush=True)
+    for order in sys.stdin:
+        print("done", *obey(client, *order.split()), time.monotonic_ns(), flush=True)
 
 
 if __name__ == "__main__":

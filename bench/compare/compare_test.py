@@ -1,54 +1,161 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""Tests which results compare.py rejects, and how it names them."""
+"""Tests how the comparison counts, what it prints and which results it rejects."""
 
-import importlib
+import json
+import os
+import pathlib
+import subprocess
 import sys
+import tempfile
+import time
 import unittest
 
-compare = importlib.import_module("compare")  # it has no types for mypy
+import compare
+import holders
+import markdown_tables
+import servers
+import speed
+import workers
+from results import Row, Sample
+from ways import HERE, OURS, RELEASE, Way, all_ways
+from workers import Cycle, Report
 
 
-def result(**changes: object) -> dict[str, object]:
-    together = {"per_s": 500, "handover_ms": 0.5, "overlaps": 0}
-    return {"client": "ours", "servers": 5, "near_ms": 0.2, "far_ms": 3.8, "all_up": together, **changes}
+def row(name: str = OURS, language: str = "C++", settings: str = "defaults", /, **figures: list[float]) -> Row:
+    return Row(Way(name, language, settings, servers.Redis(5), ()), "1.0",
+               {figure: [Sample(value) for value in values] for figure, values in figures.items()})
 
 
-class Compare(unittest.TestCase):
+def cell(*samples: Sample) -> str:
+    return markdown_tables.cell(Row(row().way, samples={"all_up": list(samples)}), "all_up")
+
+
+def worker(on_order: str) -> list[str]:
+    return [sys.executable, "-uc", f"print('ready 1.0')\nwhile input(): {on_order}"]
+
+
+class Tables(unittest.TestCase):
+    def test_a_figure_has_two_digits(self) -> None:
+        for value, text in ((0, "0"), (0.0996, "0.10"), (0.294, "0.29"), (4, "4.0"), (9.96, "10"), (573, "570"),
+                            (17380, "17,000")):
+            self.assertEqual(markdown_tables.two_digits(value), text)
+
+    def test_a_cell_has_the_median_and_the_range(self) -> None:
+        self.assertEqual(cell(Sample(900), Sample(101), Sample(204)), "200 (100–900)")
+        self.assertEqual(cell(Sample(201), Sample(204)), "200")
+        self.assertEqual(cell(), "–")
+
+    def test_timeouts_and_failures_are_not_shown_as_zero(self) -> None:
+        self.assertEqual(cell(Sample(0, timed_out=True)), "timeout")
+        self.assertEqual(cell(Sample(0, had_failures=True)), "errors")
+        self.assertEqual(cell(Sample(None, timed_out=True), Sample(50, had_failures=True)), "50†‡")
+
+    def test_a_table_names_the_client_and_explains_its_marks(self) -> None:
+        peer = row("peer", "Node.js", "tuned", ends_at_drop=[0])
+        peer.add("all_up", Sample(50, timed_out=True))
+        self.assertEqual(markdown_tables.table([row(), peer], {"all_up": "up", "ends_at_drop": "ends"}).split("\n"),
+                         ["| way | client | settings | up | ends |", "|---|---|---|--:|--:|",
+                          "| peer 1.0 | Node.js | tuned | 50† | no |", "", "† " + markdown_tables.MARKS["†"]])
+
+    def test_our_defaults_are_compared_with_the_release_and_the_best_from_npm_turn_by_turn(self) -> None:
+        text = markdown_tables.targets([
+            row(OURS, "C++", "no fencing", rate_64=[900, 900, 900]), row(rate_64=[130, 260, 390]),
+            row(RELEASE, rate_64=[100, 200, 100]), row("other", rate_64=[800, 800, 800]),
+            row("peer", "Node.js", rate_64=[10, 10, 999]), row("peer", "Node.js", "tuned", rate_64=[66, 132, 198])])
+        self.assertIn("| 1.3 (1.3–3.9) | at least 1.3 | met |", text)
+        self.assertIn("peer 1.0 (tuned) | 2.0 | at least 2 | MISSED by 1.5 % |", text)
+
+    def test_a_rival_that_lacks_a_turn_leaves_no_verdict(self) -> None:
+        for rates in (list[float](), [1.0], [1.0, 0.0]):
+            rows = [row(rate_64=[9, 9]), row("a", "Node.js", rate_64=[1, 1]), row("b", "Node.js", rate_64=rates)]
+            self.assertEqual(markdown_tables.targets(rows).count("no data"), 2)
+
+    def test_the_headline_has_both_settings_of_a_peer(self) -> None:
+        rows = [row("peer", "Node.js", settings, rate_64=[rate], all_up=[30], one_killed=[40])
+                for settings, rate in (("defaults", 10), ("tuned", 20))]
+        rows[0].add("one_hung", Sample(0, timed_out=True))
+        rows[1].add("one_hung", Sample(50))
+        self.assertIn("| peer 1.0 (Node.js) | 10 / 20 | 30 / 30 | timeout / 50 |", markdown_tables.headline(rows))
+
+
+class Defects(unittest.TestCase):
     def test_a_fault_may_stop_a_way(self) -> None:
-        self.assertEqual(list(compare.defects(result(one_hung={"per_s": 0, "overlaps": 0}))), [])
+        self.assertEqual(list(row(all_up=[500], one_hung=[0], overlaps=[0]).defects()), [])
 
     def test_a_way_must_lock_if_all_servers_are_up(self) -> None:
-        for broken in (result(near_ms=None), result(far_ms=None), result(all_up={"per_s": 0})):
-            self.assertRegex("".join(compare.defects(broken)), "no lock was taken")
+        for broken in (row(near_ms=[]), row(far_ms=[]), row(all_up=[0]), row(rate_64=[0])):
+            self.assertRegex("".join(broken.defects()), "no lock was taken")
+
+    def test_only_a_peer_may_time_out_under_contention(self) -> None:
+        for stuck, count in ((row("peer"), 0), (row(), 1)):
+            stuck.add("all_up", Sample(0, timed_out=True))
+            self.assertEqual(len(list(stuck.defects())), count)
 
     def test_two_holders_at_once_are_a_defect(self) -> None:
-        overlapping = compare.measured_together([(0, 1, 5, 6, 0), (0, 4, 8, 9, 1)], 1)
-        self.assertRegex("".join(compare.defects(result(one_killed=overlapping))), "one_killed: two processes")
+        broken = row()
+        broken.add("overlaps", speed.contention([Report([Cycle(0, 1, 5, 6)]), Report([Cycle(0, 4, 8, 9)])], 0, 1)[2])
+        self.assertRegex("".join(broken.defects()), "two processes")
 
-    def test_two_holders_after_a_drop_are_shown_and_are_a_defect_of_ours(self) -> None:
-        table = compare.table([result(two_holders=False), result(two_holders=True)])
-        self.assertRegex(table, r"\| no \|\n.*\| \*\*yes\*\* \|")
-        self.assertEqual(list(compare.defects(result(two_holders=True))), [])
-        self.assertRegex("".join(compare.defects(result(client="this library", two_holders=True))), "two holders")
+    def test_a_lock_that_ends_at_a_drop_is_only_a_defect_of_ours(self) -> None:
+        self.assertEqual(list(row("peer", ends_at_drop=[1]).defects()), [])
+        self.assertRegex("".join(row(ends_at_drop=[1]).defects()), "two holders")
+
+
+class Measuring(unittest.TestCase):
+    def test_a_grant_after_the_end_does_not_count(self) -> None:
+        reports = [Report([Cycle(0, got, got, got) for got in grants], ended_ns=1)
+                   for grants in ((1, 2, 3 * 10**9), (3,))]
+        self.assertEqual(speed.contention(reports, 0, 2), (Sample(1.5), Sample(0.5), Sample(0)))
+
+    def test_a_client_that_times_out_costs_nobody_their_locks(self) -> None:
+        with (workers.started(worker("print('lock 0 1 2 3\\ndone 1 0 4')"), []) as (good,),
+              workers.started(worker("print('lock 0 5 6 7\\nlock 8', end='')"), []) as (stuck,)):
+            stuck.order("contend", 0, "r")
+            self.assertTrue(workers.eventually(lambda: os.pread(stuck.output, 99, 0).endswith(b"lock 8")))
+            reports = [stuck.report(0), *workers.run([good], "contend", 0)]
+        self.assertEqual(speed.contention(reports, 0, 1)[0], Sample(2, timed_out=True))
+
+    def test_a_client_that_ends_is_quoted(self) -> None:
+        with workers.started(worker("raise SystemExit('not ' + 'optimised')"), []) as refusing:
+            self.assertRaisesRegex(RuntimeError, "not optimised", workers.run, refusing, "alone", 0)
 
     def test_a_waiter_that_does_not_wait_is_not_timed(self) -> None:
-        lockless = [sys.executable, "-uc", "print('ready'); input(); print(1); input()"]
         with self.assertRaisesRegex(RuntimeError, "a lock that was held"):
-            compare.after_kill_ms(lockless, None, [], 0)
+            holders.after_kill_ms(worker("print('done 1 0 1')"), [])
 
-    def test_a_grant_after_the_end_does_not_count(self) -> None:
-        late = 3 * 10**9
-        locks = [(0, 1, 2, 3, 0), (0, late, late + 1, late + 2, 1)]
-        self.assertEqual(compare.measured_together(locks, 1)["per_s"], 1)
+    def test_the_processor_time_is_that_of_the_process(self) -> None:
+        times = [time.process_time_ns(), workers.processor_ns(os.getpid()), time.process_time_ns()]
+        self.assertEqual(times, sorted(times))
 
-    def test_the_number_of_servers_tells_rows_apart(self) -> None:
-        self.assertRegex(compare.table([result(), result(servers=1)]), r"ours, 5 servers .*\n.*ours, 1 server ")
+    def test_the_ways_take_turns(self) -> None:
+        self.assertEqual("".join(each.way.name for each in compare.in_turns([row("a"), row("b")], 3)), "abbaab")
 
-    def test_a_client_that_refuses_is_quoted(self) -> None:
-        refusing = [sys.executable, "-c", "import sys; sys.exit('not ' + 'optimised')"]
-        with self.assertRaisesRegex(RuntimeError, "not optimised"):
-            compare.run_clients(refusing, None, 1, "alone", 1, [])
+
+class Setup(unittest.TestCase):
+    def test_each_peer_runs_with_both_settings(self) -> None:
+        peers = [way for way in all_ways(HERE, HERE, "") if way.name not in (OURS, RELEASE)]
+        self.assertEqual([(way.settings, way.command[-1]) for way in peers],
+                         [("defaults", "defaults"), ("tuned", "tuned")] * 9)
+
+    def test_the_npm_packages_are_pinned(self) -> None:
+        locked = json.loads((HERE / "package-lock.json").read_bytes())["packages"]
+        for name, version in json.loads((HERE / "package.json").read_bytes())["dependencies"].items():
+            self.assertEqual(locked[f"node_modules/{name}"]["version"], version.rpartition("@")[2])
+
+    def test_durable_nodes_listen_on_loopback_and_each_has_its_own_file(self) -> None:
+        nodes = servers.DurableRedis(2)
+        with tempfile.TemporaryDirectory() as out, nodes.running(pathlib.Path(out)):
+            sockets = [line.split() for line in pathlib.Path("/proc/net/tcp").read_text().splitlines()]
+            listening = {words[1] for words in sockets if words[3] == "0A"}
+            self.assertLessEqual({f"0100007F:{port:04X}" for port in nodes.ports}, listening)
+            self.assertTrue(workers.eventually(lambda: len(list(pathlib.Path(out).glob("*/*/appendonly*"))) == 2))
+
+    def test_a_folder_in_memory_is_refused(self) -> None:
+        with tempfile.TemporaryDirectory(dir="/dev/shm") as out:
+            words = [sys.executable, "-B", compare.__file__, "--build", out, "--packages", out, "--out", out]
+            said = subprocess.run([*words, "--way", OURS], capture_output=True, text=True).stderr
+        self.assertIn("a folder on a disk", said)
 
 
 if __name__ == "__main__":

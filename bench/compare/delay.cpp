@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Adds latency between clients and servers, for compare.py:  delay MICROSECONDS redis://HOST:PORT...
-// It prints the addresses to use instead, one per line, and exits when its standard input closes. At each
-// line of input, it drops all connections and prints a line.
+// It prints the addresses to use instead, one per line, and exits when its standard input closes. A line
+// of input is either "drop", which drops all connections, or a new delay. It answers each with a line.
 #include <chrono>
 #include <iostream>
 #include <string>
@@ -19,7 +19,11 @@ int main(int argc, char** argv) {
     for (const std::string& uri : proxy.uris()) std::cout << uri << '\n';
     std::cout << std::flush;
     for (std::string line; std::getline(std::cin, line);) {
-        for (std::size_t node = 0; node < servers.size(); ++node) proxy.cut(node);
-        std::cout << "dropped" << std::endl;
+        if (line == "drop") {
+            for (std::size_t node = 0; node < servers.size(); ++node) proxy.cut(node);
+        } else {
+            proxy.set_delay(std::chrono::microseconds{std::stol(line)});
+        }
+        std::cout << "done" << std::endl;
     }
 }

@@ -1,84 +1,64 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Measures what happens to a lock if its holder is killed, or loses its connections; for compare.py."""
+"""Measures what happens to a lock if its holder is killed, or loses its connections."""
 
 import contextlib
-import os
-import pathlib
-import select
-import statistics
-import subprocess
+import threading
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator, Sequence
 
-PATIENCE_S = 20
+from results import Row, Sample
+from speed import Setting, proxied
+from workers import Worker, new_name, started, warm_up
+
 SETTLE_S = 0.3  # for the waiter to begin waiting, which not every client can report
-DROP_WINDOW_S = 3  # shorter than every way's ttl or session timeout
-KILLS_MAX = 21
+DROP_WINDOW_S = 3  # shorter than the ttl
+QUICK_KILLS = 9
 
-Client = subprocess.Popen[str]
-
-
-def first_line(process: Client, patience_s: float = PATIENCE_S) -> str:
-    """Returns the process's next line, or nothing if it times out or exits."""
-    assert process.stdout
-    line = b""
-    while not line.endswith(b"\n") and select.select([process.stdout], [], [], patience_s)[0]:
-        byte = os.read(process.stdout.fileno(), 1)  # read no further, or select() would miss the rest
-        if not byte:
-            break
-        line += byte
-    return line.decode().strip()
-
-
-def tell(process: Client, line: str) -> None:
-    assert process.stdin
-    process.stdin.write(line + "\n")
-    process.stdin.flush()
+starting = threading.Lock()  # two sets of servers must not pick the same free port
 
 
 @contextlib.contextmanager
-def holder_and_waiter(command: list[str], folder: pathlib.Path | None, holders_uris: list[str],
-                      waiters_uris: list[str]) -> Iterator[list[Client]]:
+def holder_and_waiter(command: Sequence[str], holders_uris: list[str],
+                      waiters_uris: list[str]) -> Iterator[tuple[Worker, Worker]]:
     """Yields a process that holds a lock, and one that waits for it."""
-    resource = f"compare-{time.monotonic_ns()}"
-    clients = [subprocess.Popen([*command, "hold", "0", resource, ",".join(uris)], cwd=folder, text=True,
-                                stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL)
-               for uris in (holders_uris, waiters_uris)]
-    try:
-        if not all(first_line(client).startswith("ready") for client in clients):
-            raise RuntimeError(f"a client did not start: {' '.join(command)}")
-        tell(clients[0], "go")
-        if not first_line(clients[0]):
+    resource = new_name()
+    with started(command, holders_uris) as (holder,), started(command, waiters_uris) as (waiter,):
+        warm_up([holder, waiter], "alone", 0.02)
+        holder.order("hold", 0, resource)
+        if not holder.report().locks:
             raise RuntimeError("the holder got no lock")
-        tell(clients[1], "go")
-        if first_line(clients[1], SETTLE_S):
+        waiter.order("hold", 0, resource)
+        if waiter.report(SETTLE_S).locks:
             raise RuntimeError("the waiter got a lock that was held")
-        yield clients
-    finally:
-        for client in clients:
-            client.kill()
-            client.communicate()
+        yield holder, waiter
 
 
-def after_kill_ms(command: list[str], folder: pathlib.Path | None, uris: list[str], seconds: float) -> float | None:
-    """Returns the median time from kill -9 to the waiter's grant, or None if it waits in vain. Repeats for about
-    three times `seconds`."""
-    times: list[float] = []
-    end = time.monotonic() + 3 * seconds
-    while not times or (time.monotonic() < end and len(times) < KILLS_MAX):
-        with holder_and_waiter(command, folder, uris, uris) as (holder, waiter):
-            killed = time.monotonic_ns()
-            holder.kill()
-            granted = first_line(waiter)
-        if not granted:
-            return None
-        times.append((int(granted) - killed) / 1e6)
-    return statistics.median(times)
+def after_kill_ms(command: Sequence[str], uris: list[str]) -> Sample:
+    """Returns the time from kill -9 to the waiter's grant."""
+    with holder_and_waiter(command, uris, uris) as (holder, waiter):
+        killed = time.monotonic_ns()
+        holder.process.kill()
+        granted = waiter.report().ended_ns
+    if granted is None:
+        return Sample(None, timed_out=True)
+    if granted < killed:
+        raise RuntimeError("the waiter got a lock that was held")
+    return Sample((granted - killed) / 1e6)
 
 
-def has_two_holders(command: list[str], folder: pathlib.Path | None, proxied_uris: list[str], uris: list[str],
-                    drop: Callable[[], None]) -> bool:
-    """Returns true if the waiter gets the lock after a proxy has dropped the connections of a holder that works on."""
-    with holder_and_waiter(command, folder, proxied_uris, uris) as (holder, waiter):
-        drop()
-        return bool(first_line(waiter, DROP_WINDOW_S)) and holder.poll() is None
+def measure(row: Row, setting: Setting) -> None:
+    way = row.way
+    with contextlib.ExitStack() as stack:
+        with starting:
+            stack.enter_context(way.servers.running(setting.out))
+            uris = way.servers.uris()
+            proxy, proxied_uris = stack.enter_context(proxied(setting.build, uris))
+        for _ in range(QUICK_KILLS if way.frees_at_once else 1):
+            row.add("after_kill_ms", after_kill_ms(way.command, uris))
+        with holder_and_waiter(way.command, proxied_uris, uris) as (holder, waiter):
+            row.version = holder.version
+            proxy.tell("drop")
+            proxy.answer()
+            row.add("ends_at_drop", Sample(waiter.report(DROP_WINDOW_S).locks))
+            if holder.process.poll() is not None:
+                raise holder.failure("ended when its connections were dropped")

@@ -1,22 +1,24 @@
 // SPDX-License-Identifier: Apache-2.0
-// Shared by the C++ clients that compare.py measures: it parses the arguments, waits for the start and times
-// each lock.
+// Shared by the C++ clients that compare.py measures: it reads their orders and times each lock.
 //
-//   WORKER alone|contend|hold SECONDS RESOURCE URI,URI,...
+//   WORKER defaults|tuned CALLERS URI,URI,...
 //
-// The worker prints "ready NAME", waits for a line, and then locks and unlocks for that long. At the end it
-// prints four CLOCK_MONOTONIC times in ns for each lock: the start and end of the lock, and the start and end
-// of the unlock. With "hold" it locks once, prints the time of the grant, and keeps the lock until it is
-// killed.
+// The worker prints "ready VERSION", and then obeys lines of the form "MODE MILLISECONDS RESOURCE":
+//
+//   alone    locks and unlocks for that long. For each lock it prints "lock" and four times: the start and
+//            end of the lock, and the start and end of the unlock
+//   contend  does the same, and holds each lock for 1 ms
+//   new      lets CALLERS callers lock and unlock new names that begin with RESOURCE
+//   hold     locks once, and keeps the lock
+//
+// After each order it prints "done LOCKS FAILURES TIME". Times are nanoseconds of CLOCK_MONOTONIC.
 #pragma once
 
+#include <atomic>
 #include <chrono>
 #include <cstdint>
-#include <cstdio>
-#include <cstdlib>
 #include <exception>
 #include <iostream>
-#include <sstream>
 #include <string>
 #include <thread>
 #include <vector>
@@ -27,56 +29,60 @@ namespace redlock::bench {
     return std::chrono::steady_clock::now().time_since_epoch().count();
 }
 
-template <class Lock>
-[[noreturn]] void hold(const Lock& lock, const std::string& resource) {
-    for (bool has_lock = false; !has_lock;) {
-        try {
-            lock(resource);
-            has_lock = true;
-        } catch (const std::exception&) {  // its wait has ended
-        }
-    }
-    std::cout << now_ns() << std::endl;
-    std::cin.get();
-    std::_Exit(0);
-}
+struct Order {
+    std::string mode{};
+    std::string resource{};
+    std::int64_t end_ns = 0;
+    std::atomic<long> begun{0};
+    std::atomic<long> failed{0};
 
-/// `lock` and `unlock` throw if they fail. Such a cycle does not count.
-template <class Lock, class Unlock>
-int run_worker(int argc, char** argv, const std::string& name, const Lock& lock, const Unlock& unlock) {
-    if (argc != 5) return 2;
-    const bool is_alone = std::string{argv[1]} == "alone";
-    const std::string resource = argv[3];
-    lock(resource + "/warm-up/" + std::to_string(now_ns()));
-    unlock();
-    std::cout << "ready " << name << std::endl;
-    std::string go;
-    std::getline(std::cin, go);
-    if (std::string{argv[1]} == "hold") hold(lock, resource);
-    const std::int64_t end = now_ns() + std::stol(argv[2]) * 1'000'000'000;
-    std::ostringstream all;
-    while (now_ns() < end) {
+    [[nodiscard]] bool goes_on() const { return now_ns() < end_ns; }
+
+    /// Counts a lock, and returns its name.
+    [[nodiscard]] std::string begin_lock() {
+        const long number = ++begun;
+        return mode == "new" ? resource + '/' + std::to_string(number) : resource;
+    }
+};
+
+/// Runs one blocking caller. The client's `lock` and `unlock` throw if they fail.
+template <class Client>
+void cycle(Client& client, Order& order) {
+    while (order.goes_on()) {
         try {
             const std::int64_t asked = now_ns();
-            lock(resource);
+            auto held = client.lock(order.begin_lock());
             const std::int64_t got = now_ns();
-            if (!is_alone) std::this_thread::sleep_for(std::chrono::milliseconds{1});
+            if (order.mode == "contend") std::this_thread::sleep_for(std::chrono::milliseconds{1});
             const std::int64_t given = now_ns();
-            unlock();
-            all << asked << ' ' << got << ' ' << given << ' ' << now_ns() << '\n';
-        } catch (const std::exception& error) {
-            std::cerr << error.what() << '\n';
+            client.unlock(held);
+            const std::int64_t freed = now_ns();
+            if (order.mode != "new")
+                std::cout << "lock " << asked << ' ' << got << ' ' << given << ' ' << freed << std::endl;
+        } catch (const std::exception&) {
+            ++order.failed;
         }
     }
-    std::cout << all.str() << std::flush;
-    return 0;
 }
 
-[[nodiscard]] inline std::vector<std::string> uris_in(const std::string& text) {
-    std::vector<std::string> all;
-    std::istringstream list{text};
-    for (std::string uri; std::getline(list, uri, ',');) all.push_back(uri);
-    return all;
+template <class Client>
+void run_worker(Client& client, const std::string& version, int callers) {
+    std::vector<decltype(client.lock(""))> kept;
+    std::cout << "ready " << version << std::endl;
+    for (;;) {
+        Order order;
+        std::int64_t length_ms = 0;
+        if (!(std::cin >> order.mode >> length_ms >> order.resource)) return;
+        order.end_ns = now_ns() + length_ms * 1'000'000;
+        if (order.mode == "hold")
+            kept.push_back(client.lock(order.begin_lock()));
+        else if (callers == 1)
+            cycle(client, order);
+        else
+            client.cycle_together(callers, order);
+        std::cout << "done " << order.begun - order.failed << ' ' << order.failed << ' ' << now_ns()
+                  << std::endl;
+    }
 }
 
 }  // namespace redlock::bench

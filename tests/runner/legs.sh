@@ -101,7 +101,6 @@ leg_shell() {
 
 # mypy skips these files, which are not fully typed.
 untyped_python='./bench/compare/clients.py
-./bench/compare/compare.py
 ./bench/compile_cost/table.py
 ./bench/compile_cost/table_test.py
 ./bench/report.py

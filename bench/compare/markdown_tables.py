@@ -1,0 +1,102 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Formats the comparison's results as Markdown."""
+
+import math
+import statistics
+from collections.abc import Iterator
+
+from results import Row
+from ways import OURS, RELEASE
+
+TABLES = {
+    "New names": {"rate_1": "1 caller, locks/s", "client_us_1": "client, µs", "node_us_1": "node, µs",
+                  "rate_64": "64 callers, locks/s", "client_us_64": "client, µs", "node_us_64": "node, µs"},
+    "Contention and a failed server": {"all_up": "all up, locks/s", "one_hung": "one hung", "one_killed": "one killed",
+                                       "all_up_changes": "all up, changes of holder/s"},
+    "Latency and a failed holder": {"near_ms": "near, ms", "far_ms": "0.8 ms away, ms",
+                                    "after_kill_ms": "holder killed, ms",
+                                    "ends_at_drop": "lock ends when the connection drops"},
+}
+MARKS = {"†": "A client timed out.",
+         "‡": "Some calls failed."}
+
+
+def two_digits(value: float) -> str:
+    rounded = float(f"{value:.2g}")
+    return f"{rounded:,.{max(0, 1 - math.floor(math.log10(rounded)))}f}" if rounded else "0"
+
+
+def with_range(values: list[float]) -> str:
+    median, least, most = (two_digits(value) for value in (statistics.median(values), min(values), max(values)))
+    return median if least == most else f"{median} ({least}–{most})"
+
+
+def cell(row: Row, figure: str, has_range: bool = True) -> str:
+    samples, values = row.samples.get(figure, []), row.values(figure)
+    if values and not has_range:
+        values = [statistics.median(values)]
+    timed_out, had_failures = any(each.timed_out for each in samples), any(each.had_failures for each in samples)
+    if not any(values) and (timed_out or had_failures):
+        return "timeout" if timed_out else "errors"
+    if not values:
+        return "–"
+    if figure == "ends_at_drop":
+        return "yes" if any(values) else "no"
+    return with_range(values) + "†" * timed_out + "‡" * had_failures
+
+
+def layout(head: list[str], lines: list[list[str]], text_columns: int) -> str:
+    rule = "|" + "---|" * text_columns + "--:|" * (len(head) - text_columns)
+    first, *others = ("| " + " | ".join(line) + " |" for line in (head, *lines))
+    text = "\n".join([first, rule, *others])
+    return "\n\n".join([text, *(f"{mark} {meaning}" for mark, meaning in MARKS.items() if mark in text)])
+
+
+def table(rows: list[Row], columns: dict[str, str]) -> str:
+    lines = [[row.name(), row.way.language, row.way.settings, *(cell(row, figure) for figure in columns)]
+             for row in rows if columns.keys() & row.samples.keys()]
+    return layout(["way", "client", "settings", *columns.values()], lines, 3) if lines else ""
+
+
+def ratio(ours: list[Row], rivals: list[Row], title: str, target: float) -> list[str]:
+    """Divides our rate by the fastest rival's, turn by turn. Gives no verdict if any of them lacks a turn."""
+    rates = [row.values("rate_64") for row in ours + rivals]
+    is_whole = all(each and all(each) and len(each) == len(rates[0]) for each in rates)
+    if not (ours and rivals and is_whole):
+        return [title, "–", f"at least {target:g}", "no data"]
+    best = max(rivals, key=lambda row: row.median("rate_64") or 0)
+    ratios = [our / their for our, their in zip(rates[0], best.values("rate_64"))]
+    median = statistics.median(ratios)
+    verdict = "met" if median >= target else f"MISSED by {two_digits(100 * (1 - median / target))} %"
+    return [f"{title}: {best.label()}", with_range(ratios), f"at least {target:g}", verdict]
+
+
+def targets(rows: list[Row]) -> str:
+    ours = [row for row in rows if row.label() == f"{OURS} (defaults)"]
+    lines = [ratio(ours, [row for row in rows if row.way.name == RELEASE], "the baseline", 1.3),
+             ratio(ours, [row for row in rows if row.way.language == "Node.js"], "the best from npm", 2)]
+    return layout(["our defaults with 64 callers, against", "ratio", "target", "verdict"], lines, 1)
+
+
+def headline(rows: list[Row]) -> str:
+    """Shows the medians of the Redlock clients on five nodes. A peer's cell is "defaults / tuned"."""
+    columns = {"rate_64": "64 callers, new names", "all_up": "8 processes, one name", "one_hung": "and a server hung",
+               "one_killed": "or killed"}
+    groups: dict[str, list[Row]] = {}
+    for row in rows:
+        if row.way.servers.count == 5 and columns.keys() <= row.samples.keys():
+            name = row.label() if row.way.name == OURS else f"{row.name()} ({row.way.language})"
+            groups.setdefault(name, []).append(row)
+    lines = [[name, *(" / ".join(cell(row, figure, has_range=False) for row in group) for figure in columns)]
+             for name, group in groups.items()]
+    return layout(["locks per second, defaults / tuned", *columns.values()], lines, 1) if lines else ""
+
+
+def sections(rows: list[Row]) -> Iterator[str]:
+    for title, columns in TABLES.items():
+        if text := table(rows, columns):
+            yield f"## {title}\n\n{text}"
+            if "rate_64" in columns:
+                yield targets(rows)
+    if text := headline(rows):
+        yield f"## For the README\n\n{text}"
