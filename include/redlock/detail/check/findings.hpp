@@ -24,6 +24,7 @@
 #include "redlock/detail/nodes/patience.hpp"
 #include "redlock/detail/nodes/transport.hpp"
 #include "redlock/detail/protocol/cluster_nodes.hpp"
+#include "redlock/detail/protocol/errors.hpp"
 #include "redlock/detail/protocol/info.hpp"
 #include "redlock/detail/protocol/products.hpp"
 #include "redlock/options.hpp"
@@ -239,6 +240,8 @@ class NodeExamination {
         if (!is_misnamed && !examine_slot()) examine_writes();
     }
 
+    static constexpr std::string_view over_maxmemory = "it uses more memory than maxmemory";
+
     /// Returns a reason to refuse writes that is visible in INFO, or nothing.
     [[nodiscard]] std::string_view refusal_in_info() const {
         const std::string_view memory = facts_.memory;
@@ -248,7 +251,7 @@ class NodeExamination {
         };
         if (info_field(memory, "maxmemory_policy") == "noeviction" && bytes("maxmemory") > 0 &&
             bytes("used_memory") > bytes("maxmemory") + bytes("mem_not_counted_for_evict")) {
-            return "it uses more memory than maxmemory";
+            return over_maxmemory;
         }
         const bool lacks_replicas = info_field(facts_.replication, "min_slaves_good_slaves") == "0";
         return lacks_replicas ? "it has fewer replicas than min-replicas-to-write" : "";
@@ -266,8 +269,10 @@ class NodeExamination {
         if (refusal.empty()) return;
         if (refusal.starts_with("READONLY")) return found_replica();  // reached if INFO is denied
         if (is_cluster_error(refusal)) return found_cluster_error(refusal);
+        const bool is_full = refusal == over_maxmemory || has_code(refusal, "OOM");
         found(Severity::error, Code::writes_refused, std::string{refusal}, why,
-              "fix the cause that it reports; see also the server's log");
+              is_full ? std::string{full_memory_remedy}
+                      : "fix the cause that it reports; see also the server's log");
     }
 
     [[nodiscard]] static bool is_cluster_error(std::string_view error) noexcept {
@@ -320,8 +325,7 @@ class NodeExamination {
         if (has_limit && is_known && used >= most / 10 * 9) {
             found(Severity::warning, Code::memory_nearly_full,
                   joined({"it uses ", info_field(info, "used_memory_human"), " of ", limit}),
-                  "when its memory is full it refuses locks (OOM)",
-                  "raise maxmemory, or lower fence_ttl, the time that a counter is kept after its last use");
+                  "when its memory is full it refuses locks (OOM)", std::string{full_memory_remedy});
         }
     }
 

@@ -12,10 +12,12 @@
 #include <vector>
 
 #include "redlock/detail/base/format.hpp"
+#include "redlock/detail/base/loops.hpp"
 #include "redlock/detail/engine/scheduler.hpp"
 #include "redlock/detail/lock/lease.hpp"
 #include "redlock/detail/nodes/round.hpp"
 #include "redlock/detail/protocol/claim.hpp"
+#include "redlock/detail/protocol/errors.hpp"
 #include "redlock/detail/protocol/quorum.hpp"
 #include "redlock/options.hpp"
 #include "redlock/result.hpp"
@@ -72,9 +74,14 @@ namespace redlock { inline namespace v0_5 { namespace detail {
     return failure;
 }
 
-/// Adds what to do if the nodes were too slow for the round.
+/// Adds what to do if the nodes were too slow for the round, or too full.
 [[nodiscard]] inline Failure advised(Scheduler& scheduler, const Round& round, Failure failure) {
-    failure.set_advice(scheduler.deadlines().advice_on(round));
+    std::string advice = scheduler.deadlines().advice_on(round);
+    const auto is_full = [](const Ballot& ballot) { return has_code(ballot.text, "OOM"); };
+    const bool lacks_votes = failure == errc::unreachable || failure == errc::unknown;
+    if (advice.empty() && lacks_votes && any_of(round.ballots, is_full))
+        advice = joined({"a node's memory is full: ", full_memory_remedy});
+    failure.set_advice(std::move(advice));
     return failure;
 }
 

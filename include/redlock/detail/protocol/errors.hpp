@@ -95,4 +95,9 @@ inline constexpr std::string_view no_time_in_scripts =
     " (its scripts may not call TIME: set fencing = false and, in a cluster, restart_quarantine = 0, and use "
     "no readers)";
 
+/// What to do about the error OOM. A shorter fence_ttl does not remove the counters that exist.
+inline constexpr std::string_view full_memory_remedy =
+    "raise maxmemory; if fencing counters fill it (each name leaves one), also give all clients the same "
+    "shorter Options::fence_ttl, such as ten minutes for a lock per order";
+
 }}}  // namespace redlock::detail
