@@ -104,6 +104,7 @@ using redlock::LeaderOptions;
 using redlock::AcquiredEvent;
 using redlock::AttemptEvent;
 using redlock::ClockJumpedEvent;
+using redlock::ClockOffsetEvent;
 using redlock::Event;
 using redlock::ExtendedEvent;
 using redlock::LateVoteEvent;

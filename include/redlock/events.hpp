@@ -211,6 +211,13 @@ struct StatusEvent : Event {
     std::chrono::microseconds oldest_lock_age{0};  ///< 0 if no lock is held
 };
 
+/// This machine's wall clock differs from that of a quorum by more than half of Options::fence_ttl, so
+/// fencing tokens may go backwards after a counter expires.
+struct ClockOffsetEvent : Event {
+    std::chrono::microseconds offset{0};  ///< the nodes' clock minus ours; slow replies understate it
+    std::string detail{};                 ///< the cause, the consequence and the remedy
+};
+
 /// The base class for Options::observer. Override the functions for the events that you want.
 ///
 /// Each Redlock delivers its events in order, one at a time, on a dedicated thread with no mutex held. The
@@ -280,6 +287,9 @@ class Observer {
 
     /// A login has found a risk that was not yet reported for this node. Redlock::check() finds more.
     virtual void on_node_unsafe(const UnsafeNodeEvent& /*event*/) {}
+
+    /// Called at most once an hour, and only with Options::fencing.
+    virtual void on_clock_offset(const ClockOffsetEvent& /*event*/) {}
 };
 
 }}  // namespace redlock

@@ -47,6 +47,9 @@ class CombinedObserver final : public Observer {
     void on_clock_jumped(const ClockJumpedEvent& event) override {
         forward(all_, &Observer::on_clock_jumped, event);
     }
+    void on_clock_offset(const ClockOffsetEvent& event) override {
+        forward(all_, &Observer::on_clock_offset, event);
+    }
     void on_other_list(const OtherListEvent& event) override {
         forward(all_, &Observer::on_other_list, event);
     }

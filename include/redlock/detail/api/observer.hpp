@@ -137,6 +137,7 @@ class LogObserver final : public Observer {
     void on_clock_jumped(const ClockJumpedEvent& event) override {
         write(Level::warning, {event.endpoint, ": ", event.detail});
     }
+    void on_clock_offset(const ClockOffsetEvent& event) override { write(Level::warning, {event.detail}); }
     void on_other_list(const OtherListEvent& event) override {
         write(event.allows_two_holders ? Level::error : Level::warning, {event.endpoint, ": ", event.detail});
     }

@@ -19,6 +19,7 @@
 #include "redlock/detail/check/failovers.hpp"
 #include "redlock/detail/check/findings.hpp"
 #include "redlock/detail/check/questions.hpp"
+#include "redlock/detail/nodes/own_clock.hpp"
 #include "redlock/detail/protocol/info.hpp"
 #include "redlock/detail/protocol/products.hpp"
 #include "redlock/detail/protocol/quorum.hpp"
@@ -100,7 +101,16 @@ inline void warn_against_starting(std::vector<Finding>& findings) {
 
 /// Reports this machine's clock if most nodes agree on a different time.
 inline void examine_own_clock(const std::vector<NodeFacts>& all, std::chrono::microseconds true_offset,
-                              std::vector<Finding>& findings) {
+                              const std::optional<WrongClock>& wrong, std::vector<Finding>& findings) {
+    if (wrong) {
+        return findings.push_back({Severity::warning,
+                                   Finding::Code::clock_offset,
+                                   std::nullopt,
+                                   {},
+                                   wrong->text(),
+                                   std::string{WrongClock::consequence},
+                                   std::string{WrongClock::remedy}});
+    }
     std::chrono::microseconds latency{0};
     for (const NodeFacts& facts : all) latency = std::max(latency, facts.latency);
     if (!is_clock_wrong(true_offset, latency)) return;
@@ -159,14 +169,15 @@ inline void examine_own_tls(const std::vector<NodeFacts>& all, const Options& op
 
 [[nodiscard]] inline CheckReport report_of(const std::vector<NodeFacts>& all,
                                            const std::vector<RightProbe>& probes, const Options& options,
-                                           std::int64_t wall_us) {
+                                           std::int64_t wall_us,
+                                           const std::optional<WrongClock>& wrong_clock = {}) {
     CheckReport report;
     const std::chrono::sys_seconds now{std::chrono::seconds{wall_us / 1'000'000}};
     const std::chrono::microseconds true_offset = median_offset(all);
     examine_lists(all, report.findings);
     examine_node_count(all.size(), report.findings);
     examine_margin(all, options, report.findings);
-    examine_own_clock(all, true_offset, report.findings);
+    examine_own_clock(all, true_offset, wrong_clock, report.findings);
     examine_own_tls(all, options, now, report.findings);
     for (std::size_t i = 0; i < all.size(); ++i) {
         const NodeFacts& facts = all[i];

@@ -80,7 +80,7 @@ class Survey {
         co_await scheduler_.verdict_of(last_, nullptr);
         note_absent(last_);
         co_await scheduler_.verdict_of(late_connects(), nullptr);
-        co_return report_of(facts(), probes_, options(), wall_us_);
+        co_return report_of(facts(), probes_, options(), wall_us_, scheduler_.nodes().own_clock().fault());
     }
 
    private:

@@ -9,6 +9,7 @@
 #include <string>
 #include <utility>
 
+#include "redlock/detail/base/clock_base.hpp"
 #include "redlock/detail/base/format.hpp"
 #include "redlock/detail/base/time_point.hpp"
 #include "redlock/detail/base/times.hpp"
@@ -23,7 +24,7 @@ struct ClockJump {
     bool is_of_another_server = false;  ///< a failover brought in another machine with its own clock
 };
 
-/// Compares a node's replies to TIME with our lease clock. This machine's wall clock plays no part.
+/// Compares a node's replies to TIME with our lease clock. A step of our own wall clock is no jump.
 ///
 /// The node reads its clock between our send and our read, so each reply bounds its time at one moment of
 /// ours. Between replies the bounds advance by the elapsed time, and widen by the allowed drift. A reply
@@ -98,6 +99,17 @@ class ClockWatch {
         return std::chrono::microseconds{jumped_us_};
     }
     [[nodiscard]] const std::optional<ClockJump>& last_jump() const noexcept { return last_jump_; }
+
+    /// Returns the node's wall clock minus ours: of all values that its replies allow, the nearest to zero.
+    [[nodiscard]] std::chrono::microseconds certain_offset(const ClockBase& clock,
+                                                           const Options& options) const {
+        if (!known_) return {};
+        // In this order, a pause of the thread only widens the range.
+        const std::int64_t least = moved(known_->bounds, known_->at, clock.now(), options).least;
+        const std::int64_t ours = clock.wall_us();
+        const std::int64_t most = moved(known_->bounds, known_->at, clock.now(), options).most;
+        return std::chrono::microseconds{std::max(least, std::min(ours, most)) - ours};
+    }
 
    private:
     /// Bounds the node's time at one moment of ours.

@@ -23,6 +23,7 @@
 #include "redlock/detail/nodes/node_owner.hpp"
 #include "redlock/detail/nodes/nodes_events.hpp"
 #include "redlock/detail/nodes/obstructions.hpp"
+#include "redlock/detail/nodes/own_clock.hpp"
 #include "redlock/detail/nodes/round.hpp"
 #include "redlock/detail/nodes/transport.hpp"
 #include "redlock/detail/protocol/quorum.hpp"
@@ -48,6 +49,7 @@ class Nodes final : private NodeOwner {
 
     [[nodiscard]] Node& operator[](std::size_t i) noexcept { return nodes_[i]; }
     [[nodiscard]] ListWatch& lists() noexcept { return lists_; }
+    [[nodiscard]] const OwnClock& own_clock() const noexcept { return own_clock_; }
     /// Any thread may call this.
     [[nodiscard]] const Deadlines& deadlines() const noexcept { return deadlines_; }
 
@@ -272,6 +274,7 @@ class Nodes final : private NodeOwner {
 
     void on_answer(std::size_t i, const RoundPtr& round, const Ballot& answer) override {
         if (round->command.kind() == Command::Kind::announce) lists_.on_answer(i, answer);
+        if (round->command.kind() == Command::Kind::time) own_clock_.on_time(i);
         Ballot& ballot = round->ballots[i];
         const auto latency = std::max(std::chrono::nanoseconds{0}, awake_at_ - round->started);
         ballot.latency = std::chrono::duration_cast<std::chrono::microseconds>(latency);
@@ -424,6 +427,7 @@ class Nodes final : private NodeOwner {
     std::vector<Node> nodes_;
     Deadlines deadlines_{context_, nodes_, events_};
     ListWatch lists_{context_, nodes_};
+    OwnClock own_clock_{context_, nodes_};
     std::vector<RoundPtr> unwritten_;  ///< awaited rounds, until the transport tries to write them
     std::uint64_t successful_rounds_ = 0;
     TimePoint read_until_{};
