@@ -27,12 +27,12 @@ _redlock() {
         return
         ;;
     --nodes | --user | --node-timeout | --quarantine | --server-name | --ttl | -w | --wait | -E | --kill-after | --interval | --count | \
-        --connect-timeout | --fence-suffix | --queue-suffix | --meta-prefix | --shards | --hold | --stop-time | --permits | --also | --timeout | --conflict-exit-code | -c | --command)
+        --connect-timeout | --fence-ttl | --fence-suffix | --queue-suffix | --meta-prefix | --shards | --hold | --stop-time | --permits | --also | --timeout | --conflict-exit-code | -c | --command)
         return
         ;;
     esac
     options='--nodes --nodes-file --user --password-file --node-timeout --quarantine --ca --cert --key --server-name --verbose --help'
-    options+=' --connect-timeout --fence-suffix --queue-suffix --meta-prefix'
+    options+=' --connect-timeout --fence-ttl --fence-suffix --queue-suffix --meta-prefix'
     case $subcommand in
     run)
         # The lock's name is followed by a command and its arguments.

@@ -4,12 +4,14 @@
 #include <algorithm>
 #include <exception>
 #include <future>
+#include <memory>
 #include <stdexcept>
 #include <utility>
 #include <variant>
 
 #include <redlock/detail/base/format.hpp>
 #include <redlock/detail/protocol/margin.hpp>
+#include <redlock/observer.hpp>
 #include <redlock/redlock.hpp>
 
 #include "run/acquire.hpp"
@@ -45,6 +47,11 @@ void warn_of_slips(const RunSettings& how, const redlock::Options& options) {
         say("--stop-time is shorter than --kill-after, so a job that is slow to stop may outlast the lock");
     }
 }
+
+/// Other warnings need --verbose. This one concerns the job's fencing token, so cron should mail it.
+struct ClockWarner final : redlock::Observer {
+    void on_clock_offset(const redlock::ClockOffsetEvent& event) override { say(event.detail); }
+};
 
 /// A failure here does not change the exit status.
 void write_metrics(const RunSettings& how, const RunRecord& record, Notices& notices) try {
@@ -147,7 +154,10 @@ int run(const Settings& settings, const RunSettings& how) {
     try {
         // These may wait for a pipe, so they come before any signal is blocked.
         const redlock::Endpoints nodes = nodes_of(settings);
-        const redlock::Options options = options_of(settings, nodes);
+        redlock::Options options = options_of(settings, nodes);
+        if (settings.verbosity == 0)
+            options.observer =
+                redlock::combine_observers({options.observer, std::make_shared<ClockWarner>()});
         check_stop_time(how, options);
         const bool is_verbose = settings.is_verbose();
         if (is_verbose) warn_of_slips(how, options);

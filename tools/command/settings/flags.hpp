@@ -86,6 +86,9 @@ inline void add_settings(CLI::App& app, Settings& all) {
     key->needs(cert);
     app.add_option("--server-name", all.server_name, "the name in the nodes' certificates")
         ->type_name("NAME");
+    app.add_option("--fence-ttl", all.fence_ttl_s, "how long the nodes keep an unused fencing counter (1d)")
+        ->transform(time_in_seconds)
+        ->type_name("TIME");
     app.add_option("--fence-suffix", all.fence_suffix, "ends the key of a fencing counter (redlock-fence)")
         ->type_name("WORD");
     app.add_option("--queue-suffix", all.queue_suffix, "ends the key of a queue of waiters (redlock-queue)")

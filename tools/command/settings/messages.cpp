@@ -36,6 +36,7 @@ constexpr auto phrases = std::to_array<std::pair<std::string_view, std::string_v
     {"set fencing = false and, in a cluster, restart_quarantine = 0, and use no readers",
      "use another service"},
     {"restart_quarantine = 0", "--quarantine 0"},
+    {"Options::fence_ttl", "--fence-ttl"},
     {"Options::fence_suffix", "--fence-suffix"},
     {"Options::queue_suffix", "--queue-suffix"},
     {"Options::meta_prefix", "--meta-prefix"},
@@ -52,8 +53,6 @@ constexpr auto phrases = std::to_array<std::pair<std::string_view, std::string_v
     {"come after node_timeout", "come after --node-timeout"},
     {"without restart_quarantine it", "without --quarantine it"},
     {"and restart_quarantine is", "and --quarantine is"},
-    {"or lower fence_ttl, the time that a counter is kept after its last use",
-     "or use fewer lock names: each leaves a counter for a day after its last use"},
     {"the key that check() tries", "the key that redlock check tries"},
     {"check(name), with the name of a resource", "redlock check NAME, with the name of a lock"},
 });

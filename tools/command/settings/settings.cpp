@@ -73,6 +73,7 @@ std::string owner_of_this_process() {
 
 redlock::Options options_of(const Settings& settings, const redlock::Endpoints& nodes) {
     redlock::Options options;
+    options.fence_ttl = milliseconds_of(settings.fence_ttl_s, "--fence-ttl");
     options.fence_suffix = settings.fence_suffix;
     options.queue_suffix = settings.queue_suffix;
     options.meta_prefix = settings.meta_prefix;

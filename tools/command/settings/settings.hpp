@@ -37,6 +37,7 @@ struct Settings {
     std::string queue_suffix = redlock::Options::defaults().queue_suffix;
     std::string meta_prefix = redlock::Options::defaults().meta_prefix;
     double connect_timeout_s = 1;
+    double fence_ttl_s = std::chrono::duration<double>{redlock::Options::defaults().fence_ttl}.count();
 
     /// Returns true if a person reads standard error. Hints depend on that, because cron mails all output.
     [[nodiscard]] bool is_verbose() const;

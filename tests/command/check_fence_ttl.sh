@@ -1,0 +1,48 @@
+#!/usr/bin/env bash
+# SPDX-License-Identifier: Apache-2.0
+# Checks --fence-ttl, and the messages that name it.
+set -euo pipefail
+
+# shellcheck source=tests/command/parts.sh
+source "$(dirname -- "${BASH_SOURCE[0]}")/parts.sh"
+
+export REDLOCK_NODES=unix://$directory/node1.sock
+patient=(--node-timeout 5s --connect-timeout 5s)
+
+sets_the_life_of_a_counter() {
+    local left
+    expect 0 '' "${patient[@]}" run --fence-ttl 10m short -- true
+    left=$(query node1 ttl '{short}:redlock-fence')
+    ((left > 500 && left < 1200)) || fail "the counter lives for $left s"
+    expect 0 '' "${patient[@]}" run usual -- true
+    left=$(query node1 ttl '{usual}:redlock-fence')
+    ((left > 86000)) || fail "by default, the counter lives for $left s"
+    expect 125 '--fence-ttl' --fence-ttl 0 run a -- true
+    expect 125 '--fence-ttl' --fence-ttl=-1 run a -- true
+}
+
+is_the_remedy_for_a_full_node() {
+    query node1 config set maxmemory 1 >/dev/null
+    expect 125 'the same shorter --fence-ttl' "${patient[@]}" run a -- true
+    expect 2 'the same shorter --fence-ttl' "${patient[@]}" check
+    query node1 config set maxmemory 0 >/dev/null
+}
+
+warnings() { grep -c 'behind that of the nodes, more than half of --fence-ttl' "$directory/out"; }
+
+limits_the_error_of_the_clock() {
+    launch relay.log python3 -B "$(dirname -- "${BASH_SOURCE[0]}")/clock_relay.py" "$directory"/{ahead,node1}.sock 60
+    says relay.log listening
+    local flags=("${patient[@]}" --nodes "unix://$directory/ahead.sock")
+    expect 0 '' "${flags[@]}" run a -- true
+    [[ $(warnings) == 0 ]] || fail 'a minute is too much for the default'
+    flags+=(--fence-ttl 1m)
+    expect 0 '' "${flags[@]}" run a -- true
+    [[ $(warnings) == 1 ]] || fail "run warns $(warnings) times"
+    expect 0 '' "${flags[@]}" -v run a -- true
+    [[ $(warnings) == 1 ]] || fail "run -v warns $(warnings) times"
+    expect 1 'raise --fence-ttl in all clients' "${flags[@]}" check
+    [[ $(warnings) == 1 ]] || fail "check warns $(warnings) times"
+}
+
+run_cases sets_the_life_of_a_counter is_the_remedy_for_a_full_node limits_the_error_of_the_clock
