@@ -19,8 +19,9 @@ add_executable(redlock_bench_goodput EXCLUDE_FROM_ALL goodput/main.cpp)
 redlock_use(redlock_bench_goodput)
 target_link_libraries(redlock_bench_goodput PRIVATE redlock_test_support)
 
-# renewal.sh builds these itself, the first also with the headers of releases. Here they only have to compile.
-add_library(redlock_bench_renewal OBJECT renewal/cell.cpp renewal/idle.cpp renewal/storm.cpp)
+# renewal.sh and node_cost.sh build these themselves, some also with older headers. Here they only have to compile.
+add_library(redlock_bench_renewal OBJECT renewal/cell.cpp renewal/idle.cpp renewal/load.cpp renewal/storm.cpp
+                                         node_cost/node_cost.cpp)
 redlock_use(redlock_bench_renewal COMPILED)
 target_link_libraries(redlock_bench_renewal PRIVATE redlock_test_support)
 target_compile_options(redlock_bench_renewal PRIVATE -O0)

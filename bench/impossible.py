@@ -46,7 +46,7 @@ RANGES = (
     Range(r"leases/batch/delayed batch_us", ROUND_TRIP_US / 1000, math.inf, "1000 extensions need a round trip"),
     Range(r"leases/batch/unix batch_us", 1, math.inf, "a node needs over 1 µs to run an extension's script"),
     Range(r".* (early|redlock_allocations)", 0, math.inf, "a count is not negative"),
-    Range(r".* (hung_resident_growth_kib|longest_delay_ms)", -math.inf, math.inf, "a difference is finite"),
+    Range(r".* hung_resident_growth_kib", -math.inf, math.inf, "a difference is finite"),
     Range(r".*", ABOVE_ZERO, math.inf, "it must be finite and above zero"),
 )
 

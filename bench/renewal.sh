@@ -6,6 +6,7 @@
 #     cells                      those of bench/renewal/cells.txt, beside releases 0.3 and 0.4; about six minutes
 #     storm                      200 Redlocks while a node restarts or flaps; about 45 s
 #     idle                       the processor time of one renewed lock; 20 s
+#     load                       the largest number of locks that are renewed on time; about four minutes
 #   --only REGEX                 only the cells whose names match
 #   --out DIR                    where the builds are kept (default: build/renewal)
 #
@@ -26,7 +27,7 @@ give_up() {
     exit 2
 }
 
-build() { bench/renewal/build.sh "$out" "$@" || give_up "the build of $1 failed"; }
+build() { bench/build_program.sh "$out" "$1" "bench/renewal/$2.cpp" || give_up "the build of $1 failed"; }
 
 # row <name> <locks> <width> <round trips> <spread> <fault>
 row() {
@@ -58,7 +59,7 @@ cells() {
 
 while (($# > 0)); do
     case $1 in
-        cells | storm | idle) parts+=("$1") ;;
+        cells | storm | idle | load) parts+=("$1") ;;
         --only | --out)
             [[ -n ${2:-} ]] || give_up "$1 needs a value"
             if [[ $1 == --only ]]; then only=$2; else out=$2; fi

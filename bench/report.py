@@ -210,18 +210,6 @@ def print_leases(results):
         value = results.median(f"leases/{name}", counter)
         return show(value * factor if value is not None else None, form)
 
-    head = ["", "% of a core", "commands/s", "renewals/s", "latest, ms", "bytes each"]
-    columns = (
-        ("processor_percent", ".1f"),
-        ("commands_per_s", ".0f"),
-        ("renewals_per_s", ".0f"),
-        ("longest_delay_ms", ".1f"),
-        ("bytes_per_lease", ".0f"),
-    )
-    label = f"{of('renewing', 'leases', '.0f')} leases, ttl {of('renewing', 'ttl_s', '.0f')} s"
-    rows = [[label, *(of("renewing", counter, form) for counter, form in columns)]]
-    table("Leases being renewed, N=5, unix sockets, fenced, one Redlock", head, rows)
-
     head = ["", "one by one", "in a batch", "ratio", "CPU one by one", "CPU in a batch", "ratio"]
     columns = (
         ("one_by_one_us", ".1f"),
@@ -352,7 +340,6 @@ def print_readers(results):
 def print_summary(results):
     of_bound, of_own = "redlock_per_s/pipelined_per_s", "redlock_per_s/own_connections_per_s"
     processor = "redlock_processor_us/own_connections_processor_us"
-    leases = show(results.median("leases/renewing", "leases"), ",.0f")
     figures = (
         ("100 coroutines, plain: allocations per cycle", "async/unix/plain/C100", "redlock_allocations", ".1f"),
         ("100 coroutines, fenced: allocations per cycle", "async/unix/fenced/C100", "redlock_allocations", ".1f"),
@@ -362,7 +349,6 @@ def print_summary(results):
         ("2 threads, plain: × own connections", "threads/unix/plain/T2", of_own, ".2f"),
         ("8 threads, plain: × own connections", "threads/unix/plain/T8", of_own, ".2f"),
         ("1 thread, plain: processor time, × raw sockets", "threads/unix/plain/T1", processor, ".2f"),
-        (f"{leases} renewed leases: % of a core", "leases/renewing", "processor_percent", ".1f"),
     )
     rows = [[label, show(results.median(name, counter), form)] for label, name, counter, form in figures]
     table("Summary, N=5, unix sockets", ["", "measured"], rows)

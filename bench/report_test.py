@@ -53,7 +53,6 @@ class Impossible(unittest.TestCase):
             ("readers/writer/delayed", "round_trip_us", (1700,), (100,)),
             ("leases/batch/delayed", "batch_us", (25,), (0.5,)),
             ("leases/batch/unix", "batch_us", (20,), (0.05,)),
-            ("leases/renewing", "bytes_per_lease", (2000,), (0,)),
             ("async/unix/plain/C1", "redlock_allocations", (0, 12), (math.nan,)),
             ("threads/unix/plain/T8", "hung_resident_growth_kib", (-4, 0, 4), (math.inf,)),
         ):

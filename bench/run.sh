@@ -15,15 +15,15 @@ set -eu
 
 cd "$(dirname "$0")/.."
 out=build/bench
-repetitions=3 min_time=0.05 window_ms=100 leases=100000
+repetitions=3 min_time=0.05 window_ms=100
 filter=.
 partial=
 export REDLOCK_BENCH_COMMAND="bench/run.sh${*:+ $*}"
 
 while [ $# -gt 0 ]; do
     case $1 in
-        --full) repetitions=9 min_time=0.2 window_ms=300 leases=100000 ;;
-        --quick) repetitions=1 min_time=0.05 window_ms=100 leases=5000 ;;
+        --full) repetitions=9 min_time=0.2 window_ms=300 ;;
+        --quick) repetitions=1 min_time=0.05 window_ms=100 ;;
         --out) out=${2:?--out needs a folder}; shift ;;
         --filter) filter=${2:?--filter needs a regular expression} partial=--partial; shift ;;
         -h | --help) sed -n '3,/^set/{/^set/d;s/^# \{0,1\}//;p}' "$0"; exit 0 ;;
@@ -34,7 +34,6 @@ done
 
 export REDLOCK_BENCH_REPETITIONS="$repetitions"
 export REDLOCK_BENCH_WINDOW_MS="${REDLOCK_BENCH_WINDOW_MS:-$window_ms}"
-export REDLOCK_BENCH_LEASES="${REDLOCK_BENCH_LEASES:-$leases}"
 
 mkdir -p "$out"
 build() {

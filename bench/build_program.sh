@@ -2,10 +2,11 @@
 # SPDX-License-Identifier: Apache-2.0
 # Builds OUT/VERSION/PROGRAM with optimisation, from the root of the checkout. VERSION is a commit, or `tree`.
 #
-#   bench/renewal/build.sh OUT VERSION PROGRAM
+#   bench/build_program.sh OUT VERSION FOLDER/PROGRAM.cpp
 set -euo pipefail
 
-out=$1 version=$2 program=$3
+out=$1 version=$2 source=$3
+program=$(basename "$source" .cpp)
 read -r -a compiler <<<"${CXX:-$(command -v clang++ || echo c++)}"
 mkdir -p "$out/$version"
 root=.
@@ -32,5 +33,5 @@ compile() {
 printf '#include "support/%s.cpp"\n' child_process cluster delay_proxy redis_client redis_server >"$out/support.cpp"
 compile "$out/support.cpp" "$out/support.o"
 compile "$root/src/redlock.cpp" "$out/$version/redlock.o"
-compile "bench/renewal/$program.cpp" "$out/$version/$program.o"
+compile "$source" "$out/$version/$program.o"
 "${compiler[@]}" "$out/$version/"{redlock,"$program"}.o "$out/support.o" -lhiredis -pthread -o "$out/$version/$program"
