@@ -10,44 +10,44 @@
 
 namespace redlock { inline namespace v0_5 { namespace detail { namespace fast_path {
 
-/// If the proposal is the counter's next value, returns the counter's PTTL and its present value; see
-/// lua::next_values. It leaves a counter with a leading zero to the general script.
-inline constexpr std::string_view takes_proposal = R"(
-local function takes_proposal(key, proposal, numbers)
-  local text = redis.pcall('GET', key)
-  if not text then
-    local seconds, step = redis.pcall('TIME')[1], proposal + 0
-    return seconds and step >= numbers and step <= (seconds + 86400) * 1000000 and -2, '0'
-  end
-  local step = #text > 0 and string.find(text, '^[1-9][0-9]*$') and proposal - text
-  return step and step >= numbers and step <= 86400000000 and redis.call('PTTL', key), text
+// An acquire's fast path has three parts, because a function for the second would cost more.
+
+/// The first part sets `proposal` if the request qualifies. A reader does if nobody holds or waits.
+inline constexpr std::string_view writer_proposes = R"(
+local try, keys, args = redis.pcall, KEYS, ARGV
+local proposal, numbers = #keys == 2 and args[4], args[5] or 1)";
+inline constexpr std::string_view reader_proposes = R"(
+local try, keys, args = redis.pcall, KEYS, ARGV
+local is_usual = #keys == 3 and args[2] == '1' and args[3] ~= '0'
+local proposal, numbers = is_usual and try('EXISTS', keys[1], args[7] or keys[1]) == 0 and args[6], 1)";
+
+/// The second sets `left` to the counter's PTTL if the proposal is its next value; see lua::next_values. It
+/// leaves a counter with a leading zero to the general script.
+inline constexpr std::string_view counter_agrees = R"(
+local counter, left = proposal and try('GET', keys[2])
+if counter then
+  local step = #counter > 0 and string.find(counter, '^[1-9][0-9]*$') and proposal - counter
+  left = step and step - numbers >= 0 and step <= 86400000000 and redis.call('PTTL', keys[2])
+elseif proposal then
+  local seconds, step = try('TIME')[1], proposal + 0
+  left = seconds and step - numbers >= 0 and step <= (seconds + 86400) * 1000000 and -2
 end)";
 
-/// A writer takes a new or a known name. The grant is the fencing value as text, in place of {1, value}.
+/// The third takes the resource. It grants with the fencing value as text, in place of {1, value}.
 inline constexpr std::string_view acquire = R"(
-if #KEYS == 2 then
-  local args, counter = ARGV, KEYS[2]
-  local left = takes_proposal(counter, args[4], (args[5] or 1) + 0)
-  if left then
-    local set = redis.pcall('SET', KEYS[1], args[1], 'NX', 'PX', args[2])
-    if not set then return denial(1) end
-    if not set.err then
-      set_counter(counter, left, args[4], args[3])
-      return args[4]
-    end
+if left then
+  local set = try('SET', keys[1], args[1], 'NX', 'PX', args[2])
+  if not set then return denial(1) end
+  if not set.err then
+    set_counter(keys[2], left, proposal, args[3])
+    return proposal
   end
 end)";
-
-/// A reader takes a name that nobody holds or waits for. It replies like the writer.
 inline constexpr std::string_view read = R"(
-if #KEYS == 3 and ARGV[2] == '1' and ARGV[3] ~= '0'
-    and redis.pcall('EXISTS', KEYS[1], ARGV[7] or KEYS[1]) == 0 then
-  local left, floor = takes_proposal(KEYS[2], ARGV[6], 1)
-  local reading = left and 'redlock:readers ' .. floor .. ' ' .. ARGV[1]
-  if reading and redis.call('SET', KEYS[1], reading, 'NX', 'PX', ARGV[3]) then
-    set_counter(KEYS[2], left, ARGV[6], ARGV[4])
-    return ARGV[6]
-  end
+local reading = left and 'redlock:readers ' .. (counter or '0') .. ' ' .. args[1]
+if reading and redis.call('SET', keys[1], reading, 'NX', 'PX', args[3]) then
+  set_counter(keys[2], left, proposal, args[4])
+  return proposal
 end)";
 
 /// A writer gains time, and its counter is at the ceiling. GT came with Redis 7, as did REDIS_VERSION_NUM.

@@ -12,7 +12,7 @@ namespace redlock { inline namespace v0_5 { namespace detail {
 /// A Lua script, and its index in `every_script`. text_of() joins its parts.
 struct Script {
     std::size_t index = 0;
-    std::array<std::string_view, 16> parts;
+    std::array<std::string_view, 17> parts;
 };
 
 /// In place of a digest, a denial names readers or a waiting writer with these.

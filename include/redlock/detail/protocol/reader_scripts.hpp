@@ -162,9 +162,9 @@ end
 return reply)";
 inline constexpr Script read_script{
     12,
-    {lua::set_counter, fast_path::takes_proposal, fast_path::read, lua::ask, lua::clock, lua::reading_in,
-     lua::resources, lua::readers, lua::denial, lua::take, lua::counters, lua::next_values, lua::take_values,
-     lua::waiters, lua::writer_ahead, read_text}};
+    {lua::set_counter, fast_path::reader_proposes, fast_path::counter_agrees, fast_path::read, lua::ask,
+     lua::clock, lua::reading_in, lua::resources, lua::readers, lua::denial, lua::take, lua::counters,
+     lua::next_values, lua::take_values, lua::waiters, lua::writer_ahead, read_text}};
 
 /// ARGV: token, modes, fence_ttl, a proposal per resource. See adopt_text.
 inline constexpr std::string_view reader_adopt_text = R"(

@@ -41,8 +41,8 @@ end
 return {1, unpack(values)})";
 inline constexpr Script fenced_acquire_script{
     1,
-    {lua::denial, lua::set_counter, fast_path::takes_proposal, fast_path::acquire, lua::ask, lua::counters,
-     lua::next_values, lua::take, fenced_acquire_text}};
+    {lua::denial, lua::set_counter, fast_path::writer_proposes, fast_path::counter_agrees, fast_path::acquire,
+     lua::ask, lua::counters, lua::next_values, lua::take, fenced_acquire_text}};
 
 /// ARGV: token, fence_ttl, a proposal per resource. Works like an acquire, but for resources that this token
 /// already holds. The adopter gets its own fencing value, above the previous holder's.
