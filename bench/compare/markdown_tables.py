@@ -17,7 +17,7 @@ TABLES = {
                                     "after_kill_ms": "holder killed, ms",
                                     "ends_at_drop": "lock ends when the connection drops"},
 }
-MARKS = {"†": "A client timed out.",
+MARKS = {"†": "A call was still waiting 1 s after the measurement.",
          "‡": "Some calls failed."}
 
 
