@@ -119,6 +119,17 @@ TEST_P(CounterLife, R72_sharing_and_joining_cover_the_longest_reader) {
     expect_counters(second, 2h);
 }
 
+TEST_P(CounterLife, R72_a_counter_that_is_far_ahead_does_not_lift_the_tokens_of_other_names) {
+    server_.query({"SET", core::fence_key("ahead"), std::to_string(LeaseClock::wall_us() + 1h / 1us)});
+    brief_.try_lock("ahead", 1min).value().unlock().value();
+    Lock first = brief_.try_lock("order", 1min).value();
+    const auto token = first.fencing_token();
+    first.unlock().value();
+    server_.query({"DEL", core::fence_key("order")});  // as it would expire, long before that hour is over
+    const Lock second = lasting_.try_lock("order", 1min).value();
+    EXPECT_GT(second.fencing_token(), token);
+}
+
 TEST_P(CounterLife, a_counter_without_a_ttl_gets_none) {
     server_.query({"SET", core::fence_key("a"), std::to_string(LeaseClock::wall_us() - 1)});
     for (const Resources& kind : {Resources{"a"}, Resources{shared("a")}}) {

@@ -65,6 +65,14 @@ TEST(Vote, of_a_granting_script_with_its_fencing_values) {
     EXPECT_EQ(read_reply(Kind::acquire, list(unfenced)).vote, Vote::granted);
 }
 
+TEST(Vote, of_a_fast_path_with_its_fencing_value_as_text) {
+    const Ballot answer = read_reply(Kind::acquire, text("9007199254740991"));
+    EXPECT_EQ(answer.vote, Vote::granted);
+    EXPECT_EQ(answer.values, (Numbers{9'007'199'254'740'991}));
+    for (const char* other : {"9007199254740992", "-1", "1.5", "7 "})
+        EXPECT_EQ(read_reply(Kind::acquire, text(other)).vote, Vote::refused) << other;
+}
+
 TEST(Vote, of_a_denying_script_with_index_and_time_left) {
     const std::vector<Reply> elements{number(0), number(2), number(4711)};
     const Ballot answer = read_reply(Kind::acquire, list(elements));

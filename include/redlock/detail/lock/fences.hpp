@@ -6,6 +6,7 @@
 
 #include <algorithm>
 #include <atomic>
+#include <chrono>
 #include <cstddef>
 #include <cstdint>
 
@@ -23,9 +24,16 @@ using Fences = Numbers;
 /// The largest fencing token that this client has had. Thread-safe.
 class HighestFence {
    public:
-    /// Returns the value to propose for the last of `numbers` new numbers.
+    explicit HighestFence(std::chrono::microseconds fence_ttl) noexcept
+        : longest_lead_us_{fence_ttl.count() / 2} {}
+
+    /// Returns the value to propose for the last of `numbers` new numbers. It ignores a token that is far
+    /// ahead of the clock, because a counter with that value would expire before the clocks have passed it
+    /// (R72).
     [[nodiscard]] std::int64_t proposal(std::int64_t wall_us, std::int64_t numbers) const noexcept {
-        const std::int64_t next = highest_.load(std::memory_order_relaxed) + numbers;
+        const std::int64_t highest = highest_.load(std::memory_order_relaxed);
+        const bool is_far_ahead = highest - longest_lead_us_ > std::max<std::int64_t>(wall_us, 0);
+        const std::int64_t next = (is_far_ahead ? 0 : highest) + numbers;
         return std::min<std::int64_t>(std::max(wall_us, next), fencing_token_max);
     }
 
@@ -38,6 +46,7 @@ class HighestFence {
     }
 
    private:
+    const std::int64_t longest_lead_us_;
     std::atomic<std::int64_t> highest_{0};
 };
 

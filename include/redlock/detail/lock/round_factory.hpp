@@ -322,7 +322,7 @@ class RoundFactory {
     const Context& context_;
     const Deadlines& deadlines_;
     const std::string owner_ = owner_in_token(context_.options().owner);
-    HighestFence highest_fence_;
+    HighestFence highest_fence_{context_.options().fence_ttl};
 };
 
 }}}  // namespace redlock::detail
