@@ -113,9 +113,9 @@ class ModelServer {
         const std::string set = fence_key(resource, readers_suffix);
         const std::string ttl_ms = joined({std::min<std::int64_t>(ttl.count(), ModelStore::largest_counter)});
         const std::string proposal = joined({fence});
-        const std::array<std::string_view, 13> request{
+        const std::array<std::string_view, 12> request{
             "EVAL", text_of(read_script), "3", resource, counter, set, token, "1",
-            ttl_ms, "86400000",           "0", proposal, proposal};
+            ttl_ms, "86400000",           "0", proposal};
         redis_.execute(request, now_us_);
         return fence;
     }
@@ -123,7 +123,7 @@ class ModelServer {
     void raise_counter(std::string_view resource, std::int64_t fence) {
         const std::string key = fence_key(resource);
         if (store().counter_at(key) >= fence) return;
-        store().put_counter(key, std::to_string(fence), store().now_ms() + day_us / 1000);
+        store().put_counter(key, std::to_string(fence), std::to_string(day_us / 1000), resource);
     }
 
     /// Notifies as a release would. A name such as "gpu/2" may be a permit, whose waiters queue for "gpu".
