@@ -589,7 +589,7 @@ class SimClient final {
         const Blocked blocked{blocked_};
         const TimePoint began = engine_.now();
         const auto delayed_before = delayed();
-        if (!plan_.awaits && locker_.leave_reading(*lease)) co_return true;
+        if (!plan_.awaits && locker_.leave_group(*lease)) co_return true;
         locker_.renewer().forget(*lease);
         std::optional<Result<void>> awaited;
         if (plan_.awaits) {

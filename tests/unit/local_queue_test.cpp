@@ -93,8 +93,8 @@ TEST(LocalQueue, R48_the_waiter_behind_one_that_joins_takes_its_turn) {
 
     // A call without a wait gets its lease before the new first waiter has run.
     const auto lease = make_ref<redlock::detail::Lease>(claim, Token{}, Numbers{}, nullptr, now, now + 9s);
-    lease->reading = make_ref<Reading>(now + 9s);
-    locker.queues().open_reading(lease);
+    lease->group = make_ref<ReaderGroup>(now + 9s);
+    locker.queues().open_group(lease);
     EXPECT_TRUE(joining.lease);
     EXPECT_FALSE(behind.lease);
     EXPECT_TRUE(behind.wakeup.suspended->was_resumed);

@@ -39,7 +39,7 @@ namespace redlock { inline namespace v0_5 { namespace detail {
         texts.push_back(word.data());
         sizes.push_back(word.size());
     }
-    if (connection.err == 0 && !turn_off_sigpipe(connection.fd)) {
+    if (connection.err == 0 && !disable_sigpipe(connection.fd)) {
         connection.err = REDIS_ERR_EOF;
         std::snprintf(connection.errstr, sizeof connection.errstr, "Server closed the connection");
     }

@@ -234,7 +234,7 @@ class ClientDoor final : public Door {
 
     [[nodiscard]] Result<void> unlock(const LeasePtr& lease) noexcept override try {
         if (client_.is_forked()) return after_fork();
-        if (client_.leave_reading(*lease)) return {};
+        if (client_.leave_group(*lease)) return {};
         return engine_.run(client_.release(lease, nullptr));
     } catch (const std::bad_alloc&) {
         if (!client_.is_forked()) lease->abandon(client_.now());

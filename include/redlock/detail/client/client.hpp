@@ -87,7 +87,7 @@ class Client : public Locker<>, public CallHost {
 
     /// Releases the lease of a destroyed Lock that a blocking call has returned.
     void on_lock_destroyed(const LeasePtr& lease) noexcept {
-        if (leave_reading(*lease) || lease->state() == LeaseState::released) return;
+        if (leave_group(*lease) || lease->state() == LeaseState::released) return;
         const TimePoint until = now() + options().node_timeout;
         try {
             if (algorithm().has_many_background_releases()) {

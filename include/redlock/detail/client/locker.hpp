@@ -62,11 +62,11 @@ class Locker : public EngineEvents, public LeaseEvents {
 
     [[nodiscard]] Acquiring acquire(const ClaimPtr& claim, const LockOptions& how, Call* call);
 
-    /// Returns a lease in a reading of this process, or null (R48). It needs no task, and so no engine. Try
-    /// it before try_acquire() and acquire().
+    /// Returns a lease in a reader group of this process, or null (R48). It needs no task, and so no engine.
+    /// Try it before try_acquire() and acquire().
     [[nodiscard]] LeasePtr join(const ClaimPtr& claim, const LockOptions& how) {
         if (!claim->is_joinable() || how.stop.stop_requested()) return nullptr;
-        LeasePtr lease = queues_.join_reading(claim, how.ttl);
+        LeasePtr lease = queues_.join_group(claim, how.ttl);
         if (lease && reporter_) reporter_->on_joined(*lease);
         return lease;
     }
@@ -83,8 +83,8 @@ class Locker : public EngineEvents, public LeaseEvents {
 
     /// Ends a valid lease whose token other readers still use, which needs no task. Returns false if the
     /// lease is any other.
-    [[nodiscard]] bool leave_reading(Lease& lease) {
-        if (!lease.reading) return false;
+    [[nodiscard]] bool leave_group(Lease& lease) {
+        if (!lease.group) return false;
         const TimePoint left_at = now();
         if (!lease.leave_to_others(left_at)) return false;
         renewer_.forget(lease);
@@ -150,7 +150,7 @@ class Locker : public EngineEvents, public LeaseEvents {
     /// Makes a single attempt, and lets other readers join its lease.
     Acquiring try_read(ClaimPtr claim, std::chrono::milliseconds ttl, Call* call) {
         Result<LeasePtr> lease = co_await attempts_.try_once(std::move(claim), ttl, call);
-        if (lease) queues_.open_reading(*lease);
+        if (lease) queues_.open_group(*lease);
         co_return lease;
     }
 

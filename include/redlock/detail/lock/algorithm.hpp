@@ -97,8 +97,8 @@ class Algorithm {
     [[nodiscard]] std::chrono::nanoseconds least_time(const Claim& claim,
                                                       const Attempt& attempt) const noexcept {
         const int rounds = claim.rounds_per_attempt();
-        return attempt.has_own_time ? scheduler_.deadlines().attempt_time(rounds, attempt.patience())
-                                    : rounds * scheduler_.deadlines().limit(attempt.patience());
+        return attempt.waits_out_stalls ? scheduler_.deadlines().attempt_time(rounds, attempt.patience())
+                                        : rounds * scheduler_.deadlines().limit(attempt.patience());
     }
 
     // ---- extend ------------------------------------------------------------------------------------
@@ -112,7 +112,7 @@ class Algorithm {
                                     lease->valid_until(), *lease->claim);
         if (co_await slot == Verdict::cancelled) co_return Failure{errc::cancelled, describe(*lease->claim)};
         const TimePoint asked = scheduler_.now();
-        const Patience patience{ttl ? *ttl : lease->renewal->ttl, /*has_own_time=*/!ttl};
+        const Patience patience{ttl ? *ttl : lease->renewal->ttl, /*waits_out_stalls=*/!ttl};
         Extension extension{.requested_ttl = ttl,
                             .requested_at = asked,
                             .change = {rounds_.end_of(asked, patience)},
@@ -156,7 +156,7 @@ class Algorithm {
     /// is 0, it raises the ceiling to that number, or to the one that is pending (R52). It queues like an
     /// extension, because one with the old ceiling would be denied after it. Driver only.
     Task<bool> confirm(LeasePtr lease, std::int64_t raise_to) {
-        const Patience patience{rounds_.patience_for(*lease).ttl, /*has_own_time=*/true};
+        const Patience patience{rounds_.patience_for(*lease).ttl, /*waits_out_stalls=*/true};
         Change change{rounds_.end_of(scheduler_.now(), patience)};
         const auto begin = [&] { return lease->begin_change(change, scheduler_.now()); };
         ChangeStart start = begin();
@@ -351,7 +351,7 @@ class Algorithm {
             round->started + (attempt.ttl - drift_of(attempt.ttl, scheduler_.options()));
         auto lease = make_ref<Lease>(std::move(claim), std::move(token), std::move(fences), round,
                                      round->started, valid_until, passes_left);
-        if (lease->claim->is_joinable()) lease->reading = make_ref<Reading>(valid_until);
+        if (lease->claim->is_joinable()) lease->group = make_ref<ReaderGroup>(valid_until);
         if (reporter_) reporter_->count_as_held(*lease);
         return lease;
     }
@@ -387,7 +387,7 @@ class Algorithm {
         attempt.is_tie_break = true;
         const auto known_time = round_time(attempt);
         const auto is_over = [&] {
-            if (!attempt.has_own_time && round_time(attempt) > known_time)  // a far node has logged in
+            if (!attempt.waits_out_stalls && round_time(attempt) > known_time)  // a far node has logged in
                 timing.latest = last_of(timing.latest, began + round_time(attempt));
             return has_passed(timing.latest, scheduler_.now());
         };

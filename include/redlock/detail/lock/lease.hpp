@@ -19,7 +19,7 @@
 #include "redlock/detail/base/time_point.hpp"
 #include "redlock/detail/lock/change_queue.hpp"
 #include "redlock/detail/lock/extension.hpp"
-#include "redlock/detail/lock/reading.hpp"
+#include "redlock/detail/lock/reader_group.hpp"
 #include "redlock/detail/lock/renewal_state.hpp"
 #include "redlock/detail/nodes/round.hpp"
 #include "redlock/detail/protocol/claim.hpp"
@@ -72,7 +72,7 @@ class Lease : public RenewalState {
           held_mark{before.held_mark},  // until it gets its own, so that the count does not dip
           valid_until_{before.valid_until_} {}
 
-    /// Joins the reading of `first`, until `until`; see join().
+    /// Joins the group of `first`, until `until`; see join().
     Lease(const Lease& first, ClaimPtr own_claim, TimePoint now, TimePoint until)
         : claim{std::move(own_claim)},
           token{first.token},
@@ -82,7 +82,7 @@ class Lease : public RenewalState {
           granted_at{first.granted_at},
           acquired_at{now},
           origin{Origin::joined},
-          reading{first.reading},
+          group{first.group},
           valid_until_{until} {}
 
     Lease(const Lease&) = delete;
@@ -109,7 +109,7 @@ class Lease : public RenewalState {
 
     /// The observer counts the lease as held until this is destroyed. Set it before the lease is shared.
     Ref<const Counted> held_mark;
-    Ref<Reading> reading;                 ///< set if other calls may join; set it before the lease is shared
+    Ref<ReaderGroup> group;               ///< set if other calls may join; set it before the lease is shared
     std::optional<TimePoint> keep_until;  ///< the end of at_least; set once the caller has the lease
 
     std::optional<Renewal> renewal;  ///< set before the renewer has the lease
@@ -159,7 +159,7 @@ class Lease : public RenewalState {
     [[nodiscard]] TimePoint keys_needed_until() const {
         const std::lock_guard lock{mutex_};
         const TimePoint own = extending_to_.value_or(valid_until_);
-        return reading ? last_of(own, reading->extended_until) : own;
+        return group ? last_of(own, group->extended_until) : own;
     }
 
     /// Returns the validity that is left. Zero or less means that the lease has expired or is not held.
@@ -211,7 +211,7 @@ class Lease : public RenewalState {
         if (!succeeded || !is_valid(now)) return false;
         REDLOCK_ASSERT(is_no_later(valid_until_, extension.new_valid_until));
         valid_until_ = extension.new_valid_until;
-        if (reading) reading->extended_until = last_of(reading->extended_until, valid_until_);
+        if (group) group->extended_until = last_of(group->extended_until, valid_until_);
         confirmed_from_ = extension.started;
         failure_.reset();
         return true;
@@ -320,16 +320,16 @@ class Lease : public RenewalState {
     [[nodiscard]] LeasePtr join(const ClaimPtr& own_claim, std::chrono::milliseconds asked_for, TimePoint now,
                                 const Options& options) const {
         const bool is_recent = since_grant(now) < options.pass_limit;
-        if (!is_recent || reading->is_revoked) return nullptr;
-        if (!suits(time_until(reading->valid_until, now), asked_for, options)) return nullptr;
-        auto joined = make_ref<Lease>(*this, own_claim, now, reading->valid_until);
-        return reading->join() ? joined : nullptr;
+        if (!is_recent || group->is_revoked) return nullptr;
+        if (!suits(time_until(group->valid_until, now), asked_for, options)) return nullptr;
+        auto joined = make_ref<Lease>(*this, own_claim, now, group->valid_until);
+        return group->join() ? joined : nullptr;
     }
 
     /// Ends the lease if it is valid and other readers use its token, and returns true then.
     [[nodiscard]] bool leave_to_others(TimePoint now) {
         const std::lock_guard lock{mutex_};
-        if (!is_valid(now) || !reading->leave_unless_alone()) return false;
+        if (!is_valid(now) || !group->leave_unless_alone()) return false;
         leave_held(LeaseState::released);
         return true;
     }
@@ -337,13 +337,13 @@ class Lease : public RenewalState {
     /// Returns false if other readers use the token. Otherwise none can join any more.
     [[nodiscard]] bool take_token() {
         const std::lock_guard lock{mutex_};
-        if (reading && !has_token_ && state_ != LeaseState::released) has_token_ = reading->leave_if_alone();
-        return !reading || has_token_;
+        if (group && !has_token_ && state_ != LeaseState::released) has_token_ = group->leave_if_alone();
+        return !group || has_token_;
     }
 
     /// Returns true if the lease has ended, but other readers still use its token.
     [[nodiscard]] bool has_left_token() const {
-        if (!reading) return false;
+        if (!group) return false;
         const std::lock_guard lock{mutex_};
         return !has_token_;
     }
@@ -448,7 +448,7 @@ class Lease : public RenewalState {
     void revoke_held() noexcept {
         leave_held(LeaseState::lost);
         was_revoked_ = true;
-        if (reading) reading->is_revoked = true;
+        if (group) group->is_revoked = true;
     }
 
     [[nodiscard]] std::optional<std::chrono::milliseconds> useful_renewal_ttl(TimePoint when,
@@ -475,7 +475,7 @@ class Lease : public RenewalState {
     LeaseState end_holding(TimePoint now) {
         const bool is_over = has_passed(valid_until_, now);
         const LeaseState before = state_;
-        if (reading && !has_token_ && before != LeaseState::released) has_token_ = reading->leave();
+        if (group && !has_token_ && before != LeaseState::released) has_token_ = group->leave();
         if (keys && before != LeaseState::released) keys->will.erase();  // else it may be the next holder's
         leave_held(LeaseState::released);
         return before == LeaseState::held && is_over ? LeaseState::lost : before;
@@ -487,7 +487,7 @@ class Lease : public RenewalState {
     bool was_shortened_ = false;
     bool was_revoked_ = false;
     bool is_loss_reported_ = false;
-    bool has_token_ = false;  ///< it is the last holder of its reading
+    bool has_token_ = false;  ///< it is the last holder of its group
     std::atomic<Share> share_{Share::none};
     Ref<AsReader> shared_;
     ChangeQueue changes_{mutex_};

@@ -166,7 +166,7 @@ class NodeWatch {
         const TimePoint now = scheduler_.now();
         RoundPtr round =
             scheduler_.context().make_round(watch_command(witness.current_claim(), witness.token), now,
-                                            now + scheduler_.deadlines().limit({.has_own_time = true}));
+                                            now + scheduler_.deadlines().limit({.waits_out_stalls = true}));
         round->waits_for_all = true;
         round->reconnect_within = std::chrono::ceil<std::chrono::milliseconds>(interval() / 4);
         for (std::size_t other = 0; other < posts_.size(); ++other) {

@@ -74,17 +74,17 @@ class Permits {
             choice.note_failure(permit, /*is_taken=*/attempt.is_last || names_holder(failed->ballots));
 
             const auto answered = make_ref<Suspended>(rest.latest);
-            const Ref<const Look> look = join_look(pool, attempt.patience(), answered);
+            const Ref<const VacancyQuery> query = join_query(pool, attempt.patience(), answered);
             const Verdict verdict = co_await scheduler_.suspend(answered, call);
-            const Round& round = *look->round;
+            const Round& round = *query->round;
             if (verdict == Verdict::cancelled) co_return failure_of(errc::cancelled, *pool, round);
             if (verdict != Verdict::success || has_passed(rest.latest, scheduler_.now())) break;
             if (round.verdict != Verdict::success) {
-                failed = look->round;
+                failed = query->round;
                 co_return failure_of(errc::unreachable, *pool, round);
             }
-            if (look->free_in.count() > 0 && look->free_in < longest_ttl)
-                failure.set_holder_remaining(look->free_in);
+            if (query->free_in.count() > 0 && query->free_in < longest_ttl)
+                failure.set_holder_remaining(query->free_in);
             PermitChoice::Next next = choice.next(round.ballots);
             if (next.permits.empty()) break;
 
@@ -94,7 +94,7 @@ class Permits {
             attempt.arbiter = has_met_rival && !is_last_of_call ? arbiter_for(*pool) : std::nullopt;
             result = co_await ask_for(pool, permit, attempt, rest, call, failed);
             REDLOCK_MARK("late_permit_of_last_attempt",
-                         result && attempt.has_own_time && is_last_of_call &&
+                         result && attempt.waits_out_stalls && is_last_of_call &&
                              timing.took + (scheduler_.now() - now) >
                                  scheduler_.deadlines().attempt_time(2, attempt.patience()));
             if (result || result.error() == errc::cancelled) co_return result;
@@ -108,7 +108,7 @@ class Permits {
    private:
     /// Asks the nodes which permits are free. That costs them a command per permit, so all calls that need
     /// the answer meanwhile share it.
-    struct Look final : Counted {
+    struct VacancyQuery final : Counted {
         RoundPtr round;
         std::chrono::milliseconds free_in{0};
         std::vector<SuspendedPtr> calls;
@@ -147,30 +147,31 @@ class Permits {
         return scheduler_.nodes().arbiter_for(pool.resources.front(), std::vector<bool>(scheduler_.size()));
     }
 
-    /// Returns the look that is in progress, or else a new one. It resumes `answered` when it ends.
-    [[nodiscard]] Ref<Look> join_look(const ClaimPtr& pool, Patience patience, const SuspendedPtr& answered) {
+    /// Returns the query that is in progress, or else a new one. It resumes `answered` when it ends.
+    [[nodiscard]] Ref<VacancyQuery> join_query(const ClaimPtr& pool, Patience patience,
+                                               const SuspendedPtr& answered) {
         REDLOCK_ASSERT(scheduler_.is_driver());
-        auto entry = looks_.find(*pool);
-        if (entry == looks_.end() || !entry->second->round->continuation) {  // the latter: memory ran out
-            const auto look = make_ref<Look>();
-            look->round = rounds_.patient_round(vacancies_command(*pool), patience);
-            start_detached(finish_look(pool, look), [](const Task<>& /*ended*/) {});
-            entry = looks_.insert_or_assign(pool->name(), look).first;
+        auto entry = queries_.find(*pool);
+        if (entry == queries_.end() || !entry->second->round->continuation) {  // the latter: memory ran out
+            const auto query = make_ref<VacancyQuery>();
+            query->round = rounds_.patient_round(vacancies_command(*pool), patience);
+            start_detached(finish_query(pool, query), [](const Task<>& /*ended*/) {});
+            entry = queries_.insert_or_assign(pool->name(), query).first;
         }
         entry->second->calls.push_back(answered);
         return entry->second;
     }
 
-    Task<> finish_look(ClaimPtr pool, Ref<Look> look) {
-        const Verdict verdict = co_await scheduler_.verdict_of(look->round, nullptr);
+    Task<> finish_query(ClaimPtr pool, Ref<VacancyQuery> query) {
+        const Verdict verdict = co_await scheduler_.verdict_of(query->round, nullptr);
         REDLOCK_ASSERT(scheduler_.is_driver());
-        const auto entry = looks_.find(*pool);
-        if (entry != looks_.end() && entry->second == look) looks_.erase(entry);
+        const auto entry = queries_.find(*pool);
+        if (entry != queries_.end() && entry->second == query) queries_.erase(entry);
         if (verdict == Verdict::success) {
-            pools_.note_vacancies(*pool, look->round->ballots);
-            look->free_in = time_to_vacancy(look->round->ballots, pool->permits, longest_ttl);
+            pools_.note_vacancies(*pool, query->round->ballots);
+            query->free_in = time_to_vacancy(query->round->ballots, pool->permits, longest_ttl);
         }
-        for (const auto& call : look->calls) scheduler_.resume(*call);
+        for (const auto& call : query->calls) scheduler_.resume(*call);
     }
 
     [[nodiscard]] Failure failure_of(errc reason, const Claim& pool, const Round& round) const {
@@ -189,7 +190,7 @@ class Permits {
     RoundFactory& rounds_;
     Algorithm<>& algorithm_;
     Pools& pools_;
-    std::map<ClaimName, Ref<Look>, ByClaimName> looks_;  ///< driver only: those in progress
+    std::map<ClaimName, Ref<VacancyQuery>, ByClaimName> queries_;  ///< driver only: those in progress
 };
 
 }}}  // namespace redlock::detail

@@ -60,9 +60,9 @@ struct Attempt {
         false;  ///< it follows a split vote, and uses a script so that a denial names the holder
     std::int64_t since_us = never_waited;  ///< only writers that have waited longer keep a reader out
     std::optional<std::size_t> permit{};   ///< the permit to ask for first
-    bool has_own_time = false;             ///< see Patience
+    bool waits_out_stalls = false;         ///< see Patience
 
-    [[nodiscard]] Patience patience() const noexcept { return {ttl, has_own_time}; }
+    [[nodiscard]] Patience patience() const noexcept { return {ttl, waits_out_stalls}; }
 };
 
 /// An attempt's deadlines, and how long it took.

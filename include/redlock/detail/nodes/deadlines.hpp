@@ -175,17 +175,17 @@ class Deadlines {
 
     /// Names what has limited the wait. A round that did not use up its limit was one of an outage.
     [[nodiscard]] std::string_view remedy_for(const Round& round, std::chrono::milliseconds waited) const {
-        const auto [ttl, has_own_time] = *round.patience;
+        const auto [ttl, waits_out_stalls] = *round.patience;
         const auto trip = std::max(round_trip(), lateness.round_trip());
         if (waited < round.patience->for_quorum(trip, options())) {
             if (!has_passed(round.limit, round.deadline)) return ", which were silent before this call";
-            const bool is_waiter = has_own_time && round.command.kind() != Command::Kind::extend;
+            const bool is_waiter = waits_out_stalls && round.command.kind() != Command::Kind::extend;
             return is_waiter ? ", or raise LockOptions::wait or wait_unreachable" : "";
         }
         const bool is_chosen = !options().quorum_timeout && options().node_timeout != default_node_timeout;
         if (is_chosen) return ", or raise Options::node_timeout";
         if (ttl / 10 > waited) return ", or raise Options::quorum_timeout";
-        if (waited < Patience{endless, has_own_time}.for_quorum(trip, options()))
+        if (waited < Patience{endless, waits_out_stalls}.for_quorum(trip, options()))
             return ", or raise the ttl, of which a round gets a tenth";
         return ", or raise Options::quorum_timeout, and the ttl to ten times that";
     }

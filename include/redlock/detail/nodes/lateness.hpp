@@ -58,7 +58,7 @@ class Lateness {
    private:
     [[nodiscard]] static bool is_of_call(const Round& round) noexcept {
         return !round.is_repair &&
-               (!round.patience->has_own_time || round.command.kind() != Command::Kind::extend);
+               (!round.patience->waits_out_stalls || round.command.kind() != Command::Kind::extend);
     }
 
     [[nodiscard]] std::chrono::nanoseconds patience_at(std::chrono::nanoseconds trip) const noexcept {

@@ -18,7 +18,7 @@ inline constexpr int round_trips_per_round = 12;
 /// What decides how long a round waits, apart from the options and the distance of the nodes.
 struct Patience {
     std::chrono::milliseconds ttl = endless;  ///< of the lease that the round is about
-    bool has_own_time = false;                ///< the call has a `wait`, or is a renewal
+    bool waits_out_stalls = false;            ///< the call has a `wait`, or is a renewal
 
     /// Returns how long the round waits for a quorum to answer.
     [[nodiscard]] std::chrono::nanoseconds for_quorum(std::chrono::nanoseconds round_trip,
@@ -27,7 +27,7 @@ struct Patience {
         std::chrono::nanoseconds wanted{0};
         if (options.quorum_timeout) {
             wanted = *options.quorum_timeout;
-        } else if (has_own_time) {
+        } else if (waits_out_stalls) {
             wanted = longest;
         } else if (options.node_timeout == default_node_timeout) {
             wanted = std::min(round_trips_per_round * round_trip, longest);

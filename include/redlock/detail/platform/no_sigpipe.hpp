@@ -48,7 +48,7 @@ class NoSigpipe {
 /// macOS sends SIGPIPE to the process, so NoSigpipe is not enough there. This turns the signal off for the
 /// socket, for good. If it returns false, do not write: the connection has ended, and macOS refuses the
 /// option.
-[[nodiscard]] inline bool turn_off_sigpipe([[maybe_unused]] int socket) noexcept {
+[[nodiscard]] inline bool disable_sigpipe([[maybe_unused]] int socket) noexcept {
 #ifdef SO_NOSIGPIPE
     const int on = 1;
     return ::setsockopt(socket, SOL_SOCKET, SO_NOSIGPIPE, &on, sizeof on) == 0 || errno != EINVAL;

@@ -183,7 +183,7 @@ struct LocalQueue {
                                  const Reporter* reporter) const noexcept try {
         if (!joinable || waiter.state != WaiterState::queued || waiter.is_cancelled) return false;
         if (has_passed(waiter.end(), engine.now())) return false;
-        waiter.lease = join_reading(waiter.claim, waiter.how.ttl, waiter.ticket, engine, reporter);
+        waiter.lease = join_group(waiter.claim, waiter.how.ttl, waiter.ticket, engine, reporter);
         return static_cast<bool>(waiter.lease);
     } catch (const std::bad_alloc&) {  // it asks the nodes
         return false;
@@ -200,9 +200,9 @@ struct LocalQueue {
     }
 
     /// Returns a new lease in the latest reading, or null. No reader joins ahead of a local writer (R48).
-    [[nodiscard]] LeasePtr join_reading(const ClaimPtr& claim, std::chrono::milliseconds ttl,
-                                        std::uint64_t ticket, const Engine& engine,
-                                        const Reporter* reporter) const {
+    [[nodiscard]] LeasePtr join_group(const ClaimPtr& claim, std::chrono::milliseconds ttl,
+                                      std::uint64_t ticket, const Engine& engine,
+                                      const Reporter* reporter) const {
         if (!joinable || !claim->is_joinable() || has_older_twin(ticket)) return nullptr;
         auto lease = joinable->join(claim, ttl, engine.now(), engine.options());
         if (lease && reporter) reporter->count_as_held(*lease);

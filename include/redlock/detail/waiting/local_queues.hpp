@@ -68,7 +68,7 @@ class LocalQueues {
         queue.step_out(waiter);
         queue.end_call(waiter);
         --queue.away;
-        if (waiter.lease && waiter.lease->reading) {
+        if (waiter.lease && waiter.lease->group) {
             queue.joinable = waiter.lease;
         } else if (waiter.lease && !waiter.claim->only_reads() && waiter.claim->permits == 0) {
             queue.held = waiter.lease;
@@ -257,16 +257,16 @@ class LocalQueues {
     // ---- readers -----------------------------------------------------------------------------------
 
     /// Returns a lease in a reading of this process, or null. A call that has not queued has no ticket.
-    [[nodiscard]] LeasePtr join_reading(const ClaimPtr& claim, std::chrono::milliseconds ttl,
-                                        std::uint64_t ticket = UINT64_MAX) {
+    [[nodiscard]] LeasePtr join_group(const ClaimPtr& claim, std::chrono::milliseconds ttl,
+                                      std::uint64_t ticket = UINT64_MAX) {
         if (!claim->is_joinable() || table_.empty()) return nullptr;
         const Lock lock{mutex_};
         const LocalQueue* const queue = table_.find(*claim);
-        return queue != nullptr ? queue->join_reading(claim, ttl, ticket, engine_, reporter_) : nullptr;
+        return queue != nullptr ? queue->join_group(claim, ttl, ticket, engine_, reporter_) : nullptr;
     }
 
     /// Lets other readers join a lease that was acquired without waiting.
-    void open_reading(const LeasePtr& lease) noexcept try {
+    void open_group(const LeasePtr& lease) noexcept try {
         Lock lock{mutex_};
         LocalQueue& queue = table_.queue_of(*lease->claim);
         queue.joinable = lease;
@@ -321,7 +321,7 @@ class LocalQueues {
         LocalQueue* const queue = table_.find(*lease.claim);
         if (queue == nullptr) return;
         if (lease.claim->only_reads()) {  // the nodes keep readers fair, and none waits for another
-            if (queue->joinable && queue->joinable->reading == lease.reading) queue->joinable.reset();
+            if (queue->joinable && queue->joinable->group == lease.group) queue->joinable.reset();
             return wake_first(*queue, lock);
         }
         if (queue->held.get() == &lease) queue->forget_held();

@@ -166,7 +166,7 @@ class Waiting {
     }
 
     [[nodiscard]] bool joins_reading(Waiter& waiter) {
-        waiter.lease = queues_.join_reading(waiter.claim, waiter.how.ttl, waiter.ticket);
+        waiter.lease = queues_.join_group(waiter.claim, waiter.how.ttl, waiter.ticket);
         return static_cast<bool>(waiter.lease);
     }
 
@@ -197,7 +197,7 @@ class Waiting {
                 .is_tie_break = false,
                 .since_us = waiter.since_us,
                 .permit = std::exchange(waiter.permit, std::nullopt),
-                .has_own_time = true};
+                .waits_out_stalls = true};
     }
 
     /// If the resources are free after such a round, their holder has left, so another attempt is worth it.

@@ -94,7 +94,7 @@ class Execution {
     };
 
     [[nodiscard]] RoundPtr round_for(const Request& request) const {
-        constexpr Patience patience{endless, /*has_own_time=*/true};
+        constexpr Patience patience{endless, /*waits_out_stalls=*/true};
         const TimePoint now = scheduler_.now();
         const ListedLock& lock = *request.lock;
         const WillHeader& header = wills_[request.will].contents.header;

@@ -73,7 +73,7 @@ class Discovery {
         until_ = until;
         left_ = order_.size();
         reorder();
-        turn_to_next();
+        move_to_next();
         fault_.set({Vote::unreachable, {}, Cause::seeds});
         answers_.begin();
         begin_share();
@@ -220,7 +220,7 @@ class Discovery {
         }
     }
 
-    void turn_to_next() noexcept {
+    void move_to_next() noexcept {
         if (left_ > 0) current_ = order_[order_.size() - left_];
         ++serial_;
     }
@@ -401,7 +401,7 @@ class Discovery {
     void leave() {
         state_ = State::idle;
         --left_;
-        turn_to_next();
+        move_to_next();
         if (left_ == 0 || answers_.is_settled(purpose_ == Purpose::connect)) return decide();
         begin_share();
         begin();

@@ -14,9 +14,9 @@ namespace redlock { inline namespace v0_5 { namespace detail {
 /// Each holder has a Lease of its own, which it extends and may lose. One holder's renewal serves them all.
 /// The last to leave releases the token.
 /// Thread-safe.
-class Reading final : public Counted {
+class ReaderGroup final : public Counted {
    public:
-    explicit Reading(TimePoint until) : valid_until{until} {}
+    explicit ReaderGroup(TimePoint until) : valid_until{until} {}
 
     const TimePoint valid_until;          ///< as the acquire gave it; the nodes never end the token earlier
     std::atomic<bool> is_revoked{false};  ///< a holder has found that a quorum lacks the token
