@@ -25,7 +25,7 @@ using detail::Ballots;
 detail::RoundPtr round_of(Engine& engine, detail::Command command) {
     const auto now = engine.now();
     auto round = engine.context().make_round(std::move(command), now, now + engine.options().node_timeout);
-    round->waits_for_all = true;
+    round->wait_for = detail::WaitFor::all;
     return round;
 }
 

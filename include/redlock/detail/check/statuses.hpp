@@ -66,7 +66,7 @@ Task<std::vector<NodeStatus>> gather_statuses(Scheduler& scheduler) {
     auto round =
         scheduler.context().make_round(time_command(), started, started + scheduler.deadlines().limit({}));
     round->patience.emplace();
-    round->waits_for_all = true;
+    round->wait_for = WaitFor::all;
     if (scheduler.options().ask_nodes) co_await scheduler.verdict_of(round, nullptr);
     std::vector<NodeStatus> statuses;
     for (std::size_t i = 0; i < scheduler.size(); ++i)

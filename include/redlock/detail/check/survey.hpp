@@ -50,7 +50,7 @@ class Survey {
         const TimePoint began = scheduler_.now();
         const TimePoint connect_by = began + options().connect_timeout;
         const RoundPtr contact = scheduler_.context().make_round(time_command(), began, connect_by);
-        contact->waits_for_all = true;
+        contact->wait_for = WaitFor::all;
         co_await scheduler_.verdict_of(contact, nullptr);
         contact_ = contact;
         absent_since_.resize(scheduler_.size());
@@ -114,7 +114,7 @@ class Survey {
 
     [[nodiscard]] RoundPtr round_of(Command command) {
         RoundPtr round = scheduler_.context().make_round(std::move(command), asked_at_, until_);
-        round->waits_for_all = true;
+        round->wait_for = WaitFor::all;
         for (std::size_t i = 0; i < scheduler_.size(); ++i) {
             if (absent_since_[i]) round->skip(i);
         }
@@ -124,7 +124,7 @@ class Survey {
     /// later, and only then is the reason known.
     [[nodiscard]] RoundPtr late_connects() {
         RoundPtr round = scheduler_.context().make_round(time_command(), asked_at_, until_);
-        round->waits_for_all = true;
+        round->wait_for = WaitFor::all;
         for (std::size_t i = 0; i < scheduler_.size(); ++i) {
             const bool is_late = absent_since_[i] == contact_ && scheduler_.transport().is_promising(i);
             if (!is_late) round->skip(i);

@@ -222,7 +222,7 @@ class Algorithm {
         round->repeat_until = round->deadline;
         if (if_unconnected != IfUnconnected::send)
             round->repeat_until = round->deadline + scheduler_.options().connect_timeout;
-        round->waits_for_denial = true;
+        round->wait_for = WaitFor::quorum_or_denial;
         // A named variable, because g++ 12 destroys some temporaries of a co_await twice.
         const auto then = [this, lease] { events_.on_lease_ended(*lease); };
         if (before == LeaseState::lost) {

@@ -167,7 +167,7 @@ class NodeWatch {
         RoundPtr round =
             scheduler_.context().make_round(watch_command(witness.current_claim(), witness.token), now,
                                             now + scheduler_.deadlines().limit({.waits_out_stalls = true}));
-        round->waits_for_all = true;
+        round->wait_for = WaitFor::all;
         round->reconnect_within = std::chrono::ceil<std::chrono::milliseconds>(interval() / 4);
         for (std::size_t other = 0; other < posts_.size(); ++other) {
             if (other != i) round->skip(other);

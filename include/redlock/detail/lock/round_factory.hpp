@@ -128,7 +128,7 @@ class RoundFactory {
             started, first_of(started + limit, timing.latest));
         round->patience = attempt.patience();
         round->arbiter = attempt.arbiter;
-        round->waits_for_holder = attempt.is_last;
+        round->wait_for = attempt.is_last ? WaitFor::holder_or_split : WaitFor::quorum;
         set_key_lifetime(*round, ttl);
         reconnect_in_time(*round, ttl);
         round->keys = new_records();
@@ -142,7 +142,7 @@ class RoundFactory {
             claim.has_readers() ? read_command(claim, "0", {}, {{}, proposals}, attempt.since_us)
                                 : probe_command(claim),
             context_.now(), deadline);
-        round->waits_for_holder = true;
+        round->wait_for = WaitFor::holder_or_split;
         return round;
     }
 
@@ -182,7 +182,7 @@ class RoundFactory {
         RoundPtr round =
             hold_round(Command::Kind::put_back, lease, lease.token, ttl_for(lease.keys_needed_until()));
         round->keys = lease.keys;
-        round->waits_for_all = true;
+        round->wait_for = WaitFor::all;
         round->is_repair = true;
         return round;
     }
@@ -249,7 +249,7 @@ class RoundFactory {
         const auto build = claim.has_readers() ? reader_hold_command : hold_command;
         RoundPtr round = patient_round(
             build(Command::Kind::extend, claim, token, ttl, counter_ttl(), fences, false, 0), {ttl});
-        round->waits_for_denial = true;
+        round->wait_for = WaitFor::quorum_or_denial;
         set_key_lifetime(*round, ttl);
         reconnect_in_time(*round, ttl);
         round->keys = new_records();
@@ -259,7 +259,7 @@ class RoundFactory {
     [[nodiscard]] RoundPtr peek(const std::string& resource) const {
         const Claim claim{{resource}, context_.options().fence_suffix};
         RoundPtr round = patient_round(peek_command(claim), {});
-        round->waits_for_all = true;
+        round->wait_for = WaitFor::all;
         return round;
     }
 
@@ -291,7 +291,7 @@ class RoundFactory {
         round->may_shorten = exactly;
         round->keys = lease.keys;
         round->granted_by = lease.summary;
-        round->waits_for_denial = true;
+        round->wait_for = WaitFor::quorum_or_denial;
         return round;
     }
 

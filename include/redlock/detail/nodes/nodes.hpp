@@ -387,20 +387,30 @@ class Nodes final : private NodeOwner {
 
     /// Decides the round if its votes suffice (R5).
     void conclude(Round& round) {
-        if (round.passes_over_hung && round.tally.pending() > 0 && awaits_only_hung_nodes(round))
-            return events_.on_verdict(round, Verdict::timed_out);
-        if (round.waits_for_all && round.tally.pending() > 0) return;
-        if (round.waits_for_holder && round.tally.pending() > 0 && may_be_split(round)) {
-            if (awaits_only_hung_nodes(round)) events_.on_verdict(round, Verdict::timed_out);
-            return;
+        const bool lacks_votes = round.tally.pending() > 0;
+        switch (round.wait_for) {
+            case WaitFor::quorum: break;
+            case WaitFor::quorum_or_denial:
+                if (round.tally.has_quorum()) break;
+                if (round.tally.may_reach_quorum() || round.tally.may_be_denied()) return;
+                break;
+            case WaitFor::holder_or_split:
+                if (lacks_votes && may_be_split(round)) return wait_unless_hung(round);
+                break;
+            case WaitFor::all:
+                if (lacks_votes) return;
+                break;
+            case WaitFor::all_but_hung:
+                if (lacks_votes) return wait_unless_hung(round);
+                break;
         }
         if (round.tally.has_quorum()) return events_.on_verdict(round, Verdict::success);
-        if (round.waits_for_denial && (round.tally.may_reach_quorum() || round.tally.may_be_denied())) return;
-        if (round.tally.may_reach_quorum()) {
-            if (awaits_only_hung_nodes(round)) events_.on_verdict(round, Verdict::timed_out);
-            return;
-        }
+        if (round.tally.may_reach_quorum()) return wait_unless_hung(round);
         events_.on_verdict(round, Verdict::no_quorum);
+    }
+
+    void wait_unless_hung(Round& round) {
+        if (awaits_only_hung_nodes(round)) events_.on_verdict(round, Verdict::timed_out);
     }
 
     [[nodiscard]] static bool may_be_split(const Round& round) noexcept {
@@ -415,8 +425,8 @@ class Nodes final : private NodeOwner {
     [[nodiscard]] bool awaits_only_hung_nodes(const Round& round) const {
         if (round.tally.answered() < round.tally.quorum()) return false;
         for (std::size_t i = 0; i < nodes_.size(); ++i) {
-            if (round.ballots[i].vote != Vote::pending || (round.waits_for_holder && !nodes_[i].is_up))
-                continue;
+            if (round.ballots[i].vote != Vote::pending) continue;
+            if (round.wait_for == WaitFor::holder_or_split && !nodes_[i].is_up) continue;
             if (!nodes_[i].was_hung_at(round.started)) return false;
         }
         return true;

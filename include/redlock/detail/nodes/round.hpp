@@ -106,6 +106,15 @@ enum class IfUnconnected : std::uint8_t {
     extend_deadline,  ///< it gets connect_timeout more
 };
 
+/// Which votes decide a round before its deadline.
+enum class WaitFor : std::uint8_t {
+    quorum,            ///< a quorum has said yes, or no longer can (R5)
+    quorum_or_denial,  ///< if no quorum can say yes, it also waits for a quorum's no (R11)
+    holder_or_split,   ///< if it is denied, it also waits until the votes show a holder or a split (R39)
+    all,               ///< every node has voted
+    all_but_hung,      ///< the same, but a quorum's answers suffice if the others were hung at its start
+};
+
 /// One command sent to all nodes. Late votes still go into the ballots, but do not change the verdict.
 struct Round final : Suspended {
     Round(Command&& what, std::size_t node_count, TimePoint start, TimePoint until)
@@ -130,16 +139,13 @@ struct Round final : Suspended {
     const Ref<RoundSummary> summary;
     Ballots& ballots = summary->ballots;
 
+    WaitFor wait_for = WaitFor::quorum;
     IfUnconnected if_unconnected = IfUnconnected::send;
     std::optional<std::size_t> arbiter;  ///< the node to ask first; if empty, all are asked at once
     /// A whole fleet repairs at once. Its queue must not pass for distance, or the windows would keep
     /// growing.
     bool is_repair = false;
-    bool may_shorten = false;       ///< it is an extension that must not run after a later one
-    bool waits_for_all = false;     ///< wait for every vote
-    bool passes_over_hung = false;  ///< but not for nodes that were hung when it started
-    bool waits_for_denial = false;  ///< if no quorum can say yes, wait for a quorum's no (R11)
-    bool waits_for_holder = false;  ///< if denied, wait until the votes show a holder or a split (R39)
+    bool may_shorten = false;  ///< it is an extension that must not run after a later one
 
     Ref<KeyRecords> keys;                      ///< the keys that the round creates, extends or deletes
     std::chrono::nanoseconds key_lifetime{0};  ///< how long the keys last at least, once the command runs

@@ -103,7 +103,7 @@ class Execution {
         RoundPtr round = scheduler_.context().make_round(will_command(claim, lock.token, lock.ceiling), now,
                                                          now + scheduler_.deadlines().limit(patience));
         round->patience = patience;
-        round->waits_for_all = round->passes_over_hung = true;
+        round->wait_for = WaitFor::all_but_hung;
         return round;
     }
 
