@@ -64,12 +64,16 @@ struct RetryPolicy {
     void validate() const;
 };
 
+namespace detail {
+inline constexpr std::chrono::milliseconds default_node_timeout{50};
+}  // namespace detail
+
 /// The options of one Redlock and all its locks.
 struct Options {
     /// How long a round waits at least for a node's vote; `quorum_timeout` says when it waits longer. Keep
-    /// the default, which adapts to far nodes. Any other value should be much shorter than the ttl, and at
-    /// least 12 round trips. 1 ms to 1 min.
-    std::chrono::milliseconds node_timeout{50};
+    /// the default of 50 ms, which adapts to far nodes. Any other value should be much shorter than the ttl,
+    /// and at least 12 round trips. 1 ms to 1 min.
+    std::chrono::milliseconds node_timeout{detail::default_node_timeout};
     /// Fraction of the ttl subtracted from the validity to allow for clock drift. 0.01 covers about 5,000 ppm
     /// on each side (ntpd slews at 500 ppm; chrony's default maxslewrate of 83,333 ppm exceeds it). 0 to 0.5.
     double drift_factor = 0.01;

@@ -283,6 +283,14 @@ TEST_F(Patient, a_timeout_names_the_round_trip_and_the_option_that_helps) {
     EXPECT_THAT(message, HasSubstr("check the nodes, which were silent before this call"));
 }
 
+TEST_F(Patient, a_timeout_names_a_node_timeout_that_the_user_has_chosen) {
+    options.node_timeout = 60ms;
+    auto locks = connected_to(world, options);
+    hang_all();
+    EXPECT_EQ(time_to_fail(locks, {}), 60ms);
+    EXPECT_THAT(message, HasSubstr("or raise Options::node_timeout"));
+}
+
 TEST_F(Patient, contended_says_how_long_the_lease_lasts_also_in_the_local_queue) {
     options.fencing = true;
     auto locks = connected_to(world, options);

@@ -72,7 +72,10 @@ class Deadlines {
         has_queued_ =
             took > nodes_[i].round_trip.best() * 3 / 2 + std::chrono::nanoseconds{options().node_timeout} / 8;
     }
-    void on_timeout() noexcept { has_queued_ = true; }
+    void on_timeout(Round& round) noexcept {
+        has_queued_ = true;
+        if (round.patience) round.limited_by = limited_by(round);
+    }
 
     /// Call it when a node's round trip or connection has changed.
     void on_distance_changed() {
@@ -160,7 +163,7 @@ class Deadlines {
                        std::chrono::round<std::chrono::milliseconds>(waited).count(),
                        " ms, and the best recent round trip is ",
                        in_ms(std::chrono::ceil<std::chrono::microseconds>(round_trip())), ": check the nodes",
-                       remedy_for(round, std::chrono::ceil<std::chrono::milliseconds>(waited))});
+                       remedy_for(round.limited_by)});
     }
 
    private:
@@ -173,21 +176,30 @@ class Deadlines {
         return round.patience && !round.decided && round.limit - round.timed_from() > options().node_timeout;
     }
 
-    /// Names what has limited the wait. A round that did not use up its limit was one of an outage.
-    [[nodiscard]] std::string_view remedy_for(const Round& round, std::chrono::milliseconds waited) const {
-        const auto [ttl, waits_out_stalls] = *round.patience;
+    /// A round that has used up neither its patience nor its limit was one of an outage.
+    [[nodiscard]] LimitedBy limited_by(const Round& round) const noexcept {
+        const Patience& patience = *round.patience;
+        const auto waited = std::chrono::ceil<std::chrono::milliseconds>(round.deadline - round.timed_from());
         const auto trip = std::max(round_trip(), lateness.round_trip());
-        if (waited < round.patience->for_quorum(trip, options())) {
-            if (!has_passed(round.limit, round.deadline)) return ", which were silent before this call";
-            const bool is_waiter = waits_out_stalls && round.command.kind() != Command::Kind::extend;
-            return is_waiter ? ", or raise LockOptions::wait or wait_unreachable" : "";
+        if (waited >= patience.for_quorum(trip, options()))
+            return patience.limited_by(waited, trip, options());
+        if (!has_passed(round.limit, round.deadline)) return LimitedBy::outage;
+        const bool is_waiter = patience.waits_out_stalls && round.command.kind() != Command::Kind::extend;
+        return is_waiter ? LimitedBy::wait : LimitedBy::call;
+    }
+
+    [[nodiscard]] static std::string_view remedy_for(LimitedBy cause) noexcept {
+        switch (cause) {
+            case LimitedBy::call: break;
+            case LimitedBy::wait: return ", or raise LockOptions::wait or wait_unreachable";
+            case LimitedBy::outage: return ", which were silent before this call";
+            case LimitedBy::node_timeout: return ", or raise Options::node_timeout";
+            case LimitedBy::quorum_timeout: return ", or raise Options::quorum_timeout";
+            case LimitedBy::ttl: return ", or raise the ttl, of which a round gets a tenth";
+            case LimitedBy::quorum_timeout_and_ttl:
+                return ", or raise Options::quorum_timeout, and the ttl to ten times that";
         }
-        const bool is_chosen = !options().quorum_timeout && options().node_timeout != default_node_timeout;
-        if (is_chosen) return ", or raise Options::node_timeout";
-        if (ttl / 10 > waited) return ", or raise Options::quorum_timeout";
-        if (waited < Patience{endless, waits_out_stalls}.for_quorum(trip, options()))
-            return ", or raise the ttl, of which a round gets a tenth";
-        return ", or raise Options::quorum_timeout, and the ttl to ten times that";
+        return "";
     }
 
     /// Returns the round trips of the connected nodes that `counts` accepts, the shortest first.

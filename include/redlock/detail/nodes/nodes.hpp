@@ -96,7 +96,7 @@ class Nodes final : private NodeOwner {
             if (round.keys && round.traits().asks_for_lease) round.keys->repair.suspicions = suspicions();
         }
         if (round.verdict != Verdict::timed_out) return;
-        deadlines_.on_timeout();
+        deadlines_.on_timeout(round);
         for (std::size_t i = 0; i < nodes_.size(); ++i) {
             if (round.ballots[i].vote != Vote::pending) continue;
             round.set_vote(i, Vote::timeout);

@@ -5,20 +5,38 @@
 
 #include <algorithm>
 #include <chrono>
+#include <cstdint>
 
 #include "redlock/options.hpp"
 
 namespace redlock { inline namespace v0_5 { namespace detail {
 
-inline constexpr std::chrono::milliseconds default_node_timeout{50};
+/// Returns true if the user has chosen no timeout. A node_timeout that equals the default counts as not
+/// chosen, so a slightly larger one can shorten a round on far nodes.
+[[nodiscard]] inline bool adapts_to_distance(const Options& options) noexcept {
+    return !options.quorum_timeout && options.node_timeout == default_node_timeout;
+}
 
 /// A tie-break needs up to this many round trips (R39).
 inline constexpr int round_trips_per_round = 12;
+
+/// What has kept a round from waiting longer for a quorum.
+enum class LimitedBy : std::uint8_t {
+    call,                    ///< a limit of its call other than `wait`, such as the end of the validity
+    wait,                    ///< LockOptions::wait or wait_unreachable
+    outage,                  ///< the nodes were silent before it started
+    node_timeout,            ///< the user has chosen one, and no quorum_timeout
+    quorum_timeout,          ///< the option, or what applies if it is not set
+    ttl,                     ///< its share of the ttl
+    quorum_timeout_and_ttl,  ///< raising only one of them would not help
+};
 
 /// What decides how long a round waits, apart from the options and the distance of the nodes.
 struct Patience {
     std::chrono::milliseconds ttl = endless;  ///< of the lease that the round is about
     bool waits_out_stalls = false;            ///< the call has a `wait`, or is a renewal
+
+    [[nodiscard]] std::chrono::milliseconds share_of_ttl() const noexcept { return ttl / 10; }
 
     /// Returns how long the round waits for a quorum to answer.
     [[nodiscard]] std::chrono::nanoseconds for_quorum(std::chrono::nanoseconds round_trip,
@@ -29,11 +47,20 @@ struct Patience {
             wanted = *options.quorum_timeout;
         } else if (waits_out_stalls) {
             wanted = longest;
-        } else if (options.node_timeout == default_node_timeout) {
+        } else if (adapts_to_distance(options)) {
             wanted = std::min(round_trips_per_round * round_trip, longest);
         }
-        if (ttl != endless) wanted = std::min<std::chrono::nanoseconds>(wanted, ttl / 10);
+        if (ttl != endless) wanted = std::min<std::chrono::nanoseconds>(wanted, share_of_ttl());
         return std::max<std::chrono::nanoseconds>(options.node_timeout, wanted);
+    }
+
+    /// Returns the setting that has limited a round which has `waited` for at least for_quorum().
+    [[nodiscard]] LimitedBy limited_by(std::chrono::milliseconds waited, std::chrono::nanoseconds round_trip,
+                                       const Options& options) const noexcept {
+        if (!options.quorum_timeout && !adapts_to_distance(options)) return LimitedBy::node_timeout;
+        if (waited < share_of_ttl()) return LimitedBy::quorum_timeout;
+        const auto without_ttl = Patience{endless, waits_out_stalls}.for_quorum(round_trip, options);
+        return waited < without_ttl ? LimitedBy::ttl : LimitedBy::quorum_timeout_and_ttl;
     }
 
     /// Returns the *round time*: the part of the patience that healthy nodes at this distance may need. The

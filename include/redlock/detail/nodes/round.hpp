@@ -140,6 +140,7 @@ struct Round final : Suspended {
     Ballots& ballots = summary->ballots;
 
     WaitFor wait_for = WaitFor::quorum;
+    LimitedBy limited_by = LimitedBy::call;  ///< set when a round with patience times out
     IfUnconnected if_unconnected = IfUnconnected::send;
     std::optional<std::size_t> arbiter;  ///< the node to ask first; if empty, all are asked at once
     /// A whole fleet repairs at once. Its queue must not pass for distance, or the windows would keep
