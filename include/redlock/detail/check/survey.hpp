@@ -18,6 +18,7 @@
 #include "redlock/detail/check/report.hpp"
 #include "redlock/detail/engine/scheduler.hpp"
 #include "redlock/detail/lock/round_factory.hpp"
+#include "redlock/detail/nodes/backlog_shares.hpp"
 #include "redlock/detail/protocol/claim.hpp"
 #include "redlock/detail/protocol/command.hpp"
 #include "redlock/detail/protocol/meta_scripts.hpp"
@@ -60,7 +61,7 @@ class Survey {
         until_ = connect_by + options().node_timeout;
         const std::vector<Words> questions = all_questions();
         // Nodes answer in order, so it is enough to wait for the last question of a batch.
-        const std::size_t batch = options().backlog / 4;  // leave room for other calls
+        const std::size_t batch = BacklogShares{options().backlog}.batch();  // leave room for other calls
         time_ = ask(time_command());
         for (const Words& words : questions) {
             answers_.push_back(round_of(question_command(words)));

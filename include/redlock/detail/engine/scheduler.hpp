@@ -24,6 +24,7 @@
 #include "redlock/detail/engine/call.hpp"
 #include "redlock/detail/engine/engine_events.hpp"
 #include "redlock/detail/engine/window.hpp"
+#include "redlock/detail/nodes/backlog_shares.hpp"
 #include "redlock/detail/nodes/context.hpp"
 #include "redlock/detail/nodes/deadlines.hpp"
 #include "redlock/detail/nodes/nodes.hpp"
@@ -286,7 +287,7 @@ class Scheduler : protected TransportEvents, private NodesEvents {
     std::atomic<std::size_t> chores_{0};
 
     // These belong to the driver.
-    Window window_{options().backlog};
+    Window window_{BacklogShares{options().backlog}};
     Nodes nodes_{context_, *this};
     Timers<Suspended> timers_;
     std::vector<SuspendedPtr> awaiting_connections_;

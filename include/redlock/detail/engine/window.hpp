@@ -12,6 +12,7 @@
 #include "redlock/detail/base/assert.hpp"
 #include "redlock/detail/base/loops.hpp"
 #include "redlock/detail/base/ref.hpp"
+#include "redlock/detail/nodes/backlog_shares.hpp"
 #include "redlock/detail/nodes/round.hpp"
 
 namespace redlock { inline namespace v0_5 { namespace detail {
@@ -34,8 +35,9 @@ struct Ticket final : Suspended {
 /// miss their deadlines, so they queue here, before their clocks start. Driver only.
 class Window {
    public:
-    explicit Window(std::size_t backlog)
-        : room_{backlog * 3 / 4}, lanes_{{{backlog / 4, 128}, {room_, 128}, {backlog / 8, 8}}} {}
+    explicit Window(BacklogShares shares)
+        : room_{shares.window()},
+          lanes_{{{shares.async_calls(), 128}, {room_, 128}, {shares.repairs(), 8}}} {}
 
     [[nodiscard]] bool has_waiting() const noexcept {
         return any_of(lanes_, [](const State& lane) { return !lane.waiting.empty(); });

@@ -1,9 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // The Redlock algorithm: acquire, extend and release. Start reading here.
 //
-// The numbers in brackets count the sentences of the specification,
-// https://redis.io/docs/latest/develop/clients/patterns/distributed-locks/. This code awaits rounds and
-// points in time through the Scheduler. It knows nothing of sockets, threads or real clocks.
+// A number in brackets is a row of "The specification's checklist" in docs/internals/correctness.md.
+// This code awaits rounds and times through the Scheduler, and knows no sockets, threads or real clocks.
 #pragma once
 
 #include <atomic>
@@ -33,6 +32,7 @@
 #include "redlock/detail/lock/reporter.hpp"
 #include "redlock/detail/lock/round_factory.hpp"
 #include "redlock/detail/lock/tie_break.hpp"
+#include "redlock/detail/nodes/backlog_shares.hpp"
 #include "redlock/detail/nodes/round.hpp"
 #include "redlock/detail/protocol/quorum.hpp"
 #include "redlock/options.hpp"
@@ -265,10 +265,10 @@ class Algorithm {
         }
     }
 
-    /// Returns true if so many background releases are in flight that the next caller should wait for its
-    /// own.
+    /// Returns true if so many background releases are in flight that a caller should wait for its own.
     [[nodiscard]] bool has_many_background_releases() const noexcept {
-        return background_releases_.load(std::memory_order_relaxed) >= scheduler_.options().backlog / 4;
+        return background_releases_.load(std::memory_order_relaxed) >=
+               BacklogShares{scheduler_.options().backlog}.background_releases();
     }
 
     /// Stops holding the lease and leaves its keys for another client to adopt. Returns false if the lease

@@ -22,6 +22,7 @@
 #include "redlock/detail/lock/lease.hpp"
 #include "redlock/detail/lock/lease_events.hpp"
 #include "redlock/detail/lock/reporter.hpp"
+#include "redlock/detail/nodes/backlog_shares.hpp"
 #include "redlock/result.hpp"
 #include "redlock/task.hpp"
 
@@ -368,7 +369,7 @@ class Renewer {
     /// has left. Leases that are renewed together stay together, so a batch must not grow beyond a small part
     /// of the backlog.
     [[nodiscard]] bool is_almost_due(const Lease& lease, TimePoint now) const {
-        if (tasks_ >= scheduler_.options().backlog / 16) return false;
+        if (tasks_ >= BacklogShares{scheduler_.options().backlog}.early_renewals()) return false;
         const auto early_max =
             std::min<std::chrono::nanoseconds>(std::chrono::milliseconds{10}, lease.remaining(now) / 512);
         return has_come(lease.renew_at, now + early_max) && can_renew(lease, now);

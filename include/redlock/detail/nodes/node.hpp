@@ -20,6 +20,7 @@
 #include "redlock/detail/base/assert.hpp"
 #include "redlock/detail/base/format.hpp"
 #include "redlock/detail/base/time_point.hpp"
+#include "redlock/detail/nodes/backlog_shares.hpp"
 #include "redlock/detail/nodes/clock_watch.hpp"
 #include "redlock/detail/nodes/context.hpp"
 #include "redlock/detail/nodes/eligibility.hpp"
@@ -282,7 +283,8 @@ class Node {
     /// of the backlog free for extensions.
     [[nodiscard]] bool has_room_for(const Round& round) {
         const Load others = in_flight.others() + unsent.others();
-        const Load kept_free{options().backlog / 8, unanswered_bytes_max / 8};
+        const Load kept_free{BacklogShares{options().backlog}.kept_for_extensions(),
+                             BacklogShares{unanswered_bytes_max}.kept_for_extensions()};
         if (round.traits().makes_keys)
             return fits_backlog(others + pending_releases.load() + kept_free, options());
         if (!round.traits().is_release) return fits_backlog(others, options());
@@ -391,7 +393,7 @@ class Node {
     /// Fills at most an eighth of the backlog, because later requests queue behind these. One release may
     /// always replace one that was just answered, or steady traffic would starve them.
     void send_pending(bool replaces_one = false) {
-        constexpr std::size_t portions = 8;
+        constexpr std::size_t portions = BacklogShares::pending_release_portions;
         std::size_t share = replaces_one ? 1 : portions;
         for (std::size_t left = pending_releases.sendable(); left > 0; --left) {
             const Load& load = in_flight.releases();

@@ -16,6 +16,7 @@
 #include "redlock/detail/base/hash.hpp"
 #include "redlock/detail/base/loops.hpp"
 #include "redlock/detail/base/time_point.hpp"
+#include "redlock/detail/nodes/backlog_shares.hpp"
 #include "redlock/detail/nodes/context.hpp"
 #include "redlock/detail/nodes/deadlines.hpp"
 #include "redlock/detail/nodes/list_watch.hpp"
@@ -163,7 +164,7 @@ class Nodes final : private NodeOwner {
     /// Returns true if a healthy node's backlog is nearly full, because a nearer quorum sets the pace.
     [[nodiscard]] bool is_any_overrun() const {
         return any_of(nodes_, [&](const Node& node) {
-            return node.in_flight.others().count > context_.options().backlog * 7 / 8 &&
+            return node.in_flight.others().count > BacklogShares{context_.options().backlog}.nearly_full() &&
                    !node.was_hung_at(awake_at_);
         });
     }

@@ -19,6 +19,7 @@
 #include "redlock/detail/base/lazy.hpp"
 #include "redlock/detail/base/loops.hpp"
 #include "redlock/detail/engine/scheduler.hpp"
+#include "redlock/detail/nodes/backlog_shares.hpp"
 #include "redlock/detail/nodes/round.hpp"
 #include "redlock/detail/protocol/claim.hpp"
 #include "redlock/detail/protocol/command.hpp"
@@ -47,7 +48,7 @@ class Execution {
     Task<> send() {
         const Options& options = scheduler_.options();
         co_await scheduler_.connections_until(scheduler_.now() + options.connect_timeout, nullptr);
-        const std::size_t batch_max = std::min<std::size_t>(options.backlog / 4, 256);
+        const std::size_t batch_max = std::min<std::size_t>(BacklogShares{options.backlog}.batch(), 256);
         for (std::span<Request> rest = requests_; !rest.empty();) {
             const std::span<Request> batch = rest.first(std::min(rest.size(), batch_max));
             rest = rest.subspan(batch.size());
