@@ -179,8 +179,8 @@ class BasicLock {
     ///
     /// An extension that shortened the lease may still reach a node late. After such an extension the result
     /// has no fencing tokens, so the adopter takes new ones. If fencing is off, the result is empty instead
-    /// and this Lock keeps holding. It has no fencing tokens either if the nodes' counters have moved past
-    /// them, so that the key could return to a node after a rival's attempt, or if the Redlock has a will.
+    /// and this Lock keeps holding. The adopter may also get new fencing tokens after a key was restored on a
+    /// node, or if the Redlock has a will. So read them from the adopted lock.
     ///
     /// If other readers of this Redlock share the lease, the adopter needs a token of its own. That takes two
     /// round trips, each bounded like extend(). If it fails, or a share() is in progress, the result is empty

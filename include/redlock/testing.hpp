@@ -116,7 +116,7 @@ class Node {
             server.move_clock(by);
             return server.model().told_time_at();
         });
-        // A client asks for the time once a second, and would blame a jump on any lock in between (R35).
+        // A client asks for the time once a second, and would blame a jump on any lock in between.
         std::this_thread::sleep_until(told_time_at + std::chrono::milliseconds{1010});
     }
 

@@ -155,7 +155,7 @@ class TaskWaiter final : private TaskDone {
 
    private:
     static constexpr std::chrono::nanoseconds long_time = std::chrono::hours{24};
-    /// Each one's turn if there are several.
+    /// Each one's time slice if there are several.
     static constexpr std::chrono::nanoseconds short_time = std::chrono::milliseconds{1};
 
     void on_task_done() noexcept override {

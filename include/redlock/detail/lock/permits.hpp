@@ -69,7 +69,7 @@ class Permits {
         AttemptTiming rest{first_of(timing.latest, now + (whole - timing.took)), now};
         Failure failure = all_held(*pool, result.error());
         PermitChoice choice{pool->permits, is_last_of_call};
-        bool has_met_rival = attempt.arbiter.has_value();
+        bool has_met_contender = attempt.arbiter.has_value();
         while (choice.may_go_on() && !has_passed(rest.latest, scheduler_.now())) {
             choice.note_failure(permit, /*is_taken=*/attempt.is_last || names_holder(failed->ballots));
 
@@ -90,8 +90,8 @@ class Permits {
 
             attempt.is_last = next.breaks_tie;
             permit = choose_next(*pool, std::move(next.permits), permit, *failed);
-            has_met_rival = has_met_rival || failed->tally.granted() > 0;
-            attempt.arbiter = has_met_rival && !is_last_of_call ? arbiter_for(*pool) : std::nullopt;
+            has_met_contender = has_met_contender || failed->tally.granted() > 0;
+            attempt.arbiter = has_met_contender && !is_last_of_call ? arbiter_for(*pool) : std::nullopt;
             result = co_await ask_for(pool, permit, attempt, rest, call, failed);
             REDLOCK_MARK("late_permit_of_last_attempt",
                          result && attempt.waits_out_stalls && is_last_of_call &&

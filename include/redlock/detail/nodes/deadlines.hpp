@@ -56,7 +56,7 @@ class Deadlines {
     }
 
     /// Returns the least time in which an attempt of this many rounds can succeed: with an arbiter and a
-    /// commit, or for a permit, after it has met rivals twice.
+    /// commit, or for a permit, after it has met contenders twice.
     [[nodiscard]] std::chrono::nanoseconds attempt_time(int rounds, Patience patience) const noexcept {
         return std::clamp<std::chrono::nanoseconds>(
             (2 * rounds + 1) * to_farthest_.load(std::memory_order_relaxed), rounds * options().node_timeout,
