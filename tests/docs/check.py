@@ -4,7 +4,7 @@
 
   check.py [ROOT]    prints the problems, and fails if there are any
 
-- Every rule that a comment, test, mutant or document refers to is defined.
+- Every rule that a comment, test, mutant or document refers to is defined, with a short title and an anchor.
 - Every function, test and mutant that a rule or a walkthrough names exists, in any file.
 - Every mutant that is listed under a rule breaks that rule.
 - The table of folders lists exactly the folders of include/redlock.
@@ -26,9 +26,10 @@ ENDINGS = {".cmake", ".cpp", ".hpp", ".list", ".md", ".py", ".sh", ".txt"}
 
 FOLDERS_MAX = 6
 GLOSSARY_MAX = 25
+TITLE_WORDS_MAX = 6
 
 NAMED_RULE = re.compile(r"(?<![A-Za-z0-9_])R(\d+)(?![A-Za-z0-9])")
-DEFINED_RULE = re.compile(r"- \*\*R(\d+)\*\* ")
+DEFINED_RULE = re.compile(r'- (?:<a id="(?P<anchor>\w*)"></a>)?\*\*R(?P<number>\d+)(?:: (?P<title>[^*]*)\.)?\*\*')
 DETAIL = re.compile(r"  - (code|tests|mutants): ")
 TEST = re.compile(r"^(?:TYPED_)?TEST(?:_F|_P)?\(\s*(\w+)\s*,\s*(\w+)\s*\)", re.MULTILINE)
 QUOTED = re.compile(r"`([^`]+)`")
@@ -50,6 +51,8 @@ def read_tree(root):
 @dataclasses.dataclass
 class Rule:
     number: int
+    anchor: str
+    title: str
     sentence: str
     code: str = ""
     tests: str = ""
@@ -62,7 +65,7 @@ def read_rules(text):
     field = None
     for line in text.splitlines():
         if begin := DEFINED_RULE.match(line):
-            rules.append(Rule(int(begin[1]), line[begin.end():]))
+            rules.append(Rule(int(begin["number"]), begin["anchor"] or "", begin["title"] or "", line[begin.end():]))
             field = "sentence"
         elif field and (begin := DETAIL.match(line)):
             field = begin[1]
@@ -133,6 +136,10 @@ def missing_test(texts, reference):
 
 
 def wrong_rule(texts, rule, mutants):
+    if rule.anchor != f"r{rule.number}":
+        yield f'expected the anchor <a id="r{rule.number}"></a>'
+    if not 0 < len(rule.title.split()) <= TITLE_WORDS_MAX:
+        yield f"expected a title of 1 to {TITLE_WORDS_MAX} words, as in **R{rule.number}: Title.**"
     references = {field: QUOTED.findall(getattr(rule, field)) for field in ("code", "tests", "mutants")}
     for reference in references["code"]:
         yield from missing_name(texts, reference)

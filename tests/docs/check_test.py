@@ -35,8 +35,16 @@ class Notices(unittest.TestCase):
             self.assertIn(f"{path}: {unknown} is not defined", "\n".join(check.problems_of(more)))
 
     def test_a_rule_that_is_missing_or_defined_twice(self):
-        self.notices("R1 is defined 0 times", check.RULES, "- **R1** ", "- ")
-        self.notices("R1 is defined 2 times", check.RULES, "- **R2** ", "- **R1** ")
+        self.notices("R1 is defined 0 times", check.RULES, "**R1: ", "**")
+        self.notices("R1 is defined 2 times", check.RULES, "**R2: ", "**R1: ")
+
+    def test_a_rule_without_its_anchor(self):
+        for anchor in ("", '<a id="r2"></a>'):
+            self.notices("R1: expected the anchor", check.RULES, '<a id="r1"></a>', anchor)
+
+    def test_a_rule_without_a_short_title(self):
+        for title in ("", ":" + " word" * (check.TITLE_WORDS_MAX + 1) + "."):
+            self.notices("R1: expected a title", check.RULES, f"**R1: {FIRST.title}.**", f"**R1{title}**")
 
     def test_a_rule_that_lacks_a_list(self):
         for field in ("code", "tests", "mutants"):

@@ -15,10 +15,11 @@ def without_code(text):
 
 
 def headings(path):
-    """Returns the anchors of a document's headings, as GitHub forms them."""
+    """Returns the anchors of a document's headings, as GitHub forms them, and its explicit ones."""
     text = re.sub(r"^ *```.*?^ *```", "", path.read_text(encoding="utf-8"), flags=re.MULTILINE | re.DOTALL)
     found = re.findall(r"^#+ (.*)$", text, flags=re.MULTILINE)
-    return {re.sub(r"[^\w -]", "", heading.lower()).replace(" ", "-") for heading in found}
+    explicit = set(re.findall(r'<a id="([\w-]+)">', text))
+    return explicit | {re.sub(r"[^\w -]", "", heading.lower()).replace(" ", "-") for heading in found}
 
 
 def problems():
