@@ -100,7 +100,7 @@ struct Request {
     const std::string token = names.token(request.token);
     if (request.name == "release") {
         if (!is_yes) return "deletes nothing: " + state;
-        return "deletes " + token + (verdict == 2 ? ", notifies the first in the queue" : "");
+        return "deletes " + token + (is_list ? ", notifies the first in the queue" : "");
     }
     if (!is_yes) return (verdict == 0 ? "denies: " : "") + state;
     if (request.name == "acquire") {

@@ -81,24 +81,23 @@ TEST(LocalQueue, R48_the_waiter_behind_one_that_joins_takes_its_turn) {
     const TimePoint now = locker.now();
     const LockOptions brief{.ttl = 10s};
     const LockOptions longer{.ttl = 1h};
-    const TimeBudget budget{now, 1min, 50ms, 1s};
-    Waiter leaving{claim, brief, budget, nullptr};
-    Waiter joining{claim, brief, budget, nullptr};
-    Waiter behind{claim, longer, budget, nullptr};
+    const TimeBudget budget{now, 1min, 50ms};
+    Waiter leaving{claim, brief, budget, 0};
+    Waiter joining{claim, brief, budget, 0};
+    Waiter behind{claim, longer, budget, 0};
     for (auto* waiter : {&leaving, &joining, &behind}) {
-        locker.queues().join(*waiter);
-        static_cast<void>(locker.queues().while_queued(*waiter));
+        static_cast<void>(locker.queues().join(*waiter));
+        static_cast<void>(locker.queues().advance_or_suspend(*waiter, false));
     }
-    locker.queues().leave(leaving);
+    EXPECT_FALSE(locker.queues().leave(leaving));
 
     // A call without a wait gets its lease before the new first waiter has run.
     const auto lease = make_ref<redlock::detail::Lease>(claim, Token{}, Numbers{}, nullptr, now, now + 9s);
     lease->group = make_ref<ReaderGroup>(now + 9s);
     locker.queues().open_group(lease);
-    EXPECT_TRUE(joining.lease);
-    EXPECT_FALSE(behind.lease);
-    EXPECT_TRUE(behind.wakeup.suspended->was_resumed);
-    locker.queues().leave(behind);
+    EXPECT_TRUE(locker.queues().leave(joining));
+    EXPECT_TRUE(behind.wakeup().suspended->was_resumed);
+    EXPECT_FALSE(locker.queues().leave(behind));
 }
 
 TEST(LocalQueue, when_the_first_gives_up_the_next_contends) {

@@ -277,14 +277,11 @@ TEST(PassedNumbers, R38_the_number_reserved_depends_on_how_many_were_used) {
 }
 
 TEST(PassLimit, R38_each_local_waiter_gets_sixteen_turns_if_rivals_wait) {
-    detail::LocalQueue queue;
-    queue.count = 2;
-    queue.passes = 32;
-    EXPECT_TRUE(queue.may_pass_on(1ms, Options{}));
-    queue.has_rivals = true;
-    EXPECT_FALSE(queue.may_pass_on(1ms, Options{}));
-    queue.passes = 31;
-    EXPECT_TRUE(queue.may_pass_on(1ms, Options{}));
+    detail::Fairness fairness;
+    EXPECT_TRUE(fairness.may_pass_on(32, 2, {}));
+    fairness.on_denied();
+    EXPECT_FALSE(fairness.may_pass_on(32, 2, {}));
+    EXPECT_TRUE(fairness.may_pass_on(31, 2, {}));
 }
 
 // After pass_limit, waiters in other processes go first, even if none are known to exist.
@@ -352,13 +349,14 @@ TEST(PollShare, R40_a_busy_process_leaves_the_resource_free_for_that_share_of_th
 }
 
 TEST(PollShare, R40_short_gaps_add_up_and_none_is_longer_than_50_ms) {
-    detail::LocalQueue queue;
-    queue.busy = 4ms;
-    EXPECT_EQ(queue.take_gap(Options{}), 0ms);
-    queue.busy += 4ms;
-    EXPECT_GT(queue.take_gap(Options{}), 1ms);
-    queue.busy += 1h;
-    EXPECT_EQ(queue.take_gap(Options{}), 50ms);
+    detail::Gaps gaps;
+    const auto gap_after = [&](std::chrono::nanoseconds held) {
+        EXPECT_TRUE(gaps.on_release(held, 0, /*was_passed_on=*/true, Options{}.poll_share));
+        return gaps.take();
+    };
+    EXPECT_EQ(gap_after(4ms), 0ms);
+    EXPECT_GT(gap_after(4ms), 1ms);
+    EXPECT_EQ(gap_after(1h), 50ms);
 }
 
 TEST(PollShare, R40_a_gap_does_not_use_up_a_wait) {

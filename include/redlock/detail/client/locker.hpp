@@ -139,8 +139,9 @@ class Locker : public EngineEvents, public LeaseEvents {
         queues_.on_lease_ended(lease);
     }
     void on_lease_unclaimed(const LeasePtr& lease) noexcept final { release_in_background(lease); }
-    void on_release_answered(const Lease& lease, bool has_notified) final {
-        queues_.on_release_answered(lease, has_notified);
+    void on_release_answered(const Lease& lease, const Round* release) final {
+        if (release == nullptr) return queues_.on_release_answered(lease, std::nullopt, now());
+        queues_.on_release_answered(lease, waiting_.node_queue().rivals_of(*release), release->started);
     }
 
    protected:
@@ -172,7 +173,7 @@ class Locker : public EngineEvents, public LeaseEvents {
     Permits<> permits_{engine_, rounds_, algorithm_, pools_};
     Attempts<> attempts_{engine_, algorithm_, permits_};
     LocalQueues queues_{engine_, pools_, reporter()};
-    Waiting<> waiting_{engine_, attempts_, queues_, *this, reporter()};
+    Waiting<> waiting_{engine_, attempts_, queues_, pools_, *this, reporter()};
     Repairer<> repairer_{engine_, rounds_, algorithm_, *this};
     Renewer<> renewer_{engine_, algorithm_, *this, reporter()};
     NodeWatch<> watch_{engine_, renewer_, repairer_};

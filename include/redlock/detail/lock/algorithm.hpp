@@ -230,23 +230,19 @@ class Algorithm {
             then();
             co_return lost_before(*lease->claim, lease->was_revoked());
         }
+        lease->keys->is_release_unanswered = true;
         const Verdict verdict = co_await scheduler_.verdict_of(round, call, then);
+        lease->keys->is_release_unanswered = false;
 
         Result<void> result;
-        bool has_notified = false;
         if (verdict == Verdict::cancelled) {  // the round may not have been sent
             start_detached(resend_release(lease), [](const Task<>& /*ended*/) {});
             result = Failure{errc::cancelled, describe(*lease->claim)};
-        } else {
-            for (const Ballot& ballot : round->ballots) {
-                if (ballot.vote == Vote::granted && !ballot.values.empty()) has_notified = true;
-            }
-            if (verdict != Verdict::success)
-                result =
-                    advised(scheduler_, *round, unconfirmed(*lease->claim, round->tally, reports(*round)));
+        } else if (verdict != Verdict::success) {
+            result = advised(scheduler_, *round, unconfirmed(*lease->claim, round->tally, reports(*round)));
         }
         if (reporter_) reporter_->on_unlocked(*lease, began, result);
-        if (has_notified || result) events_.on_release_answered(*lease, has_notified);
+        events_.on_release_answered(*lease, verdict != Verdict::cancelled ? round.get() : nullptr);
         co_return result;
     }
 

@@ -23,8 +23,9 @@ struct LeaseEvents {
     virtual void on_lease_cut_short(Lease& /*lease*/) {}
     /// The lease was handed over, or its release was submitted. Later requests follow that release.
     virtual void on_lease_ended(const Lease& /*lease*/) noexcept {}
-    /// The nodes have confirmed a release, or one of them has notified a waiter.
-    virtual void on_release_answered(const Lease& /*lease*/, bool /*has_notified*/) {}
+    /// The round of a release has ended. That may come before on_lease_ended(). It is null if it was
+    /// cancelled.
+    virtual void on_release_answered(const Lease& /*lease*/, const Round* /*release*/) {}
 
     /// A waiter was passed this lease, but its call has ended with an exception.
     virtual void on_lease_unclaimed(const LeasePtr& /*lease*/) noexcept {}

@@ -81,18 +81,20 @@ class Pools {
         end_use(*permit.pool, permit.permit, false);
     }
 
-    /// No call of this process hurries to take this permit, until the nodes have said that it is free.
-    void leave_to_rivals(const Claim& permit) noexcept {
+    /// No call of this process hurries to take the `permit` of any of these, until the nodes have said that
+    /// it is free.
+    template <class Range>
+    void leave_to_rivals(const Claim& claim, const Range& some) noexcept {
         const std::lock_guard lock{mutex_};
-        if (Pool* const pool = find(*permit.pool)) pool->set_taken(permit.permit, true);
+        Pool* const pool = find(claim);
+        if (pool == nullptr) return;
+        for (const auto& each : some) pool->set_taken(each.permit, true);
     }
 
-    /// The same, for the permit that this process has released last. Call it during a visit.
-    void leave_last_to_rivals(const Claim& claim) noexcept {
+    /// No rival wants this permit after all.
+    void take_back(const Claim& permit) noexcept {
         const std::lock_guard lock{mutex_};
-        const std::size_t hint = std::exchange(hint_of(claim), 0);
-        REDLOCK_MARK("new_call_yields_permit", hint != 0 && claim.permits > 1);
-        if (hint != 0 && hint <= claim.permits) find(claim)->set_taken(hint - 1, true);
+        if (Pool* const pool = find(*permit.pool)) pool->set_taken(permit.permit, false);
     }
 
     /// Takes the answers to a vacancies_command(). Without any, all permits count as not taken.
@@ -108,10 +110,10 @@ class Pools {
     }
 
     /// Returns how many permits seem free.
-    [[nodiscard]] std::size_t free_count(const Claim& claim) noexcept {
+    [[nodiscard]] std::size_t free_count(const Claim& claim) const noexcept {
         const std::lock_guard lock{mutex_};
-        const Pool* const pool = find(claim);
-        return pool != nullptr ? pool->free : claim.permits;
+        const auto entry = pools_.find(claim);
+        return entry != pools_.end() ? entry->second.free : claim.permits;
     }
 
    private:
@@ -202,7 +204,7 @@ class Pools {
         return hints_[as_size(hash_of(claim.resources.front()) % hints_.size())];
     }
 
-    std::mutex mutex_;
+    mutable std::mutex mutex_;
     std::map<ClaimName, Pool, ByClaimName> pools_;
     std::array<std::size_t, 61> hints_{};  ///< the last released permit plus one, or 0
 };

@@ -48,6 +48,8 @@ class KeyRecords final : public Counted {
 
     /// Set by the release or the hand-over: no request may create keys any more. Any thread may set it.
     std::atomic<bool> is_unwanted{false};
+    /// Set while a call of LeaseEvents::on_release_answered() is due.
+    std::atomic<bool> is_release_unanswered{false};
 
     Ceiling ceiling;
     Presence presence;

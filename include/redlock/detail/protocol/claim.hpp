@@ -97,6 +97,8 @@ struct Claim final : Counted {
     [[nodiscard]] bool only_reads() const noexcept {
         return has_readers() && modes.find('0') == std::string::npos;
     }
+    /// Returns true if two calls with this claim exclude each other.
+    [[nodiscard]] bool is_exclusive() const noexcept { return !only_reads() && permits == 0; }
     /// Returns true if several calls of this process may hold one lease together (R48).
     [[nodiscard]] bool is_joinable() const noexcept { return only_reads() && at_least.count() == 0; }
     /// Returns true if the next call of this process may take the lease over (R38).

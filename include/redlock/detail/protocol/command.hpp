@@ -175,8 +175,8 @@ static_assert([] {
 /// Writes the start of an EVALSHA: SHA, key count and keys. The keys are the resources and, if there is a
 /// suffix, their companion keys.
 [[nodiscard]] inline RequestWriter begin_script(const Script& script, const Claim& claim,
-                                                std::string_view suffix) {
-    const std::size_t key_count = claim.resources.size() * (suffix.empty() ? 1 : 2);
+                                                std::string_view suffix, std::size_t more_keys = 0) {
+    const std::size_t key_count = claim.resources.size() * (suffix.empty() ? 1 : 2) + more_keys;
     RequestWriter writer;
     writer.arg("EVALSHA").arg(sha1_of(script)).arg(static_cast<std::int64_t>(key_count));
     for (const std::string& resource : claim.resources) writer.secret(resource);
@@ -291,11 +291,22 @@ enum class ConditionalDelete : std::uint8_t {
     return {Command::Kind::release, std::move(writer)};
 }
 
+/// What a waiter leaves to a rival until its counters have risen (R74): its resources, or one permit.
+struct Yielded {
+    std::size_t permit = 0;
+    std::span<const std::int64_t> counters{};  ///< empty without fencing
+};
+
 [[nodiscard]] inline Command enlist_command(const Claim& claim, std::string_view waiter, std::int64_t since,
-                                            std::chrono::milliseconds life) {
-    RequestWriter writer = begin_script(enlist_script, claim, claim.queue_suffix);
+                                            std::chrono::milliseconds life,
+                                            std::span<const Yielded> yielded = {}) {
+    const auto counters = yielded.empty() ? Yielded{}.counters : yielded.back().counters;
+    RequestWriter writer = begin_script(enlist_script, claim, claim.queue_suffix, counters.size());
+    if (!counters.empty()) writer.companion_keys(claim, claim.fence_suffix);
     writer.secret(waiter).arg(since).arg(life);
-    if (claim.has_readers()) writer.arg(claim.modes);
+    if (claim.has_readers() || !yielded.empty()) writer.arg(claim.modes);
+    if (!yielded.empty()) writer.arg("yields");
+    for (const std::int64_t counter : counters) writer.arg(counter);
     return {Command::Kind::enlist, std::move(writer), &enlist_script};
 }
 

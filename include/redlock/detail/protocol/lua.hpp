@@ -155,15 +155,19 @@ end)";
 /// Notifies the first waiter in one of our queues: removes "channel number" from the queue, and publishes
 /// "number resource" on that channel. If that is a reader, so are all readers before the first writer. If the
 /// resource `is_read`, only those are. It skips waiters whose channel has no subscriber. A client that lacks
-/// the permissions notifies nobody. Returns 1 if it notified anyone, then a notified writer and the queue's
-/// PTTL. With `skipped`, that many waiters at the front do not count.
+/// the permissions notifies nobody. Returns a notified writer and the queue's PTTL. With `skipped`,
+/// that many waiters at the front do not count.
+///
+/// `notified` is the reply to a release: 1, and for each of the first 100 notified waiters a digest of its
+/// channel, its leading zeros, its number and its score.
 inline constexpr std::string_view notify_next = R"(
+local notified = {1}
 local function notify_next(queue, resource, is_read, skipped)
   local left = redis.pcall('PTTL', queue)
   if type(left) ~= 'number' or left < 0 then return end
-  local at, notified = skipped or '0', nil
+  local at = skipped or '0'
   for _ = 1, 100 do
-    local first = redis.pcall('ZRANGE', queue, at, at)
+    local first = redis.pcall('ZRANGE', queue, at, at, 'WITHSCORES')
     if first.err or not first[1] then break end
     local channel, number = waiter_in(first[1])
     if not channel then break end
@@ -175,11 +179,21 @@ local function notify_next(queue, resource, is_read, skipped)
       if select(2, pcall(redis.pcall, 'ZREM', queue, first[1])) ~= 1 then break end
       local heard = redis.pcall('PUBLISH', channel, number .. ' ' .. resource)
       if type(heard) ~= 'number' then break end
-      if heard > 0 and zeros ~= 1 then return 1, zeros == 0 and first[1], left end
-      if heard > 0 then notified, is_read = 1, true end
+      local n = #notified
+      if heard > 0 and n < 400 then
+        notified[n + 1], notified[n + 2] = tonumber(string.sub(channel, 9, 20), 16), zeros
+        notified[n + 3], notified[n + 4] = tonumber(number) or 0, math.floor(tonumber(first[2]) or 0)
+      end
+      if heard > 0 and zeros ~= 1 then return zeros == 0 and first[1], left end
+      if heard > 0 then is_read = true end
     end
   end
-  return notified
+end)";
+
+/// Returns true if somebody has had a resource since its counter was `value` (R74).
+inline constexpr std::string_view has_risen = R"(
+local function has_risen(counter, value)
+  return tonumber(string.match(ask('GET', counter) or '', '^%d+$') or 0) > tonumber(value)
 end)";
 
 /// Reads the node's clock, once per script.

@@ -16,16 +16,21 @@ namespace redlock { inline namespace v0_5 { namespace detail {
 ///
 /// A reader that waits behind a writer does not prolong the queue, so a writer that hangs keeps readers out
 /// only until the queue expires.
+///
+/// If ARGV[5] is 'yields', the waiter also queues for free resources, with a PTTL of 0, unless a counter has
+/// risen and nobody else waits (R74). The counters follow in KEYS, and their old values in ARGV.
 inline constexpr std::string_view enlist_text = R"(
-local k = #KEYS / 2
+local k, was_served = #KEYS / (ARGV[6] and 3 or 2), false
+for i = 1, #ARGV - 5 do was_served = was_served or has_risen(KEYS[2 * k + i], ARGV[5 + i]) end
 local lefts, behind_writer = {}, {}
 for i = 1, k do
   local is_held = redis.call('EXISTS', KEYS[i]) == 1
-  if ARGV[4] and string.byte(ARGV[4], i) == 49 and (not is_held or reading_in(ask('GET', KEYS[i]))) then
+  local yields = ARGV[5] and not is_held and (not was_served or left_of(KEYS[k + i]) ~= -2)
+  if not yields and ARGV[4] and string.byte(ARGV[4], i) == 49 and (not is_held or reading_in(ask('GET', KEYS[i]))) then
     behind_writer[i] = writer_ahead(KEYS[k + i], tonumber(ARGV[2]), not is_held and KEYS[i])
     is_held = behind_writer[i]
   end
-  if is_held then
+  if is_held or yields then
     lefts[i] = left_of(KEYS[k + i])
     if not lefts[i] then
       return redis.error_reply('FOREIGN the queue of resource ' .. i .. ' is not one of ours')
@@ -41,7 +46,7 @@ for i = 1, k do
       redis.call('PEXPIRE', KEYS[k + i], ARGV[3])
     end
     local left = behind_writer[i] or redis.call('PTTL', KEYS[i])
-    longest = math.max(longest, left < 0 and 9007199254740991 or left)
+    longest = math.max(longest, left == -1 and 9007199254740991 or left)
     local rank = redis.pcall('ZRANK', KEYS[k + i], ARGV[1])
     if type(rank) == 'number' then last = math.max(last, rank) end
     local holder = ask('GET', KEYS[i])
@@ -51,7 +56,7 @@ end
 return no_notices() or {1, longest, last, tonumber(string.sub(redis.sha1hex(holders), 1, 12), 16)})";
 inline constexpr Script enlist_script{7,
                                       {lua::ask, lua::waiters, lua::queues, lua::clock, lua::writer_ahead,
-                                       lua::reading_in, lua::no_notices, enlist_text}};
+                                       lua::reading_in, lua::no_notices, lua::has_risen, enlist_text}};
 
 /// KEYS: resources, then their queues. ARGV: "channel number" of the waiter that leaves. If the waiter was
 /// notified and the resource is still free, the notice went unused, so the next waiter is notified. If the
@@ -78,13 +83,23 @@ inline constexpr Script delist_script{8,
 
 /// KEYS: the permits. Returns {1, rank, the time in ms until each permit is free}. With the ARGV of enlist,
 /// the last key is the permits' queue, and the waiter joins it.
+///
+/// If it yields permits (R74), ARGV[4] is the number of all permits. Each yielded one follows, with the old
+/// value of its counter, and counts as held unless that has risen. With fencing, those counters precede the
+/// queue.
 inline constexpr std::string_view vacancies_text = R"(
-local reply, k = {1, 0}, ARGV[1] and #KEYS - 1 or #KEYS
+local reply, k = {1, 0}, tonumber(ARGV[4] or ARGV[1] and #KEYS - 1 or #KEYS)
 for i = 1, k do
   local left = redis.call('PTTL', KEYS[i])
   reply[2 + i] = left == -2 and 0 or left == -1 and 9007199254740991 or math.max(left, 1)
 end
 if not ARGV[1] then return reply end
+for i = 1, (#ARGV - 4) / 2 do
+  local at = 3 + tonumber(ARGV[3 + 2 * i])
+  if reply[at] == 0 and not (k + i < #KEYS and has_risen(KEYS[k + i], ARGV[4 + 2 * i])) then
+    reply[at] = 9007199254740991
+  end
+end
 local queue = KEYS[#KEYS]
 local life = left_of(queue)
 if not life then return redis.error_reply('FOREIGN the queue of the permits is not one of ours') end
@@ -94,7 +109,7 @@ local rank = redis.pcall('ZRANK', queue, ARGV[1])
 if type(rank) == 'number' then reply[2] = rank end
 return no_notices() or reply)";
 inline constexpr Script vacancies_script{
-    10, {lua::ask, lua::waiters, lua::queues, lua::no_notices, vacancies_text}};
+    10, {lua::ask, lua::waiters, lua::queues, lua::no_notices, lua::has_risen, vacancies_text}};
 
 /// KEYS: any number of permits, then their queue. ARGV as for delist. If the waiter was notified and one of
 /// these permits is free, the next waiter is notified. If ARGV[2] says when the waiter began to wait, that is

@@ -124,12 +124,11 @@ end)";
 inline constexpr std::string_view wake = R"(
 local function wake(queue, resource, is_read, calls)
   if not queue or writer_ahead(queue, -math.huge) then return end
-  local notified, writer, life = notify_next(queue, resource, is_read)
+  local writer, life = notify_next(queue, resource, is_read)
   if calls and writer then
     redis.pcall('ZADD', queue, digits(called + now_us()), writer)
     redis.pcall('PEXPIRE', queue, math.max(life, 100))
   end
-  return notified
 end)";
 
 }  // namespace lua
@@ -296,7 +295,7 @@ inline constexpr Script reader_extend_script{
 /// last, and the queues. Releases the token whether it reads or writes, because a node may have missed a
 /// share. If the lock must still last, this only shortens it (R49). Replies like release_text.
 inline constexpr std::string_view leave_text = R"(
-local rest, freed, notified = tonumber(ARGV[3]), 0, nil
+local rest, freed = tonumber(ARGV[3]), 0
 for i = 1, k do
   local r = look(i)
   local left = r.value == token and redis.call('PTTL', r.key) or #KEYS > k and time_left(r)
@@ -304,11 +303,11 @@ for i = 1, k do
   if left and (rest == 0 or left > rest) then
     if r.value == token then r.sole = token end  -- a writer's key ends like a sole reader's
     if rest > 0 and not r.sole then go_on_if_full(r) end
-    if not set_end(r, rest) then notified = wake(ARGV[3 + i], r.key, false, r.floor) or notified end
+    if not set_end(r, rest) then wake(ARGV[3 + i], r.key, false, r.floor) end
   end
 end
 if freed < k then return 0 end
-return notified and 2 or 1)";
+return notified[2] and notified or 1)";
 inline constexpr Script leave_script{
     17,
     {fast_path::leave, lua::ask, lua::clock, lua::reading_in, lua::resources, lua::readers, lua::waiters,

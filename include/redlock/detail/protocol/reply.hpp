@@ -70,7 +70,7 @@ struct Ballot {
     ///     adopt) a digest of the holder's token;
     ///   - extend, if the keys already last long enough: their PTTL in ms;
     ///   - put-back, denied: the resource's index from 1 and its PTTL; absent: the counter above the ceiling;
-    ///   - release: one number if it notified a waiter;
+    ///   - release: four numbers for each waiter that it notified; see rivals_in();
     ///   - enlist: the holder's PTTL in ms, the waiter's rank, a digest of the holder's token;
     ///   - vacancies: the waiter's rank, then the time in ms until each permit is free;
     ///   - peek: PTTL in ms and counter, or -1 for a foreign counter; `text` names the holder;
@@ -198,13 +198,15 @@ using Ballots = PerNode<Ballot>;
 
 /// Reads the number with which most scripts answer.
 [[nodiscard]] inline Ballot read_number_reply(const CommandTraits& traits, const Reply& reply) {
-    if (traits.values_in_yes != 0 && reply.kind == Reply::Kind::array) {
+    if (reply.kind == Reply::Kind::array && reply.elements.size() > 1) {
         Ballot answer = read_acquire_reply(reply);
-        if (answer.vote == Vote::granted && answer.values.size() == traits.values_in_yes) return answer;
+        const std::size_t count = answer.values.size();
+        if (answer.vote == Vote::granted &&
+            (traits.is_release ? count % 4 == 0 : count == traits.values_in_yes))
+            return answer;
     }
     if (reply.kind == Reply::Kind::integer) {
         if (reply.integer == 1) return {Vote::granted, {}, {}};
-        if (reply.integer == 2 && traits.is_release) return {Vote::granted, {}, {1}};
         if (reply.integer == 0) return {Vote::denied, {}, {}};
         if (reply.integer == -1) return {Vote::absent, {}, {}};
     }

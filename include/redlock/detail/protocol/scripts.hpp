@@ -164,19 +164,18 @@ inline constexpr Script put_back_script{5, {lua::ask, lua::counters, lua::set_co
 
 /// ARGV: token, then the resources' queues if waiters are to be notified. The queues are not KEYS, because a
 /// client without permission for them must still be able to release. Deletes only the keys that are ours, and
-/// notifies the first waiter for each. Returns 1 if all were ours, 2 if it also notified a waiter, and 0
-/// otherwise.
+/// notifies the first waiter for each. Returns 1 if all were ours, `notified` if it also notified a waiter,
+/// and 0 otherwise.
 inline constexpr std::string_view release_text = R"(
-local called
 local freed = 0
 for i = 1, #KEYS do
   if ask('GET', KEYS[i]) == ARGV[1] then
     freed = freed + redis.call('DEL', KEYS[i])
-    if ARGV[1 + i] then called = notify_next(ARGV[1 + i], KEYS[i]) or called end
+    if ARGV[1 + i] then notify_next(ARGV[1 + i], KEYS[i]) end
   end
 end
 if freed < #KEYS then return 0 end
-return called and 2 or 1)";
+return notified[2] and notified or 1)";
 inline constexpr Script release_script{
     6, {fast_path::release, lua::ask, lua::waiters, lua::notify_next, release_text}};
 

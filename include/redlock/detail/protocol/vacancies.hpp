@@ -6,6 +6,7 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
+#include <span>
 #include <string_view>
 #include <utility>
 #include <vector>
@@ -18,14 +19,17 @@
 
 namespace redlock { inline namespace v0_5 { namespace detail {
 
-/// Writes the start of an EVALSHA whose keys are the first `permits` of the pool and, `with_queue`, its
-/// queue.
+/// Writes the start of an EVALSHA whose keys are the first `permits` of the pool, the counters of the
+/// `counted` ones and, `with_queue`, its queue.
 [[nodiscard]] inline RequestWriter begin_pool_script(const Script& script, const Claim& pool,
-                                                     std::size_t permits, bool with_queue) {
-    const std::size_t key_count = permits + (with_queue ? 1 : 0);
+                                                     std::size_t permits, bool with_queue,
+                                                     std::span<const Yielded> counted = {}) {
+    const std::size_t key_count = permits + counted.size() + (with_queue ? 1 : 0);
     RequestWriter writer;
     writer.arg("EVALSHA").arg(sha1_of(script)).arg(static_cast<std::int64_t>(key_count));
     for (std::size_t i = 0; i < permits; ++i) writer.secret(permit_name(pool.resources.front(), i));
+    for (const Yielded& each : counted)
+        writer.secret(fence_key(permit_name(pool.resources.front(), each.permit), pool.fence_suffix));
     if (with_queue) writer.companion_keys(pool, pool.queue_suffix);
     return writer;
 }
@@ -37,9 +41,15 @@ namespace redlock { inline namespace v0_5 { namespace detail {
 
 /// Like enlist_command(), with the reply of vacancies_command().
 [[nodiscard]] inline Command permit_enlist_command(const Claim& pool, std::string_view waiter,
-                                                   std::int64_t since, std::chrono::milliseconds life) {
-    RequestWriter writer = begin_pool_script(vacancies_script, pool, pool.permits, /*with_queue=*/true);
+                                                   std::int64_t since, std::chrono::milliseconds life,
+                                                   std::span<const Yielded> yielded = {}) {
+    RequestWriter writer = begin_pool_script(vacancies_script, pool, pool.permits, /*with_queue=*/true,
+                                             pool.is_fenced() ? yielded : yielded.first(0));
     writer.secret(waiter).arg(since).arg(life);
+    if (!yielded.empty()) writer.arg(static_cast<std::int64_t>(pool.permits));
+    for (const Yielded& each : yielded)
+        writer.arg(static_cast<std::int64_t>(each.permit))
+            .arg(each.counters.empty() ? 0 : each.counters.front());
     return {Command::Kind::vacancies, std::move(writer), &vacancies_script};
 }
 

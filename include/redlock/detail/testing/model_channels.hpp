@@ -11,6 +11,7 @@
 #include <utility>
 #include <vector>
 
+#include "redlock/detail/protocol/notices.hpp"
 #include "redlock/detail/testing/model_store.hpp"
 
 namespace redlock { inline namespace v0_5 { namespace detail {
@@ -37,13 +38,14 @@ class ModelChannels {
     /// Returns the messages published since the last call, in order.
     [[nodiscard]] std::vector<Notice> take_notices() { return std::exchange(notices_, {}); }
 
-    /// Does what lua::notify_next does, and with `calls` what lua::wake does to a writer. Returns true if it
-    /// notified anyone.
-    bool notify_next(ModelStore& store, std::string_view queue, std::string_view resource,
-                     bool is_read = false, bool calls = false, std::size_t skipped = 0) {
+    /// Does what lua::notify_next does, and with `calls` what lua::wake does to a writer. Returns what it
+    /// adds to `notified`.
+    std::vector<std::int64_t> notify_next(ModelStore& store, std::string_view queue,
+                                          std::string_view resource, bool is_read = false, bool calls = false,
+                                          std::size_t skipped = 0) {
         const std::int64_t life = store.pttl(queue);
-        if (life < 0) return false;
-        bool has_notified = false;
+        std::vector<std::int64_t> notified;
+        if (life < 0) return notified;
         const auto waiters = store.members_of(queue);
         for (std::size_t i = skipped; i < std::min(waiters.size(), skipped + calls_max); ++i) {
             const std::string& waiter = waiters[i].name;
@@ -58,10 +60,13 @@ class ModelChannels {
                 store.add_member(queue, called + store.now_us(), waiter);
                 store.expire(queue, store.now_ms() + std::max(life, call_ms));
             }
-            if (zeros != 1) return true;
-            has_notified = is_read = true;
+            notified.insert(notified.end(),
+                            {channel_digest(waiter), static_cast<std::int64_t>(zeros),
+                             ModelStore::number(waiter.substr(waiter.find(' ') + 1)), waiters[i].score});
+            if (zeros != 1) break;
+            is_read = true;
         }
-        return has_notified;
+        return notified;
     }
 
     /// Does what lua::writer_ahead does. Without a `resource` only a writer that was called counts.

@@ -37,16 +37,27 @@ class ModelQueues {
         const bool enlists =
             &script == &enlist_script || (&script == &vacancies_script && !arguments_.empty());
         const std::size_t needed = enlists ? 3 : &script == &vacancies_script ? 0 : 1;
-        if (arguments_.size() < needed || (is_of_permits ? keys_.empty() : keys_.size() % 2 != 0))
+        if (arguments_.size() < needed ||
+            (is_of_permits ? keys_.empty() : keys_.size() != 2 * count() + counters()))
             return ModelReply::wrong_arguments();
         if (is_of_permits) return &script == &vacancies_script ? vacancies() : permit_delist();
         return enlists ? enlist() : delist();
     }
 
    private:
-    [[nodiscard]] std::size_t count() const noexcept { return keys_.size() / 2; }
+    [[nodiscard]] std::size_t counters() const noexcept {
+        return std::max<std::size_t>(arguments_.size(), 5) - 5;
+    }
+    [[nodiscard]] std::size_t count() const noexcept { return keys_.size() / (counters() > 0 ? 3 : 2); }
     [[nodiscard]] std::string_view queue_of(std::size_t i) const noexcept { return keys_[count() + i]; }
     [[nodiscard]] std::string_view waiter() const noexcept { return arguments_[0]; }
+
+    [[nodiscard]] bool has_risen(std::size_t key_at, std::size_t value_at) {
+        const ModelStore::Entry* entry = store_.find(keys_[key_at]);
+        return entry != nullptr && ModelStore::is_digits(entry->value) &&
+               store_.counter_at(keys_[key_at]).value_or(INT64_MAX) >
+                   ModelStore::number(arguments_[value_at]);
+    }
 
     /// Returns the waiter's rank.
     std::int64_t join(std::string_view queue, bool prolongs) {
@@ -59,15 +70,20 @@ class ModelQueues {
     ModelReply enlist() {
         const std::string_view modes = arguments_.size() > 3 ? arguments_[3] : "";
         std::vector<std::pair<std::size_t, std::optional<std::int64_t>>> held;
+        bool was_served = false;
+        for (std::size_t i = 0; i < counters(); ++i)
+            was_served = was_served || has_risen(2 * count() + i, 5 + i);
         for (std::size_t i = 0; i < count(); ++i) {
             bool is_held = store_.exists(keys_[i]);
             std::optional<std::int64_t> behind_writer;
-            if (i < modes.size() && modes[i] == '1' && (!is_held || store_.reading_at(keys_[i]))) {
+            const bool yields =
+                arguments_.size() > 4 && !is_held && (!was_served || store_.queue_left(queue_of(i)) != -2);
+            if (!yields && i < modes.size() && modes[i] == '1' && (!is_held || store_.reading_at(keys_[i]))) {
                 behind_writer =
                     channels_.writer_ahead(store_, queue_of(i), keys_[i], ModelStore::number(arguments_[1]));
                 is_held = behind_writer.has_value();
             }
-            if (!is_held) continue;
+            if (!is_held && !yields) continue;
             if (!store_.queue_left(queue_of(i))) return ModelReply::foreign();
             held.emplace_back(i, behind_writer);
         }
@@ -79,7 +95,7 @@ class ModelQueues {
         for (const auto& [i, behind_writer] : held) {
             rank = std::max(rank, join(queue_of(i), !behind_writer));
             const std::int64_t left = behind_writer.value_or(store_.pttl(keys_[i]));
-            longest = std::max(longest, left < 0 ? ModelStore::largest_counter : left);
+            longest = std::max(longest, left == -1 ? ModelStore::largest_counter : left);
             const ModelStore::Entry* holder = store_.find(keys_[i]);
             if (holder != nullptr && !ModelStore::reading_in(holder)) holders += holder->value;
         }
@@ -105,13 +121,23 @@ class ModelQueues {
 
     ModelReply vacancies() {
         ModelReply reply = ModelReply::numbers({1, 0});
-        for (const std::string_view permit : keys_.first(keys_.size() - (arguments_.empty() ? 0 : 1))) {
+        const auto index_at = [&](std::size_t i) {
+            return static_cast<std::size_t>(ModelStore::number(arguments_[i]));
+        };
+        std::size_t permits = keys_.size() - (arguments_.empty() ? 0 : 1);
+        if (arguments_.size() > 3) permits = std::min(permits, index_at(3));
+        for (const std::string_view permit : keys_.first(permits)) {
             const std::int64_t left = store_.pttl(permit);
             reply.elements.push_back(left == -2   ? 0
                                      : left == -1 ? ModelStore::largest_counter
                                                   : std::max<std::int64_t>(left, 1));
         }
         if (arguments_.empty()) return reply;
+        for (std::size_t i = 0; 5 + 2 * i < arguments_.size() && index_at(4 + 2 * i) < permits; ++i) {
+            std::int64_t& left = reply.elements[2 + index_at(4 + 2 * i)];
+            if (left == 0 && !(permits + i + 1 < keys_.size() && has_risen(permits + i, 5 + 2 * i)))
+                left = ModelStore::largest_counter;
+        }
         if (!store_.queue_left(keys_.back())) return ModelReply::foreign();
         store_.before_write();
         reply.elements[1] = join(keys_.back(), true);

@@ -156,11 +156,11 @@ class ModelReaders {
         return reply;
     }
 
-    bool wake(std::size_t queue_at, std::size_t i, bool is_read, bool calls) {
-        if (channels_ == nullptr || queue_at >= arguments_.size()) return false;
+    std::vector<std::int64_t> wake(std::size_t queue_at, std::size_t i, bool is_read, bool calls) {
+        if (channels_ == nullptr || queue_at >= arguments_.size()) return {};
         const std::string_view queue = arguments_[queue_at];
-        return !channels_->writer_ahead(store_, queue) &&
-               channels_->notify_next(store_, queue, keys_[i], is_read, calls);
+        if (channels_->writer_ahead(store_, queue)) return {};
+        return channels_->notify_next(store_, queue, keys_[i], is_read, calls);
     }
 
     ModelReply read() {
@@ -301,7 +301,7 @@ class ModelReaders {
         const std::int64_t rest = number(2);
         std::size_t freed = 0;
         bool has_begun = false;
-        bool has_notified = false;
+        ModelReply reply = ModelReply::number(1);
         for (std::size_t i = 0; i < k_; ++i) {
             const bool writes = store_.has(keys_[i], token());
             const auto left = writes              ? store_.pttl(keys_[i])
@@ -310,9 +310,9 @@ class ModelReaders {
             if (left) ++freed;
             if (!left || (rest != 0 && *left <= rest)) continue;
             if (!std::exchange(has_begun, true)) store_.before_write();
-            if (!set_end(i, rest)) has_notified |= wake(3 + i, i, false, !writes);
+            if (!set_end(i, rest)) reply.add_notified(wake(3 + i, i, false, !writes));
         }
-        return ModelReply::number(freed < k_ ? 0 : has_notified ? 2 : 1);
+        return freed < k_ ? ModelReply::number(0) : reply;
     }
 
     ModelStore& store_;

@@ -228,15 +228,15 @@ class ModelScripts {
 
     ModelReply release(const Scope& scope) {
         std::size_t freed = 0;
-        bool has_called = false;
+        ModelReply reply = ModelReply::number(1);
         for (std::size_t i = 0; i < scope.resources.size(); ++i) {
             if (!store_.has(scope.resources[i], scope.arguments[0])) continue;
             freed += static_cast<std::size_t>(store_.del(scope.resources[i]));
             if (scope.arguments.size() <= 1 + i || !may_use_queues_) continue;
-            has_called |= channels_.notify_next(store_, scope.arguments[1 + i], scope.resources[i]);
+            reply.add_notified(channels_.notify_next(store_, scope.arguments[1 + i], scope.resources[i]));
         }
         if (freed < scope.resources.size()) return ModelReply::number(0);
-        return ModelReply::number(has_called ? 2 : 1);
+        return reply;
     }
 
     ModelReply execute_will(Words keys, Words arguments) {

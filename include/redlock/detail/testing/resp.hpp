@@ -46,6 +46,14 @@ struct ModelReply {
         return error(std::string{"ERR a redlock::testing node does not support "}.append(what));
     }
 
+    /// Adds the waiters of one resource to the reply of a release, which begins as the number 1.
+    void add_notified(const std::vector<std::int64_t>& waiters) {
+        constexpr std::size_t most = 400;
+        if (kind != Kind::array && !waiters.empty()) *this = numbers({1});
+        for (std::size_t i = 0; i < waiters.size() && elements.size() <= most; ++i)
+            elements.push_back(waiters[i]);
+    }
+
     /// Adds one resource's obstacle to the reply of a put-back: the largest counter wins, and then the first
     /// rival.
     void add_obstacle(const ModelReply& other) {

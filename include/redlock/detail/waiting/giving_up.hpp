@@ -4,145 +4,103 @@
 
 #include <algorithm>
 #include <chrono>
+#include <cstdint>
 #include <optional>
 #include <utility>
+#include <vector>
 
 #include "redlock/detail/base/assert.hpp"
 #include "redlock/detail/base/format.hpp"
-#include "redlock/detail/base/time_point.hpp"
 #include "redlock/detail/engine/engine.hpp"
 #include "redlock/detail/lock/failures.hpp"
 #include "redlock/detail/waiting/local_queues.hpp"
-#include "redlock/detail/waiting/waiter.hpp"
 #include "redlock/result.hpp"
 
 namespace redlock { inline namespace v0_5 { namespace detail {
 
+/// There is one for each call that contends. It only reads the queue.
 class GivingUp {
    public:
-    GivingUp(Engine& engine, LocalQueues& queues) : engine_{engine}, queues_{queues} {}
+    GivingUp(Engine& engine, const LocalQueues& queues, const Waiter& waiter)
+        : engine_{engine}, queues_{queues}, waiter_{waiter} {}
 
-    struct FailedAttempt {
-        TimePoint started;
-        std::chrono::nanoseconds took;
-        bool has_asked_only_arbiter;
-    };
+    /// Returns how many attempts have failed, and the reason that stands.
+    [[nodiscard]] std::uint32_t attempts() const noexcept { return attempts_; }
+    [[nodiscard]] const std::optional<Failure>& failure() const noexcept { return failure_; }
 
-    /// Records a failed attempt. Returns false if no other may follow. Driver only.
-    ///
-    /// An attempt says nothing about the nodes if the end of the wait cut it short, or if it did not get past
-    /// a silent arbiter. Then the call reports what it knew before.
-    [[nodiscard]] bool note_failure(Waiter& waiter, Failure&& failure, const FailedAttempt& attempt) {
+    /// Counts a failed attempt. Pass nothing if it says nothing about the nodes: the last reason stays.
+    void note_failure(std::optional<Failure> failure) {
+        if (failure) failure_ = std::move(failure);
+        if (!failure_) failure_ = reason();
+        failure_->set_attempts(++attempts_);
+    }
+
+    [[nodiscard]] std::optional<TimePoint> unreachable_at() const {
+        return queues_.read(waiter_, [&](const LocalQueue& queue) { return queue.unreachable_at(waiter_); });
+    }
+
+    /// Returns true if `end` has passed, or the nodes have been silent for too long.
+    [[nodiscard]] bool is_over(TimePoint end) const {
+        return has_passed(*first_of(end, unreachable_at()), engine_.now());
+    }
+
+    /// For a waiter in line whose timer has fired. The attempt of the front may still be in progress, and so
+    /// have told the queue nothing. Driver only.
+    [[nodiscard]] bool finds_nodes_silent() const {
         REDLOCK_ASSERT(engine_.is_driver());
-        const TimeBudget& budget = waiter.budget;
-        const bool is_unanswered = failure == errc::unreachable;
-        const auto full_time =
-            waiter.claim->rounds_per_attempt() * engine_.deadlines().round_time({waiter.how.ttl});
-        const bool was_cut_short = !waiter.is_like_try() && has_passed(budget.end(), engine_.now()) &&
-                                   budget.end() - attempt.started < full_time;
-        ++waiter.attempts;
-        if (is_unanswered && was_cut_short && (waiter.failure || engine_.nodes().has_healthy_quorum())) {
-            if (!waiter.failure) give_up(waiter);
-            waiter.failure->set_attempts(waiter.attempts);
+        const TimeBudget& budget = waiter_.budget();
+        if (!has_passed(budget.began + std::min(budget.wait, waiter_.silence_limit()), engine_.now()))
             return false;
-        }
-        const bool is_news = !is_unanswered || !attempt.has_asked_only_arbiter;
-        if (is_news) waiter.failure = std::move(failure);
-        if (!waiter.failure) waiter.failure = Failure{errc::contended, describe(*waiter.claim)};
-        waiter.failure->set_attempts(waiter.attempts);
-        if (is_news && is_unanswered) queues_.note_silence(waiter, attempt.started);
-        if (!is_unanswered && *waiter.failure != errc::cancelled) note_answer(waiter, attempt.took);
-        return !is_unreachable_too_long(waiter);
-    }
-
-    /// Returns true, and sets the failure, if `end` has passed or the nodes have been silent for too long.
-    [[nodiscard]] bool gives_up(Waiter& waiter, TimePoint end) {
-        const bool is_silent = is_unreachable_too_long(waiter);
-        if (!is_silent && !has_passed(end, engine_.now())) return false;
-        give_up(waiter, is_silent);
-        return true;
-    }
-
-    /// Like gives_up(), for a queued waiter whose timer has fired. The attempt of the first waiter may still
-    /// be in progress, and so have told the queue nothing. Driver only.
-    [[nodiscard]] bool gives_up_in_queue(Waiter& waiter) {
-        REDLOCK_ASSERT(engine_.is_driver());
-        const TimePoint now = engine_.now();
-        const bool is_over = has_passed(waiter.end(), now);
         // The waiter's budget may date from before a far node had logged in.
-        auto limit = engine_.deadlines().attempt_time(waiter.claim->rounds_per_attempt(), {waiter.how.ttl});
-        if (!is_over) limit = std::max(limit, waiter.silence_limit());
-        REDLOCK_MARK("budget_older_than_far_login",
-                     engine_.nodes().have_been_silent(waiter.budget.attempt_time) &&
-                         !engine_.nodes().have_been_silent(limit));
-        waiter.has_checked_silence = has_passed(waiter.budget.began + waiter.silence_limit(), now);
-        const bool is_silent = (is_over || waiter.has_checked_silence) &&
-                               engine_.nodes().have_been_silent(limit) && !is_ours(waiter);
-        if (is_silent) give_up(waiter, true);
-        return is_silent || gives_up(waiter, waiter.end());
+        auto limit = engine_.deadlines().attempt_time(waiter_.claim->rounds_per_attempt(), {waiter_.how.ttl});
+        if (!has_passed(budget.wait_ends(), engine_.now())) limit = std::max(limit, waiter_.silence_limit());
+        REDLOCK_MARK("budget_older_than_far_login", engine_.nodes().have_been_silent(budget.attempt_time) &&
+                                                        !engine_.nodes().have_been_silent(limit));
+        return engine_.nodes().have_been_silent(limit) &&
+               queues_.read(waiter_, [](const LocalQueue& queue) { return !queue.held; });
     }
 
-    /// Sets the failure of a waiter whose wait ends between attempts.
-    void give_up(Waiter& waiter, bool is_silent = false) {
+    /// Returns the failure of a call whose wait ends between attempts.
+    [[nodiscard]] Failure reason(bool is_silent = false) const {
         const TimePoint now = engine_.now();
         bool holds = false;
-        std::optional<TimePoint> taken_until;
-        if (const auto locked = queues_.of(waiter); locked.queue != nullptr) {
-            locked->is_overloaded = true;
-            is_silent = is_silent || locked->silence();
-            holds = static_cast<bool>(locked->held);
-            taken_until = locked->end_of_holder();
-        }
-        if (is_silent) {
-            if (waiter.failure) return;
-            waiter.failure = Failure{
-                errc::unreachable,
-                joined({"no quorum answered this process's other waiters for ", describe(*waiter.claim)})};
-            return;
-        }
-        if (holds || !waiter.failure) {
-            waiter.failure =
-                Failure{errc::contended, joined({holds ? "this process itself holds "
-                                                       : "other callers in this process are waiting for ",
-                                                 describe(*waiter.claim)})};
-            waiter.failure->set_attempts(waiter.attempts);
-        }
+        const auto taken_until = queues_.read(waiter_, [&](const LocalQueue& queue) {
+            is_silent = is_silent || queue.outage.has_begun();
+            const LeasePtr& own = queue.held || !waiter_.claim->is_exclusive() ? queue.held : queue.shared;
+            holds = static_cast<bool>(own);
+            return own ? own->valid_until() : queue.taken_until;
+        });
+        const auto about = [&](errc code, const char* text) {
+            return Failure{code, joined({text, describe(*waiter_.claim)})};
+        };
+        if (is_silent)
+            return failure_.value_or(
+                about(errc::unreachable, "no quorum answered this process's other waiters for "));
+        Failure failure =
+            holds
+                ? about(errc::contended, "this process itself holds ")
+                : failure_.value_or(about(errc::contended, "other callers in this process are waiting for "));
+        failure.set_attempts(attempts_);
         std::optional<std::chrono::milliseconds> left;
         if (taken_until && !has_passed(*taken_until, now))
             left = std::chrono::ceil<std::chrono::milliseconds>(*taken_until - now);
-        waiter.failure->set_holder_remaining(left);
+        failure.set_holder_remaining(left);
+        return failure;
     }
 
-    [[nodiscard]] std::optional<TimePoint> unreachable_deadline(const Waiter& waiter) const {
-        const auto locked = queues_.of(waiter);
-        return locked.queue != nullptr ? locked->unreachable_deadline(waiter) : std::nullopt;
+    [[nodiscard]] Failure cancelled() const {
+        Failure failure{errc::cancelled, describe(*waiter_.claim),
+                        failure_ ? failure_->nodes() : std::vector<NodeReport>{}};
+        failure.set_attempts(attempts_);
+        return failure;
     }
 
    private:
-    void note_answer(Waiter& waiter, std::chrono::nanoseconds took) {
-        waiter.note_round_trip(took);
-        const auto queue = queues_.of(waiter);
-        queue->end_silence();
-        if (*waiter.failure != errc::contended) return;
-        queue->has_rivals = true;
-        queue->round_trip = waiter.round_trip;
-        queue->taken_until.reset();
-        if (const auto left = waiter.failure->holder_remaining())
-            queue->taken_until = engine_.now() + std::min(*left, max_duration);
-    }
-
-    [[nodiscard]] bool is_ours(const Waiter& waiter) const {
-        const auto locked = queues_.of(waiter);
-        return locked.queue == nullptr || locked->held;
-    }
-
-    [[nodiscard]] bool is_unreachable_too_long(const Waiter& waiter) const {
-        const auto end = unreachable_deadline(waiter);
-        return end && has_passed(*end, engine_.now());
-    }
-
     Engine& engine_;
-    LocalQueues& queues_;
+    const LocalQueues& queues_;
+    const Waiter& waiter_;
+    std::uint32_t attempts_ = 0;
+    std::optional<Failure> failure_;
 };
 
 }}}  // namespace redlock::detail

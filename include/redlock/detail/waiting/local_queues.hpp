@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-// The queues of this process, one for each list of resources.
+// The queues of this process, one for each list of resources: it moves their waiters, and wakes them.
 //
-// Only the first waiter of a queue asks the nodes. While this process holds the resources none does, because
-// unlock() passes the lease on to the next waiter. Readers and waiters for permits do not exclude each other,
-// so they ask beside the first until an attempt fails (R56).
+// Only the waiter at the front asks the nodes. While this process holds the resources none does, because
+// unlock() passes the lease on. Readers and waiters for permits do not exclude each other, so they are
+// invited to ask beside the front until an attempt fails (R56).
 #pragma once
 
 #include <algorithm>
@@ -20,17 +20,12 @@
 #include "redlock/detail/base/assert.hpp"
 #include "redlock/detail/base/lazy.hpp"
 #include "redlock/detail/base/parking.hpp"
-#include "redlock/detail/base/ref.hpp"
-#include "redlock/detail/base/time_point.hpp"
 #include "redlock/detail/engine/engine.hpp"
 #include "redlock/detail/lock/lease.hpp"
 #include "redlock/detail/lock/pools.hpp"
 #include "redlock/detail/lock/reporter.hpp"
-#include "redlock/detail/nodes/round.hpp"
-#include "redlock/detail/protocol/claim.hpp"
 #include "redlock/detail/waiting/local_queue.hpp"
 #include "redlock/detail/waiting/queue_table.hpp"
-#include "redlock/detail/waiting/waiter.hpp"
 #include "redlock/task.hpp"
 
 namespace redlock { inline namespace v0_5 { namespace detail {
@@ -41,81 +36,72 @@ class LocalQueues {
     LocalQueues(Engine& engine, Pools& pools, const Reporter* reporter)
         : engine_{engine}, pools_{pools}, reporter_{reporter} {}
 
-    [[nodiscard]] Pools& pools() const noexcept { return pools_; }
-
-    /// A waiter's queue, with the mutex held. Use it as a temporary.
-    struct Locked {
-        std::unique_lock<std::mutex> lock;
-        LocalQueue* queue;  ///< null if the waiter was passed a lease
-        LocalQueue* operator->() const noexcept { return queue; }
-    };
-    [[nodiscard]] Locked of(const Waiter& waiter) const { return {Lock{mutex_}, waiter.queue}; }
-
-    // ---- waiting -----------------------------------------------------------------------------------
-
-    void join(Waiter& waiter) {
+    /// Returns `query(queue)`. If the waiter was passed a lease meanwhile, it sees an empty queue.
+    template <class Query>
+    [[nodiscard]] auto read(const Waiter& waiter, const Query& query) const {
         const Lock lock{mutex_};
-        table_.queue_of(*waiter.claim).append(waiter);
-        waiter.ticket = ++last_ticket_;
+        return waiter.queue_ != nullptr ? query(std::as_const(*waiter.queue_)) : query(LocalQueue{});
     }
 
-    /// After this the waiter cannot be passed a lease. If it has acquired one, the queue notes that it is
-    /// held.
-    void leave(Waiter& waiter) {
-        Lock lock{mutex_};
-        if (waiter.queue == nullptr) return;
-        LocalQueue& queue = *std::exchange(waiter.queue, nullptr);
-        queue.step_out(waiter);
-        queue.end_call(waiter);
-        --queue.away;
-        if (waiter.lease && waiter.lease->group) {
-            queue.joinable = waiter.lease;
-        } else if (waiter.lease && !waiter.claim->only_reads() && waiter.claim->permits == 0) {
-            queue.held = waiter.lease;
-            queue.passes = 0;
-        }
-        if (queue.waiters.empty() && queue.away == 0) queue.silent_since.reset();
-        if (waiter.lease) {
-            queue.end_silence();
-            queue.begin_batch_if_due(waiter, engine_.deadlines().round_trip());
-            queue.is_open = true;
-            queue.taken_until.reset();
-        }
-        const bool makes_room = waiter.lease || waiter.claim->permits != 0;
-        makes_room ? let_ask(&queue, *waiter.claim, lock) : wake_first(queue, lock);
+    [[nodiscard]] HeadStarts head_starts_for(const Waiter& waiter) const {
+        return read(waiter,
+                    [&](const LocalQueue& queue) { return queue.head_starts_for(waiter, engine_.now()); });
+    }
+
+    // ---- in line -----------------------------------------------------------------------------------
+
+    /// Returns how many are in line with the waiter, or 0 if it may ask the nodes.
+    [[nodiscard]] std::size_t join(Waiter& waiter) {
+        const Lock lock{mutex_};
+        LocalQueue& queue = *(waiter.queue_ = &table_.find_or_add(*waiter.claim));
+        if (queue.line.size() == 0) queue.outage = {};
+        if (queue.line.size() == 0 && !queue.held && !queue.shared) queue.gaps = {};
+        queue.outage.on_joined(waiter.how.wait_unreachable);
+        queue.line.move_to(waiter, Place::in_line);
+        if (queue.line.successor() == &waiter) queue.is_open = true;
+        if (advance(waiter)) return 0;
+        if (queue.asks_on_arrival(waiter, engine_, pools_))
+            return queue.line.move_to(waiter, Place::invited), 0;
+        queue.had_local_contention = true;
+        arrival_.signal();
+        return queue.line.count(Place::in_line);
+    }
+
+    /// Takes the lease that the waiter has acquired, if any. Returns that, or the one that it was passed.
+    [[nodiscard]] LeasePtr leave(Waiter& waiter, LeasePtr lease = nullptr) noexcept {
+        Lock lock{mutex_, std::defer_lock};
+        if (waiter.place() != Place::outside) lock.lock();
+        if (waiter.place() == Place::outside) return std::move(waiter.passed_);
+        LocalQueue& queue = *waiter.queue_;
+        if (lease) queue.note_grant(lease);
+        if (lease || has_passed(waiter.budget_.last_start(), engine_.now()))
+            queue.fairness.set_overloaded(!lease);
+        static_cast<void>(dismiss(waiter, /*is_granted=*/static_cast<bool>(lease)));
+        lease || waiter.claim->permits != 0 ? invite(&queue, *waiter.claim, lock)
+                                            : wake_successor(queue, lock);
+        return lease;
     }
 
     /// Blocks the calling thread outside the engine, so that passing it a lease costs about as much as a
-    /// mutex. Returns false if it has no lease: its turn has come, its wait has ended, or it may have to
-    /// drive.
-    [[nodiscard]] bool block_until_passed(Waiter& waiter) {
-        if (has_no_blocking_) return false;
+    /// mutex. It returns once the waiter has left the line, its timer is due, or it may have to drive.
+    void block_in_line(Waiter& waiter, bool may_spin) {
+        if (has_no_blocking_) return;
+        if (may_spin && spinner_.spin_until([&] { return waiter.place() != Place::in_line; })) return;
         Lock lock{mutex_};
-        if (may_proceed(waiter)) return false;  // no lease can have come yet
-        waiter.begin_wait(reporter_);
-        const bool is_near = waiter.queue->count <= spinning_max;
-        lock.unlock();
-        const auto was_passed = [&] {
-            return waiter.state.load(std::memory_order_acquire) == WaiterState::passed;
-        };
-        if (is_near && spinner_.spin_until(was_passed)) return true;
-
-        lock.lock();
         std::condition_variable& spot = parking_lot_.borrow();
-        waiter.wakeup.spot = &spot;
-        while (!waiter.is_cancelled && !has_no_blocking_ && !may_proceed(waiter)) {
-            const std::chrono::nanoseconds left = time_until(waiter.wakes_at, engine_.now());
+        waiter.wakeup_.spot = &spot;
+        while (!waiter.is_cancelled_ && !has_no_blocking_ && !advance(waiter)) {
+            const std::chrono::nanoseconds left = time_until(waiter.wakes_at_, engine_.now());
             if (left.count() <= 0) break;
-            spot.wait_for(lock, std::min(left, longest_sleep));
+            spot.wait_for(lock, std::min<std::chrono::nanoseconds>(left, tuning::long_interval));
         }
-        waiter.wakeup.spot = nullptr;
+        waiter.wakeup_.spot = nullptr;
         parking_lot_.give_back(spot);
-        return static_cast<bool>(waiter.lease);
     }
 
     void cancel_blocked(Waiter& waiter) {
         Lock lock{mutex_};
-        waiter.is_cancelled = true;
+        waiter.is_cancelled_ = true;
         wake(waiter, lock);
     }
 
@@ -124,154 +110,131 @@ class LocalQueues {
     void end_blocking() {
         if (has_no_blocking_.exchange(true)) return;
         const Lock lock{mutex_};
-        for (const auto& entry : table_.all()) {
-            for (Waiter* each = entry.second.waiters.first(); each != nullptr; each = each->next) {
-                if (each->wakeup.spot != nullptr) each->wakeup.notify(engine_);
-            }
-        }
+        for (const auto& entry : table_.all())
+            entry.second.line.for_each(
+                [&](const Waiter& each) { Wakeup{each.wakeup_.spot}.notify(engine_); });
     }
 
-    /// Returns what the waiter must await before it asks again, or null if it has a lease or may contend.
-    [[nodiscard]] SuspendedPtr while_queued(Waiter& waiter) {
+    /// Returns null once the waiter has left the line. Otherwise it must await the result, and call again.
+    [[nodiscard]] SuspendedPtr advance_or_suspend(Waiter& waiter, bool has_checked_silence) {
         const Lock lock{mutex_};
-        waiter.wakeup.suspended.reset();
-        if (may_proceed(waiter)) return nullptr;
-        waiter.begin_wait(reporter_);
-        return waiter.wakeup.suspended = make_ref<Suspended>(waiter.wakes_at);
+        return waiter.wakeup_.suspended =
+                   advance(waiter, has_checked_silence) ? nullptr : make_ref<Suspended>(waiter.wakes_at_);
+    }
+
+    // ---- around an attempt -------------------------------------------------------------------------
+
+    /// From now on the waiter may be invited. If it has asked beside the front, it returns to its old place.
+    void rest(Waiter& waiter) {
+        Lock lock{mutex_};
+        if (waiter.place() == Place::invited || waiter.place() == Place::resting) return;
+        waiter.queue_->line.move_to(waiter, waiter.is_at_front() ? Place::resting : Place::in_line);
+        wake_successor(*waiter.queue_, lock);
     }
 
     /// Pauses between attempts. A local release ends the pause, even one that came during the last attempt.
     template <class = Lazy>
-    Task<Verdict> pause(Waiter& waiter, TimePoint until) {
+    Task<Verdict> pause(Waiter& waiter, TimePoint until, Call* call) {
         const SuspendedPtr suspended = make_ref<Suspended>(until);
         {
             const Lock lock{mutex_};
-            if (take_woken(waiter)) co_return Verdict::success;
-            waiter.wakeup.suspended = suspended;
+            if (std::exchange(waiter.is_woken_, false)) co_return Verdict::success;
+            waiter.wakeup_.suspended = suspended;
         }
-        const Verdict verdict = co_await engine_.suspend(suspended, waiter.call);
+        const Verdict verdict = co_await engine_.suspend(suspended, call);
         const Lock lock{mutex_};
-        waiter.wakeup.suspended.reset();
+        waiter.wakeup_.suspended.reset();
         co_return verdict;
     }
 
-    /// What a waiter does when it would make an attempt.
-    enum class Turn : std::uint8_t {
-        attempt,
-        yield,    ///< rivals or older readers go first
-        give_up,  ///< rivals go first, and it has no time for that, but the next waiter may have
-    };
-
-    [[nodiscard]] Turn prepare_attempt(Waiter& waiter) {
+    /// Ends a rest. Returns the head starts that keep the waiter from an attempt.
+    [[nodiscard]] HeadStarts end_rest(Waiter& waiter) {
         const Lock lock{mutex_};
-        LocalQueue& queue = *waiter.queue;
-        take_woken(waiter);
-        waiter.is_between_attempts = false;
-        if (waiter.round_trip.count() == 0) waiter.round_trip = queue.round_trip;
-        if (waiter.ticket <= queue.batch.last)
-            waiter.since_us = std::min(waiter.since_us, queue.batch.since_us);
-        if (waiter.is_away) return Turn::attempt;
-        const auto round_trip = std::max(waiter.round_trip, waiter.expected);
-        const std::chrono::nanoseconds spare = time_until(waiter.last_start(), engine_.now());
-        if (!waiter.claim->has_readers() && spare.count() > 0 && queue.is_behind_twin(waiter)) {
-            waiter.round_trip = round_trip;
-        } else if (!queue.must_yield) {
-            return Turn::attempt;
-        } else if (queue.is_overloaded && waiter.next != nullptr && spare < head_start(round_trip)) {
-            return Turn::give_up;
-        }
-        // After yielding, a short wait has no time to find the yielded permit taken (R51).
-        if (waiter.claim->permits != 0 && waiter.is_like_try()) pools_.leave_last_to_rivals(*waiter.claim);
-        queue.must_yield = queue.is_overloaded = false;
-        return Turn::yield;
+        LocalQueue& queue = *waiter.queue_;
+        waiter.is_woken_ = false;
+        if (waiter.place() == Place::resting) queue.line.move_to(waiter, Place::front);
+        if (queue.fairness.head_starts().empty()) return {};
+        queue.fairness.on_attempt(waiter.budget_, engine_.now());
+        spare_permits(queue, *waiter.claim);
+        if (!waiter.is_at_front() || pools_.free_count(*waiter.claim) > 0) return {};
+        return queue.head_starts_for(waiter, engine_.now());
     }
 
-    /// Returns true if the waiter is a writer that must queue behind older readers. The first of them asks at
-    /// once, because it may not know that the resources are free.
-    [[nodiscard]] bool queue_behind_readers(Waiter& waiter) {
-        Lock lock{mutex_};
-        if (waiter.claim->has_readers() || !waiter.queue->is_behind_twin(waiter)) return false;
-        waiter.queues_behind_twin = true;
-        if (Waiter* const reader = waiter.queue->twin->waiters.first()) wake(*reader, lock);
-        return true;
+    [[nodiscard]] std::chrono::nanoseconds take_gap(const Waiter& waiter) {
+        const Lock lock{mutex_};
+        return waiter.is_at_front() ? waiter.queue_->gaps.take() : std::chrono::nanoseconds{0};
     }
 
     void begin_attempt(Waiter& waiter) {
         const Lock lock{mutex_};
-        waiter.queue->end_call(waiter);
-        waiter.is_between_attempts = false;
+        if (!waiter.is_at_front()) waiter.queue_->line.move_to(waiter, Place::asking);
     }
 
-    /// After a failure, only the first waiter asks.
-    void end_attempt(Waiter& waiter, bool has_failed, std::chrono::nanoseconds took) {
-        Lock lock{mutex_};
-        LocalQueue& queue = *waiter.queue;
+    /// `failure` is null after a grant. After a failure, only the front asks.
+    void end_attempt(Waiter& waiter, const Failure* failure, std::chrono::nanoseconds took) {
+        const Lock lock{mutex_};
+        LocalQueue& queue = *waiter.queue_;
+        if (failure != nullptr) queue.is_open = false;
         queue.note_attempt(took, engine_.deadlines().round_trip());
-        if (!has_failed) return;
-        queue.is_open = false;
-        queue.rejoin(waiter);
-        waiter.is_between_attempts = true;
-        wake_first(queue, lock);
+        if (failure == nullptr || *failure == errc::unreachable || *failure == errc::cancelled) return;
+        // A round that seems longer than an attempt may take was read late, which says nothing about the
+        // nodes.
+        waiter.budget_.attempt_takes =
+            std::min(std::max(took, queue.attempt_takes), waiter.budget_.attempt_time);
+        queue.outage.on_answer();
+        if (*failure != errc::contended) return;
+        if (!queue.shared) queue.fairness.on_denied();
+        const auto left = failure->holder_remaining();
+        queue.taken_until =
+            left ? std::optional{engine_.now() + std::min(*left, max_duration)} : std::nullopt;
     }
 
-    /// From now until its next attempt, the waiter may be called to ask.
-    void rest(Waiter& waiter) {
-        const Lock lock{mutex_};
-        waiter.is_between_attempts = true;
-    }
-
-    /// Leaves the list while RetryPolicy::decide runs, which may take long or lock the same resources.
-    void step_out(Waiter& waiter) {
+    void begin_deciding(Waiter& waiter) {
         Lock lock{mutex_};
-        waiter.queue->step_out(waiter);
-        waiter.queue->end_call(waiter);
-        ++waiter.queue->deciding;
-        wake_first(*waiter.queue, lock);
+        waiter.queue_->line.move_to(waiter, Place::deciding);
+        wake_successor(*waiter.queue_, lock);
     }
 
-    void rejoin(Waiter& waiter) {
+    /// No quorum has answered since `since`. Wakes all waiters, whose deadlines depend on that. Driver only.
+    void note_silence(const Waiter& waiter, TimePoint since) {
+        REDLOCK_ASSERT(engine_.is_driver());
         const Lock lock{mutex_};
-        REDLOCK_ASSERT(waiter.is_away && waiter.queue->deciding > 0);
-        --waiter.queue->deciding;
-        waiter.queue->rejoin(waiter);
-    }
-
-    /// Notes that no quorum has answered since `since`, and wakes all waiters, whose deadlines depend on
-    /// that.
-    void note_silence(Waiter& waiter, TimePoint since) {
-        const Lock lock{mutex_};
-        LocalQueue& queue = *waiter.queue;
-        if (queue.silent_since) return;
-        queue.silent_since = since;
-        queue.wake_all(engine_);
-        if (queue.twin != nullptr) queue.twin->wake_all(engine_);
+        LocalQueue& queue = *waiter.queue_;
+        if (!queue.outage.has_begun())
+            queue.line.for_each([&](const Waiter& each) { each.wakeup_.notify(engine_); });
+        queue.outage.on_silence(since);
     }
 
     /// Makes the waiters poll until `until`, instead of relying on notices.
-    void note_polled(Waiter& waiter, TimePoint until) {
+    void note_polled(const Waiter& waiter, TimePoint until) {
         const Lock lock{mutex_};
-        waiter.queue->polled_until = last_of(until, waiter.queue->polled_until.value_or(until));
-        table_.remember(*waiter.queue, until);
+        waiter.queue_->polled_until = last_of(until, waiter.queue_->polled_until.value_or(until));
+        table_.remember(*waiter.queue_, until);
+    }
+
+    void note_rival_served(const Waiter& waiter, std::size_t permit) {
+        const Lock lock{mutex_};
+        if (waiter.queue_ != nullptr) waiter.queue_->fairness.on_rival_served(permit);
     }
 
     // ---- readers -----------------------------------------------------------------------------------
 
-    /// Returns a lease in a reading of this process, or null. A call that has not queued has no ticket.
+    /// Returns a lease in a reader group of this process, or null. A call that has just arrived has no
+    /// waiter.
     [[nodiscard]] LeasePtr join_group(const ClaimPtr& claim, std::chrono::milliseconds ttl,
-                                      std::uint64_t ticket = UINT64_MAX) {
+                                      const Waiter* waiter = nullptr) {
         if (!claim->is_joinable() || table_.empty()) return nullptr;
         const Lock lock{mutex_};
         const LocalQueue* const queue = table_.find(*claim);
-        return queue != nullptr ? queue->join_group(claim, ttl, ticket, engine_, reporter_) : nullptr;
+        return queue != nullptr ? join_group(*queue, claim, ttl, waiter) : nullptr;
     }
 
     /// Lets other readers join a lease that was acquired without waiting.
     void open_group(const LeasePtr& lease) noexcept try {
         Lock lock{mutex_};
-        LocalQueue& queue = table_.queue_of(*lease->claim);
-        queue.joinable = lease;
-        queue.is_open = true;
-        let_ask(&queue, *lease->claim, lock);
+        LocalQueue& queue = table_.find_or_add(*lease->claim);
+        queue.note_grant(lease);
+        invite(&queue, *lease->claim, lock);
     } catch (const std::bad_alloc&) {  // they ask the nodes
     }
 
@@ -279,7 +242,7 @@ class LocalQueues {
 
     /// Passes the lease on to the next local waiter, without a message. Returns false if it must be released.
     ///
-    /// Of two threads that take turns, one unlocks while the other is still on its way back into the queue. A
+    /// Of two threads that alternate, one unlocks while the other is still on its way back into the line. A
     /// short wait for it saves a round trip or two.
     [[nodiscard]] bool pass_on(Lease& lease, bool may_sleep) {
         if (table_.empty() || !lease.claim->is_passable()) return false;
@@ -287,74 +250,66 @@ class LocalQueues {
         LocalQueue* queue = table_.find(*lease.claim);
         const bool may_spin =
             engine_.clock().is_real_time() && !lease.is_asynchronous && lease.passes_left > 0;
-        if (may_spin && queue != nullptr && queue->has_local_rivals && queue->first_idle() == nullptr) {
-            queue->has_local_rivals = false;
-            const auto longest = std::min(engine_.deadlines().round_trip() / 2, longest_linger);
+        if (may_spin && queue != nullptr && queue->had_local_contention && queue->line.size() == 0) {
+            queue->had_local_contention = false;
+            const auto longest = std::min(engine_.deadlines().round_trip() / 2, tuning::timer_lateness);
             arrival_.wait(lock, spinner_,
                           may_sleep && lease.origin != Origin::granted ? longest : 0 * longest);
             queue = table_.find(*lease.claim);
         }
+        if (queue == nullptr || queue->line.successor() == nullptr) return false;
         const TimePoint now = engine_.now();
-        Waiter* const next = queue != nullptr ? queue->next_at(now) : nullptr;
-        if (next == nullptr || next->state != WaiterState::queued || queue->is_behind_twin(*next))
-            return false;
+        Waiter* const next = queue->line.find([&](const Waiter& each) { return each.wants_lease(now); });
+        if (next == nullptr || !next->claim->is_passable()) return false;
         if (next->how.at_least.count() > 0) return false;  // the keys may not last that long
-        if (!queue->may_pass_on(lease.since_grant(now), engine_.options())) return false;
-        next->lease = lease.pass_on(next->claim, next->how.ttl, now, engine_.options());
-        if (!next->lease) return false;
+        if (lease.since_grant(now) >= engine_.options().pass_limit) return false;
+        if (!queue->fairness.may_pass_on(queue->passes, queue->line.size(), now)) return false;
+        next->passed_ = lease.pass_on(next->claim, next->how.ttl, now, engine_.options());
+        if (!next->passed_) return false;
         if (reporter_) {
-            reporter_->count_as_held(*next->lease);
+            reporter_->count_as_held(*next->passed_);
             reporter_->on_passed_on(lease, now);
         }
         ++queue->passes;
-        queue->held = next->lease;
-        const Wakeup wakeup = queue->dismiss(*next);
-        wake_first(*queue, lock);  // the new first waiter may not know when this lease ends
+        queue->held = next->passed_;
+        const Wakeup wakeup = dismiss(*next, /*is_granted=*/true);
+        wake_successor(*queue, lock);  // it may not know when this lease ends
         wakeup.notify(engine_);
         return true;
     }
 
-    /// Lets the first waiter make an attempt, which follows the lease's release on the same connections.
+    /// Lets a waiter make an attempt, which follows the lease's release on the same connections.
     void on_lease_ended(const Lease& lease) noexcept {
         if (table_.empty()) return;
         Lock lock{mutex_};
         LocalQueue* const queue = table_.find(*lease.claim);
         if (queue == nullptr) return;
-        if (lease.claim->only_reads()) {  // the nodes keep readers fair, and none waits for another
-            if (queue->joinable && queue->joinable->group == lease.group) queue->joinable.reset();
-            return wake_first(*queue, lock);
-        }
         if (queue->held.get() == &lease) queue->forget_held();
-        queue->note_round_trip(lease, engine_.deadlines().round_time());
-        Waiter* const first = queue->waiters.first();
-        // Only the reply will show if the release notified a rival. Until then, assume that it did.
-        if (first == nullptr && queue->has_rivals) put_rivals_first(*queue);
-        if (table_.erase_if_unused(*queue) || first == nullptr) return;
-        const bool yields = queue->note_release(lease, engine_.now());
-        if (yields && lease.claim->pool) pools_.leave_to_rivals(*lease.claim);
-        queue->is_open = true;
-        const Waiter* const idle = queue->first_idle();
-        if (!yields && idle != nullptr && has_room(*queue, *idle)) return let_ask(queue, *lease.claim, lock);
-        wake(*first, lock);
+        if (queue->shared && queue->shared->keys == lease.keys) queue->shared.reset();
+        const bool holds_back = note_release(*queue, lease);
+        // The nodes tell the front when the last reader has left.
+        if (holds_back || lease.claim->only_reads()) return wake_successor(*queue, lock);
+        offer(*queue, *lease.claim, lock);
     }
 
-    /// If the release notified a rival, a local call that comes right afterwards lets the rival try first.
-    void on_release_answered(const Lease& lease, bool has_notified) {
-        if (lease.claim->only_reads() || (!has_notified && table_.empty())) return;
-        const Lock lock{mutex_};
-        if (!has_notified) {
-            LocalQueue* const queue = table_.find(*lease.claim);
-            if (queue == nullptr) return;
-            queue->has_rivals = false;
-            return queue->yield_until.reset();
-        }
-        LocalQueue& queue = table_.queue_of(*lease.claim);
-        queue.has_rivals = true;
-        queue.note_round_trip(lease, engine_.deadlines().round_time());
-        put_rivals_first(queue);
+    /// `sent` is when the release began. Its reply may be read much later.
+    void on_release_answered(const Lease& lease, const std::optional<Rivals>& rivals, TimePoint sent) noexcept
+        try {
+        if (!rivals && table_.empty()) return;
+        Lock lock{mutex_};
+        LocalQueue* const queue = rivals ? &table_.find_or_add(*lease.claim) : table_.find(*lease.claim);
+        if (queue == nullptr) return;
+        const TimePoint ran = first_of(engine_.now(), sent + lease.summary->took);
+        if (rivals) table_.remember(*queue, ran + tuning::long_interval);
+        if (!queue->fairness.on_reply({lease.claim->permit, lease.ceilings(), ran, ran, rivals},
+                                      engine_.clock().wall_us()))
+            return;
+        if (lease.claim->pool) pools_.take_back(*lease.claim);
+        offer(*queue, *lease.claim, lock);
+    } catch (const std::bad_alloc&) {  // the rivals get no head start
     }
 
-    /// The lease may end sooner than the first waiter expects. If it has become a reader's, that waiter must
+    /// The lease may end sooner than the next waiter expects. If it has become a reader's, that waiter must
     /// enlist, to keep new readers out.
     void on_lease_cut_short(const Lease& lease) {
         if (table_.empty()) return;
@@ -362,7 +317,7 @@ class LocalQueues {
         LocalQueue* const queue = table_.find(*lease.claim);
         if (queue == nullptr || queue->held.get() != &lease) return;
         if (lease.current_claim().only_reads()) queue->forget_held();
-        wake_first(*queue, lock);
+        wake_successor(*queue, lock);
     }
 
     /// Drops what QueueTable::remember() has kept, once it has expired. The driver calls it in every turn.
@@ -375,122 +330,139 @@ class LocalQueues {
    private:
     using Lock = std::unique_lock<std::mutex>;
 
-    static constexpr std::int64_t spinning_max = 16;  // in a longer queue a thread parks at once
-    static constexpr std::chrono::nanoseconds longest_linger = std::chrono::milliseconds{1};
-    /// A sleep does not count the time in which the machine is suspended, but a lease does.
-    static constexpr std::chrono::nanoseconds longest_sleep = std::chrono::seconds{1};
+    // The rest requires the mutex. A function that takes the lock unlocks it.
 
-    // The rest requires the mutex.
-
-    /// Returns true if the waiter has a lease or may contend. Otherwise it is queued until `wakes_at`.
-    [[nodiscard]] bool may_proceed(Waiter& waiter) {
-        REDLOCK_ASSERT(is_locked(mutex_));
-        REDLOCK_ASSERT(waiter.state != WaiterState::passed || (waiter.lease && waiter.queue == nullptr));
-        if (waiter.lease) return true;
-        LocalQueue& queue = *waiter.queue;
-        auto& deadlines = engine_.deadlines();
-        waiter.budget.attempt_time =
-            deadlines.attempt_time(waiter.claim->rounds_per_attempt(), {waiter.how.ttl});
-        waiter.expected = std::max(queue.attempt_took, deadlines.round_trip());
-        waiter.wakes_at = first_of(waiter.end(), queue.unreachable_deadline(waiter).value_or(waiter.end()));
-        if (queue.held) {
-            const TimePoint now = engine_.now();
-            const std::chrono::nanoseconds left = queue.held->remaining(now);
-            if (left.count() > 0) waiter.wakes_at = first_of(waiter.wakes_at, now + left);
-            if (left.count() <= 0) queue.forget_held();
-        }
-        if (asks_on_arrival(queue, waiter)) queue.call(waiter);
-        const bool is_queued = !waiter.is_away && (queue.held || queue.waiters.first() != &waiter ||
-                                                   queue.is_queued_behind_twin(waiter));
-        if (is_queued) {
-            waiter.was_queued = waiter.was_held_back = queue.has_local_rivals = true;
-            arrival_.signal();
-            // An attempt that is in progress may wait for the nodes for longer than this waiter accepts.
-            if (!waiter.has_checked_silence && waiter.silence_limit() < deadlines.limit({endless, true}))
-                waiter.wakes_at = first_of(waiter.wakes_at, waiter.budget.began + waiter.silence_limit());
-        }
-        if (is_queued || waiter.state == WaiterState::queued) {
-            waiter.state.store(is_queued ? WaiterState::queued : WaiterState::contending,
-                               std::memory_order_relaxed);
-        }
-        return !is_queued;
+    /// Moves the waiter to the front if it is next, or else sets its timer. Returns false if it is still in
+    /// line.
+    [[nodiscard]] bool advance(Waiter& waiter, bool has_checked_silence = false) {
+        REDLOCK_ASSERT(is_locked(mutex_) &&
+                       (waiter.place() == Place::outside) == static_cast<bool>(waiter.passed_));
+        if (waiter.passed_) return true;
+        LocalQueue& queue = *waiter.queue_;
+        TimeBudget& budget = waiter.budget_;
+        const auto& deadlines = engine_.deadlines();
+        budget.attempt_time = deadlines.attempt_time(waiter.claim->rounds_per_attempt(), {waiter.how.ttl});
+        if (waiter.is_at_front()) return true;
+        budget.attempt_takes = std::max(queue.attempt_takes, deadlines.round_trip());
+        const auto held_until =
+            queue.held || queue.shared ? queue.held_until(waiter, engine_.now()) : std::nullopt;
+        if (queue.held && !held_until) queue.forget_held();
+        if (!held_until && queue.line.successor() == &waiter) queue.line.move_to(waiter, Place::front);
+        if (waiter.place() != Place::in_line) return true;
+        waiter.wakes_at_ = *first_of(budget.wait_ends(), first_of(held_until, queue.unreachable_at(waiter)));
+        // An attempt that is in progress may wait for the nodes for longer than this waiter accepts.
+        if (!has_checked_silence && waiter.silence_limit() < deadlines.limit({endless, true}))
+            waiter.wakes_at_ = first_of(waiter.wakes_at_, budget.began + waiter.silence_limit());
+        return false;
     }
 
-    /// Returns true if the waiter may ask beside the first, if the queue is open.
-    [[nodiscard]] bool has_room(const LocalQueue& queue, const Waiter& waiter) const noexcept {
-        REDLOCK_ASSERT(is_locked(mutex_) && queue.has_true_counts());
-        if (queue.is_behind_twin(waiter)) return false;
-        if (waiter.claim->permits != 0) return queue.called < pools_.free_count(*waiter.claim);
-        return waiter.claim->only_reads() && queue.away < engine_.options().backlog / 4;
+    /// Returns how to wake the waiter, which may be gone by then.
+    [[nodiscard]] Wakeup dismiss(Waiter& waiter, bool is_granted) noexcept {
+        LocalQueue& queue = *std::exchange(waiter.queue_, nullptr);
+        if (is_granted) queue.line.on_granted(waiter, engine_.deadlines().round_trip());
+        if (queue.line.size() <= 2) queue.fairness.set_overloaded(false);
+        Wakeup wakeup = waiter.wakeup_;
+        queue.line.move_to(waiter, Place::outside);
+        return wakeup;
     }
 
-    /// A new waiter for a permit overtakes none that is idle. If the nodes are near, a new reader rather
-    /// waits to join the first. A call that is little more than a try has no time to find out.
-    [[nodiscard]] bool asks_on_arrival(const LocalQueue& queue, const Waiter& waiter) const noexcept {
-        if (!waiter.is_like_try() || waiter.is_away || waiter.previous == nullptr) return false;
-        REDLOCK_MARK("short_reader_after_failure",
-                     waiter.claim->only_reads() && waiter.budget.is_short() && !queue.is_open);
-        if (waiter.claim->only_reads() && waiter.budget.is_short()) return has_room(queue, waiter);
-        if (!queue.is_open) return false;
-        if (waiter.claim->permits != 0) {
-            const bool is_urgent = waiter.budget.is_short() && queue.away < waiter.claim->permits;
-            return !waiter.previous->is_idle() && (is_urgent || has_room(queue, waiter));
-        }
-        const std::chrono::nanoseconds trip = engine_.deadlines().round_trip();
-        const bool is_near = trip.count() > 0 && 4 * trip < engine_.options().pass_limit;
-        return has_room(queue, waiter) && (!is_near || !waiter.claim->is_joinable());
+    /// Returns true if the waiters hold back until the release is answered.
+    [[nodiscard]] bool note_release(LocalQueue& queue, const Lease& lease) noexcept try {
+        using Release = Fairness::Release;
+        const Waiter* const next = queue.line.front() != nullptr ? queue.line.front() : queue.line.next();
+        if (next == nullptr && !queue.fairness.has_rivals()) return false;
+        const TimePoint now = engine_.now();
+        const auto held = now - lease.granted_at;
+        const bool reads = lease.claim->only_reads();
+        Release release = next == nullptr ? Release::alone : Release::followed;
+        if (next != nullptr && held > 2 * std::int64_t{tuning::streak_max} * lease.summary->took)
+            release = Release::unhurried;
+        if (next != nullptr && !reads &&
+            queue.gaps.on_release(held, lease.claim->awaited().permits,
+                                  lease.origin != Origin::granted && !next->claim->only_reads(),
+                                  engine_.options().poll_share))
+            release = Release::ends_streak;
+        // After a reader, the nodes keep other readers behind a writer that they have notified (R47).
+        const bool needs_reply =
+            lease.keys->is_release_unanswered && !(reads && queue.line.successor() == nullptr);
+        const TimePoint reply_by = needs_reply ? now + engine_.deadlines().round_time() : now;
+        if (!queue.fairness.on_release({lease.claim->permit, lease.ceilings(), now, reply_by}, release))
+            return false;
+        if (next == nullptr) table_.remember(queue, reply_by);
+        spare_permits(queue, *lease.claim);
+        return true;
+    } catch (const std::bad_alloc&) {
+        return false;
     }
 
-    /// Lets the idle waiters join a reading or ask beside the first, in order and while there is room. Then
-    /// wakes the first. Unlocks.
-    void let_ask(LocalQueue* queue, const Claim& claim, Lock& lock) noexcept {
-        for (; queue != nullptr; queue = table_.find(claim)) {
-            Waiter* const next = queue->first_idle();
-            if (next != nullptr && queue->lets_join(*next, engine_, reporter_)) {
-                const Wakeup wakeup = queue->dismiss(*next);
+    /// Tells Pools, which may have seen them free, that the permits with a head start are not.
+    void spare_permits(const LocalQueue& queue, const Claim& claim) noexcept {
+        if (claim.awaited().permits == 0 || queue.fairness.head_starts().empty()) return;
+        pools_.leave_to_rivals(claim.awaited(), queue.fairness.head_starts());
+    }
+
+    /// No reader joins ahead of a local writer (R48).
+    [[nodiscard]] LeasePtr join_group(const LocalQueue& queue, const ClaimPtr& claim,
+                                      std::chrono::milliseconds ttl, const Waiter* waiter) noexcept try {
+        if (!queue.shared || !queue.shared->group || !claim->is_joinable() ||
+            queue.line.is_behind_writer(waiter))
+            return nullptr;
+        LeasePtr lease = queue.shared->join(claim, ttl, engine_.now(), engine_.options());
+        if (lease && reporter_) reporter_->count_as_held(*lease);
+        return lease;
+    } catch (const std::bad_alloc&) {  // it asks the nodes
+        return nullptr;
+    }
+
+    /// Something has become free. A permit goes to an idle waiter, unless the front must leave it to others.
+    void offer(LocalQueue& queue, const Claim& released, Lock& lock) noexcept {
+        queue.is_open = true;
+        spare_permits(queue, released);
+        const Waiter* const idle = released.pool ? queue.line.first_idle() : nullptr;
+        if (idle != nullptr && queue.has_room(*idle, engine_, pools_) &&
+            (queue.gaps.due().count() == 0 || queue.line.count(Place::front) > 0))
+            return invite(&queue, released, lock);
+        queue.line.front() != nullptr ? wake(*queue.line.front(), lock) : wake_successor(queue, lock);
+    }
+
+    /// Lets the idle waiters join a reader group or ask beside the front, in order and while there is room.
+    void invite(LocalQueue* queue, const Claim& claim, Lock& lock) noexcept {
+        for (spare_permits(*queue, claim); queue != nullptr; queue = table_.find(claim)) {
+            Waiter* const next = queue->line.first_idle();
+            if (next == nullptr) return wake_successor(*queue, lock);
+            if (queue->shared && next->place() == Place::in_line && next->wants_lease(engine_.now()))
+                next->passed_ = join_group(*queue, next->claim, next->how.ttl, next);
+            if (next->passed_) {
+                const Wakeup wakeup = dismiss(*next, /*is_granted=*/true);
                 lock.unlock();
                 wakeup.notify(engine_);
-            } else if (next != nullptr && queue->is_open && has_room(*queue, *next)) {
-                queue->call(*next);
+            } else if (queue->is_open && queue->has_room(*next, engine_, pools_)) {
+                queue->line.move_to(*next, Place::invited);
                 wake(*next, lock);
             } else {
-                return wake_first(*queue, lock);
+                return wake_successor(*queue, lock);
             }
             lock.lock();
         }
     }
 
-    static bool take_woken(Waiter& waiter) noexcept {
-        if (waiter.state != WaiterState::woken) return false;
-        waiter.state = WaiterState::contending;
-        return true;
-    }
-
-    /// Call it when the list has changed. It also wakes the first of the twin queue, and erases a queue that
-    /// is unused. Unlocks.
-    void wake_first(LocalQueue& queue, Lock& lock) noexcept {
-        REDLOCK_ASSERT(lock.owns_lock() && queue.has_true_counts());
-        const Wakeup own = queue.wakeup_of_first(engine_);
-        const Wakeup other = queue.twin != nullptr ? queue.twin->wakeup_of_first(engine_) : Wakeup{};
+    /// Call it when the line has changed. It lets a successor sleep that will wake in time by itself, and it
+    /// erases a queue that is unused.
+    void wake_successor(LocalQueue& queue, Lock& lock) noexcept {
+        const Waiter* const next = queue.line.successor();
+        const auto held_until = next != nullptr ? queue.held_until(*next, engine_.now()) : std::nullopt;
+        const bool may_sleep = next == nullptr || (held_until && is_no_later(next->wakes_at_, *held_until));
+        const Wakeup wakeup = may_sleep ? Wakeup{} : next->wakeup_;
         table_.erase_if_unused(queue);
-        lock.unlock();
-        own.notify(engine_);
-        other.notify(engine_);
-    }
-
-    /// Unlocks.
-    void wake(Waiter& waiter, Lock& lock) {
-        REDLOCK_ASSERT(lock.owns_lock());
-        const Wakeup wakeup = waiter.wakeup;
-        if (!wakeup.is_set() && waiter.state == WaiterState::contending) waiter.state = WaiterState::woken;
         lock.unlock();
         wakeup.notify(engine_);
     }
 
-    void put_rivals_first(LocalQueue& queue) noexcept {
-        REDLOCK_ASSERT(is_locked(mutex_));
-        queue.yield_until = engine_.now() + head_start(queue.round_trip);
-        table_.remember(queue, *queue.yield_until);
+    void wake(Waiter& waiter, Lock& lock) noexcept {
+        const Wakeup wakeup = waiter.wakeup_;
+        waiter.is_woken_ = !wakeup.suspended;
+        lock.unlock();
+        wakeup.notify(engine_);
     }
 
     Engine& engine_;
@@ -498,7 +470,6 @@ class LocalQueues {
     const Reporter* const reporter_;  ///< null without an observer
     mutable std::mutex mutex_;
     QueueTable table_;
-    std::uint64_t last_ticket_ = 0;
     ParkingLot parking_lot_;
     Spinner spinner_;
     std::atomic<bool> has_no_blocking_{false};

@@ -8,6 +8,7 @@
 
 #include <algorithm>
 #include <array>
+#include <atomic>
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
@@ -26,8 +27,8 @@
 #include "redlock/detail/engine/engine.hpp"
 #include "redlock/detail/lock/lease_events.hpp"
 #include "redlock/detail/lock/reporter.hpp"
-#include "redlock/detail/lock/tie_break.hpp"
 #include "redlock/detail/protocol/command.hpp"
+#include "redlock/detail/protocol/notices.hpp"
 #include "redlock/detail/protocol/quorum.hpp"
 #include "redlock/detail/protocol/vacancies.hpp"
 #include "redlock/detail/waiting/local_queues.hpp"
@@ -37,77 +38,115 @@
 
 namespace redlock { inline namespace v0_5 { namespace detail {
 
+/// A waiter's place in the queues on the nodes. Only NodeQueue changes it.
+class Enlistment {
+   public:
+    Enlistment(Waiter& waiter, Call* call) : waiter_{waiter}, call_{call} {}
+
+    /// Returns how many nodes have notified it since it enlisted.
+    [[nodiscard]] std::size_t notices() const noexcept { return notified_by_.size(); }
+    /// Returns the permit that the nodes have named as free.
+    [[nodiscard]] std::optional<std::size_t> permit() const noexcept { return permit_; }
+    /// Returns why it could not enlist, per node.
+    [[nodiscard]] const std::vector<std::string>& refusals() const noexcept { return refusals_; }
+
+   private:
+    template <class>
+    friend class NodeQueue;
+
+    Waiter& waiter_;
+    Call* const call_;
+    std::uint64_t number_ = 0;  ///< names it in the queues; 0 if it is not enlisted
+    std::vector<std::size_t> notified_by_;
+    std::optional<std::size_t> permit_;
+    std::vector<std::string> refusals_;
+    std::optional<QueueReport>
+        report_;                   ///< what the nodes last said about a holder, unless a notice came since
+    unsigned quick_attempts_ = 0;  ///< since it last met a holder
+    std::chrono::nanoseconds head_start_{0};  ///< what it asks of a process that notifies it
+    std::chrono::nanoseconds interval_ = tuning::first_interval;  ///< until it checks again without a notice
+};
+
+/// What an enlist has found.
+struct Enlisted {
+    enum class Found : std::uint8_t {
+        holder,
+        head_start,  ///< the waiter is queued although something may be free
+        free,
+        no_queue,  ///< no quorum can notify the waiter
+    };
+    Found found;
+    TimePoint check_at;  ///< when to go on without a notice
+};
+
 /// Driver only.
 template <class = Lazy>
 class NodeQueue {
    public:
-    NodeQueue(Engine& engine, LocalQueues& local_queues, LeaseEvents& events, const Reporter* reporter)
-        : engine_{engine}, local_queues_{local_queues}, events_{events}, reporter_{reporter} {}
+    using Found = Enlisted::Found;
 
-    /// Adds the waiter to the queues on all nodes, unless the resources turn out to be free. Returns true if
-    /// it joined. Set its `next_attempt` first: this postpones it if the waiter joins, and brings it forward
-    /// if the resources are free.
-    Task<bool> enlist(Waiter& waiter) {
+    NodeQueue(Engine& engine, LocalQueues& local_queues, Pools& pools, LeaseEvents& events,
+              const Reporter* reporter)
+        : engine_{engine}, local_queues_{local_queues}, pools_{pools}, events_{events}, reporter_{reporter} {}
+
+    /// Adds the waiter to the queues on all nodes, unless something is free that no rival has a head start
+    /// for. `planned` is when it would go on if there were no queues.
+    Task<Enlisted> enlist(Enlistment& own, TimePoint planned) {
         REDLOCK_ASSERT(engine_.is_driver());
-        if (!waiter.claim->has_queues()) co_return false;
+        Waiter& waiter = own.waiter_;
+        if (!waiter.claim->has_queues()) co_return Enlisted{Found::no_queue, planned};
         // Wait until a quorum can notify us. If that takes too long, the waiter joins on a later try.
         listen();
-        const TimePoint limit =
-            first_of(waiter.next_attempt, engine_.now() + engine_.deadlines().round_time());
-        std::chrono::nanoseconds pause = timer_lateness;
-        while (engine_.transport().listening() < quorum_of(engine_.size())) {
-            const TimePoint now = engine_.now();
-            if (has_passed(limit, now)) co_return false;
-            const TimePoint until = first_of(limit, now + std::exchange(pause, 2 * pause));
-            const Verdict verdict = co_await local_queues_.pause(waiter, until);
-            if (verdict == Verdict::timed_out) continue;
-            waiter.next_attempt = engine_.now();
-            co_return false;
+        const TimePoint limit = first_of(planned, engine_.now() + engine_.deadlines().round_time());
+        for (auto pause = tuning::timer_lateness; engine_.transport().listening() < quorum(); pause *= 2) {
+            if (has_passed(limit, engine_.now())) co_return Enlisted{Found::no_queue, planned};
+            const Verdict verdict =
+                co_await local_queues_.pause(waiter, first_of(limit, engine_.now() + pause), own.call_);
+            if (verdict != Verdict::timed_out) co_return Enlisted{Found::no_queue, engine_.now()};
         }
-        const auto round = enlist_round(waiter);
-        const Verdict verdict = co_await engine_.verdict_of(round, waiter.call);
-        note_refusals(waiter, round->ballots);
-        if (verdict == Verdict::success) {
-            const std::size_t permits = waiter.claim->permits;
-            if (permits != 0) local_queues_.pools().note_vacancies(*waiter.claim, round->ballots);
-            QueueReport report =
-                permits == 0 ? queue_report_of(round->ballots, round->tally.quorum(), longest_interval())
-                             : permit_report_of(round->ballots, permits, longest_interval());
-            if (permits == 0 || report.free_in.count() > 0) {
-                waiter.attempts_at_once = 0;
-                note_report(waiter, std::move(report));
-                TimePoint check = next_check(waiter, round->started);
-                if (permits != 0) check = first_of(check, check_after_split(waiter, *round).value_or(check));
-                waiter.next_attempt = first_of(check, waiter.last_start());
-                co_return true;
-            }
-            const Candidates found = candidates_of(round->ballots, std::vector<bool>(permits));
-            if (!found.permits.empty())
-                waiter.permit = found.permits[as_size(waiter.number % found.permits.size())];
-        } else if (round->tally.denied() <= engine_.size() - round->tally.quorum()) {
-            co_return false;
-        }
-        // So many nodes are free that nobody can hold the lock, so retry at once. That may still fail,
-        // because a node that answers here may refuse to vote, so immediate retries are limited.
-        waiter.note_round_trip(engine_.now() - round->started);
-        if (++waiter.attempts_at_once <= attempts_at_once_max) waiter.next_attempt = engine_.now();
-        co_return false;
+        const HeadStarts given = local_queues_.head_starts_for(waiter);
+        const RoundPtr round = enlist_round(own, given);
+        const Verdict verdict = co_await engine_.verdict_of(round, own.call_);
+        note_refusals(own, round->ballots);
+        if (verdict != Verdict::success && round->tally.denied() <= engine_.size() - quorum())
+            co_return Enlisted{Found::no_queue, planned};
+        Enlisted result = verdict != Verdict::success  ? on_free(own, planned)
+                          : waiter.claim->permits == 0 ? on_queued(own, *round, given, planned)
+                                                       : on_vacancies(own, *round, given, planned);
+        if (!given.empty() && result.found != Found::head_start)
+            local_queues_.note_rival_served(waiter, own.permit_.value_or(0));
+        result.check_at = first_of(result.check_at, waiter.budget().last_start());
+        co_return result;
     }
 
-    /// Removes the waiter from the queues, after each attempt and at the end. An unused notice goes to the
-    /// next waiter, unless this one `found_no_permit`: then the next would find none either.
-    void delist(Waiter& waiter, bool found_no_permit = false) {
-        if (waiter.number == 0) return;
-        REDLOCK_ASSERT(engine_.is_driver() && enlisted_.contains(waiter.number));
-        waiter.was_notified = waiter.was_notified || waiter.notices > 0;
-        waiter.notices = 0;
-        const std::uint64_t number = std::exchange(waiter.number, 0);
+    /// `failed` is the round that has ended the attempt, if it has failed.
+    void on_attempt_ended(Enlistment& own, const Round* failed) {
+        const Claim& claim = *own.waiter_.claim;
+        // It may have come too late, unless it could not use the notice.
+        if (own.notices() >= quorum() && claim.resources.size() == 1 && own.permit_ < claim.permits)
+            own.head_start_ *= 2;
+        own.permit_.reset();
+        const bool is_denied_writer = failed != nullptr && !claim.has_readers();
+        if (is_denied_writer && claim.permits == 0 && failed->tally.denied() >= quorum())
+            own.quick_attempts_ = 0;
+        // A writer behind readers stays in the queues, or new readers would get in (R47).
+        const auto names_readers = [](const Ballot& ballot) { return ballot.holder() == held_by_readers; };
+        if (is_denied_writer && claim.permits == 0 && any_of(failed->ballots, names_readers)) return;
+        delist(own, /*found_no_permit=*/failed != nullptr);
+    }
+
+    /// Removes the waiter from the queues. An unused notice goes to the next waiter, unless this one
+    /// `found_no_permit`: then the next would find none either.
+    void delist(Enlistment& own, bool found_no_permit = false) {
+        if (own.number_ == 0) return;
+        REDLOCK_ASSERT(engine_.is_driver() && enlisted_.contains(own.number_));
+        own.notified_by_.clear();
+        const std::uint64_t number = std::exchange(own.number_, 0);
         enlisted_.erase(number);
         const TimePoint now = engine_.now();
-        used_at_ = now;
-        events_.request_turn_at(now + idle_max);
-        const Claim& claim = *waiter.claim;
-        const std::string name = name_of(claim, number);
+        events_.request_turn_at(keep_listening());
+        const Claim& claim = *own.waiter_.claim;
+        const std::string name = waiter_name(channel_, claim, number);
         engine_.submit(engine_.context().make_round(
             claim.permits == 0 ? delist_command(claim, name)
                                : permit_delist_command(claim, name, !found_no_permit),
@@ -118,65 +157,153 @@ class NodeQueue {
         REDLOCK_ASSERT(engine_.is_driver());
         const auto enlisted = enlisted_.find(number_in_notice(payload));
         if (enlisted == enlisted_.end()) return;  // the waiter has left the queue
-        Waiter& waiter = *enlisted->second;
-        if (waiter.claim->permits != 0) waiter.permit = permit_in_notice(payload);
-        if (waiter.permit >= waiter.claim->permits) pass_notice(waiter, node);
-        REDLOCK_ASSERT(waiter.notices ==
-                       count_if(waiter.notified_by, [](bool has_come) { return has_come; }));
-        if (waiter.notified_by[node]) return;
-        waiter.notified_by[node] = true;
-        if (++waiter.notices == 1 && waiter.is_reported) reporter_->on_notified(waiter.claim);
-        const auto suspended = waiter.wakeup.suspended;
+        Enlistment& own = *enlisted->second;
+        const Waiter& waiter = own.waiter_;
+        if (waiter.claim->permits != 0) own.permit_ = permit_in_notice(payload);
+        if (own.permit_ >= waiter.claim->permits) pass_notice(own, node);
+        if (has_item(own.notified_by_, node)) return;
+        own.notified_by_.push_back(node);  // enlist_round() has made room
+        own.report_.reset();
+        if (own.notices() == 1 && reporter_) reporter_->on_notified(waiter.claim);
+        const SuspendedPtr suspended = waiter.wakeup().suspended;
         if (!suspended || suspended->decided) return;
-        if (waiter.notices >= quorum_of(engine_.size())) return engine_.resume(*suspended);
+        if (own.notices() >= quorum()) return engine_.resume(*suspended);
         // The other nodes' notices should follow, unless their queues are in a different order.
-        engine_.resume_by(*suspended, engine_.now() + waiter.round_trip);
+        engine_.resume_by(*suspended, engine_.now() + waiter.budget().attempt_takes);
+    }
+
+    /// Any thread may call it.
+    [[nodiscard]] std::optional<Rivals> rivals_of(const Round& release) const noexcept {
+        return rivals_in(release.ballots, channel_digest_);
     }
 
     /// Closes subscriptions that nobody has needed for a while.
     void close_idle() {
         REDLOCK_ASSERT(engine_.is_driver());
-        if (!is_listening_ || !enlisted_.empty() || engine_.now() - used_at_ < idle_max) return;
-        is_listening_ = false;
+        if (!listens_until_ || !enlisted_.empty() || !has_passed(*listens_until_, engine_.now())) return;
+        listens_until_.reset();
         engine_.transport().listen({});
     }
 
    private:
-    static constexpr unsigned attempts_at_once_max = 8;  // in a row; then the retry policy applies
-    static constexpr int intervals_polled = 10;          // in units of longest_interval()
-    static constexpr std::chrono::nanoseconds idle_max = std::chrono::seconds{10};
+    [[nodiscard]] std::size_t quorum() const noexcept { return quorum_of(engine_.size()); }
 
     /// Returns the longest time between two checks by a waiter that expects a notice.
     [[nodiscard]] std::chrono::milliseconds longest_interval() const {
-        return std::max<std::chrono::milliseconds>(std::chrono::seconds{1}, 4 * engine_.options().retry.cap);
+        return std::max(tuning::long_interval, tuning::polls_per_check * engine_.options().retry.cap);
     }
 
-    /// Builds the round that queues the waiter. The waiter gets a new number each time it rejoins, so that a
-    /// late request to leave cannot remove it.
-    [[nodiscard]] RoundPtr enlist_round(Waiter& waiter) {
-        if (waiter.number == 0) {
-            const std::uint64_t number = ++last_number_;
-            enlisted_.emplace(number, &waiter);
-            waiter.number = number;
+    /// Builds the round that queues the waiter, behind the rivals that have a head start. The waiter gets a
+    /// new number each time it rejoins, so that a late request to leave cannot remove it.
+    [[nodiscard]] RoundPtr enlist_round(Enlistment& own, const HeadStarts& given) {
+        const Waiter& waiter = own.waiter_;
+        auto [since_us, gap] = local_queues_.read(waiter, [&](const LocalQueue& queue) {
+            return std::pair{queue.line.since_us_of(waiter), queue.gaps.due()};
+        });
+        own.head_start_ = std::min<std::chrono::nanoseconds>(
+            std::max(own.head_start_, head_start_for(waiter.budget().attempt_takes) + gap),
+            tuning::long_interval);
+        own.notified_by_.clear();
+        own.notified_by_.reserve(engine_.size());
+        if (own.number_ == 0) {
+            const auto number =
+                waiter_number(++last_serial_, std::chrono::ceil<std::chrono::milliseconds>(own.head_start_));
+            own.number_ = enlisted_.emplace(number, &own).first->first;
+        }
+        std::vector<Yielded> yielded;
+        for (const HeadStart& each : given) {
+            yielded.push_back({each.permit, each.counters});
+            if (each.rivals && waiter.claim->permits == 0)
+                since_us = std::max(since_us, each.rivals->since_us + 1);
         }
         const TimePoint started = engine_.now();
-        const TimePoint deadline = first_of(started + engine_.deadlines().round_time(), waiter.last_start());
+        const TimePoint deadline =
+            first_of(started + engine_.deadlines().round_time(), waiter.budget().last_start());
         const auto build = waiter.claim->permits == 0 ? enlist_command : permit_enlist_command;
-        auto round = engine_.context().make_round(build(*waiter.claim, name_of(*waiter.claim, waiter.number),
-                                                        waiter.since_us, 2 * longest_interval()),
-                                                  started, deadline);
-        waiter.notices = 0;
-        waiter.notified_by.assign(waiter.notified_by.size(), false);
-        return round;
+        const std::string name = waiter_name(channel_, *waiter.claim, own.number_);
+        return engine_.context().make_round(
+            build(*waiter.claim, name, since_us, 2 * longest_interval(), yielded), started, deadline);
     }
 
-    /// The notice is from a client that counts more permits, and so may a waiter behind this one.
-    void pass_notice(const Waiter& waiter, std::size_t node) {
-        const Claim& claim = *waiter.claim;
+    [[nodiscard]] Enlisted on_free(Enlistment& own, TimePoint planned) const {
+        return {Found::free, ++own.quick_attempts_ <= tuning::quick_attempts_max ? engine_.now() : planned};
+    }
+
+    [[nodiscard]] Enlisted on_queued(Enlistment& own, const Round& round, const HeadStarts& given,
+                                     TimePoint planned) {
+        QueueReport report = queue_report_of(round.ballots, quorum(), longest_interval());
+        own.quick_attempts_ = 0;
+        if (!given.empty() && report.free_in.count() == 0) {
+            // The waiters ahead get head starts too, of which this process learns nothing.
+            const auto longest = std::min(tuning::first_interval,
+                                          time_until(own.waiter_.budget().last_start(), round.started) / 2);
+            return {Found::head_start, report.rank > 0 ? round.started + longest : first_end_of(given)};
+        }
+        // If the holder changed without a notice, the waiters poll for a while.
+        if (own.report_ && holder_has_changed(*own.report_, report, quorum()))
+            local_queues_.note_polled(own.waiter_,
+                                      engine_.now() + tuning::intervals_kept * longest_interval());
+        const TimePoint check_at = plan_check(own, report, round.started, planned);
+        if (own.notices() == 0) own.report_ = std::move(report);
+        return {Found::holder, check_at};
+    }
+
+    [[nodiscard]] Enlisted on_vacancies(Enlistment& own, const Round& round, const HeadStarts& given,
+                                        TimePoint planned) {
+        const Claim& pool = *own.waiter_.claim;
+        pools_.note_vacancies(pool, round.ballots);
+        const QueueReport report = permit_report_of(round.ballots, pool.permits, longest_interval());
+        const Candidates found = candidates_of(round.ballots, std::vector<bool>(pool.permits));
+        if (report.free_in.count() == 0) {
+            if (!found.permits.empty())
+                own.permit_ = found.permits[as_size(own.number_ % found.permits.size())];
+            return on_free(own, planned);
+        }
+        TimePoint check_at = plan_check(own, report, round.started, planned);
+        // A permit that is free on some nodes may have only the keys of failed attempts on the others, and
+        // their release notifies nobody. So the waiter soon checks again.
+        own.quick_attempts_ = found.are_doubtful ? own.quick_attempts_ + 1 : 0;
+        if (found.are_doubtful && own.quick_attempts_ <= tuning::quick_attempts_max &&
+            !engine_.options().retry.decide) {
+            REDLOCK_MARK("waiter_finds_split_permit", true);
+            const double rounds = 1 + (tuning::rounds_per_change - 1) * engine_.context().random_fraction();
+            check_at = first_of(check_at, engine_.now() + std::chrono::ceil<std::chrono::nanoseconds>(
+                                                              rounds * (engine_.now() - round.started)));
+        }
+        return given.empty() ? Enlisted{Found::holder, check_at}
+                             : Enlisted{Found::head_start, first_of(check_at, first_end_of(given))};
+    }
+
+    /// Returns when to check again: at the end of the holder's lease at the latest. A holder may release
+    /// without notifying, so the waiter also checks earlier: soon at first, then less often, but again while
+    /// the waiters behind it still have time. The retry policy sets the pace instead if it is the user's own,
+    /// or if such holders have been seen.
+    [[nodiscard]] TimePoint plan_check(Enlistment& own, const QueueReport& report, TimePoint started,
+                                       TimePoint planned) const {
+        const TimePoint at_end = started + delay_to_end_of_lease(report, own.waiter_.budget().attempt_takes);
+        auto interval = own.interval_;
+        const bool polls = local_queues_.read(own.waiter_, [&](const LocalQueue& queue) {
+            const auto shorten = [&](const Waiter& each) {
+                interval = std::clamp(time_until(each.budget().last_start(), started) / 2,
+                                      tuning::first_interval, interval);
+            };
+            if (interval > tuning::first_interval) queue.line.for_each(shorten);
+            return queue.polled_until && !has_passed(*queue.polled_until, started);
+        });
+        if (polls || engine_.options().retry.decide) return first_of(at_end, planned);
+        own.interval_ = std::min<std::chrono::nanoseconds>(2 * own.interval_, longest_interval());
+        return first_of(at_end, started + interval);
+    }
+
+    /// The freed permit is beyond this waiter's pool size. Forward the notice: a later waiter may use a
+    /// larger pool.
+    void pass_notice(const Enlistment& own, std::size_t node) {
+        const Claim& claim = *own.waiter_.claim;
         const TimePoint now = engine_.now();
-        const auto round = engine_.context().make_round(
-            pass_notice_command(claim, name_of(claim, waiter.number), waiter.since_us, *waiter.permit), now,
-            now);
+        const auto round =
+            engine_.context().make_round(pass_notice_command(claim, waiter_name(channel_, claim, own.number_),
+                                                             own.waiter_.since_us, *own.permit_),
+                                         now, now);
         for (std::size_t i = 0; i < engine_.size(); ++i) {
             if (i != node) round->skip(i);
         }
@@ -185,53 +312,13 @@ class NodeQueue {
 
     /// Records why nodes refused. A node's last answer stands until it answers again, because the wait may
     /// end in the middle of a round.
-    static void note_refusals(Waiter& waiter, const Ballots& ballots) {
-        waiter.refusals.resize(ballots.size());
+    static void note_refusals(Enlistment& own, const Ballots& ballots) {
+        own.refusals_.resize(ballots.size());
         for (std::size_t i = 0; i < ballots.size(); ++i) {
             const Vote vote = ballots[i].vote;
-            if (vote == Vote::refused) waiter.refusals[i] = ballots[i].text;
-            if (vote == Vote::granted || vote == Vote::denied) waiter.refusals[i].clear();
+            if (vote == Vote::refused) own.refusals_[i] = ballots[i].text;
+            if (vote == Vote::granted || vote == Vote::denied) own.refusals_[i].clear();
         }
-    }
-
-    /// Stores the report. If the holder changed without a notice, the waiters poll for a while.
-    void note_report(Waiter& waiter, QueueReport report) {
-        const bool was_notified = std::exchange(waiter.was_notified, false);
-        if (waiter.report && !was_notified &&
-            holder_has_changed(*waiter.report, report, quorum_of(engine_.size()))) {
-            local_queues_.note_polled(waiter, engine_.now() + intervals_polled * longest_interval());
-        }
-        waiter.report = std::move(report);
-    }
-
-    /// Returns when to check again: at the end of the holder's lease at the latest. A holder may release
-    /// without notifying, so the waiter also checks earlier: soon at first, then less often, but again while
-    /// the waiters behind it still have time. The retry policy sets the pace instead if it is the user's own,
-    /// or if such holders have been seen.
-    [[nodiscard]] TimePoint next_check(Waiter& waiter, TimePoint started) const {
-        const TimePoint at_end = started + delay_to_end_of_lease(*waiter.report, waiter.round_trip);
-        TimePoint before = waiter.next_attempt;  // as the retry policy set it
-        if (!engine_.options().retry.decide && !local_queues_.of(waiter)->polled_until) {
-            const std::chrono::nanoseconds half =
-                time_until(local_queues_.of(waiter)->earliest_last_start(waiter), started) / 2;
-            before = started + std::min(waiter.interval, std::max(half, first_interval));
-            waiter.interval = std::min<std::chrono::nanoseconds>(2 * waiter.interval, longest_interval());
-        }
-        return first_of(at_end, before);
-    }
-
-    /// A permit that is free on some nodes may have only the keys of failed attempts on the others, and their
-    /// release notifies nobody. So the waiter soon checks again, but only a few times in a row.
-    [[nodiscard]] std::optional<TimePoint> check_after_split(Waiter& waiter, const Round& round) const {
-        constexpr unsigned doubts_max = 4;
-        const bool is_doubtful =
-            candidates_of(round.ballots, std::vector<bool>(waiter.claim->permits)).are_doubtful;
-        waiter.doubts = is_doubtful ? waiter.doubts + 1 : 0;
-        if (!is_doubtful || waiter.doubts > doubts_max || engine_.options().retry.decide) return std::nullopt;
-        const TimePoint now = engine_.now();
-        REDLOCK_MARK("waiter_finds_split_permit", true);
-        const double rounds = 1 + 3 * engine_.context().random_fraction();
-        return now + std::chrono::ceil<std::chrono::nanoseconds>(rounds * (now - round.started));
     }
 
     void listen() {
@@ -239,27 +326,26 @@ class NodeQueue {
             std::array<unsigned char, Token::byte_count> bytes{};
             engine_.transport().random(bytes);
             channel_ = "redlock:" + Token{bytes}.str();
+            channel_digest_ = channel_digest(channel_);
         }
-        is_listening_ = true;
-        used_at_ = engine_.now();
+        keep_listening();
         engine_.transport().listen(channel_);
     }
 
-    /// Leading zeros say what the waiter is; see lua::waiters.
-    [[nodiscard]] std::string name_of(const Claim& claim, std::uint64_t number) const {
-        const std::string_view zeros = claim.only_reads() ? "0" : claim.resources.size() > 1 ? "00" : "";
-        return joined({channel_, " ", zeros, number});
+    TimePoint keep_listening() {
+        return listens_until_.emplace(engine_.now() + tuning::intervals_kept * tuning::long_interval);
     }
 
     Engine& engine_;
     LocalQueues& local_queues_;
+    Pools& pools_;
     LeaseEvents& events_;
-    const Reporter* const reporter_;             ///< null without an observer
-    std::map<std::uint64_t, Waiter*> enlisted_;  ///< keyed by Waiter::number
-    std::uint64_t last_number_ = 0;
+    const Reporter* const reporter_;                 ///< null without an observer
+    std::map<std::uint64_t, Enlistment*> enlisted_;  ///< by number
+    std::int64_t last_serial_ = 0;
     std::string channel_;
-    bool is_listening_ = false;
-    TimePoint used_at_{};
+    std::atomic<std::int64_t> channel_digest_{-1};
+    std::optional<TimePoint> listens_until_;
 };
 
 }}}  // namespace redlock::detail

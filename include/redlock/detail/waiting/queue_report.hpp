@@ -1,26 +1,20 @@
 // SPDX-License-Identifier: Apache-2.0
-// Interprets what the nodes tell a waiter that joins their queues, and parses notices.
+// Interprets what the nodes tell a waiter that joins their queues.
 #pragma once
 
 #include <algorithm>
-#include <charconv>
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
-#include <optional>
-#include <string_view>
-#include <system_error>
 #include <vector>
 
 #include "redlock/detail/base/loops.hpp"
 #include "redlock/detail/nodes/round.hpp"
 #include "redlock/detail/protocol/vacancies.hpp"
+#include "redlock/detail/waiting/tuning.hpp"
 #include "redlock/result.hpp"
 
 namespace redlock { inline namespace v0_5 { namespace detail {
-
-/// A timer may fire this late.
-inline constexpr std::chrono::nanoseconds timer_lateness = std::chrono::milliseconds{1};
 
 struct QueueReport {
     std::chrono::nanoseconds free_in{0};  ///< the time until a quorum is free, unless the holder extends
@@ -82,29 +76,12 @@ struct QueueReport {
 }
 
 /// Returns how long after joining the queues a waiter retries if the lease expires without a release. Waiters
-/// retry one after another, in queue order. `round_trip` is how long an attempt takes.
+/// retry one after another, in queue order.
 [[nodiscard]] inline std::chrono::nanoseconds delay_to_end_of_lease(
-    const QueueReport& report, std::chrono::nanoseconds round_trip) noexcept {
-    constexpr std::int64_t staggered_max = 32;  // waiters further back all retry together
-    const std::int64_t ahead = std::min(report.rank, staggered_max);
-    return report.free_in + 2 * timer_lateness + ahead * (round_trip + timer_lateness);
-}
-
-/// Returns the waiter's number from a notice of the form "number resource", or 0 if it is malformed.
-[[nodiscard]] inline std::uint64_t number_in_notice(std::string_view payload) noexcept {
-    std::uint64_t number = 0;
-    const char* end = payload.data() + payload.size();
-    const auto [stop, error] = std::from_chars(payload.data(), end, number);
-    return error != std::errc{} || stop == end || *stop != ' ' ? 0 : number;
-}
-
-/// Returns the number of the permit that a notice names, if it names one.
-[[nodiscard]] inline std::optional<std::size_t> permit_in_notice(std::string_view payload) noexcept {
-    std::uint16_t number = 0;
-    const std::string_view digits = payload.substr(payload.rfind('/') + 1);
-    const char* end = digits.data() + digits.size();
-    const auto [stop, error] = std::from_chars(digits.data(), end, number);
-    return error == std::errc{} && stop == end ? std::optional<std::size_t>{number} : std::nullopt;
+    const QueueReport& report, std::chrono::nanoseconds attempt_takes) noexcept {
+    const auto key_is_gone = report.free_in + std::chrono::milliseconds{1};           // PTTL rounds down
+    const std::int64_t ahead = std::clamp<std::int64_t>(report.rank, 0, UINT16_MAX);  // against an overflow
+    return key_is_gone + tuning::timer_lateness + ahead * (attempt_takes + tuning::timer_lateness);
 }
 
 }}}  // namespace redlock::detail

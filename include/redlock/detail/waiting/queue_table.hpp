@@ -3,15 +3,14 @@
 #pragma once
 
 #include <atomic>
-#include <chrono>
 #include <cstddef>
 #include <map>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
-#include "redlock/detail/base/assert.hpp"
 #include "redlock/detail/base/list.hpp"
 #include "redlock/detail/base/time_point.hpp"
 #include "redlock/detail/protocol/claim.hpp"
@@ -31,71 +30,74 @@ class QueueTable {
     [[nodiscard]] const auto& all() const noexcept { return queues_; }
 
     [[nodiscard]] LocalQueue* find(const Claim& claim) noexcept {
-        const auto entry = queues_.find(claim.awaited());
+        const auto entry = queues_.find(name_of(claim.awaited()));
         return entry != queues_.end() ? &entry->second : nullptr;
     }
 
-    [[nodiscard]] LocalQueue& queue_of(const Claim& claim) {
+    [[nodiscard]] LocalQueue& find_or_add(const Claim& claim) {
         if (LocalQueue* const queue = find(claim)) return *queue;
-        const Claim& awaited = claim.awaited();
-        auto twin = queues_.end();
-        if (!queues_.empty() && awaited.permits == 0 && (!awaited.has_readers() || awaited.only_reads())) {
-            const std::size_t reads = awaited.has_readers() ? 0 : awaited.resources.size();
-            twin = queues_.find(TwinName{awaited.resources, std::string(reads, '1')});
-        }
-        auto& [name, queue] = *queues_.try_emplace(awaited.name()).first;
-        queue.name = &name;
-        if (twin != queues_.end()) (queue.twin = &twin->second)->twin = &queue;
+        const Name view = name_of(claim.awaited());
+        auto& [name, entry] =
+            *queues_.try_emplace({view.resources, std::string{view.modes}, view.permits}).first;
+        entry.name = &name;
         queue_count_ = queues_.size();
-        return queue;
+        return entry;
     }
 
-    bool erase_if_unused(LocalQueue& queue) {
-        if (!queue.is_unused()) return false;
-        REDLOCK_ASSERT(queue.count == 0 && queue.called == 0 && queue.deciding == 0);
-        REDLOCK_ASSERT(queue.twin == nullptr || queue.twin->twin == &queue);
-        if (queue.twin != nullptr) queue.twin->twin = nullptr;
-        queues_.erase(queues_.find(*queue.name));
+    void erase_if_unused(LocalQueue& queue) noexcept {
+        if (queue.line.size() > 0 || queue.held || queue.shared || entry_of(queue).kept_until) return;
+        queues_.erase(queues_.find(*entry_of(queue).name));
         queue_count_ = queues_.size();
-        return true;
     }
 
     /// Keeps the queue until `until`, even without waiters.
     void remember(LocalQueue& queue, TimePoint until) noexcept {
-        first_expiry_ = remembered_.empty() ? until : first_of(first_expiry_, until);
-        if (std::exchange(queue.is_remembered, true)) return;
-        remembered_.push_back(queue);
+        Entry& entry = entry_of(queue);
+        if (!entry.kept_until) remembered_.push_back(entry);
+        entry.kept_until = last_of(until, entry.kept_until.value_or(until));
+        first_expiry_ = first_of(first_expiry_, entry.kept_until);
         has_remembered_ = true;
     }
 
-    void forget_expired(TimePoint now) {
-        if (!has_passed(first_expiry_, now)) return;
-        first_expiry_ = now + std::chrono::hours{1};
-        for (LocalQueue* next = remembered_.first(); next != nullptr;) {
-            LocalQueue& queue = *std::exchange(next, next->next);
-            for (std::optional<TimePoint>* until : {&queue.yield_until, &queue.polled_until}) {
-                if (*until && has_passed(**until, now)) until->reset();
-                if (*until) first_expiry_ = first_of(first_expiry_, **until);
+    void forget_expired(TimePoint now) noexcept {
+        if (!first_expiry_ || !has_passed(*first_expiry_, now)) return;
+        first_expiry_.reset();
+        for (Entry* next = remembered_.first(); next != nullptr;) {
+            Entry& entry = *std::exchange(next, next->next);
+            if (has_passed(*entry.kept_until, now)) {
+                remembered_.remove(entry);
+                entry.kept_until.reset();
+                erase_if_unused(entry);
+            } else {
+                first_expiry_ = first_of(first_expiry_, entry.kept_until);
             }
-            if (queue.yield_until || queue.polled_until) continue;
-            remembered_.remove(queue);
-            queue.is_remembered = false;
-            erase_if_unused(queue);
         }
         has_remembered_ = !remembered_.empty();
     }
 
    private:
-    /// Names the queue of the readers or the writers of some resources.
-    struct TwinName {
-        const std::vector<std::string>& resources;
-        std::string modes;
-        std::size_t permits = 0;
+    struct Entry : LocalQueue {
+        const ClaimName* name = nullptr;
+        std::optional<TimePoint> kept_until;
+        Entry* previous = nullptr;
+        Entry* next = nullptr;
     };
+    [[nodiscard]] static Entry& entry_of(LocalQueue& queue) noexcept { return static_cast<Entry&>(queue); }
 
-    std::map<ClaimName, LocalQueue, ByClaimName> queues_;
-    List<LocalQueue> remembered_;
-    TimePoint first_expiry_{};  ///< of the remembered queues
+    struct Name {
+        const std::vector<std::string>& resources;
+        std::string_view modes;
+        std::size_t permits;
+    };
+    /// Readers and writers share a queue if the nodes keep them in order too (R47).
+    [[nodiscard]] static Name name_of(const Claim& claim) noexcept {
+        const bool is_ordered = claim.has_queues() && claim.resources.size() == 1;
+        return {claim.resources, is_ordered ? std::string_view{} : claim.modes, claim.permits};
+    }
+
+    std::map<ClaimName, Entry, ByClaimName> queues_;
+    List<Entry> remembered_;
+    std::optional<TimePoint> first_expiry_;  ///< of the remembered queues
     std::atomic<bool> has_remembered_{false};
     std::atomic<std::size_t> queue_count_{0};
 };

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "redlock/detail/base/time_point.hpp"
+#include "redlock/detail/waiting/tuning.hpp"
 #include "redlock/options.hpp"
 #include "redlock/result.hpp"
 
@@ -18,36 +19,21 @@ namespace redlock { inline namespace v0_5 { namespace detail {
 struct TimeBudget {
     TimePoint began;
     std::chrono::nanoseconds wait;
-    std::chrono::nanoseconds attempt_time;  ///< see Deadlines::attempt_time()
-    std::chrono::nanoseconds connect_timeout;
+    std::chrono::nanoseconds attempt_time;      ///< see Deadlines::attempt_time()
+    std::chrono::nanoseconds attempt_takes{0};  ///< a cautious estimate; 0 if unknown
 
-    /// Attempts wait for connections until this time.
-    [[nodiscard]] TimePoint connect_by() const { return began + std::min(connect_timeout, wait); }
+    /// The call may be passed a lease until this time, and no attempt starts later.
+    [[nodiscard]] TimePoint wait_ends() const { return began + wait; }
 
-    /// Attempts end by this time. The first always gets the full attempt_time.
-    [[nodiscard]] TimePoint end() const { return began + std::max(wait, attempt_time); }
+    /// The first attempt always gets the full attempt_time.
+    [[nodiscard]] TimePoint attempts_end() const { return began + std::max(wait, attempt_time); }
 
-    /// Returns true if the call is no more than a try that may wait for its turn.
+    /// Returns true if the call is no more than a try that may wait in line.
     [[nodiscard]] bool is_short() const noexcept { return wait <= attempt_time; }
 
-    /// Returns true if no further attempt may start.
-    [[nodiscard]] bool is_over(TimePoint now) const { return has_passed(began + wait, now); }
-
     /// Returns the last time at which an attempt can start and still be likely to finish within the wait.
-    /// `round_trip` is how long the nodes take to answer, or 0 if unknown.
-    [[nodiscard]] TimePoint last_start(std::chrono::nanoseconds round_trip) const {
-        constexpr std::chrono::nanoseconds least = std::chrono::milliseconds{1};
-        return began + (wait - std::min(attempt_time, 2 * round_trip + least));
-    }
-
-    /// Returns when the next attempt starts: after the delay, but by last_start(). Returns nothing if that
-    /// has passed.
-    [[nodiscard]] std::optional<TimePoint> next_attempt(std::chrono::nanoseconds delay,
-                                                        std::chrono::nanoseconds round_trip,
-                                                        TimePoint now) const {
-        const std::chrono::nanoseconds left = time_until(last_start(round_trip), now);
-        if (left.count() <= 0) return std::nullopt;
-        return now + std::min(delay, left);
+    [[nodiscard]] TimePoint last_start() const {
+        return began + (wait - std::min(attempt_time, 2 * attempt_takes + tuning::timer_lateness));
     }
 };
 
@@ -61,11 +47,11 @@ struct TimeBudget {
 /// [15] [16] Returns a delay with full jitter: `fraction` (0 to 1) of a bound that starts well above one
 /// round and grows with each attempt.
 [[nodiscard]] inline std::chrono::nanoseconds delay_after(std::uint32_t attempts, const RetryPolicy& retry,
-                                                          std::chrono::nanoseconds round_trip,
+                                                          std::chrono::nanoseconds attempt_takes,
                                                           double fraction) {
     const auto cap = static_cast<double>(std::chrono::nanoseconds{retry.cap}.count());
     double bound =
-        static_cast<double>(std::max<std::chrono::nanoseconds>(retry.base, 2 * round_trip).count());
+        static_cast<double>(std::max<std::chrono::nanoseconds>(retry.base, 2 * attempt_takes).count());
     // This avoids std::pow, because <cmath> is large and every user of the header would compile it.
     for (std::uint32_t i = 1; i < attempts && bound < cap; ++i) bound *= retry.multiplier;
     bound = std::min(bound, cap);

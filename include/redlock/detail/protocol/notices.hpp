@@ -1,0 +1,86 @@
+// SPDX-License-Identifier: Apache-2.0
+// How a waiter is named in the queues, and what a notice and the reply to a release say about it.
+#pragma once
+
+#include <algorithm>
+#include <charconv>
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <system_error>
+
+#include "redlock/detail/base/format.hpp"
+#include "redlock/detail/protocol/claim.hpp"
+#include "redlock/detail/protocol/reply.hpp"
+
+namespace redlock { inline namespace v0_5 { namespace detail {
+
+/// A waiter's number is a serial number below this, plus this times the head start in ms that it asks for.
+/// Releases 0.2 to 0.4 write only the serial number, and treat the numbers of others as text.
+inline constexpr std::int64_t serial_numbers = 1'000'000'000'000;
+
+[[nodiscard]] constexpr std::uint64_t waiter_number(std::int64_t serial,
+                                                    std::chrono::milliseconds head_start) noexcept {
+    return static_cast<std::uint64_t>(head_start.count() * serial_numbers + serial % serial_numbers);
+}
+
+/// Leading zeros say what the waiter is; see lua::waiters.
+[[nodiscard]] inline std::string waiter_name(std::string_view channel, const Claim& claim,
+                                             std::uint64_t number) {
+    const std::string_view zeros = claim.only_reads() ? "0" : claim.resources.size() > 1 ? "00" : "";
+    return joined({channel, " ", zeros, number});
+}
+
+/// Returns the first 12 hexadecimal digits of a channel, by which a release names it, or -1 without a
+/// channel.
+[[nodiscard]] inline std::int64_t channel_digest(std::string_view channel) noexcept {
+    const std::string_view digits = channel.substr(channel.find(':') + 1, 12);
+    std::int64_t digest = -1;
+    std::from_chars(digits.data(), digits.data() + digits.size(), digest, 16);
+    return digest;
+}
+
+/// The waiters of other processes that a release has notified.
+struct Rivals {
+    std::chrono::milliseconds head_start{0};  ///< the longest that one asks for; 0 if all are of 0.2 to 0.4
+    std::int64_t since_us = 0;                ///< when the youngest began to wait
+    bool only_read = true;
+};
+
+/// Reads the replies to a release; see lua::notify_next.
+[[nodiscard]] inline std::optional<Rivals> rivals_in(const Ballots& ballots,
+                                                     std::int64_t own_channel) noexcept {
+    std::optional<Rivals> rivals;
+    for (const Ballot& ballot : ballots) {
+        for (std::size_t i = 0; i + 3 < ballot.values.size(); i += 4) {
+            if (ballot.values[i] == own_channel) continue;
+            const Rivals known = rivals.value_or(Rivals{});
+            rivals = {
+                std::max(known.head_start, std::chrono::milliseconds{ballot.values[i + 2] / serial_numbers}),
+                std::max(known.since_us, ballot.values[i + 3]), known.only_read && ballot.values[i + 1] == 1};
+        }
+    }
+    return rivals;
+}
+
+/// Returns the waiter's number from a notice of the form "number resource", or 0 if it is malformed.
+[[nodiscard]] inline std::uint64_t number_in_notice(std::string_view payload) noexcept {
+    std::uint64_t number = 0;
+    const char* end = payload.data() + payload.size();
+    const auto [stop, error] = std::from_chars(payload.data(), end, number);
+    return error != std::errc{} || stop == end || *stop != ' ' ? 0 : number;
+}
+
+/// Returns the number of the permit that a notice names, if it names one.
+[[nodiscard]] inline std::optional<std::size_t> permit_in_notice(std::string_view payload) noexcept {
+    std::uint16_t number = 0;
+    const std::string_view digits = payload.substr(payload.rfind('/') + 1);
+    const char* end = digits.data() + digits.size();
+    const auto [stop, error] = std::from_chars(digits.data(), end, number);
+    return error == std::errc{} && stop == end ? std::optional<std::size_t>{number} : std::nullopt;
+}
+
+}}}  // namespace redlock::detail

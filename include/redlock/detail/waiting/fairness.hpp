@@ -1,0 +1,164 @@
+// SPDX-License-Identifier: Apache-2.0
+// What this process leaves to others. If its release has notified a *rival*, a waiter of another process,
+// that rival goes first (R74). Clients that poll get gaps (R40).
+#pragma once
+
+#include <algorithm>
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <utility>
+#include <vector>
+
+#include "redlock/detail/base/loops.hpp"
+#include "redlock/detail/base/time_point.hpp"
+#include "redlock/detail/protocol/notices.hpp"
+#include "redlock/detail/protocol/reply.hpp"
+#include "redlock/detail/waiting/retry.hpp"
+#include "redlock/detail/waiting/tuning.hpp"
+
+namespace redlock { inline namespace v0_5 { namespace detail {
+
+/// Returns the time that a notified waiter needs to take the resources.
+[[nodiscard]] constexpr std::chrono::nanoseconds head_start_for(
+    std::chrono::nanoseconds attempt_takes) noexcept {
+    return tuning::rounds_per_change * attempt_takes + tuning::wake_time;
+}
+
+/// The resources, or one permit, that the local waiters leave free after a release.
+struct HeadStart {
+    std::size_t permit = 0;
+    Numbers counters{};  ///< as this process left them; a rival's grant raises them
+    TimePoint began{};
+    TimePoint ends{};
+    std::optional<Rivals> rivals{};  ///< empty until the reply says whom the release has notified
+};
+using HeadStarts = std::vector<HeadStart>;
+
+[[nodiscard]] inline TimePoint first_end_of(const HeadStarts& some) noexcept {
+    TimePoint end = some.front().ends;
+    for (const HeadStart& each : some) end = first_of(end, each.ends);
+    return end;
+}
+
+class Fairness {
+   public:
+    /// How a lease has ended.
+    enum class Release : std::uint8_t {
+        alone,       ///< no local call waits
+        followed,    ///< one does, and a round trip would cost it much
+        unhurried,   ///< one does, and the lease was much longer than a round trip
+        ends_streak  ///< one does, and Gaps calls for a break
+    };
+
+    /// Returns true if the waiters hold back until on_reply(). Otherwise an attempt follows the release at
+    /// once. If that overtakes a rival, the rival goes first after the next release.
+    bool on_release(HeadStart until_reply, Release release) {
+        drop_if(open_, [&](const HeadStart& each) { return has_passed(each.ends, until_reply.began); });
+        for (HeadStart& each : open_) {
+            if (each.permit == until_reply.permit) each.counters = until_reply.counters;
+        }
+        if (release == Release::alone || release == Release::ends_streak) has_served_old_rival_ = false;
+        if (has_served_old_rival_ || !(has_rivals_ || release >= Release::unhurried)) return false;
+        if (has_passed(until_reply.ends, until_reply.began)) return false;  // no reply is due
+        open_.push_back(std::move(until_reply));
+        return true;
+    }
+
+    /// Returns true if the waiters have held back for this reply. `now_us` is the wall clock.
+    bool on_reply(HeadStart given, std::int64_t now_us) {
+        const bool has_held_back = drop_if(open_, [&](const HeadStart& each) {
+                                       return each.permit == given.permit && !each.rivals;
+                                   }) > 0;
+        has_rivals_ = given.rivals || is_yielding(given.began);
+        if (!given.rivals) return has_held_back;
+        // A busy process of 0.2 to 0.4 yields once per streak, so it gets no more than that.
+        const bool is_old = given.rivals->head_start.count() == 0;
+        if (is_old && has_served_old_rival_) return has_held_back;
+        has_served_old_rival_ = is_old && has_held_back;
+        given.rivals->since_us = std::min(given.rivals->since_us, now_us);
+        const std::chrono::microseconds age{now_us - given.rivals->since_us};
+        const auto length = is_old ? age / tuning::part_of_age + tuning::wake_time : given.rivals->head_start;
+        given.ends = given.began + std::min<std::chrono::nanoseconds>(length, tuning::long_interval);
+        open_.push_back(std::move(given));
+        return has_held_back;
+    }
+
+    /// A rival has had its chance: it holds the permit, the counters have risen, or a notice has come back.
+    void on_rival_served(std::size_t permit) noexcept {
+        drop_if(open_, [&](const HeadStart& each) { return each.permit == permit; });
+    }
+
+    /// A head start that this waiter has cut short delays no other.
+    void on_attempt(const TimeBudget& budget, TimePoint now) noexcept {
+        drop_if(open_,
+                [&](const HeadStart& each) { return each.rivals && has_passed(end_for(each, budget), now); });
+    }
+
+    void on_denied() noexcept { has_rivals_ = true; }
+    /// Overload lasts from a wait that runs out until the next grant, and only while several calls wait.
+    void set_overloaded(bool is_overloaded) noexcept { is_overloaded_ = is_overloaded; }
+
+    [[nodiscard]] bool has_rivals() const noexcept { return has_rivals_; }
+    [[nodiscard]] const HeadStarts& head_starts() const noexcept { return open_; }
+
+    /// Returns true if the waiter must leave that free. A reader is in no reader's way.
+    [[nodiscard]] bool binds(const HeadStart& given, const TimeBudget& budget, bool reads,
+                             TimePoint now) const noexcept {
+        return !(reads && given.rivals && given.rivals->only_read) &&
+               !has_passed(end_for(given, budget), now);
+    }
+
+    /// A waiter yields for half of the time that it has left. Under overload the first waiter never has any,
+    /// so it yields for half of its whole wait, and fails in place of a later one.
+    [[nodiscard]] TimePoint end_for(const HeadStart& given, const TimeBudget& budget) const noexcept {
+        if (is_overloaded_) return first_of(given.ends, given.began + budget.wait / 2);
+        const TimePoint from = last_of(given.began, budget.began);
+        return first_of(given.ends, from + time_until(budget.last_start(), from) / 2);
+    }
+
+    /// If there are rivals, each local waiter is passed the lease only a few times.
+    [[nodiscard]] bool may_pass_on(std::size_t passes, std::size_t waiters, TimePoint now) const noexcept {
+        return !has_rivals_ || (passes < tuning::streak_max * waiters && !is_yielding(now));
+    }
+
+   private:
+    [[nodiscard]] bool is_yielding(TimePoint now) const noexcept {
+        return any_of(open_,
+                      [&](const HeadStart& each) { return each.rivals && !has_passed(each.ends, now); });
+    }
+
+    HeadStarts open_;
+    bool has_rivals_ = false;            ///< as far as the last attempt or release showed
+    bool has_served_old_rival_ = false;  ///< in this streak
+    bool is_overloaded_ = false;
+};
+
+/// A *streak* is a lease that was passed on, or a number of releases that local waiters followed. After it,
+/// this process leaves the resources free for a share of the time.
+class Gaps {
+   public:
+    /// Counts a release that a local waiter follows. Returns true if it ends a streak.
+    bool on_release(std::chrono::nanoseconds held, std::size_t permits, bool was_passed_on,
+                    double poll_share) noexcept {
+        const double busy =
+            static_cast<double>(held.count()) / static_cast<double>(std::max<std::size_t>(permits, 1));
+        earned_ns_ = std::min(earned_ns_ + busy * poll_share / (1 - poll_share),
+                              static_cast<double>(tuning::gap_max.count()));
+        if (!was_passed_on && ++releases_ % std::max(tuning::streak_max, permits) != 0) return false;
+        if (earned_ns_ >= static_cast<double>(tuning::timer_lateness.count()))
+            due_ = std::chrono::nanoseconds{static_cast<std::int64_t>(std::exchange(earned_ns_, 0))};
+        return true;
+    }
+
+    [[nodiscard]] std::chrono::nanoseconds due() const noexcept { return due_; }
+    [[nodiscard]] std::chrono::nanoseconds take() noexcept { return std::exchange(due_, {}); }
+
+   private:
+    std::size_t releases_ = 0;
+    double earned_ns_ = 0;
+    std::chrono::nanoseconds due_{0};
+};
+
+}}}  // namespace redlock::detail

@@ -1,0 +1,158 @@
+// SPDX-License-Identifier: Apache-2.0
+// The places and the order of the local calls that wait for the same resources (R47).
+#pragma once
+
+#include <algorithm>
+#include <array>
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+
+#include "redlock/detail/base/assert.hpp"
+#include "redlock/detail/base/list.hpp"
+#include "redlock/detail/waiting/tuning.hpp"
+#include "redlock/detail/waiting/waiter.hpp"
+
+namespace redlock { inline namespace v0_5 { namespace detail {
+
+[[nodiscard]] constexpr bool may_move(Place from, Place to) noexcept {
+    switch (to) {
+        case Place::in_line:
+            return from == Place::outside || from == Place::asking || from == Place::deciding;
+        case Place::front: return from == Place::in_line || from == Place::resting;
+        case Place::resting: return from == Place::front;
+        case Place::invited: return from == Place::in_line || from == Place::resting;
+        case Place::asking: return from == Place::invited;
+        case Place::deciding: return from == Place::front || from == Place::asking;
+        case Place::outside: return from != Place::outside;
+    }
+    return false;
+}
+
+/// Whoever does not only read counts as a writer here.
+class Line {
+   public:
+    /// The only function that changes a place. A waiter that is moved outside may be gone when this returns.
+    void move_to(Waiter& waiter, Place to) noexcept {
+        const Place from = waiter.place();
+        REDLOCK_ASSERT(may_move(from, to) && (from == Place::outside || count(from) > 0));
+        List<Waiter>& list = reads(waiter) ? readers_ : writers_;
+        if (from == Place::in_line) list.remove(waiter);
+        if (from == Place::outside) waiter.ticket_ = ++last_ticket_;
+        if (to == Place::in_line)
+            list.insert_after(from == Place::outside ? list.last() : last_before(list, waiter), waiter);
+        if (front_ == &waiter) front_ = nullptr;
+        if (to == Place::front || to == Place::resting) front_ = &waiter;
+        from == Place::outside ? ++size_ : --counts_[static_cast<std::size_t>(from)];
+        to == Place::outside ? --size_ : ++counts_[static_cast<std::size_t>(to)];
+        REDLOCK_ASSERT(count(Place::front) + count(Place::resting) == (front_ != nullptr ? 1U : 0U));
+        waiter.place_.store(to, std::memory_order_release);
+    }
+
+    /// Call it before a waiter that has got a lease leaves. If many wait, or if the changes between reading
+    /// and writing could take half of its wait, a phase begins: all of its kind that wait now go next.
+    void on_granted(const Waiter& waiter, std::chrono::nanoseconds round_trip) noexcept {
+        if (is_in_phase(waiter) || readers_.empty() || writers_.empty()) return;
+        const auto changes = [&] {
+            return std::min(others_in(readers_, waiter), others_in(writers_, waiter));
+        };
+        if (size_ > tuning::strict_order_max ||
+            tuning::rounds_per_change * changes() * round_trip > waiter.budget().wait / 2)
+            phase_ = {reads(waiter), waiter.ticket_, last_ticket_, waiter.since_us};
+    }
+
+    [[nodiscard]] std::size_t size() const noexcept { return size_; }
+    [[nodiscard]] std::size_t count(Place place) const noexcept {
+        return counts_[static_cast<std::size_t>(place)];
+    }
+    [[nodiscard]] std::size_t beside_front() const noexcept {
+        return count(Place::invited) + count(Place::asking);
+    }
+    [[nodiscard]] Waiter* front() const noexcept { return front_; }
+
+    /// Returns the first waiter in line that matches, or null.
+    template <class Predicate>
+    [[nodiscard]] Waiter* find(const Predicate& matches) const {
+        Waiter* reader = readers_.first();
+        Waiter* writer = writers_.first();
+        while (reader != nullptr || writer != nullptr) {
+            Waiter*& first = writer == nullptr || (reader != nullptr && rank_of(*reader) < rank_of(*writer))
+                                 ? reader
+                                 : writer;
+            if (matches(*first)) return first;
+            first = first->next;
+        }
+        return nullptr;
+    }
+    [[nodiscard]] Waiter* next() const noexcept {
+        return find([](const Waiter& /*any*/) { return true; });
+    }
+
+    /// Visits the front, and all who are in line.
+    template <class Visit>
+    void for_each(const Visit& visit) const {
+        if (front_ != nullptr) visit(*front_);
+        static_cast<void>(find([&](const Waiter& each) { return visit(each), false; }));
+    }
+
+    /// Returns the first waiter that would ask the nodes if it were invited, or null.
+    [[nodiscard]] Waiter* first_idle() const noexcept { return count(Place::resting) > 0 ? front_ : next(); }
+
+    /// Returns the waiter that may step to the front, or null. A writer stays behind readers that ask.
+    [[nodiscard]] Waiter* successor() const noexcept {
+        Waiter* const first = front_ == nullptr ? next() : nullptr;
+        return first != nullptr && (beside_front() == 0 || !first->claim->is_exclusive()) ? first : nullptr;
+    }
+
+    /// Null stands for a reader that has just arrived.
+    [[nodiscard]] bool is_behind_writer(const Waiter* reader) const noexcept {
+        if (front_ != nullptr && !reads(*front_)) return true;
+        return !writers_.empty() && (reader == nullptr || rank_of(*writers_.first()) < rank_of(*reader));
+    }
+
+    /// Returns since when the waiter has waited, for the queues on the nodes.
+    [[nodiscard]] std::int64_t since_us_of(const Waiter& waiter) const noexcept {
+        return is_in_phase(waiter) ? std::min(waiter.since_us, phase_.since_us) : waiter.since_us;
+    }
+
+   private:
+    /// The readers or the writers up to a ticket. They all count as having arrived with the first.
+    struct Phase {
+        bool reads = false;
+        std::uint64_t first = 0;
+        std::uint64_t last = 0;
+        std::int64_t since_us = 0;
+    };
+
+    [[nodiscard]] static bool reads(const Waiter& waiter) noexcept { return waiter.claim->only_reads(); }
+
+    [[nodiscard]] static Waiter* last_before(const List<Waiter>& list, const Waiter& waiter) noexcept {
+        Waiter* later = list.first();
+        while (later != nullptr && later->ticket_ < waiter.ticket_) later = later->next;
+        return later != nullptr ? later->previous : list.last();
+    }
+
+    [[nodiscard]] static int others_in(const List<Waiter>& list, const Waiter& waiter) noexcept {
+        int others = 0;
+        for (const Waiter* each = list.first(); each != nullptr; each = each->next)
+            others += each != &waiter ? 1 : 0;
+        return others;
+    }
+
+    [[nodiscard]] bool is_in_phase(const Waiter& waiter) const noexcept {
+        return waiter.ticket_ <= phase_.last && reads(waiter) == phase_.reads;
+    }
+    [[nodiscard]] std::uint64_t rank_of(const Waiter& waiter) const noexcept {
+        return is_in_phase(waiter) ? std::min(waiter.ticket_, phase_.first) : waiter.ticket_;
+    }
+
+    List<Waiter> readers_;  ///< this and the next have those in line, by ticket
+    List<Waiter> writers_;
+    Waiter* front_ = nullptr;
+    std::array<std::size_t, static_cast<std::size_t>(Place::outside)> counts_{};
+    std::size_t size_ = 0;
+    std::uint64_t last_ticket_ = 0;
+    Phase phase_;
+};
+
+}}}  // namespace redlock::detail
