@@ -41,6 +41,7 @@ RANGES = (
     Range(r"(lock_unlock|tls)/delayed/.* \w+_us", 2 * ROUND_TRIP_US, math.inf, "a cycle needs two round trips"),
     Range(r"readers/uncontended/delayed \w+_us", 2 * ROUND_TRIP_US, math.inf, "a cycle needs two round trips"),
     Range(r"readers/threads/delayed alone_per_s", ABOVE_ZERO, 1e6 / (2 * ROUND_TRIP_US), "each read asks the nodes"),
+    Range(r"readers/mixed/.* writes_only_per_s", ABOVE_ZERO, 5000, "locks are taken, and each is held for 0.2 ms"),
     Range(r"readers/writer/delayed \w+_us", ROUND_TRIP_US, math.inf, "a lock needs a round trip"),
     Range(r"scope/delayed/.* \w+_us", ROUND_TRIP_US, math.inf, "a lock needs a round trip"),
     Range(r"leases/batch/delayed batch_us", ROUND_TRIP_US / 1000, math.inf, "1000 extensions need a round trip"),

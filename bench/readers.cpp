@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-// Measures readers: a read against a lock, threads that share a lease against one thread, and a writer's wait
-// among busy readers against its round trip. All use five nodes, and fencing is on.
+// Measures readers: a read against a lock, threads that share a lease against one thread, a writer's wait
+// among busy readers against its round trip, and threads that read and write against threads that only write.
+// All use five nodes, and fencing is on.
 #include <benchmark/benchmark.h>
 
 #include <atomic>
@@ -18,6 +19,7 @@
 #include "environment.hpp"
 #include "latency.hpp"
 #include "length.hpp"
+#include "mixed.hpp"
 #include "patient.hpp"
 #include "race.hpp"
 #include "support/eventually.hpp"
@@ -71,6 +73,20 @@ void measure_threads(benchmark::State& state, Path path) {
     while (state.KeepRunning()) {
         state.counters["alone_per_s"] = reads_per_s(1, path);
         state.counters["together_per_s"] = reads_per_s(64, path);
+    }
+}
+
+void measure_mixed(benchmark::State& state, Path path) {
+    const auto run = [path](unsigned reads_percent) {
+        Redlock locks = connect(path);
+        return read_and_write(locks, Environment::fresh_resource(), reads_percent);
+    };
+    while (state.KeepRunning()) {
+        state.counters["writes_only_per_s"] = run(0).per_s;
+        const RaceOutcome half = run(50);
+        state.counters["half_reads_per_s"] = half.per_s;
+        state.counters["half_reads_p99_us"] = half.p99_us;
+        state.counters["mostly_reads_per_s"] = run(90).per_s;
     }
 }
 
@@ -151,6 +167,7 @@ void register_readers() {
         };
         add("uncontended", measure_uncontended);
         add("threads", measure_threads)->Iterations(1)->Repetitions(repetitions(5));
+        add("mixed", measure_mixed)->Iterations(1)->Repetitions(repetitions(5));
         add("writer", measure_writer)->Iterations(1)->Repetitions(repetitions(5));
     }
 }

@@ -335,6 +335,16 @@ def print_readers(results):
     )
     head = ["round trip", "wait p50", "ratio", "idle round trip", "ratio", "longest", "writes"]
     part("writer", "One writer among 24 busy readers with a Redlock each (µs)", head, columns)
+    columns = (
+        ("writes_only_per_s", ".0f"),
+        ("half_reads_per_s", ".0f"),
+        ("half_reads_per_s/writes_only_per_s", ".2f"),
+        ("half_reads_p99_us", ".0f"),
+        ("mostly_reads_per_s", ".0f"),
+        ("mostly_reads_per_s/writes_only_per_s", ".2f"),
+    )
+    head = ["only writes", "50% reads", "ratio", "wait p99 µs", "90% reads", "ratio"]
+    part("mixed", "Grants per second of 32 threads that read and write one resource, held 0.2 ms", head, columns)
 
 
 def print_summary(results):

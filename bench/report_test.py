@@ -50,6 +50,7 @@ class Impossible(unittest.TestCase):
             ("passing/poller", "no_gaps_alone_per_s", (9000,), (0,)),
             ("readers/uncontended/delayed", "read_p50_us", (3500,), (1700,)),
             ("readers/threads/delayed", "alone_per_s", (280,), (0, 600)),
+            ("readers/mixed/unix", "writes_only_per_s", (3000,), (0, 6000)),
             ("readers/writer/delayed", "round_trip_us", (1700,), (100,)),
             ("leases/batch/delayed", "batch_us", (25,), (0.5,)),
             ("leases/batch/unix", "batch_us", (20,), (0.05,)),
@@ -145,6 +146,12 @@ class Program(unittest.TestCase):
                 self.assertNotIn("MISSED", self.output.getvalue())
                 self.assertEqual(self.run_with([{**run, counter: missed}], "--partial"), (0, ""))
                 self.assertRegex(self.output.getvalue(), message)
+
+    def test_readers_and_writers_together_are_compared_with_writers(self):
+        run = {"run_type": "iteration", "run_name": "readers/mixed/delayed", "writes_only_per_s": 2000,
+               "half_reads_per_s": 1000, "half_reads_p99_us": 70000, "mostly_reads_per_s": 3000}
+        self.assertEqual(self.run_with([run], "--partial"), (0, ""))
+        self.assertRegex(self.output.getvalue(), "2000 +1000 +0.50 +70000 +3000 +1.50")
 
     def test_a_failed_benchmark_is_a_failure(self):
         failed = {"run_type": "iteration", "run_name": "x", "error_occurred": True, "error_message": "why"}
