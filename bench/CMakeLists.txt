@@ -7,7 +7,9 @@ if(REDLOCK_BUILD_TESTS AND REDLOCK_PYTHON)
                                            "${CMAKE_CURRENT_SOURCE_DIR}/compile_cost/table_test.py")
   add_test(NAME bench.compare COMMAND "${REDLOCK_PYTHON}" -B "${CMAKE_CURRENT_SOURCE_DIR}/compare/compare_test.py")
   add_test(NAME bench.goodput COMMAND "${REDLOCK_PYTHON}" -B "${CMAKE_CURRENT_SOURCE_DIR}/goodput_test.py")
-  set_tests_properties(bench.report bench.compare bench.compile_cost bench.goodput PROPERTIES LABELS bench TIMEOUT 60)
+  add_test(NAME bench.waiting COMMAND "${REDLOCK_PYTHON}" -B "${CMAKE_CURRENT_SOURCE_DIR}/waiting_test.py")
+  set_tests_properties(bench.report bench.compare bench.compile_cost bench.goodput bench.waiting
+                       PROPERTIES LABELS bench TIMEOUT 60)
 endif()
 if(REDLOCK_BUILD_TESTS)
   add_test(NAME bench.configure COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/configure_test.sh")
@@ -19,9 +21,9 @@ add_executable(redlock_bench_goodput EXCLUDE_FROM_ALL goodput/main.cpp)
 redlock_use(redlock_bench_goodput)
 target_link_libraries(redlock_bench_goodput PRIVATE redlock_test_support)
 
-# renewal.sh and node_cost.sh build these themselves, some also with older headers. Here they only have to compile.
+# Their scripts build these themselves, some also with older headers. Here they only have to compile.
 add_library(redlock_bench_renewal OBJECT renewal/cell.cpp renewal/idle.cpp renewal/load.cpp renewal/storm.cpp
-                                         node_cost/node_cost.cpp)
+                                         node_cost/node_cost.cpp waiting/row.cpp)
 redlock_use(redlock_bench_renewal COMPILED)
 target_link_libraries(redlock_bench_renewal PRIVATE redlock_test_support)
 target_compile_options(redlock_bench_renewal PRIVATE -O0)
