@@ -33,6 +33,7 @@ endfunction()
 add_custom_target(redlock_compat)
 add_dependencies(redlock_compat redlock_clock_shim)
 compat_program(client)
+compat_program(far_nodes redlock_test_support)
 
 foreach(name IN ITEMS release_0_2_components release_0_3_components)
   frozen_program(${name} gate redlock::asio redlock::prometheus redlock::tls)
@@ -76,4 +77,10 @@ foreach(release IN LISTS releases)
                 $<TARGET_FILE:redlock_compat_client> $<TARGET_FILE:redlock_clock_shim>)
     set_tests_properties(compat.${suite}_${name} PROPERTIES FIXTURES_REQUIRED old_client_${name})
   endforeach()
+  if(format GREATER_EQUAL 2) # too slow for the gate
+    compat_test(fairness_${name} compat "${REDLOCK_PYTHON3}" -B fairness_test.py ${commit} ${format} "${scratch}"
+                $<TARGET_FILE:redlock_compat_client> $<TARGET_FILE:redlock_clock_shim>
+                $<TARGET_FILE:redlock_compat_far_nodes>)
+    set_tests_properties(compat.fairness_${name} PROPERTIES FIXTURES_REQUIRED old_client_${name} TIMEOUT 900)
+  endif()
 endforeach()

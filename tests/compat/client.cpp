@@ -2,16 +2,20 @@
 // A client that the Python tests control: it reads one command per line and answers with one line.
 // It must compile with the headers of every release.
 //
-//   client NODES [migrated] [never_polls] [quarantine] [named] [will=DIRECTORY]
+//   client NODES [migrated] [never_polls] [quarantine] [named] [will=DIRECTORY] [no_passing] [no_gaps]
+#include <atomic>
 #include <chrono>
 #include <iostream>
+#include <stop_token>
 #include <string>
+#include <thread>
 #include <utility>
 #include <vector>
 
 #include <redlock/fencing.hpp>
 #include <redlock/redlock.hpp>
 
+#define HAS_FORMAT_2 (REDLOCK_VERSION_MAJOR > 0 || REDLOCK_VERSION_MINOR >= 2)
 #define HAS_FORMAT_3 (REDLOCK_VERSION_MAJOR > 0 || REDLOCK_VERSION_MINOR >= 3)
 #if __has_include(<redlock/will.hpp>) && HAS_FORMAT_3  // the headers of 0.4 say 0.3
 #include <redlock/will.hpp>
@@ -72,6 +76,42 @@ void run(auto& locks, redlock::Lock& lock, const std::string& command, const std
 #endif
 }
 
+/// Threads that keep resources busy between the commands. A call that fails aborts the client.
+class Workers {
+   public:
+    void run(auto& locks, const std::string& command, const std::string& argument) {
+        if (command == "repeat_wait") add(locks, argument);
+#if HAS_FORMAT_3
+        if (command == "repeat_read") add(locks, redlock::shared(argument));
+        if (command == "repeat_permit") add(locks, redlock::one_of(argument, 2));
+        if (command == "repeat_job") add(locks, redlock::one_of(argument, 2), true);
+#endif
+        if (command == "grants") std::cout << grants_;
+        if (command == "stop") threads_.clear();
+    }
+
+   private:
+    /// After a job, the thread holds another name for a while. So at times no thread waits for the resources.
+    void add(auto& locks, const redlock::Resources& resources, bool is_job = false) {
+        threads_.emplace_back([this, &locks, resources, is_job](const std::stop_token& stop) {
+            while (true) {
+                auto result = locks.lock(resources, {.ttl = 10min, .wait = 5min, .stop = stop});
+                if (stop.stop_requested()) return;
+                redlock::Lock lock = std::move(result).value();
+                ++grants_;
+                std::this_thread::sleep_for(is_job ? 40ms : 2ms);
+                lock.unlock().value();
+                if (!is_job) continue;
+                const auto other = locks.try_lock("orders/other", 10min);
+                std::this_thread::sleep_for(10ms);
+            }
+        });
+    }
+
+    std::atomic<int> grants_{0};
+    std::vector<std::jthread> threads_;
+};
+
 }  // namespace
 
 int main(int argc, char** argv) {
@@ -88,7 +128,11 @@ int main(int argc, char** argv) {
             options.fence_suffix = "fence";
             options.queue_suffix = "queue";
         }
+#if HAS_FORMAT_2
+        if (flag == "no_passing") options.pass_limit = 0ms;
+#endif
 #if HAS_FORMAT_3
+        if (flag == "no_gaps") options.poll_share = 0;
         if (flag == "quarantine") options.restart_quarantine = 1h;
         if (flag == "named") options.owner = "app1";
 #endif
@@ -98,10 +142,12 @@ int main(int argc, char** argv) {
     }
     redlock::Redlock locks{std::string{argv[1]}, options};
     redlock::Lock lock;
+    Workers workers;
     for (std::string command, argument;
          std::getline(std::cin, command, ' ') && std::getline(std::cin, argument);) {
         try {
             run(locks, lock, command, argument);
+            workers.run(locks, command, argument);
         } catch (const redlock::Error& error) {
             std::cout << error.what();
         }

@@ -21,7 +21,7 @@ import unittest
 
 import old_client
 
-COMMIT, _, SCRATCH, NEW_CLIENT, CLOCK_SHIM = sys.argv[1:]
+COMMIT, _, SCRATCH, NEW_CLIENT, CLOCK_SHIM = sys.argv[1:6]
 OLD_CLIENT = f"{SCRATCH}/client"
 PATIENCE = 30
 NAME = "orders/1"
@@ -368,9 +368,9 @@ class MarksAndLists(FleetCase):
         self.lists_show_the_stranger(self.new_client, self.old_client)
 
 
-def main():
+def main(*tests):
     old_client.skip_without(COMMIT)
-    unittest.main(argv=sys.argv[:1])
+    unittest.main(argv=[sys.argv[0], *tests])
 
 
 if __name__ == "__main__":
