@@ -20,6 +20,7 @@ class Grants {
    public:
     struct Record {
         Plan::Call call;
+        std::size_t number = 0;  ///< in the order of arrival
         Instant began{0};
         Instant ended{0};
         Instant released{0};  ///< when it began to unlock, or failed
@@ -27,6 +28,10 @@ class Grants {
         std::size_t permit = 0;
 
         [[nodiscard]] bool waits() const noexcept { return call.wait.count() > 0; }
+        [[nodiscard]] bool waits_at(Instant time) const noexcept { return began <= time && time <= ended; }
+        [[nodiscard]] bool queues_with(const Record& other) const noexcept {
+            return waits() && other.waits() && call.client == other.call.client;
+        }
         [[nodiscard]] bool excludes(const Record& other) const noexcept {
             return !call.reads || !other.call.reads;
         }
@@ -35,7 +40,7 @@ class Grants {
     Grants(const Plan& plan, History& history) : plan_{plan}, history_{history} {}
 
     [[nodiscard]] Record& begin(const Plan::Call& call, Instant now) {
-        return records_.emplace_back(Record{call, now});
+        return records_.emplace_back(Record{call, records_.size(), now});
     }
 
     /// Call it when all calls have ended.
@@ -45,7 +50,7 @@ class Grants {
             if (record.failure) check_need(record);
             if (record.failure && record.waits()) check_whole_wait(record);
             if (record.waits()) check_idle_time(record);
-            if (!record.failure && record.waits()) check_order(record);
+            if (record.waits()) check_order(record);
         }
     }
 
@@ -147,20 +152,43 @@ class Grants {
         return std::max(longest, end - since);
     }
 
-    /// Within a process, no reader overtakes a writer, and no writer a reader. But if a reader of another
-    /// process finds the resource free, the nodes call the writer, and that keeps all readers out.
+    /// Within a process, only one phase of the other kind may overtake a reader or a writer. But if a reader
+    /// of another process finds the resource free, the nodes call the writer, and that keeps all readers out.
     void check_order(const Record& record) const {
-        const auto reads = [](const Plan::Call& call) { return call.reads; };
-        const auto readers = std::count_if(plan_.calls.begin(), plan_.calls.end(), reads);
-        const auto changes = static_cast<int>(std::min(readers, std::ssize(plan_.calls) - readers));
-        if (trips(4 * changes) > record.call.wait / 2) return;  // they may be served in batches
-        if (!plan_.outages.empty() || (!record.call.reads && plan_.client_count > 1)) return;
-        for (const Record& older : records_) {
-            if (&older == &record) return;
-            if (older.call.client != record.call.client || older.call.reads == record.call.reads) continue;
-            if (older.waits() && std::min(older.ended, has_time_until(older)) > record.ended)
-                report(Property::order, record, "overtook the one from " + in_ms(older.began));
+        if (!plan_.outages.empty() || (record.call.reads && plan_.client_count > 1)) return;
+        const Instant end = std::min(record.ended, has_time_until(record));
+        Instant first_grant = never;
+        for (const Record& later : records_) {
+            if (later.number <= record.number || !later.queues_with(record)) continue;
+            if (later.call.reads == record.call.reads || later.failure || later.ended >= end) continue;
+            if (!may_be_in_phase(later))
+                report(Property::order, later, "overtook the one from " + in_ms(record.began));
+            if (later.began > first_grant)
+                report(Property::order, later,
+                       "overtook the one from " + in_ms(record.began) + " in a second phase");
+            first_grant = std::min(first_grant, later.ended);
         }
+    }
+
+    /// Returns true if a grant of its kind may have begun a phase while the call waited.
+    [[nodiscard]] bool may_be_in_phase(const Record& record) const {
+        return std::any_of(records_.begin(), records_.end(), [&](const Record& first) {
+            return !first.failure && first.queues_with(record) && first.call.reads == record.call.reads &&
+                   record.waits_at(first.ended) && may_begin_phase(first);
+        });
+    }
+
+    /// Returns true if too many wait for strict order, or their waits would run out in it.
+    [[nodiscard]] bool may_begin_phase(const Record& granted) const {
+        constexpr int strict_order_max = 8;
+        int readers = 0;
+        int writers = 0;
+        for (const Record& other : records_) {
+            if (other.queues_with(granted) && other.waits_at(granted.ended))
+                ++(other.call.reads ? readers : writers);
+        }
+        return readers + writers > strict_order_max ||
+               trips(4 * std::min(readers, writers)) > granted.call.wait / 2;
     }
 
     const Plan& plan_;
