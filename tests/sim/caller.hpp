@@ -4,7 +4,6 @@
 
 #include <chrono>
 #include <cstddef>
-#include <string>
 #include <utility>
 
 #include "redlock/task.hpp"
@@ -20,7 +19,7 @@ class Caller {
     Caller(Client& client, Grants& grants) : client_{client}, plan_{client.plan_}, grants_{grants} {}
 
     void start() {
-        if (plan_.calls.front().at > Plan::warm_up_at) client_.start(warm_up());
+        if (plan_.calls.front().at > Plan::warm_up_at) client_.start(client_.warm_up());
         for (const Plan::Call& call : plan_.calls) {
             if (call.client == client_.index_) client_.start(make(call));
         }
@@ -33,24 +32,10 @@ class Caller {
 
     [[nodiscard]] Instant now() const { return client_.network_.now(); }
 
-    /// Connects, and later asks all nodes once.
-    Task<bool> warm_up() {
-        co_await client_.engine_.connections_until(client_.engine_.now() + Plan::warm_up_at, nullptr);
-        co_await sleep(Plan::warm_up_at - now());
-        const Claims::Ptr claim = client_.claims_.of({"of client " + std::to_string(client_.index_)});
-        const LockOptions how{.ttl = plan_.ttl};
-        SimLeasePtr lease = co_await client_.acquire(claim, how, {});
-        if (lease && !client_.is_over_) co_await client_.release(std::move(lease));
-        co_return true;
-    }
-
     Task<bool> make(const Plan::Call& call) {
         co_await sleep(call.at);
         if (client_.is_over_) co_return false;
-        const Claims& claims = client_.claims_;
-        const Claims::Ptr claim = call.permits != 0 ? claims.permit_of(call.permits)
-                                  : call.reads      ? claims.red_to_read()
-                                                    : claims.red();
+        const Claims::Ptr claim = client_.claims_.for_call(call);
         const LockOptions how{.ttl = plan_.ttl, .wait = call.wait};
         Grants::Record& record = grants_.begin(call, now());
         SimLeasePtr lease = co_await client_.acquire(claim, how, {});

@@ -32,6 +32,12 @@ class Claims {
 
     [[nodiscard]] Ptr red() const { return of({"red"}); }
     [[nodiscard]] Ptr red_to_read() const { return of({"red"}, "1"); }
+    [[nodiscard]] Ptr own() const { return of({"of client " + std::to_string(client_)}); }
+
+    [[nodiscard]] Ptr for_call(const Plan::Call& call) const {
+        if (call.permits != 0) return permit_of(call.permits);
+        return call.reads ? red_to_read() : red();
+    }
 
     [[nodiscard]] Ptr for_race() const {
         if (plan_.race_permits != 0) return permit_of(plan_.race_permits);

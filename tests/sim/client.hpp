@@ -191,6 +191,8 @@ class SimClient final {
     template <class Client>
     friend class Caller;
     template <class Client>
+    friend class FairCaller;
+    template <class Client>
     friend class Survivor;
 
     /// As long as a call blocks its thread.
@@ -293,6 +295,16 @@ class SimClient final {
         co_await engine_.sleep_until(engine_.now() + hold, nullptr);
         if (is_over_) co_return false;
         for (SimLeasePtr& lease : held) start(release(std::move(lease)));
+        co_return true;
+    }
+
+    /// Connects, and later asks all nodes once.
+    Task<bool> warm_up() {
+        co_await engine_.connections_until(engine_.now() + Plan::warm_up_at, nullptr);
+        co_await engine_.sleep_until(engine_.now() + (Plan::warm_up_at - network_.now()), nullptr);
+        const LockOptions how{.ttl = plan_.ttl};
+        SimLeasePtr lease = co_await acquire(claims_.own(), how, {});
+        if (lease && !is_over_) co_await release(std::move(lease));
         co_return true;
     }
 

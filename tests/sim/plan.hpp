@@ -223,6 +223,17 @@ struct Plan {
         bool reads = false;
         std::uint32_t permits = 0;
     };
+    /// A caller that repeats its call. It holds for at least half of `call.hold`.
+    struct Loop {
+        Call call;
+        Instant period{0};            ///< between two calls; if zero, each follows the end of the last
+        bool awaits_unlock = true;    ///< otherwise it releases in the background, like a destructor
+        bool has_other_name = false;  ///< it takes another lock between two calls
+
+        [[nodiscard]] bool is_open() const noexcept { return period.count() > 0; }
+    };
+    /// What client 0 does if its call is not served soon.
+    enum class Visitor : std::uint8_t { waits, gives_up, freezes };
     /// What the workers ask for if locks must be kept.
     enum class Kept : std::uint8_t { writers, readers, permits, pairs };
 
@@ -263,6 +274,8 @@ struct Plan {
     std::array<NativeDelete, nodes_max> native_deletes{};
     std::vector<Call> calls;      ///< if there are any, free locks must be granted
     std::vector<Outage> outages;  ///< if there are any, but no calls, renewed locks must be kept
+    std::vector<Loop> loops;      ///< if there are any, they must not starve the only call
+    Visitor visitor = Visitor::waits;
     Kept kept = Kept::writers;
     Instant poll_pause{0};               ///< the longest pause of a rival between two calls
     Instant holds_until{0};              ///< when the holders of kept locks let go
@@ -319,8 +332,9 @@ struct Plan {
     void set_distance(std::uint32_t node, Instant one_way) noexcept {
         for (std::uint32_t c = 0; c < clients_max; ++c) distances[c * nodes_max + node] = one_way;
     }
-    [[nodiscard]] Instant longest_round_trip() const noexcept {
-        return 2 * *std::max_element(distances.begin(), distances.end()) + 3 * delay;
+    [[nodiscard]] Instant longest_round_trip(std::size_t first_client = 0) const noexcept {
+        const auto links = std::span{distances}.subspan(first_client * nodes_max);
+        return 2 * *std::max_element(links.begin(), links.end()) + 3 * delay;
     }
     /// Returns how long a round of a call without a wait may take, however far away the nodes seem.
     [[nodiscard]] milliseconds patience() const noexcept {

@@ -34,7 +34,8 @@ enum class Property : std::uint8_t {
     true_reason,      ///< no call blames healthy nodes
     whole_wait,       ///< a call gives up only near the end of its wait
     never_worse,      ///< a call succeeds if there is enough for all, however short its wait
-    order,            ///< the readers and writers of a process are served in order
+    order,            ///< the readers and writers of a process are served in order, or in phases
+    no_starvation,    ///< busy processes let a waiter of another process have its turn, however far away
     survives,         ///< with a healthy majority, calls get through the ordinary troubles of a network
     running,          ///< the simulation terminates
 };
@@ -65,6 +66,7 @@ enum class Property : std::uint8_t {
         case Property::whole_wait: return "whole_wait";
         case Property::never_worse: return "never_worse";
         case Property::order: return "order";
+        case Property::no_starvation: return "no_starvation";
         case Property::survives: return "survives";
         case Property::running: return "running";
     }
@@ -75,7 +77,7 @@ enum class Property : std::uint8_t {
 /// other properties hold in every schedule.
 [[nodiscard]] constexpr bool depends_on_chance(Property property) noexcept {
     return property == Property::one_wins || property == Property::granted ||
-           property == Property::never_worse;
+           property == Property::never_worse || property == Property::no_starvation;
 }
 
 /// The stated rate of each such property.

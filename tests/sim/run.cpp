@@ -20,6 +20,7 @@
 #include "redlock/detail/base/loops.hpp"
 #include "redlock/detail/base/times.hpp"
 #include "sim/deep/planner.hpp"
+#include "sim/fair_plan.hpp"
 #include "sim/grant_plan.hpp"
 #include "sim/keep_plan.hpp"
 #include "sim/network_plan.hpp"
@@ -53,6 +54,7 @@ Plan plan_of(const Schedule& schedule) {
     if (schedule.family == Family::large) return LargePlanner{schedule}.draw();
     if (schedule.family == Family::granting) return GrantPlanner{schedule}.draw();
     if (schedule.family == Family::network) return NetworkPlanner{schedule}.draw();
+    if (schedule.family == Family::fairness) return FairPlanner{schedule}.draw();
     Plan plan = Planner{schedule}.draw();
     return schedule.depth == Depth::streams ? deep::Planner{std::move(plan)}.draw() : plan;
 }
@@ -124,6 +126,10 @@ Plan Shrinker::shrink() {
         for (std::size_t i = plan_.calls.size(); i-- > 0 && plan_.calls.size() > 1;) {
             is_smaller |= try_with(
                 [=](Plan& plan) { plan.calls.erase(plan.calls.begin() + static_cast<std::ptrdiff_t>(i)); });
+        }
+        for (std::size_t i = plan_.loops.size(); i-- > 0 && plan_.loops.size() > 1;) {
+            is_smaller |= try_with(
+                [=](Plan& plan) { plan.loops.erase(plan.loops.begin() + static_cast<std::ptrdiff_t>(i)); });
         }
         for (std::uint32_t c = 0; c < plan_.client_count; ++c) {
             is_smaller |= plan_.worker_count[c] > 0 && try_with([=](Plan& plan) { --plan.worker_count[c]; });

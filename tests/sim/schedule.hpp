@@ -21,9 +21,11 @@ enum class Family : std::uint8_t {
     moving,    ///< the members of clusters change addresses, or are cut off (R58 to R60)
     large,     ///< thousands of renewed locks must be kept; see LargePlanner
     network,   ///< calls must survive the troubles of TCP; see NetworkPlanner
+    fairness,  ///< busy processes must not starve a waiter; see FairPlanner
 };
-inline constexpr std::array<std::string_view, 9> family_names{
-    "plain", "native", "clusters", "readers", "keeping", "granting", "moving", "large", "network"};
+inline constexpr std::array<std::string_view, 10> family_names{"plain",   "native",   "clusters", "readers",
+                                                               "keeping", "granting", "moving",   "large",
+                                                               "network", "fairness"};
 
 /// How much library code runs: everything above the Transport, or everything above the connections' byte
 /// streams.

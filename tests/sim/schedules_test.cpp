@@ -40,7 +40,7 @@ struct Amount {
     std::uint64_t in_long = 0;  ///< in addition, with fresh seeds
 };
 
-constexpr std::array<Amount, 14> amounts{{{Family::plain, Depth::messages, 2000, 18'000, 2'000'000},
+constexpr std::array<Amount, 16> amounts{{{Family::plain, Depth::messages, 2000, 18'000, 2'000'000},
                                           {Family::plain, Depth::streams, 500, 3500, 200'000},
                                           {Family::native, Depth::messages, 400, 1600, 100'000},
                                           {Family::native, Depth::streams, 100, 400, 20'000},
@@ -50,6 +50,8 @@ constexpr std::array<Amount, 14> amounts{{{Family::plain, Depth::messages, 2000,
                                           {Family::keeping, Depth::streams, 60, 540, 30'000},
                                           {Family::granting, Depth::messages, 300, 2700, 1'000'000},
                                           {Family::granting, Depth::streams, 60, 540, 30'000},
+                                          {Family::fairness, Depth::messages, 200, 2800, 300'000},
+                                          {Family::fairness, Depth::streams, 40, 560, 20'000},
                                           {Family::clusters, Depth::streams, 100, 400, 20'000},
                                           {Family::moving, Depth::streams, 100, 0, 20'000},
                                           {Family::network, Depth::streams, 160, 2000, 200'000},
@@ -102,6 +104,7 @@ void expect_substance(const Totals& totals, const Schedule& first) {
         case Family::keeping: EXPECT_GT(totals.kept, totals.schedules); return;
         case Family::large: EXPECT_GT(totals.kept, 1000 * totals.schedules); return;
         case Family::granting: EXPECT_TRUE(totals.are_races_decided()); return;
+        case Family::fairness: EXPECT_GT(totals.acquired, 20 * totals.schedules); return;
         case Family::network: EXPECT_GT(totals.acquired, 2 * totals.schedules); return;
         case Family::moving: EXPECT_GT(redirected.strangers, 10U); return;
     }

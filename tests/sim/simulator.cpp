@@ -27,8 +27,8 @@ constexpr const char* usage = R"(usage: redlock_simulator [option...]
 
 Runs schedules until one violates a property. With --seed alone, it runs one and prints its timeline.
 
-  --family NAME     plain (the default), native, readers, keeping, granting, clusters, moving, network or large;
-                    "all" mixes all but large, with and without --deep
+  --family NAME     plain (the default), native, readers, keeping, granting, fairness, clusters, moving, network
+                    or large; "all" mixes all but large, with and without --deep
   --deep            also simulate the connections, byte by byte; clusters, moving and network always do
   --seed N          begin with this seed (1); "fresh" draws one
   --schedules N     run N schedules (20000); deep ones take 5 to 20 times as long, and large ones 500 times
@@ -37,7 +37,7 @@ Runs schedules until one violates a property. With --seed alone, it runs one and
   --mark NAME       list the schedules that reach this REDLOCK_MARK
   --break WHAT      break an assumption of the algorithm: drift, jump (of nodes' clocks) or memory;
                     then exclusion may fail, and the seeds where it does are reported. Not for keeping,
-                    granting or large
+                    granting, fairness, network or large
   --help
 
 docs/internals/correctness.md explains the families and the properties. The exit status is 1 if a property is
@@ -92,11 +92,12 @@ void check(const Command& command) {
     if (command.shrinks && !command.is_one()) leave("--shrink needs one schedule: a family and a --seed");
     if (command.is_mixed && first.depth == Depth::streams) leave("--family all includes --deep");
     const bool has_own_faults = first.family == Family::keeping || first.family == Family::granting ||
-                                first.family == Family::large || first.family == Family::network;
+                                first.family == Family::large || first.family == Family::network ||
+                                first.family == Family::fairness;
     if (first.family == Family::large && first.depth == Depth::streams)
         leave("large schedules have no --deep");
     if (first.broken != Broken::none && (command.is_mixed || has_own_faults))
-        leave("--break does not work with keeping, granting, network and large schedules");
+        leave("--break does not work with keeping, granting, fairness, network and large schedules");
     if (!command.mark.empty() && !has_assertions) leave("--mark needs a build with REDLOCK_ASSERTIONS");
 }
 
@@ -208,6 +209,7 @@ std::vector<Series> series_of(const Command& command) {
             series(Family::readers, Depth::messages, 16),  series(Family::readers, Depth::streams, 1),
             series(Family::keeping, Depth::messages, 24),  series(Family::keeping, Depth::streams, 2),
             series(Family::granting, Depth::messages, 24), series(Family::granting, Depth::streams, 2),
+            series(Family::fairness, Depth::messages, 10), series(Family::fairness, Depth::streams, 1),
             series(Family::clusters, Depth::streams, 1),   series(Family::moving, Depth::streams, 1),
             series(Family::network, Depth::streams, 4)};
 }

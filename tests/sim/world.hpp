@@ -15,6 +15,7 @@
 #include "sim/caller.hpp"
 #include "sim/client.hpp"
 #include "sim/events.hpp"
+#include "sim/fair_caller.hpp"
 #include "sim/grants.hpp"
 #include "sim/handovers.hpp"
 #include "sim/history.hpp"
@@ -27,6 +28,7 @@
 #include "sim/relay.hpp"
 #include "sim/survivor.hpp"
 #include "sim/timeline.hpp"
+#include "sim/visit.hpp"
 
 namespace redlock::sim {
 
@@ -75,6 +77,7 @@ class World {
         if constexpr (requires(typename Floor::Transport & deep) { deep.block_with(nullptr); }) {
             if (plan_.family == Family::network) return survive();
         }
+        if (!plan_.loops.empty()) return visit();
         !plan_.calls.empty() ? grant() : plan_.outages.empty() ? work() : keep();
     }
 
@@ -126,6 +129,12 @@ class World {
         for (Client& client : clients_) callers_.emplace_back(client, grants_).start();
         live_with_faults();
         if (!history_.violation()) grants_.check();
+    }
+
+    void visit() {
+        visit_.emplace(plan_, now_, history_);
+        for (Client& client : clients_) fair_callers_.emplace_back(client, *visit_).start();
+        live_with_faults();
     }
 
     void survive() {
@@ -473,6 +482,8 @@ class World {
     std::deque<LargeKeeper<Client>> large_keepers_;
     Grants grants_{plan_, history_};
     std::deque<Caller<Client>> callers_;
+    std::optional<Visit> visit_;
+    std::deque<FairCaller<Client>> fair_callers_;
     std::optional<Survivor<Client>> survivor_;
     std::deque<Client> clients_;
     Outcome outcome_;

@@ -1,0 +1,126 @@
+// SPDX-License-Identifier: Apache-2.0
+// Makes the calls of a schedule in which nobody may starve: those of a busy process, or the visit.
+#pragma once
+
+#include <chrono>
+#include <optional>
+#include <utility>
+
+#include "redlock/task.hpp"
+#include "sim/claims.hpp"
+#include "sim/plan.hpp"
+#include "sim/random.hpp"
+#include "sim/visit.hpp"
+
+namespace redlock::sim {
+
+template <class Client>
+class FairCaller {
+   public:
+    FairCaller(Client& client, Visit& visit)
+        : client_{client}, plan_{client.plan_}, visit_{visit}, random_{plan_.seed, 9100 + client.index_} {}
+
+    void start() {
+        client_.start(client_.warm_up());
+        for (const Plan::Loop& loop : plan_.loops) {
+            if (loop.call.client == client_.index_) client_.start(repeat(loop));
+        }
+        if (visit_.call().client != client_.index_) return;
+        client_.start(pay_visit(visit_.call()));
+        if (plan_.visitor == Plan::Visitor::freezes) client_.start(freeze());
+    }
+
+   private:
+    static constexpr int calls_after_visit = 4;
+
+    [[nodiscard]] auto sleep(Instant time) const {
+        return client_.engine_.sleep_until(client_.engine_.now() + time, nullptr);
+    }
+
+    [[nodiscard]] Instant now() const { return client_.network_.now(); }
+
+    [[nodiscard]] Task<SimLeasePtr> acquire(const Claims::Ptr& claim, const Plan::Call& call) {
+        return client_.acquire(claim, {.ttl = plan_.ttl, .wait = call.wait}, {});
+    }
+
+    Task<bool> pay_visit(const Plan::Call& call) {
+        co_await sleep(call.at);
+        if (client_.is_over_) co_return false;
+        const Claims::Ptr claim = client_.claims_.for_call(call);
+        SimLeasePtr lease = co_await acquire(claim, call);
+        if (client_.is_over_) co_return false;
+        const bool was_frozen = !visit_.is_waiting();
+        if (lease) {
+            visit_.on_served();
+            visit_.on_granted(lease->claim->permit);
+            co_await sleep(call.hold);
+            visit_.on_released(lease->claim->permit);
+        }
+        if (!was_frozen) visit_.on_gone();
+        if (lease && !client_.is_over_) co_await client_.release(std::move(lease));
+        co_return true;
+    }
+
+    /// The visitor stays frozen for longer than the busy processes go on.
+    Task<bool> freeze() {
+        co_await sleep(visit_.freezes_at());
+        if (client_.is_over_ || !visit_.is_waiting()) co_return false;
+        client_.note("freezes");
+        client_.pause(std::chrono::minutes{3});
+        visit_.on_gone();
+        co_return true;
+    }
+
+    Task<bool> repeat(const Plan::Loop& loop) {
+        co_await sleep(loop.call.at);
+        for (int left = calls_after_visit; left > 0 && !client_.is_over_;) {
+            if (visit_.is_over()) --left;
+            if (loop.is_open()) {
+                client_.start(use_resource(loop));
+                const Instant apart = random_.between(loop.period / 2, loop.period * 3 / 2);
+                co_await sleep(apart);
+            } else {
+                co_await use_resource(loop);
+                if (loop.has_other_name && !client_.is_over_) co_await use_other_name(loop);
+            }
+        }
+        co_return true;
+    }
+
+    Task<bool> use_resource(const Plan::Loop& loop) {
+        const Instant began = now();
+        const Claims::Ptr claim = client_.claims_.for_call(loop.call);
+        visit_.on_busy_call();
+        SimLeasePtr lease = co_await acquire(claim, loop.call);
+        if (client_.is_over_) co_return false;
+        visit_.on_busy_call_ended(began, lease ? std::optional{lease->claim->permit} : std::nullopt);
+        if (!lease) co_return false;
+        const Instant hold = random_.between(loop.call.hold / 2, loop.call.hold);
+        co_await sleep(hold);
+        if (visit_.held_until() > now()) co_await sleep(visit_.held_until() - now());
+        visit_.on_released(lease->claim->permit);
+        co_return co_await release(std::move(lease), loop);
+    }
+
+    Task<bool> use_other_name(const Plan::Loop& loop) {
+        const Claims::Ptr claim = client_.claims_.own();
+        SimLeasePtr lease = co_await acquire(claim, loop.call);
+        if (!lease) co_return false;
+        co_return co_await release(std::move(lease), loop);
+    }
+
+    Task<bool> release(SimLeasePtr lease, const Plan::Loop& loop) {
+        if (client_.is_over_) co_return false;
+        if (loop.awaits_unlock) co_return co_await client_.release(std::move(lease));
+        client_.note("drops ", lease->token.str().substr(0, 6));
+        if (!client_.locker_.leave_reading(*lease)) client_.locker_.release_in_background(lease);
+        co_return true;
+    }
+
+    Client& client_;
+    const Plan& plan_;
+    Visit& visit_;
+    Random random_;
+};
+
+}  // namespace redlock::sim
