@@ -113,7 +113,7 @@ class FairCaller {
         if (client_.is_over_) co_return false;
         if (loop.awaits_unlock) co_return co_await client_.release(std::move(lease));
         client_.note("drops ", lease->token.str().substr(0, 6));
-        if (!client_.locker_.leave_reading(*lease)) client_.locker_.release_in_background(lease);
+        if (!client_.locker_.leave_group(*lease)) client_.locker_.release_in_background(lease);
         co_return true;
     }
 

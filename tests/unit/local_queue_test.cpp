@@ -82,9 +82,9 @@ TEST(LocalQueue, R48_the_waiter_behind_one_that_joins_takes_its_turn) {
     const LockOptions brief{.ttl = 10s};
     const LockOptions longer{.ttl = 1h};
     const TimeBudget budget{now, 1min, 50ms};
-    Waiter leaving{claim, brief, budget, 0};
-    Waiter joining{claim, brief, budget, 0};
-    Waiter behind{claim, longer, budget, 0};
+    Waiter leaving{claim, brief, budget, 0, nullptr};
+    Waiter joining{claim, brief, budget, 0, nullptr};
+    Waiter behind{claim, longer, budget, 0, nullptr};
     for (auto* waiter : {&leaving, &joining, &behind}) {
         static_cast<void>(locker.queues().join(*waiter));
         static_cast<void>(locker.queues().advance_or_suspend(*waiter, false));

@@ -20,6 +20,7 @@
 #include "redlock/detail/base/assert.hpp"
 #include "redlock/detail/base/lazy.hpp"
 #include "redlock/detail/base/parking.hpp"
+#include "redlock/detail/base/stop_token.hpp"
 #include "redlock/detail/engine/engine.hpp"
 #include "redlock/detail/lock/lease.hpp"
 #include "redlock/detail/lock/pools.hpp"
@@ -87,22 +88,22 @@ class LocalQueues {
     void block_in_line(Waiter& waiter, bool may_spin) {
         if (has_no_blocking_) return;
         if (may_spin && spinner_.spin_until([&] { return waiter.place() != Place::in_line; })) return;
+        const auto cancel = [&] {
+            Lock own{mutex_};
+            wake(waiter, own);
+        };
+        const std::stop_callback on_stop{waiter.call->stop, cancel};
+        const std::stop_callback on_closing{waiter.call->closing, cancel};
         Lock lock{mutex_};
         std::condition_variable& spot = parking_lot_.borrow();
         waiter.wakeup_.spot = &spot;
-        while (!waiter.is_cancelled_ && !has_no_blocking_ && !advance(waiter)) {
+        while (!waiter.is_cancelled() && !has_no_blocking_ && !advance(waiter)) {
             const std::chrono::nanoseconds left = time_until(waiter.wakes_at_, engine_.now());
             if (left.count() <= 0) break;
             spot.wait_for(lock, std::min<std::chrono::nanoseconds>(left, tuning::long_interval));
         }
         waiter.wakeup_.spot = nullptr;
         parking_lot_.give_back(spot);
-    }
-
-    void cancel_blocked(Waiter& waiter) {
-        Lock lock{mutex_};
-        waiter.is_cancelled_ = true;
-        wake(waiter, lock);
     }
 
     /// From now on blocking calls wait in the engine. An asynchronous call ahead of them may need them to
@@ -134,14 +135,14 @@ class LocalQueues {
 
     /// Pauses between attempts. A local release ends the pause, even one that came during the last attempt.
     template <class = Lazy>
-    Task<Verdict> pause(Waiter& waiter, TimePoint until, Call* call) {
+    Task<Verdict> pause(Waiter& waiter, TimePoint until) {
         const SuspendedPtr suspended = make_ref<Suspended>(until);
         {
             const Lock lock{mutex_};
             if (std::exchange(waiter.is_woken_, false)) co_return Verdict::success;
             waiter.wakeup_.suspended = suspended;
         }
-        const Verdict verdict = co_await engine_.suspend(suspended, call);
+        const Verdict verdict = co_await engine_.suspend(suspended, waiter.call);
         const Lock lock{mutex_};
         waiter.wakeup_.suspended.reset();
         co_return verdict;
@@ -383,8 +384,8 @@ class LocalQueues {
                                   engine_.options().poll_share))
             release = Release::ends_streak;
         // After a reader, the nodes keep other readers behind a writer that they have notified (R47).
-        const bool needs_reply =
-            lease.keys->is_release_unanswered && !(reads && queue.line.successor() == nullptr);
+        const bool needs_reply = lease.keys->is_release_unanswered && lease.claim->has_queues() &&
+                                 !(reads && queue.line.successor() == nullptr);
         const TimePoint reply_by = needs_reply ? now + engine_.deadlines().round_time() : now;
         if (!queue.fairness.on_release({lease.claim->permit, lease.ceilings(), now, reply_by}, release))
             return false;

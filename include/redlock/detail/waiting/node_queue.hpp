@@ -41,7 +41,7 @@ namespace redlock { inline namespace v0_5 { namespace detail {
 /// A waiter's place in the queues on the nodes. Only NodeQueue changes it.
 class Enlistment {
    public:
-    Enlistment(Waiter& waiter, Call* call) : waiter_{waiter}, call_{call} {}
+    explicit Enlistment(Waiter& waiter) : waiter_{waiter} {}
 
     /// Returns how many nodes have notified it since it enlisted.
     [[nodiscard]] std::size_t notices() const noexcept { return notified_by_.size(); }
@@ -55,7 +55,6 @@ class Enlistment {
     friend class NodeQueue;
 
     Waiter& waiter_;
-    Call* const call_;
     std::uint64_t number_ = 0;  ///< names it in the queues; 0 if it is not enlisted
     std::vector<std::size_t> notified_by_;
     std::optional<std::size_t> permit_;
@@ -101,12 +100,12 @@ class NodeQueue {
         for (auto pause = tuning::timer_lateness; engine_.transport().listening() < quorum(); pause *= 2) {
             if (has_passed(limit, engine_.now())) co_return Enlisted{Found::no_queue, planned};
             const Verdict verdict =
-                co_await local_queues_.pause(waiter, first_of(limit, engine_.now() + pause), own.call_);
+                co_await local_queues_.pause(waiter, first_of(limit, engine_.now() + pause));
             if (verdict != Verdict::timed_out) co_return Enlisted{Found::no_queue, engine_.now()};
         }
         const HeadStarts given = local_queues_.head_starts_for(waiter);
         const RoundPtr round = enlist_round(own, given);
-        const Verdict verdict = co_await engine_.verdict_of(round, own.call_);
+        const Verdict verdict = co_await engine_.verdict_of(round, waiter.call);
         note_refusals(own, round->ballots);
         if (verdict != Verdict::success && round->tally.denied() <= engine_.size() - quorum())
             co_return Enlisted{Found::no_queue, planned};

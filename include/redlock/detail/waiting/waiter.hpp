@@ -46,12 +46,14 @@ struct LocalQueue;
 /// The mutex of LocalQueues guards what can change.
 class Waiter {
    public:
-    Waiter(ClaimPtr what, const LockOptions& options, const TimeBudget& time, std::int64_t wall_us)
-        : claim{std::move(what)}, how{options}, since_us{wall_us}, budget_{time} {}
+    Waiter(ClaimPtr what, const LockOptions& options, const TimeBudget& time, std::int64_t wall_us,
+           Call* caller)
+        : claim{std::move(what)}, how{options}, since_us{wall_us}, call{caller}, budget_{time} {}
 
     const ClaimPtr claim;
     const LockOptions& how;
     const std::int64_t since_us;  ///< the wall-clock time that ranks it on the nodes
+    Call* const call;             ///< may be null
 
     [[nodiscard]] Place place() const noexcept { return place_.load(std::memory_order_acquire); }
     [[nodiscard]] bool is_at_front() const noexcept {
@@ -62,8 +64,11 @@ class Waiter {
     [[nodiscard]] const TimeBudget& budget() const noexcept { return budget_; }
     [[nodiscard]] const Wakeup& wakeup() const noexcept { return wakeup_; }
 
+    [[nodiscard]] bool is_cancelled() const noexcept {
+        return call != nullptr && (call->stop.stop_requested() || call->closing.stop_requested());
+    }
     [[nodiscard]] bool wants_lease(TimePoint now) const {
-        return !is_cancelled_ && !has_passed(budget_.wait_ends(), now);
+        return !is_cancelled() && !has_passed(budget_.wait_ends(), now);
     }
 
     /// Returns for how long the nodes may be silent before it gives up.
@@ -85,9 +90,8 @@ class Waiter {
     LocalQueue* queue_ = nullptr;  ///< null while it is outside
     LeasePtr passed_;              ///< what another local call has given it
     Wakeup wakeup_;
-    TimePoint wakes_at_;         ///< when it wakes by itself, if in line
-    bool is_woken_ = false;      ///< a local release came while it was awake, so it skips its next pause
-    bool is_cancelled_ = false;  ///< a stop was requested while its thread could park
+    TimePoint wakes_at_;     ///< when it wakes by itself, if in line
+    bool is_woken_ = false;  ///< a local release came while it was awake, so it skips its next pause
 };
 
 }}}  // namespace redlock::detail

@@ -14,7 +14,6 @@
 #include "redlock/detail/base/lazy.hpp"
 #include "redlock/detail/base/loops.hpp"
 #include "redlock/detail/base/scope_exit.hpp"
-#include "redlock/detail/base/stop_token.hpp"
 #include "redlock/detail/base/time_point.hpp"
 #include "redlock/detail/engine/call.hpp"
 #include "redlock/detail/engine/engine.hpp"
@@ -61,13 +60,17 @@ class Waiting {
         }
         const TimeBudget budget{engine_.now(), std::min(how.wait, max_duration),
                                 engine_.options().node_timeout};
-        Waiter waiter{std::move(claim), how, budget, engine_.clock().wall_us()};
-        Wait wait{waiter, call, {engine_, queues_, waiter}, {waiter, call}};
+        Waiter waiter{std::move(claim), how, budget, engine_.clock().wall_us(), call};
+        Wait wait{waiter, {engine_, queues_, waiter}, Enlistment{waiter}};
         const Pools::Visit visit{pools_, *waiter.claim};
         const ScopeExit at_end{[this, &wait] { end(wait); }};
         if (const std::size_t in_line = queues_.join(waiter); in_line > 0) {
             hold_back(wait);
-            if (may_block && block_until_passed(wait, in_line)) co_return queues_.leave(waiter);
+            if (may_block) queues_.block_in_line(waiter, /*may_spin=*/in_line <= tuning::spinning_max);
+            if (may_block && waiter.place() == Place::outside) {
+                call->has_bypassed_engine = true;
+                co_return queues_.leave(waiter);
+            }
         }
         Result<LeasePtr> result = co_await contend(wait);
         // It may have been passed a lease up to this point.
@@ -85,7 +88,6 @@ class Waiting {
     /// What only the waiting call itself knows.
     struct Wait {
         Waiter& waiter;
-        Call* call;
         GivingUp giving_up;
         Enlistment enlistment;
         /// It has queued, yielded or failed. Until then an attempt gets its full time, even if `wait` is
@@ -97,15 +99,6 @@ class Waiting {
 
     void hold_back(Wait& wait) noexcept {
         if (!std::exchange(wait.was_held_back, true) && reporter_) reporter_->on_waiting(wait.waiter.claim);
-    }
-
-    /// Blocks the caller's thread, on which the coroutine is still running.
-    [[nodiscard]] bool block_until_passed(Wait& wait, std::size_t in_line) {
-        const auto cancel = [&] { queues_.cancel_blocked(wait.waiter); };
-        const std::stop_callback on_stop{wait.call->stop, cancel};
-        const std::stop_callback on_closing{wait.call->closing, cancel};
-        queues_.block_in_line(wait.waiter, /*may_spin=*/in_line <= tuning::spinning_max);
-        return wait.call->has_bypassed_engine = wait.waiter.place() == Place::outside;
     }
 
     /// If an exception ended the wait, the waiter may have a lease that nobody collects. That is released.
@@ -133,7 +126,7 @@ class Waiting {
         bool has_checked_silence = false;
         while (const auto suspended = queues_.advance_or_suspend(wait.waiter, has_checked_silence)) {
             has_queued = true;
-            const Verdict verdict = co_await engine_.suspend(suspended, wait.call);
+            const Verdict verdict = co_await engine_.suspend(suspended, wait.waiter.call);
             if (verdict == Verdict::cancelled) co_return wait.giving_up.cancelled();
             if (verdict == Verdict::success) continue;
             has_checked_silence = has_passed(budget.began + wait.waiter.silence_limit(), engine_.now());
@@ -151,7 +144,7 @@ class Waiting {
         Waiter& waiter = wait.waiter;
         for (bool must_look = false;;) {
             const Verdict verdict =
-                co_await engine_.next_turn(wait.call);  // follow a release that was just submitted
+                co_await engine_.next_turn(waiter.call);  // follow a release that was just submitted
             if (verdict == Verdict::cancelled) co_return wait.giving_up.cancelled();
             const bool is_notified = wait.enlistment.notices() > 0;
             if (is_notified) queues_.note_rival_served(waiter, wait.enlistment.permit().value_or(0));
@@ -186,7 +179,7 @@ class Waiting {
         // The client that takes the gap may notify nobody.
         if (queues_.read(wait.waiter, [](const LocalQueue& queue) { return !queue.fairness.has_rivals(); }))
             queues_.note_polled(wait.waiter, until + tuning::first_interval);
-        co_await engine_.sleep_until(until, wait.call);
+        co_await engine_.sleep_until(until, wait.waiter.call);
     }
 
     Task<Step> attempt(Wait& wait) {
@@ -194,7 +187,7 @@ class Waiting {
         const TimeBudget& budget = waiter.budget();
         const std::optional<Failure>& known = wait.giving_up.failure();
         if (LeasePtr lease = queues_.join_group(waiter.claim, waiter.how.ttl, &waiter)) co_return lease;
-        Slot slot = Slot::for_new_lock(engine_, wait.call,
+        Slot slot = Slot::for_new_lock(engine_, waiter.call,
                                        wait.was_held_back ? budget.last_start() : budget.attempts_end());
         const Verdict verdict = co_await slot;
         if (verdict != Verdict::success && (!known || verdict == Verdict::cancelled))
@@ -211,11 +204,12 @@ class Waiting {
         std::vector<std::size_t> spared;
         const Attempt terms = terms_of(wait, started, spared);
         RoundPtr failed;
-        Task<Result<LeasePtr>> task = attempts_.make(waiter.claim, terms, timing, wait.call, failed);
+        Task<Result<LeasePtr>> task = attempts_.make(waiter.claim, terms, timing, waiter.call, failed);
         queues_.begin_attempt(waiter);
         Result<LeasePtr> result = co_await task;
         if (!result)
-            co_await attempts_.make_again(result, waiter.claim, terms, timing, connect_by, wait.call, failed);
+            co_await attempts_.make_again(result, waiter.claim, terms, timing, connect_by, waiter.call,
+                                          failed);
         slot.free();
         queues_.end_attempt(waiter, result ? nullptr : &result.error(), timing.took);
         node_queue_.on_attempt_ended(wait.enlistment, result ? nullptr : failed.get());
@@ -299,7 +293,7 @@ class Waiting {
         std::optional<std::chrono::nanoseconds> delay;
         if (retry.decide) {
             queues_.begin_deciding(waiter);
-            RunOutside decide{engine_, wait.call, [&] { delay = decided_delay(retry, failure, made); }};
+            RunOutside decide{engine_, waiter.call, [&] { delay = decided_delay(retry, failure, made); }};
             co_await decide;
         } else {
             delay =
@@ -322,7 +316,7 @@ class Waiting {
     Task<> pause(Wait& wait, TimePoint until) {
         const std::size_t notices = wait.enlistment.notices();
         if (notices > 0) until = first_of(until, engine_.now() + wait.waiter.budget().attempt_takes);
-        if (notices < quorum_of(engine_.size())) co_await queues_.pause(wait.waiter, until, wait.call);
+        if (notices < quorum_of(engine_.size())) co_await queues_.pause(wait.waiter, until);
     }
 
     Engine& engine_;
