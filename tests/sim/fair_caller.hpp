@@ -81,6 +81,7 @@ class FairCaller {
                 co_await sleep(apart);
             } else {
                 co_await use_resource(loop);
+                if (loop.rest.count() > 0) co_await sleep(loop.rest);
                 if (loop.has_other_name && !client_.is_over_) co_await use_other_name(loop);
             }
         }

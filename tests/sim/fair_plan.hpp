@@ -71,7 +71,7 @@ class FairPlanner {
     void draw_loops(std::uint32_t client) {
         const Instant trip = plan_.longest_round_trip();
         const auto supply = std::max<std::int64_t>(permits_, 1);
-        const std::int64_t count = random_.between(supply, supply + 3);
+        std::int64_t count = random_.between(supply, supply + 3);
         Plan::Loop loop{.call = {.client = client, .wait = long_wait, .permits = permits_}};
         loop.call.hold = random_.spread(is_overloaded_ ? 2 * trip : trip / 16, 8 * trip);
         loop.awaits_unlock = random_.chance(50);
@@ -79,6 +79,10 @@ class FairPlanner {
         if (is_overloaded_) {
             loop.call.wait = std::chrono::ceil<milliseconds>(24 * trip) + milliseconds{4};
             loop.period = loop.call.hold * count / (2 * supply);
+        } else if (random_.one_in(5)) {  // the local queue is empty for longer than a head start
+            count = supply + 1;
+            loop.call.hold = 24 * trip;
+            loop.rest = 6 * trip;
         }
         for (std::int64_t i = 0; i < count; ++i) {
             loop.call.at = after_warm_up + random_.between(Instant{0}, loop.call.hold);

@@ -227,6 +227,7 @@ struct Plan {
     struct Loop {
         Call call;
         Instant period{0};            ///< between two calls; if zero, each follows the end of the last
+        Instant rest{0};              ///< after a release, if there is no period
         bool awaits_unlock = true;    ///< otherwise it releases in the background, like a destructor
         bool has_other_name = false;  ///< it takes another lock between two calls
 
