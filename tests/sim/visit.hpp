@@ -47,11 +47,12 @@ class Visit {
     }
 
     /// The visitor has begun to unlock, has failed or is frozen. In the last two cases, it may still get one
-    /// head start.
+    /// head start. So it may without fencing, where no counter shows that it came and went.
     void on_gone() {
         if (is_waiting_ && plan_.visitor == Plan::Visitor::waits)
             history_.report(Property::no_starvation, "the visitor has failed");
-        for (Resource& resource : resources_) resource.owes_head_start = is_waiting_;
+        for (Resource& resource : resources_)
+            resource.owes_head_start = is_waiting_ || !plan_.options.fencing;
         is_waiting_ = false;
         over_at_ = now_ + trips(1);
     }

@@ -86,7 +86,7 @@ class Permits {
             if (query->free_in.count() > 0 && query->free_in < longest_ttl)
                 failure.set_holder_remaining(query->free_in);
             PermitChoice::Next next = choice.next(round.ballots);
-            drop_if(next.permits, [&](std::size_t each) { return has_item(attempt.spared, each); });
+            if (!is_last_of_call) pools_.drop_spared(*pool, next.permits);
             if (next.permits.empty()) break;
 
             attempt.is_last = next.breaks_tie;

@@ -54,7 +54,9 @@ class Pools {
     [[nodiscard]] Choice choose(const Claim& claim, std::optional<std::size_t> named, double fraction) {
         const std::lock_guard lock{mutex_};
         Pool& pool = *find(claim);
-        if (named && *named < claim.permits && pool.permits[*named].users == 0) return {pool.use(*named)};
+        if (named && *named < claim.permits && pool.permits[*named].users == 0 &&
+            !pool.permits[*named].is_spared)
+            return {pool.use(*named)};
         const std::size_t hint = std::exchange(hint_of(claim), 0);
         if (hint != 0 && hint <= claim.permits && pool.permits[hint - 1].seems_free())
             return {pool.use(hint - 1)};
@@ -81,20 +83,25 @@ class Pools {
         end_use(*permit.pool, permit.permit, false);
     }
 
-    /// No call of this process hurries to take the `permit` of any of these, until the nodes have said that
-    /// it is free.
-    template <class Range>
-    void leave_to_rivals(const Claim& claim, const Range& some) noexcept {
+    /// From now on exactly the permits of these head starts are left to rivals (R74). Once a release has
+    /// notified a rival, its permit also counts as taken.
+    template <class HeadStarts>
+    void spare(const Claim& claim, const HeadStarts& given) noexcept {
+        if (claim.permits == 0) return;
         const std::lock_guard lock{mutex_};
         Pool* const pool = find(claim);
         if (pool == nullptr) return;
-        for (const auto& each : some) pool->set_taken(each.permit, true);
+        for (std::size_t i = 0; pool->spared > 0; ++i)
+            pool->set(i, {pool->permits[i].users, pool->permits[i].is_taken, false});
+        for (const auto& each : given)
+            pool->set(each.permit, {pool->permits[each.permit].users, each.rivals.has_value(), true});
     }
 
-    /// No rival wants this permit after all.
-    void take_back(const Claim& permit) noexcept {
+    /// Call it during a visit.
+    void drop_spared(const Claim& claim, std::vector<std::size_t>& permits) noexcept {
         const std::lock_guard lock{mutex_};
-        if (Pool* const pool = find(*permit.pool)) pool->set_taken(permit.permit, false);
+        const Pool& pool = *find(claim);
+        drop_if(permits, [&](std::size_t each) { return pool.permits[each].is_spared; });
     }
 
     /// Takes the answers to a vacancies_command(). Without any, all permits count as not taken.
@@ -120,17 +127,21 @@ class Pools {
     struct Permit {
         std::uint32_t users = 0;  ///< the calls that hold it or ask for it
         bool is_taken = false;    ///< as the nodes last said
+        bool is_spared = false;
 
-        [[nodiscard]] bool seems_free() const noexcept { return users == 0 && !is_taken; }
+        [[nodiscard]] bool seems_free() const noexcept { return users == 0 && !is_taken && !is_spared; }
         /// Lower is better.
-        [[nodiscard]] std::uint32_t rank() const noexcept { return 2 * users + (is_taken ? 1 : 0); }
+        [[nodiscard]] std::uint32_t rank() const noexcept {
+            return 2 * users + (is_taken ? 1 : 0) + (is_spared ? 4 : 0);
+        }
     };
 
     struct Pool {
         explicit Pool(std::size_t count) : permits(count), free{count} {}
 
         std::vector<Permit> permits;
-        std::size_t free;      ///< counts the permits that seem free
+        std::size_t free;  ///< counts the permits that seem free
+        std::size_t spared = 0;
         std::size_t uses = 0;  ///< counts the visits, and the users of all permits
 
         /// For assertions, during a visit.
@@ -142,12 +153,15 @@ class Pools {
 
         void set(std::size_t i, Permit permit) noexcept {
             free = free + (permit.seems_free() ? 1 : 0) - (permits[i].seems_free() ? 1 : 0);
+            spared = spared + (permit.is_spared ? 1 : 0) - (permits[i].is_spared ? 1 : 0);
             uses = uses + permit.users - permits[i].users;
             permits[i] = permit;
         }
-        void set_taken(std::size_t i, bool is_taken) noexcept { set(i, {permits[i].users, is_taken}); }
+        void set_taken(std::size_t i, bool is_taken) noexcept {
+            set(i, {permits[i].users, is_taken, permits[i].is_spared});
+        }
         std::size_t use(std::size_t i) noexcept {
-            set(i, {permits[i].users + 1, permits[i].is_taken});
+            set(i, {permits[i].users + 1, permits[i].is_taken, permits[i].is_spared});
             return i;
         }
 
@@ -195,7 +209,8 @@ class Pools {
         const auto entry = pools_.find(claim);
         if (entry == pools_.end()) return;
         Pool& pool = entry->second;
-        pool.set(permit, {std::max(pool.permits[permit].users, 1U) - 1, is_taken});
+        pool.set(permit,
+                 {std::max(pool.permits[permit].users, 1U) - 1, is_taken, pool.permits[permit].is_spared});
         if (pool.uses == 0) pools_.erase(entry);
     }
 

@@ -9,7 +9,6 @@
 #include <cstddef>
 #include <cstdint>
 #include <optional>
-#include <span>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -59,10 +58,9 @@ struct Attempt {
     bool is_last = false;  ///< no attempt follows, so this one resolves a split vote itself
     bool is_tie_break =
         false;  ///< it follows a split vote, and uses a script so that a denial names the holder
-    std::int64_t since_us = never_waited;   ///< only writers that have waited longer keep a reader out
-    std::optional<std::size_t> permit{};    ///< the permit to ask for first
-    std::span<const std::size_t> spared{};  ///< the permits that it leaves to rivals (R74)
-    bool waits_out_stalls = false;          ///< see Patience
+    std::int64_t since_us = never_waited;  ///< only writers that have waited longer keep a reader out
+    std::optional<std::size_t> permit{};   ///< the permit to ask for first
+    bool waits_out_stalls = false;         ///< see Patience
 
     [[nodiscard]] Patience patience() const noexcept { return {ttl, waits_out_stalls}; }
 };

@@ -27,10 +27,13 @@ inline constexpr std::int64_t serial_numbers = 1'000'000'000'000;
     return static_cast<std::uint64_t>(head_start.count() * serial_numbers + serial % serial_numbers);
 }
 
-/// Leading zeros say what the waiter is; see lua::waiters.
+/// Leading zeros say what the waiter is; see lua::waiters. A reader that `goes_alone` is notified without
+/// the readers behind it, which could otherwise come and go before it arrives.
 [[nodiscard]] inline std::string waiter_name(std::string_view channel, const Claim& claim,
-                                             std::uint64_t number) {
-    const std::string_view zeros = claim.only_reads() ? "0" : claim.resources.size() > 1 ? "00" : "";
+                                             std::uint64_t number, bool goes_alone) {
+    const std::string_view zeros = claim.only_reads() && !goes_alone                  ? "0"
+                                   : claim.only_reads() || claim.resources.size() > 1 ? "00"
+                                                                                      : "";
     return joined({channel, " ", zeros, number});
 }
 
@@ -50,13 +53,14 @@ struct Rivals {
     bool only_read = true;
 };
 
-/// Reads the replies to a release; see lua::notify_next.
+/// Reads the replies to a release; see lua::notify_next. A writer that was called has had its head start.
 [[nodiscard]] inline std::optional<Rivals> rivals_in(const Ballots& ballots,
                                                      std::int64_t own_channel) noexcept {
+    constexpr std::int64_t called = 4'000'000'000'000'000;
     std::optional<Rivals> rivals;
     for (const Ballot& ballot : ballots) {
         for (std::size_t i = 0; i + 3 < ballot.values.size(); i += 4) {
-            if (ballot.values[i] == own_channel) continue;
+            if (ballot.values[i] == own_channel || ballot.values[i + 3] >= called) continue;
             const Rivals known = rivals.value_or(Rivals{});
             rivals = {
                 std::max(known.head_start, std::chrono::milliseconds{ballot.values[i + 2] / serial_numbers}),

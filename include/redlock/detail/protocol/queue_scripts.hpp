@@ -25,7 +25,8 @@ for i = 1, #ARGV - 5 do was_served = was_served or has_risen(KEYS[2 * k + i], AR
 local lefts, behind_writer = {}, {}
 for i = 1, k do
   local is_held = redis.call('EXISTS', KEYS[i]) == 1
-  local yields = ARGV[5] and not is_held and (not was_served or left_of(KEYS[k + i]) ~= -2)
+  local yields = ARGV[5] and not is_held and
+    (not was_served or ((ask('ZRANGE', KEYS[k + i], '0', '0') or {})[1] or ARGV[1]) ~= ARGV[1])
   if not yields and ARGV[4] and string.byte(ARGV[4], i) == 49 and (not is_held or reading_in(ask('GET', KEYS[i]))) then
     behind_writer[i] = writer_ahead(KEYS[k + i], tonumber(ARGV[2]), not is_held and KEYS[i])
     is_held = behind_writer[i]

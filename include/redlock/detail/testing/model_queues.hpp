@@ -59,6 +59,11 @@ class ModelQueues {
                    ModelStore::number(arguments_[value_at]);
     }
 
+    [[nodiscard]] bool has_other_first(std::string_view queue) {
+        const auto members = store_.members_of(queue);
+        return !members.empty() && members.front().name != waiter();
+    }
+
     /// Returns the waiter's rank.
     std::int64_t join(std::string_view queue, bool prolongs) {
         store_.add_member(queue, ModelStore::number(arguments_[1]), waiter());
@@ -77,7 +82,7 @@ class ModelQueues {
             bool is_held = store_.exists(keys_[i]);
             std::optional<std::int64_t> behind_writer;
             const bool yields =
-                arguments_.size() > 4 && !is_held && (!was_served || store_.queue_left(queue_of(i)) != -2);
+                arguments_.size() > 4 && !is_held && (!was_served || has_other_first(queue_of(i)));
             if (!yields && i < modes.size() && modes[i] == '1' && (!is_held || store_.reading_at(keys_[i]))) {
                 behind_writer =
                     channels_.writer_ahead(store_, queue_of(i), keys_[i], ModelStore::number(arguments_[1]));

@@ -33,8 +33,14 @@ struct HeadStart {
     TimePoint began{};
     TimePoint ends{};
     std::optional<Rivals> rivals{};  ///< empty until the reply says whom the release has notified
+    /// This process has released again while a local waiter was enlisted, so a notice proves nothing.
+    bool has_own_notice = false;
 };
 using HeadStarts = std::vector<HeadStart>;
+
+[[nodiscard]] inline bool covers(const HeadStarts& some, std::size_t permit) noexcept {
+    return any_of(some, [&](const HeadStart& each) { return each.permit == permit; });
+}
 
 [[nodiscard]] inline TimePoint first_end_of(const HeadStarts& some) noexcept {
     TimePoint end = some.front().ends;
@@ -57,7 +63,9 @@ class Fairness {
     bool on_release(HeadStart until_reply, Release release) {
         drop_if(open_, [&](const HeadStart& each) { return has_passed(each.ends, until_reply.began); });
         for (HeadStart& each : open_) {
-            if (each.permit == until_reply.permit) each.counters = until_reply.counters;
+            if (each.permit != until_reply.permit) continue;
+            each.counters = until_reply.counters;
+            each.has_own_notice = until_reply.has_own_notice;
         }
         if (release == Release::alone || release == Release::ends_streak) has_served_old_rival_ = false;
         if (has_served_old_rival_ || !(has_rivals_ || release >= Release::unhurried)) return false;
@@ -81,13 +89,16 @@ class Fairness {
         const std::chrono::microseconds age{now_us - given.rivals->since_us};
         const auto length = is_old ? age / tuning::part_of_age + tuning::wake_time : given.rivals->head_start;
         given.ends = given.began + std::min<std::chrono::nanoseconds>(length, tuning::long_interval);
+        on_rival_served(given.permit);  // an earlier head start gives way
         open_.push_back(std::move(given));
         return has_held_back;
     }
 
     /// A rival has had its chance: it holds the permit, the counters have risen, or a notice has come back.
-    void on_rival_served(std::size_t permit) noexcept {
-        drop_if(open_, [&](const HeadStart& each) { return each.permit == permit; });
+    void on_rival_served(std::size_t permit, bool is_notice = false) noexcept {
+        drop_if(open_, [&](const HeadStart& each) {
+            return each.permit == permit && each.rivals && !(is_notice && each.has_own_notice);
+        });
     }
 
     /// A head start that this waiter has cut short delays no other.

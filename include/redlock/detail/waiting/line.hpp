@@ -17,8 +17,7 @@ namespace redlock { inline namespace v0_5 { namespace detail {
 
 [[nodiscard]] constexpr bool may_move(Place from, Place to) noexcept {
     switch (to) {
-        case Place::in_line:
-            return from == Place::outside || from == Place::asking || from == Place::deciding;
+        case Place::in_line: return from != Place::in_line && from != Place::invited;
         case Place::front: return from == Place::in_line || from == Place::resting;
         case Place::resting: return from == Place::front;
         case Place::invited: return from == Place::in_line || from == Place::resting;
@@ -98,10 +97,18 @@ class Line {
     /// Returns the first waiter that would ask the nodes if it were invited, or null.
     [[nodiscard]] Waiter* first_idle() const noexcept { return count(Place::resting) > 0 ? front_ : next(); }
 
-    /// Returns the waiter that may step to the front, or null. A writer stays behind readers that ask.
+    /// Returns the waiter that may step to the front, or null. The invited send first, and a writer also
+    /// waits for their answers.
     [[nodiscard]] Waiter* successor() const noexcept {
-        Waiter* const first = front_ == nullptr ? next() : nullptr;
+        Waiter* const first = front_ == nullptr && count(Place::invited) == 0 ? next() : nullptr;
         return first != nullptr && (beside_front() == 0 || !first->claim->is_exclusive()) ? first : nullptr;
+    }
+
+    /// Returns true if an older waiter of the other kind has returned to the line since the front got there.
+    [[nodiscard]] bool is_front_outranked() const noexcept {
+        const Waiter* const other =
+            front_ == nullptr ? nullptr : (reads(*front_) ? writers_ : readers_).first();
+        return other != nullptr && rank_of(*other) < rank_of(*front_);
     }
 
     /// Null stands for a reader that has just arrived.

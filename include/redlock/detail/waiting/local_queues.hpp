@@ -125,12 +125,21 @@ class LocalQueues {
 
     // ---- around an attempt -------------------------------------------------------------------------
 
-    /// From now on the waiter may be invited. If it has asked beside the front, it returns to its old place.
+    /// From now on the front may be invited.
     void rest(Waiter& waiter) {
+        const Lock lock{mutex_};
+        if (waiter.place() == Place::front) waiter.queue_->line.move_to(waiter, Place::resting);
+    }
+
+    /// Returns a waiter to its old place in line, unless it rightly has the front or is invited.
+    bool step_back(Waiter& waiter) {
         Lock lock{mutex_};
-        if (waiter.place() == Place::invited || waiter.place() == Place::resting) return;
-        waiter.queue_->line.move_to(waiter, waiter.is_at_front() ? Place::resting : Place::in_line);
-        wake_successor(*waiter.queue_, lock);
+        Line& line = waiter.queue_->line;
+        if (waiter.place() == Place::invited || (waiter.is_at_front() && !line.is_front_outranked()))
+            return false;
+        line.move_to(waiter, Place::in_line);
+        line.is_front_outranked() ? wake(*line.front(), lock) : wake_successor(*waiter.queue_, lock);
+        return true;
     }
 
     /// Pauses between attempts. A local release ends the pause, even one that came during the last attempt.
@@ -154,10 +163,11 @@ class LocalQueues {
         LocalQueue& queue = *waiter.queue_;
         waiter.is_woken_ = false;
         if (waiter.place() == Place::resting) queue.line.move_to(waiter, Place::front);
-        if (queue.fairness.head_starts().empty()) return {};
-        queue.fairness.on_attempt(waiter.budget_, engine_.now());
-        spare_permits(queue, *waiter.claim);
-        if (!waiter.is_at_front() || pools_.free_count(*waiter.claim) > 0) return {};
+        if (!queue.fairness.head_starts().empty()) queue.fairness.on_attempt(waiter.budget_, engine_.now());
+        pools_.spare(*waiter.claim, queue.fairness.head_starts());
+        if (queue.fairness.head_starts().empty() || !waiter.is_at_front() ||
+            pools_.free_count(*waiter.claim) > 0)
+            return {};
         return queue.head_starts_for(waiter, engine_.now());
     }
 
@@ -167,8 +177,10 @@ class LocalQueues {
     }
 
     void begin_attempt(Waiter& waiter) {
-        const Lock lock{mutex_};
-        if (!waiter.is_at_front()) waiter.queue_->line.move_to(waiter, Place::asking);
+        if (waiter.place() == Place::front) return;
+        Lock lock{mutex_};
+        waiter.queue_->line.move_to(waiter, Place::asking);
+        wake_successor(*waiter.queue_, lock);
     }
 
     /// `failure` is null after a grant. After a failure, only the front asks.
@@ -213,9 +225,9 @@ class LocalQueues {
         table_.remember(*waiter.queue_, until);
     }
 
-    void note_rival_served(const Waiter& waiter, std::size_t permit) {
+    void note_rival_served(const Waiter& waiter, std::size_t permit, bool is_notice) {
         const Lock lock{mutex_};
-        if (waiter.queue_ != nullptr) waiter.queue_->fairness.on_rival_served(permit);
+        if (waiter.queue_ != nullptr) waiter.queue_->fairness.on_rival_served(permit, is_notice);
     }
 
     // ---- readers -----------------------------------------------------------------------------------
@@ -302,11 +314,10 @@ class LocalQueues {
         if (queue == nullptr) return;
         const TimePoint ran = first_of(engine_.now(), sent + lease.summary->took);
         if (rivals) table_.remember(*queue, ran + tuning::long_interval);
-        if (!queue->fairness.on_reply({lease.claim->permit, lease.ceilings(), ran, ran, rivals},
-                                      engine_.clock().wall_us()))
-            return;
-        if (lease.claim->pool) pools_.take_back(*lease.claim);
-        offer(*queue, *lease.claim, lock);
+        const bool has_held_back = queue->fairness.on_reply(
+            {lease.claim->permit, lease.ceilings(), ran, ran, rivals}, engine_.clock().wall_us());
+        pools_.spare(lease.claim->awaited(), queue->fairness.head_starts());
+        if (has_held_back || rivals) offer(*queue, *lease.claim, lock);
     } catch (const std::bad_alloc&) {  // the rivals get no head start
     }
 
@@ -387,19 +398,15 @@ class LocalQueues {
         const bool needs_reply = lease.keys->is_release_unanswered && lease.claim->has_queues() &&
                                  !(reads && queue.line.successor() == nullptr);
         const TimePoint reply_by = needs_reply ? now + engine_.deadlines().round_time() : now;
-        if (!queue.fairness.on_release({lease.claim->permit, lease.ceilings(), now, reply_by}, release))
+        if (!queue.fairness.on_release(
+                {lease.claim->permit, lease.ceilings(), now, reply_by, {}, queue.line.front() != nullptr},
+                release))
             return false;
         if (next == nullptr) table_.remember(queue, reply_by);
-        spare_permits(queue, *lease.claim);
+        pools_.spare(lease.claim->awaited(), queue.fairness.head_starts());
         return true;
     } catch (const std::bad_alloc&) {
         return false;
-    }
-
-    /// Tells Pools, which may have seen them free, that the permits with a head start are not.
-    void spare_permits(const LocalQueue& queue, const Claim& claim) noexcept {
-        if (claim.awaited().permits == 0 || queue.fairness.head_starts().empty()) return;
-        pools_.leave_to_rivals(claim.awaited(), queue.fairness.head_starts());
     }
 
     /// No reader joins ahead of a local writer (R48).
@@ -418,7 +425,6 @@ class LocalQueues {
     /// Something has become free. A permit goes to an idle waiter, unless the front must leave it to others.
     void offer(LocalQueue& queue, const Claim& released, Lock& lock) noexcept {
         queue.is_open = true;
-        spare_permits(queue, released);
         const Waiter* const idle = released.pool ? queue.line.first_idle() : nullptr;
         if (idle != nullptr && queue.has_room(*idle, engine_, pools_) &&
             (queue.gaps.due().count() == 0 || queue.line.count(Place::front) > 0))
@@ -428,7 +434,7 @@ class LocalQueues {
 
     /// Lets the idle waiters join a reader group or ask beside the front, in order and while there is room.
     void invite(LocalQueue* queue, const Claim& claim, Lock& lock) noexcept {
-        for (spare_permits(*queue, claim); queue != nullptr; queue = table_.find(claim)) {
+        for (; queue != nullptr; queue = table_.find(claim)) {
             Waiter* const next = queue->line.first_idle();
             if (next == nullptr) return wake_successor(*queue, lock);
             if (queue->shared && next->place() == Place::in_line && next->wants_lease(engine_.now()))

@@ -62,7 +62,7 @@ class Enlistment {
     std::optional<QueueReport>
         report_;                   ///< what the nodes last said about a holder, unless a notice came since
     unsigned quick_attempts_ = 0;  ///< since it last met a holder
-    std::chrono::nanoseconds head_start_{0};  ///< what it asks of a process that notifies it
+    unsigned misses_ = 0;          ///< counts the notices that it may have come too late for
     std::chrono::nanoseconds interval_ = tuning::first_interval;  ///< until it checks again without a notice
 };
 
@@ -112,8 +112,8 @@ class NodeQueue {
         Enlisted result = verdict != Verdict::success  ? on_free(own, planned)
                           : waiter.claim->permits == 0 ? on_queued(own, *round, given, planned)
                                                        : on_vacancies(own, *round, given, planned);
-        if (!given.empty() && result.found != Found::head_start)
-            local_queues_.note_rival_served(waiter, own.permit_.value_or(0));
+        if (result.found != Found::head_start && covers(given, own.permit_.value_or(0)))
+            local_queues_.note_rival_served(waiter, own.permit_.value_or(0), /*is_notice=*/false);
         result.check_at = first_of(result.check_at, waiter.budget().last_start());
         co_return result;
     }
@@ -121,9 +121,8 @@ class NodeQueue {
     /// `failed` is the round that has ended the attempt, if it has failed.
     void on_attempt_ended(Enlistment& own, const Round* failed) {
         const Claim& claim = *own.waiter_.claim;
-        // It may have come too late, unless it could not use the notice.
-        if (own.notices() >= quorum() && claim.resources.size() == 1 && own.permit_ < claim.permits)
-            own.head_start_ *= 2;
+        const bool has_missed =
+            own.notices() >= quorum() && claim.resources.size() == 1 && own.permit_ < claim.permits;
         own.permit_.reset();
         const bool is_denied_writer = failed != nullptr && !claim.has_readers();
         if (is_denied_writer && claim.permits == 0 && failed->tally.denied() >= quorum())
@@ -132,10 +131,12 @@ class NodeQueue {
         const auto names_readers = [](const Ballot& ballot) { return ballot.holder() == held_by_readers; };
         if (is_denied_writer && claim.permits == 0 && any_of(failed->ballots, names_readers)) return;
         delist(own, /*found_no_permit=*/failed != nullptr);
+        if (has_missed) own.misses_ = std::min(own.misses_ + 1, tuning::misses_max);
     }
 
     /// Removes the waiter from the queues. An unused notice goes to the next waiter, unless this one
-    /// `found_no_permit`: then the next would find none either.
+    /// `found_no_permit`: then the next would find none either. Nor is a permit offered while one is left to
+    /// a rival.
     void delist(Enlistment& own, bool found_no_permit = false) {
         if (own.number_ == 0) return;
         REDLOCK_ASSERT(engine_.is_driver() && enlisted_.contains(own.number_));
@@ -145,10 +146,12 @@ class NodeQueue {
         const TimePoint now = engine_.now();
         events_.request_turn_at(keep_listening());
         const Claim& claim = *own.waiter_.claim;
-        const std::string name = waiter_name(channel_, claim, number);
+        const std::string name = name_of(own, number);
         engine_.submit(engine_.context().make_round(
-            claim.permits == 0 ? delist_command(claim, name)
-                               : permit_delist_command(claim, name, !found_no_permit),
+            claim.permits == 0
+                ? delist_command(claim, name)
+                : permit_delist_command(
+                      claim, name, !found_no_permit && local_queues_.head_starts_for(own.waiter_).empty()),
             now, now));
     }
 
@@ -163,6 +166,8 @@ class NodeQueue {
         if (has_item(own.notified_by_, node)) return;
         own.notified_by_.push_back(node);  // enlist_round() has made room
         own.report_.reset();
+        if (own.notices() == quorum())
+            local_queues_.note_rival_served(waiter, own.permit_.value_or(0), /*is_notice=*/true);
         if (own.notices() == 1 && reporter_) reporter_->on_notified(waiter.claim);
         const SuspendedPtr suspended = waiter.wakeup().suspended;
         if (!suspended || suspended->decided) return;
@@ -199,14 +204,13 @@ class NodeQueue {
         auto [since_us, gap] = local_queues_.read(waiter, [&](const LocalQueue& queue) {
             return std::pair{queue.line.since_us_of(waiter), queue.gaps.due()};
         });
-        own.head_start_ = std::min<std::chrono::nanoseconds>(
-            std::max(own.head_start_, head_start_for(waiter.budget().attempt_takes) + gap),
-            tuning::long_interval);
         own.notified_by_.clear();
         own.notified_by_.reserve(engine_.size());
         if (own.number_ == 0) {
-            const auto number =
-                waiter_number(++last_serial_, std::chrono::ceil<std::chrono::milliseconds>(own.head_start_));
+            const auto needed = head_start_for(waiter.budget().attempt_takes) * (1U << own.misses_) + gap;
+            const auto number = waiter_number(
+                ++last_serial_,
+                std::min(std::chrono::ceil<std::chrono::milliseconds>(needed), tuning::long_interval));
             own.number_ = enlisted_.emplace(number, &own).first->first;
         }
         std::vector<Yielded> yielded;
@@ -219,7 +223,7 @@ class NodeQueue {
         const TimePoint deadline =
             first_of(started + engine_.deadlines().round_time(), waiter.budget().last_start());
         const auto build = waiter.claim->permits == 0 ? enlist_command : permit_enlist_command;
-        const std::string name = waiter_name(channel_, *waiter.claim, own.number_);
+        const std::string name = name_of(own, own.number_);
         return engine_.context().make_round(
             build(*waiter.claim, name, since_us, 2 * longest_interval(), yielded), started, deadline);
     }
@@ -299,10 +303,9 @@ class NodeQueue {
     void pass_notice(const Enlistment& own, std::size_t node) {
         const Claim& claim = *own.waiter_.claim;
         const TimePoint now = engine_.now();
-        const auto round =
-            engine_.context().make_round(pass_notice_command(claim, waiter_name(channel_, claim, own.number_),
-                                                             own.waiter_.since_us, *own.permit_),
-                                         now, now);
+        const auto round = engine_.context().make_round(
+            pass_notice_command(claim, name_of(own, own.number_), own.waiter_.since_us, *own.permit_), now,
+            now);
         for (std::size_t i = 0; i < engine_.size(); ++i) {
             if (i != node) round->skip(i);
         }
@@ -318,6 +321,11 @@ class NodeQueue {
             if (vote == Vote::refused) own.refusals_[i] = ballots[i].text;
             if (vote == Vote::granted || vote == Vote::denied) own.refusals_[i].clear();
         }
+    }
+
+    [[nodiscard]] std::string name_of(const Enlistment& own, std::uint64_t number) const {
+        return waiter_name(channel_, *own.waiter_.claim, number,
+                           /*goes_alone=*/own.misses_ == tuning::misses_max);
     }
 
     void listen() {

@@ -34,6 +34,9 @@ inline constexpr std::size_t streak_max = 16;
 inline constexpr int rounds_per_change = 4;
 /// A notified thread may wait this long for a processor.
 inline constexpr std::chrono::nanoseconds wake_time = std::chrono::milliseconds{5};
+/// A waiter that comes too late doubles its head start, but only this often: it may have lost for another
+/// reason.
+inline constexpr unsigned misses_max = 2;
 /// A rival of 0.2 to 0.4 does not say how far away it is. It gets this part of the time that it has waited,
 /// which suffices sooner or later, and costs little if it has gone.
 inline constexpr int part_of_age = 8;

@@ -146,12 +146,10 @@ class Waiting {
             const Verdict verdict =
                 co_await engine_.next_turn(waiter.call);  // follow a release that was just submitted
             if (verdict == Verdict::cancelled) co_return wait.giving_up.cancelled();
-            const bool is_notified = wait.enlistment.notices() > 0;
-            if (is_notified) queues_.note_rival_served(waiter, wait.enlistment.permit().value_or(0));
             const HeadStarts given = queues_.end_rest(waiter);
-            if (is_notified || wait.enlistment.permit() || !waiter.is_at_front() ||
-                (given.empty() && !must_look))
-                break;
+            const std::optional<std::size_t> named = wait.enlistment.permit();
+            must_look = must_look && wait.enlistment.notices() == 0 && waiter.is_at_front();
+            if (named ? !covers(given, *named) : given.empty() && !must_look) break;
             if (has_passed(waiter.budget().last_start(), engine_.now())) {
                 if (given.empty()) break;
                 co_return wait.giving_up.reason();
@@ -165,7 +163,8 @@ class Waiting {
                 enlisted = co_await node_queue_.enlist(wait.enlistment, enlisted.check_at);
             // After a head start the rival usually holds the lock, and a look costs less than an attempt.
             must_look = enlisted.found == Found::head_start;
-            if (enlisted.found != Found::free) co_await pause(wait, enlisted.check_at);
+            if (enlisted.found == Found::no_queue) co_await queues_.pause(waiter, enlisted.check_at);
+            if (must_look || enlisted.found == Found::holder) co_await pause(wait, enlisted.check_at);
         }
         if (const auto gap = queues_.take_gap(waiter); gap.count() > 0) co_await leave_gap(wait, gap);
         co_return std::nullopt;
@@ -201,8 +200,7 @@ class Waiting {
         const TimePoint connect_by =
             budget.began + std::min<std::chrono::nanoseconds>(engine_.options().connect_timeout, budget.wait);
         AttemptTiming timing{latest_end(wait, started), connect_by};
-        std::vector<std::size_t> spared;
-        const Attempt terms = terms_of(wait, started, spared);
+        const Attempt terms = terms_of(wait);
         RoundPtr failed;
         Task<Result<LeasePtr>> task = attempts_.make(waiter.claim, terms, timing, waiter.call, failed);
         queues_.begin_attempt(waiter);
@@ -231,23 +229,19 @@ class Waiting {
         return first_of(end, last_of(silence_end, full));
     }
 
-    /// The result has a view of `spared`.
-    [[nodiscard]] Attempt terms_of(const Wait& wait, TimePoint now, std::vector<std::size_t>& spared) const {
+    [[nodiscard]] Attempt terms_of(const Wait& wait) const {
         const Waiter& waiter = wait.waiter;
         const RetryPolicy& retry = engine_.options().retry;
         const auto made = wait.giving_up.attempts();
         const bool is_last =
             made + 1 == retry.max_attempts || (made == 0 && (retry.decide || waiter.budget().is_short()));
         return queues_.read(waiter, [&](const LocalQueue& queue) {
-            for (const HeadStart& each : is_last ? HeadStarts{} : queue.head_starts_for(waiter, now))
-                spared.push_back(each.permit);
             return Attempt{.ttl = waiter.how.ttl,
                            .arbiter = wait.arbiter,
                            .tokens_to_reserve = waiter.claim->is_exclusive() ? queue.tokens_to_reserve : 1,
                            .is_last = is_last,
                            .since_us = queue.line.since_us_of(waiter),
                            .permit = wait.enlistment.permit(),
-                           .spared = spared,
                            .waits_out_stalls = true};
         });
     }
@@ -300,15 +294,17 @@ class Waiting {
                 delay_after(made, retry, waiter.budget().attempt_takes, engine_.context().random_fraction());
         }
         if (!delay || has_passed(waiter.budget().last_start(), engine_.now())) co_return failure;
-        Enlisted enlisted{Found::no_queue, first_of(engine_.now() + *delay, waiter.budget().last_start())};
+        const TimePoint planned = first_of(engine_.now() + *delay, waiter.budget().last_start());
         hold_back(wait);
-        queues_.rest(waiter);
-        Step step = co_await wait_in_line(wait, /*has_queued=*/false);
-        if (step || !waiter.is_at_front()) co_return step;
-        queues_.rest(waiter);
-        if (failure == errc::contended)
-            enlisted = co_await node_queue_.enlist(wait.enlistment, enlisted.check_at);
-        co_await pause(wait, *first_of(enlisted.check_at, wait.giving_up.unreachable_at()));
+        queues_.step_back(waiter);
+        do {
+            Step step = co_await wait_in_line(wait, /*has_queued=*/false);
+            if (step || !waiter.is_at_front()) co_return step;
+            queues_.rest(waiter);
+            Enlisted enlisted{Found::no_queue, planned};
+            if (failure == errc::contended) enlisted = co_await node_queue_.enlist(wait.enlistment, planned);
+            co_await pause(wait, *first_of(enlisted.check_at, wait.giving_up.unreachable_at()));
+        } while (queues_.step_back(waiter));
         co_return std::nullopt;
     }
 
