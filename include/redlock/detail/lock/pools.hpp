@@ -83,6 +83,12 @@ class Pools {
         end_use(*permit.pool, permit.permit, false);
     }
 
+    /// No call of this process hurries to take this permit, until the nodes have said that it is free.
+    void leave_to_pollers(const Claim& permit) noexcept {
+        const std::lock_guard lock{mutex_};
+        if (Pool* const pool = find(*permit.pool)) pool->set_taken(permit.permit, true);
+    }
+
     /// From now on exactly the permits of these head starts are left to rivals (R74). Once a release has
     /// notified a rival, its permit also counts as taken.
     template <class HeadStarts>
@@ -93,8 +99,10 @@ class Pools {
         if (pool == nullptr) return;
         for (std::size_t i = 0; pool->spared > 0; ++i)
             pool->set(i, {pool->permits[i].users, pool->permits[i].is_taken, false});
-        for (const auto& each : given)
-            pool->set(each.permit, {pool->permits[each.permit].users, each.rivals.has_value(), true});
+        for (const auto& each : given) {
+            const Permit permit = pool->permits[each.permit];
+            pool->set(each.permit, {permit.users, permit.is_taken || each.rivals, true});
+        }
     }
 
     /// Call it during a visit.

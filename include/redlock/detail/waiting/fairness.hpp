@@ -50,25 +50,18 @@ using HeadStarts = std::vector<HeadStart>;
 
 class Fairness {
    public:
-    /// How a lease has ended.
-    enum class Release : std::uint8_t {
-        alone,       ///< no local call waits
-        followed,    ///< one does, and a round trip would cost it much
-        unhurried,   ///< one does, and the lease was much longer than a round trip
-        ends_streak  ///< one does, and Gaps calls for a break
-    };
-
     /// Returns true if the waiters hold back until on_reply(). Otherwise an attempt follows the release at
-    /// once. If that overtakes a rival, the rival goes first after the next release.
-    bool on_release(HeadStart until_reply, Release release) {
+    /// once. If that overtakes a rival, the rival goes first after the next release. If the lease
+    /// `was_long`, a round trip costs little.
+    bool on_release(HeadStart until_reply, bool was_long, bool ends_streak) {
         drop_if(open_, [&](const HeadStart& each) { return has_passed(each.ends, until_reply.began); });
         for (HeadStart& each : open_) {
             if (each.permit != until_reply.permit) continue;
             each.counters = until_reply.counters;
             each.has_own_notice = until_reply.has_own_notice;
         }
-        if (release == Release::alone || release == Release::ends_streak) has_served_old_rival_ = false;
-        if (has_served_old_rival_ || !(has_rivals_ || release >= Release::unhurried)) return false;
+        if (ends_streak) has_served_old_rival_ = false;
+        if (has_served_old_rival_ || !(has_rivals_ || was_long)) return false;
         if (has_passed(until_reply.ends, until_reply.began)) return false;  // no reply is due
         open_.push_back(std::move(until_reply));
         return true;
@@ -89,7 +82,10 @@ class Fairness {
         const std::chrono::microseconds age{now_us - given.rivals->since_us};
         const auto length = is_old ? age / tuning::part_of_age + tuning::wake_time : given.rivals->head_start;
         given.ends = given.began + std::min<std::chrono::nanoseconds>(length, tuning::long_interval);
-        on_rival_served(given.permit);  // an earlier head start gives way
+        drop_if(open_, [&](const HeadStart& each) {  // there is one for each permit, and for each rival
+            return each.rivals &&
+                   (each.permit == given.permit || each.rivals->since_us == given.rivals->since_us);
+        });
         open_.push_back(std::move(given));
         return has_held_back;
     }

@@ -51,8 +51,9 @@ class LocalQueues {
 
     // ---- in line -----------------------------------------------------------------------------------
 
-    /// Returns how many are in line with the waiter, or 0 if it may ask the nodes.
-    [[nodiscard]] std::size_t join(Waiter& waiter) {
+    enum class NextStep : std::uint8_t { ask, sleep, spin };
+
+    [[nodiscard]] NextStep join(Waiter& waiter) {
         const Lock lock{mutex_};
         LocalQueue& queue = *(waiter.queue_ = &table_.find_or_add(*waiter.claim));
         if (queue.line.size() == 0) queue.outage = {};
@@ -60,12 +61,14 @@ class LocalQueues {
         queue.outage.on_joined(waiter.how.wait_unreachable);
         queue.line.move_to(waiter, Place::in_line);
         if (queue.line.successor() == &waiter) queue.is_open = true;
-        if (advance(waiter)) return 0;
-        if (queue.asks_on_arrival(waiter, engine_, pools_))
-            return queue.line.move_to(waiter, Place::invited), 0;
+        if (advance(waiter)) return NextStep::ask;
+        if (queue.asks_on_arrival(waiter, engine_, pools_)) {
+            queue.line.move_to(waiter, Place::invited);
+            return NextStep::ask;
+        }
         queue.had_local_contention = true;
         arrival_.signal();
-        return queue.line.count(Place::in_line);
+        return queue.held && queue.line.size() <= tuning::spinning_max ? NextStep::spin : NextStep::sleep;
     }
 
     /// Takes the lease that the waiter has acquired, if any. Returns that, or the one that it was passed.
@@ -380,27 +383,27 @@ class LocalQueues {
 
     /// Returns true if the waiters hold back until the release is answered.
     [[nodiscard]] bool note_release(LocalQueue& queue, const Lease& lease) noexcept try {
-        using Release = Fairness::Release;
         const Waiter* const next = queue.line.front() != nullptr ? queue.line.front() : queue.line.next();
         if (next == nullptr && !queue.fairness.has_rivals()) return false;
         const TimePoint now = engine_.now();
         const auto held = now - lease.granted_at;
         const bool reads = lease.claim->only_reads();
-        Release release = next == nullptr ? Release::alone : Release::followed;
-        if (next != nullptr && held > 2 * std::int64_t{tuning::streak_max} * lease.summary->took)
-            release = Release::unhurried;
-        if (next != nullptr && !reads &&
-            queue.gaps.on_release(held, lease.claim->awaited().permits,
-                                  lease.origin != Origin::granted && !next->claim->only_reads(),
-                                  engine_.options().poll_share))
-            release = Release::ends_streak;
+        const bool was_passed_on =
+            next != nullptr && lease.origin == Origin::passed_on && !next->claim->only_reads();
+        const bool was_long =
+            was_passed_on || (next != nullptr && held > tuning::long_lease * lease.summary->took);
+        const bool ends_streak =
+            next == nullptr || (!reads && queue.gaps.on_release(held, lease.claim->awaited().permits,
+                                                                was_passed_on, engine_.options().poll_share));
+        if (ends_streak && lease.claim->pool && queue.gaps.due().count() > 0)
+            pools_.leave_to_pollers(*lease.claim);
         // After a reader, the nodes keep other readers behind a writer that they have notified (R47).
         const bool needs_reply = lease.keys->is_release_unanswered && lease.claim->has_queues() &&
                                  !(reads && queue.line.successor() == nullptr);
         const TimePoint reply_by = needs_reply ? now + engine_.deadlines().round_time() : now;
         if (!queue.fairness.on_release(
                 {lease.claim->permit, lease.ceilings(), now, reply_by, {}, queue.line.front() != nullptr},
-                release))
+                was_long, ends_streak))
             return false;
         if (next == nullptr) table_.remember(queue, reply_by);
         pools_.spare(lease.claim->awaited(), queue.fairness.head_starts());
@@ -426,9 +429,7 @@ class LocalQueues {
     void offer(LocalQueue& queue, const Claim& released, Lock& lock) noexcept {
         queue.is_open = true;
         const Waiter* const idle = released.pool ? queue.line.first_idle() : nullptr;
-        if (idle != nullptr && queue.has_room(*idle, engine_, pools_) &&
-            (queue.gaps.due().count() == 0 || queue.line.count(Place::front) > 0))
-            return invite(&queue, released, lock);
+        if (idle != nullptr && queue.has_room(*idle, engine_, pools_)) return invite(&queue, released, lock);
         queue.line.front() != nullptr ? wake(*queue.line.front(), lock) : wake_successor(queue, lock);
     }
 

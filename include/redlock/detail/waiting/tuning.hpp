@@ -26,9 +26,10 @@ inline constexpr int estimate_decay = 8;
 
 // ---- fairness ----------------------------------------------------------------------------------------
 
-/// Leaving the resources free costs about a round trip, so a process does that once in this many grants,
-/// unless it owes it to a rival. Releases 0.2 to 0.4 use the same number.
+/// A break costs about a round trip, so a process takes one only after this many grants. So do 0.2 to 0.4.
 inline constexpr std::size_t streak_max = 16;
+/// After a lease of this many round trips, it costs 3% to wait for the reply to its release.
+inline constexpr int long_lease = 32;
 /// A change of holder takes up to this many rounds: the notice, an attempt that comes too early, an enlist
 /// and another attempt.
 inline constexpr int rounds_per_change = 4;

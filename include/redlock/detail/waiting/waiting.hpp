@@ -64,9 +64,9 @@ class Waiting {
         Wait wait{waiter, {engine_, queues_, waiter}, Enlistment{waiter}};
         const Pools::Visit visit{pools_, *waiter.claim};
         const ScopeExit at_end{[this, &wait] { end(wait); }};
-        if (const std::size_t in_line = queues_.join(waiter); in_line > 0) {
+        if (const auto next = queues_.join(waiter); next != LocalQueues::NextStep::ask) {
             hold_back(wait);
-            if (may_block) queues_.block_in_line(waiter, /*may_spin=*/in_line <= tuning::spinning_max);
+            if (may_block) queues_.block_in_line(waiter, /*may_spin=*/next == LocalQueues::NextStep::spin);
             if (may_block && waiter.place() == Place::outside) {
                 call->has_bypassed_engine = true;
                 co_return queues_.leave(waiter);
@@ -156,11 +156,17 @@ class Waiting {
             }
             hold_back(wait);
             queues_.rest(waiter);
-            Enlisted enlisted{
-                Found::no_queue,
-                given.empty() ? engine_.now() : first_of(first_end_of(given), waiter.budget().last_start())};
-            if (all_of(given, [](const HeadStart& each) { return each.rivals.has_value(); }))
-                enlisted = co_await node_queue_.enlist(wait.enlistment, enlisted.check_at);
+            const TimePoint until =
+                first_of(given.empty() ? engine_.now() : first_end_of(given), waiter.budget().last_start());
+            Enlisted enlisted{Found::no_queue, until};
+            if (all_of(given, [](const HeadStart& each) { return each.rivals.has_value(); })) {
+                // The nodes serve the rival sooner if the enlist comes after its attempt.
+                enlisted.check_at =
+                    given.empty() ? until
+                                  : first_of(until, given.front().began + waiter.budget().attempt_takes);
+                if (has_passed(enlisted.check_at, engine_.now()))
+                    enlisted = co_await node_queue_.enlist(wait.enlistment, until);
+            }
             // After a head start the rival usually holds the lock, and a look costs less than an attempt.
             must_look = enlisted.found == Found::head_start;
             if (enlisted.found == Found::no_queue) co_await queues_.pause(waiter, enlisted.check_at);
@@ -238,7 +244,10 @@ class Waiting {
         return queues_.read(waiter, [&](const LocalQueue& queue) {
             return Attempt{.ttl = waiter.how.ttl,
                            .arbiter = wait.arbiter,
-                           .tokens_to_reserve = waiter.claim->is_exclusive() ? queue.tokens_to_reserve : 1,
+                           .tokens_to_reserve =
+                               waiter.claim->is_exclusive()
+                                   ? std::max<std::int64_t>(queue.tokens_to_reserve, std::ssize(queue.line))
+                                   : 1,
                            .is_last = is_last,
                            .since_us = queue.line.since_us_of(waiter),
                            .permit = wait.enlistment.permit(),
