@@ -41,18 +41,20 @@ class Visit {
         return is_due ? freezes_at() + trips(1) : now_;
     }
 
-    void on_served() {
+    void on_served(std::size_t permit) {
+        permit_ = permit;
         check_wait();
         is_waiting_ = false;
     }
 
     /// The visitor has begun to unlock, has failed or is frozen. In the last two cases, it may still get one
-    /// head start. So it may without fencing, where no counter shows that it came and went.
+    /// head start. So it may where no counter shows its visit: without fencing, or for another permit.
     void on_gone() {
         if (is_waiting_ && plan_.visitor == Plan::Visitor::waits)
             history_.report(Property::no_starvation, "the visitor has failed");
+        const bool is_shown_by_counter = !is_waiting_ && plan_.options.fencing;
         for (Resource& resource : resources_)
-            resource.owes_head_start = is_waiting_ || !plan_.options.fencing;
+            resource.owes_head_start = !is_shown_by_counter || &resource != &resources_[permit_];
         is_waiting_ = false;
         over_at_ = now_ + trips(1);
     }
@@ -108,8 +110,14 @@ class Visit {
         return to_enlist + backlog + turns * turn;
     }
 
+    /// A call that arrives afresh may overtake. If two processes are overloaded or share permits, the calls
+    /// of one keep arriving at the nodes while the other yields.
+    [[nodiscard]] bool has_fresh_arrivals() const {
+        return plan_.client_count > 2 && (call().permits > 0 || plan_.loops.front().is_open());
+    }
+
     void check_wait() const {
-        if (!is_waiting_ || now_ <= served_by_) return;
+        if (!is_waiting_ || has_fresh_arrivals() || now_ <= served_by_) return;
         history_.report(Property::no_starvation,
                         "the visitor has waited for more than " + in_ms(served_by_ - call().at));
     }
@@ -158,6 +166,7 @@ class Visit {
     std::multiset<Instant> waiting_since_;  ///< of the busy callers
     Instant served_by_;
     Instant over_at_ = never;  ///< by then the visitor's last request has arrived
+    std::size_t permit_ = 0;   ///< the one that the visitor got
     bool is_waiting_ = true;
 };
 

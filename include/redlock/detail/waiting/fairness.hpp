@@ -33,8 +33,7 @@ struct HeadStart {
     TimePoint began{};
     TimePoint ends{};
     std::optional<Rivals> rivals{};  ///< empty until the reply says whom the release has notified
-    /// This process has released again while a local waiter was enlisted, so a notice proves nothing.
-    bool has_own_notice = false;
+    bool was_overtaken = false;  ///< by a local call; then a notice does not show that the rival was served
 };
 using HeadStarts = std::vector<HeadStart>;
 
@@ -58,7 +57,7 @@ class Fairness {
         for (HeadStart& each : open_) {
             if (each.permit != until_reply.permit) continue;
             each.counters = until_reply.counters;
-            each.has_own_notice = until_reply.has_own_notice;
+            each.was_overtaken = true;
         }
         if (ends_streak) has_served_old_rival_ = false;
         if (has_served_old_rival_ || !(has_rivals_ || was_long)) return false;
@@ -78,8 +77,7 @@ class Fairness {
         const bool is_old = given.rivals->head_start.count() == 0;
         if (is_old && has_served_old_rival_) return has_held_back;
         has_served_old_rival_ = is_old && has_held_back;
-        given.rivals->since_us = std::min(given.rivals->since_us, now_us);
-        const std::chrono::microseconds age{now_us - given.rivals->since_us};
+        const std::chrono::microseconds age{now_us - std::min(given.rivals->since_us, now_us)};
         const auto length = is_old ? age / tuning::part_of_age + tuning::wake_time : given.rivals->head_start;
         given.ends = given.began + std::min<std::chrono::nanoseconds>(length, tuning::long_interval);
         drop_if(open_, [&](const HeadStart& each) {  // there is one for each permit, and for each rival
@@ -93,7 +91,7 @@ class Fairness {
     /// A rival has had its chance: it holds the permit, the counters have risen, or a notice has come back.
     void on_rival_served(std::size_t permit, bool is_notice = false) noexcept {
         drop_if(open_, [&](const HeadStart& each) {
-            return each.permit == permit && each.rivals && !(is_notice && each.has_own_notice);
+            return each.permit == permit && each.rivals && !(is_notice && each.was_overtaken);
         });
     }
 
@@ -103,7 +101,6 @@ class Fairness {
                 [&](const HeadStart& each) { return each.rivals && has_passed(end_for(each, budget), now); });
     }
 
-    void on_denied() noexcept { has_rivals_ = true; }
     /// Overload lasts from a wait that runs out until the next grant, and only while several calls wait.
     void set_overloaded(bool is_overloaded) noexcept { is_overloaded_ = is_overloaded; }
 
@@ -137,7 +134,7 @@ class Fairness {
     }
 
     HeadStarts open_;
-    bool has_rivals_ = false;            ///< as far as the last attempt or release showed
+    bool has_rivals_ = false;            ///< as far as the last release showed
     bool has_served_old_rival_ = false;  ///< in this streak
     bool is_overloaded_ = false;
 };

@@ -44,6 +44,13 @@ struct LocalQueue {
     std::optional<TimePoint> polled_until;      ///< a holder notified nobody, so waiters poll until then
     std::chrono::nanoseconds attempt_takes{0};  ///< a cautious estimate, from the recent attempts
 
+    /// Call it before a waiter joins an empty line.
+    void begin_afresh() noexcept {
+        outage = {};
+        is_open = true;
+        if (!held && !shared) gaps = {};
+    }
+
     /// Learns how long an attempt takes. One stall adds little, but a slowdown that lasts is soon known.
     void note_attempt(std::chrono::nanoseconds took, std::chrono::nanoseconds round_trip) noexcept {
         const auto most = 2 * std::max(attempt_takes, round_trip) + tuning::timer_lateness;
@@ -72,7 +79,7 @@ struct LocalQueue {
         if (held && held->remaining(now).count() > 0) return held->valid_until();
         if (!shared || !waiter.claim->is_exclusive()) return std::nullopt;
         const TimePoint granted = now + -shared->since_grant(now);
-        const TimePoint end = granted + head_start_for(granted - shared->granted_at);
+        const TimePoint end = granted + head_start_for(waiter.budget().attempt_takes);
         return has_passed(granted, waiter.budget().began) || has_passed(end, now) ? std::nullopt
                                                                                   : std::optional{end};
     }
@@ -114,9 +121,9 @@ struct LocalQueue {
         }
         REDLOCK_MARK("short_reader_after_failure", is_short && !is_open);
         // If the nodes are near, a reader rather waits to join the front's group.
-        const std::chrono::nanoseconds trip = engine.deadlines().round_trip();
-        const bool will_join = waiter.claim->is_joinable() && trip.count() > 0 &&
-                               tuning::rounds_per_change * trip < engine.options().pass_limit;
+        const auto change = tuning::rounds_per_change * engine.deadlines().round_trip();
+        const bool will_join =
+            waiter.claim->is_joinable() && change.count() > 0 && change < engine.options().pass_limit;
         return (is_short || (is_open && !will_join)) && has_room(waiter, engine, pools);
     }
 };

@@ -51,24 +51,21 @@ class LocalQueues {
 
     // ---- in line -----------------------------------------------------------------------------------
 
-    enum class NextStep : std::uint8_t { ask, sleep, spin };
-
-    [[nodiscard]] NextStep join(Waiter& waiter) {
+    /// Returns true if the waiter must wait in line.
+    [[nodiscard]] bool join(Waiter& waiter) {
         const Lock lock{mutex_};
         LocalQueue& queue = *(waiter.queue_ = &table_.find_or_add(*waiter.claim));
-        if (queue.line.size() == 0) queue.outage = {};
-        if (queue.line.size() == 0 && !queue.held && !queue.shared) queue.gaps = {};
+        if (queue.line.size() == 0) queue.begin_afresh();
         queue.outage.on_joined(waiter.how.wait_unreachable);
         queue.line.move_to(waiter, Place::in_line);
-        if (queue.line.successor() == &waiter) queue.is_open = true;
-        if (advance(waiter)) return NextStep::ask;
+        if (advance(waiter)) return false;
         if (queue.asks_on_arrival(waiter, engine_, pools_)) {
             queue.line.move_to(waiter, Place::invited);
-            return NextStep::ask;
+            return false;
         }
         queue.had_local_contention = true;
         arrival_.signal();
-        return queue.held && queue.line.size() <= tuning::spinning_max ? NextStep::spin : NextStep::sleep;
+        return true;
     }
 
     /// Takes the lease that the waiter has acquired, if any. Returns that, or the one that it was passed.
@@ -88,9 +85,9 @@ class LocalQueues {
 
     /// Blocks the calling thread outside the engine, so that passing it a lease costs about as much as a
     /// mutex. It returns once the waiter has left the line, its timer is due, or it may have to drive.
-    void block_in_line(Waiter& waiter, bool may_spin) {
+    void block_in_line(Waiter& waiter) {
         if (has_no_blocking_) return;
-        if (may_spin && spinner_.spin_until([&] { return waiter.place() != Place::in_line; })) return;
+        if (spinner_.spin_until([&] { return waiter.place() != Place::in_line; })) return;
         const auto cancel = [&] {
             Lock own{mutex_};
             wake(waiter, own);
@@ -199,7 +196,6 @@ class LocalQueues {
             std::min(std::max(took, queue.attempt_takes), waiter.budget_.attempt_time);
         queue.outage.on_answer();
         if (*failure != errc::contended) return;
-        if (!queue.shared) queue.fairness.on_denied();
         const auto left = failure->holder_remaining();
         queue.taken_until =
             left ? std::optional{engine_.now() + std::min(*left, max_duration)} : std::nullopt;
@@ -395,15 +391,15 @@ class LocalQueues {
         const bool ends_streak =
             next == nullptr || (!reads && queue.gaps.on_release(held, lease.claim->awaited().permits,
                                                                 was_passed_on, engine_.options().poll_share));
-        if (ends_streak && lease.claim->pool && queue.gaps.due().count() > 0)
+        // A front that is in an attempt would take a permit back much later than the gap ends.
+        if (ends_streak && lease.claim->pool && queue.gaps.due().count() > 0 &&
+            queue.line.count(Place::front) == 0)
             pools_.leave_to_pollers(*lease.claim);
         // After a reader, the nodes keep other readers behind a writer that they have notified (R47).
-        const bool needs_reply = lease.keys->is_release_unanswered && lease.claim->has_queues() &&
-                                 !(reads && queue.line.successor() == nullptr);
+        const bool needs_reply = lease.keys->is_release_unanswered && lease.claim->has_queues() && !reads;
         const TimePoint reply_by = needs_reply ? now + engine_.deadlines().round_time() : now;
-        if (!queue.fairness.on_release(
-                {lease.claim->permit, lease.ceilings(), now, reply_by, {}, queue.line.front() != nullptr},
-                was_long, ends_streak))
+        if (!queue.fairness.on_release({lease.claim->permit, lease.ceilings(), now, reply_by}, was_long,
+                                       ends_streak))
             return false;
         if (next == nullptr) table_.remember(queue, reply_by);
         pools_.spare(lease.claim->awaited(), queue.fairness.head_starts());

@@ -29,10 +29,10 @@
 #include "redlock/detail/lock/reporter.hpp"
 #include "redlock/detail/protocol/command.hpp"
 #include "redlock/detail/protocol/notices.hpp"
+#include "redlock/detail/protocol/queue_report.hpp"
 #include "redlock/detail/protocol/quorum.hpp"
 #include "redlock/detail/protocol/vacancies.hpp"
 #include "redlock/detail/waiting/local_queues.hpp"
-#include "redlock/detail/waiting/queue_report.hpp"
 #include "redlock/task.hpp"
 #include "redlock/token.hpp"
 
@@ -124,12 +124,14 @@ class NodeQueue {
         const bool has_missed =
             own.notices() >= quorum() && claim.resources.size() == 1 && own.permit_ < claim.permits;
         own.permit_.reset();
-        const bool is_denied_writer = failed != nullptr && !claim.has_readers();
-        if (is_denied_writer && claim.permits == 0 && failed->tally.denied() >= quorum())
-            own.quick_attempts_ = 0;
-        // A writer behind readers stays in the queues, or new readers would get in (R47).
-        const auto names_readers = [](const Ballot& ballot) { return ballot.holder() == held_by_readers; };
-        if (is_denied_writer && claim.permits == 0 && any_of(failed->ballots, names_readers)) return;
+        if (failed != nullptr && claim.permits == 0) {
+            const auto names = [&](std::int64_t holder) {
+                return any_of(failed->ballots, [&](const Ballot& each) { return each.holder() == holder; });
+            };
+            if (failed->tally.denied() >= quorum() && !names(writer_is_waiting)) own.quick_attempts_ = 0;
+            // A writer behind readers stays in the queues, or new readers would get in (R47).
+            if (!claim.has_readers() && names(held_by_readers)) return;
+        }
         delist(own, /*found_no_permit=*/failed != nullptr);
         if (has_missed) own.misses_ = std::min(own.misses_ + 1, tuning::misses_max);
     }
@@ -197,11 +199,11 @@ class NodeQueue {
         return std::max(tuning::long_interval, tuning::polls_per_check * engine_.options().retry.cap);
     }
 
-    /// Builds the round that queues the waiter, behind the rivals that have a head start. The waiter gets a
-    /// new number each time it rejoins, so that a late request to leave cannot remove it.
+    /// Builds the round that queues the waiter. It gets a new number each time it rejoins, so that
+    /// a late request to leave cannot remove it.
     [[nodiscard]] RoundPtr enlist_round(Enlistment& own, const HeadStarts& given) {
         const Waiter& waiter = own.waiter_;
-        auto [since_us, gap] = local_queues_.read(waiter, [&](const LocalQueue& queue) {
+        const auto [since_us, gap] = local_queues_.read(waiter, [&](const LocalQueue& queue) {
             return std::pair{queue.line.since_us_of(waiter), queue.gaps.due()};
         });
         own.notified_by_.clear();
@@ -214,11 +216,7 @@ class NodeQueue {
             own.number_ = enlisted_.emplace(number, &own).first->first;
         }
         std::vector<Yielded> yielded;
-        for (const HeadStart& each : given) {
-            yielded.push_back({each.permit, each.counters});
-            if (each.rivals && waiter.claim->permits == 0)
-                since_us = std::max(since_us, each.rivals->since_us + 1);
-        }
+        for (const HeadStart& each : given) yielded.push_back({each.permit, each.counters});
         const TimePoint started = engine_.now();
         const TimePoint deadline =
             first_of(started + engine_.deadlines().round_time(), waiter.budget().last_start());
@@ -283,7 +281,10 @@ class NodeQueue {
     /// or if such holders have been seen.
     [[nodiscard]] TimePoint plan_check(Enlistment& own, const QueueReport& report, TimePoint started,
                                        TimePoint planned) const {
-        const TimePoint at_end = started + delay_to_end_of_lease(report, own.waiter_.budget().attempt_takes);
+        // PTTL rounds down. The waiters ahead try first; the clamp keeps a wild rank from overflowing.
+        const auto per_waiter = own.waiter_.budget().attempt_takes + tuning::timer_lateness;
+        const auto stagger = std::clamp<std::int64_t>(report.rank, 0, INT16_MAX) * per_waiter;
+        const TimePoint at_end = started + report.free_in + 2 * tuning::timer_lateness + stagger;
         auto interval = own.interval_;
         const bool polls = local_queues_.read(own.waiter_, [&](const LocalQueue& queue) {
             const auto shorten = [&](const Waiter& each) {

@@ -50,27 +50,23 @@ class QueueTable {
         queue_count_ = queues_.size();
     }
 
-    /// Keeps the queue until `until`, even without waiters.
+    /// Keeps the queue at least until `until`, even without waiters.
     void remember(LocalQueue& queue, TimePoint until) noexcept {
         Entry& entry = entry_of(queue);
         if (!entry.kept_until) remembered_.push_back(entry);
         entry.kept_until = last_of(until, entry.kept_until.value_or(until));
-        first_expiry_ = first_of(first_expiry_, entry.kept_until);
         has_remembered_ = true;
     }
 
     void forget_expired(TimePoint now) noexcept {
-        if (!first_expiry_ || !has_passed(*first_expiry_, now)) return;
-        first_expiry_.reset();
+        if (!has_passed(next_sweep_.value_or(now), now)) return;
+        next_sweep_ = now + tuning::first_interval;
         for (Entry* next = remembered_.first(); next != nullptr;) {
             Entry& entry = *std::exchange(next, next->next);
-            if (has_passed(*entry.kept_until, now)) {
-                remembered_.remove(entry);
-                entry.kept_until.reset();
-                erase_if_unused(entry);
-            } else {
-                first_expiry_ = first_of(first_expiry_, entry.kept_until);
-            }
+            if (!has_passed(*entry.kept_until, now)) continue;
+            remembered_.remove(entry);
+            entry.kept_until.reset();
+            erase_if_unused(entry);
         }
         has_remembered_ = !remembered_.empty();
     }
@@ -97,7 +93,7 @@ class QueueTable {
 
     std::map<ClaimName, Entry, ByClaimName> queues_;
     List<Entry> remembered_;
-    std::optional<TimePoint> first_expiry_;  ///< of the remembered queues
+    std::optional<TimePoint> next_sweep_;
     std::atomic<bool> has_remembered_{false};
     std::atomic<std::size_t> queue_count_{0};
 };

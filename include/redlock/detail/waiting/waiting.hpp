@@ -64,9 +64,9 @@ class Waiting {
         Wait wait{waiter, {engine_, queues_, waiter}, Enlistment{waiter}};
         const Pools::Visit visit{pools_, *waiter.claim};
         const ScopeExit at_end{[this, &wait] { end(wait); }};
-        if (const auto next = queues_.join(waiter); next != LocalQueues::NextStep::ask) {
+        if (queues_.join(waiter)) {
             hold_back(wait);
-            if (may_block) queues_.block_in_line(waiter, /*may_spin=*/next == LocalQueues::NextStep::spin);
+            if (may_block) queues_.block_in_line(waiter);
             if (may_block && waiter.place() == Place::outside) {
                 call->has_bypassed_engine = true;
                 co_return queues_.leave(waiter);
@@ -142,38 +142,44 @@ class Waiting {
     /// Waits behind the rivals that have a head start (R74), and then leaves a gap if one is due (R40).
     Task<Step> let_others_go_first(Wait& wait) {
         Waiter& waiter = wait.waiter;
-        for (bool must_look = false;;) {
-            const Verdict verdict =
-                co_await engine_.next_turn(waiter.call);  // follow a release that was just submitted
+        for (Found found = Found::free;;) {
+            // The attempt must follow a release that was just submitted.
+            const Verdict verdict = co_await engine_.next_turn(waiter.call);
             if (verdict == Verdict::cancelled) co_return wait.giving_up.cancelled();
             const HeadStarts given = queues_.end_rest(waiter);
             const std::optional<std::size_t> named = wait.enlistment.permit();
-            must_look = must_look && wait.enlistment.notices() == 0 && waiter.is_at_front();
-            if (named ? !covers(given, *named) : given.empty() && !must_look) break;
-            if (has_passed(waiter.budget().last_start(), engine_.now())) {
-                if (given.empty()) break;
-                co_return wait.giving_up.reason();
+            const bool must_yield = named ? covers(given, *named) : !given.empty();
+            const bool has_time = !has_passed(waiter.budget().last_start(), engine_.now());
+            if (must_yield && !has_time) co_return wait.giving_up.reason();
+            // If a head start has run out, the rival usually holds the lock, so an attempt would be wasted.
+            const bool is_unsure = found == Found::head_start && wait.enlistment.notices() == 0;
+            if (must_yield || (is_unsure && has_time && waiter.is_at_front())) {
+                found = co_await give_way(wait, given);
+            } else if (const auto gap = queues_.take_gap(waiter); gap.count() > 0) {
+                co_await leave_gap(wait, gap);
+            } else {
+                co_return std::nullopt;
             }
-            hold_back(wait);
-            queues_.rest(waiter);
-            const TimePoint until =
-                first_of(given.empty() ? engine_.now() : first_end_of(given), waiter.budget().last_start());
-            Enlisted enlisted{Found::no_queue, until};
-            if (all_of(given, [](const HeadStart& each) { return each.rivals.has_value(); })) {
-                // The nodes serve the rival sooner if the enlist comes after its attempt.
-                enlisted.check_at =
-                    given.empty() ? until
-                                  : first_of(until, given.front().began + waiter.budget().attempt_takes);
-                if (has_passed(enlisted.check_at, engine_.now()))
-                    enlisted = co_await node_queue_.enlist(wait.enlistment, until);
-            }
-            // After a head start the rival usually holds the lock, and a look costs less than an attempt.
-            must_look = enlisted.found == Found::head_start;
-            if (enlisted.found == Found::no_queue) co_await queues_.pause(waiter, enlisted.check_at);
-            if (must_look || enlisted.found == Found::holder) co_await pause(wait, enlisted.check_at);
         }
-        if (const auto gap = queues_.take_gap(waiter); gap.count() > 0) co_await leave_gap(wait, gap);
-        co_return std::nullopt;
+    }
+
+    /// Waits for the release's reply, and for the rival's attempt, which an enlist would delay. Then enlists.
+    Task<Found> give_way(Wait& wait, const HeadStarts& given) {
+        const TimeBudget& budget = wait.waiter.budget();
+        hold_back(wait);
+        queues_.rest(wait.waiter);
+        const TimePoint end =
+            given.empty() ? engine_.now() : first_of(first_end_of(given), budget.last_start());
+        Enlisted step{Found::no_queue, end};
+        if (all_of(given, [](const HeadStart& each) { return each.rivals.has_value(); })) {
+            if (!given.empty()) step.check_at = first_of(end, given.front().began + budget.attempt_takes);
+            if (has_passed(step.check_at, engine_.now()))
+                step = co_await node_queue_.enlist(wait.enlistment, end);
+        }
+        if (step.found == Found::no_queue) co_await queues_.pause(wait.waiter, step.check_at);
+        if (step.found == Found::holder || step.found == Found::head_start)
+            co_await pause(wait, step.check_at);
+        co_return step.found;
     }
 
     /// Leaves the resources free for a while, because clients that poll are in no queue.

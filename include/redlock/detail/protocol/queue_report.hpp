@@ -9,9 +9,8 @@
 #include <vector>
 
 #include "redlock/detail/base/loops.hpp"
-#include "redlock/detail/nodes/round.hpp"
+#include "redlock/detail/protocol/reply.hpp"
 #include "redlock/detail/protocol/vacancies.hpp"
-#include "redlock/detail/waiting/tuning.hpp"
 #include "redlock/result.hpp"
 
 namespace redlock { inline namespace v0_5 { namespace detail {
@@ -65,23 +64,14 @@ struct QueueReport {
     return -1;
 }
 
-/// Returns true if a quorum names a different holder than before, although the waiter has not moved up.
+/// Returns true if a quorum names a different holder than before, although the waiter was next.
 /// Attempts that split the vote do not count as holders.
 [[nodiscard]] inline bool holder_has_changed(const QueueReport& before, const QueueReport& now,
                                              std::size_t quorum) noexcept {
-    if (now.rank < before.rank) return false;
+    if (before.rank > 0 || now.rank > 0) return false;
     const std::int64_t old_holder = holder_of(before, quorum);
     const std::int64_t holder = holder_of(now, quorum);
     return old_holder != -1 && holder != -1 && old_holder != holder;
-}
-
-/// Returns how long after joining the queues a waiter retries if the lease expires without a release. Waiters
-/// retry one after another, in queue order.
-[[nodiscard]] inline std::chrono::nanoseconds delay_to_end_of_lease(
-    const QueueReport& report, std::chrono::nanoseconds attempt_takes) noexcept {
-    const auto key_is_gone = report.free_in + std::chrono::milliseconds{1};           // PTTL rounds down
-    const std::int64_t ahead = std::clamp<std::int64_t>(report.rank, 0, UINT16_MAX);  // against an overflow
-    return key_is_gone + tuning::timer_lateness + ahead * (attempt_takes + tuning::timer_lateness);
 }
 
 }}}  // namespace redlock::detail
