@@ -110,14 +110,20 @@ class Visit {
         return to_enlist + backlog + turns * turn;
     }
 
-    /// A call that arrives afresh may overtake. If two processes are overloaded or share permits, the calls
-    /// of one keep arriving at the nodes while the other yields.
-    [[nodiscard]] bool has_fresh_arrivals() const {
-        return plan_.client_count > 2 && (call().permits > 0 || plan_.loops.front().is_open());
+    /// One busy process does not know that the other yields. So it overtakes by chance if its calls keep
+    /// arriving afresh, as under overload and with permits, or if the lock changes hands while the visitor is
+    /// in only some of the queues. Then the visitor must only be served within its wait.
+    [[nodiscard]] bool depends_on_chance() const {
+        const auto [least, most] =
+            std::minmax_element(plan_.distances.begin(), plan_.distances.begin() + plan_.node_count);
+        const auto overtakes = [skew = *most - *least](const Plan::Loop& loop) {
+            return loop.is_open() || loop.call.permits > 0 || loop.call.hold / 2 < skew;
+        };
+        return plan_.client_count > 2 && std::any_of(plan_.loops.begin(), plan_.loops.end(), overtakes);
     }
 
     void check_wait() const {
-        if (!is_waiting_ || has_fresh_arrivals() || now_ <= served_by_) return;
+        if (!is_waiting_ || depends_on_chance() || now_ <= served_by_) return;
         history_.report(Property::no_starvation,
                         "the visitor has waited for more than " + in_ms(served_by_ - call().at));
     }

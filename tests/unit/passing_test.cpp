@@ -352,7 +352,7 @@ TEST(PollShare, R40_a_busy_process_leaves_the_resource_free_for_that_share_of_th
 TEST(PollShare, R40_short_gaps_add_up_and_none_is_longer_than_50_ms) {
     detail::Gaps gaps;
     const auto gap_after = [&](std::chrono::nanoseconds held) {
-        EXPECT_TRUE(gaps.on_release(held, 0, /*was_passed_on=*/true, Options{}.poll_share));
+        EXPECT_TRUE(gaps.on_release(held, 0, /*was_passed_on=*/true, Options{}));
         return gaps.take();
     };
     EXPECT_EQ(gap_after(4ms), 0ms);

@@ -173,7 +173,7 @@ class Locker : public EngineEvents, public LeaseEvents {
     Permits<> permits_{engine_, rounds_, algorithm_, pools_};
     Attempts<> attempts_{engine_, algorithm_, permits_};
     LocalQueues queues_{engine_, pools_, reporter()};
-    Waiting<> waiting_{engine_, attempts_, queues_, pools_, *this, reporter()};
+    Waiting<> waiting_{engine_, attempts_, queues_, *this, reporter()};
     Repairer<> repairer_{engine_, rounds_, algorithm_, *this};
     Renewer<> renewer_{engine_, algorithm_, *this, reporter()};
     NodeWatch<> watch_{engine_, renewer_, repairer_};

@@ -126,6 +126,7 @@ class Pools {
 
     /// Returns how many permits seem free.
     [[nodiscard]] std::size_t free_count(const Claim& claim) const noexcept {
+        if (claim.permits == 0) return 0;
         const std::lock_guard lock{mutex_};
         const auto entry = pools_.find(claim);
         return entry != pools_.end() ? entry->second.free : claim.permits;

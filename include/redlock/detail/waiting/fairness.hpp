@@ -20,10 +20,9 @@
 
 namespace redlock { inline namespace v0_5 { namespace detail {
 
-/// Returns the time that a notified waiter needs to take the resources.
-[[nodiscard]] constexpr std::chrono::nanoseconds head_start_for(
-    std::chrono::nanoseconds attempt_takes) noexcept {
-    return tuning::rounds_per_change * attempt_takes + tuning::wake_time;
+/// Returns the time that a notified waiter needs to take the resources, if an `attempt` takes that long.
+[[nodiscard]] constexpr std::chrono::nanoseconds head_start_for(std::chrono::nanoseconds attempt) noexcept {
+    return tuning::rounds_per_change * attempt + tuning::wake_time;
 }
 
 /// The resources, or one permit, that the local waiters leave free after a release.
@@ -38,7 +37,7 @@ struct HeadStart {
 using HeadStarts = std::vector<HeadStart>;
 
 [[nodiscard]] inline bool covers(const HeadStarts& some, std::size_t permit) noexcept {
-    return any_of(some, [&](const HeadStart& each) { return each.permit == permit; });
+    return any_of(some, [&](const auto& each) { return each.permit == permit; });
 }
 
 [[nodiscard]] inline TimePoint first_end_of(const HeadStarts& some) noexcept {
@@ -52,8 +51,8 @@ class Fairness {
     /// Returns true if the waiters hold back until on_reply(). Otherwise an attempt follows the release at
     /// once. If that overtakes a rival, the rival goes first after the next release. If the lease
     /// `was_long`, a round trip costs little.
-    bool on_release(HeadStart until_reply, bool was_long, bool ends_streak) {
-        drop_if(open_, [&](const HeadStart& each) { return has_passed(each.ends, until_reply.began); });
+    bool on_release(const HeadStart& until_reply, bool was_long, bool ends_streak) {
+        drop_if(open_, [&](const auto& each) { return has_passed(each.ends, until_reply.began); });
         for (HeadStart& each : open_) {
             if (each.permit != until_reply.permit) continue;
             each.counters = until_reply.counters;
@@ -62,15 +61,14 @@ class Fairness {
         if (ends_streak) has_served_old_rival_ = false;
         if (has_served_old_rival_ || !(has_rivals_ || was_long)) return false;
         if (has_passed(until_reply.ends, until_reply.began)) return false;  // no reply is due
-        open_.push_back(std::move(until_reply));
+        open_.push_back(until_reply);
         return true;
     }
 
     /// Returns true if the waiters have held back for this reply. `now_us` is the wall clock.
     bool on_reply(HeadStart given, std::int64_t now_us) {
-        const bool has_held_back = drop_if(open_, [&](const HeadStart& each) {
-                                       return each.permit == given.permit && !each.rivals;
-                                   }) > 0;
+        const auto awaits = [&](const auto& each) { return each.permit == given.permit && !each.rivals; };
+        const bool has_held_back = drop_if(open_, awaits) > 0;
         has_rivals_ = given.rivals || is_yielding(given.began);
         if (!given.rivals) return has_held_back;
         // A busy process of 0.2 to 0.4 yields once per streak, so it gets no more than that.
@@ -95,10 +93,10 @@ class Fairness {
         });
     }
 
-    /// A head start that this waiter has cut short delays no other.
-    void on_attempt(const TimeBudget& budget, TimePoint now) noexcept {
+    /// A head start that has ended for this waiter delays no other.
+    void drop_ended(const TimeBudget& budget, TimePoint now) noexcept {
         drop_if(open_,
-                [&](const HeadStart& each) { return each.rivals && has_passed(end_for(each, budget), now); });
+                [&](const auto& each) { return each.rivals && has_passed(end_for(each, budget), now); });
     }
 
     /// Overload lasts from a wait that runs out until the next grant, and only while several calls wait.
@@ -129,8 +127,7 @@ class Fairness {
 
    private:
     [[nodiscard]] bool is_yielding(TimePoint now) const noexcept {
-        return any_of(open_,
-                      [&](const HeadStart& each) { return each.rivals && !has_passed(each.ends, now); });
+        return any_of(open_, [&](const auto& each) { return each.rivals && !has_passed(each.ends, now); });
     }
 
     HeadStarts open_;
@@ -145,10 +142,10 @@ class Gaps {
    public:
     /// Counts a release that a local waiter follows. Returns true if it ends a streak.
     bool on_release(std::chrono::nanoseconds held, std::size_t permits, bool was_passed_on,
-                    double poll_share) noexcept {
+                    const Options& options) noexcept {
         const double busy =
             static_cast<double>(held.count()) / static_cast<double>(std::max<std::size_t>(permits, 1));
-        earned_ns_ = std::min(earned_ns_ + busy * poll_share / (1 - poll_share),
+        earned_ns_ = std::min(earned_ns_ + busy * options.poll_share / (1 - options.poll_share),
                               static_cast<double>(tuning::gap_max.count()));
         if (!was_passed_on && ++releases_ % std::max(tuning::streak_max, permits) != 0) return false;
         if (earned_ns_ >= static_cast<double>(tuning::timer_lateness.count()))

@@ -10,7 +10,6 @@
 #include <vector>
 
 #include "redlock/detail/base/assert.hpp"
-#include "redlock/detail/base/format.hpp"
 #include "redlock/detail/engine/engine.hpp"
 #include "redlock/detail/lock/failures.hpp"
 #include "redlock/detail/waiting/local_queues.hpp"
@@ -70,16 +69,12 @@ class GivingUp {
             holds = static_cast<bool>(own);
             return own ? own->valid_until() : queue.taken_until;
         });
-        const auto about = [&](errc code, const char* text) {
-            return Failure{code, joined({text, describe(*waiter_.claim)})};
-        };
-        if (is_silent)
-            return failure_.value_or(
-                about(errc::unreachable, "no quorum answered this process's other waiters for "));
-        Failure failure =
-            holds
-                ? about(errc::contended, "this process itself holds ")
-                : failure_.value_or(about(errc::contended, "other callers in this process are waiting for "));
+        const char* const why = is_silent ? "no quorum answered this process's other waiters for "
+                                : holds   ? "this process itself holds "
+                                          : "other callers in this process are waiting for ";
+        Failure failure{is_silent ? errc::unreachable : errc::contended, why + describe(*waiter_.claim)};
+        if (is_silent) return failure_.value_or(failure);
+        if (failure_ && !holds) failure = *failure_;
         failure.set_attempts(attempts_);
         std::optional<std::chrono::milliseconds> left;
         if (taken_until && !has_passed(*taken_until, now))

@@ -42,8 +42,10 @@ class Line {
             list.insert_after(from == Place::outside ? list.last() : last_before(list, waiter), waiter);
         if (front_ == &waiter) front_ = nullptr;
         if (to == Place::front || to == Place::resting) front_ = &waiter;
-        from == Place::outside ? ++size_ : --counts_[static_cast<std::size_t>(from)];
-        to == Place::outside ? --size_ : ++counts_[static_cast<std::size_t>(to)];
+        from == Place::outside ? ++size_ : --counts_[index(from)];
+        to == Place::outside ? --size_ : ++counts_[index(to)];
+        if (reads(waiter) && from == Place::outside) ++reader_count_;
+        if (reads(waiter) && to == Place::outside) --reader_count_;
         REDLOCK_ASSERT(count(Place::front) + count(Place::resting) == (front_ != nullptr ? 1U : 0U));
         waiter.place_.store(to, std::memory_order_release);
     }
@@ -52,18 +54,15 @@ class Line {
     /// and writing could take half of its wait, a phase begins: all of its kind that wait now go next.
     void on_granted(const Waiter& waiter, std::chrono::nanoseconds round_trip) noexcept {
         if (is_in_phase(waiter) || readers_.empty() || writers_.empty()) return;
-        const auto changes = [&] {
-            return std::min(others_in(readers_, waiter), others_in(writers_, waiter));
-        };
-        if (size_ > tuning::strict_order_max ||
-            tuning::rounds_per_change * changes() * round_trip > waiter.budget().wait / 2)
+        const std::size_t readers = reader_count_ - (reads(waiter) ? 1 : 0);
+        const int rounds =
+            tuning::rounds_per_change * static_cast<int>(std::min(readers, size_ - 1 - readers));
+        if (size_ > tuning::strict_order_max || rounds * round_trip > waiter.budget().wait / 2)
             phase_ = {reads(waiter), waiter.ticket_, last_ticket_, waiter.since_us};
     }
 
     [[nodiscard]] std::size_t size() const noexcept { return size_; }
-    [[nodiscard]] std::size_t count(Place place) const noexcept {
-        return counts_[static_cast<std::size_t>(place)];
-    }
+    [[nodiscard]] std::size_t count(Place place) const noexcept { return counts_[index(place)]; }
     [[nodiscard]] std::size_t beside_front() const noexcept {
         return count(Place::invited) + count(Place::asking);
     }
@@ -131,19 +130,13 @@ class Line {
         std::int64_t since_us = 0;
     };
 
+    [[nodiscard]] static std::size_t index(Place place) noexcept { return static_cast<std::size_t>(place); }
     [[nodiscard]] static bool reads(const Waiter& waiter) noexcept { return waiter.claim->only_reads(); }
 
     [[nodiscard]] static Waiter* last_before(const List<Waiter>& list, const Waiter& waiter) noexcept {
         Waiter* later = list.first();
         while (later != nullptr && later->ticket_ < waiter.ticket_) later = later->next;
         return later != nullptr ? later->previous : list.last();
-    }
-
-    [[nodiscard]] static int others_in(const List<Waiter>& list, const Waiter& waiter) noexcept {
-        int others = 0;
-        for (const Waiter* each = list.first(); each != nullptr; each = each->next)
-            others += each != &waiter ? 1 : 0;
-        return others;
     }
 
     [[nodiscard]] bool is_in_phase(const Waiter& waiter) const noexcept {
@@ -157,7 +150,8 @@ class Line {
     List<Waiter> writers_;
     Waiter* front_ = nullptr;
     std::array<std::size_t, static_cast<std::size_t>(Place::outside)> counts_{};
-    std::size_t size_ = 0;
+    std::size_t size_ = 0;  ///< this and the next count all places
+    std::size_t reader_count_ = 0;
     std::uint64_t last_ticket_ = 0;
     Phase phase_;
 };

@@ -35,10 +35,8 @@ struct LocalQueue {
     LeasePtr shared;         ///< likewise the latest reader's lease or permit; it keeps the queue alive
     std::size_t passes = 0;  ///< how often `held` was passed on
     std::int64_t tokens_to_reserve = 1;  ///< how many fencing tokens the next exclusive attempt reserves
-    bool is_open =
-        true;  ///< no attempt has failed since the last grant or local release, so others may be invited
-    /// Set when a local call queues. The next unlock that finds no waiter clears it, and waits briefly for
-    /// one.
+    bool is_open = true;                 ///< no attempt has failed since the last grant or local release
+    /// Set when a local call queues. An unlock that finds no waiter clears it, and waits briefly for one.
     bool had_local_contention = false;
     std::optional<TimePoint> taken_until;       ///< the holder's end, by the last denial
     std::optional<TimePoint> polled_until;      ///< a holder notified nobody, so waiters poll until then
@@ -71,6 +69,12 @@ struct LocalQueue {
         held.reset();
         tokens_to_reserve = std::min(2 * static_cast<std::int64_t>(std::exchange(passes, 0) + 1),
                                      tuning::reserved_tokens_max);
+    }
+
+    /// A few tokens more cost nothing, and spare a short phase of writers a second attempt.
+    [[nodiscard]] std::int64_t tokens_for(const Waiter& waiter) const noexcept {
+        const auto waiting = static_cast<std::int64_t>(std::min(line.size(), tuning::streak_max));
+        return waiter.claim->is_exclusive() ? std::max(tokens_to_reserve, waiting) : 1;
     }
 
     /// Returns until when a local holder keeps the waiter in line, if one does. A writer gives the readers

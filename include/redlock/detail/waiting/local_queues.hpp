@@ -37,6 +37,8 @@ class LocalQueues {
     LocalQueues(Engine& engine, Pools& pools, const Reporter* reporter)
         : engine_{engine}, pools_{pools}, reporter_{reporter} {}
 
+    [[nodiscard]] Pools& pools() const noexcept { return pools_; }
+
     /// Returns `query(queue)`. If the waiter was passed a lease meanwhile, it sees an empty queue.
     template <class Query>
     [[nodiscard]] auto read(const Waiter& waiter, const Query& query) const {
@@ -45,8 +47,7 @@ class LocalQueues {
     }
 
     [[nodiscard]] HeadStarts head_starts_for(const Waiter& waiter) const {
-        return read(waiter,
-                    [&](const LocalQueue& queue) { return queue.head_starts_for(waiter, engine_.now()); });
+        return read(waiter, [&](const auto& queue) { return queue.head_starts_for(waiter, engine_.now()); });
     }
 
     // ---- in line -----------------------------------------------------------------------------------
@@ -106,14 +107,12 @@ class LocalQueues {
         parking_lot_.give_back(spot);
     }
 
-    /// From now on blocking calls wait in the engine. An asynchronous call ahead of them may need them to
-    /// drive.
+    /// From now on blocking calls wait in the engine, because an asynchronous call may need them to drive.
     void end_blocking() {
         if (has_no_blocking_.exchange(true)) return;
         const Lock lock{mutex_};
-        for (const auto& entry : table_.all())
-            entry.second.line.for_each(
-                [&](const Waiter& each) { Wakeup{each.wakeup_.spot}.notify(engine_); });
+        const auto unpark = [&](const Waiter& each) { Wakeup{each.wakeup_.spot}.notify(engine_); };
+        for (const auto& entry : table_.all()) entry.second.line.for_each(unpark);
     }
 
     /// Returns null once the waiter has left the line. Otherwise it must await the result, and call again.
@@ -163,11 +162,9 @@ class LocalQueues {
         LocalQueue& queue = *waiter.queue_;
         waiter.is_woken_ = false;
         if (waiter.place() == Place::resting) queue.line.move_to(waiter, Place::front);
-        if (!queue.fairness.head_starts().empty()) queue.fairness.on_attempt(waiter.budget_, engine_.now());
+        queue.fairness.drop_ended(waiter.budget_, engine_.now());
         pools_.spare(*waiter.claim, queue.fairness.head_starts());
-        if (queue.fairness.head_starts().empty() || !waiter.is_at_front() ||
-            pools_.free_count(*waiter.claim) > 0)
-            return {};
+        if (!waiter.is_at_front() || pools_.free_count(*waiter.claim) > 0) return {};
         return queue.head_starts_for(waiter, engine_.now());
     }
 
@@ -190,8 +187,7 @@ class LocalQueues {
         if (failure != nullptr) queue.is_open = false;
         queue.note_attempt(took, engine_.deadlines().round_trip());
         if (failure == nullptr || *failure == errc::unreachable || *failure == errc::cancelled) return;
-        // A round that seems longer than an attempt may take was read late, which says nothing about the
-        // nodes.
+        // A round that seems longer than an attempt may take was read late.
         waiter.budget_.attempt_takes =
             std::min(std::max(took, queue.attempt_takes), waiter.budget_.attempt_time);
         queue.outage.on_answer();
@@ -231,8 +227,7 @@ class LocalQueues {
 
     // ---- readers -----------------------------------------------------------------------------------
 
-    /// Returns a lease in a reader group of this process, or null. A call that has just arrived has no
-    /// waiter.
+    /// Returns a lease in a reader group of this process, or null. A new call has no waiter yet.
     [[nodiscard]] LeasePtr join_group(const ClaimPtr& claim, std::chrono::milliseconds ttl,
                                       const Waiter* waiter = nullptr) {
         if (!claim->is_joinable() || table_.empty()) return nullptr;
@@ -305,8 +300,7 @@ class LocalQueues {
     }
 
     /// `sent` is when the release began. Its reply may be read much later.
-    void on_release_answered(const Lease& lease, const std::optional<Rivals>& rivals, TimePoint sent) noexcept
-        try {
+    void on_release_answered(const Lease& lease, std::optional<Rivals> rivals, TimePoint sent) noexcept try {
         if (!rivals && table_.empty()) return;
         Lock lock{mutex_};
         LocalQueue* const queue = rivals ? &table_.find_or_add(*lease.claim) : table_.find(*lease.claim);
@@ -343,11 +337,9 @@ class LocalQueues {
 
     // The rest requires the mutex. A function that takes the lock unlocks it.
 
-    /// Moves the waiter to the front if it is next, or else sets its timer. Returns false if it is still in
-    /// line.
+    /// Moves the waiter to the front if it is next. If it stays in line, sets its timer and returns false.
     [[nodiscard]] bool advance(Waiter& waiter, bool has_checked_silence = false) {
-        REDLOCK_ASSERT(is_locked(mutex_) &&
-                       (waiter.place() == Place::outside) == static_cast<bool>(waiter.passed_));
+        REDLOCK_ASSERT(is_locked(mutex_) && (waiter.place() != Place::outside) == !waiter.passed_);
         if (waiter.passed_) return true;
         LocalQueue& queue = *waiter.queue_;
         TimeBudget& budget = waiter.budget_;
@@ -355,8 +347,7 @@ class LocalQueues {
         budget.attempt_time = deadlines.attempt_time(waiter.claim->rounds_per_attempt(), {waiter.how.ttl});
         if (waiter.is_at_front()) return true;
         budget.attempt_takes = std::max(queue.attempt_takes, deadlines.round_trip());
-        const auto held_until =
-            queue.held || queue.shared ? queue.held_until(waiter, engine_.now()) : std::nullopt;
+        const auto held_until = queue.held_until(waiter, engine_.now());
         if (queue.held && !held_until) queue.forget_held();
         if (!held_until && queue.line.successor() == &waiter) queue.line.move_to(waiter, Place::front);
         if (waiter.place() != Place::in_line) return true;
@@ -371,38 +362,35 @@ class LocalQueues {
     [[nodiscard]] Wakeup dismiss(Waiter& waiter, bool is_granted) noexcept {
         LocalQueue& queue = *std::exchange(waiter.queue_, nullptr);
         if (is_granted) queue.line.on_granted(waiter, engine_.deadlines().round_trip());
-        if (queue.line.size() <= 2) queue.fairness.set_overloaded(false);
         Wakeup wakeup = waiter.wakeup_;
         queue.line.move_to(waiter, Place::outside);
+        if (queue.line.size() <= 1) queue.fairness.set_overloaded(false);
         return wakeup;
     }
 
     /// Returns true if the waiters hold back until the release is answered.
     [[nodiscard]] bool note_release(LocalQueue& queue, const Lease& lease) noexcept try {
+        const Claim& claim = *lease.claim;
         const Waiter* const next = queue.line.front() != nullptr ? queue.line.front() : queue.line.next();
-        if (next == nullptr && !queue.fairness.has_rivals()) return false;
         const TimePoint now = engine_.now();
-        const auto held = now - lease.granted_at;
-        const bool reads = lease.claim->only_reads();
-        const bool was_passed_on =
-            next != nullptr && lease.origin == Origin::passed_on && !next->claim->only_reads();
-        const bool was_long =
-            was_passed_on || (next != nullptr && held > tuning::long_lease * lease.summary->took);
-        const bool ends_streak =
-            next == nullptr || (!reads && queue.gaps.on_release(held, lease.claim->awaited().permits,
-                                                                was_passed_on, engine_.options().poll_share));
-        // A front that is in an attempt would take a permit back much later than the gap ends.
-        if (ends_streak && lease.claim->pool && queue.gaps.due().count() > 0 &&
-            queue.line.count(Place::front) == 0)
-            pools_.leave_to_pollers(*lease.claim);
+        bool was_long = false;
+        bool ends_streak = next == nullptr;
+        if (next != nullptr && !claim.only_reads()) {
+            const auto held = now - lease.granted_at;
+            const bool was_passed_on = lease.origin == Origin::passed_on && !next->claim->only_reads();
+            was_long = was_passed_on || held > tuning::long_lease * lease.summary->took;
+            ends_streak = queue.gaps.on_release(held, next->claim->permits, was_passed_on, engine_.options());
+            // A front that is in an attempt would take a permit back much later than the gap ends.
+            if (ends_streak && claim.pool && queue.gaps.due().count() > 0 && next->place() != Place::front)
+                pools_.leave_to_pollers(claim);
+        }
         // After a reader, the nodes keep other readers behind a writer that they have notified (R47).
-        const bool needs_reply = lease.keys->is_release_unanswered && lease.claim->has_queues() && !reads;
-        const TimePoint reply_by = needs_reply ? now + engine_.deadlines().round_time() : now;
-        if (!queue.fairness.on_release({lease.claim->permit, lease.ceilings(), now, reply_by}, was_long,
-                                       ends_streak))
-            return false;
-        if (next == nullptr) table_.remember(queue, reply_by);
-        pools_.spare(lease.claim->awaited(), queue.fairness.head_starts());
+        HeadStart until_reply{claim.permit, lease.ceilings(), now, now};
+        if (lease.keys->is_release_unanswered && claim.has_queues() && !claim.only_reads())
+            until_reply.ends = now + engine_.deadlines().round_time();
+        if (!queue.fairness.on_release(until_reply, was_long, ends_streak)) return false;
+        if (next == nullptr) table_.remember(queue, until_reply.ends);
+        pools_.spare(claim.awaited(), queue.fairness.head_starts());
         return true;
     } catch (const std::bad_alloc&) {
         return false;

@@ -23,7 +23,6 @@
 #include "redlock/detail/base/assert.hpp"
 #include "redlock/detail/base/lazy.hpp"
 #include "redlock/detail/base/loops.hpp"
-#include "redlock/detail/base/time_point.hpp"
 #include "redlock/detail/engine/engine.hpp"
 #include "redlock/detail/lock/lease_events.hpp"
 #include "redlock/detail/lock/reporter.hpp"
@@ -59,21 +58,16 @@ class Enlistment {
     std::vector<std::size_t> notified_by_;
     std::optional<std::size_t> permit_;
     std::vector<std::string> refusals_;
-    std::optional<QueueReport>
-        report_;                   ///< what the nodes last said about a holder, unless a notice came since
-    unsigned quick_attempts_ = 0;  ///< since it last met a holder
-    unsigned misses_ = 0;          ///< counts the notices that it may have come too late for
+    std::optional<QueueReport> report_;  ///< the last about a holder, unless a notice came since
+    unsigned quick_attempts_ = 0;        ///< since it last met a holder
+    unsigned misses_ = 0;                ///< counts the notices that it may have come too late for
     std::chrono::nanoseconds interval_ = tuning::first_interval;  ///< until it checks again without a notice
 };
 
-/// What an enlist has found.
+/// What an enlist has found. Behind a `head_start`, the waiter is queued although something may be free.
+enum class Found : std::uint8_t { holder, head_start, free, no_queue };
+
 struct Enlisted {
-    enum class Found : std::uint8_t {
-        holder,
-        head_start,  ///< the waiter is queued although something may be free
-        free,
-        no_queue,  ///< no quorum can notify the waiter
-    };
     Found found;
     TimePoint check_at;  ///< when to go on without a notice
 };
@@ -82,11 +76,8 @@ struct Enlisted {
 template <class = Lazy>
 class NodeQueue {
    public:
-    using Found = Enlisted::Found;
-
-    NodeQueue(Engine& engine, LocalQueues& local_queues, Pools& pools, LeaseEvents& events,
-              const Reporter* reporter)
-        : engine_{engine}, local_queues_{local_queues}, pools_{pools}, events_{events}, reporter_{reporter} {}
+    NodeQueue(Engine& engine, LocalQueues& queues, LeaseEvents& events, const Reporter* reporter)
+        : engine_{engine}, queues_{queues}, events_{events}, reporter_{reporter} {}
 
     /// Adds the waiter to the queues on all nodes, unless something is free that no rival has a head start
     /// for. `planned` is when it would go on if there were no queues.
@@ -99,11 +90,10 @@ class NodeQueue {
         const TimePoint limit = first_of(planned, engine_.now() + engine_.deadlines().round_time());
         for (auto pause = tuning::timer_lateness; engine_.transport().listening() < quorum(); pause *= 2) {
             if (has_passed(limit, engine_.now())) co_return Enlisted{Found::no_queue, planned};
-            const Verdict verdict =
-                co_await local_queues_.pause(waiter, first_of(limit, engine_.now() + pause));
+            const Verdict verdict = co_await queues_.pause(waiter, first_of(limit, engine_.now() + pause));
             if (verdict != Verdict::timed_out) co_return Enlisted{Found::no_queue, engine_.now()};
         }
-        const HeadStarts given = local_queues_.head_starts_for(waiter);
+        const HeadStarts given = queues_.head_starts_for(waiter);
         const RoundPtr round = enlist_round(own, given);
         const Verdict verdict = co_await engine_.verdict_of(round, waiter.call);
         note_refusals(own, round->ballots);
@@ -113,7 +103,7 @@ class NodeQueue {
                           : waiter.claim->permits == 0 ? on_queued(own, *round, given, planned)
                                                        : on_vacancies(own, *round, given, planned);
         if (result.found != Found::head_start && covers(given, own.permit_.value_or(0)))
-            local_queues_.note_rival_served(waiter, own.permit_.value_or(0), /*is_notice=*/false);
+            queues_.note_rival_served(waiter, own.permit_.value_or(0), /*is_notice=*/false);
         result.check_at = first_of(result.check_at, waiter.budget().last_start());
         co_return result;
     }
@@ -137,24 +127,19 @@ class NodeQueue {
     }
 
     /// Removes the waiter from the queues. An unused notice goes to the next waiter, unless this one
-    /// `found_no_permit`: then the next would find none either. Nor is a permit offered while one is left to
-    /// a rival.
+    /// `found_no_permit`, or the next could take a permit that is left to a rival.
     void delist(Enlistment& own, bool found_no_permit = false) {
         if (own.number_ == 0) return;
         REDLOCK_ASSERT(engine_.is_driver() && enlisted_.contains(own.number_));
         own.notified_by_.clear();
         const std::uint64_t number = std::exchange(own.number_, 0);
         enlisted_.erase(number);
-        const TimePoint now = engine_.now();
         events_.request_turn_at(keep_listening());
         const Claim& claim = *own.waiter_.claim;
         const std::string name = name_of(own, number);
-        engine_.submit(engine_.context().make_round(
-            claim.permits == 0
-                ? delist_command(claim, name)
-                : permit_delist_command(
-                      claim, name, !found_no_permit && local_queues_.head_starts_for(own.waiter_).empty()),
-            now, now));
+        if (claim.permits == 0) return engine_.submit(unawaited(delist_command(claim, name)));
+        const bool passes_notice = !found_no_permit && queues_.head_starts_for(own.waiter_).empty();
+        engine_.submit(unawaited(permit_delist_command(claim, name, passes_notice)));
     }
 
     void on_notice(std::size_t node, std::string_view payload) {
@@ -169,7 +154,7 @@ class NodeQueue {
         own.notified_by_.push_back(node);  // enlist_round() has made room
         own.report_.reset();
         if (own.notices() == quorum())
-            local_queues_.note_rival_served(waiter, own.permit_.value_or(0), /*is_notice=*/true);
+            queues_.note_rival_served(waiter, own.permit_.value_or(0), /*is_notice=*/true);
         if (own.notices() == 1 && reporter_) reporter_->on_notified(waiter.claim);
         const SuspendedPtr suspended = waiter.wakeup().suspended;
         if (!suspended || suspended->decided) return;
@@ -203,17 +188,15 @@ class NodeQueue {
     /// a late request to leave cannot remove it.
     [[nodiscard]] RoundPtr enlist_round(Enlistment& own, const HeadStarts& given) {
         const Waiter& waiter = own.waiter_;
-        const auto [since_us, gap] = local_queues_.read(waiter, [&](const LocalQueue& queue) {
+        const auto [since_us, gap] = queues_.read(waiter, [&](const LocalQueue& queue) {
             return std::pair{queue.line.since_us_of(waiter), queue.gaps.due()};
         });
         own.notified_by_.clear();
         own.notified_by_.reserve(engine_.size());
         if (own.number_ == 0) {
             const auto needed = head_start_for(waiter.budget().attempt_takes) * (1U << own.misses_) + gap;
-            const auto number = waiter_number(
-                ++last_serial_,
-                std::min(std::chrono::ceil<std::chrono::milliseconds>(needed), tuning::long_interval));
-            own.number_ = enlisted_.emplace(number, &own).first->first;
+            const auto asked = std::min(ceil<std::chrono::milliseconds>(needed), tuning::long_interval);
+            own.number_ = enlisted_.emplace(waiter_number(++last_serial_, asked), &own).first->first;
         }
         std::vector<Yielded> yielded;
         for (const HeadStart& each : given) yielded.push_back({each.permit, each.counters});
@@ -242,8 +225,7 @@ class NodeQueue {
         }
         // If the holder changed without a notice, the waiters poll for a while.
         if (own.report_ && holder_has_changed(*own.report_, report, quorum()))
-            local_queues_.note_polled(own.waiter_,
-                                      engine_.now() + tuning::intervals_kept * longest_interval());
+            queues_.note_polled(own.waiter_, engine_.now() + tuning::intervals_kept * longest_interval());
         const TimePoint check_at = plan_check(own, report, round.started, planned);
         if (own.notices() == 0) own.report_ = std::move(report);
         return {Found::holder, check_at};
@@ -252,7 +234,7 @@ class NodeQueue {
     [[nodiscard]] Enlisted on_vacancies(Enlistment& own, const Round& round, const HeadStarts& given,
                                         TimePoint planned) {
         const Claim& pool = *own.waiter_.claim;
-        pools_.note_vacancies(pool, round.ballots);
+        queues_.pools().note_vacancies(pool, round.ballots);
         const QueueReport report = permit_report_of(round.ballots, pool.permits, longest_interval());
         const Candidates found = candidates_of(round.ballots, std::vector<bool>(pool.permits));
         if (report.free_in.count() == 0) {
@@ -286,7 +268,7 @@ class NodeQueue {
         const auto stagger = std::clamp<std::int64_t>(report.rank, 0, INT16_MAX) * per_waiter;
         const TimePoint at_end = started + report.free_in + 2 * tuning::timer_lateness + stagger;
         auto interval = own.interval_;
-        const bool polls = local_queues_.read(own.waiter_, [&](const LocalQueue& queue) {
+        const bool polls = queues_.read(own.waiter_, [&](const LocalQueue& queue) {
             const auto shorten = [&](const Waiter& each) {
                 interval = std::clamp(time_until(each.budget().last_start(), started) / 2,
                                       tuning::first_interval, interval);
@@ -299,14 +281,15 @@ class NodeQueue {
         return first_of(at_end, started + interval);
     }
 
-    /// The freed permit is beyond this waiter's pool size. Forward the notice: a later waiter may use a
-    /// larger pool.
+    [[nodiscard]] RoundPtr unawaited(Command&& command) const {
+        return engine_.context().make_round(std::move(command), engine_.now(), engine_.now());
+    }
+
+    /// The freed permit is beyond this waiter's pool size. A later waiter may use a larger pool.
     void pass_notice(const Enlistment& own, std::size_t node) {
-        const Claim& claim = *own.waiter_.claim;
-        const TimePoint now = engine_.now();
-        const auto round = engine_.context().make_round(
-            pass_notice_command(claim, name_of(own, own.number_), own.waiter_.since_us, *own.permit_), now,
-            now);
+        const Waiter& waiter = own.waiter_;
+        const std::string name = name_of(own, own.number_);
+        const auto round = unawaited(pass_notice_command(*waiter.claim, name, waiter.since_us, *own.permit_));
         for (std::size_t i = 0; i < engine_.size(); ++i) {
             if (i != node) round->skip(i);
         }
@@ -325,8 +308,7 @@ class NodeQueue {
     }
 
     [[nodiscard]] std::string name_of(const Enlistment& own, std::uint64_t number) const {
-        return waiter_name(channel_, *own.waiter_.claim, number,
-                           /*goes_alone=*/own.misses_ == tuning::misses_max);
+        return waiter_name(channel_, *own.waiter_.claim, number, own.misses_ == tuning::misses_max);
     }
 
     void listen() {
@@ -345,8 +327,7 @@ class NodeQueue {
     }
 
     Engine& engine_;
-    LocalQueues& local_queues_;
-    Pools& pools_;
+    LocalQueues& queues_;
     LeaseEvents& events_;
     const Reporter* const reporter_;                 ///< null without an observer
     std::map<std::uint64_t, Enlistment*> enlisted_;  ///< by number

@@ -6,7 +6,6 @@
 #include <chrono>
 #include <cstdint>
 #include <optional>
-#include <vector>
 
 #include "redlock/detail/base/time_point.hpp"
 #include "redlock/detail/waiting/tuning.hpp"
@@ -65,17 +64,6 @@ struct TimeBudget {
     const std::optional<std::chrono::milliseconds> delay = retry.decide(attempts, failure);
     if (!delay) return std::nullopt;
     return std::clamp(*delay, std::chrono::milliseconds{0}, max_duration);
-}
-
-/// Returns true if some nodes granted an attempt and others denied it.
-[[nodiscard]] inline bool has_mixed_votes(const std::vector<NodeReport>& nodes) noexcept {
-    bool is_granted = false;
-    bool is_denied = false;
-    for (const NodeReport& node : nodes) {
-        is_granted = is_granted || node.vote == Vote::granted;
-        is_denied = is_denied || node.vote == Vote::denied;
-    }
-    return is_granted && is_denied;
 }
 
 }}}  // namespace redlock::detail

@@ -8,20 +8,16 @@
 #include <cstddef>
 #include <optional>
 #include <utility>
-#include <vector>
 
-#include "redlock/detail/base/assert.hpp"
 #include "redlock/detail/base/lazy.hpp"
 #include "redlock/detail/base/loops.hpp"
 #include "redlock/detail/base/scope_exit.hpp"
-#include "redlock/detail/base/time_point.hpp"
-#include "redlock/detail/engine/call.hpp"
 #include "redlock/detail/engine/engine.hpp"
 #include "redlock/detail/engine/run_outside.hpp"
 #include "redlock/detail/engine/slot.hpp"
+#include "redlock/detail/lock/arbiter_choice.hpp"
 #include "redlock/detail/lock/attempts.hpp"
 #include "redlock/detail/lock/failures.hpp"
-#include "redlock/detail/lock/lease.hpp"
 #include "redlock/detail/lock/lease_events.hpp"
 #include "redlock/detail/lock/pools.hpp"
 #include "redlock/detail/lock/reporter.hpp"
@@ -30,7 +26,6 @@
 #include "redlock/detail/waiting/node_queue.hpp"
 #include "redlock/detail/waiting/retry.hpp"
 #include "redlock/detail/waiting/waiter.hpp"
-#include "redlock/options.hpp"
 #include "redlock/result.hpp"
 #include "redlock/task.hpp"
 
@@ -39,12 +34,12 @@ namespace redlock { inline namespace v0_5 { namespace detail {
 template <class = Lazy>
 class Waiting {
    public:
-    Waiting(Engine& engine, Attempts<>& attempts, LocalQueues& queues, Pools& pools, LeaseEvents& events,
+    Waiting(Engine& engine, Attempts<>& attempts, LocalQueues& queues, LeaseEvents& events,
             const Reporter* reporter)
         : engine_{engine},
           attempts_{attempts},
           queues_{queues},
-          pools_{pools},
+
           events_{events},
           reporter_{reporter} {}
 
@@ -62,7 +57,7 @@ class Waiting {
                                 engine_.options().node_timeout};
         Waiter waiter{std::move(claim), how, budget, engine_.clock().wall_us(), call};
         Wait wait{waiter, {engine_, queues_, waiter}, Enlistment{waiter}};
-        const Pools::Visit visit{pools_, *waiter.claim};
+        const Pools::Visit visit{queues_.pools(), *waiter.claim};
         const ScopeExit at_end{[this, &wait] { end(wait); }};
         if (queues_.join(waiter)) {
             hold_back(wait);
@@ -81,7 +76,6 @@ class Waiting {
     }
 
    private:
-    using Found = Enlisted::Found;
     /// What a step returns: the result of the call, or nothing if the call goes on.
     using Step = std::optional<Result<LeasePtr>>;
 
@@ -90,11 +84,9 @@ class Waiting {
         Waiter& waiter;
         GivingUp giving_up;
         Enlistment enlistment;
-        /// It has queued, yielded or failed. Until then an attempt gets its full time, even if `wait` is
-        /// shorter.
+        /// Until it has queued, yielded or failed, an attempt gets its full time, even if `wait` is shorter.
         bool was_held_back = false;
-        std::optional<std::size_t> arbiter{};  ///< the node that the next attempt asks first
-        std::vector<bool> silent_arbiters{};   ///< the nodes that did not answer as arbiters
+        ArbiterChoice arbiter{};
     };
 
     void hold_back(Wait& wait) noexcept {
@@ -196,15 +188,16 @@ class Waiting {
     Task<Step> attempt(Wait& wait) {
         Waiter& waiter = wait.waiter;
         const TimeBudget& budget = waiter.budget();
+        const ClaimPtr& claim = waiter.claim;
+        Call* const call = waiter.call;
         const std::optional<Failure>& known = wait.giving_up.failure();
-        if (LeasePtr lease = queues_.join_group(waiter.claim, waiter.how.ttl, &waiter)) co_return lease;
-        Slot slot = Slot::for_new_lock(engine_, waiter.call,
-                                       wait.was_held_back ? budget.last_start() : budget.attempts_end());
+        const TimePoint admit_by = wait.was_held_back ? budget.last_start() : budget.attempts_end();
+        Slot slot = Slot::for_new_lock(engine_, call, admit_by);
         const Verdict verdict = co_await slot;
         if (verdict != Verdict::success && (!known || verdict == Verdict::cancelled))
-            co_return not_admitted(*waiter.claim, verdict, engine_.nodes().has_healthy_quorum());
+            co_return not_admitted(*claim, verdict, engine_.nodes().has_healthy_quorum());
         // Another reader may have been granted meanwhile.
-        if (LeasePtr lease = queues_.join_group(waiter.claim, waiter.how.ttl, &waiter)) co_return lease;
+        if (LeasePtr lease = queues_.join_group(claim, waiter.how.ttl, &waiter)) co_return lease;
         const TimePoint started = engine_.now();
         if (known && (verdict != Verdict::success || has_passed(budget.wait_ends(), started)))
             co_return *known;
@@ -214,17 +207,15 @@ class Waiting {
         AttemptTiming timing{latest_end(wait, started), connect_by};
         const Attempt terms = terms_of(wait);
         RoundPtr failed;
-        Task<Result<LeasePtr>> task = attempts_.make(waiter.claim, terms, timing, waiter.call, failed);
+        Task<Result<LeasePtr>> task = attempts_.make(claim, terms, timing, call, failed);
         queues_.begin_attempt(waiter);
         Result<LeasePtr> result = co_await task;
-        if (!result)
-            co_await attempts_.make_again(result, waiter.claim, terms, timing, connect_by, waiter.call,
-                                          failed);
+        if (!result) co_await attempts_.make_again(result, claim, terms, timing, connect_by, call, failed);
         slot.free();
         queues_.end_attempt(waiter, result ? nullptr : &result.error(), timing.took);
         node_queue_.on_attempt_ended(wait.enlistment, result ? nullptr : failed.get());
         if (result) co_return std::move(result);
-        choose_arbiter(wait, result.error().nodes());
+        wait.arbiter.on_failure(result.error().nodes(), claim->resources.front(), engine_.nodes());
         note_failure(wait, std::move(result).error(), started, failed && failed->arbiter);
         co_return std::nullopt;
     }
@@ -249,27 +240,13 @@ class Waiting {
             made + 1 == retry.max_attempts || (made == 0 && (retry.decide || waiter.budget().is_short()));
         return queues_.read(waiter, [&](const LocalQueue& queue) {
             return Attempt{.ttl = waiter.how.ttl,
-                           .arbiter = wait.arbiter,
-                           .tokens_to_reserve =
-                               waiter.claim->is_exclusive()
-                                   ? std::max<std::int64_t>(queue.tokens_to_reserve, std::ssize(queue.line))
-                                   : 1,
+                           .arbiter = wait.arbiter.node(),
+                           .tokens_to_reserve = queue.tokens_for(waiter),
                            .is_last = is_last,
                            .since_us = queue.line.since_us_of(waiter),
                            .permit = wait.enlistment.permit(),
                            .waits_out_stalls = true};
         });
-    }
-
-    /// After a split vote all clients ask the same node first, so that only one of them gets further.
-    void choose_arbiter(Wait& wait, const std::vector<NodeReport>& nodes) {
-        wait.silent_arbiters.resize(engine_.size());
-        const std::optional<std::size_t> last = std::exchange(wait.arbiter, std::nullopt);
-        if (last && nodes[*last].vote == Vote::timeout) wait.silent_arbiters[*last] = true;
-        const bool was_silent = last && wait.silent_arbiters[*last];
-        if (!has_mixed_votes(nodes) && !was_silent) return;
-        wait.arbiter =
-            engine_.nodes().arbiter_for(wait.waiter.claim->resources.front(), wait.silent_arbiters);
     }
 
     /// An attempt says nothing about the nodes if the end of the wait cut it short, or if it did not get past
@@ -293,10 +270,11 @@ class Waiting {
     /// Takes a delay from the retry policy, and spends it in the queues if the resources are held.
     Task<Step> wait_for_next_attempt(Wait& wait) {
         Waiter& waiter = wait.waiter;
+        const TimeBudget& budget = waiter.budget();
         const RetryPolicy& retry = engine_.options().retry;
         const Failure& failure = *wait.giving_up.failure();
         const auto made = wait.giving_up.attempts();
-        if (!may_retry(retry, failure, made) || wait.giving_up.is_over(waiter.budget().attempts_end()))
+        if (!may_retry(retry, failure, made) || wait.giving_up.is_over(budget.attempts_end()))
             co_return failure;
         // [15] A random delay desynchronises clients that try at the same time.
         std::optional<std::chrono::nanoseconds> delay;
@@ -305,11 +283,10 @@ class Waiting {
             RunOutside decide{engine_, waiter.call, [&] { delay = decided_delay(retry, failure, made); }};
             co_await decide;
         } else {
-            delay =
-                delay_after(made, retry, waiter.budget().attempt_takes, engine_.context().random_fraction());
+            delay = delay_after(made, retry, budget.attempt_takes, engine_.context().random_fraction());
         }
-        if (!delay || has_passed(waiter.budget().last_start(), engine_.now())) co_return failure;
-        const TimePoint planned = first_of(engine_.now() + *delay, waiter.budget().last_start());
+        if (!delay || has_passed(budget.last_start(), engine_.now())) co_return failure;
+        const TimePoint planned = first_of(engine_.now() + *delay, budget.last_start());
         hold_back(wait);
         queues_.step_back(waiter);
         do {
@@ -333,10 +310,9 @@ class Waiting {
     Engine& engine_;
     Attempts<>& attempts_;
     LocalQueues& queues_;
-    Pools& pools_;
     LeaseEvents& events_;
     const Reporter* const reporter_;  ///< null without an observer
-    NodeQueue<> node_queue_{engine_, queues_, pools_, events_, reporter_};
+    NodeQueue<> node_queue_{engine_, queues_, events_, reporter_};
 };
 
 #ifdef REDLOCK_COMPILED
