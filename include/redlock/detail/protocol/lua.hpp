@@ -120,6 +120,7 @@ end)";
 
 /// Returns a waiter's channel and number, if the member is in our format. A reader's number starts with one
 /// zero. A writer's starts with two if it waits for several resources, and then it keeps no reader out (R47).
+/// See waiter_name() for a reader with two.
 inline constexpr std::string_view waiters = R"(
 local function waiter_in(member)
   local channel, number = string.match(member, '^(redlock:[0-9a-f]+) (%d+)$')
