@@ -141,7 +141,8 @@ class Locker : public EngineEvents, public LeaseEvents {
     void on_lease_unclaimed(const LeasePtr& lease) noexcept final { release_in_background(lease); }
     void on_release_answered(const Lease& lease, const Round* release) final {
         if (release == nullptr) return queues_.on_release_answered(lease, std::nullopt, now());
-        queues_.on_release_answered(lease, waiting_.node_queue().rivals_of(*release), release->started);
+        queues_.on_release_answered(lease, waiting_.node_queue().rivals_of(*release, lease.claim->awaited()),
+                                    release->started);
     }
 
    protected:

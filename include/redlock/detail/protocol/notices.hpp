@@ -46,7 +46,7 @@ inline constexpr std::int64_t serial_numbers = 1'000'000'000'000;
     return digest;
 }
 
-/// The waiters of other processes that a release has notified.
+/// The waiters of other local queues, usually in other processes, that a release has notified.
 struct Rivals {
     std::chrono::milliseconds head_start{0};  ///< the longest that one asks for; 0 if all are of 0.2 to 0.4
     std::int64_t since_us = 0;                ///< when the youngest began to wait
@@ -54,13 +54,14 @@ struct Rivals {
 };
 
 /// Reads the replies to a release; see lua::notify_next. A writer that was called has had its head start.
-[[nodiscard]] inline std::optional<Rivals> rivals_in(const Ballots& ballots,
-                                                     std::int64_t own_channel) noexcept {
+/// `is_local(channel digest, number)` says if a waiter is in the releasing call's own local queue.
+template <class IsLocal>
+[[nodiscard]] std::optional<Rivals> rivals_in(const Ballots& ballots, const IsLocal& is_local) noexcept {
     constexpr std::int64_t called = 4'000'000'000'000'000;
     std::optional<Rivals> rivals;
     for (const Ballot& ballot : ballots) {
         for (std::size_t i = 0; i + 3 < ballot.values.size(); i += 4) {
-            if (ballot.values[i] == own_channel || ballot.values[i + 3] >= called) continue;
+            if (is_local(ballot.values[i], ballot.values[i + 2]) || ballot.values[i + 3] >= called) continue;
             const Rivals known = rivals.value_or(Rivals{});
             rivals = {
                 std::max(known.head_start, std::chrono::milliseconds{ballot.values[i + 2] / serial_numbers}),

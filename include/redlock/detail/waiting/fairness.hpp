@@ -102,6 +102,7 @@ class Fairness {
     /// Overload lasts from a wait that runs out until the next grant, and only while several calls wait.
     void set_overloaded(bool is_overloaded) noexcept { is_overloaded_ = is_overloaded; }
 
+    [[nodiscard]] bool is_overloaded() const noexcept { return is_overloaded_; }
     [[nodiscard]] bool has_rivals() const noexcept { return has_rivals_; }
     [[nodiscard]] const HeadStarts& head_starts() const noexcept { return open_; }
 

@@ -74,9 +74,8 @@ class Line {
         Waiter* reader = readers_.first();
         Waiter* writer = writers_.first();
         while (reader != nullptr || writer != nullptr) {
-            Waiter*& first = writer == nullptr || (reader != nullptr && rank_of(*reader) < rank_of(*writer))
-                                 ? reader
-                                 : writer;
+            const bool is_reader = !writer || (reader && rank_of(*reader) < rank_of(*writer));
+            Waiter*& first = is_reader ? reader : writer;
             if (matches(*first)) return first;
             first = first->next;
         }

@@ -11,7 +11,6 @@
 #include <chrono>
 #include <condition_variable>
 #include <cstddef>
-#include <cstdint>
 #include <mutex>
 #include <new>
 #include <optional>
@@ -41,7 +40,7 @@ class LocalQueues {
 
     /// Returns `query(queue)`. If the waiter was passed a lease meanwhile, it sees an empty queue.
     template <class Query>
-    [[nodiscard]] auto read(const Waiter& waiter, const Query& query) const {
+    auto read(const Waiter& waiter, const Query& query) const {
         const Lock lock{mutex_};
         return waiter.queue_ != nullptr ? query(std::as_const(*waiter.queue_)) : query(LocalQueue{});
     }
@@ -88,7 +87,8 @@ class LocalQueues {
     /// mutex. It returns once the waiter has left the line, its timer is due, or it may have to drive.
     void block_in_line(Waiter& waiter) {
         if (has_no_blocking_) return;
-        if (spinner_.spin_until([&] { return waiter.place() != Place::in_line; })) return;
+        const auto has_moved = [&] { return waiter.place() != Place::in_line; };
+        if (waiter.claim->permits == 0 && spinner_.spin_until(has_moved)) return;
         const auto cancel = [&] {
             Lock own{mutex_};
             wake(waiter, own);
@@ -192,9 +192,9 @@ class LocalQueues {
             std::min(std::max(took, queue.attempt_takes), waiter.budget_.attempt_time);
         queue.outage.on_answer();
         if (*failure != errc::contended) return;
-        const auto left = failure->holder_remaining();
-        queue.taken_until =
-            left ? std::optional{engine_.now() + std::min(*left, max_duration)} : std::nullopt;
+        queue.taken_until.reset();
+        if (const auto left = failure->holder_remaining())
+            queue.taken_until = engine_.now() + std::min(*left, max_duration);
     }
 
     void begin_deciding(Waiter& waiter) {
@@ -216,7 +216,7 @@ class LocalQueues {
     /// Makes the waiters poll until `until`, instead of relying on notices.
     void note_polled(const Waiter& waiter, TimePoint until) {
         const Lock lock{mutex_};
-        waiter.queue_->polled_until = last_of(until, waiter.queue_->polled_until.value_or(until));
+        waiter.queue_->polled_until = until;
         table_.remember(*waiter.queue_, until);
     }
 
@@ -399,9 +399,8 @@ class LocalQueues {
     /// No reader joins ahead of a local writer (R48).
     [[nodiscard]] LeasePtr join_group(const LocalQueue& queue, const ClaimPtr& claim,
                                       std::chrono::milliseconds ttl, const Waiter* waiter) noexcept try {
-        if (!queue.shared || !queue.shared->group || !claim->is_joinable() ||
-            queue.line.is_behind_writer(waiter))
-            return nullptr;
+        if (!queue.shared || !queue.shared->group || !claim->is_joinable()) return nullptr;
+        if (queue.line.is_behind_writer(waiter)) return nullptr;
         LeasePtr lease = queue.shared->join(claim, ttl, engine_.now(), engine_.options());
         if (lease && reporter_) reporter_->count_as_held(*lease);
         return lease;
@@ -438,13 +437,12 @@ class LocalQueues {
         }
     }
 
-    /// Call it when the line has changed. It lets a successor sleep that will wake in time by itself, and it
-    /// erases a queue that is unused.
+    /// Call it when the line has changed. It also erases a queue that is unused.
     void wake_successor(LocalQueue& queue, Lock& lock) noexcept {
         const Waiter* const next = queue.line.successor();
         const auto held_until = next != nullptr ? queue.held_until(*next, engine_.now()) : std::nullopt;
-        const bool may_sleep = next == nullptr || (held_until && is_no_later(next->wakes_at_, *held_until));
-        const Wakeup wakeup = may_sleep ? Wakeup{} : next->wakeup_;
+        const bool wakes_in_time = held_until && is_no_later(next->wakes_at_, *held_until);
+        const Wakeup wakeup = next == nullptr || wakes_in_time ? Wakeup{} : next->wakeup_;
         table_.erase_if_unused(queue);
         lock.unlock();
         wakeup.notify(engine_);

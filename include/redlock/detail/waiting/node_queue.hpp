@@ -8,7 +8,7 @@
 
 #include <algorithm>
 #include <array>
-#include <atomic>
+#include <bit>
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
@@ -111,8 +111,7 @@ class NodeQueue {
     /// `failed` is the round that has ended the attempt, if it has failed.
     void on_attempt_ended(Enlistment& own, const Round* failed) {
         const Claim& claim = *own.waiter_.claim;
-        const bool has_missed =
-            own.notices() >= quorum() && claim.resources.size() == 1 && own.permit_ < claim.permits;
+        const bool has_missed = own.notices() >= quorum() && own.permit_ < claim.permits;
         own.permit_.reset();
         if (failed != nullptr && claim.permits == 0) {
             const auto names = [&](std::int64_t holder) {
@@ -123,7 +122,7 @@ class NodeQueue {
             if (!claim.has_readers() && names(held_by_readers)) return;
         }
         delist(own, /*found_no_permit=*/failed != nullptr);
-        if (has_missed) own.misses_ = std::min(own.misses_ + 1, tuning::misses_max);
+        if (has_missed) ++own.misses_;
     }
 
     /// Removes the waiter from the queues. An unused notice goes to the next waiter, unless this one
@@ -163,9 +162,19 @@ class NodeQueue {
         engine_.resume_by(*suspended, engine_.now() + waiter.budget().attempt_takes);
     }
 
-    /// Any thread may call it.
-    [[nodiscard]] std::optional<Rivals> rivals_of(const Round& release) const noexcept {
-        return rivals_in(release.ballots, channel_digest_);
+    /// A waiter of this process is a rival too if it waits for another list of resources.
+    [[nodiscard]] std::optional<Rivals> rivals_of(const Round& release, const Claim& claim) const noexcept {
+        return rivals_in(release.ballots, [&](std::int64_t channel, std::int64_t number) {
+            REDLOCK_ASSERT(engine_.is_driver());
+            if (channel != channel_digest(channel_)) return false;
+            const auto own = enlisted_.find(static_cast<std::uint64_t>(number));
+            return own == enlisted_.end() || QueueTable::share_queue(*own->second->waiter_.claim, claim);
+        });
+    }
+
+    /// The client that takes a gap may notify nobody, so the waiter's checks begin as early as its retries.
+    void on_gap(Enlistment& own) const noexcept {
+        own.interval_ = tuning::timer_lateness + engine_.options().retry.base / 2;
     }
 
     /// Closes subscriptions that nobody has needed for a while.
@@ -194,7 +203,14 @@ class NodeQueue {
         own.notified_by_.clear();
         own.notified_by_.reserve(engine_.size());
         if (own.number_ == 0) {
-            const auto needed = head_start_for(waiter.budget().attempt_takes) * (1U << own.misses_) + gap;
+            auto needed = head_start_for(waiter.budget().attempt_takes) + gap;
+            // A waiter for several resources has probably found another one held, so it asks ever more
+            // rarely.
+            if (waiter.claim->resources.size() == 1) {
+                needed *= 1U << std::min(own.misses_, tuning::misses_max);
+            } else if (!std::has_single_bit(own.misses_ + 1)) {
+                needed = tuning::timer_lateness;
+            }
             const auto asked = std::min(ceil<std::chrono::milliseconds>(needed), tuning::long_interval);
             own.number_ = enlisted_.emplace(waiter_number(++last_serial_, asked), &own).first->first;
         }
@@ -217,12 +233,7 @@ class NodeQueue {
                                      TimePoint planned) {
         QueueReport report = queue_report_of(round.ballots, quorum(), longest_interval());
         own.quick_attempts_ = 0;
-        if (!given.empty() && report.free_in.count() == 0) {
-            // The waiters ahead get head starts too, of which this process learns nothing.
-            const auto longest = std::min(tuning::first_interval,
-                                          time_until(own.waiter_.budget().last_start(), round.started) / 2);
-            return {Found::head_start, report.rank > 0 ? round.started + longest : first_end_of(given)};
-        }
+        if (!given.empty() && report.free_in.count() == 0) return {Found::head_start, first_end_of(given)};
         // If the holder changed without a notice, the waiters poll for a while.
         if (own.report_ && holder_has_changed(*own.report_, report, quorum()))
             queues_.note_polled(own.waiter_, engine_.now() + tuning::intervals_kept * longest_interval());
@@ -308,7 +319,7 @@ class NodeQueue {
     }
 
     [[nodiscard]] std::string name_of(const Enlistment& own, std::uint64_t number) const {
-        return waiter_name(channel_, *own.waiter_.claim, number, own.misses_ == tuning::misses_max);
+        return waiter_name(channel_, *own.waiter_.claim, number, own.misses_ >= tuning::misses_max);
     }
 
     void listen() {
@@ -316,7 +327,6 @@ class NodeQueue {
             std::array<unsigned char, Token::byte_count> bytes{};
             engine_.transport().random(bytes);
             channel_ = "redlock:" + Token{bytes}.str();
-            channel_digest_ = channel_digest(channel_);
         }
         keep_listening();
         engine_.transport().listen(channel_);
@@ -333,7 +343,6 @@ class NodeQueue {
     std::map<std::uint64_t, Enlistment*> enlisted_;  ///< by number
     std::int64_t last_serial_ = 0;
     std::string channel_;
-    std::atomic<std::int64_t> channel_digest_{-1};
     std::optional<TimePoint> listens_until_;
 };
 

@@ -27,6 +27,10 @@ class QueueTable {
         return has_remembered_.load(std::memory_order_relaxed);
     }
 
+    [[nodiscard]] static bool share_queue(const Claim& a, const Claim& b) noexcept {
+        return !ByClaimName{}(name_of(a), name_of(b)) && !ByClaimName{}(name_of(b), name_of(a));
+    }
+
     [[nodiscard]] const auto& all() const noexcept { return queues_; }
 
     [[nodiscard]] LocalQueue* find(const Claim& claim) noexcept {

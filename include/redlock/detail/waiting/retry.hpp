@@ -5,7 +5,6 @@
 #include <algorithm>
 #include <chrono>
 #include <cstdint>
-#include <optional>
 
 #include "redlock/detail/base/time_point.hpp"
 #include "redlock/detail/waiting/tuning.hpp"
@@ -55,15 +54,6 @@ struct TimeBudget {
     for (std::uint32_t i = 1; i < attempts && bound < cap; ++i) bound *= retry.multiplier;
     bound = std::min(bound, cap);
     return std::chrono::nanoseconds{static_cast<std::int64_t>(bound * fraction)};
-}
-
-/// Returns the delay that the user's own policy chooses, or nothing if it gives up.
-[[nodiscard]] inline std::optional<std::chrono::nanoseconds> decided_delay(const RetryPolicy& retry,
-                                                                           const Failure& failure,
-                                                                           std::uint32_t attempts) {
-    const std::optional<std::chrono::milliseconds> delay = retry.decide(attempts, failure);
-    if (!delay) return std::nullopt;
-    return std::clamp(*delay, std::chrono::milliseconds{0}, max_duration);
 }
 
 }}}  // namespace redlock::detail

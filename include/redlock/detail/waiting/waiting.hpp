@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// What lock() adds to try_lock(): queue after the other calls of this process, then make attempts until one
-// succeeds.
+// What lock() adds to try_lock(): wait in line, let others go first, and make attempts until one succeeds.
 #pragma once
 
 #include <algorithm>
@@ -49,12 +48,10 @@ class Waiting {
     Task<Result<LeasePtr>> acquire(ClaimPtr claim, LockOptions how, Call* call) {
         // On a simulated clock only the transport can wait.
         const bool may_block = engine_.clock().is_real_time() && call != nullptr && call->is_blocking();
-        if (!may_block) {
-            if (co_await engine_.next_turn(call) == Verdict::cancelled)
-                co_return Failure{errc::cancelled, describe(*claim)};
-        }
-        const TimeBudget budget{engine_.now(), std::min(how.wait, max_duration),
-                                engine_.options().node_timeout};
+        Verdict verdict = Verdict::success;
+        if (!may_block) verdict = co_await engine_.next_turn(call);
+        if (verdict == Verdict::cancelled) co_return Failure{errc::cancelled, describe(*claim)};
+        const TimeBudget budget{engine_.now(), std::min(how.wait, max_duration), {}};
         Waiter waiter{std::move(claim), how, budget, engine_.clock().wall_us(), call};
         Wait wait{waiter, {engine_, queues_, waiter}, Enlistment{waiter}};
         const Pools::Visit visit{queues_.pools(), *waiter.claim};
@@ -176,13 +173,13 @@ class Waiting {
 
     /// Leaves the resources free for a while, because clients that poll are in no queue.
     Task<> leave_gap(Wait& wait, std::chrono::nanoseconds gap) {
-        const TimePoint now = engine_.now();
-        const TimePoint until = now + std::min(gap, time_until(wait.waiter.budget().last_start(), now) / 2);
         hold_back(wait);
-        // The client that takes the gap may notify nobody.
-        if (queues_.read(wait.waiter, [](const LocalQueue& queue) { return !queue.fairness.has_rivals(); }))
-            queues_.note_polled(wait.waiter, until + tuning::first_interval);
-        co_await engine_.sleep_until(until, wait.waiter.call);
+        auto longest = time_until(wait.waiter.budget().last_start(), engine_.now()) / 2;
+        queues_.read(wait.waiter, [&](const LocalQueue& queue) {
+            if (!queue.fairness.has_rivals()) node_queue_.on_gap(wait.enlistment);
+            if (queue.fairness.is_overloaded()) longest = std::max(longest, tuning::timer_lateness);
+        });
+        co_await engine_.sleep_until(engine_.now() + std::min(gap, longest), wait.waiter.call);
     }
 
     Task<Step> attempt(Wait& wait) {
@@ -280,8 +277,10 @@ class Waiting {
         std::optional<std::chrono::nanoseconds> delay;
         if (retry.decide) {
             queues_.begin_deciding(waiter);
-            RunOutside decide{engine_, waiter.call, [&] { delay = decided_delay(retry, failure, made); }};
+            std::optional<std::chrono::milliseconds> decided;
+            RunOutside decide{engine_, waiter.call, [&] { decided = retry.decide(made, failure); }};
             co_await decide;
+            if (decided) delay = std::clamp(*decided, std::chrono::milliseconds{0}, max_duration);
         } else {
             delay = delay_after(made, retry, budget.attempt_takes, engine_.context().random_fraction());
         }
