@@ -100,6 +100,39 @@ TEST(LocalQueue, R48_the_waiter_behind_one_that_joins_takes_its_turn) {
     EXPECT_FALSE(locker.queues().leave(behind));
 }
 
+TEST(LocalQueue, R47_an_older_writer_that_returns_from_decide_gets_the_front_back_from_a_reader) {
+    using namespace redlock::detail;
+    World world{3};
+    HandDriven::Locker locker{std::make_unique<ScriptedTransport>(world), clock_of(world.clock), Options{}};
+    LocalQueues& queues = locker.queues();
+    const std::vector<std::string> names{"name"};
+    const auto reads = make_ref<Claim>(names, "", "redlock-queue");
+    reads->modes = "1";
+    const LockOptions how;
+    const TimeBudget budget{locker.now(), 1min, 50ms};
+    Waiter writer{make_ref<Claim>(names, "", "redlock-queue"), how, budget, 0, nullptr};
+    Waiter reader{reads, how, budget, 1, nullptr};
+    EXPECT_FALSE(queues.join(writer));
+    queues.begin_deciding(writer);
+    EXPECT_FALSE(queues.join(reader));
+    queues.rest(reader);
+    HandDriven::Started<Verdict> pause{queues.pause(reader, locker.now() + 1s)};
+    pause.task.start(pause);
+    EXPECT_FALSE(queues.step_back(reader)) << "a writer that decides is in nobody's way";
+
+    EXPECT_TRUE(queues.step_back(writer));
+    const SuspendedPtr in_line = queues.advance_or_suspend(writer, false);
+    locker.engine().take_turn();
+    EXPECT_TRUE(pause.is_done) << "the reader must wake";
+    EXPECT_TRUE(queues.step_back(reader));
+    EXPECT_TRUE(in_line && in_line->was_resumed);
+    EXPECT_TRUE(queues.advance_or_suspend(reader, false));
+    EXPECT_FALSE(queues.advance_or_suspend(writer, false));
+    EXPECT_TRUE(writer.is_at_front());
+    EXPECT_FALSE(queues.leave(reader));
+    EXPECT_FALSE(queues.leave(writer));
+}
+
 TEST(LocalQueue, when_the_first_gives_up_the_next_contends) {
     World world{3};
     world.jitter = 255;

@@ -1,0 +1,268 @@
+// SPDX-License-Identifier: Apache-2.0
+// Tables for what a process leaves to others: head starts, spared permits (R74) and gaps (R40).
+#include "redlock/detail/waiting/fairness.hpp"
+
+#include <gtest/gtest.h>
+
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "redlock/detail/lock/pools.hpp"
+
+namespace redlock::detail::fairness_test {
+namespace {
+
+using namespace std::chrono_literals;
+using Ms = std::chrono::milliseconds;
+
+constexpr std::int64_t now_us = 60'000'000;
+
+TimePoint at(Ms time) { return TimePoint{} + time; }
+
+HeadStart reply(std::optional<Rivals> rivals, std::size_t permit = 0, Ms time = 0ms) {
+    return {permit, {}, at(time), at(time), rivals};
+}
+
+// Each letter is an event:
+//   r, l, e, u  a release: plain, of a long lease, at the end of a streak, with no reply due
+//   0, N, O     its reply, which names nobody, a new rival, or one of 0.2 to 0.4
+//   s, n        the nodes show that the rival was served, or send a notice
+//   .           two seconds pass
+struct Played {
+    explicit Played(std::string_view events) {
+        for (const char event : events) play(event);
+    }
+    void play(char event) {
+        switch (event) {
+            case '0': return answer(std::nullopt);
+            case 'N': return answer(Rivals{100ms, 1, false});
+            case 'O': return answer(Rivals{0ms, 1, false});
+            case 's':
+            case 'n': return fairness.on_rival_served(0, event == 'n');
+            case '.': now += 2s; return;
+            default: break;
+        }
+        const HeadStart until_reply{0, {}, at(now), at(event == 'u' ? now : now + 50ms)};
+        held_back += fairness.on_release(until_reply, event == 'l', event == 'e') ? '+' : '-';
+    }
+    void answer(std::optional<Rivals> rivals) {
+        EXPECT_EQ(fairness.on_reply(reply(rivals, 0, now), now_us), held_back.ends_with('+'));
+    }
+
+    Fairness fairness;
+    Ms now{0};
+    std::string held_back;  // for each release
+};
+
+TEST(Fairness, R74_events_open_and_end_head_starts) {
+    const struct {
+        const char* events;
+        const char* held_back;
+        std::size_t open;
+        const char* why;
+    } rows[] = {
+        {"r0r0e0", "---", 0, "no rivals, no delay"},
+        {"l", "+", 1, "a long lease awaits the reply"},
+        {"l0r", "+-", 0, "the reply ends that"},
+        {"lsn", "+", 1, "and only the reply does"},
+        {"rN", "-", 1, "a notified rival has a head start"},
+        {"rNs", "-", 0, "until it is served"},
+        {"rNn", "-", 0, "or a notice comes back"},
+        {"rNsrNsrN", "-++", 1, "every release yields"},
+        {"rNsr0r", "-+-", 0, "until one notifies nobody"},
+        {"rNsu", "--", 0, "there is no reply to await"},
+        {"rNr0r0", "-++", 1, "an overtaken rival keeps its head start"},
+        {"rNr0n", "-+", 1, "a notice may then come from the local release"},
+        {"rNr0s", "-+", 0, "but other proof counts"},
+        {"rN.r0r", "-+-", 0, "a frozen rival counts once"},
+        {"lOsrOlO", "+--", 0, "an old rival goes first once per streak"},
+        {"lOsrOeO", "+-+", 1, "and again at its end"},
+        {"rOsrO", "-+", 1, "it does not count if an attempt followed at once"},
+        {"lOsrNsrN", "+-+", 1, "a new rival behind it need not wait for that"},
+    };
+    for (const auto& row : rows) {
+        SCOPED_TRACE(std::string{row.events} + ": " + row.why);
+        const Played played{row.events};
+        EXPECT_EQ(played.held_back, row.held_back);
+        EXPECT_EQ(played.fairness.head_starts().size(), row.open);
+    }
+}
+
+TEST(Fairness, R74_a_rival_gets_what_it_asks_for_or_a_part_of_its_age) {
+    const struct {
+        Ms asked, age, length;
+    } rows[] = {{30ms, 0ms, 30ms},   {30ms, 8s, 30ms}, {1h, 0ms, 1s},  {0ms, 0ms, 5ms},
+                {0ms, 800ms, 105ms}, {0ms, 50s, 1s},   {0ms, -1h, 5ms}};
+    for (const auto& row : rows) {
+        Fairness fairness;
+        fairness.on_reply(reply(Rivals{row.asked, now_us - row.age / 1us}, 0, 7ms), now_us);
+        EXPECT_EQ(fairness.head_starts().at(0).ends, at(7ms + row.length)) << &row - rows;
+    }
+}
+
+TEST(Fairness, R74_there_is_one_head_start_for_each_permit_and_each_rival) {
+    const struct {
+        std::size_t permit;
+        std::int64_t since_us;
+        bool first_stays;
+    } rows[] = {{0, 1, false}, {0, 2, false}, {1, 1, false}, {1, 2, true}};
+    for (const auto& row : rows) {
+        SCOPED_TRACE(&row - rows);
+        Fairness fairness;
+        fairness.on_reply(reply(Rivals{100ms, 1}), now_us);
+        fairness.on_reply(reply(Rivals{200ms, row.since_us}, row.permit), now_us);
+        EXPECT_EQ(first_end_of(fairness.head_starts()), at(row.first_stays ? 100ms : 200ms));
+        fairness.on_rival_served(row.permit);
+        EXPECT_EQ(covers(fairness.head_starts(), 0), row.first_stays);
+    }
+}
+
+TEST(Fairness, R74_a_local_grant_does_not_count_as_a_rise_of_the_counter) {
+    Fairness fairness;
+    fairness.on_reply({0, {7}, at(0ms), at(0ms), Rivals{100ms, 1}}, now_us);
+    fairness.on_release({0, {8}, at(1ms), at(1ms)}, false, false);
+    fairness.on_release({1, {9}, at(2ms), at(2ms)}, false, false);
+    EXPECT_EQ(fairness.head_starts().at(0).counters[0], 8);
+}
+
+// The head start lasts from 0 to 400 ms.
+TEST(Fairness, R74_a_waiter_yields_for_half_of_its_time_at_most) {
+    const struct {
+        Ms began, wait;
+        bool is_overloaded;
+        Ms ends;
+    } rows[] = {{0ms, 1h, false, 400ms},      {0ms, 200ms, false, 100ms},   {100ms, 200ms, false, 200ms},
+                {-180ms, 200ms, false, 10ms}, {-180ms, 200ms, true, 100ms}, {0ms, 1h, true, 400ms}};
+    for (const auto& row : rows) {
+        SCOPED_TRACE(&row - rows);
+        Fairness fairness;
+        fairness.set_overloaded(row.is_overloaded);
+        fairness.on_reply(reply(Rivals{400ms, 1}), now_us);
+        const HeadStart given = fairness.head_starts().at(0);
+        const TimeBudget budget{at(row.began), row.wait, 0ms};
+        EXPECT_EQ(fairness.end_for(given, budget), at(row.ends));
+        for (const Ms now : {row.ends - 1ms, row.ends}) {
+            EXPECT_EQ(fairness.binds(given, budget, false, at(now)), now < row.ends);
+            fairness.drop_ended(budget, at(now));
+            EXPECT_EQ(fairness.head_starts().empty(), now == row.ends);
+        }
+    }
+}
+
+TEST(Fairness, R74_a_reader_does_not_yield_to_readers) {
+    const struct {
+        std::optional<Rivals> rivals;
+        bool binds_reader;
+    } rows[] = {{std::nullopt, true}, {Rivals{1s, 1, false}, true}, {Rivals{1s, 1, true}, false}};
+    const TimeBudget budget{at(0ms), 1h, 0ms};
+    for (const auto& row : rows) {
+        const HeadStart given{0, {}, at(0ms), at(1s), row.rivals};
+        EXPECT_EQ(Fairness{}.binds(given, budget, true, at(0ms)), row.binds_reader) << &row - rows;
+        EXPECT_TRUE(Fairness{}.binds(given, budget, false, at(0ms))) << &row - rows;
+    }
+}
+
+TEST(Fairness, R74_rivals_limit_passing_on) {
+    const struct {
+        const char* events;
+        std::size_t passes, waiters;
+        bool may;
+    } rows[] = {{"r0", 9999, 1, true}, {"rN", 0, 1, false},  {"rN.", 0, 1, true},   {"rNs", 15, 1, true},
+                {"rNs", 16, 1, false}, {"rNs", 47, 3, true}, {"rNs", 48, 3, false}, {"rNsr0", 9999, 1, true}};
+    for (const auto& row : rows) {
+        const Played played{row.events};
+        EXPECT_EQ(played.fairness.may_pass_on(row.passes, row.waiters, at(played.now)), row.may)
+            << &row - rows;
+    }
+}
+
+TEST(Gaps, R40_a_gap_is_due_after_a_streak) {
+    const struct {
+        double share;
+        std::chrono::microseconds held;
+        std::size_t permits;
+        bool was_passed_on;
+        int releases, streaks;
+        std::chrono::microseconds due;
+    } rows[] = {
+        {0.5, 1ms, 0, false, 15, 0, 0ms},    {0.5, 1ms, 0, false, 16, 1, 16ms},
+        {0.2, 1ms, 0, false, 16, 1, 4ms},    {0.0, 1ms, 0, false, 16, 1, 0ms},
+        {0.5, 9ms, 0, true, 1, 1, 9ms},       // passing on is a streak
+        {0.5, 9ms, 0, true, 2, 2, 9ms},       // a gap that nobody took is not saved up
+        {0.5, 1h, 0, true, 1, 1, 50ms},       // the longest gap
+        {0.5, 400us, 0, true, 2, 2, 0ms},     // too short for a timer
+        {0.5, 400us, 0, true, 3, 3, 1200us},  // until they add up
+        {0.5, 1ms, 4, false, 16, 1, 4ms},     // a permit counts for its part of the pool
+        {0.5, 2ms, 40, false, 39, 0, 0ms},    // a large pool has longer streaks
+        {0.5, 2ms, 40, false, 40, 1, 2ms},
+    };
+    for (const auto& row : rows) {
+        SCOPED_TRACE(&row - rows);
+        Options options;
+        options.poll_share = row.share;
+        Gaps gaps;
+        int streaks = 0;
+        for (int i = 0; i < row.releases; ++i)
+            streaks += gaps.on_release(row.held, row.permits, row.was_passed_on, options) ? 1 : 0;
+        EXPECT_EQ(streaks, row.streaks);
+        EXPECT_EQ(std::chrono::round<std::chrono::microseconds>(gaps.take()), row.due);
+        EXPECT_EQ(gaps.due(), 0ms);
+    }
+}
+
+class SparedPermits : public testing::Test {
+   protected:
+    SparedPermits() { claim.permits = 3; }
+
+    Claim claim{{"gpu"}};
+    Pools pools;
+};
+
+TEST_F(SparedPermits, R74_are_exactly_those_of_the_last_head_starts) {
+    const struct {
+        HeadStarts before, after;
+        std::vector<std::size_t> unspared;
+        std::size_t free;
+    } rows[] = {
+        {{}, {}, {0, 1, 2}, 3},
+        {{}, {reply({}, 1)}, {0, 2}, 2},
+        {{}, {reply(Rivals{}, 1), reply({}, 1)}, {0, 2}, 2},
+        {{reply({}, 0), reply({}, 2)}, {reply({}, 1)}, {0, 2}, 2},
+        {{reply({}, 2)}, {}, {0, 1, 2}, 3},
+        {{reply(Rivals{}, 2)}, {}, {0, 1, 2}, 2},  // the rival probably holds it
+    };
+    for (const auto& row : rows) {
+        SCOPED_TRACE(&row - rows);
+        const Pools::Visit visit{pools, claim};
+        pools.spare(claim, row.before);
+        pools.spare(claim, row.after);
+        std::vector<std::size_t> permits{0, 1, 2};
+        pools.drop_spared(claim, permits);
+        EXPECT_EQ(permits, row.unspared);
+        EXPECT_EQ(pools.free_count(claim), row.free);
+        pools.note_vacancies(claim, {});
+        EXPECT_EQ(pools.free_count(claim), row.unspared.size());
+    }
+}
+
+TEST_F(SparedPermits, R74_are_not_chosen_even_if_named_or_if_the_others_are_taken) {
+    const Pools::Visit visit{pools, claim};
+    pools.spare(claim, HeadStarts{reply({}, 0), reply(Rivals{}, 2)});
+    for (const double fraction : {0.5, 0.0, 0.99}) {
+        ASSERT_EQ(pools.choose(claim, 0, fraction).permit, 1U) << fraction;
+        pools.give_back(claim, 1, /*is_taken=*/true);
+    }
+}
+
+TEST_F(SparedPermits, are_not_kept_for_a_pool_that_nobody_uses) {
+    pools.spare(claim, HeadStarts{reply(Rivals{}, 1)});
+    EXPECT_EQ(pools.free_count(claim), 3U);
+}
+
+}  // namespace
+}  // namespace redlock::detail::fairness_test
