@@ -127,7 +127,7 @@ struct Rivalry {
 using BehindBusyThreads = testing::TestWithParam<std::tuple<Rivalry, bool>>;
 
 // The limit lets the rival miss several notices on a busy machine.
-TEST_P(BehindBusyThreads, a_rival_is_served_in_its_turn) {
+TEST_P(BehindBusyThreads, R74_a_rival_is_served_in_its_turn) {
     const Rivalry& rivalry = std::get<Rivalry>(GetParam());
     const int limit = 100 * rivalry.holders;
     NearAndRival both{rivalry.each_way, std::get<bool>(GetParam())};
@@ -161,7 +161,7 @@ INSTANTIATE_TEST_SUITE_P(Fairness, BehindBusyThreads,
 
 // Both processes are equally far away. One caller waits at each release, and none between two releases, so
 // the local queue comes and goes.
-TEST(Fairness, three_callers_on_two_permits_let_a_rival_in) {
+TEST(Fairness, R74_three_callers_on_two_permits_let_a_rival_in) {
     constexpr int limit = 12;
     const Resources pool = one_of("hot", 2);
     NearAndRival both{10ms, /*fencing=*/true};
@@ -218,7 +218,7 @@ class HeadStartFor : public testing::TestWithParam<bool> {
     const Resources resources = GetParam() ? one_of("hot", 1) : Resources{"hot"};
 };
 
-TEST_P(HeadStartFor, a_frozen_rival_comes_once_and_takes_only_a_part_of_the_wait) {
+TEST_P(HeadStartFor, R74_a_frozen_rival_comes_once_and_takes_only_a_part_of_the_wait) {
     EXPECT_TRUE(in_one_of_three_runs([&] {
         LongHeadStart both{resources, /*fencing=*/true};
         for (std::size_t i = 0; i < both.cluster.size(); ++i) both.proxy.hang(i);
@@ -230,7 +230,7 @@ TEST_P(HeadStartFor, a_frozen_rival_comes_once_and_takes_only_a_part_of_the_wait
     }));
 }
 
-TEST_P(HeadStartFor, a_rival_that_came_and_went_unseen_is_over) {
+TEST_P(HeadStartFor, R74_a_rival_that_came_and_went_unseen_is_over) {
     EXPECT_TRUE(in_one_of_three_runs([&] {
         LongHeadStart both{resources, /*fencing=*/true};
         both.proxy.set_delay(0ms);
@@ -239,7 +239,7 @@ TEST_P(HeadStartFor, a_rival_that_came_and_went_unseen_is_over) {
     }));
 }
 
-TEST_P(HeadStartFor, a_rival_ends_with_its_release_even_without_fencing) {
+TEST_P(HeadStartFor, R74_a_rival_ends_with_its_release_even_without_fencing) {
     EXPECT_TRUE(in_one_of_three_runs([&] {
         LongHeadStart both{resources, /*fencing=*/false};
         both.proxy.set_delay(20ms);

@@ -137,9 +137,9 @@ TEST_F(Granting, R47_the_readers_and_writers_of_one_process_are_served_in_order)
     }
 }
 
-// The holder notifies nobody, so the reader sleeps on while the writer finds the resource free.
+// The holder notifies nobody, so the reader sleeps until its next check. The writer stays behind it.
 TEST_F(Granting, R47_a_writer_does_not_overtake_an_older_reader_that_sleeps) {
-    Redlock locks = connect_to(cluster, joining());
+    Redlock locks = connect_to(cluster, soon_again());
     for (RedisServer& node : cluster) node.query({"SET", "name", "a stranger", "EX", "3600"});
     auto reader = wait_in_thread(locks, shared("name"));
     ASSERT_TRUE(on_every_node([](RedisServer& node) {

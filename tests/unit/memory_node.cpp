@@ -139,7 +139,7 @@ ScriptedReply MemoryNode::execute(const Request& request, Time now) {
     if (kind == "extend" || kind == "put_back") return hold(call, kind == "put_back", now);
     if (kind == "release") return release(call, now);
     if (kind == "watch") return ScriptedReply::number(get(call.keys[0], now) == call.args[0] ? 1 : 0);
-    if (kind == "enlist") return enlist(request, now);
+    if (kind == "enlist") return enlist(call, now);
     if (kind == "delist") return delist(request);
     return ScriptedReply::error("ERR unknown command");
 }
@@ -168,24 +168,31 @@ ScriptedReply MemoryNode::acquire(const Call& call, Time now) {
     return ScriptedReply::list(reply);
 }
 
-ScriptedReply MemoryNode::enlist(const Request& request, Time now) {
-    const std::size_t count = std::stoul(request.at(2)) / 2;
-    const std::span keys{request.begin() + 3, 2 * count};
-    const std::pair waiter{std::stoll(request.at(4 + 2 * count)), request.at(3 + 2 * count)};
+ScriptedReply MemoryNode::enlist(const Call& call, Time now) {
+    const bool yields = call.args.size() > 4;
+    const auto counters = call.args.last(yields ? call.args.size() - 5 : 0);
+    const auto keys = call.keys;
+    const std::size_t count = (keys.size() - counters.size()) / 2;
+    const std::pair<std::int64_t, std::string> waiter{std::stoll(call.args[1]), call.args[0]};
+    bool was_served = false;
+    for (std::size_t i = 0; i < counters.size(); ++i)
+        was_served =
+            was_served || std::stoll(get(keys[2 * count + i], now).value_or("0")) > std::stoll(counters[i]);
     std::int64_t longest = 0;
-    std::int64_t rank = 0;
+    std::int64_t rank = -1;
     std::string holders;
     for (std::size_t i = 0; i < count; ++i) {
         const auto holder = get(keys[i], now);
-        if (!holder) continue;
         auto& waiters = queues_[keys[count + i]];
+        const bool is_next = was_served && (waiters.empty() || waiters.begin()->second == waiter.second);
+        if (!holder && (!yields || is_next)) continue;
         waiters.insert(waiter);
         rank = std::max<std::int64_t>(rank, std::distance(waiters.begin(), waiters.find(waiter)));
         const auto left = std::chrono::ceil<std::chrono::milliseconds>(time_to_live(keys[i], now));
         longest = std::max<std::int64_t>(longest, left.count());
-        holders += *holder;
+        holders += holder.value_or("");
     }
-    if (holders.empty()) return ScriptedReply::number(0);
+    if (rank < 0) return ScriptedReply::number(0);
     return ScriptedReply::list({1, longest, rank, digest_of(holders)});
 }
 

@@ -95,7 +95,7 @@ class MemoryNode {
     ScriptedReply acquire(const Call& call, Time now);
 
     // No notice is ever published.
-    ScriptedReply enlist(const Request& request, Time now);
+    ScriptedReply enlist(const Call& call, Time now);
     ScriptedReply delist(const Request& request);
 
     ScriptedReply adopt(const Call& call, Time now);

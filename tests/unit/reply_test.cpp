@@ -36,6 +36,8 @@ std::vector<Command> all_commands() {
             hold_command(Kind::put_back, known_claim, ours, 10s, 24h, fences),
             release_command(known_claim, ours),
             enlist_command(known_claim, waiter_name, 1'750'000'000'000'000, 10s),
+            enlist_command(known_claim, waiter_name, 1'750'000'000'000'000, 10s,
+                           std::vector<Yielded>{{0, fences}}),
             delist_command(known_claim, waiter_name),
             peek_command(known_claim)};
 }
@@ -100,10 +102,13 @@ TEST(Vote, of_lists_that_no_script_of_ours_returns) {
     }
 }
 
-TEST(Vote, a_release_reply_of_2_is_a_grant_that_notified_a_waiter) {
-    const auto answer = read_reply(Kind::release, number(2));
-    EXPECT_EQ(answer.vote, Vote::granted);
-    EXPECT_EQ(answer.values.size(), 1U);
+TEST(Vote, R74_a_release_reply_has_four_numbers_for_each_notified_waiter) {
+    for (std::size_t count = 1; count <= 9; ++count) {
+        const std::vector<Reply> elements(1 + count, number(1));
+        const auto answer = read_reply(Kind::release, list(elements));
+        EXPECT_EQ(answer.vote, count % 4 == 0 ? Vote::granted : Vote::refused) << count;
+        EXPECT_EQ(answer.values.size(), count % 4 == 0 ? count : 0);
+    }
 }
 
 TEST(Vote, of_the_other_scripts_only_1_is_yes) {
@@ -112,8 +117,7 @@ TEST(Vote, of_the_other_scripts_only_1_is_yes) {
         EXPECT_EQ(read_reply(kind, number(0)).vote, Vote::denied);
         EXPECT_EQ(read_reply(kind, number(-1)).vote, Vote::absent);
         const std::vector<Reply> elements{number(1)};
-        const std::int64_t other = kind == Kind::release ? 3 : 2;
-        for (const Reply& reply : {number(other), number(-2), nil, text("OK"), text("1"), list(elements)}) {
+        for (const Reply& reply : {number(2), number(-2), nil, text("OK"), text("1"), list(elements)}) {
             EXPECT_EQ(read_reply(kind, reply).vote, Vote::refused);
             EXPECT_FALSE(read_reply(kind, reply).text.empty());
         }

@@ -312,30 +312,6 @@ TEST(WaitingLooks, R8_the_silence_ends_when_a_waiter_gets_the_lock) {
     nodes.until_done(second, 60s);
 }
 
-// Every 16th time that a resource changes hands within a process, the waiter yields to other processes. It
-// joins the back of the nodes' queues, even though it may be in them already.
-TEST(WaitingLooks, a_notice_for_one_that_entered_twice_and_has_left_is_ignored) {
-    Uncalled nodes;
-    std::vector<HandDriven::LeasePtr> leases;
-    for (int i = 0; i < 17; ++i) {
-        leases.push_back(nodes.client.lock("name", {}));
-        nodes.give_up();
-    }
-    nodes.hold("another", 1h);
-    auto waiter = nodes.client.start_lock("name", {.wait = 100s});
-    for (const auto& lease : leases) {
-        const auto unlock = nodes.client.start_unlock(lease);
-        nodes.client.pass(20ms);
-    }
-    EXPECT_GT(nodes.world.handed_to(0, "enlist").size(), nodes.world.handed_to(0, "delist").size() + 1);
-    nodes.give_up();
-    nodes.until_done(waiter, 20s);
-    EXPECT_TRUE(got_it(waiter));
-    waiter.reset();
-    for (int number = 0; number < 100; ++number) nodes.client.notify(0, std::to_string(number) + " name");
-    nodes.client.pass(1ms);
-}
-
 // Hung nodes must not end the wait early.
 TEST(WaitingLooks, R8_retries_until_its_wait_ends_if_nodes_hang) {
     Options options = calling();
