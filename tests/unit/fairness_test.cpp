@@ -157,7 +157,7 @@ TEST(Fairness, R74_a_waiter_yields_for_half_of_its_time_at_most) {
 TEST(Fairness, R74_a_reader_does_not_yield_to_readers) {
     const struct {
         std::optional<Rivals> rivals;
-        bool binds_reader;
+        bool binds_reader = false;
     } rows[] = {{std::nullopt, true}, {Rivals{1s, 1, false}, true}, {Rivals{1s, 1, true}, false}};
     const TimeBudget budget{at(0ms), 1h, 0ms};
     for (const auto& row : rows) {
@@ -216,7 +216,7 @@ TEST(Gaps, R40_a_gap_is_due_after_a_streak) {
 }
 
 class SparedPermits : public testing::Test {
-   protected:
+   public:
     SparedPermits() { claim.permits = 3; }
 
     Claim claim{{"gpu"}};

@@ -33,7 +33,7 @@ ScriptedReply notified(std::chrono::milliseconds head_start) {
 // The nodes are 6 ms away, and this process holds "name". Each release notifies a rival, which does nothing
 // by itself.
 class Rivals : public testing::Test {
-   protected:
+   public:
     static constexpr auto round_trip = 6ms;
 
     explicit Rivals(const Options& options = with_rivals()) : client{world, options} {
@@ -263,7 +263,7 @@ TEST_F(Rivals, R74_are_asked_for_twice_the_head_start_after_each_of_two_missed_n
 }
 
 class RivalsAndPollers : public Rivals {
-   protected:
+   public:
     RivalsAndPollers() : Rivals{with_rivals(0ms, 0.2)} {}
 };
 
@@ -280,7 +280,7 @@ TEST_F(RivalsAndPollers, R74_a_gap_that_is_due_is_part_of_the_head_start_that_a_
 }
 
 class RivalsOfMany : public Rivals {
-   protected:
+   public:
     RivalsOfMany() : Rivals{with_rivals(Options{}.pass_limit)} {}
 };
 
