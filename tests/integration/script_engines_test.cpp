@@ -4,13 +4,17 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include <cstddef>
 #include <cstdint>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "../../tools/command/reports/lua.hpp"
 #include "integration/waiting_parts.hpp"
 #include "redlock/detail/protocol/every_script.hpp"
+#include "redlock/detail/protocol/vacancies.hpp"
+#include "redlock/detail/testing/resp.hpp"
 #include "support/managed_service.hpp"
 
 namespace redlock::test {
@@ -136,6 +140,34 @@ TEST(ScriptEngines, the_command_does_not_take_an_undeclared_key_for_a_missing_ri
     const std::string script =
         std::string{as_dragonfly} + with_declared_keys + command::script_of(" return call('GET', 'a')");
     EXPECT_THAT(server.query({"EVAL", script, "0"}).text, testing::HasSubstr("undeclared key"));
+}
+
+// An undeclared counter would never seem to rise here. With REPL_ALL, the script does not probe the server.
+TEST(ScriptEngines, R74_a_waiter_that_yields_declares_its_counters) {
+    namespace library = redlock::detail;
+    RedisServer server;
+    const auto yields = [&](std::size_t permits, const std::vector<std::int64_t>& counters) {
+        library::Claim claim{{"a"}, counters.empty() ? "" : "redlock-fence", "redlock-queue"};
+        claim.permits = permits;
+        server.query({"FLUSHALL"});
+        server.query({"SET", library::fence_key(permits == 0 ? "a" : library::permit_name("a", 0)), "7"});
+        const auto build = permits == 0 ? library::enlist_command : library::permit_enlist_command;
+        const std::string bytes =
+            build(claim, "us", 1, 60s, std::vector<library::Yielded>{{0, counters}}).with_script_text();
+        std::string_view stream = bytes;
+        std::vector<std::string_view> views;
+        EXPECT_TRUE(library::take_request(stream, views));
+        std::vector<std::string> words(views.begin(), views.end());
+        words.at(1).insert(0, std::string{as_dragonfly} + with_declared_keys + "redis.REPL_ALL = 3\n");
+        const auto reply = server.query(words);
+        EXPECT_FALSE(reply.is_error()) << reply;
+        return permits == 0 ? !reply.elements.empty() : reply.elements.at(2).number() != 0;
+    };
+    for (const std::size_t permits : {0U, 2U}) {
+        EXPECT_TRUE(yields(permits, {})) << permits;
+        EXPECT_TRUE(yields(permits, {7})) << permits;
+        EXPECT_FALSE(yields(permits, {6})) << permits;
+    }
 }
 
 TEST(ScriptEngines, a_waiter_joins_an_empty_queue_that_still_shows_its_ttl) {

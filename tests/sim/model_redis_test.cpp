@@ -167,7 +167,8 @@ class ModelAgainstRedis : public testing::Test {
         if (!std::exchange(is_blurred_, false) && !is_expiring) return false;
         server_.query({"DEL", "red", "blue", "{red}:redlock-fence", "{blue}:redlock-fence",
                        "{red}:redlock-queue", "{blue}:redlock-queue", "{red}:redlock-readers",
-                       "{blue}:redlock-readers", "red/0", "red/1"});
+                       "{blue}:redlock-readers", "red/0", "red/1", "{red/0}:redlock-fence",
+                       "{red/1}:redlock-fence"});
         server_.query({"SCRIPT", "FLUSH"});
         model_.store().forget_all();
         model_.forget_scripts();

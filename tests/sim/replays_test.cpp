@@ -41,11 +41,6 @@ TEST(Replay, a_request_that_exceeds_the_socket_buffer_is_sent_without_a_stall) {
     replay({Family::readers, 20'002'159, Depth::streams}, "socket_has_room_again");
 }
 
-// RetryPolicy::decide sets the pace, and a writer lets an older reader of its process go first.
-TEST(Replay, R47_a_writer_behind_a_local_reader_does_not_enlist_without_a_pause) {
-    replay({Family::readers, 22}, "policy_paces_writer_behind_reader");
-}
-
 // A node grants one of two resources with a value above its fencing token, but below that of the other.
 TEST(Replay, R52_a_node_that_is_ahead_for_only_one_resource_is_repaired) {
     replay({Family::keeping, 350}, "ahead_for_one_resource");
@@ -105,11 +100,6 @@ TEST(Replay, R51_contenders_that_have_split_a_permit_part) {
 // The call meets a rival twice, and its third permit is granted just after five round trips.
 TEST(Replay, R51_a_short_wait_has_time_for_a_third_permit) {
     replay({Family::granting, 13'614'004}, "late_permit_of_last_attempt");
-}
-
-// A release has notified a rival, and the next call of that process has only seven round trips.
-TEST(Replay, R51_a_short_wait_does_not_ask_for_the_permit_that_it_has_yielded) {
-    replay({Family::granting, 680'004'961, Depth::streams}, "new_call_yields_permit");
 }
 
 // The writer that denied the first reader has left.

@@ -9,6 +9,7 @@
 #include <initializer_list>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "redlock/detail/protocol/command.hpp"
@@ -38,8 +39,7 @@ class RequestSource {
         const Token token = Token::parse(random_.chance(50) ? "ours" : "theirs:" + std::string(40, 'a'));
         const milliseconds ttl = draw_ttl();
         const milliseconds fence_ttl = milliseconds{1000} + draw_ttl();
-        std::vector<std::int64_t> fences;
-        for (std::size_t i = 0; i < claim.counter_count(); ++i) fences.push_back(random_.between(1, 12));
+        const std::vector<std::int64_t> fences = draw_fences(claim);
         switch (which) {
             case 0:
             case 1: {
@@ -84,12 +84,32 @@ class RequestSource {
     /// Uses few waiters, so that they return, leave and get notified, and few timestamps, so that some are
     /// equal.
     [[nodiscard]] std::string of_waiting(std::uint64_t which) {
-        detail::Claim claim = with_queues(draw_claim(false));
+        detail::Claim claim = with_queues(draw_claim(random_.chance(70)));
         if (has_readers_ && random_.chance(50)) claim.modes = draw_modes(claim);
         const std::string waiter = draw_waiter();
         const std::int64_t since = draw_since();
-        return which == 12 ? bytes(detail::delist_command(claim, waiter))
-                           : bytes(detail::enlist_command(claim, waiter, since, draw_ttl()));
+        if (which == 12) return bytes(detail::delist_command(claim, waiter));
+        const std::vector<std::int64_t> counters = draw_fences(claim);
+        std::vector<detail::Yielded> yielded;
+        if (random_.chance(40)) yielded.push_back({0, counters});
+        return bytes(detail::enlist_command(claim, waiter, since, draw_ttl(), yielded));
+    }
+
+    /// The waiter yields none, one or both of the permits, in any order.
+    [[nodiscard]] std::string permit_enlist(detail::Claim& pool, const std::string& waiter,
+                                            std::int64_t since) {
+        if (random_.chance(70)) pool.fence_suffix = "redlock-fence";
+        const std::vector<std::int64_t> first = draw_fences(pool);
+        const std::vector<std::int64_t> second = draw_fences(pool);
+        std::vector<detail::Yielded> yielded{{0, first}, {1, second}};
+        if (random_.chance(50)) std::swap(yielded[0], yielded[1]);
+        while (!yielded.empty() && random_.chance(50)) yielded.pop_back();
+        return bytes(detail::permit_enlist_command(pool, waiter, since, draw_ttl(), yielded));
+    }
+
+    [[nodiscard]] std::string on_counter(const std::string& key) {
+        if (random_.one_in(5)) return request({"DEL", key});
+        return request({"SET", key, random_.one_in(5) ? "1e20" : std::to_string(random_.between(1, 12))});
     }
 
     [[nodiscard]] std::string draw_waiter() {
@@ -115,8 +135,7 @@ class RequestSource {
         const Token token = Token::parse(tokens[random_.below(tokens.size())]);
         const milliseconds ttl = draw_ttl();
         const milliseconds fence_ttl = milliseconds{1000} + draw_ttl();
-        std::vector<std::int64_t> fences;
-        for (std::size_t i = 0; i < claim.counter_count(); ++i) fences.push_back(random_.between(1, 12));
+        const std::vector<std::int64_t> fences = draw_fences(claim);
         const detail::FenceRequest fence{fence_ttl, fences};
         const std::string resource = claim.resources.front();
         switch (which) {
@@ -161,11 +180,13 @@ class RequestSource {
         const std::string permit = detail::permit_name("red", random_.below(2));
         const std::string waiter = draw_waiter();
         const std::int64_t since = draw_since();
-        switch (random_.below(5)) {
+        switch (random_.below(7)) {
             case 0: return request({"SET", permit, "x", "PX", std::to_string(draw_ttl().count())});
             case 1: return random_.chance(50) ? request({"DEL", permit}) : request({"PERSIST", permit});
             case 2: return bytes(detail::vacancies_command(pool));
-            case 3: return bytes(detail::permit_enlist_command(pool, waiter, since, draw_ttl()));
+            case 3:
+            case 4: return permit_enlist(pool, waiter, since);
+            case 5: return on_counter(detail::fence_key(permit));
             default:
                 if (random_.one_in(3))
                     return bytes(detail::pass_notice_command(pool, waiter, since, random_.below(3)));
@@ -231,6 +252,12 @@ class RequestSource {
             case 5: return request({"HSET", key, "field", "x"});
             default: return request({"DEL", key});
         }
+    }
+
+    [[nodiscard]] std::vector<std::int64_t> draw_fences(const detail::Claim& claim) {
+        std::vector<std::int64_t> fences(claim.counter_count());
+        for (std::int64_t& fence : fences) fence = random_.between(1, 12);
+        return fences;
     }
 
     [[nodiscard]] std::int64_t draw_raise(const detail::Claim& claim) {
