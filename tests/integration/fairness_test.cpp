@@ -8,6 +8,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <future>
+#include <optional>
 #include <ostream>
 #include <stop_token>
 #include <string>
@@ -176,6 +177,20 @@ TEST(Fairness, R74_three_callers_on_two_permits_let_a_rival_in) {
         older = std::exchange(newer, third.get().value());
         // These take longer than a head start.
         for (int i = 0; i < 6; ++i) EXPECT_TRUE(got(busy.lock("other", for_long)));
+    }
+    EXPECT_TRUE(both.is_served) << "it was overtaken " << limit << " times";
+}
+
+// The two calls are in different local queues, so no line keeps their order.
+TEST(Fairness, R74_a_local_waiter_for_other_resources_is_a_rival) {
+    constexpr int limit = 20;
+    NearAndRival both{10ms, /*fencing=*/true};
+    std::optional<Lock> held = both.rival.lock("hot", for_long).value();
+    ASSERT_TRUE(both.enlist_rival({"hot", "other"}));
+    for (int grants = 0; grants < limit && !both.is_served; ++grants) {
+        held.reset();
+        held = both.rival.lock("hot", for_long).value();
+        ASSERT_TRUE(both.is_served || are_queued(both.cluster, "hot", 1));
     }
     EXPECT_TRUE(both.is_served) << "it was overtaken " << limit << " times";
 }

@@ -30,7 +30,9 @@ class Visit {
 
     [[nodiscard]] const Plan::Call& call() const { return plan_.calls.front(); }
     [[nodiscard]] bool is_waiting() const noexcept { return is_waiting_; }
-    [[nodiscard]] bool is_over() const noexcept { return now_ >= over_at_; }
+    [[nodiscard]] bool is_over() const {
+        return now_ >= over_at_ || (now_ > served_by_ && depends_on_chance());
+    }
 
     /// By then the visitor has subscribed and enlisted.
     [[nodiscard]] Instant freezes_at() const { return call().at + trips(24) + 4 * plan_.options.retry.base; }
@@ -112,7 +114,7 @@ class Visit {
 
     /// One busy process does not know that the other yields. So it overtakes by chance if its calls keep
     /// arriving afresh, as under overload and with permits, or if the lock changes hands while the visitor is
-    /// in only some of the queues. Then the visitor must only be served within its wait.
+    /// in only some of the queues. Then the busy processes stop at the bound.
     [[nodiscard]] bool depends_on_chance() const {
         const auto [least, most] =
             std::minmax_element(plan_.distances.begin(), plan_.distances.begin() + plan_.node_count);

@@ -31,6 +31,7 @@ HeadStart reply(std::optional<Rivals> rivals, std::size_t permit = 0, Ms time = 
 // Each letter is an event:
 //   r, l, e, u  a release: plain, of a long lease, at the end of a streak, with no reply due
 //   0, N, O     its reply, which names nobody, a new rival, or one of 0.2 to 0.4
+//   B           its reply, which names both a rival and a local waiter
 //   s, n        the nodes show that the rival was served, or send a notice
 //   .           two seconds pass
 struct Played {
@@ -41,6 +42,7 @@ struct Played {
         switch (event) {
             case '0': return answer(std::nullopt);
             case 'N': return answer(Rivals{100ms, 1, false});
+            case 'B': return answer(Rivals{100ms, 1, false, true});
             case 'O': return answer(Rivals{0ms, 1, false});
             case 's':
             case 'n': return fairness.on_rival_served(0, event == 'n');
@@ -74,12 +76,13 @@ TEST(Fairness, R74_events_open_and_end_head_starts) {
         {"rNs", "-", 0, "until it is served"},
         {"rNn", "-", 0, "or a notice comes back"},
         {"rNsrNsrN", "-++", 1, "every release yields"},
-        {"rNsr0r", "-+-", 0, "until one notifies nobody"},
+        {"rNsr0r0r0r0r0r0r0r0r0r0r0r0r0r0r0r0r", "-++++++++++++++++-", 0, "until 16 notify nobody"},
         {"rNsu", "--", 0, "there is no reply to await"},
         {"rNr0r0", "-++", 1, "an overtaken rival keeps its head start"},
         {"rNr0n", "-+", 1, "a notice may then come from the local release"},
+        {"rBn", "-", 1, "so it may if that release notified a local waiter too"},
         {"rNr0s", "-+", 0, "but other proof counts"},
-        {"rN.r0r", "-+-", 0, "a frozen rival counts once"},
+        {"rN.r0r0", "-++", 0, "a frozen rival counts once"},
         {"lOsrOlO", "+--", 0, "an old rival goes first once per streak"},
         {"lOsrOeO", "+-+", 1, "and again at its end"},
         {"rOsrO", "-+", 1, "it does not count if an attempt followed at once"},

@@ -56,7 +56,7 @@ TEST(Notices, R74_the_digest_of_a_channel_is_its_first_twelve_digits) {
 std::string in_words(const std::optional<Rivals>& rivals) {
     if (!rivals) return "none";
     return std::to_string(rivals->head_start.count()) + " ms, since " + std::to_string(rivals->since_us) +
-           (rivals->only_read ? ", read" : "");
+           (rivals->only_read ? ", read" : "") + (rivals->beside_local ? ", beside local" : "");
 }
 
 TEST(Notices, R74_rivals_are_the_notified_waiters_of_other_processes) {
@@ -76,13 +76,14 @@ TEST(Notices, R74_rivals_are_the_notified_waiters_of_other_processes) {
         {{other, 1, 9 * ms, 5}, {}, "9 ms, since 5, read"},
         {{other, 2, 9 * ms, 5}, {}, "9 ms, since 5"},
         {{other, 1, 9 * ms, 5, other, 1, 3 * ms, 6}, {}, "9 ms, since 6, read"},
-        {{own, 0, 9 * ms, 8, other, 1, 3 * ms, 6}, {}, "3 ms, since 6, read"},
+        {{own, 0, 9 * ms, 8, other, 1, 3 * ms, 6}, {}, "3 ms, since 6, read, beside local"},
         {{other, 0, 7, 6}, {other, 1, 9 * ms, 5}, "9 ms, since 6"},
         {{other, 0, INT64_MIN, INT64_MIN}, {}, "0 ms, since 0"},
     };
     for (const auto& row : rows) {
         const Ballots ballots{{Vote::granted, {}, row.first_node}, {Vote::granted, {}, row.second_node}};
-        EXPECT_EQ(in_words(rivals_in(ballots, own)), row.rivals) << &row - rows;
+        const auto is_local = [&](std::int64_t channel, std::int64_t /*number*/) { return channel == own; };
+        EXPECT_EQ(in_words(rivals_in(ballots, is_local)), row.rivals) << &row - rows;
     }
 }
 

@@ -206,24 +206,13 @@ TEST_F(Rivals, R74_have_had_their_turn_if_the_counter_has_risen) {
     EXPECT_LT(await_next(), 30);
 }
 
-// The waiters ahead get head starts from other processes.
-TEST_F(Rivals, R74_ahead_in_the_queue_keep_a_waiter_back_beyond_the_head_start) {
-    ahead = 1;
-    unlock();
-    start_next();
-    client.pass(2 * asked);
-    ahead = 0;
-    notify();
-    EXPECT_TRUE(is_head_start_of(2 * asked, await_next()));
-}
-
-TEST_F(Rivals, R74_ahead_in_the_queue_keep_a_waiter_back_only_until_its_next_check) {
+TEST_F(Rivals, R74_that_are_frozen_take_no_longer_if_others_are_ahead_in_the_queue) {
     ahead = 1;
     unlock();
     start_next();
     await_enlist();
     ahead = 0;
-    EXPECT_TRUE(is_head_start_of(250ms + round_trip, await_next()));
+    EXPECT_TRUE(is_head_start_of(asked, await_next()));
 }
 
 TEST_F(Rivals, a_notice_for_a_waiter_that_enlisted_twice_and_has_left_is_ignored) {

@@ -182,7 +182,7 @@ local function notify_next(queue, resource, is_read, skipped)
       if type(heard) ~= 'number' then break end
       local n = #notified
       if heard > 0 and n < 400 then
-        notified[n + 1], notified[n + 2] = tonumber(string.sub(channel, 9, 20), 16), zeros
+        notified[n + 1], notified[n + 2] = tonumber('0x' .. string.sub(channel, 9, 20)), zeros
         notified[n + 3], notified[n + 4] = tonumber(number) or 0, math.floor(tonumber(first[2]) or 0)
       end
       if heard > 0 and zeros ~= 1 then return zeros == 0 and first[1], left end

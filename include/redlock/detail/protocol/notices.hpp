@@ -51,6 +51,7 @@ struct Rivals {
     std::chrono::milliseconds head_start{0};  ///< the longest that one asks for; 0 if all are of 0.2 to 0.4
     std::int64_t since_us = 0;                ///< when the youngest began to wait
     bool only_read = true;
+    bool beside_local = false;  ///< a local waiter was notified too, perhaps by another node
 };
 
 /// Reads the replies to a release; see lua::notify_next. A writer that was called has had its head start.
@@ -59,15 +60,19 @@ template <class IsLocal>
 [[nodiscard]] std::optional<Rivals> rivals_in(const Ballots& ballots, const IsLocal& is_local) noexcept {
     constexpr std::int64_t called = 4'000'000'000'000'000;
     std::optional<Rivals> rivals;
+    bool has_local = false;
     for (const Ballot& ballot : ballots) {
         for (std::size_t i = 0; i + 3 < ballot.values.size(); i += 4) {
-            if (is_local(ballot.values[i], ballot.values[i + 2]) || ballot.values[i + 3] >= called) continue;
+            const bool is_own = is_local(ballot.values[i], ballot.values[i + 2]);
+            has_local = has_local || is_own;
+            if (is_own || ballot.values[i + 3] >= called) continue;
             const Rivals known = rivals.value_or(Rivals{});
             rivals = {
                 std::max(known.head_start, std::chrono::milliseconds{ballot.values[i + 2] / serial_numbers}),
                 std::max(known.since_us, ballot.values[i + 3]), known.only_read && ballot.values[i + 1] == 1};
         }
     }
+    if (rivals) rivals->beside_local = has_local;
     return rivals;
 }
 

@@ -59,7 +59,7 @@ class Fairness {
             each.was_overtaken = true;
         }
         if (ends_streak) has_served_old_rival_ = false;
-        if (has_served_old_rival_ || !(has_rivals_ || was_long)) return false;
+        if (has_served_old_rival_ || !(quiet_replies_ < tuning::streak_max || was_long)) return false;
         if (has_passed(until_reply.ends, until_reply.began)) return false;  // no reply is due
         open_.push_back(until_reply);
         return true;
@@ -69,7 +69,7 @@ class Fairness {
     bool on_reply(HeadStart given, std::int64_t now_us) {
         const auto awaits = [&](const auto& each) { return each.permit == given.permit && !each.rivals; };
         const bool has_held_back = drop_if(open_, awaits) > 0;
-        has_rivals_ = given.rivals || is_yielding(given.began);
+        quiet_replies_ = given.rivals || is_yielding(given.began) ? 0 : quiet_replies_ + 1;
         if (!given.rivals) return has_held_back;
         // A busy process of 0.2 to 0.4 yields once per streak, so it gets no more than that.
         const bool is_old = given.rivals->head_start.count() == 0;
@@ -89,7 +89,8 @@ class Fairness {
     /// A rival has had its chance: it holds the permit, the counters have risen, or a notice has come back.
     void on_rival_served(std::size_t permit, bool is_notice = false) noexcept {
         drop_if(open_, [&](const HeadStart& each) {
-            return each.permit == permit && each.rivals && !(is_notice && each.was_overtaken);
+            if (each.permit != permit || !each.rivals) return false;
+            return !is_notice || !(each.was_overtaken || each.rivals->beside_local);
         });
     }
 
@@ -103,7 +104,7 @@ class Fairness {
     void set_overloaded(bool is_overloaded) noexcept { is_overloaded_ = is_overloaded; }
 
     [[nodiscard]] bool is_overloaded() const noexcept { return is_overloaded_; }
-    [[nodiscard]] bool has_rivals() const noexcept { return has_rivals_; }
+    [[nodiscard]] bool has_rivals() const noexcept { return quiet_replies_ == 0; }
     [[nodiscard]] const HeadStarts& head_starts() const noexcept { return open_; }
 
     /// Returns true if the waiter must leave that free. A reader is in no reader's way.
@@ -123,7 +124,7 @@ class Fairness {
 
     /// If there are rivals, each local waiter is passed the lease only a few times.
     [[nodiscard]] bool may_pass_on(std::size_t passes, std::size_t waiters, TimePoint now) const noexcept {
-        return !has_rivals_ || (passes < tuning::streak_max * waiters && !is_yielding(now));
+        return !has_rivals() || (passes < tuning::streak_max * waiters && !is_yielding(now));
     }
 
    private:
@@ -132,8 +133,8 @@ class Fairness {
     }
 
     HeadStarts open_;
-    bool has_rivals_ = false;            ///< as far as the last release showed
-    bool has_served_old_rival_ = false;  ///< in this streak
+    std::size_t quiet_replies_ = tuning::streak_max;  ///< counts those since the last sign of a rival
+    bool has_served_old_rival_ = false;               ///< in this streak
     bool is_overloaded_ = false;
 };
 

@@ -68,7 +68,7 @@ class Enlistment {
 enum class Found : std::uint8_t { holder, head_start, free, no_queue };
 
 struct Enlisted {
-    Found found;
+    Found found = Found::no_queue;
     TimePoint check_at;  ///< when to go on without a notice
 };
 
@@ -114,12 +114,10 @@ class NodeQueue {
         const bool has_missed = own.notices() >= quorum() && own.permit_ < claim.permits;
         own.permit_.reset();
         if (failed != nullptr && claim.permits == 0) {
-            const auto names = [&](std::int64_t holder) {
-                return any_of(failed->ballots, [&](const Ballot& each) { return each.holder() == holder; });
-            };
-            if (failed->tally.denied() >= quorum() && !names(writer_is_waiting)) own.quick_attempts_ = 0;
+            if (failed->tally.denied() >= quorum()) own.quick_attempts_ = 0;
             // A writer behind readers stays in the queues, or new readers would get in (R47).
-            if (!claim.has_readers() && names(held_by_readers)) return;
+            const auto names_readers = [](const Ballot& each) { return each.holder() == held_by_readers; };
+            if (!claim.has_readers() && any_of(failed->ballots, names_readers)) return;
         }
         delist(own, /*found_no_permit=*/failed != nullptr);
         if (has_missed) ++own.misses_;
@@ -175,6 +173,12 @@ class NodeQueue {
     /// The client that takes a gap may notify nobody, so the waiter's checks begin as early as its retries.
     void on_gap(Enlistment& own) const noexcept {
         own.interval_ = tuning::timer_lateness + engine_.options().retry.base / 2;
+    }
+
+    /// Returns the time for up to two attempts.
+    [[nodiscard]] std::chrono::nanoseconds random_rounds(const Waiter& waiter) const {
+        const auto time = 2 * engine_.context().random_fraction() * waiter.budget().attempt_takes;
+        return std::chrono::ceil<std::chrono::nanoseconds>(time);
     }
 
     /// Closes subscriptions that nobody has needed for a while.
@@ -260,9 +264,7 @@ class NodeQueue {
         if (found.are_doubtful && own.quick_attempts_ <= tuning::quick_attempts_max &&
             !engine_.options().retry.decide) {
             REDLOCK_MARK("waiter_finds_split_permit", true);
-            const double rounds = 1 + (tuning::rounds_per_change - 1) * engine_.context().random_fraction();
-            check_at = first_of(check_at, engine_.now() + std::chrono::ceil<std::chrono::nanoseconds>(
-                                                              rounds * (engine_.now() - round.started)));
+            check_at = first_of(check_at, engine_.now() + random_rounds(own.waiter_));
         }
         return given.empty() ? Enlisted{Found::holder, check_at}
                              : Enlisted{Found::head_start, first_of(check_at, first_end_of(given))};

@@ -35,12 +35,7 @@ class Waiting {
    public:
     Waiting(Engine& engine, Attempts<>& attempts, LocalQueues& queues, LeaseEvents& events,
             const Reporter* reporter)
-        : engine_{engine},
-          attempts_{attempts},
-          queues_{queues},
-
-          events_{events},
-          reporter_{reporter} {}
+        : engine_{engine}, attempts_{attempts}, queues_{queues}, events_{events}, reporter_{reporter} {}
 
     [[nodiscard]] NodeQueue<>& node_queue() noexcept { return node_queue_; }
 
@@ -161,8 +156,8 @@ class Waiting {
             given.empty() ? engine_.now() : first_of(first_end_of(given), budget.last_start());
         Enlisted step{Found::no_queue, end};
         if (all_of(given, [](const HeadStart& each) { return each.rivals.has_value(); })) {
-            if (!given.empty()) step.check_at = first_of(end, given.front().began + budget.attempt_takes);
-            if (has_passed(step.check_at, engine_.now()))
+            if (!given.empty()) step.check_at = given.front().began + budget.attempt_takes;
+            if (has_passed(step.check_at, engine_.now()) || has_passed(end, step.check_at))
                 step = co_await node_queue_.enlist(wait.enlistment, end);
         }
         if (step.found == Found::no_queue) co_await queues_.pause(wait.waiter, step.check_at);
@@ -294,6 +289,9 @@ class Waiting {
             queues_.rest(waiter);
             Enlisted enlisted{Found::no_queue, planned};
             if (failure == errc::contended) enlisted = co_await node_queue_.enlist(wait.enlistment, planned);
+            // Or it could stay in step with a busy holder: held at each attempt, and free at each enlist.
+            if (enlisted.found == Found::free && made > tuning::misses_max)
+                enlisted.check_at = first_of(planned, enlisted.check_at + node_queue_.random_rounds(waiter));
             co_await pause(wait, *first_of(enlisted.check_at, wait.giving_up.unreachable_at()));
         } while (queues_.step_back(waiter));
         co_return std::nullopt;
