@@ -51,7 +51,8 @@ class FairCaller {
         if (client_.is_over_) co_return false;
         const bool was_frozen = !visit_.is_waiting();
         if (lease) {
-            visit_.on_served(lease->claim->permit);
+            const auto denies = [](const detail::Ballot& ballot) { return ballot.vote == Vote::denied; };
+            visit_.on_served(lease->claim->permit, detail::any_of(lease->summary->ballots, denies));
             visit_.on_granted(lease->claim->permit);
             co_await sleep(call.hold);
             visit_.on_released(lease->claim->permit);

@@ -43,20 +43,20 @@ class Visit {
         return is_due ? freezes_at() + trips(1) : now_;
     }
 
-    void on_served(std::size_t permit) {
-        permit_ = permit;
+    /// The counters show the visit, unless some nodes have denied it or it may have joined a reading.
+    void on_served(std::size_t permit, bool was_denied_somewhere) {
+        if (plan_.options.fencing && !was_denied_somewhere && !(call().reads && has_readers()))
+            shown_ = &resources_[permit];
         check_wait();
         is_waiting_ = false;
     }
 
-    /// The visitor has begun to unlock, has failed or is frozen. In the last two cases, it may still get one
-    /// head start. So it may where no counter shows its visit: without fencing, or for another permit.
+    /// The visitor has begun to unlock, has failed or is frozen. Where no counter shows that, it may still
+    /// get one head start.
     void on_gone() {
         if (is_waiting_ && plan_.visitor == Plan::Visitor::waits)
             history_.report(Property::no_starvation, "the visitor has failed");
-        const bool is_shown_by_counter = !is_waiting_ && plan_.options.fencing;
-        for (Resource& resource : resources_)
-            resource.owes_head_start = !is_shown_by_counter || &resource != &resources_[permit_];
+        for (Resource& resource : resources_) resource.owes_head_start = &resource != shown_;
         is_waiting_ = false;
         over_at_ = now_ + trips(1);
     }
@@ -94,6 +94,11 @@ class Visit {
 
     [[nodiscard]] Instant trips(int count) const { return count * plan_.longest_round_trip(); }
     [[nodiscard]] Instant gap() const { return milliseconds{plan_.options.poll_share > 0 ? 50 : 0}; }
+
+    [[nodiscard]] bool has_readers() const {
+        return std::any_of(plan_.loops.begin(), plan_.loops.end(),
+                           [](const auto& loop) { return loop.call.reads; });
+    }
 
     /// The visitor subscribes and enlists, which it must repeat if it finds the resource free and then loses
     /// it. Then each older call has a turn, or runs out under overload. Each process may also finish one
@@ -148,9 +153,7 @@ class Visit {
     /// visitor learns of the release only at its backstop, unless the release comes from its own local queue.
     [[nodiscard]] Instant backstop(const Resource& resource) const {
         if (plan_.visitor != Plan::Visitor::freezes || !resource.owes_head_start) return {};
-        const auto reads = [](const Plan::Loop& loop) { return loop.call.reads; };
-        const bool has_readers = std::any_of(plan_.loops.begin(), plan_.loops.end(), reads);
-        return has_readers || plan_.client_count > 2 ? 4 * plan_.options.retry.cap : milliseconds{0};
+        return has_readers() || plan_.client_count > 2 ? 4 * plan_.options.retry.cap : milliseconds{0};
     }
 
     void check_idle_time(const Resource& resource) const {
@@ -173,8 +176,8 @@ class Visit {
     std::vector<Resource> resources_;
     std::multiset<Instant> waiting_since_;  ///< of the busy callers
     Instant served_by_;
-    Instant over_at_ = never;  ///< by then the visitor's last request has arrived
-    std::size_t permit_ = 0;   ///< the one that the visitor got
+    Instant over_at_ = never;          ///< by then the visitor's last request has arrived
+    const Resource* shown_ = nullptr;  ///< the one whose counters show the visit
     bool is_waiting_ = true;
 };
 

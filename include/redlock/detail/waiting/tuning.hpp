@@ -25,6 +25,7 @@ inline constexpr int estimate_decay = 8;
 // ---- fairness ----------------------------------------------------------------------------------------
 
 /// A break costs about a round trip, so a process takes one only after this many grants. So do 0.2 to 0.4.
+/// It also expects a rival back for that many.
 inline constexpr std::size_t streak_max = 16;
 /// After a lease of this many round trips, it costs 3% to wait for the reply to its release.
 inline constexpr int long_lease = 32;

@@ -156,7 +156,8 @@ class Waiting {
             given.empty() ? engine_.now() : first_of(first_end_of(given), budget.last_start());
         Enlisted step{Found::no_queue, end};
         if (all_of(given, [](const HeadStart& each) { return each.rivals.has_value(); })) {
-            if (!given.empty()) step.check_at = given.front().began + budget.attempt_takes;
+            const auto delay = budget.attempt_takes + std::min(budget.attempt_takes, tuning::timer_lateness);
+            if (!given.empty()) step.check_at = given.front().began + delay;
             if (has_passed(step.check_at, engine_.now()) || has_passed(end, step.check_at))
                 step = co_await node_queue_.enlist(wait.enlistment, end);
         }
