@@ -24,7 +24,7 @@
 
 namespace redlock { inline namespace v0_5 { namespace detail {
 
-/// Only LocalQueues uses it, under its mutex.
+/// Only LocalQueues changes it, under its mutex.
 struct LocalQueue {
     Line line;
     Fairness fairness;

@@ -84,7 +84,7 @@ class LocalQueues {
     }
 
     /// Blocks the calling thread outside the engine, so that passing it a lease costs about as much as a
-    /// mutex. It returns once the waiter has left the line, its timer is due, or it may have to drive.
+    /// mutex. It returns once the waiter is not in line, its timer is due, or it may have to drive.
     void block_in_line(Waiter& waiter) {
         if (has_no_blocking_) return;
         const auto has_moved = [&] { return waiter.place() != Place::in_line; };
@@ -115,7 +115,7 @@ class LocalQueues {
         for (const auto& entry : table_.all()) entry.second.line.for_each(unpark);
     }
 
-    /// Returns null once the waiter has left the line. Otherwise it must await the result, and call again.
+    /// Returns null once the waiter is not in line. Otherwise it must await the result, and call again.
     [[nodiscard]] SuspendedPtr advance_or_suspend(Waiter& waiter, bool has_checked_silence) {
         const Lock lock{mutex_};
         return waiter.wakeup_.suspended =

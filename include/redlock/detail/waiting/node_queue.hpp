@@ -111,7 +111,7 @@ class NodeQueue {
     /// `failed` is the round that has ended the attempt, if it has failed.
     void on_attempt_ended(Enlistment& own, const Round* failed) {
         const Claim& claim = *own.waiter_.claim;
-        const bool has_missed = own.notices() >= quorum() && own.permit_ < claim.permits;
+        const bool has_missed = own.notices() >= quorum() && own.permit_ < claim.permits;  // or no permit
         own.permit_.reset();
         if (failed != nullptr && claim.permits == 0) {
             if (failed->tally.denied() >= quorum()) own.quick_attempts_ = 0;

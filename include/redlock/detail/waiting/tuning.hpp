@@ -15,7 +15,7 @@ inline constexpr std::chrono::nanoseconds timer_lateness = std::chrono::millisec
 
 // ---- the local queue ---------------------------------------------------------------------------------
 
-/// Up to this many readers and writers are served in strict order, which costs each a round trip at most.
+/// Up to this many readers and writers are served in strict order, although each change takes rounds.
 inline constexpr std::size_t strict_order_max = 8;
 /// Each use of a token takes at least a microsecond, so the counters outrun the clocks by less than 0.1 s.
 inline constexpr std::int64_t reserved_tokens_max = 1 << 16U;
@@ -34,8 +34,8 @@ inline constexpr int long_lease = 32;
 inline constexpr int rounds_per_change = 4;
 /// A notified thread may wait this long for a processor.
 inline constexpr std::chrono::nanoseconds wake_time = std::chrono::milliseconds{5};
-/// A waiter that comes too late doubles its head start, but only this often: it may have lost for another
-/// reason.
+/// A waiter may come too late this often by chance. Until then it doubles its head start. After that it
+/// suspects a pattern: it pauses at random, and a reader asks to be notified alone.
 inline constexpr unsigned misses_max = 2;
 /// A rival of 0.2 to 0.4 does not say how far away it is. It gets this part of the time that it has waited,
 /// which suffices sooner or later, and costs little if it has gone.
@@ -47,8 +47,8 @@ inline constexpr std::chrono::nanoseconds gap_max = std::chrono::milliseconds{50
 
 /// A waiter checks the nodes after this long without a notice, and then at doubling intervals.
 inline constexpr std::chrono::nanoseconds first_interval = std::chrono::milliseconds{250};
-/// Nobody needs to check more often than this. It bounds a head start, and also a thread's sleep, which does
-/// not count the time in which the machine is suspended.
+/// The intervals grow at least to this. It also bounds a head start, and a thread's sleep, which does not
+/// count the time in which the machine is suspended.
 inline constexpr std::chrono::milliseconds long_interval = std::chrono::seconds{1};
 /// A waiter that expects a notice checks this many times less often than one that polls.
 inline constexpr int polls_per_check = 4;

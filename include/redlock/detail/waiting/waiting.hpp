@@ -290,7 +290,7 @@ class Waiting {
             queues_.rest(waiter);
             Enlisted enlisted{Found::no_queue, planned};
             if (failure == errc::contended) enlisted = co_await node_queue_.enlist(wait.enlistment, planned);
-            // Or it could stay in step with a busy holder: held at each attempt, and free at each enlist.
+            // In step with a busy holder, it would find it held at each attempt and free at each enlist.
             if (enlisted.found == Found::free && made > tuning::misses_max)
                 enlisted.check_at = first_of(planned, enlisted.check_at + node_queue_.random_rounds(waiter));
             co_await pause(wait, *first_of(enlisted.check_at, wait.giving_up.unreachable_at()));
