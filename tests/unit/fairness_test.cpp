@@ -99,8 +99,8 @@ TEST(Fairness, R74_events_open_and_end_head_starts) {
 TEST(Fairness, R74_a_rival_gets_what_it_asks_for_or_a_part_of_its_age) {
     const struct {
         Ms asked, age, length;
-    } rows[] = {{30ms, 0ms, 30ms},   {30ms, 8s, 30ms}, {1h, 0ms, 1s},  {0ms, 0ms, 5ms},
-                {0ms, 800ms, 105ms}, {0ms, 50s, 1s},   {0ms, -1h, 5ms}};
+    } rows[] = {{30ms, 0ms, 30ms},   {30ms, 8s, 30ms}, {1h, 0ms, 1s},  {0ms, 0ms, 1ms},
+                {0ms, 800ms, 101ms}, {0ms, 50s, 1s},   {0ms, -1h, 1ms}};
     for (const auto& row : rows) {
         Fairness fairness;
         fairness.on_reply(reply(Rivals{row.asked, now_us - row.age / 1us}, 0, 7ms), now_us);

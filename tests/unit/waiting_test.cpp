@@ -198,6 +198,16 @@ TEST(Waiting, R23_a_leaving_waiter_is_removed_even_if_the_script_was_unknown_and
     EXPECT_EQ(static_cast<std::size_t>(2 * with_text), said.size());
 }
 
+TEST(Waiting, R8_a_denied_waiter_does_not_subscribe_if_notify_is_off) {
+    World world{3};
+    world.hears = true;
+    auto locks = connected_to(world, plain_options());
+    occupy(world);
+    EXPECT_FALSE(got(locks.lock("name", {.ttl = 10s, .wait = 1s})));
+    EXPECT_FALSE(world.listens);
+    EXPECT_TRUE(world.handed("enlist").empty());
+}
+
 // Without queues, the second resource's keys must not be mistaken for a queue.
 TEST(Waiting, the_queues_are_never_used_if_notify_is_off) {
     World world{3};

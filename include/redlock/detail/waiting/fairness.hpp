@@ -76,7 +76,8 @@ class Fairness {
         if (is_old && has_served_old_rival_) return has_held_back;
         has_served_old_rival_ = is_old && has_held_back;
         const std::chrono::microseconds age{now_us - std::min(given.rivals->since_us, now_us)};
-        const auto length = is_old ? age / tuning::part_of_age + tuning::wake_time : given.rivals->head_start;
+        const auto of_old = age / tuning::part_of_age + tuning::timer_lateness;
+        const auto length = is_old ? of_old : given.rivals->head_start;
         given.ends = given.began + std::min<std::chrono::nanoseconds>(length, tuning::long_interval);
         drop_if(open_, [&](const HeadStart& each) {  // there is one for each permit, and for each rival
             return each.rivals &&
