@@ -14,7 +14,7 @@
 #                                 runs check and build, and then makes the annotated tag vX.Y.Z. It pushes nothing
 #
 # URL is the project's public page, by default that of the remote "origin". The recipes download the archive from
-# ARCHIVE_URL, by default URL/releases/download/vX.Y.Z/redlock-X.Y.Z.tar.gz.
+# ARCHIVE_URL, by default URL/releases/download/vX.Y.Z/redlock-X.Y.Z.tar.gz. Without a URL, build omits the recipes.
 set -euo pipefail
 
 cd -- "$(dirname -- "${BASH_SOURCE[0]}")/.."
@@ -153,11 +153,12 @@ build_release() {
         [[ $tagged == "$(git rev-parse HEAD)" ]] || fail "the tag v$version is on another commit"
     fi
     url=${1:-$(url_of_remote)}
-    [[ -n $url ]] || fail "a release needs the project's URL: pass it, or point the remote \"origin\" to it"
     url=${url%/}
     archive_url=${2:-$url/releases/download/v$version/$name.tar.gz}
-    check_url URL "$url"
-    check_url ARCHIVE_URL "$archive_url"
+    if [[ -n $url ]]; then
+        check_url URL "$url"
+        check_url ARCHIVE_URL "$archive_url"
+    fi
 
     out=build/dist/$version
     rm -rf -- "$out"
@@ -167,17 +168,22 @@ build_release() {
     # The rest comes from the archive, so that files which git ignores have no effect.
     tar -xzf "$out/$name.tar.gz" -C "$out"
     python3 -B "$out/$name/tools/single_header.py" "$out"
-    python3 -B "$out/$name/tools/recipes.py" --homepage "$url" --archive "$out/$name.tar.gz" \
-        --archive-url "$archive_url" "$out"
+    local recipes="without the recipes for vcpkg and Conan; for those, pass the project's URL"
+    if [[ -n $url ]]; then
+        python3 -B "$out/$name/tools/recipes.py" --homepage "$url" --archive "$out/$name.tar.gz" \
+            --archive-url "$archive_url" "$out"
+        recipes="with recipes that download $archive_url"
+    fi
     rm -rf -- "${out:?}/$name"
     (cd -- "$out" && LC_ALL=C && sha256sum -- "$name.tar.gz" redlock*.hpp >SHA256SUMS)
-    printf 'release: wrote %s; its recipes download %s\n' "$out" "$archive_url"
+    printf 'release: wrote %s, %s\n' "$out" "$recipes"
 }
 
 tag_release() {
     local version
     version=$(version_of_header)
     check_release
+    [[ -n ${1:-$(url_of_remote)} ]] || fail "a release needs the project's URL: pass it, or point the remote \"origin\" to it"
     build_release "$@"
     { printf 'redlock %s\n\nSHA-256:\n' "$version" && cat -- "build/dist/$version/SHA256SUMS"; } |
         git tag --annotate --file=- "v$version"

@@ -88,6 +88,10 @@ refuses 'not a plain URL' tag "$url" 'host.invalid/archive'
 git remote add origin "$out"
 refuses "needs the project's URL" tag
 
+# Only the recipes need a URL.
+has <(tools/release.sh build) 'without the recipes'
+[[ -s $dist/$archive && -s $dist/redlock.hpp && ! -e $dist/vcpkg ]] || fail 'build without a URL wrote the wrong files'
+
 # The URL comes from the remote, without its login. Ignored files stay out of the release.
 mkdir include/redlock/__pycache__
 touch include/redlock/__pycache__/ignored
