@@ -7,9 +7,9 @@
 
 int main() {
     using namespace std::chrono_literals;
-    redlock::Redlock locks{"redis://127.0.0.1:6379"};  // production: "redis://host1,redis://host2,..."
+    redlock::Redlock locks{"redis://127.0.0.1:6379"};
 
-    // Fails at once if someone else holds it. It is held until the scope ends, for at most 10 s.
+    // This fails if another client has the lock. You hold it until the scope ends, for at most 10 s.
     auto lock = locks.try_lock("orders/42", 10s);
     if (!lock) {
         std::cerr << lock.error().message() << '\n';

@@ -3,7 +3,7 @@
 # Demonstrates redlock on a Debian or Ubuntu machine; first installs missing packages.
 #
 #   examples/run.sh                     the tour: about 20 seconds, two processes, five nodes, some disasters
-#   examples/run.sh quickstart          the main calls in twenty lines
+#   examples/run.sh quickstart          the main calls
 #   examples/run.sh cron                a periodic job that one of three instances runs
 #   examples/run.sh leader              a leader with two standbys, and a client that follows its address
 #   examples/run.sh cache               four processes miss a cached value, and one computes it

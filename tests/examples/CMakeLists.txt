@@ -7,7 +7,7 @@ function(redlock_example_test name script)
 endfunction()
 
 # The gate runs the recipes too.
-foreach(name IN ITEMS cache leader prefix)
+foreach(name IN ITEMS cache leader prefix production)
   redlock_example_test(examples.recipe.${name} check_${name}.sh $<TARGET_FILE:example_${name}>)
   set_property(TEST examples.recipe.${name} APPEND PROPERTY LABELS gate)
   add_dependencies(redlock_gate example_${name})

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: Apache-2.0
-# Checks that examples/quickstart takes its locks, and is as short as it says:  check_quickstart.sh PROGRAM
+# Checks that examples/quickstart takes its locks:  check_quickstart.sh PROGRAM
 set -euo pipefail
 
 here=$(dirname -- "${BASH_SOURCE[0]}")
@@ -12,4 +12,3 @@ start_servers node
 grep -qx 'page 3' "$directory/quickstart.log" || fail 'it did not get the lock that it waits for'
 "$1" "$(uris_of absent)" >"$directory/absent.log" 2>&1 && fail 'it ends well without a node'
 grep -q '^unreachable: ' "$directory/absent.log" || fail 'it does not say why it failed'
-[[ $(wc -l <"$here/../../examples/quickstart.cpp") -le 20 ]] || fail 'it has more than twenty lines'
