@@ -57,7 +57,8 @@ template <class T>
 /// lock that it has acquired.
 ///
 /// A thread must run the I/O: see Redlock::run(). An Async is not thread-safe: destroy the coroutine on the
-/// thread that would resume it. If several threads run the I/O, that takes a single-threaded executor.
+/// thread that would resume it. If several threads run the I/O, give the call a single-threaded executor to
+/// ensure that.
 template <class T>
 class [[nodiscard]] Async {
     /// Waits for the call, and abandons it if the awaiter is destroyed first.
@@ -118,7 +119,7 @@ template <class T>
 /// Runs a task that has not started yet, blocks until it ends, and returns its value or rethrows its
 /// exception. The coroutine runs on this thread, or on a call's executor.
 ///
-/// This thread runs the I/O of the Redlocks whose calls the task awaits, in turns of a millisecond if there
+/// This thread runs the I/O of the Redlocks whose calls the task awaits, switching every millisecond if there
 /// are several. It resumes no other coroutines. If another awaitable moves the coroutine to a different
 /// thread, the calls that it starts there need another thread to run the I/O.
 template <class T>

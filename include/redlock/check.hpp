@@ -55,10 +55,10 @@ struct Finding {
         slot_moving,          ///< the cluster is moving the tag's slot, or has just moved it
         cluster_down,         ///< the cluster serves no requests
         seed_unusable,        ///< a host in a cluster URI does not answer, or is in another cluster
-        lists_unknown,        ///< the key that shows other lists cannot be used
+        lists_unknown,        ///< the key `redlock-lists` is unusable, so other_list is not detected
         eviction_unknown,     ///< the node does not say whether it evicts keys
-        address_unusable,     ///< the master was reached, but not at the first of its addresses
-        atomicity_unknown,    ///< the server may run scripts side by side
+        address_unusable,     ///< the master was reached, but not at its first address
+        atomicity_unknown,    ///< the server may not run scripts atomically
         undeclared_keys,      ///< scripts may use only declared keys, so waiters poll
     };
 
@@ -92,7 +92,7 @@ struct CheckReport {
     };
 
     std::vector<Node> nodes;        ///< in configuration order
-    std::vector<Finding> findings;  ///< other lists first, then general findings, then node by node
+    std::vector<Finding> findings;  ///< other_list first, then general findings, then node by node
 
     /// Returns the highest severity, or nothing if there are no findings.
     [[nodiscard]] std::optional<Severity> worst() const noexcept {

@@ -24,8 +24,8 @@ namespace redlock { inline namespace v0_5 {
 /// The requirements on a lease clock. `later - earlier` is the elapsed time, rounded up if the clock is
 /// unsure, and negative if `later` is in fact earlier. So `now - end >= 0` means that `end` may have passed:
 /// use it for things that must stop in time. `end - now <= 0` means that it has certainly passed: use it for
-/// things that must not start early. Unless `time_point` is LeaseClock's, the library measures each point
-/// once: against `time_point{}`, and against itself to learn how much the clock rounds up.
+/// things that must not start early. Unless `time_point` is LeaseClock's, the library converts each point `t`
+/// once: it computes `t - time_point{}` for the value, and `t - t` to learn how much the clock rounds up.
 template <class C>
 concept Clock = std::copyable<C> &&
     requires(const C& clock, typename C::time_point t, std::chrono::nanoseconds d) {
@@ -42,8 +42,8 @@ concept Clock = std::copyable<C> &&
 /// - Linux: CLOCK_BOOTTIME counts suspend, and CLOCK_MONOTONIC_RAW cannot be slowed by NTP.
 /// - macOS: CLOCK_MONOTONIC_RAW does both. The second reading is CLOCK_UPTIME_RAW.
 /// - FreeBSD and others: only the wall clock counts suspend, so setting it forward shortens a lease. Setting
-///   it back hides that much of a suspend if no now() lies between the two, and has no other effect. The
-///   second reading is CLOCK_MONOTONIC. NTP can slow both.
+///   it back matters only if the machine is also suspended between the same two calls of now(): the suspend
+///   then seems that much shorter. The second reading is CLOCK_MONOTONIC. NTP can slow both.
 class LeaseClock {
    public:
     using duration = std::chrono::nanoseconds;
@@ -103,9 +103,9 @@ class LeaseClock {
 #endif
     }
 
-    /// Returns the wall clock in microseconds since 1970. It proposes fencing tokens, orders waiters, dates
-    /// spans, reports on clock offsets and certificates, and is the time of the test nodes. No lease is
-    /// measured with this.
+    /// Returns the wall clock in microseconds since 1970. The library uses it to propose fencing tokens,
+    /// order waiters, timestamp spans, and check clock offsets and certificates. The test nodes use it too.
+    /// No lease is measured with this.
     [[nodiscard]] static std::int64_t wall_us() noexcept {
         return std::chrono::duration_cast<std::chrono::microseconds>(read(CLOCK_REALTIME)).count();
     }

@@ -77,7 +77,8 @@ class UriParser;
 /// first host or the socket path, because the rest may be secret.
 class Endpoint {
    public:
-    /// How the node is reached. With `sentinel` and `cluster`, its seeds() supply its address.
+    /// How the node is reached. With `sentinel` and `cluster`, the client asks the hosts in the URI for the
+    /// master's address.
     enum class Scheme : std::uint8_t { tcp, tls, unix_socket, sentinel, cluster };
 
     /// Where a sentinel listens.
@@ -174,9 +175,10 @@ class Endpoint {
 };
 
 /// The nodes of a Redlock. Converts from a comma-separated string of URIs, a brace list of URIs or any range
-/// of URIs. In the string, write a comma inside a URI as %2C, except between seeds. Ignores spaces, tabs and
-/// line ends around a URI. Throws std::invalid_argument if the list is empty, a pointer is null, a node
-/// appears twice, a URI is bad (saying which), or two clusters have different tags.
+/// of URIs. In the string, write a comma inside a URI as %2C, except between the hosts of a sentinel or
+/// cluster URI. Ignores spaces, tabs and line ends around a URI. Throws std::invalid_argument if the list is
+/// empty, a pointer is null, a node appears twice, a URI is bad (saying which), or two clusters have
+/// different tags.
 class Endpoints {
    public:
     /// An element of a brace list. It is parsed later, so that an error can give its position.

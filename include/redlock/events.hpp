@@ -30,8 +30,8 @@ struct ResourceEvent : Event {
     bool is_shared = false;                    ///< the call or the lock only reads
 };
 
-/// An attempt to acquire a lock finished: one round, or rarely two for the fencing token. After a split vote,
-/// each further request for the lock is a separate event.
+/// An attempt to acquire a lock finished: one request to all nodes, or rarely two if they disagree on the
+/// fencing token. After a split vote, each further request for the lock is a separate event.
 struct AttemptEvent : ResourceEvent {
     std::optional<errc> failure{};      ///< empty if a quorum granted the lock
     std::vector<NodeReport> nodes{};    ///< the votes at the time of the verdict
@@ -44,7 +44,7 @@ struct LateVoteEvent : Event {
     bool had_timed_out = false;  ///< true if it was counted as Vote::timeout, false if still pending
 };
 
-/// A lock() has to wait for a holder in this process or another.
+/// A lock() has to wait, either for a holder in any process or to let another process's waiter go first.
 struct WaitingEvent : ResourceEvent {};
 
 /// A waiter was notified of another process's release, and retries at once.
@@ -128,8 +128,9 @@ struct ReleasedEvent : ResourceEvent {
     std::chrono::microseconds remaining{0};  ///< validity left when the release began
 };
 
-/// Options::will has no room for a lock, so that lock costs its ttl if the process dies. Each Redlock reports
-/// each reason only once.
+/// A lock could not be listed in the will, the local file from which locks are released after a crash (see
+/// Options::will). If the process dies, that lock lasts until its ttl ends. Each Redlock reports each reason
+/// only once.
 struct NotCoveredEvent : ResourceEvent {
     enum class Reason : std::uint8_t {
         name_too_long,  ///< a resource has a name of more than 360 bytes
@@ -141,7 +142,7 @@ struct NotCoveredEvent : ResourceEvent {
 /// Something has happened to the file of a will.
 struct WillEvent : Event {
     enum class Kind : std::uint8_t {
-        missing,   ///< this Redlock cannot create its file, so it covers no lock; it tries again each second
+        missing,   ///< the file cannot be created, so no lock is covered; the Redlock retries each second
         restored,  ///< this Redlock has a new file with all its locks, because the old one was gone
         other_boot,  ///< execute_wills() has removed a will with another boot ID, and freed nothing
         other_user,  ///< execute_wills() has skipped a will that it may not read
@@ -151,11 +152,12 @@ struct WillEvent : Event {
     std::string detail;  ///< why the file is missing
 };
 
-/// A quorum has answered too late for a call, so calls without a `wait` now wait longer. That lasts until
-/// none has needed it for an hour. Set Options::quorum_timeout to keep the patience constant.
+/// A quorum has answered too late for a call, so calls without a `wait` now wait longer. This ends once no
+/// call has needed the extra time for an hour. The *patience* is how long a call waits for a quorum; set
+/// Options::quorum_timeout to keep it constant.
 struct PatienceGrownEvent : Event {
     std::chrono::milliseconds answered_after{0};  ///< how long that quorum took
-    std::chrono::milliseconds patience{0};        ///< the new one; a call gets at most a tenth of its ttl
+    std::chrono::milliseconds patience{0};        ///< the new patience, before the cap of ttl / 10
 };
 
 /// An event about one node.
@@ -175,11 +177,11 @@ struct ClockJumpedEvent : NodeEvent {
     std::chrono::microseconds by{0};  ///< negative if the clock was set back
 };
 
-/// A node shows that a client with another list of nodes takes locks; see docs/operate/nodes.md.
+/// A client that uses a different list of nodes takes locks on this node; see docs/operate/nodes.md.
 struct OtherListEvent : NodeEvent {
     std::string client{};             ///< its Options::client_name, and its owner after an '@'
     std::size_t node_count = 0;       ///< the length of its list
-    bool allows_two_holders = false;  ///< enough servers run for a quorum of each list
+    bool allows_two_holders = false;  ///< enough servers are up for each list to have its own quorum
 };
 
 /// A node's settings let it lose a lock, which it may then grant to a second client. `detail` says what to
@@ -248,8 +250,9 @@ class Observer {
 
     /// A connection to a node has logged in, or a node that hung or refused is voting again.
     virtual void on_node_up(const NodeEvent& /*event*/) {}
-    /// The node has no connection (repeated if the reason changes), or it refused an attempt or an extension,
-    /// or left one unanswered for longer than node_timeout and its distance allow.
+    /// A node has no connection, or has refused an attempt or an extension, or has not answered one in time.
+    /// The time allowed is node_timeout, or more for a distant node. For a node without a connection, the
+    /// event is repeated if the reason changes.
     virtual void on_node_down(const NodeEvent& /*event*/) {}
     virtual void on_node_quarantined(const QuarantinedEvent& /*event*/) {}
     virtual void on_clock_jumped(const ClockJumpedEvent& /*event*/) {}
@@ -270,7 +273,8 @@ class Observer {
     /// destroyed later on any thread, so its destructor must neither block nor call the Redlock.
     [[nodiscard]] virtual std::shared_ptr<Observer> observer_for_call() { return nullptr; }
 
-    /// Repeated once a minute while both clients take locks, and at once if the other list becomes dangerous.
+    /// Another client uses a different list of nodes. Repeated once a minute while both clients take locks,
+    /// and at once if two holders become possible.
     virtual void on_other_list(const OtherListEvent& /*event*/) {}
 
     /// A writer has become a reader.
@@ -279,16 +283,18 @@ class Observer {
     /// The will does not cover a lock.
     virtual void on_not_covered(const NotCoveredEvent& /*event*/) {}
 
-    /// Not repeated while the longer patience lasts.
+    /// Calls now wait longer for a quorum. Not repeated while they do.
     virtual void on_patience_grown(const PatienceGrownEvent& /*event*/) {}
 
-    /// A will is missing, is back, or was not executed.
+    /// The file of a will is missing or was restored, or execute_wills() did not execute a will.
     virtual void on_will(const WillEvent& /*event*/) {}
 
-    /// A login has found a risk that was not yet reported for this node. Redlock::check() finds more.
+    /// A node may evict or forget locks. This is detected at login, and reported once for each node and risk.
+    /// Redlock::check() tests for more risks.
     virtual void on_node_unsafe(const UnsafeNodeEvent& /*event*/) {}
 
-    /// Called at most once an hour, and only with Options::fencing.
+    /// This machine's wall clock is too far off. Called at most once an hour, and only if Options::fencing
+    /// and Options::ask_nodes are on.
     virtual void on_clock_offset(const ClockOffsetEvent& /*event*/) {}
 };
 

@@ -44,7 +44,8 @@ class FenceGuard {
     /// Records the token unless a larger one came before. The same token may be used any number of times.
     /// - errc::fenced: a larger token came before.
     /// - errc::invalid_argument: the token is 0 or above fencing_token_max, or the call comes from an action
-    ///   on the same resource with a smaller token, whose remaining work would be late.
+    ///   on the same resource with a smaller token. The rest of that action would otherwise run with a stale
+    ///   token.
     [[nodiscard]] Result<void> admit(std::string_view resource, std::uint64_t token) {
         return apply(resource, token, [] {});
     }
@@ -52,7 +53,7 @@ class FenceGuard {
     /// Runs `action` if admit() accepts the token. The check and the action are atomic with respect to all
     /// other threads' calls, on any resource. Returns the action's value as a Result (unchanged if it already
     /// is one), or the Failure of admit(). If the action throws, the exception propagates and the token stays
-    /// recorded, since the action may have written: smaller tokens are late, and the same one may retry.
+    /// recorded, since the action may have written: smaller tokens are refused, and the same one may retry.
     template <class Action>
     [[nodiscard]] auto apply(std::string_view resource, std::uint64_t token, Action action) ->
         typename detail::GuardedResult<std::invoke_result_t<Action>>::Type {
@@ -60,7 +61,7 @@ class FenceGuard {
     }
 
     /// Like apply(), for an action that only reads. Readers do not refuse each other, whatever their tokens,
-    /// but their actions run one at a time. Afterwards, a write with a smaller token is late.
+    /// but their actions run one at a time. Afterwards, a write with a smaller token is refused.
     /// - errc::fenced: a larger token has written.
     /// - errc::invalid_argument: the token is 0 or above fencing_token_max, or the call comes from an action
     ///   that writes the same resource with a smaller token.

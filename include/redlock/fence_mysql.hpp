@@ -52,7 +52,7 @@ inline constexpr std::string_view mysql_idle_limit =
     "SESSION idle_transaction_timeout = 0, SESSION idle_write_transaction_timeout = 0 */";
 
 /// MySQL and MariaDB statement that restores the timeouts from before mysql_idle_limit. Run it after COMMIT
-/// or ROLLBACK, or the server closes the connection while it rests in a pool. Does nothing if no limit is
+/// or ROLLBACK, or the server closes the connection while it is idle in a pool. Does nothing if no limit is
 /// set.
 inline constexpr std::string_view mysql_idle_limit_reset =
     "SET SESSION wait_timeout = CAST(COALESCE(@redlock_wait, @@session.wait_timeout) AS UNSIGNED), "

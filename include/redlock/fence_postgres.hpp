@@ -46,12 +46,13 @@ inline constexpr std::string_view postgres_fence =
     "RETURNING f.token";
 
 /// PostgreSQL statement that prepares the fence table for readers; run it after postgres_fence_table. It adds
-/// two columns and a trigger, and keeps all rows. That needs the table's owner, with CREATE on its schema,
-/// and waits for all transactions that use the table. Once that is done, it needs no privilege and waits for
-/// no reader or writer. Safe to run inside or outside a transaction, and from several sessions at once.
+/// two columns and a trigger, and keeps all rows. The first time, run it as the table's owner, with CREATE on
+/// the schema; it waits for all transactions that use the table. Later runs need no privilege and wait for no
+/// reader or writer. Safe to run inside or outside a transaction, and from several sessions at once.
 ///
-/// `written_token` is the largest token that wrote as long as `read_token` equals `token`. Otherwise `token`
-/// itself wrote. The trigger notices a write with the very token that last read, which changes no value.
+/// If `read_token` equals `token`, a reader has set `token`, and `written_token` is the largest token that
+/// wrote. Otherwise a writer has set `token`. If a writer uses the same token as the last reader, the row
+/// would not change, so the trigger clears `read_token`.
 inline constexpr std::string_view postgres_read_setup =
     "DO $$ DECLARE home text; BEGIN "
     "PERFORM pg_advisory_xact_lock(hashtext('redlock_fence')); "
@@ -82,8 +83,8 @@ inline constexpr std::string_view postgres_read_begin =
 
 /// PostgreSQL statement that validates the reads since postgres_read_begin, with the same $1 and $2. Run it
 /// after the reads and before you use their results, at any isolation level. Returns one row if they are
-/// valid. Returns none if a larger token has written, or if the fence has not reached the token because
-/// postgres_read_begin is missing. It locks no row and needs only SELECT.
+/// valid. Returns none if a larger token has written, or if the stored token is smaller because you did not
+/// run postgres_read_begin. It locks no row and needs only SELECT.
 inline constexpr std::string_view postgres_read_check =
     "SELECT token FROM redlock_fence WHERE resource = $1 AND $2::bigint BETWEEN "
     "CASE WHEN read_token = token THEN greatest(written_token, 1) ELSE token END AND token";

@@ -35,8 +35,8 @@ struct Handoff {
     [[nodiscard]] operator const Token&() const noexcept { return token; }
 
     /// Serializes to text, which is printable if the resource names are. The text of any non-empty result of
-    /// Lock::detach() survives a round trip through parse() unchanged. Version 0.2 refuses the text of a lock
-    /// that reads.
+    /// Lock::detach() survives a round trip through parse() unchanged. Version 0.2 refuses the text of a
+    /// shared lock.
     [[nodiscard]] std::string str() const;
 
     /// Parses the output of str(). Throws std::invalid_argument for any other text, or an empty Handoff's.

@@ -18,7 +18,7 @@ namespace redlock { inline namespace v0_5 {
 struct Inspection {
     enum class State : std::uint8_t {
         available,  ///< a quorum has no key and can vote, so an attempt would have succeeded
-        held,       ///< a quorum has the same token, or readers
+        held,       ///< one writer holds it on a quorum, or readers do
         undecided,  ///< too few nodes answered or can vote, or the votes are split
     };
 
@@ -31,7 +31,7 @@ struct Inspection {
         std::string holder;                ///< a short digest of the token; empty if there is no key
         std::string owner;                 ///< the holder's Options::owner, if it set one
         std::chrono::milliseconds ttl{0};  ///< the key's remaining ttl; negative if it never expires
-        std::uint64_t fence = 0;           ///< the fencing counter; 0 if missing or foreign
+        std::uint64_t fence = 0;           ///< the fencing counter; 0 if it is missing or holds other data
         std::size_t readers =
             0;  ///< the readers' leases, up to 1,000; if there are any, `holder` is "readers"
     };

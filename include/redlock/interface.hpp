@@ -48,6 +48,7 @@ template <class Transport, class Clock>
 ///
 /// Thread-safe, except for moving and destroying: one Redlock serves all threads of a process. It connects on
 /// first use. As long as a quorum answers, a node that is down or hung loses its vote but causes no delay.
+/// docs/start/concepts.md explains terms such as quorum, validity and lease.
 ///
 ///   | call       | blocks at most                      | errors besides invalid_argument |
 ///   |------------|-------------------------------------|---------------------------------|
@@ -59,32 +60,36 @@ template <class Transport, class Clock>
 ///   | check()    | connect_timeout + node_timeout      | –                               |
 ///   | destructor | node_timeout; twice that with an observer; see ~BasicRedlock() | –    |
 ///
-/// Options::quorum_timeout defines the patience; on near nodes it is node_timeout by default, until a quorum
-/// has been late. Without a wait, lock() is a try_lock(). one_of() may take three times the patience or
-/// node_timeout. However short its wait, lock() gets three round trips, or seven for one_of().
+/// The *patience* is how long a call waits for a quorum to answer. Options::quorum_timeout sets it. By
+/// default it is node_timeout on nearby nodes, and it grows if the nodes are far away or have answered late.
+/// - Without a `wait`, lock() works like try_lock().
+/// - However short its `wait` is, lock() may take three round trips.
+/// - A call for a permit (see one_of()) may take three times the patience if it has no `wait`. With a short
+///   `wait`, it may take 3 × node_timeout or seven round trips.
 ///
-/// The async_…() calls never block. They fail in the same ways and take as long, or longer if thousands are
-/// queued (see docs/guide/async.md).
+/// The async_…() calls never block on the network. They fail in the same ways and take as long, or longer if
+/// thousands are queued (see docs/guide/async.md).
 ///
-/// If fewer than a quorum of nodes are connected, a call first waits for connects in progress to nodes with
-/// no known problem. That happens on first use and after the nodes have closed idle connections. It takes at
-/// most connect_timeout, and in lock() at most `wait`. The limits above and the validity count from the end
-/// of that wait. The destructor connects only within its own limit. If connections break during a call, it
-/// may wait for new ones in the same way.
+/// If fewer than a quorum of nodes are connected, a call first waits for the connections that are being
+/// opened, except to nodes with a known problem. This happens on first use and after the nodes have closed
+/// idle connections. It takes at most connect_timeout, and in lock() at most `wait`. The limits above and the
+/// validity count from the end of that wait. If connections break during a call, the call may wait for new
+/// ones in the same way. The destructor gets no extra time to connect.
 ///
 /// - A moved-from Redlock fails every call with errc::invalid_argument.
 /// - So does a Redlock in a forked child: create a new one there. Its calls touch nothing, and its destructor
 ///   closes the child's copies of the sockets.
-/// - If Locks outlive their Redlock, the destructor of the last Lock does the final waiting instead.
+/// - If Locks outlive their Redlock, the destructor of the last Lock closes the connections, and blocks as
+///   the Redlock's destructor would have.
 ///
 /// There is no I/O thread unless you set Options::io_thread: one of the waiting threads runs the I/O for all.
 /// A thread that is stopped while it processes replies or holds a library mutex delays the others until it
 /// resumes. Cancelling a thread (pthread_cancel) inside a call terminates the process.
 ///
 /// `Clock` measures time, and `Transport` reaches the nodes. If memory runs out, a call throws std::bad_alloc
-/// and leaves any granted keys to expire; Lock::unlock() and destructors give up instead of throwing. If it
-/// runs out while a thread runs the I/O or waits for the thread that does, the process terminates
-/// (std::terminate), because other calls would be stranded.
+/// and leaves any granted keys to expire; Lock::unlock() and destructors give up instead of throwing. If
+/// memory runs out in a thread that runs the I/O or waits for it, the process terminates (std::terminate),
+/// because other calls would be stranded.
 template <class Transport, class Clock>
 class BasicRedlock {
    public:
@@ -93,7 +98,8 @@ class BasicRedlock {
     /// Creates a client for `nodes`: Redlock{{"redis://a", "redis://b"}}, Redlock{"redis://a,redis://b"} or
     /// any range of URIs. Does not connect yet, and never waits for the network. Throws:
     /// - std::invalid_argument: no nodes, a duplicate node, a bad URI or an option out of range.
-    /// - std::system_error: the process is out of file descriptors, or cannot create its will.
+    /// - std::system_error: the process is out of file descriptors, or cannot create the file for
+    ///   Options::will.
     /// - std::logic_error: the hiredis headers do not match the hiredis library.
     explicit BasicRedlock(const Endpoints& nodes, const Options& options = Options::defaults());
 
@@ -124,26 +130,34 @@ class BasicRedlock {
     ///
     /// Waits until the cancelled coroutines have suspended again or finished, and until no other thread is
     /// inside an executor. Work that an executor does not start within node_timeout stays queued and may run
-    /// later. Does not wait for lost() callbacks. If thousands of releases are queued, keeps sending them
-    /// while a quorum confirms them, for up to 20 more node_timeouts or 40 round trips.
-    /// Options::close_timeout gives more time to releases that lack a quorum.
+    /// later. Does not wait for lost() callbacks.
+    ///
+    /// Waits up to node_timeout for the nodes to confirm outstanding releases. If a release still lacks a
+    /// quorum, it waits up to Options::close_timeout in total. If thousands of releases are queued, it keeps
+    /// sending them as long as a quorum confirms them. That can take another 20 × node_timeout, or 40 round
+    /// trips.
     ~BasicRedlock();
 
-    /// Tries once to acquire the lock. Takes one round trip, however many nodes there are; none for a reader
-    /// that joins another of this Redlock; three for a permit if its first choice is held. If simultaneous
-    /// clients split the vote, the call continues within its patience and one of them wins.
+    /// Tries once to acquire the lock. This usually takes one round trip, however many nodes there are.
+    /// - A reader needs no round trip if it can share the lease of another reader in this Redlock.
+    /// - A call for a permit takes three if the first permit that it tries is held.
+    /// - The call takes another round trip if the nodes disagree on the fencing token, or if it has to ask
+    ///   who holds the lock, as after a refusal with fencing off.
+    /// - If simultaneous clients split the vote, they keep trying until one wins or their patience ends.
+    /// - If the connections turn out to be dead, the call reconnects and tries again.
     [[nodiscard]] Result<lock_type> try_lock(const Resources& resources, std::chrono::milliseconds ttl);
 
     /// Acquires the lock, retrying until `wait` has elapsed or a stop is requested. Between attempts it waits
-    /// for a release notice, or else for the delay that Options::retry sets. A slow RetryPolicy::decide can
-    /// make it overrun `wait`. Throws:
+    /// until a release notifies it, or else for the delay that Options::retry sets. A slow
+    /// RetryPolicy::decide can make it overrun `wait`. Throws:
     /// - whatever RetryPolicy::decide throws.
     /// - std::system_error: `renew` is set and the renewal thread cannot be started.
     [[nodiscard]] Result<lock_type> lock(const Resources& resources, const LockOptions& how = {});
 
     /// Takes over a lock that was given up with Lock::detach(), in this process or another. Verifies that a
     /// quorum still has the token, and extends the lease to `ttl` from now. Takes one round trip and blocks
-    /// at most for its patience. If either side has a will, it works like the overload for a token.
+    /// at most for its patience. If the old or the new holder has set Options::will, this works like the
+    /// overload that takes a Token.
     /// - errc::lost: a quorum says that this token does not hold the lock.
     /// - errc::unknown: too few nodes answered.
     [[nodiscard]] Result<lock_type> adopt(const Handoff& handoff, std::chrono::milliseconds ttl);
@@ -153,8 +167,8 @@ class BasicRedlock {
     [[nodiscard]] Result<lock_type> adopt(const Handoff& handoff, const LockOptions& how);
 
     /// Takes over a lock by its token alone, for example from another Redlock library. If fencing is on, the
-    /// lock gets a new fencing token. Name a permit by its resource. Takes at most three round trips and
-    /// blocks at most for twice its patience.
+    /// lock gets a new fencing token. To adopt a permit, pass its full name, such as "gpu/3". Takes at most
+    /// three round trips and blocks at most for twice its patience.
     [[nodiscard]] Result<lock_type> adopt(const Resources& resources, const Token& token,
                                           std::chrono::milliseconds ttl);
     [[nodiscard]] Result<lock_type> adopt(const Resources& resources, const Token& token,
@@ -177,18 +191,18 @@ class BasicRedlock {
     /// Problems are listed in the report, so test CheckReport::is_fit(); the call itself fails only with
     /// errc::invalid_argument.
     ///
-    /// Takes no lock, and changes nothing but the mark that each login keeps. It probes permissions with
-    /// no-op requests on random key and channel names, so each missing permission shows up in the server's
-    /// ACL LOG. Pipelines about thirty requests per node. Takes two round trips if all nodes answer, and
-    /// blocks at most connect_timeout + node_timeout. May run concurrently with any other call. Needs
-    /// <redlock/redlock.hpp>.
+    /// Takes no lock, and writes nothing but the key `redlock-since`, as any login does (see
+    /// Options::meta_prefix). It probes permissions with no-op requests on random key and channel names, so
+    /// each missing permission shows up in the server's ACL LOG. Pipelines about thirty requests per node.
+    /// Takes two round trips if all nodes answer, and blocks at most connect_timeout + node_timeout. May run
+    /// concurrently with any other call. Needs <redlock/redlock.hpp>.
     [[nodiscard]] Result<CheckReport> check(std::string_view resource = {});
 
     // ---- asynchronous: these need <redlock/async.hpp>, which describes them ------------------------
 
     /// Coroutine versions of try_lock(), lock() and adopt(): `co_await locks.async_lock("a", how)`. They copy
-    /// the names. The destructor of a Lock that they return never blocks. An abandoned adoption leaves the
-    /// keys in place, so you can retry it. Additional errors:
+    /// the names. The destructor of a Lock that they return never blocks. If you cancel an async_adopt(), the
+    /// keys stay in place, so you can retry it. Additional errors:
     /// - errc::unreachable: too many calls are in progress (Options::async_calls).
     /// - errc::too_slow: the validity ran out before the coroutine resumed, or the wait ended while the call
     ///   was queued behind others.
@@ -206,9 +220,9 @@ class BasicRedlock {
 
     /// Runs the I/O and resumes coroutines whose calls have finished, until a stop is requested or the
     /// Redlock is destroyed. Several threads may call it at once. Coroutines need one of run(), run_for(),
-    /// poll(), sync_wait() or Options::io_thread. Otherwise they resume only if they have an executor and a
-    /// blocking call runs the I/O; their locks expire unless they are renewed, and lost() still fires on
-    /// time.
+    /// poll(), sync_wait() or Options::io_thread. Without any of these, a coroutine resumes only if it has an
+    /// executor and a blocking call happens to run the I/O. Meanwhile its locks expire unless they are
+    /// renewed, and lost() still fires on time.
     void run(const std::stop_token& stop);
     /// Like run(), but returns after `time` at the latest. Accepts any duration, including `forever`.
     void run_for(detail::AnyDuration time);

@@ -32,12 +32,13 @@ struct LeaderOptions {
     /// How long the others wait after a leader dies. To leave time for renewals, it must be at least 4 ×
     /// node_timeout plus the drift.
     std::chrono::milliseconds ttl = std::chrono::seconds{10};
-    /// How long a candidate leads before another may. At least `ttl`; `forever`: until its work returns.
-    /// The work is asked to stop `stop_time` before the end, or a third of the ttl if that is 0. Work that
-    /// outlasts the term has lost the lock.
+    /// How long a candidate leads before another may. At least `ttl`; `forever`: until its work returns. The
+    /// work is asked to stop `stop_time` before the term ends, or a third of the ttl before if `stop_time` is
+    /// 0. If the work outlasts the term, it loses the lock.
     std::chrono::milliseconds term = endless;
-    /// How long the work needs to stop. It is asked to once less than this is left of the lock's validity,
-    /// so a leader survives only outages that are this much shorter. See Lock::expiring() for the range.
+    /// How long the work needs to stop. The work is asked to stop once less than this is left of the lock's
+    /// validity. This shortens the longest outage that a leader survives by the same amount. See
+    /// Lock::expiring() for the range.
     std::chrono::milliseconds stop_time{0};
 };
 

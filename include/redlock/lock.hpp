@@ -29,7 +29,8 @@ template <class Transport, class Clock>
 bool is_driven_by(const BasicLock<Transport, Clock>& lock,
                   const BasicRedlock<Transport, Clock>& locks) noexcept;
 
-/// Like BasicLock::expiring(), but an outage fires it only once the lock is lost.
+/// Like BasicLock::expiring(), but the margin applies only before renew_limit. In an outage, the token fires
+/// when the lock is lost.
 template <class Transport, class Clock>
 [[nodiscard]] std::stop_token before_limit(const BasicLock<Transport, Clock>& lock,
                                            std::chrono::milliseconds margin) {
@@ -37,9 +38,11 @@ template <class Transport, class Clock>
 }
 }
 
-/// Owns one lease and unlocks it at the end of its scope. Move-only.
+/// Owns one lease, which is one grant of a lock by the nodes, and releases it at the end of its scope.
+/// Move-only.
 ///
-/// The table shows each call in each state. "Held" includes renewing; "expired" means the validity is over.
+/// The table shows each call in each state. "Held" includes renewing; "expired" means that the validity, the
+/// time for which you may rely on the lock, is over.
 ///
 ///   |             | held            | expired or lost      | unlocked or moved-from |
 ///   |-------------|-----------------|----------------------|------------------------|
@@ -51,6 +54,8 @@ template <class Transport, class Clock>
 ///   | unlock()    | releases        | releases, errc::lost | errc::lost             |
 ///   | detach()    | the Handoff     | empty                | empty                  |
 ///   | destructor  | releases        | releases             | nothing                |
+///
+/// A call's *patience* is how long it waits for a quorum to answer; see Options::quorum_timeout.
 ///
 /// Thread-safe, except for moving and destroying. A Lock may outlive its Redlock. In a forked child it owns
 /// nothing: lost() and expiring() return a token that has fired, and its calls fail with
@@ -71,9 +76,12 @@ class BasicLock {
 
     /// Sends the release without waiting for replies, so a scope costs one round trip. Later requests from
     /// this process are sent after it. If the release is not confirmed, or memory runs out, the keys expire
-    /// with their ttl. Waits for another thread that is about to send the release. Waits for the nodes, at
-    /// most node_timeout, only if a quarter of Options::backlog such releases are in flight, or if this Lock
-    /// is the last to outlive its Redlock. Options::close_timeout applies to that last one too.
+    /// with their ttl.
+    ///
+    /// The destructor blocks only in these cases:
+    /// - If another thread is about to send the release, it waits for that thread.
+    /// - If the unanswered releases fill a quarter of Options::backlog, it waits up to node_timeout.
+    /// - If the Redlock is gone and this is its last Lock, it blocks like the Redlock's destructor.
     ~BasicLock();
 
     /// Returns the first resource, or all of them. Empty if moved-from.
@@ -121,17 +129,19 @@ class BasicLock {
     /// Callbacks run on a library thread with no library mutex held. They may block and may call anything,
     /// including this Redlock, but must not throw. Callbacks of different Locks may run concurrently. A slow
     /// callback delays the other callbacks of this Lock, and those of other Locks by about 10 ms, but never a
-    /// renewal. At most 128 callbacks run at once; while that many block, other Locks' tokens are late, but
-    /// not owns_lock(). Only the destructor of its std::stop_callback waits for a running callback; ours do
-    /// not.
+    /// renewal. At most 128 callbacks run at once. If that many block, the tokens of other Locks fire late,
+    /// but owns_lock() stays correct. The destructor of a std::stop_callback waits for its running callback;
+    /// the destructors of Lock and Redlock do not.
     [[nodiscard]] std::stop_token lost() const;
 
     /// Like lost(), but the token is stopped as soon as less than `margin` of the validity is left, so that
-    /// the work has time to end. That happens in an outage, and before LockOptions::renew_limit. Renewals go
-    /// on. If one succeeds after the token has fired, another call returns a new token.
+    /// the work has time to end. A renewed lock gets that low if its renewals fail, or as it nears
+    /// LockOptions::renew_limit. Renewals continue after the token has fired. If a renewal then succeeds,
+    /// call expiring() again to get a new token.
     ///
-    /// Throws std::invalid_argument if `margin` is negative or over a year, or if the lock is renewed and
-    /// would reach it on healthy nodes. The limit is two thirds of the validity, minus Options::node_timeout.
+    /// Throws std::invalid_argument if `margin` is negative or over a year. For a renewed lock, it also
+    /// throws if `margin` exceeds two thirds of the full validity minus Options::node_timeout, because the
+    /// token would fire between two renewals.
     [[nodiscard]] std::stop_token expiring(std::chrono::milliseconds margin) const;
 
     /// Extends the lock to `ttl` from now, provided that a quorum still has it. Takes one round trip and
@@ -139,26 +149,28 @@ class BasicLock {
     /// including renewals, run one at a time, and the last one sets the deadline.
     /// - errc::lost: a quorum no longer has the lock, or the validity had already ended.
     /// - errc::unknown: the extension may or may not have happened, or was never sent because another one was
-    ///   in progress the whole time. The old deadline stands, or the new one if it was sent and is earlier.
+    ///   in progress the whole time. The old deadline stands. But if a request was sent that shortens the
+    ///   lock, the earlier deadline applies.
     /// - errc::invalid_argument: `ttl` is too short to leave any validity.
     /// - Throws std::bad_alloc if memory runs out; the extension may or may not have happened.
     [[nodiscard]] Result<void> extend(std::chrono::milliseconds ttl);
 
-    /// Stops writing and goes on reading, with no writer in between. Other readers may get in as soon as this
-    /// is called. The validity, renewal and lost() continue, but each resource gets a new fencing token.
-    /// Takes one round trip, rarely two, and blocks as extend() does; twice as long if it has to wait for an
-    /// extension or a node is out. Does nothing if the lock already only reads.
-    /// - errc::lost: the lock was lost before, or no quorum confirmed the change. Then it is lost now.
-    /// - errc::unknown: an extension was in progress the whole time. The lock still writes.
-    /// - errc::unreachable: too many nodes are down or in quarantine. The lock still writes.
+    /// Downgrades an exclusive lock to a shared one, without letting another writer in between. Other readers
+    /// may get in as soon as this is called. The validity, renewal and lost() continue, but each resource
+    /// gets a new fencing token. Takes one round trip, rarely two, and blocks as extend() does. It may block
+    /// twice as long if it has to wait for an extension or a node is unavailable. Does nothing if the lock is
+    /// already shared.
+    /// - errc::lost: the lock was already lost, or is lost now because no quorum confirmed the change.
+    /// - errc::unknown: an extension was in progress the whole time. You still hold the exclusive lock.
+    /// - errc::unreachable: too many nodes are down or in quarantine. You still hold the exclusive lock.
     /// - errc::invalid_argument: the lock is a permit.
     [[nodiscard]] Result<void> share();
 
     /// Releases the lock on all nodes and returns once a quorum has answered. Blocks at most for its
     /// patience, plus connect_timeout if it has to connect. If a lock() of the same Redlock is waiting for
-    /// the same resources, the lock may be passed on instead, which succeeds at once and sends nothing. So
-    /// does a reader that leaves while others of this Redlock share its lease. Afterwards this Lock owns
-    /// nothing, whatever the result.
+    /// the same resources, the lock may be passed directly to that call. Then unlock() succeeds at once and
+    /// sends nothing. The same is true for a reader whose lease other readers of this Redlock still share.
+    /// Afterwards this Lock owns nothing, whatever the result.
     /// - errc::lost: the lock had already been lost.
     /// - errc::unknown: no quorum confirmed the release, or memory ran out before it was sent. Any remaining
     ///   keys expire with their ttl.
@@ -177,14 +189,14 @@ class BasicLock {
     /// the I/O. If this Lock owns nothing or has expired, the result is empty and any remaining keys are
     /// released.
     ///
-    /// An extension that shortened the lease may still reach a node late. After such an extension the result
-    /// has no fencing tokens, so the adopter takes new ones. If fencing is off, the result is empty instead
-    /// and this Lock keeps holding. The adopter may also get new fencing tokens after a key was restored on a
-    /// node, or if the Redlock has a will. So read them from the adopted lock.
+    /// Read the fencing tokens from the adopted lock, because the adopter may get new ones. This happens if
+    /// the library has restored the key on a node, if Options::will is set, or if an extend() has shortened
+    /// the lease, since that request may still reach a node late. With fencing off, a shortened lease cannot
+    /// be handed over: the result is empty, and this Lock keeps the lock.
     ///
-    /// If other readers of this Redlock share the lease, the adopter needs a token of its own. That takes two
-    /// round trips, each bounded like extend(). If it fails, or a share() is in progress, the result is empty
-    /// and this Lock keeps holding.
+    /// If other readers of this Redlock share the lease, the adopter needs an ownership token of its own.
+    /// Getting it takes two round trips, each of which may block as long as extend(). If that fails, or a
+    /// share() is in progress, the result is empty and this Lock keeps the lock.
     Handoff detach();
 
     /// Returns each node's vote on the acquisition, including late votes. Blocks briefly if another thread is

@@ -49,8 +49,8 @@ template <class AnyClock, class Duration>
 /// - It is not recursive, and the thread that locked it must unlock it.
 /// - The Redlock must outlive it and must not be moved.
 /// - Two Mutexes for one resource compete with each other, so a std::scoped_lock over both never returns.
-/// - The lease expires with its ttl even if you have not unlocked. If the work may take longer, set `.renew =
-///   true` and watch lost() or expiring() of held().
+/// - The lease expires with its ttl even if you have not unlocked. If the work may take longer, set
+///   `.renew = true` and watch held().lost() or held().expiring().
 /// - In a forked child, locking throws and unlock() does nothing, because the parent still holds the lock.
 template <class Transport, class Clock>
 class BasicMutex {
@@ -137,8 +137,8 @@ class BasicMutex {
 
 /// A distributed read-write lock that meets the SharedTimedMutex requirements, for std::shared_lock and
 /// std::unique_lock. A writer excludes everyone, as with Mutex, whose notes apply. Readers in any number of
-/// threads and processes hold it together. A thread must not lock it a second time, not even to read: it
-/// would wait for a writer that waits for it.
+/// threads and processes hold it together. A thread must not lock it a second time, not even to read: lock()
+/// and lock_shared() throw if it tries.
 template <class Transport, class Clock>
 class BasicSharedMutex : private BasicMutex<Transport, Clock> {
     using Base = BasicMutex<Transport, Clock>;

@@ -12,12 +12,12 @@
 
 namespace redlock { inline namespace v0_5 {
 
-/// The severity of a log line.
+/// The severity of a log line. docs/reference/events.md lists what each level logs.
 enum class Level : std::uint8_t {
-    debug,    ///< every attempt, acquisition and release
-    info,     ///< a node came back
-    warning,  ///< a problem with a node or a clock, a late renewal, or a lock lost at its renew_limit
-    error,    ///< any other lock was lost, too few nodes were available, or two lists allow two holders
+    debug,    ///< every attempt, acquisition and release; calls that are contended or cancelled
+    info,     ///< a node is up, or execute_wills() skipped another user's file
+    warning,  ///< trouble with a node, clock, will, extension or release; a lock lost at its renew_limit
+    error,    ///< any other lost lock or failure to lock; different node lists that allow two holders
 };
 
 /// Returns the enumerator's name.

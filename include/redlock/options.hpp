@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // The options of a Redlock and of its calls, each with its unit, default, range and meaning of zero.
+// docs/start/concepts.md explains terms such as quorum, validity and lease.
 #pragma once
 
 #include <chrono>
@@ -23,7 +24,7 @@ inline constexpr std::chrono::milliseconds endless = std::chrono::milliseconds::
 
 #pragma push_macro("forever")
 #undef forever
-/// The same as `endless`, which you need if Qt defines `forever` as a macro.
+/// The same as `endless`. Qt defines `forever` as a macro, so write `endless` in a Qt program.
 inline constexpr std::chrono::milliseconds forever = endless;
 #pragma pop_macro("forever")
 
@@ -39,7 +40,7 @@ using CredentialsFunction = std::function<Credentials(const Endpoint& node)>;
 /// Sets the delay between attempts: exponential backoff with full jitter, so that contenders spread out. The
 /// delay before attempt n + 1 is uniform between zero and min(cap, base × multiplier^(n-1)).
 struct RetryPolicy {
-    /// Upper bound of the first delay, or twice the last round's duration if that is more. 1 ms to 1 h.
+    /// Upper bound of the first delay, or twice the duration of an attempt if that is more. 1 ms to 1 h.
     std::chrono::milliseconds base{25};
     /// Upper bound of every delay. From `base` to 1 h.
     std::chrono::milliseconds cap{500};
@@ -47,11 +48,13 @@ struct RetryPolicy {
     double multiplier = 2.0;
     /// Maximum number of attempts per call. 0: as many as fit into LockOptions::wait.
     std::uint32_t max_attempts = 0;
-    /// If set, replaces `base`, `cap` and `multiplier` as the source of the delays. `max_attempts` still ends
-    /// the call, without asking it, and `cap` still sets how long a queue lasts. Receives the number of
+    /// If set, replaces `base`, `cap` and `multiplier` as the source of the delays. Receives the number of
     /// attempts so far and the last failure. Returns the delay before the next attempt (0 or less: retry at
-    /// once), or nothing to give up. It is called even if the waiter expects a notice; a notice or the end of
-    /// the holder's lease cuts the delay short.
+    /// once), or nothing to give up. It is not called once `max_attempts` has ended the call.
+    ///
+    /// It is also called for a waiter that is queued on the nodes (see Options::notify). That waiter retries
+    /// before the delay is over if a release notifies it or the holder's lease ends. It also retries after 4
+    /// × `cap` or 1 s, whichever is longer.
     ///
     /// Runs on the thread that called lock(), or wherever the coroutine that awaits async_lock() resumes,
     /// with no mutex held. It may block, and may call the same Redlock, even for the same resource. While it
@@ -70,9 +73,9 @@ inline constexpr std::chrono::milliseconds default_node_timeout{50};
 
 /// The options of one Redlock and all its locks.
 struct Options {
-    /// How long a round waits at least for a node's vote; `quorum_timeout` says when it waits longer. Keep
-    /// the default of 50 ms, which adapts to far nodes. Any other value should be much shorter than the ttl,
-    /// and at least 12 round trips. 1 ms to 1 min.
+    /// The minimum time that a request waits for a node's answer. Keep the default of 50 ms, because only
+    /// then does the wait adapt to distant nodes. To wait longer, set `quorum_timeout`. Any other value
+    /// should be much shorter than the ttl, and at least 12 round trips. 1 ms to 1 min.
     std::chrono::milliseconds node_timeout{detail::default_node_timeout};
     /// Fraction of the ttl subtracted from the validity to allow for clock drift. 0.01 covers about 5,000 ppm
     /// on each side (ntpd slews at 500 ppm; chrony's default maxslewrate of 83,333 ppm exceeds it). 0 to 0.5.
@@ -82,14 +85,15 @@ struct Options {
     /// Issues fencing tokens. If off, acquiring sends a plain SET NX PX and the fencing token is 0. If a
     /// resource relies on fencing tokens, all its clients must have this on.
     bool fencing = true;
-    /// How long a node keeps a resource's fencing counter after its last use. For a lock per order, set ten
-    /// minutes; see docs/operate/memory.md. The clients' wall clocks must differ by less. Give all clients of
-    /// a resource the same value, longer than any ttl. 1 s to 10 years.
+    /// How long a node keeps a resource's fencing counter after its last use. If you lock many different
+    /// names, such as one per order, set ten minutes to save memory; see docs/operate/memory.md. The clients'
+    /// wall clocks must differ by less than this time. Give all clients of a resource the same value, longer
+    /// than any ttl. 1 s to 10 years.
     std::chrono::milliseconds fence_ttl = std::chrono::hours{24};
     /// Key suffixes of a resource's fencing counter and queue, as in `{name}:redlock-fence`. They must differ
     /// from each other and be the same for all clients of a resource. 1 to 64 printable characters, without
-    /// spaces or braces. Foreign values at these keys are left alone: a node with a foreign counter refuses
-    /// the lock, and a node with a foreign queue sends no notices.
+    /// spaces or braces. If other data is stored under these keys, the library leaves it alone. The node then
+    /// refuses the lock (counter key) or notifies no waiters (queue key).
     std::string fence_suffix = "redlock-fence";
     std::string queue_suffix = "redlock-queue";
     /// How long a node is barred from voting on acquisitions after it restarted or was a replica, since it
@@ -98,17 +102,17 @@ struct Options {
     /// - A node that does not permit INFO never votes while this is on.
     /// - Servers report their uptime in whole seconds, so one second is deducted.
     /// - If this machine's clocks disagree, as after a suspend, the slower one counts.
-    /// - A redis+sentinel:// or redis+cluster:// node requires an explicit value, even 0, which also applies
-    ///   to each new master. Add a margin to the ttl: 5 s for sentinels, and by default 23.5 s for a cluster;
-    ///   see docs/operate/sentinel.md and docs/operate/clusters.md.
+    /// - A redis+sentinel:// or redis+cluster:// node requires an explicit value, even if it is 0. The
+    ///   quarantine then also applies to each new master. Add a margin to the ttl: 5 s for sentinels, and by
+    ///   default 23.5 s for a cluster; see docs/operate/sentinel.md and docs/operate/clusters.md.
     std::optional<std::chrono::milliseconds> restart_quarantine{};
     /// Makes a release notify a waiter, so that waiters need not poll. If off, or if a node does not permit
     /// pub/sub, waiters rely on `retry`. All clients of a resource should agree on this. If off, Redis 8.4
     /// and Valkey 9 release a single resource without a script, which costs them less.
     bool notify = true;
     /// How long waiters in this Redlock may pass a lock on among themselves, without contacting the nodes,
-    /// before other processes get a turn, and how long new readers may join its readers. 0: ask the nodes
-    /// every time. Up to 1 min.
+    /// before other processes get a turn. Also limits how long new readers may share the lease of an earlier
+    /// reader in this Redlock. 0: ask the nodes every time. Up to 1 min.
     std::chrono::milliseconds pass_limit{50};
     /// The delays between the attempts of one call.
     RetryPolicy retry{};
@@ -116,13 +120,13 @@ struct Options {
     /// call waits for its first connections. 1 ms to 1 h.
     std::chrono::milliseconds connect_timeout{1000};
     /// Bounds of the delay before reconnecting to a node. The delay doubles, with jitter, until the node
-    /// answers a request again. A call that takes or extends a lock cuts it down to a quarter of its ttl, but
-    /// not below 100 ms. While a lock is renewed, or the node has missed a release, it is at most half of
-    /// `watch_interval`. 1 ms to 1 h.
+    /// answers a request again. A call that takes or extends a lock shortens the delay to a quarter of the
+    /// lock's ttl, but not below 100 ms. While a lock is renewed, or the node has missed a release, the delay
+    /// is at most half of `watch_interval`. 1 ms to 1 h.
     std::chrono::milliseconds reconnect_min{10};
     std::chrono::milliseconds reconnect_max{2000};
-    /// Maximum unanswered requests per node. From seven eighths of it, the node is skipped in acquires and
-    /// votes `timeout`. Releases have a backlog of their own. 16 to 1,000,000.
+    /// Maximum unanswered requests per node. Once a node's backlog is seven eighths full, new acquisitions
+    /// skip that node and count its vote as `timeout`. Releases have a backlog of their own. 16 to 1,000,000.
     std::uint32_t backlog = 4096;
     /// Maximum concurrent asynchronous calls; more fail at once with errc::unreachable. 1 to 100,000,000.
     std::uint32_t async_calls = 1'000'000;
@@ -134,7 +138,7 @@ struct Options {
     std::string client_name = "redlock";
     /// Identifies the holder, such as "app1:4711". It is stored at the start of each token, and inspect()
     /// shows it to all clients. Up to 1,024 printable ASCII characters without spaces; empty: anonymous. If
-    /// it is longer than 87, other clients see the first 64 characters, a digest and the last 8.
+    /// it is longer than 87 characters, other clients see the first 64 characters, a digest and the last 8.
     std::string owner{};
     /// Queries each node's identity and permissions at login (INFO, CLIENT, SCRIPT, and EVALSHA and EVAL of
     /// no-op scripts). A permanently refused query is repeated after 10 minutes. Turn this off for proxies
@@ -152,8 +156,8 @@ struct Options {
     /// URIs must not contain passwords, except for the sentinels': the function covers only the master of a
     /// redis+sentinel:// node. Identify the node by Endpoint::display(), because host() is empty for unix://,
     /// redis+sentinel:// and redis+cluster://.
-    /// - It is called for every connect, including the connection for notices, on a separate thread. It may
-    ///   block. Calls for different nodes run concurrently; calls for one node never overlap.
+    /// - It is called for every connect, including the pub/sub connection for waiters, on a separate thread.
+    ///   It may block. Calls for different nodes run concurrently; calls for one node never overlap.
     /// - If it takes longer than connect_timeout, that connect fails. Its late result is used by a connect
     ///   that starts within 10 min.
     /// - If it throws, the exception's text appears in the node's report, so keep secrets out of it.
@@ -170,34 +174,39 @@ struct Options {
     /// attempts, and this Redlock loses as much throughput. 0 to 0.5; 0: no gaps.
     double poll_share = 0.125;
 
-    /// Starts the names of the two keys that describe a node rather than a lock: `redlock-lists`, which shows
-    /// clients with another list of nodes, and `redlock-since`, which shows `restart_quarantine` a server
-    /// that started empty. Applications that share a database but not their list need different prefixes. Up
-    /// to 64 printable characters, without spaces or braces. Empty: do without these keys, except in a
-    /// cluster.
+    /// The prefix of the two keys that describe a node rather than a lock. `redlock-lists` detects clients
+    /// that use a different list of nodes. `redlock-since` lets `restart_quarantine` detect a server that
+    /// started empty. Applications that share a database but use different lists of nodes need different
+    /// prefixes. Up to 64 printable characters, without spaces or braces. Empty: write neither key, except
+    /// that a cluster still gets the second.
     std::string meta_prefix = "redlock-";
 
-    /// A round's *patience*: how long it waits for a quorum to answer. It is never less than `node_timeout`,
-    /// and beyond that never more than a tenth of the ttl. 1 ms to 1 min. If it is not set, the patience is:
+    /// The *patience*: how long a request to all nodes waits for a quorum to answer. The patience is capped
+    /// at a tenth of the ttl, but is never less than `node_timeout`. 1 ms to 1 min.
+    ///
+    /// If this option is not set, the patience is:
     /// - 1 s for a renewal, and for lock() within its `wait`.
-    /// - For other calls, 12 round trips to the nodes and at most 1 s, if `node_timeout` has its default.
-    ///   If a quorum has answered too late for a call, its time counts as the round trip for an hour.
+    /// - For other calls, 12 round trips to the nodes and at most 1 s, if `node_timeout` has its default. If
+    ///   a quorum has answered too late for a call, the time that it took counts as the round trip, until no
+    ///   call has needed the longer patience for an hour.
     /// - Otherwise `node_timeout`.
     std::optional<std::chrono::milliseconds> quorum_timeout{};
 
-    /// From will_in() in <redlock/will.hpp>: lists the locks in a local file, so that they can be freed as
-    /// soon as this process dies. Requires `fencing`. Null: a dead holder's lock lasts until its ttl ends.
+    /// A *will* is a local file that lists this Redlock's locks, so that they can be released as soon as the
+    /// process dies. Create the value with will_in() from <redlock/will.hpp>. Requires `fencing`. Null: a
+    /// dead holder's lock lasts until its ttl ends.
     std::shared_ptr<const Will> will{};
 
-    /// While any lock is renewed, each node is asked this often whether it still has one of them. If it has
-    /// forgotten, all renewed locks get their keys back on it. That costs one request per node, however many
-    /// locks there are. 10 ms to 1 h. 0: do not ask, for services that bill each request; a restart then
-    /// shows only at the next renewal.
+    /// How often the Redlock checks that each node still has its renewed locks, if it holds any. A check
+    /// costs one request per node, however many locks there are. If a node has lost its data, the Redlock
+    /// restores the keys of all renewed locks on it. 10 ms to 1 h. 0: do not check, for services that bill
+    /// each request; a restart is then noticed only at the next renewal.
     std::chrono::milliseconds watch_interval{1000};
 
-    /// How long the destructor may take to get its releases to a quorum, if `node_timeout` is not enough.
-    /// Otherwise those locks last until their ttl ends. This time is never spent on a minority, or on nodes
-    /// that refuse connections. 0 to 1 min; 1 s covers a lost packet or a new connection.
+    /// How long the Redlock's destructor may wait for a quorum to confirm its releases. It gets at least
+    /// `node_timeout`. A lock whose release does not arrive lasts until its ttl ends. The extra time is not
+    /// used once a quorum has confirmed, or for nodes that refuse connections. 0 to 1 min; 1 s covers a lost
+    /// packet or a new connection.
     std::optional<std::chrono::milliseconds> close_timeout{};
 
     /// Returns the default options. They are shared because a temporary makes g++ 12 warn at -O3.
@@ -209,7 +218,8 @@ struct Options {
 
 /// The options of one call of lock().
 struct LockOptions {
-    /// The lease duration to request. Must exceed the drift; up to 1 year.
+    /// The lease duration to request. Must exceed the allowance for clock drift (see Options::drift_factor);
+    /// up to 1 year.
     std::chrono::milliseconds ttl = std::chrono::seconds{10};
     /// How long to keep trying; an attempt still in progress at that point is cut short. 0: try once. Up to
     /// 10 years, or `forever` to wait until a stop is requested.
@@ -222,12 +232,12 @@ struct LockOptions {
     /// Ends the wait at once when a stop is requested.
     detail::Member<std::stop_token> stop{};
     /// Gives up early if no quorum has answered for this long, counted from the start of the first unanswered
-    /// attempt. That attempt gets at least node_timeout or three round trips. 0: give up after it. Up to 10
-    /// years; `forever`: use all of `wait`.
+    /// attempt. That attempt gets at least node_timeout or three round trips. 0: give up after that attempt.
+    /// Up to 10 years; `forever`: use all of `wait`.
     std::chrono::milliseconds wait_unreachable = endless;
-    /// The minimum time of holding, counted from acquisition. If you unlock earlier, the keys stay for the
-    /// rest of it, so that a short job does not run again on a machine whose clock is behind. 0 to `ttl`. An
-    /// extend() that shortens a writer's lease overrides it, and so does detach().
+    /// The minimum time that the lock stays held, counted from acquisition. If you unlock earlier, the keys
+    /// stay until that time is over, so that a short job does not run again on a machine whose clock is
+    /// behind. 0 to `ttl`. An extend() that shortens a writer's lease overrides it, and so does detach().
     std::chrono::milliseconds at_least{0};
 };
 

@@ -25,7 +25,7 @@ struct ResourceAccess {
     bool is_shared = false;  ///< other readers may hold it at the same time
 };
 
-/// Names a resource that the lock only reads: beside other readers, but never beside a writer. See
+/// Names a resource that the lock only reads. Other readers may hold it at the same time, but no writer. See
 /// docs/guide/readers.md.
 [[nodiscard]] inline ResourceAccess shared(std::string_view name) { return {std::string{name}, true}; }
 

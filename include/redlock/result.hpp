@@ -33,7 +33,7 @@ enum class errc : std::uint8_t {
     fenced,            ///< the guarded resource has seen a larger token
 };
 
-/// One node's answer in one round, or the reason why it gave none.
+/// One node's answer to a request, or the reason why it gave none.
 enum class Vote : std::uint8_t {
     pending,      ///< no answer yet
     granted,      ///< yes
@@ -95,8 +95,9 @@ class ErrorCategory final : public std::error_category {
     return {static_cast<int>(code), error_category()};
 }
 
-/// Also recognizes a code from a shared library that has its own copy of the category, as a plugin may. It is
-/// a template so that an operator of your own comes first.
+/// Compares a std::error_code with an errc. This also works if the code comes from a shared library, such as
+/// a plugin, that has its own copy of the category. It is a template so that your own operator takes
+/// precedence.
 template <std::same_as<std::error_code> Code, std::same_as<errc> Errc>
 [[nodiscard]] bool operator==(const Code& code, Errc wanted) noexcept {
     return code.value() == static_cast<int>(wanted) &&
@@ -110,7 +111,7 @@ struct std::is_error_code_enum<redlock::errc> : std::true_type {};
 
 namespace redlock { inline namespace v0_5 {
 
-/// Describes how one node answered in one round.
+/// Describes how one node answered in one round, which is one request to all nodes.
 struct NodeReport {
     std::string endpoint;  ///< the URI, without user and password
     Vote vote = Vote::pending;
@@ -146,8 +147,9 @@ class Failure : public detail::printing::FailureBase {
     void set_attempts(std::uint32_t attempts) noexcept { attempts_ = attempts; }
 
     /// For errc::contended: returns how much longer the holder's lease lasts, unless it is extended or
-    /// released. That is an upper bound for a Retry-After header. Empty if no node reported it, as after a
-    /// wait with fencing off, or if the key on some node has no ttl; that node's report then says so.
+    /// released. That is an upper bound for a Retry-After header. Empty if no node reported the time, as
+    /// after a wait with fencing off. Also empty if the key on some node has no ttl; that node's report then
+    /// says so.
     [[nodiscard]] std::optional<std::chrono::milliseconds> holder_remaining() const noexcept {
         return holder_remaining_;
     }
@@ -199,7 +201,7 @@ std::ostream& operator<<(std::ostream& out, const std::error_code&& converted) {
     return converted.category() == error_category() ? out << converted.message() : out << converted;
 }
 
-/// Leaves a temporary std::error_code to its own operator, even after `using namespace redlock`.
+/// Makes a temporary std::error_code print as usual, even after `using namespace redlock`.
 template <std::same_as<std::error_code> Code>
 std::ostream& operator<<(std::ostream& out, Code&& code) {
     return out << code;

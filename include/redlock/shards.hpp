@@ -19,7 +19,8 @@
 
 namespace redlock { inline namespace v0_5 {
 
-/// One set of nodes. Resources find it by its name, so keep the name if you replace its nodes.
+/// One set of nodes. Resources are assigned to a shard by the shard's name, so keep the name if you replace
+/// its nodes.
 struct Shard {
     std::string name;
     Endpoints nodes;
@@ -53,8 +54,8 @@ struct ShardsOverTags {
 /// **All clients must have the same set of shard names**, in any order; docs/operate/scaling.md says how to
 /// change it. The mapping is the same in every release.
 ///
-/// A resource's hash tag decides on its shard or, if it has none, its whole name. So `{order 7}/items` and
-/// `{order 7}/bill` can be locked together. Several names without a common tag fail with
+/// A resource's hash tag determines its shard. If it has no tag, its whole name does. So `{order 7}/items`
+/// and `{order 7}/bill` can be locked together. Several names without a common tag fail with
 /// errc::invalid_argument, even if they happen to share a shard.
 ///
 /// If the shards are clusters, the shard's own tag is put before each name: `orders/42` is locked as
@@ -84,8 +85,8 @@ class Shards : public detail::ShardsOverTags<Shards> {
     Shards& operator=(Shards&& other) noexcept;
     Shards(const Shards&) = delete;
     Shards& operator=(const Shards&) = delete;
-    /// Works like the destructor of Redlock. A coroutine that it resumes may call any shard, and is cancelled
-    /// again.
+    /// Works like the destructor of Redlock. If a cancelled coroutine makes another call on any shard, that
+    /// call is cancelled too.
     ~Shards();
 
     /// `over_tags(clusters, count, options)` creates `count` shards on the same clusters. If the URIs have
@@ -93,7 +94,7 @@ class Shards : public detail::ShardsOverTags<Shards> {
     /// std::invalid_argument if a node is not a cluster.
     using ShardsOverTags::over_tags;
 
-    /// Access to each shard, in the constructor's order. They throw std::out_of_range if there is none.
+    /// Access to each shard, in the constructor's order. An index out of range throws std::out_of_range.
     [[nodiscard]] std::size_t size() const noexcept { return shards_.size(); }
     [[nodiscard]] redlock_type& operator[](std::size_t index) { return shards_.at(index).locks; }
     [[nodiscard]] const std::string& name(std::size_t index) const { return shards_.at(index).name; }
@@ -104,13 +105,13 @@ class Shards : public detail::ShardsOverTags<Shards> {
     /// Acquire the lock on its shard; see Redlock::try_lock() and lock().
     [[nodiscard]] Result<Lock> try_lock(const Resources& resources, std::chrono::milliseconds ttl);
     [[nodiscard]] Result<Lock> lock(const Resources& resources, const LockOptions& how = {});
-    /// Takes over a lock of any Shards with the same set.
+    /// Takes over a lock from any Shards that has the same set of shard names.
     [[nodiscard]] Result<Lock> adopt(const Handoff& handoff, const LockOptions& how);
     /// Returns the state of a resource on its shard.
     [[nodiscard]] Result<Inspection> inspect(std::string_view resource);
 
-    /// Checks one shard after another, and joins their reports. This also connects them all, which starts the
-    /// quarantine of new tags.
+    /// Checks one shard after another, and joins their reports. This also connects them all, so
+    /// Options::restart_quarantine starts to count for cluster tags that were never used before.
     [[nodiscard]] Result<CheckReport> check();
 
     /// Coroutine versions of try_lock(), lock() and adopt(). They need a thread in run(), or an io_thread.

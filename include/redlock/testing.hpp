@@ -105,9 +105,10 @@ class Node {
         server().use([](Server& server) { server.model().forget(); });
     }
 
-    /// Moves its clock, by at most a year each time. A jump forwards expires keys early. It costs no lock
-    /// that is taken afterwards. For that it blocks for up to a second, if a client has just used the node.
-    /// After a jump on a majority, extend() of an older lock fails with errc::unknown, as on real nodes.
+    /// Moves its clock, by at most a year each time. A jump forwards expires keys early. Locks taken after
+    /// the jump are not affected. To ensure that, the call blocks for up to a second if a client has just
+    /// used the node. After a jump on a majority, extend() of an older lock fails with errc::unknown, as on
+    /// real nodes.
     void jump_clock(std::chrono::milliseconds by) {
         constexpr std::chrono::milliseconds year = std::chrono::hours{24 * 365};
         if (by > year || by < -year)
@@ -185,10 +186,10 @@ class Nodes {
     [[nodiscard]] auto begin() noexcept { return nodes_.begin(); }
     [[nodiscard]] auto end() noexcept { return nodes_.end(); }
 
-    /// Locks the resources as another client, on all nodes, whatever their faults. Holders that are in its
-    /// way lose their lock, and find out when they next ask the nodes. Of one_of() it takes a free permit, or
-    /// else one that your code holds. Returns the other client's fencing token for the first resource.
-    /// Throws std::invalid_argument unless `ttl` is positive.
+    /// Locks the resources as another client, on all nodes, whatever their faults. Conflicting holders lose
+    /// their lock, and find out when they next ask the nodes. Given one_of(), it takes a free permit, or else
+    /// one that your code holds. Returns the other client's fencing token for the first resource. Throws
+    /// std::invalid_argument unless `ttl` is positive.
     std::uint64_t take(const Resources& resources, std::chrono::milliseconds ttl) {
         if (ttl.count() <= 0) throw std::invalid_argument{"redlock::testing: the ttl must be positive"};
         const std::lock_guard lock{mutex_};

@@ -12,7 +12,8 @@
 
 namespace redlock { inline namespace v0_5 {
 
-/// Creates the value for Options::tls, which is needed for rediss:// and rediss+sentinel:// URIs.
+/// Creates the value for Options::tls, which is needed for rediss://, rediss+sentinel:// and
+/// rediss+cluster:// URIs.
 ///
 ///   auto tls = redlock::openssl_tls({.ca_file = "/etc/redis/ca.pem"});
 ///   redlock::Redlock locks{{"rediss://a", "rediss://b", "rediss://c"}, {.tls = tls}};

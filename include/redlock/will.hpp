@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// Wills: frees the locks of a crashed process as soon as it is gone, instead of after their ttl. Linux only.
+// A will is a local file that lists a process's locks. After a crash, another process executes the will: it
+// releases those locks, so that nobody has to wait for their ttl. Linux only.
 #pragma once
 
 #include <concepts>
@@ -30,29 +31,31 @@ struct WillOptions {
 ///
 ///     redlock::Redlock locks{nodes, {.will = redlock::will_in("/run/orders")}};
 ///
-/// Each Redlock then lists its locks in a file there, and keeps a file lock on it until it and its Locks are
-/// destroyed. If the process dies, execute_wills() or `redlock wills` gets that file lock, and frees the
-/// locks. The directory must outlive the process, so in a container it must be a volume. If the file is
-/// removed, it comes back with the first lock or within about a second, or Observer::on_will() says why not.
+/// Each Redlock then lists its locks in a file there, and holds a file lock on that file until the Redlock
+/// and its Locks are destroyed. If the process dies, execute_wills() or `redlock wills` gets that file lock,
+/// and frees the locks. The directory must outlive the process, so in a container it must be a volume. If the
+/// file is removed, the Redlock recreates it when it takes its first lock or, after that, within about a
+/// second. If it cannot, Observer::on_will() says why.
 ///
-/// Prefer tmpfs, on which a lock costs no system call more. If a disk stalls, a call that gets or detaches a
-/// covered lock waits for it, but never returns a lock that has expired meanwhile. Renewals and lost() go on.
+/// Prefer tmpfs, where the will adds no system call to a lock. A lock that is listed in the will is
+/// *covered*. If the will is on a disk that stalls, a call that acquires or detaches a covered lock blocks
+/// until the disk responds, but never returns a lock that has expired meanwhile. Renewals and lost() go on.
 ///
 /// **A covered lock's validity ends when its process dies.** A write that the process has already sent may
-/// arrive after the next holder has begun, and only the fencing token stops it. A successful exec()
-/// counts as a death. A forked child delays the will until it has destroyed its copies of the Redlock and its
-/// Locks.
+/// arrive after the next holder has begun, and only the fencing token stops it. A successful exec() counts as
+/// a death. After a fork, the will cannot be executed until the child has also exited or destroyed its copies
+/// of the Redlock and its Locks.
 ///
 /// A will does not cover readers, or locks with LockOptions::at_least. Nor does it cover a lock that exceeds
-/// its capacity or has a name of more than 360 bytes; Observer::on_not_covered() reports that. A lock that is
-/// handed over from or to this Redlock always gets a new fencing token, so adopt() blocks as it does by
-/// token.
+/// WillOptions::capacity or has a name of more than 360 bytes; Observer::on_not_covered() reports that. A
+/// lock that is handed over from or to this Redlock always gets a new fencing token, so adopt() may block as
+/// long as the overload that takes a Token.
 ///
 /// Throws:
 /// - std::invalid_argument: the directory is not on tmpfs, ext4 or XFS, or the capacity is out of range.
 /// - std::system_error: the directory cannot be created. The constructor of a Redlock throws that too if it
-///   cannot create its file, as on a full disk. If dead wills take the room, it creates the file later
-///   instead.
+///   cannot create its file, as on a full disk. But if the wills of dead processes use up the space, the
+///   constructor succeeds, and the Redlock creates its file later.
 [[nodiscard]] inline std::shared_ptr<const Will> will_in(const std::filesystem::path& directory,
                                                          const WillOptions& options = {}) {
     return std::make_shared<const detail::WillDirectory>(directory, options.capacity);
@@ -61,18 +64,18 @@ struct WillOptions {
 /// Frees the locks of all dead processes that have a will in the directory, and removes their files. Returns
 /// how many resources it has freed. Call it when your service starts. `locks` needs no will of its own.
 ///
-/// It leaves the wills of live processes alone, however slow they are, and locks that were adopted since. It
-/// skips another user's wills unless it may read them, as root may. It removes wills with another boot ID
-/// without executing them. Observer::on_will() reports both. Thread-safe; several processes may call it at
-/// once.
+/// It never executes the will of a live process, however slow that process is, and never frees a lock that
+/// another client has adopted. It skips another user's wills unless it may read them, as root may. It removes
+/// wills with another boot ID without executing them. Observer::on_will() reports the skipped and the removed
+/// wills. Thread-safe; several processes may call it at once.
 ///
-/// If there is nothing to free, it asks no node. Otherwise it blocks at most for connect_timeout, plus the
-/// patience of a renewal for each 256 resources (or each quarter of a smaller backlog). If it fails for one
-/// file, it still executes the others:
+/// If there is nothing to free, it asks no node. Otherwise it blocks at most for connect_timeout, plus
+/// Options::quorum_timeout (1 s by default) for each batch of resources. A batch has 256 resources, or a
+/// quarter of Options::backlog if that is less. If it fails for one file, it still executes the others:
 /// - errc::unreachable: no quorum answered. The will stays, so you can call this again.
 /// - errc::invalid_argument: the directory is unusable, or a file in it is damaged, a copy, unreadable or for
-///   other nodes. That file stays. If the holder had other URIs, its file counts as one for other
-///   nodes unless a quorum still has a key or the last fencing counter that the holder wrote.
+///   other nodes. That file stays. If the holder used different URIs, its file is accepted only if a quorum
+///   still has one of its keys, or the last fencing counter that it wrote.
 template <class Transport, class Clock>
 [[nodiscard]] Result<std::size_t> execute_wills(BasicRedlock<Transport, Clock>& locks,
                                                 const std::filesystem::path& directory) {
@@ -81,7 +84,7 @@ template <class Transport, class Clock>
     return std::move(totals).result();
 }
 
-/// Does the same for each shard in turn. It connects only to those that have locks to free.
+/// Executes the wills of each shard in turn. It connects only to the shards that have locks to free.
 template <std::same_as<Shards> AllShards>
 [[nodiscard]] Result<std::size_t> execute_wills(AllShards& shards, const std::filesystem::path& directory) {
     if (shards.size() == 0) return Failure{errc::invalid_argument, "this Shards was moved from"};
