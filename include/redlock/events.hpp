@@ -87,7 +87,7 @@ struct ExtendedEvent : ResourceEvent {
     bool is_renewal = false;
     std::chrono::microseconds took{0};
     std::chrono::microseconds remaining{0};
-    std::vector<NodeReport> nodes{};  ///< the votes, if it failed
+    std::vector<NodeReport> nodes{};  ///< the votes, if it failed. Since 0.4.
 };
 
 /// Lock::share() has made a writer a reader.
@@ -111,7 +111,7 @@ struct LostEvent : ResourceEvent {
     };
     Reason reason = Reason::expired;
     std::chrono::microseconds held_for{0};
-    /// The votes on the last extension, renewal or share(), if that failed.
+    /// The votes on the last extension, renewal or share(), if that failed. Since 0.4.
     std::vector<NodeReport> nodes{};
 };
 
@@ -130,7 +130,7 @@ struct ReleasedEvent : ResourceEvent {
 
 /// A lock could not be listed in the will, the local file from which locks are released after a crash (see
 /// Options::will). If the process dies, that lock lasts until its ttl ends. Each Redlock reports each reason
-/// only once.
+/// only once. Since 0.4.
 struct NotCoveredEvent : ResourceEvent {
     enum class Reason : std::uint8_t {
         name_too_long,  ///< a resource has a name of more than 360 bytes
@@ -139,7 +139,7 @@ struct NotCoveredEvent : ResourceEvent {
     Reason reason = Reason::will_is_full;
 };
 
-/// Something has happened to the file of a will.
+/// Something has happened to the file of a will. Since 0.5.
 struct WillEvent : Event {
     enum class Kind : std::uint8_t {
         missing,   ///< the file cannot be created, so no lock is covered; the Redlock retries each second
@@ -154,7 +154,7 @@ struct WillEvent : Event {
 
 /// A quorum has answered too late for a call, so calls without a `wait` now wait longer. This ends once no
 /// call has needed the extra time for an hour. The *patience* is how long a call waits for a quorum; set
-/// Options::quorum_timeout to keep it constant.
+/// Options::quorum_timeout to keep it constant. Since 0.5.
 struct PatienceGrownEvent : Event {
     std::chrono::milliseconds answered_after{0};  ///< how long that quorum took
     std::chrono::milliseconds patience{0};        ///< the new patience, before the cap of ttl / 10
@@ -185,7 +185,7 @@ struct OtherListEvent : NodeEvent {
 };
 
 /// A node's settings let it lose a lock, which it may then grant to a second client. `detail` says what to
-/// set.
+/// set. Since 0.5.
 struct UnsafeNodeEvent : NodeEvent {
     bool may_evict = false;   ///< it evicts keys when its memory is full
     bool may_forget = false;  ///< it has no append-only file, and Options::restart_quarantine is off
@@ -214,7 +214,7 @@ struct StatusEvent : Event {
 };
 
 /// This machine's wall clock differs from that of a quorum by more than half of Options::fence_ttl, so
-/// fencing tokens may go backwards after a counter expires.
+/// fencing tokens may go backwards after a counter expires. Since 0.5.
 struct ClockOffsetEvent : Event {
     std::chrono::microseconds offset{0};  ///< the nodes' clock minus ours; slow replies understate it
     std::string detail{};                 ///< the cause, the consequence and the remedy
@@ -280,21 +280,21 @@ class Observer {
     /// A writer has become a reader.
     virtual void on_shared(const SharedEvent& /*event*/) {}
 
-    /// The will does not cover a lock.
+    /// The will does not cover a lock. Since 0.4.
     virtual void on_not_covered(const NotCoveredEvent& /*event*/) {}
 
-    /// Calls now wait longer for a quorum. Not repeated while they do.
+    /// Calls now wait longer for a quorum. Not repeated while they do. Since 0.5.
     virtual void on_patience_grown(const PatienceGrownEvent& /*event*/) {}
 
-    /// The file of a will is missing or was restored, or execute_wills() did not execute a will.
+    /// The file of a will is missing or was restored, or execute_wills() did not execute a will. Since 0.5.
     virtual void on_will(const WillEvent& /*event*/) {}
 
     /// A node may evict or forget locks. This is detected at login, and reported once for each node and risk.
-    /// Redlock::check() tests for more risks.
+    /// Redlock::check() tests for more risks. Since 0.5.
     virtual void on_node_unsafe(const UnsafeNodeEvent& /*event*/) {}
 
     /// This machine's wall clock is too far off. Called at most once an hour, and only if Options::fencing
-    /// and Options::ask_nodes are on.
+    /// and Options::ask_nodes are on. Since 0.5.
     virtual void on_clock_offset(const ClockOffsetEvent& /*event*/) {}
 };
 

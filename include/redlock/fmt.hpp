@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Lets fmt and spdlog format a Failure and an errc. If your spdlog bundles fmt, include spdlog first.
+// Since 0.5.
 #pragma once
 
 #include "redlock/detail/api/formatter.hpp"

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Lets std::format format a Failure and an errc. Does nothing if the standard library has no std::format.
+// Since 0.5.
 #pragma once
 
 #include "redlock/detail/api/formatter.hpp"

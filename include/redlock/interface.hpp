@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The class Redlock, without the library behind it. Include this in files that only use a `Redlock&` or a
 // Lock: it compiles several times as fast. A file that constructs a Redlock or calls check() needs
-// <redlock/redlock.hpp>, or the linker reports an undefined reference.
+// <redlock/redlock.hpp>, or the linker reports an undefined reference. Since 0.4 (the header, not the class).
 #pragma once
 
 #include <chrono>

@@ -19,7 +19,7 @@
 
 namespace redlock { inline namespace v0_5 {
 
-/// Means "no limit". As LockOptions::wait: wait until the lock is acquired or a stop is requested.
+/// Means "no limit". As LockOptions::wait: wait until the lock is acquired or a stop is requested. Since 0.5.
 inline constexpr std::chrono::milliseconds endless = std::chrono::milliseconds::max();
 
 #pragma push_macro("forever")
@@ -182,7 +182,7 @@ struct Options {
     std::string meta_prefix = "redlock-";
 
     /// The *patience*: how long a request to all nodes waits for a quorum to answer. The patience is capped
-    /// at a tenth of the ttl, but is never less than `node_timeout`. 1 ms to 1 min.
+    /// at a tenth of the ttl, but is never less than `node_timeout`. 1 ms to 1 min. Since 0.4.
     ///
     /// If this option is not set, the patience is:
     /// - 1 s for a renewal, and for lock() within its `wait`.
@@ -194,19 +194,19 @@ struct Options {
 
     /// A *will* is a local file that lists this Redlock's locks, so that they can be released as soon as the
     /// process dies. Create the value with will_in() from <redlock/will.hpp>. Requires `fencing`. Null: a
-    /// dead holder's lock lasts until its ttl ends.
+    /// dead holder's lock lasts until its ttl ends. Since 0.4.
     std::shared_ptr<const Will> will{};
 
     /// How often the Redlock checks that each node still has its renewed locks, if it holds any. A check
     /// costs one request per node, however many locks there are. If a node has lost its data, the Redlock
     /// restores the keys of all renewed locks on it. 10 ms to 1 h. 0: do not check, for services that bill
-    /// each request; a restart is then noticed only at the next renewal.
+    /// each request; a restart is then noticed only at the next renewal. Since 0.5.
     std::chrono::milliseconds watch_interval{1000};
 
     /// How long the Redlock's destructor may wait for a quorum to confirm its releases. It gets at least
     /// `node_timeout`. A lock whose release does not arrive lasts until its ttl ends. The extra time is not
     /// used once a quorum has confirmed, or for nodes that refuse connections. 0 to 1 min; 1 s covers a lost
-    /// packet or a new connection.
+    /// packet or a new connection. Since 0.5.
     std::optional<std::chrono::milliseconds> close_timeout{};
 
     /// Returns the default options. They are shared because a temporary makes g++ 12 warn at -O3.

@@ -97,7 +97,7 @@ class ErrorCategory final : public std::error_category {
 
 /// Compares a std::error_code with an errc. This also works if the code comes from a shared library, such as
 /// a plugin, that has its own copy of the category. It is a template so that your own operator takes
-/// precedence.
+/// precedence. Since 0.5.
 template <std::same_as<std::error_code> Code, std::same_as<errc> Errc>
 [[nodiscard]] bool operator==(const Code& code, Errc wanted) noexcept {
     return code.value() == static_cast<int>(wanted) &&
@@ -162,7 +162,7 @@ class Failure : public detail::printing::FailureBase {
     [[nodiscard]] bool is_split() const noexcept { return is_split_; }
     void set_split(bool is_split) noexcept { is_split_ = is_split; }
 
-    /// Sets the part of the message that says what to do.
+    /// Sets the part of the message that says what to do. Since 0.4.
     void set_advice(std::string advice) noexcept { advice_ = std::move(advice); }
 
     /// Sets the detail of each node report that has none yet.
@@ -188,13 +188,13 @@ class Failure : public detail::printing::FailureBase {
     std::vector<NodeReport> nodes_;
 };
 
-/// Writes the message() of a Failure, unless the program has its own operator for it.
+/// Writes the message() of a Failure, unless the program has its own operator for it. Since 0.5.
 template <class = void>
 std::ostream& operator<<(std::ostream& out, const detail::printing::FailureBase& failure) {
     return out << static_cast<const Failure&>(failure).message();
 }
 
-/// Writes the name of an errc, unless the program has its own operator for it.
+/// Writes the name of an errc, unless the program has its own operator for it. Since 0.5.
 template <class = void>
 std::ostream& operator<<(std::ostream& out, const std::error_code&& converted) {
     // An errc converts to a temporary, so this beats the operator of std::error_code, and nothing else.
