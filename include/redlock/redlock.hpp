@@ -1,6 +1,47 @@
 // SPDX-License-Identifier: Apache-2.0
-// Redlock: mutual exclusion between processes over N independent Redis masters. interface.hpp declares and
-// documents the class; this header adds the library, so that a file can construct one.
+// Redlock: mutual exclusion between processes over N independent Redis or Valkey masters (the nodes).
+//
+// Construct one Redlock, and share it between your threads. It connects on first use. The code below needs
+// <iostream> and `using namespace std::chrono_literals;`.
+//
+//     redlock::Redlock locks{"redis://10.0.0.1,redis://10.0.0.2,redis://10.0.0.3"};
+//
+// try_lock() asks once, and succeeds if a majority of the nodes agrees. The lock is released at the end of
+// its scope, or expires after its ttl (time to live) if that comes first.
+//
+//     if (auto lock = locks.try_lock("reports/daily", 5s)) std::cout << "ours for almost 5 s\n";
+//
+// lock() can wait for another holder, and renew the lock in the background (by default for up to an hour).
+//
+//     auto lock = locks.lock("orders/42", {.ttl = 10s, .wait = 2s, .renew = true});
+//
+// If renewals keep failing, the lock is lost and you must stop. A paused process may notice that too late.
+// So send the fencing token, which grows with each holder, with every write. Your data store can then refuse
+// a token that is smaller than the largest it has seen.
+//
+//     if (lock) {
+//         const std::stop_token lost = lock->lost();
+//         for (int step = 0; step < 3 && !lost.stop_requested(); ++step)
+//             std::cout << "writes with the fencing token " << lock->fencing_token() << '\n';
+//     }
+//
+// Both calls return a Result, even if the network fails. If you prefer exceptions, call its value().
+//
+//     if (!lock && lock.error() == redlock::errc::contended) std::cout << "another client has it\n";
+//     else if (!lock) std::cerr << lock.error().message() << '\n';
+//
+// docs/reference/api.md lists all calls. This header includes interface.hpp (Redlock), lock.hpp (Lock),
+// options.hpp, resources.hpp (readers and permits) and result.hpp (errors); read those for details. A file
+// that only uses a `Redlock&` compiles faster with interface.hpp alone. Include these headers for more:
+// - mutex.hpp, leader.hpp: mutexes for std::unique_lock and std::shared_lock, and leader election.
+// - async.hpp, asio.hpp, boost_asio.hpp: calls for coroutines and for Asio.
+// - fencing.hpp: checks of the fencing token for Redis, PostgreSQL, MySQL and your own process.
+// - observer.hpp, prometheus.hpp, opentelemetry.hpp: logs, metrics and traces.
+// - fmt.hpp, format.hpp: printing errors with fmt or std::format.
+// - tls.hpp: encrypted connections.
+// - will.hpp: releasing the locks of a crashed process at once.
+// - shards.hpp: spreading locks over several sets of nodes.
+// - testing.hpp: nodes in memory, for your tests.
 #pragma once
 
 #include "redlock/interface.hpp"
