@@ -142,8 +142,8 @@ struct NotCoveredEvent : ResourceEvent {
 /// Something has happened to the file of a will. Since 0.5.
 struct WillEvent : Event {
     enum class Kind : std::uint8_t {
-        missing,   ///< the file cannot be created, so no lock is covered; the Redlock retries each second
-        restored,  ///< this Redlock has a new file with all its locks, because the old one was gone
+        missing,     ///< the file cannot be created, so no lock is covered; the Redlock retries each second
+        restored,    ///< this Redlock has a new file with all its locks, because the old one was gone
         other_boot,  ///< execute_wills() has removed a will with another boot ID, and freed nothing
         other_user,  ///< execute_wills() has skipped a will that it may not read
     };

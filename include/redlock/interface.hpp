@@ -67,8 +67,8 @@ template <class Transport, class Clock>
 /// - A call for a permit (see one_of()) may take three times the patience if it has no `wait`. With a short
 ///   `wait`, it may take 3 × node_timeout or seven round trips.
 ///
-/// The async_…() calls never block on the network. They fail in the same ways and take as long, or longer if
-/// thousands are queued (see docs/guide/async.md).
+/// The async_…() calls never block, except on a stalled disk that holds Options::will. They fail in the same
+/// ways and take as long, or longer if thousands are queued (see docs/guide/async.md).
 ///
 /// If fewer than a quorum of nodes are connected, a call first waits for the connections that are being
 /// opened, except to nodes with a known problem. This happens on first use and after the nodes have closed

@@ -33,8 +33,8 @@ struct LeaderOptions {
     /// node_timeout plus the drift.
     std::chrono::milliseconds ttl = std::chrono::seconds{10};
     /// How long a candidate leads before another may. At least `ttl`; `forever`: until its work returns. The
-    /// work is asked to stop `stop_time` before the term ends, or a third of the ttl before if `stop_time` is
-    /// 0. If the work outlasts the term, it loses the lock.
+    /// work is asked to stop `stop_time` before the term ends. If `stop_time` is 0, a third of the ttl is
+    /// used instead. If the work outlasts the term, it loses the lock.
     std::chrono::milliseconds term = endless;
     /// How long the work needs to stop. The work is asked to stop once less than this is left of the lock's
     /// validity. This shortens the longest outage that a leader survives by the same amount. See

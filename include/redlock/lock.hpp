@@ -190,10 +190,10 @@ class BasicLock {
     /// the I/O. If this Lock owns nothing or has expired, the result is empty and any remaining keys are
     /// released.
     ///
-    /// Read the fencing tokens from the adopted lock, because the adopter may get new ones. This happens if
-    /// the library has restored the key on a node, if Options::will is set, or if an extend() has shortened
-    /// the lease, since that request may still reach a node late. With fencing off, a shortened lease cannot
-    /// be handed over: the result is empty, and this Lock keeps the lock.
+    /// Read the fencing tokens from the adopted lock, because the adopter may get new ones. This can happen
+    /// if the library has restored the key on a node, if Options::will is set, or if an extend() has
+    /// shortened the lease, since that request may still reach a node late. With fencing off, a shortened
+    /// lease cannot be handed over: the result is empty, and this Lock keeps the lock.
     ///
     /// If other readers of this Redlock share the lease, the adopter needs an ownership token of its own.
     /// Getting it takes two round trips, each of which may block as long as extend(). If that fails, or a

@@ -53,8 +53,8 @@ struct RetryPolicy {
     /// once), or nothing to give up. It is not called once `max_attempts` has ended the call.
     ///
     /// It is also called for a waiter that is queued on the nodes (see Options::notify). That waiter retries
-    /// before the delay is over if a release notifies it or the holder's lease ends. It also retries after 4
-    /// × `cap` or 1 s, whichever is longer.
+    /// before the delay is over if a release notifies it or the holder's lease ends. At the latest, it
+    /// retries after four times `cap` or 1 s, whichever is longer.
     ///
     /// Runs on the thread that called lock(), or wherever the coroutine that awaits async_lock() resumes,
     /// with no mutex held. It may block, and may call the same Redlock, even for the same resource. While it
@@ -74,8 +74,8 @@ inline constexpr std::chrono::milliseconds default_node_timeout{50};
 /// The options of one Redlock and all its locks.
 struct Options {
     /// The minimum time that a request waits for a node's answer. Keep the default of 50 ms, because only
-    /// then does the wait adapt to distant nodes. To wait longer, set `quorum_timeout`. Any other value
-    /// should be much shorter than the ttl, and at least 12 round trips. 1 ms to 1 min.
+    /// then does the wait adapt to distant nodes. Any other value should be much shorter than the ttl, and at
+    /// least 12 round trips. To give slow nodes more time, set `quorum_timeout` instead. 1 ms to 1 min.
     std::chrono::milliseconds node_timeout{detail::default_node_timeout};
     /// Fraction of the ttl subtracted from the validity to allow for clock drift. 0.01 covers about 5,000 ppm
     /// on each side (ntpd slews at 500 ppm; chrony's default maxslewrate of 83,333 ppm exceeds it). 0 to 0.5.
@@ -197,8 +197,8 @@ struct Options {
     /// dead holder's lock lasts until its ttl ends. Since 0.4.
     std::shared_ptr<const Will> will{};
 
-    /// How often the Redlock checks that each node still has its renewed locks, if it holds any. A check
-    /// costs one request per node, however many locks there are. If a node has lost its data, the Redlock
+    /// How often the Redlock checks whether a node has lost its data, as long as it renews any lock. A check
+    /// asks each node for one key, however many locks there are. If a node lacks that key, the Redlock
     /// restores the keys of all renewed locks on it. 10 ms to 1 h. 0: do not check, for services that bill
     /// each request; a restart is then noticed only at the next renewal. Since 0.5.
     std::chrono::milliseconds watch_interval{1000};

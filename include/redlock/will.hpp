@@ -70,8 +70,9 @@ struct WillOptions {
 /// wills. Thread-safe; several processes may call it at once.
 ///
 /// If there is nothing to free, it asks no node. Otherwise it blocks at most for connect_timeout, plus
-/// Options::quorum_timeout (1 s by default) for each batch of resources. A batch has 256 resources, or a
-/// quarter of Options::backlog if that is less. If it fails for one file, it still executes the others:
+/// Options::quorum_timeout (1 s by default, and at least node_timeout) for each batch of resources. A batch
+/// has 256 resources, or a quarter of Options::backlog if that is less. If it fails for one file, it still
+/// executes the others:
 /// - errc::unreachable: no quorum answered. The will stays, so you can call this again.
 /// - errc::invalid_argument: the directory is unusable, or a file in it is damaged, a copy, unreadable or for
 ///   other nodes. That file stays. If the holder used different URIs, its file is accepted only if a quorum
