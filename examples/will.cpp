@@ -24,7 +24,7 @@ namespace {
 bool serve(const std::string& nodes, const std::string& directory, const std::stop_token& stop) {
     // [will]
     redlock::Redlock locks{nodes, {.will = redlock::will_in(directory)}};
-    const auto freed = redlock::execute_wills(locks, directory);  // the locks of our earlier lives
+    const auto freed = redlock::execute_wills(locks, directory);  // the locks of earlier runs
     if (!freed) std::cerr << freed.error().message() << '\n';     // go on: at worst they expire
     // [will end]
     if (freed) std::cout << "freed " << *freed << std::endl;

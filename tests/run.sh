@@ -4,7 +4,7 @@
 #
 #   tests/run.sh                  unit tests, simulations, and integration tests on private Redis servers
 #   tests/run.sh --gate           what CI runs for each change: the linters, the sanitizers and most tests
-#   tests/run.sh --all            what CI runs each night, and what a release needs: all checks not marked "long"
+#   tests/run.sh --all            for each night and each release: all checks not marked "long"
 #   tests/run.sh --long           everything, including the tests that take hours
 #   tests/run.sh --afresh         ignores which parts have passed or failed on these files
 #   tests/run.sh --leg NAME       only that part (may be repeated); with --gate or --long, as that run does it
@@ -151,14 +151,14 @@ elif [[ $all == yes ]]; then
         *) legs+=("$leg") ;;
         esac
     done
-    [[ $long == yes ]] || echo 'With empty caches, this takes about three hours on two cores.'
+    [[ $long == yes ]] || echo 'With empty caches, this takes three to four hours on two cores.'
 elif [[ $gate == yes ]]; then
     legs=("${gate_legs[@]}")
-    echo 'With empty caches, this takes about 25 minutes on two cores.'
+    echo 'With empty caches, this takes up to 25 minutes on two cores.'
 else
     legs=(tests)
     run=
-    echo 'The first run takes about 7 minutes on two cores, mostly for installing and compiling.'
+    echo 'The first run takes about ten minutes on two cores, mostly for installing and compiling.'
 fi
 
 state=

@@ -4,7 +4,7 @@
 // A holder may be paused until its lock has expired, and write afterwards. No lock can prevent that, but the
 // resource can, if every write carries a fencing token and the resource remembers the largest one it has
 // seen. The check and the write must be one atomic step, and the remembered token must be durable. This check
-// is called a *fence*, and a token that it refuses is *late*.
+// is called a *fence*, and a token that it refuses is *late*, or *stale*.
 //
 // For readers, a resource also remembers the largest token that wrote. It refuses a read below that token,
 // and a write below the largest token that read or wrote.

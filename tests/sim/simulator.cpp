@@ -198,7 +198,7 @@ struct Series {
     bool has_reached_mark = false;
 };
 
-/// The deep schedules are a tenth of the mix, and take about half of its time.
+/// The deep schedules are an eighth of the mix, and take about half of its time.
 std::vector<Series> series_of(const Command& command) {
     if (!command.is_mixed) return {{command.first}};
     const auto series = [&](Family family, Depth depth, int share) {
