@@ -34,6 +34,8 @@ redlock_docs_test(references_self_test "${CMAKE_CURRENT_SOURCE_DIR}/check_test.p
 redlock_docs_test(code "${CMAKE_CURRENT_SOURCE_DIR}/blocks.py" "${CMAKE_CXX_COMPILER}")
 redlock_docs_test(manual "${CMAKE_CURRENT_SOURCE_DIR}/manual.py")
 redlock_docs_test(manual_self_test "${CMAKE_CURRENT_SOURCE_DIR}/manual_test.py")
+redlock_docs_test(api "${CMAKE_CURRENT_SOURCE_DIR}/api.py")
+redlock_docs_test(api_self_test "${CMAKE_CURRENT_SOURCE_DIR}/api_test.py")
 redlock_docs_test(links "${CMAKE_CURRENT_SOURCE_DIR}/links.py")
 redlock_docs_test(picture "${PROJECT_SOURCE_DIR}/docs/internals/architecture.py" --check)
 redlock_docs_test(picture_self_test "${CMAKE_CURRENT_SOURCE_DIR}/architecture_test.py")
