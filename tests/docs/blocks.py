@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""Checks that every C++ block in the documents compiles.
+"""Checks that every C++ block in the documents compiles, and so does the tour in redlock.hpp.
 
   blocks.py COMPILER [OPTION...]
 
@@ -11,6 +11,8 @@ A comment on the line before a block changes how the block is compiled:
   <!-- given: ... local: DECLARATIONS -->    also adds local variables
   <!-- as TYPE, given: ... -->               sets the coroutine's return type
   <!-- examples/... -->                      skips the block; another test compares it with the example
+
+The tour's code is the comment lines that start with "//" and five spaces. Together they are the body of main().
 """
 
 import functools
@@ -21,6 +23,7 @@ import sys
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 BLOCK = re.compile(r"(?:^<!-- (?P<marker>.*?) -->\n)?^(?P<indent> *)```cpp\n(?P<code>.*?)^ *```", re.MULTILINE | re.DOTALL)
+TOUR = "include/redlock/redlock.hpp"
 GIVEN = """
 using namespace std::chrono_literals;
 const std::string nodes = "redis://10.0.0.1,redis://10.0.0.2,redis://10.0.0.3";
@@ -60,6 +63,16 @@ def blocks():
                 yield path.relative_to(ROOT).as_posix(), line, marker, found["code"]
 
 
+def tour():
+    """Returns the tour as a program that includes only what the tour tells its reader to include."""
+    lines = (ROOT / TOUR).read_text(encoding="utf-8").splitlines()
+    code = "\n".join(line.removeprefix("//") if line.startswith("//     ") else "" for line in lines)
+    if not code.strip():
+        sys.exit(f"{TOUR} has no tour")
+    return ("#include <iostream>\n#include <redlock/redlock.hpp>\nusing namespace std::chrono_literals;\n"
+            f"int main() {{\n#line 1 \"{TOUR}\"\n{code}\n}}\n")
+
+
 def compile_text(compiler, text, *options):
     return subprocess.run([*compiler, *options, "-x", "c++", "-"], input=text, capture_output=True, encoding="utf-8", check=False)
 
@@ -77,7 +90,7 @@ def main():
                 # Asio does not detect that clang++ 14 supports coroutines.
                 "-DASIO_HAS_CO_AWAIT=1", "-DASIO_HAS_STD_COROUTINE=1")
     # All blocks but whole programs share one source file, because parsing the headers takes longer than any block.
-    includes, definitions, programs = [f"#include <{name}>" for name in HEADERS], [], []
+    includes, definitions, programs = [f"#include <{name}>" for name in HEADERS], [], [tour()]
     for path, line, marker, code in blocks():
         own, definition = unit(path, line, marker, code)
         if missing := own and missing_header(compiler, own):
