@@ -74,6 +74,7 @@ class BasicLeaderElection {
     /// requested. After each term it pauses for one node_timeout to let others go first. Keeps trying while
     /// no quorum answers. Throws:
     /// - whatever the work throws, after releasing the lock.
+    /// - redlock::Error with errc::invalid_argument: locking can never work, as in a forked child.
     /// - std::system_error: a thread cannot be started.
     void run(const std::stop_token& stop) {
         const LockOptions how{

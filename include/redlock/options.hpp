@@ -128,7 +128,8 @@ struct Options {
     /// Maximum unanswered requests per node. Once a node's backlog is seven eighths full, new acquisitions
     /// skip that node and count its vote as `timeout`. Releases have a backlog of their own. 16 to 1,000,000.
     std::uint32_t backlog = 4096;
-    /// Maximum concurrent asynchronous calls; more fail at once with errc::unreachable. 1 to 100,000,000.
+    /// Maximum asynchronous calls in progress. Further calls that acquire or adopt a lock fail at once with
+    /// errc::unreachable. 1 to 100,000,000.
     std::uint32_t async_calls = 1'000'000;
     /// Runs all I/O on a dedicated thread, started by the constructor. Use it if waiting threads may be
     /// stopped, starved or throttled, or to make asynchronous calls without run(). Adds two context switches

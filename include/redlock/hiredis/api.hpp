@@ -16,6 +16,7 @@ struct FreeReply {
 };
 using ReplyPtr = std::unique_ptr<redisReply, FreeReply>;
 
+/// Returns the text of a string, status or error reply.
 [[nodiscard]] inline std::string_view text_of(const redisReply& reply) noexcept {
     return reply.str == nullptr ? std::string_view{} : std::string_view{reply.str, reply.len};
 }

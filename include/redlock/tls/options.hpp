@@ -9,6 +9,7 @@
 
 namespace redlock { inline namespace v0_5 {
 
+/// A version of the TLS protocol.
 enum class TlsVersion : std::uint8_t { tls_1_2, tls_1_3 };
 
 /// Configures TLS to nodes and sentinels. All files are PEM. If one changes, the next connection reloads

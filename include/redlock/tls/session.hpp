@@ -38,6 +38,7 @@ class TlsSession {
     TlsSession& operator=(const TlsSession&) = delete;
     virtual ~TlsSession() = default;
 
+    /// Returns the current state of the session.
     [[nodiscard]] virtual State state() const noexcept = 0;
     /// Returns why the session failed, in one line without secrets. Empty if it has not failed.
     [[nodiscard]] virtual const std::string& error() const noexcept = 0;
