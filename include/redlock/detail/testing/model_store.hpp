@@ -231,7 +231,7 @@ class ModelStore {
     /// Does what lua::set_counter does. Call it before the request changes the resource's ttl.
     void put_counter(std::string_view key, std::string_view value, std::string_view ttl_ms,
                      std::string_view resource) {
-        std::int64_t end = std::max(in_ms(ttl_ms), now_ms() + pttl(resource) + counter_margin.count());
+        auto end = std::max<std::int64_t>(in_ms(ttl_ms), now_ms() + pttl(resource) + counter_margin.count());
         if (const Entry* counter = find(key)) end = std::max(end, counter->expires_ms);
         put(key, value, end);
     }
