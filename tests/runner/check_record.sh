@@ -39,7 +39,7 @@ runs '' 0
 runs 'one two pages' 0 --all --afresh
 runs 'one two pages' 0 --long
 
-for document in README.md docs/guide/lock.md tests/README.md; do
+for document in README.md docs/guide/lock.md tests/README.md tests/RESULTS.md; do
     echo more >>"$document"
     runs pages 0
 done

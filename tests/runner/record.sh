@@ -3,7 +3,7 @@
 # Remembers which parts of tests/run.sh --all have passed, and on which state of the files. Checkouts share the record.
 
 record=${XDG_CACHE_HOME:-${HOME:-/root}/.cache}/redlock/passed
-documents='^(docs/.*[.](md|svg)|[^/]*[.]md|.*/README[.]md)$'
+documents='^(docs/.*[.](md|svg)|[^/]*[.]md|.*/(README|RESULTS)[.]md)$'
 
 # If git refuses the checkout, as it does for another user, all files count.
 project_files() {
