@@ -16,11 +16,12 @@ int main() try {
     options.quorum_timeout = 1s;       // calls ride out a lost packet or a slow disk
     options.close_timeout = 1s;        // so do the releases at exit
     options.fence_ttl = 10min;         // how long an unused name takes memory on the nodes
-    options.restart_quarantine = 10s;  // your longest ttl: a newly started node grants nothing for this long
+    options.restart_quarantine = 10s;  // at least your longest ttl
     options.observer = redlock::log_to(log, redlock::Level::warning);
     redlock::Redlock locks{std::getenv("REDLOCK_NODES"), options};  // share it among threads
 
-    const auto lock = locks.lock("orders/42", {.ttl = 10s, .wait = 30s, .renew = true}).value();
+    const redlock::LockOptions how{.ttl = 10s, .wait = 30s, .renew = true, .renew_limit = redlock::forever};
+    const auto lock = locks.lock("orders/42", how).value();
     for (std::string job; std::getline(std::cin, job);) {
         if (!lock.owns_lock()) return 1;  // the log says why
         std::cout << job << ", fencing token " << lock.fencing_token() << '\n';

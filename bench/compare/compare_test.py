@@ -71,13 +71,6 @@ class Tables(unittest.TestCase):
             rows = [row(rate_64=[9, 9]), row("a", "Node.js", rate_64=[1, 1]), row("b", "Node.js", rate_64=rates)]
             self.assertEqual(markdown_tables.targets(rows).count("no data"), 2)
 
-    def test_the_headline_has_both_settings_of_a_peer(self) -> None:
-        rows = [row("peer", "Node.js", settings, rate_64=[rate], all_up=[30], one_killed=[40])
-                for settings, rate in (("defaults", 10), ("tuned", 20))]
-        rows[0].add("one_hung", Sample(0, timed_out=True))
-        rows[1].add("one_hung", Sample(50))
-        self.assertIn("| peer 1.0 (Node.js) | 10 / 20 | 30 / 30 | timeout / 50 |", markdown_tables.headline(rows))
-
 
 class Defects(unittest.TestCase):
     def test_a_fault_may_stop_a_way(self) -> None:

@@ -31,10 +31,8 @@ def with_range(values: list[float]) -> str:
     return median if least == most else f"{median} ({least}–{most})"
 
 
-def cell(row: Row, figure: str, has_range: bool = True) -> str:
+def cell(row: Row, figure: str) -> str:
     samples, values = row.samples.get(figure, []), row.values(figure)
-    if values and not has_range:
-        values = [statistics.median(values)]
     timed_out, had_failures = any(each.timed_out for each in samples), any(each.had_failures for each in samples)
     if not any(values) and (timed_out or had_failures):
         return "timeout" if timed_out else "errors"
@@ -78,25 +76,9 @@ def targets(rows: list[Row]) -> str:
     return layout(["our defaults with 64 callers, against", "ratio", "target", "verdict"], lines, 1)
 
 
-def headline(rows: list[Row]) -> str:
-    """Shows the medians of the Redlock clients on five nodes. A peer's cell is "defaults / tuned"."""
-    columns = {"rate_64": "64 callers, new names", "all_up": "8 processes, one name", "one_hung": "and a server hung",
-               "one_killed": "or killed"}
-    groups: dict[str, list[Row]] = {}
-    for row in rows:
-        if row.way.servers.count == 5 and columns.keys() <= row.samples.keys():
-            name = row.label() if row.way.name == OURS else f"{row.name()} ({row.way.language})"
-            groups.setdefault(name, []).append(row)
-    lines = [[name, *(" / ".join(cell(row, figure, has_range=False) for row in group) for figure in columns)]
-             for name, group in groups.items()]
-    return layout(["locks per second, defaults / tuned", *columns.values()], lines, 1) if lines else ""
-
-
 def sections(rows: list[Row]) -> Iterator[str]:
     for title, columns in TABLES.items():
         if text := table(rows, columns):
             yield f"## {title}\n\n{text}"
             if "rate_64" in columns:
                 yield targets(rows)
-    if text := headline(rows):
-        yield f"## For the README\n\n{text}"

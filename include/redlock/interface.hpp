@@ -166,9 +166,9 @@ class BasicRedlock {
     /// renew_limit and at_least of `how`. Throws std::system_error if the renewal thread cannot be started.
     [[nodiscard]] Result<lock_type> adopt(const Handoff& handoff, const LockOptions& how);
 
-    /// Takes over a lock by its token alone, for example from another Redlock library. If fencing is on, the
-    /// lock gets a new fencing token. To adopt a permit, pass its full name, such as "gpu/3". Takes at most
-    /// three round trips and blocks at most for twice its patience.
+    /// Takes over a lock by its token alone, for example from another Redlock library. If fencing is on, a
+    /// writer gets a new fencing token; a reader may keep its own. To adopt a permit, pass its full name,
+    /// such as "gpu/3". Takes at most three round trips and blocks at most for twice its patience.
     [[nodiscard]] Result<lock_type> adopt(const Resources& resources, const Token& token,
                                           std::chrono::milliseconds ttl);
     [[nodiscard]] Result<lock_type> adopt(const Resources& resources, const Token& token,

@@ -148,8 +148,8 @@ struct Options {
     /// - A replica is detected only by its READONLY error.
     /// - `restart_quarantine` must be 0.
     /// - A lost connection is not killed on the server. If it delivers a request after the release, an
-    ///   unowned key may remain until its ttl expires. If it delivers an extend() that shortens the lock
-    ///   after a later extension, two clients may hold the lock. So never shorten a lock.
+    ///   unowned key may remain until its ttl expires. If it delivers an old extend() that shortens the lock,
+    ///   that can undo a later extension, and two clients may hold the lock. So never shorten a lock.
     bool ask_nodes = true;
     /// TLS settings, from openssl_tls() in <redlock/tls.hpp>. Required for nodes whose scheme starts with
     /// rediss, and ignored for all others.

@@ -43,8 +43,8 @@ struct WillOptions {
 ///
 /// **A covered lock's validity ends when its process dies.** A write that the process has already sent may
 /// arrive after the next holder has begun, and only the fencing token stops it. A successful exec() counts as
-/// a death. After a fork, the will cannot be executed until the child has also exited or destroyed its copies
-/// of the Redlock and its Locks.
+/// a death. After a fork, the will cannot be executed until the child has also exited, called exec(), or
+/// destroyed its copies of the Redlock and its Locks.
 ///
 /// A will does not cover readers, or locks with LockOptions::at_least. Nor does it cover a lock that exceeds
 /// WillOptions::capacity or has a name of more than 360 bytes; Observer::on_not_covered() reports that. A
@@ -64,10 +64,11 @@ struct WillOptions {
 /// Frees the locks of all dead processes that have a will in the directory, and removes their files. Returns
 /// how many resources it has freed. Call it when your service starts. `locks` needs no will of its own.
 ///
-/// It never executes the will of a live process, however slow that process is, and never frees a lock that
-/// another client has adopted. It skips another user's wills unless it may read them, as root may. It removes
-/// wills with another boot ID without executing them. Observer::on_will() reports the skipped and the removed
-/// wills. Thread-safe; several processes may call it at once.
+/// It never executes the will of a live process, however slow that process is. It leaves a lock that another
+/// client has adopted; docs/start/guarantees.md lists the exceptions. It skips another user's wills unless it
+/// may read them, as root may. It removes wills with another boot ID without executing them.
+/// Observer::on_will() reports the skipped and the removed wills. Thread-safe; several processes may call it
+/// at once.
 ///
 /// If there is nothing to free, it asks no node. Otherwise it blocks at most for connect_timeout, plus
 /// Options::quorum_timeout (1 s by default, and at least node_timeout) for each batch of resources. A batch

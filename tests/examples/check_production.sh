@@ -29,12 +29,13 @@ pids+=("$service")
 exec 3>"$directory/jobs"
 echo first >&3
 await 'it does not wait out the quarantine of new nodes' has_done first
+grep -q 'does not vote' "$directory/service.log" || fail 'it has no quarantine'
 
 for node in a b c; do await "node $node does not get the lock" has_lock "$node"; done
 for node in a b c; do
     kill -KILL "${pid_of[$node]}"
     wait "${pid_of[$node]}" 2>/dev/null || true
-    start_node "$node"
+    start_node "$node" 3>&- # or the node would keep the program's input open
     await "node $node has forgotten the lock" has_lock "$node"
 done
 query c PEXPIRE orders/42 8000 >/dev/null
@@ -45,5 +46,8 @@ await 'it has lost the lock in the restarts' has_done second
 for node in a b c; do query "$node" SET orders/42 another-holder >/dev/null; done
 await 'it does not log the loss' grep -q 'orders/42.* lost\|lost.*orders/42' "$directory/service.log"
 echo third >&3
-wait "$service" && fail 'it ends well although it has lost the lock'
+exec 3>&-
+status=0
+wait "$service" || status=$?
+[[ $status -eq 1 ]] || fail "it exits with $status after it has lost the lock"
 ! has_done third || fail 'it works without the lock'
