@@ -17,6 +17,7 @@
 #include "integration/fencing_parts.hpp"
 #include "redlock/detail/protocol/command.hpp"
 #include "redlock/detail/protocol/reader_commands.hpp"
+#include "redlock/detail/protocol/reply.hpp"
 
 namespace redlock::test {
 
