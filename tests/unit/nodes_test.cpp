@@ -2,6 +2,7 @@
 // Tests which nodes vote and what they report (R23 to R26), on in-memory nodes.
 #include <gtest/gtest.h>
 
+#include <memory>
 #include <string>
 #include <utility>
 #include <vector>
@@ -265,18 +266,22 @@ TEST(Quarantine, R25_off_by_default) {
     EXPECT_TRUE(locks.try_lock("name", 10s));
 }
 
-// The calls end immediately, so none of them waits to read the third node's answer.
+// The calls end immediately, so none of them waits to read the third node's answer. A Locker has no
+// background thread that could read it instead.
 TEST(Quarantine, R19_calls_that_fail_at_once_still_read_the_replies_of_other_nodes) {
     Options options = plain_options();
     options.restart_quarantine = 1h;
     options.backlog = 16;
     World world{3};
     for (const std::size_t i : {1U, 2U}) world[i]->info.uptime = 0s;
-    auto locks = connect_to(world, options);
+    detail::Locker<> locker{std::make_unique<ScriptedTransport>(world), detail::clock_of(world.clock),
+                            options};
     // After a long pause, a call reads before it starts. After a short one, it reads when it ends.
     for (const Nanoseconds pause : {Nanoseconds{10ms}, Nanoseconds{100us}}) {
         for (int i = 0; i < 100; ++i) {
-            const auto lock = locks.try_lock("name", 10s);
+            auto claim = detail::make_ref<detail::Claim>();
+            claim->resources = {"name"};
+            const auto lock = locker.engine().run(locker.acquire(claim, {.ttl = 10s}, nullptr));
             ASSERT_FALSE(lock);
             ASSERT_NE(lock.error().nodes()[0].vote, Vote::timeout) << i << ": " << lock.error().message();
             world.clock.advance(pause);
