@@ -2,7 +2,6 @@
 // How a thread waits for another: it spins briefly, or parks on a condition variable.
 #pragma once
 
-#include <algorithm>
 #include <atomic>
 #include <chrono>
 #include <condition_variable>
@@ -55,9 +54,7 @@ class Spinner {
             std::this_thread::yield();
             const auto now = Clock::now();
             if (now - before > time_slice) {
-                busy_until_.store(
-                    (now + std::min(pause_per_loss * (now - before), longest_pause)).time_since_epoch(),
-                    std::memory_order_relaxed);
+                busy_until_.store((now + pause).time_since_epoch(), std::memory_order_relaxed);
                 return false;
             }
             before = now;
@@ -69,9 +66,8 @@ class Spinner {
     using Clock = std::chrono::steady_clock;
 
     static constexpr int yields = 16;
-    static constexpr int pause_per_loss = 8;  // a short burst of another process must not stop it for long
     static constexpr Clock::duration time_slice = std::chrono::microseconds{500};
-    static constexpr Clock::duration longest_pause = std::chrono::milliseconds{50};
+    static constexpr Clock::duration pause = std::chrono::milliseconds{50};
 
     std::atomic<Clock::duration> busy_until_{Clock::duration{0}};
 };

@@ -63,6 +63,7 @@ class LocalQueues {
             queue.line.move_to(waiter, Place::invited);
             return false;
         }
+        waiter.may_spin_ = waiter.claim->permits == 0 && queue.line.size() <= tuning::spinning_max;
         queue.had_local_contention = true;
         arrival_.signal();
         return true;
@@ -88,7 +89,7 @@ class LocalQueues {
     void block_in_line(Waiter& waiter) {
         if (has_no_blocking_) return;
         const auto has_moved = [&] { return waiter.place() != Place::in_line; };
-        if (waiter.claim->permits == 0 && spinner_.spin_until(has_moved)) return;
+        if (waiter.may_spin_ && spinner_.spin_until(has_moved)) return;
         const auto cancel = [&] {
             Lock own{mutex_};
             wake(waiter, own);

@@ -17,6 +17,8 @@ inline constexpr std::chrono::nanoseconds timer_lateness = std::chrono::millisec
 
 /// Up to this many readers and writers are served in strict order, although each change takes rounds.
 inline constexpr std::size_t strict_order_max = 8;
+/// In a longer line, a thread that spins only takes the processor from those before it.
+inline constexpr std::size_t spinning_max = 16;
 /// Each use of a token takes at least a microsecond, so the counters outrun the clocks by less than 0.1 s.
 inline constexpr std::int64_t reserved_tokens_max = 1 << 16U;
 /// The estimate of an attempt's duration falls by this part per attempt, so that it covers the slow ones.

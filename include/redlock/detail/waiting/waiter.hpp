@@ -92,6 +92,7 @@ class Waiter {
     Wakeup wakeup_;
     TimePoint wakes_at_;     ///< when it wakes by itself, if in line
     bool is_woken_ = false;  ///< a local release came while it was awake, so it skips its next pause
+    bool may_spin_ = false;  ///< a lease may come soon; only its own call uses this
 };
 
 }}}  // namespace redlock::detail
