@@ -35,17 +35,24 @@ std::string error_word(const std::string& text) {
     return "error " + (word == "NOPERM" ? "ERR" : word);
 }
 
+/// Rounds the score of a called writer down to its millisecond. It holds the microsecond at which a script
+/// read the clock, which the model cannot know. The counters in these tests are outside that range.
+std::string number_word(std::int64_t number) {
+    const bool is_call = number >= ModelChannels::called && number < 2 * ModelChannels::called;
+    return std::to_string(is_call ? number - number % 1000 : number);
+}
+
 /// Formats a reply from the model or the server as text for comparison.
 std::string words_of(const ModelReply& reply) {
     switch (reply.kind) {
         case ModelReply::Kind::nil: return "nil";
-        case ModelReply::Kind::integer: return std::to_string(reply.integer);
+        case ModelReply::Kind::integer: return number_word(reply.integer);
         case ModelReply::Kind::error: return error_word(reply.text);
         case ModelReply::Kind::text: return reply.text;
         case ModelReply::Kind::array: break;
     }
     std::string words = reply.has_text ? "[ " + reply.text : "[";
-    for (const std::int64_t element : reply.elements) words += " " + std::to_string(element);
+    for (const std::int64_t element : reply.elements) words += " " + number_word(element);
     return words;
 }
 
@@ -53,7 +60,7 @@ std::string words_of(const test::Reply& reply) {
     using Kind = test::Reply::Kind;
     switch (reply.kind) {
         case Kind::nil: return "nil";
-        case Kind::integer: return std::to_string(reply.integer);
+        case Kind::integer: return number_word(reply.integer);
         case Kind::error: return error_word(reply.text);
         case Kind::array: break;
         default: return reply.text;
@@ -145,6 +152,13 @@ class ModelAgainstRedis : public testing::Test {
             << "Redis: " << wanted << ", published " << published << "\nmodel: " << got_ << ", published "
             << notices_[0] << "| " << notices_[1] << "\nrequest: " << request;
         return true;
+    }
+
+    /// Compares one command. Returns false if both servers were reset, or if the test has already failed.
+    bool runs(const detail::Command& command) {
+        const bool is_script = command.script() != nullptr;
+        return !HasFailure() &&
+               compare(is_script ? command.with_script_text() : std::string{command.bytes()}, client_);
     }
 
     /// Compares up to `count` requests, and stops at the first difference.
@@ -263,11 +277,6 @@ TEST_F(ModelAgainstRedis, agrees_on_the_time_that_a_called_writer_has_left) {
     detail::Claim reading = writing;
     reading.modes = "1";
     const std::string channel = RequestSource::channels[0];
-    const auto runs = [&](const detail::Command& command) {
-        const bool is_script = command.script() != nullptr;
-        return !HasFailure() &&
-               compare(is_script ? command.with_script_text() : std::string{command.bytes()}, client_);
-    };
     change_subscription(0);
     int countdowns = 0;
     for (int call = 0; call < 2000 && countdowns < 1000 && !HasFailure(); ++call) {
@@ -281,6 +290,28 @@ TEST_F(ModelAgainstRedis, agrees_on_the_time_that_a_called_writer_has_left) {
         }
     }
     EXPECT_GE(countdowns, 1000);
+}
+
+// The second release notifies the called writer again, and returns its score.
+TEST_F(ModelAgainstRedis, agrees_on_the_millisecond_in_which_a_writer_was_called) {
+    const detail::Claim writing{{"red"}, {}, "redlock-queue"};
+    detail::Claim reading = writing;
+    reading.modes = "1";
+    const std::string channel = RequestSource::channels[0];
+    const Token token = Token::parse("ours");
+    change_subscription(0);
+    bool has_run = false;
+    for (int attempt = 0; attempt < 2000 && !has_run; ++attempt) {
+        has_run = runs(detail::acquire_command(writing, token, 60s, {})) &&
+                  runs(detail::enlist_command(writing, channel + " 1", 1, 60s)) &&
+                  runs(detail::release_command({{"red"}}, token)) &&
+                  runs(detail::enlist_command(reading, channel + " 02", 2, 60s)) &&
+                  compare(RequestSource::request({"SET", "red", "ours"}), client_) &&
+                  runs(detail::delist_command(reading, channel + " 02")) &&
+                  runs(detail::release_command(writing, token));
+    }
+    ASSERT_TRUE(has_run);
+    EXPECT_GT(std::stoll(got_.substr(got_.rfind(' ') + 1)), ModelChannels::called);
 }
 
 TEST_F(ModelAgainstRedis, agrees_on_marks_and_lists) {
