@@ -151,5 +151,14 @@ TEST(TimePoint, a_missing_deadline_never_comes_first) {
     EXPECT_EQ(detail::first_of(Deadline{}, Deadline{}), std::nullopt);
 }
 
+// If the system slews one reading, each of two deadlines can be the later one by one reading.
+TEST(TimePoint, the_last_of_two_deadlines_is_no_later_than_it_must_be) {
+    using detail::TimePoint;
+    EXPECT_EQ(detail::last_of({1s, 9s}, {2s, 3s}), (TimePoint{2s, 9s}));
+    EXPECT_EQ(detail::last_of({2s, 3s}, {1s, 9s}), (TimePoint{2s, 9s}));
+    const TimePoint rounded{1s, 9s, 1ms};
+    EXPECT_EQ(rounded - detail::last_of(rounded, {2s, 3s, 2ms}), 0s);
+}
+
 }  // namespace
 }  // namespace redlock::test

@@ -76,10 +76,11 @@ class TimePoint {
     return first_of(*a, *b);
 }
 
-/// Returns a point that is no earlier than `a` or `b` by any reading.
+/// Returns the first point that is no earlier than `a` or `b` by any reading. It may equal neither.
 [[nodiscard]] constexpr TimePoint last_of(TimePoint a, TimePoint b) noexcept {
     if (is_no_later(b, a)) return a;
-    return is_no_later(a, b) ? b : b + std::chrono::nanoseconds{a - b};
+    const TimePoint least = a + (a.doubt() + b.doubt());
+    return {std::max(least.reading(0), b.reading(0)), std::max(least.reading(1), b.reading(1)), b.doubt()};
 }
 
 }}}  // namespace redlock::detail
