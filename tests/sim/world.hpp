@@ -325,13 +325,14 @@ class World {
         }
     }
 
-    /// Checks that no work is pending, now that all keys have expired and all nodes are reachable. The
-    /// exception is a request sent to another node's server on a dead connection: its release stays pending
-    /// until a new connection kills the dead one.
+    /// Checks that no work is pending, now that all keys have expired and all nodes are reachable. A node
+    /// that can never vote confirms no release, so one may stay pending in two cases:
+    /// - Its request went to another node's server, on a dead connection that no new one has killed.
+    /// - A node's clock went back, so an adopter saw a key that outlasts the run, and expects it everywhere.
     void check_nothing_owed() {
         bool has_useless = false;
         for (std::size_t n = 0; n < plan_.node_count; ++n) has_useless |= plan_.wiring.is_useless(n);
-        if (has_useless && plan_.has(Fault::Kind::moved)) return;
+        if (has_useless && (plan_.has(Fault::Kind::moved) || plan_.has(Fault::Kind::clock_back))) return;
         for (std::uint32_t c = 0; c < clients_.size(); ++c) {
             if (clients_[c].is_crashed() || clients_[c].is_settled()) continue;
             history_.report(Property::nothing_owed,
