@@ -332,7 +332,10 @@ class World {
     void check_nothing_owed() {
         bool has_useless = false;
         for (std::size_t n = 0; n < plan_.node_count; ++n) has_useless |= plan_.wiring.is_useless(n);
-        if (has_useless && (plan_.has(Fault::Kind::moved) || plan_.has(Fault::Kind::clock_back))) return;
+        const bool keys_outlast = std::ranges::any_of(plan_.faults, [&](const Fault& fault) {
+            return fault.kind == Fault::Kind::clock_back && std::chrono::microseconds{fault.amount} > now_;
+        });
+        if (has_useless && (plan_.has(Fault::Kind::moved) || keys_outlast)) return;
         for (std::uint32_t c = 0; c < clients_.size(); ++c) {
             if (clients_[c].is_crashed() || clients_[c].is_settled()) continue;
             history_.report(Property::nothing_owed,
