@@ -9,6 +9,7 @@
 #include "integration/fencing_parts.hpp"
 #include "integration/waiting_parts.hpp"
 #include "redlock/handoff.hpp"
+#include "support/recorder.hpp"
 
 namespace redlock::test {
 namespace {
@@ -25,7 +26,7 @@ class WaitingLocalQueue : public testing::Test {
         ASSERT_TRUE(eventually(patience, [&] { return queue_lengths(cluster, "name") == everywhere; }));
     }
 
-    // Starts a waiter. Returns when it is in the local queue.
+    // Starts a waiter. Returns when it is about to join the local queue, so the next one may overtake it.
     [[nodiscard]] auto enter(LockOptions how = for_long) {
         const auto before = client.clock.wall_readings();
         auto waiting = wait_in_thread(locks, "name", std::move(how));
@@ -85,24 +86,6 @@ TEST_F(WaitingLocalQueue, only_one_of_64_threads_contends) {
     EXPECT_LE(sent, 3U * 64U * 3U / 2U)
         << "64 threads got the lock in turn, so expect about one attempt each";
     EXPECT_TRUE(is_clean(cluster));
-}
-
-TEST_F(WaitingLocalQueue, serves_in_the_order_of_arrival) {
-    std::vector<std::size_t> order;  // guarded by the lock itself
-    std::vector<std::future<bool>> waiting;
-    for (std::size_t i = 0; i < 8; ++i) {
-        const auto before = client.clock.wall_readings();
-        waiting.push_back(std::async(std::launch::async, [&, i] {
-            auto lock = locks.lock("name", for_long);
-            if (lock) order.push_back(i);
-            return lock && lock->unlock();
-        }));
-        ASSERT_TRUE(eventually(patience, [&] { return client.clock.wall_readings() > before; }));
-    }
-    ASSERT_TRUE(held->unlock());
-    ASSERT_TRUE(first.get().value().unlock());
-    for (auto& one : waiting) EXPECT_TRUE(one.get());
-    EXPECT_EQ(order, (std::vector<std::size_t>{0, 1, 2, 3, 4, 5, 6, 7}));
 }
 
 TEST_F(WaitingLocalQueue, a_waiter_leaves_at_once_if_it_is_stopped_or_times_out) {
@@ -196,6 +179,30 @@ TEST_F(WaitingLocalQueue, a_release_may_finish_on_the_driver_before_its_own_thre
     threads.clear();
     ASSERT_TRUE(held->unlock());
     EXPECT_TRUE(first.get());
+}
+
+// A call has its place when the observer hears of it. There is no `decide`, which would let others overtake.
+TEST(WaitingInOrder, the_local_queue_serves_in_the_order_of_arrival) {
+    Cluster cluster{3};
+    Redlock holding = connect_to(cluster, patient());
+    const auto recorder = std::make_shared<Recorder>();
+    Options options = patient();
+    options.observer = recorder;
+    Redlock locks = connect_to(cluster, options);
+    std::vector<std::size_t> order;  // guarded by the lock itself
+    std::vector<std::future<bool>> waiting;
+    auto held = holding.try_lock("name", 1h).value();
+    for (std::size_t i = 0; i < 8; ++i) {
+        waiting.push_back(std::async(std::launch::async, [&, i] {
+            auto lock = locks.lock("name", for_long);
+            if (lock) order.push_back(i);
+            return lock && lock->unlock();
+        }));
+        ASSERT_TRUE(recorder->hears("waiting", i + 1));
+    }
+    ASSERT_TRUE(held.unlock());
+    for (auto& one : waiting) EXPECT_TRUE(one.get());
+    EXPECT_EQ(order, (std::vector<std::size_t>{0, 1, 2, 3, 4, 5, 6, 7}));
 }
 
 }  // namespace
