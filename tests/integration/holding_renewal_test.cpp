@@ -104,9 +104,12 @@ TEST(HoldingRenewal, R12_a_lock_that_a_quorum_has_lost_is_not_reacquired) {
     Nodes nodes{5};
     auto lock = nodes.hold_everywhere(renewing());
     const auto lost = lock.lost();
-    for (const std::size_t i : {0U, 1U, 2U}) nodes.cluster[i].query({"DEL", "name"});
+    // A renewal between two DELs would put the first key back. So another client has two of the nodes.
+    for (const std::size_t i : {0U, 1U}) nodes.cluster[i].query({"SET", "name", "of another", "PX", "60000"});
+    nodes.cluster[2].query({"DEL", "name"});
     EXPECT_TRUE(eventually(patience, [&] { return lost.stop_requested(); }));
-    EXPECT_FALSE(lock.owns_lock());
+    ASSERT_FALSE(lock.owns_lock());
+    for (const std::size_t i : {0U, 1U}) nodes.cluster[i].query({"DEL", "name"});
     EXPECT_EQ(lock.extend(short_ttl).error(), errc::lost);
     EXPECT_TRUE(never_within(short_ttl, [&] { return nodes.cluster.count_holding("name") > 2; }));
     EXPECT_EQ(lock.unlock().error(), errc::lost);
