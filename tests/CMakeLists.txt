@@ -155,19 +155,14 @@ redlock_suite(
   TOGETHER FencedPostgres
   SLOW ClusterChaos.* ClusterGrowth.* FencingFaults.* FencingStress.* Flight.* Lists.* Managed.* Mark.* Procedure.*
        Promotion.* RealCluster.* RenewedKinds.* Sentinel.* SentinelFailover.*)
-# Under ThreadSanitizer, these take most of their suite's time. They start no threads.
-if(REDLOCK_SANITIZE STREQUAL "thread")
-  set(slow_unit SLOW ExtendOrder.* HandoffText.* Scrub.* WaitingLooks.*)
-  set(slow_tls SLOW TlsFiles.* TlsStream.*)
-endif()
-redlock_suite(unit 60 ${redlock_busy} redlock_scripted_world redlock_test_places ${slow_unit})
+redlock_suite(unit 60 ${redlock_busy} redlock_scripted_world redlock_test_places)
 redlock_suite(sim 300 ${redlock_busy} redlock_test_support redlock_test_places SLOW Slow/*)
 # The linker keeps the first copy of an inline function, so the optimised simulators must come before the tests.
 target_link_options(redlock_sim_tests PRIVATE $<TARGET_OBJECTS:redlock_simulation>)
 set_target_properties(redlock_sim_tests PROPERTIES LINK_DEPENDS $<TARGET_OBJECTS:redlock_simulation>)
 add_dependencies(redlock_sim_tests redlock_simulation)
 if(TARGET redlock::tls)
-  redlock_suite(tls 120 ${redlock_waiting} redlock_test_support redlock::tls ${slow_tls})
+  redlock_suite(tls 120 ${redlock_waiting} redlock_test_support redlock::tls)
 endif()
 redlock_suite(async 120 ${redlock_waiting} redlock_test_support)
 if(TARGET redlock::asio AND TARGET redlock::boost_asio)

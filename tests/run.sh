@@ -151,7 +151,7 @@ elif [[ $all == yes ]]; then
         *) legs+=("$leg") ;;
         esac
     done
-    [[ $long == yes ]] || echo 'With empty caches, this takes three to four hours on two cores.'
+    [[ $long == yes ]] || echo 'With empty caches, this takes about four hours on two cores.'
 elif [[ $gate == yes ]]; then
     legs=("${gate_legs[@]}")
     echo 'With empty caches, this takes up to 25 minutes on two cores.'

@@ -39,7 +39,7 @@ declare -A about=(
     [main]='g++: all tests except those of the model, the documents and MySQL; with micromamba, some on Redis 6.2, Redis 8.8 and Valkey 9.1'
     [mysql]='the fence for MySQL and MariaDB, on MariaDB; MYSQL_SERVER names another server program'
     [network]='resets, lost packets and stalls between hosts in network namespaces; needs root'
-    [asan]='AddressSanitizer, without the slow integration tests'
+    [asan]='AddressSanitizer on the unit tests and TLS'
     [suites]='g++: simulations, memory, the command, the documents, frozen programs, the last release, find_package'
     [tests]='g++: unit tests, simulations and integration tests'
     [chaos]='fault injection on real nodes and clients; REDLOCK_CHAOS_SEED repeats an earlier run'
@@ -227,17 +227,21 @@ leg_freebsd() { on_platform freebsd; }
 # The part "bare" builds the default packages, optimised and with g++.
 leg_packages() { CXX=clang++ noting_skips tests/packages/make.sh shared; }
 
+# To fit its time, the gate runs each suite under one sanitizer. --all runs each under both.
+asan_suites='unit tls'
+tsan_suites='integration async asio testing'
+
 leg_asan() {
     local preset=asan-clang
     has_clang_sanitizers || preset=asan-ubsan
-    sanitize "$preset" '' # the gate runs the slow ones with ThreadSanitizer
+    sanitize "$preset" "$asan_suites"
 }
 
 leg_asan_ubsan() {
     # clang++ compiles them in a third of the time.
     local preset=asan-ubsan-clang
     has_clang_sanitizers || preset=asan-ubsan
-    sanitize "$preset" integration-slow
+    sanitize "$preset" "$asan_suites $tsan_suites"
     # The part "fuzz" runs a simulator with both sanitizers.
     if [[ $long == yes ]]; then
         build "$preset" redlock_suites
@@ -245,16 +249,16 @@ leg_asan_ubsan() {
     fi
 }
 
-leg_tsan() { sanitize tsan 'integration-slow unit-slow tls-slow'; }
+leg_tsan() { sanitize tsan "$asan_suites $tsan_suites"; }
 
 leg_tsan_clang() {
     local preset=tsan-clang
     has_clang_sanitizers || preset=tsan
     if [[ $gate == yes ]]; then
         # Another test of Flight puts the same load on the same threads.
-        sanitize "$preset" integration-slow -E 'Flight.*takes_as_much_memory'
+        sanitize "$preset" "$tsan_suites" -E 'Flight.*takes_as_much_memory'
     else
-        sanitize "$preset" 'integration-slow unit-slow tls-slow'
+        sanitize "$preset" "$asan_suites $tsan_suites"
     fi
 }
 
@@ -265,12 +269,12 @@ without_address_randomness() {
     "$@"
 }
 
-# sanitize <preset> <more labels> [ctest argument...]: runs the unit tests and the suites that use sockets or threads.
+# sanitize <preset> <suites> [ctest argument...]: builds and runs the suites, with the slow integration tests.
 sanitize() {
-    local suite suites=(unit integration tls async asio testing) targets=()
-    for suite in "${suites[@]}"; do targets+=("redlock_${suite}_tests"); done
+    local suite targets=()
+    for suite in $2; do targets+=("redlock_${suite}_tests"); done
     build "$1" "${targets[@]}"
-    without_address_randomness run_tests "$1" "${suites[*]}${2:+ $2}" "${@:3}"
+    without_address_randomness run_tests "$1" "${2/integration/integration integration-slow}" "${@:3}"
 }
 
 # Runs one fuzz target per processor at a time.
