@@ -13,8 +13,10 @@
 #
 # - <folder>-slow: most schedules, and the suites that wait for failovers or put load on the nodes.
 #   tests/run.sh without arguments skips them.
-# - long: a suite whose name ends in "Long" (TEST(RandomSchedulesLong, ...)). It gets REDLOCK_LONG=1 in its
+# - long: a suite whose name ends in "Long" (TEST(StressLong, ...)). It gets REDLOCK_LONG=1 in its
 #   environment and a timeout of an hour. The test presets skip it.
+
+option(REDLOCK_SHORT_SET "Build only the integration tests that tests/integration/short_set.txt lists" OFF)
 
 find_package(GTest REQUIRED)
 include(GoogleTest)
@@ -104,6 +106,11 @@ endfunction()
 function(redlock_suite label timeout_s slots)
   cmake_parse_arguments(PARSE_ARGV 3 arg "" TOGETHER SLOW)
   file(GLOB_RECURSE sources CONFIGURE_DEPENDS "${label}/*_test.cpp" "${label}/*_parts.cpp")
+  if(REDLOCK_SHORT_SET AND label STREQUAL "integration")
+    set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS integration/short_set.txt)
+    file(STRINGS integration/short_set.txt sources REGEX "^[a-z]")
+    list(TRANSFORM sources PREPEND integration/)
+  endif()
   if(NOT sources)
     return()
   endif()
@@ -232,13 +239,19 @@ add_subdirectory(runner)
 add_subdirectory(chaos)
 add_subdirectory(network)
 
-# Builds what the part "suites" of tests/run.sh runs.
-add_custom_target(redlock_gate)
-foreach(name IN ITEMS sim_tests unsanitized_tests memory_tests metrics_tests command will_holder compat)
-  if(TARGET redlock_${name})
-    add_dependencies(redlock_gate redlock_${name})
-  endif()
-endforeach()
+# redlock_group(<target> <name>...): adds a target that builds each redlock_<name> that exists.
+function(redlock_group group)
+  add_custom_target(${group})
+  foreach(name IN LISTS ARGN)
+    if(TARGET redlock_${name})
+      add_dependencies(${group} redlock_${name})
+    endif()
+  endforeach()
+endfunction()
+
+# These build what the parts "suites" and "main" of tests/run.sh run.
+redlock_group(redlock_gate sim_tests unsanitized_tests memory_tests metrics_tests command will_holder compat)
+redlock_group(redlock_main integration_tests tls_tests async_tests asio_tests testing_tests metrics_tests unsanitized_tests)
 
 file(GLOB model CONFIGURE_DEPENDS "model/run.sh")
 if(model)

@@ -4,28 +4,32 @@
 #
 #   tests/run.sh                  unit tests, simulations, and integration tests on private Redis servers
 #   tests/run.sh --gate           what CI runs for each change: the linters, the sanitizers and most tests
-#   tests/run.sh --all            for each night and each release: all checks not marked "long"
-#   tests/run.sh --long           everything, including the tests that take hours
-#   tests/run.sh --afresh         ignores which parts have passed or failed on these files
+#   tests/run.sh --all            for each night and each release: all repeatable checks not marked "long"
+#   tests/run.sh --long           the same, and the tests that take hours
+#   tests/run.sh --search         one round of fresh schedules, fuzzing, chaos and mutants; adds to tests/findings.txt
+#   tests/run.sh --status         lists what a release still needs on these files
+#   tests/run.sh --afresh         ignores which parts have passed
 #   tests/run.sh --leg NAME       only that part (may be repeated); with --gate or --long, as that run does it
 #   tests/run.sh --fuzz SECONDS   only the fuzz targets, each for that long
 #   tests/run.sh --chaos SECONDS  only fault injection on real nodes and clients, for that long (3 or more)
 #   tests/run.sh --no-setup       installs nothing
 #
-# --all and --long run only the parts that have not yet passed on these files, so you can stop and continue them.
+# --all and --long skip each part that has passed on the files that it reads, so you can stop and continue them.
 #
-# Ends with ctest's summary. The exit status is 1 if a part has failed, or has skipped something that
-# tests/runner/allowed_skips.txt does not list.
+# Ends with ctest's summary, or with the time of each part. The exit status is 1 if a part has failed, or has skipped
+# something that tests/runner/allowed_skips.txt does not list.
 set -euo pipefail
 
 cd -- "$(dirname -- "${BASH_SOURCE[0]}")/.."
-fuzz_seconds=
+fuzz_seconds=60
 chaos_seconds=60
 
 # shellcheck source=tests/runner/build.sh
 . tests/runner/build.sh
 # shellcheck source=tests/runner/legs.sh
 . tests/runner/legs.sh
+# shellcheck source=tests/runner/search.sh
+. tests/runner/search.sh
 # shellcheck source=tests/runner/record.sh
 . tests/runner/record.sh
 # shellcheck source=tests/runner/skips.sh
@@ -33,18 +37,21 @@ chaos_seconds=60
 
 # --- parts in the background ----------------------------------------------------------------------------
 
-# These parts only compute and have no deadlines, and the others often leave a processor idle. So --gate and --all
-# start them first, at the lowest priority.
-background_legs=(model tidy)
 declare -A background_pids=()
 
-# The part gets its own process group, so that it can be ended with this script.
+# The parts run one at a time, at the lowest priority. Each gets its own process group, so that it can be ended with this
+# script.
 start_in_background() {
     set -m
     (
         chrt --idle --pid 0 "$BASHPID" || renice -n 19 -p "$BASHPID" || true
+        exec {turn}<build/skips
+        flock "$turn"
         skips_file=build/skips/$1
-        "leg_$1"
+        is_in_background=yes
+        began=$SECONDS
+        "leg_${1//-/_}"
+        echo "it ran for $((SECONDS - began)) s in the background"
     ) </dev/null >"build/$1.log" 2>&1 &
     background_pids[$1]=$!
     set +m
@@ -68,12 +75,18 @@ end_background_legs() {
 
 usage() {
     sed -n '3,/^set /s/^# \{0,1\}//p' "${BASH_SOURCE[0]}"
-    local leg
-    printf '\nThe parts:\n'
-    for leg in "${legs_in_order[@]}"; do
-        printf '  %-12s %s\n' "$leg" "${about[$leg]}"
-    done
+    describe 'The parts of --all' "${all_legs[@]}"
+    describe 'The parts that --long adds' "${long_legs[@]}"
+    describe 'The parts of --search' "${search_legs[@]}"
+    describe 'Other parts' asan suites tests short
     printf '\nThe parts of --gate: %s\n' "${gate_legs[*]}"
+}
+
+# describe <title> <part>...
+describe() {
+    local leg
+    printf '\n%s:\n' "$1"
+    for leg in "${@:2}"; do printf '  %-12s %s\n' "$leg" "${about[$leg]}"; done
 }
 
 legs=()
@@ -81,12 +94,21 @@ setup=yes
 gate=no
 all=no
 long=no
+search=no
 afresh=no
+counts=yes # whether a pass goes into the record
 while [[ $# -gt 0 ]]; do
     case $1 in
     --gate) gate=yes ;;
     --all) all=yes ;;
     --long) all=yes long=yes ;;
+    --search) search=yes ;;
+    --status)
+        open=$(lacking)
+        echo "${open:-These files have passed all that a release needs.}"
+        [[ -z $open ]]
+        exit
+        ;;
     --afresh) afresh=yes ;;
     --no-setup) setup=no ;;
     --fuzz)
@@ -94,7 +116,7 @@ while [[ $# -gt 0 ]]; do
             printf -- '--fuzz needs a number of seconds\n' >&2
             exit 2
         fi
-        fuzz_seconds=$2
+        fuzz_seconds=$2 counts=no
         legs+=(fuzz)
         shift
         ;;
@@ -103,13 +125,13 @@ while [[ $# -gt 0 ]]; do
             printf -- '--chaos needs a number of seconds from 3 to 999999, not "%s"\n' "${2:-}" >&2
             exit 2
         fi
-        chaos_seconds=$2
+        chaos_seconds=$2 counts=no
         legs+=(chaos)
         shift
         ;;
     --leg)
         if [[ -z ${2:-} || -z ${about[$2]:-} ]]; then
-            printf 'unknown part "%s"; the parts are: %s\n' "${2:-}" "${legs_in_order[*]}" >&2
+            printf 'unknown part "%s"; --help lists the parts\n' "${2:-}" >&2
             exit 2
         fi
         legs+=("$2")
@@ -127,64 +149,57 @@ while [[ $# -gt 0 ]]; do
     shift
 done
 
-[[ $all == no ]] || gate=no # .ci/run --all passes both
+[[ $all == no && $search == no ]] || gate=no # .ci/run passes --gate with these too
+[[ $gate == no ]] || counts=no
 
-# Names the run in the record. It is empty if the parts do less than in --all.
-run=all
-[[ $long == no ]] || run=long
-[[ $gate == no && -z $fuzz_seconds ]] || run=
-
-if [[ -z $fuzz_seconds ]]; then
-    fuzz_seconds=15
-    [[ $long == no ]] || fuzz_seconds=120
-fi
-
-is_whole=no # whether this run is all that a release needs
+is_whole=no # whether the options stand for all parts of --all or --search
 if [[ ${#legs[@]} -gt 0 ]]; then
-    : # named parts override --gate and --all
-elif [[ $all == yes ]]; then
+    : # named parts override the lists
+elif [[ $all == yes || $search == yes ]]; then
     is_whole=yes
-    for leg in "${legs_in_order[@]}"; do
-        case $leg in
-        asan | suites | tests | chaos) ;; # asan-ubsan and main include these
-        tsan | posix | long) [[ $long == no ]] || legs+=("$leg") ;;
-        *) legs+=("$leg") ;;
-        esac
-    done
-    [[ $long == yes ]] || echo 'With empty caches, this takes about four hours on two cores.'
+    [[ $all == no ]] || legs+=("${all_legs[@]}")
+    [[ $long == no ]] || legs+=("${long_legs[@]}")
+    [[ $search == no ]] || legs+=("${search_legs[@]}")
 elif [[ $gate == yes ]]; then
     legs=("${gate_legs[@]}")
     echo 'With empty caches, this takes up to 25 minutes on two cores.'
 else
     legs=(tests)
-    run=
+    counts=no
     echo 'The first run takes about ten minutes on two cores, mostly for installing and compiling.'
 fi
 
-state=
-if [[ -n $run ]]; then
-    change_times=$(hashes_of change_times_of)
-    state=$(hashes_of contents_of)
-fi
-if [[ $is_whole == yes ]]; then
-    rm -f build/all-passed
-    tested_commit=$(clean_commit)
-    missing=()
-    for leg in "${legs[@]}"; do
-        if [[ $afresh == no && -e $(entry_of "$leg" "$state" "$run") ]]; then
-            echo "$leg has passed on these files"
-        else
-            missing+=("$leg")
-        fi
-    done
-    legs=("${missing[@]}")
-fi
+# --- what has passed before -----------------------------------------------------------------------------
+
+declare -A entries=() change_times=() rounds=()
+times=()
+missing=()
+for leg in "${legs[@]}"; do
+    hash=none run=all
+    if [[ $counts == yes ]]; then
+        change_times[$leg]=$(hash_of change_times_of "$leg")
+        hash=$(hash_of contents_of "$leg")
+    fi
+    if [[ " ${search_legs[*]:-} " == *" $leg "* ]]; then
+        rounds[$leg]=$({ open_rounds "$leg" "$hash" && date -u +%u; } | sed -n 1p)
+        run=round${rounds[$leg]}
+    elif [[ $long == yes ]]; then
+        run=long
+    fi
+    entries[$leg]=$(entry_of "$leg" "$run" "$hash")
+    if [[ $is_whole == yes && $afresh == no && $run != round* && -e ${entries[$leg]} ]]; then
+        echo "$leg has passed on these files"
+    else
+        missing+=("$leg")
+    fi
+done
+legs=("${missing[@]}")
 
 # --- running the parts ----------------------------------------------------------------------------------
 
 if [[ $setup == yes && ${#legs[@]} -gt 0 ]]; then
     groups=()
-    for leg in "${legs[@]}"; do read -r -a groups <<<"${groups[*]} ${needs[$leg]}"; done
+    for leg in "${legs[@]}"; do read -r -a groups <<<"${groups[*]} ${needs[$leg]:-$usual_needs}"; done
     [[ ${#legs[@]} -eq 1 ]] || groups+=(cache)
     tools/setup.sh "${groups[@]}"
 fi
@@ -194,48 +209,30 @@ export CCACHE_BASEDIR=$PWD CCACHE_NOHASHDIR=1
 
 # run_leg <part>: sets `status`. It must not be called in a condition, where -e has no effect.
 run_leg() {
-    local finding
-    finding=$(finding_of "$1" "$state")
-    [[ -z $run || $afresh == no ]] || rm -f -- "$finding"
-    if [[ -n $run && -e $finding ]]; then
-        cat -- "$finding" >>build/leg-reasons
-        status=1
-        return
-    fi
+    local has_run=${background_pids[$1]:-}
+    status=0
     set +e
-    if [[ -n ${background_pids[$1]:-} ]]; then
-        finish_in_background "$1"
-    else
+    [[ -z $has_run ]] || finish_in_background "$1" || status=$?
+    if [[ $status -eq 0 && (-z $has_run || " ${prebuilt_legs[*]:-} " == *" $1 "*) ]]; then
         (
             set -e
             skips_file=build/skips/$1
+            round=${rounds[$1]:-}
             "leg_${1//-/_}"
         )
+        status=$?
     fi
-    status=$?
     set -e
     judge_skips "$1" "build/skips/$1" || status=1
 }
 
-# record_leg <part>: no file may have changed since this run began, even if it was changed back.
+# record_leg <part>: none of its files may have changed since this run began, even if it was changed back.
 record_leg() {
-    local entry
-    entry=$(entry_of "$1" "$state" "$run")
-    if [[ $(entry_of "$1" "$change_times" "$run") != "$(entry_of "$1" "$(hashes_of change_times_of)" "$run")" ]]; then
-        echo "$1 does not count, because files have changed meanwhile" >>build/skipped
-    elif ! { mkdir -p -- "${entry%/*}" && touch -- "$entry"; }; then
+    if [[ ${change_times[$1]} != "$(hash_of change_times_of "$1")" ]]; then
+        echo "$1 does not count, because its files have changed meanwhile" >>build/skipped
+    elif ! { mkdir -p -- "${entries[$1]%/*}" && touch -- "${entries[$1]}"; }; then
         echo "cannot record that $1 has passed" >&2
     fi
-}
-
-# record_failure <part>
-record_failure() {
-    local finding
-    finding=$(finding_of "$1" "$state")
-    rm -f -- "$(entry_of "$1" "$state" "$run")"
-    [[ " ${legs_of_the_day[*]:-} " == *" $1 "* && ! -e $finding ]] || return 0
-    mkdir -p -- "${finding%/*}"
-    { echo "$1 has failed on these files on $today; mend that, or pass --afresh" && cat build/leg-reasons; } >"$finding"
 }
 
 failed=()
@@ -243,7 +240,7 @@ mkdir -p build/skips
 : >build/skipped
 : >build/failures
 for leg in "${legs[@]}"; do : >"build/skips/$leg"; done
-for leg in "${background_legs[@]}"; do
+for leg in "${background_legs[@]}" "${prebuilt_legs[@]}"; do
     if [[ ($gate == yes || $all == yes) && " ${legs[*]} " == *" $leg "* ]]; then start_in_background "$leg"; fi
 done
 for index in "${!legs[@]}"; do
@@ -255,27 +252,31 @@ for index in "${!legs[@]}"; do
     touch build/leg-began
     : >build/leg-reasons
     run_leg "$leg"
+    times+=("$leg" "$((SECONDS - began))")
     if [[ $status -ne 0 ]]; then
         failed+=("$leg")
-        rm -f build/all-passed
-        [[ -z $run ]] || record_failure "$leg"
+        [[ $counts == no ]] || rm -f -- "${entries[$leg]}"
         { sed 's/^/  /' build/leg-reasons && failed_tests; } >>build/failures || true
         printf -- '--- %s FAILED after %d s\n' "$leg" "$((SECONDS - began))"
         continue
     fi
-    if [[ -n $run && $(wc -l <build/skipped) -eq $gaps_before ]]; then record_leg "$leg"; fi
+    if [[ $counts == yes && $(wc -l <build/skipped) -eq $gaps_before ]]; then record_leg "$leg"; fi
     if [[ $((index + 1)) -lt ${#legs[@]} ]]; then printf -- '--- %s passed in %d s\n' "$leg" "$((SECONDS - began))"; fi
 done
 
+if [[ $is_whole == yes && ${#times[@]} -gt 0 ]]; then
+    printf '\n'
+    printf '%-12s %5d s\n' "${times[@]}" 'in all' "$SECONDS"
+fi
 if [[ -s build/skipped ]]; then
     printf '\nThis run is incomplete:\n'
     sort -u build/skipped
-    tested_commit=
 fi
 if [[ ${#failed[@]} -gt 0 ]]; then
     printf '\nFAILED: %s\n' "${failed[*]}"
     cat -- build/failures
     exit 1
 fi
-[[ $is_whole == no || -s build/skipped ]] || echo 'All parts have passed on these files.'
-if [[ -n ${tested_commit:-} && $tested_commit == "$(clean_commit)" ]]; then echo "$tested_commit" >build/all-passed; fi
+[[ $is_whole == no || $all == no || -s build/skipped ]] || echo 'All parts have passed on these files.'
+# A new round tries other cases, so its pass must not hide what an earlier one has found.
+if [[ $search == yes ]] && open_findings | grep .; then exit 1; fi

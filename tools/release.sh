@@ -6,7 +6,7 @@
 #   tools/release.sh versions     fails if a file's version differs from the header's
 #   tools/release.sh raised       fails if the headers differ from the newest release, but their version is not higher
 #   tools/release.sh check        checks that this commit can be released: versions, changelog, clean tree, unused tag,
-#                                 and a green tests/run.sh --all
+#                                 and nothing left in tests/run.sh --status
 #   tools/release.sh build [URL [ARCHIVE_URL]]
 #                                 writes the source archive, the single header, their checksums and the recipes for
 #                                 vcpkg and Conan Center to build/dist/X.Y.Z
@@ -116,8 +116,7 @@ check_release() {
         fail "CHANGELOG.md has a section above $version: run tools/release.sh set with the new version"
     check_clean
     ! git rev-parse -q --verify "refs/tags/v$version" >/dev/null || fail "the tag v$version exists already"
-    [[ $(cat build/all-passed 2>/dev/null) == "$(git rev-parse HEAD)" ]] ||
-        fail 'tests/run.sh --all has not passed on this commit: run it in this checkout, on a machine where it skips nothing'
+    tests/run.sh --status >&2 || fail 'the checks above are open; docs/internals/release.md says how to run them'
 }
 
 # Prints the web address of the remote "origin", without a login. Prints nothing if it is missing or a local path.

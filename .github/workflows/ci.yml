@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# Runs the gate for each change, and all checks each night or on request.
+# Runs the gate for each change, and all checks and the search each night or on request.
 name: ci
 
 on:
@@ -63,6 +63,20 @@ jobs:
       - uses: actions/checkout@v4
       - run: sudo .ci/run --leg network
       - run: test ! -s build/skipped
+
+  # If it fails, add the lines of its artifact to tests/findings.txt.
+  search:
+    if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
+    runs-on: ubuntu-24.04
+    timeout-minutes: 150
+    steps:
+      - uses: actions/checkout@v4
+      - run: .ci/run --search
+      - if: failure()
+        uses: actions/upload-artifact@v4
+        with:
+          name: findings
+          path: tests/findings.txt
 
   # The suites that start servers need Linux. This runs the others, and the README's program on a real server.
   macos:

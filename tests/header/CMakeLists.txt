@@ -87,6 +87,7 @@ add_test(NAME header.licence COMMAND "${CMAKE_COMMAND}" "-DROOT=${PROJECT_SOURCE
 add_test(NAME header.ctags COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/ctags.sh")
 set_tests_properties(header.ctags PROPERTIES LABELS header TIMEOUT 60 SKIP_RETURN_CODE 77)
 set_tests_properties(header.layers header.namespace header.suspending header.licence PROPERTIES LABELS header TIMEOUT 60)
+set_property(TEST header.licence APPEND PROPERTY LABELS docs) # it reads every folder
 set_tests_properties(header.each_alone_and_all_linked PROPERTIES LABELS header-slow TIMEOUT 60)
 
 # The headers must compile after those of Qt and Xlib, and leave their macros intact.

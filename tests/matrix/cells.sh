@@ -25,7 +25,8 @@ cmake --build build/matrix --target example_testing_{catch2,doctest,googletest} 
 
 status=0
 export REDIS_SERVER=valkey-server
-run_tests_in build/matrix 'header header-slow docs unit integration integration-slow tls async asio testing memory' || status=1
+run_tests_in build/matrix 'header header-slow unit integration tls async asio testing memory' || status=1
+run_tests_in build/matrix docs -R '^docs[.]code$' || status=1
 run_tests_in build/matrix 'opentelemetry frameworks' || status=1
 run_tests_in build/matrix sim -R AgainstRedis || status=1
 unset REDIS_SERVER

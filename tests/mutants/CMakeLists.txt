@@ -36,11 +36,5 @@ if(NOT REDLOCK_PYTHON3)
   return()
 endif()
 
-function(redlock_mutants_test name label timeout_s)
-  add_test(NAME ${name} COMMAND "${REDLOCK_PYTHON3}" -B "${CMAKE_CURRENT_SOURCE_DIR}/run.py" --build
-                                "${CMAKE_CURRENT_BINARY_DIR}/${name}" ${ARGN})
-  set_tests_properties(${name} PROPERTIES LABELS ${label} TIMEOUT ${timeout_s} PROCESSORS ${redlock_busy})
-endfunction()
-
-redlock_mutants_test(mutants.list mutants 30 --check)
-redlock_mutants_test(mutants.long long 21600)
+add_test(NAME mutants.list COMMAND "${REDLOCK_PYTHON3}" -B "${CMAKE_CURRENT_SOURCE_DIR}/run.py" --check)
+set_tests_properties(mutants.list PROPERTIES LABELS mutants TIMEOUT 30 PROCESSORS ${redlock_busy})

@@ -6,7 +6,7 @@ mutants.list has the defects and their catchers. A catcher is a test's name, "si
 catcher must fail on its mutant and pass on the unchanged library.
 
   run.py                  runs all mutants
-  run.py --day N          runs the seventh of them that belongs to this day of the week, from 1 to 7
+  run.py --day N          runs a seventh of them; N is from 1 to 7
   run.py --random N       runs N of them, drawn at random
   run.py --only NAME...   runs the named mutants
   run.py --find 'unit/*_test.cpp' NAME...   lists the tests in these files that catch the named mutants

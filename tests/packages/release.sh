@@ -37,12 +37,12 @@ refuses() {
     [[ $(git tag) == "$tags" ]] || fail "tagged despite: $output"
 }
 
-# run_all <command> [argument...]: runs tests/run.sh --all, whose only part here is the command.
-run_all() { ONLY=$1 XDG_CACHE_HOME=$out/cache tests/run.sh --all --afresh --no-setup "${@:2}" >/dev/null; }
+# tests/run.sh --all has one part here. tests/runner tests the record itself.
+export XDG_CACHE_HOME=$out/cache
 cat >tests/runner/legs.sh <<'END'
-legs_in_order=(only)
-declare -A about=([only]='a stand-in')
-leg_only() { $ONLY; }
+all_legs=(only)
+declare -A about=([only]='a stand-in') reads=([only]=include)
+leg_only() { :; }
 END
 
 url=https://host.invalid/team/redlock
@@ -61,25 +61,13 @@ refuses 'uncommitted changes' tag "$url"
 refuses 'uncommitted changes' build "$url"
 git commit -q -a -m 'Date'
 
-# Only a whole, green run of --all on the unchanged commit allows the tag.
-untested='--all has not passed on this commit'
-refuses "$untested" check
-run_all 'true'
-git commit -q --allow-empty -m 'Change'
-refuses "$untested" tag "$url"
-run_all 'true' --leg only
-refuses "$untested" tag "$url"
-! run_all 'skip everything' || fail 'a part was skipped, but the run passed'
-refuses "$untested" tag "$url"
-run_all 'touch edited' && rm edited
-refuses "$untested" tag "$url"
-touch edited && run_all 'rm edited'
-refuses "$untested" tag "$url"
-run_all 'true'
+refuses '--all: only has not passed' check
+refuses '--all: only has not passed' tag "$url"
+tests/run.sh --all --no-setup >/dev/null
+echo 'something' >tests/findings.txt && git add tests && git commit -q -m 'Find'
+refuses 'open finding: something' tag "$url"
+git rm -q tests/findings.txt && git commit -q -m 'Mend'
 tools/release.sh check >/dev/null
-! run_all 'false' || fail 'a part failed, but the run passed'
-refuses "$untested" tag "$url"
-run_all 'true'
 
 refuses "needs the project's URL" tag
 refuses 'not a plain URL' tag 'https://host.invalid/a"b'
@@ -107,7 +95,6 @@ done
 git clone -q . ../clone
 git -C ../clone config tar.umask 077
 git -C ../clone config core.autocrlf true
-(cd ../clone && run_all 'true')
 (umask 077 && TZ=Asia/Tokyo ../clone/tools/release.sh tag "$url/" >/dev/null)
 diff -r -- "$dist" "../clone/$dist" || fail 'the release is not reproducible'
 [[ -z $(git tag) ]] || fail 'the clone pushed its tag'

@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # Builds the library for another compiler, processor or system, and runs the tests that can run on this machine:
 #
-#   tests/platforms/run.sh PLATFORM [--no-setup]
+#   tests/platforms/run.sh PLATFORM [--no-setup] [--build-only]
 #
 # README.md in this folder lists the platforms. If a compiler or a source is not available, the script prints
 # "skipped: <why>" and exits with 0.
@@ -17,10 +17,10 @@ cd -- "$(dirname -- "${BASH_SOURCE[0]}")/../.."
 . tests/platforms/toolchains.sh
 
 platform=${1:-}
-setup=${2:-}
+options=${*:2}
 platforms=$(compgen -A function toolchain_ | cut -c 11- | tr _ -)
-if ! grep -qxF -- "$platform" <<<"$platforms" || [[ $# -gt 2 || ! $setup =~ ^(--no-setup)?$ ]]; then
-    echo "usage: $0 PLATFORM [--no-setup]; the platforms are: $(xargs <<<"$platforms")" >&2
+if ! grep -qxF -- "$platform" <<<"$platforms" || [[ ! $options =~ ^(--(no-setup|build-only)\ ?)*$ ]]; then
+    echo "usage: $0 PLATFORM [--no-setup] [--build-only]; the platforms are: $(xargs <<<"$platforms")" >&2
     exit 2
 fi
 cache=${XDG_CACHE_HOME:-${HOME:-/root}/.cache}/redlock/platforms
@@ -44,7 +44,7 @@ alone() {
     exec {lock}>&-
 }
 
-may_download() { [[ -z $setup ]] || skip "$1 is not installed, and --no-setup installs nothing"; }
+may_download() { [[ $options != *--no-setup* ]] || skip "$1 is not installed, and --no-setup installs nothing"; }
 
 # command_file <path> <command...>: writes a script that runs the command, because CMake and ccache expect one word.
 command_file() {
@@ -126,19 +126,17 @@ build_for_platform() {
     cmake_for_platform . "$folder" -DCMAKE_BUILD_TYPE=Debug "-DCMAKE_CXX_FLAGS_DEBUG=$optimization -D_GLIBCXX_ASSERTIONS" \
         "-DCMAKE_FIND_ROOT_PATH=$prefix" -DCMAKE_FIND_ROOT_PATH_MODE_{INCLUDE,LIBRARY,PACKAGE}=ONLY \
         -DCMAKE_FIND_ROOT_PATH_MODE_PROGRAM=NEVER -DCMAKE_PREFIX_PATH=/ -DPKG_CONFIG_EXECUTABLE=false \
-        -DREDLOCK_{ASSERTIONS,BUILD_COMPILED,UNITY,WERROR}=ON -DREDLOCK_BUILD_BENCH=OFF
+        -DREDLOCK_{ASSERTIONS,BUILD_COMPILED,SHORT_SET,UNITY,WERROR}=ON -DREDLOCK_BUILD_BENCH=OFF
     cmake --build "$folder" -j "$(compilers_that_fit)" --target "$@" -- -k 0
 }
 
 # run_suites <suite>...
 run_suites() {
-    local suite targets=() labels=("$@")
-    for suite in "$@"; do
-        targets+=("redlock_${suite}_tests")
-        if [[ $suite == sim || $suite == integration ]]; then labels+=("$suite-slow"); fi
-    done
+    local suite targets=()
+    for suite in "$@"; do targets+=("redlock_${suite}_tests"); done
     build_for_platform "${targets[@]}"
-    run_tests_in "$folder" "${labels[*]}"
+    [[ $options != *--build-only* ]] || exit 0
+    run_tests_in "$folder" "$*"
 }
 
 # Compiles each header that needs another library, and links them. Only the headers of those libraries are here.
@@ -180,8 +178,8 @@ alone install_dependencies
 "$prefix/bin/c++" --version | sed -n 1p
 case $platform in
 libcxx)
-    check_old_libcxx
     run_suites unit sim integration async testing
+    check_old_libcxx
     ;;
 newest-gcc)
     run_suites unit sim integration async testing

@@ -5,10 +5,10 @@
 #   cc, cxx    the commands, with their flags
 #   system     the arguments that describe the platform to CMake
 
-# native <package=version>...: a compiler from conda-forge for this machine, with libpq for the integration tests.
+# native <package=version>...: a compiler from conda-forge for this machine.
 native() {
-    conda "$@" sysroot_linux-64=2.34 libpq=17
-    system=("-DCMAKE_BUILD_RPATH=$conda/lib" "-Dredlock_libpq_INCLUDE=$conda/include" "-Dredlock_libpq_LIBRARY=$conda/lib/libpq.so")
+    conda "$@" sysroot_linux-64=2.34
+    system=("-DCMAKE_BUILD_RPATH=$conda/lib")
 }
 
 # Debian has libc++ too, but installing one version of it removes the others.

@@ -3,15 +3,16 @@
 # Does what a newcomer does, in a Debian that has only a shell, apt and this checkout. This reveals any
 # package that is missing from tools/packages.txt.
 #
-#   tests/roots/bare.sh 12|13 [--ccache] [examples] [tests] [packages]
+#   tests/roots/bare.sh 12|13 [--ccache] [examples] [tests] [short] [packages]
 #
-#   --ccache    "tests" and "packages" reuse what earlier runs compiled, so their times are not a newcomer's. A missing
+#   --ccache    all but "examples" reuse what earlier runs compiled, so their times are not a newcomer's. A missing
 #               package still fails them. The cache is in ${XDG_CACHE_HOME:-~/.cache}/redlock
 #   examples    ./examples/run.sh, which must install once, and neither install nor compile when it runs again
 #   tests       ./tests/run.sh, and then the slow tests and the strict warnings, which differ between versions of g++
+#   short       the part "short" of that script, and the strict warnings
 #   packages    builds the Debian packages, installs them, and uses them
 #
-# Without a name, it runs all three. It prints how long each takes, or "skipped: <why>" if no root can be
+# Without a name, it runs all but "short". It prints how long each takes, or "skipped: <why>" if no root can be
 # created.
 set -euo pipefail
 
@@ -35,11 +36,12 @@ fi
 declare -A commands=(
     [examples]='./examples/run.sh'
     [tests]='./tests/run.sh'
+    [short]='./tests/run.sh --leg short && cmake --build build/ci --target redlock_strict_warnings'
     [packages]='tools/setup.sh build packages && tests/packages/make.sh && tests/packages/use.sh build/packages'
 )
 for name in "$@"; do
     if [[ -z ${commands[$name]:-} ]]; then
-        printf 'unknown name "%s"; choose from: examples tests packages\n' "$name" >&2
+        printf 'unknown name "%s"; choose from: examples tests short packages\n' "$name" >&2
         exit 2
     fi
 done

@@ -64,6 +64,8 @@ run_tests_in() {
     rm -rf -- "$folder/results"
     mkdir -p -- "$folder/reports"
     report=$(mktemp "$PWD/$folder/reports/XXXXXX.xml")
+    # A run must be repeatable. Only the search draws new seeds.
+    local -x REDLOCK_CHAOS_SEED=${REDLOCK_CHAOS_SEED:-1} REDLOCK_STRESS_SEED=${REDLOCK_STRESS_SEED:-1}
     ${ctest_launcher:-} ctest "$@" -j "$test_slots" -L "^(${labels// /|})\$" --output-junit "$report" \
         --test-output-size-passed 1000000 || status=1
     python3 -B tests/runner/results.py skips "$report" "$folder" "$labels" >"$report.skips" || status=1

@@ -6,7 +6,8 @@ source_dir=$(cd -- "$(dirname -- "${BASH_SOURCE[0]}")/../.." && pwd)
 directory=$(mktemp -d)
 trap 'rm -rf -- "$directory"' EXIT
 mkdir -- "$directory/my repository"
-(cd -- "$source_dir" && cp -R --parents -- .gitignore tests/run.sh tests/runner tools/release.sh "$directory/my repository")
+(cd -- "$source_dir" && cp -R --parents -- .gitignore tests/run.sh tests/runner tests/integration/short_set.txt tools/release.sh \
+    "$directory/my repository")
 cd -- "$directory/my repository" || exit 1
 
 # Neither the caller's repository nor the caller's settings may be used.
@@ -32,3 +33,12 @@ exits_with() {
 }
 
 said() { grep -qF -- "$1" "$directory/output" || fail "the output lacks: $1"; }
+
+# runs <parts> <status> [argument...]: the stand-ins write their names to build/ran. By default the argument is --all.
+runs() {
+    local expected=$1 status=$2
+    shift 2
+    mkdir -p build && : >build/ran
+    exits_with "$status" tests/run.sh --no-setup "${@:---all}"
+    [[ $(xargs <build/ran) == "$expected" ]] || fail "it ran '$(xargs <build/ran)', not '$expected'"
+}

@@ -1,94 +1,69 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: Apache-2.0
-# Tests that tests/run.sh --all runs only the parts that have not passed on these files.
+# Tests that tests/run.sh --all runs only the parts that have not passed on the files that they read.
 set -euo pipefail
 # shellcheck source=tests/runner/check_parts.sh
 . "$(dirname -- "${BASH_SOURCE[0]}")/check_parts.sh"
 
 cat >tests/runner/legs.sh <<'END'
-legs_in_order=(one two pages)
+all_legs=(one two rest)
 gate_legs=(one)
-legs_of_documents=(pages)
-legs_of_the_day=(two)
-declare -A about=([one]=stand-in [two]=stand-in [pages]=stand-in)
+prebuilt_legs=(two)
+declare -A about=([one]=stand-in [two]=stand-in [rest]=stand-in) reads=([one]='tests/one !*.md' [two]=tests/two)
 leg_one() { echo one >>build/ran && ${ONE:-}; }
-leg_two() { echo two >>build/ran && ${TWO:-}; }
-leg_pages() { echo pages >>build/ran; }
+leg_two() { if [[ -n ${is_in_background:-} ]]; then ${BUILD:-}; else echo two >>build/ran; fi; }
+leg_rest() { echo rest >>build/ran; }
 END
 echo 'incomplete * * a tool is missing' >tests/runner/allowed_skips.txt
-mkdir -p build docs/guide
-touch code.hpp README.md docs/guide/lock.md docs/site.sh tests/golden.md
+mkdir tests/{one,two}
+echo '#include "two/shared.hpp"' >tests/one/test.cpp
+echo '#include "../../deep.hpp"' >tests/two/shared.hpp
+touch tests/one/README.md tests/two/{shared,test}.cpp deep.hpp
 commit
-
-# runs <parts> <status> [argument...]: by default the argument is --all.
-runs() {
-    local expected=$1 status=$2
-    shift 2
-    : >build/ran
-    exits_with "$status" tests/run.sh --no-setup "${@:---all}"
-    [[ $(xargs <build/ran) == "$expected" ]] || fail "it ran '$(xargs <build/ran)', not '$expected'"
-}
-may_be_released() { [[ $(cat build/all-passed 2>/dev/null) == "$(git rev-parse HEAD)" ]]; }
 
 runs one 0 --gate
-ONE=false runs 'one two pages' 1
-! may_be_released || fail 'a part has failed'
-runs one 0
-may_be_released || fail 'all parts have passed'
+ONE=false runs 'one two rest' 1
+runs '' 1 --status && said 'one has not passed'
+runs one 0 && said 'in all'
+runs '' 0 --status
 runs '' 0
-runs 'one two pages' 0 --all --afresh
-runs 'one two pages' 0 --long
+runs 'one two rest' 0 --all --afresh
+BUILD=false runs 'one rest' 1 --all --afresh
+runs two 0
+runs 'one two rest' 0 --long
 
-for document in README.md docs/guide/lock.md tests/README.md tests/RESULTS.md; do
-    echo more >>"$document"
-    runs pages 0
+# repeats <parts> <change>
+repeats() { eval "$2" && runs "$1" 0; }
+repeats rest 'echo more >>tests/one/README.md'
+repeats '' commit
+repeats 'two rest' 'echo more >>tests/two/test.cpp'
+for change in 'touch tests/one/new\ file' 'chmod +x tests/one/test.cpp' 'mv tests/one/{test,moved}.cpp'; do
+    repeats 'one rest' "$change"
 done
-! may_be_released || fail 'there are uncommitted changes'
-commit
-runs '' 0
-may_be_released || fail 'a commit changes no file'
-
-for change in 'echo more >>code.hpp' 'echo more >>docs/site.sh' 'echo more >>tests/golden.md' 'touch new.hpp' \
-    'chmod +x code.hpp' 'mv code.hpp moved.hpp'; do
-    eval "$change"
-    runs 'one two pages' 0
-done
+for file in tests/two/shared.{hpp,cpp} deep.hpp tests/runner/build.sh; do repeats 'one two rest' "echo >>$file"; done
 
 # A single part counts, and so does its failure.
-echo more >>moved.hpp
+echo >>deep.hpp
 runs one 0 --leg one
-runs 'two pages' 0
-commit && runs '' 0
+runs 'two rest' 0
 ONE=false runs one 1 --leg one
-! may_be_released || fail 'a part has failed since'
 runs one 0
 
-# What a part of the day has found stays, although its next run would try other cases.
-TWO=false runs two 1 --leg two
-runs '' 1
-said 'two has failed on these files'
-runs two 0 --leg two --afresh
-runs '' 0
-
-# A part does not count if it has skipped something, or if a file has changed meanwhile.
-echo more >>moved.hpp && commit
-ONE='eval skip "a tool is missing"' runs 'one two pages' 0
+# A part does not count if it has skipped something, or if one of its files has changed meanwhile.
+echo >>deep.hpp && commit
+ONE='eval skip "a tool is missing"' runs 'one two rest' 0
 said 'This run is incomplete'
-! may_be_released || fail 'a part was incomplete'
-ONE='touch edited' runs one 0 && rm edited
-ONE='eval echo more >>moved.hpp; git checkout -q moved.hpp' runs one 0
-runs one 0
+ONE='touch tests/one/edited' runs one 0 && rm tests/one/edited
+ONE='eval echo >>deep.hpp; git checkout -q deep.hpp' runs one 0
+ONE='touch tests/two/test.cpp' runs one 0
+runs '' 0
 
 # If git refuses the checkout, a change still shows.
 mv .git/HEAD "$directory"
-for _ in first second; do
-    echo more >>moved.hpp
-    runs 'one two pages' 0
-done
-mv "$directory/HEAD" .git && git checkout -q moved.hpp
+for _ in first second; do repeats 'one two rest' 'echo >>deep.hpp'; done
+mv "$directory/HEAD" .git && git checkout -q deep.hpp
 
-# Another checkout continues the run, and another day repeats its own parts.
-git clone -q . "$directory/clone" && cd -- "$directory/clone" && mkdir build
-runs '' 0
-for entry in "$XDG_CACHE_HOME"/redlock/passed/*/all-two-*; do mv -- "$entry" "${entry%-two-*}-two-2001-02-03"; done
-runs two 0
+# Another checkout continues the run, also on another day.
+git clone -q . "$directory/clone" && cd -- "$directory/clone"
+mkdir "$directory/bin" && printf '#!/bin/sh\necho 3\n' >"$directory/bin/date" && chmod +x "$directory/bin/date"
+PATH=$directory/bin:$PATH runs '' 0

@@ -6,7 +6,6 @@ set -euo pipefail
 . "$(dirname -- "${BASH_SOURCE[0]}")/check_parts.sh"
 
 cat >tests/runner/legs.sh <<'END'
-legs_in_order=(only)
 gate_legs=(only)
 declare -A about=([only]=stand-in)
 leg_only() { run_tests_in build/plant "$LABELS"; }

@@ -2,62 +2,80 @@
 # SPDX-License-Identifier: Apache-2.0
 # The parts of tests/run.sh.
 
-# --all runs the parts in this order. The function leg_<name> (with _ for -) runs a part, and fails if it
-# does.
-legs_in_order=(format shell python site asan-ubsan tsan-clang fuzz bare matrix libcxx newest-gcc aarch64 arm32 musl macos freebsd
-    packages seeds mutants model tidy tsan posix long docs main mysql network asan suites tests chaos)
+# The function leg_<name> (with _ for -) runs a part, and fails if it does. reads.sh says which files a part reads.
 gate_legs=(format shell python asan tsan-clang tidy suites)
-# --all repeats these if only a document has changed, and these on each new day.
-legs_of_documents=(site docs)
-legs_of_the_day=(seeds mutants)
+# The parts that mostly wait come early, and those that run in the background meanwhile come last.
+all_legs=(format shell python site compile docs runner bench faults network compat main command examples manual mysql unit sim
+    consumer asan-ubsan tsan-clang packages bare matrix model tidy macos freebsd libcxx newest-gcc musl aarch64 arm32)
+long_legs=(tsan posix long)
+search_legs=(seeds fuzz chaos mutants)
+# These only compute and have no deadlines, and the others often leave a processor idle.
+background_legs=(model tidy macos freebsd)
+# These only build in the background, because their tests have deadlines.
+prebuilt_legs=(libcxx newest-gcc musl aarch64 arm32)
 declare -A about=(
     [format]='clang-format on the C++ files'
     [shell]='shellcheck on the shell scripts'
     [python]='flake8 on the Python files; mypy on those outside tests'
     [tidy]='clang-tidy on all headers, the examples, the command and the newer tests'
     [site]='builds the documentation site and the API reference; warnings fail'
+    [compile]='g++ builds everything, and a part must run each test'
+    [docs]='the documents, the licence lines and the list of mutants match the code'
+    [manual]='the tests that read a document'
+    [runner]='the tests of this script'
+    [bench]='the tests of the benchmarks'
+    [unit]='g++: unit tests, and calls when memory runs out'
+    [sim]='fixed schedules and the fuzz corpus; a seed gives the same schedule under g++ and a sanitized clang++'
+    [main]='g++: the suites on real servers; with micromamba, some tests on Redis 6.2, Redis 8.8 and Valkey 9.1'
+    [command]='the redlock command'
+    [examples]='the examples and their script'
+    [consumer]="each public header alone, and a user's project with every way to get the library"
+    [compat]='the programs and clients of all releases'
+    [faults]='real nodes and clients under fixed faults and rolling restarts'
+    [network]='resets, lost packets and stalls between hosts in network namespaces; needs root'
+    [mysql]='the fence for MySQL and MariaDB, on MariaDB; MYSQL_SERVER names another server program'
     [asan-ubsan]='AddressSanitizer and UndefinedBehaviorSanitizer'
     [tsan-clang]='ThreadSanitizer with clang++'
-    [fuzz]='libFuzzer, each target for 15 seconds'
-    [bare]='the two commands of the README, and the packages, in a bare Debian 13: g++ 14, hiredis 1.2, Redis 8'
+    [packages]='the Debian packages, the vcpkg port and the Conan recipe'
+    [bare]='the examples, the part "short" and the packages, in a bare Debian 13: g++ 14, hiredis 1.2, Redis 8'
     [matrix]='clang++ 19, optimised, with the POSIX calls, Valkey 8 and OpenTelemetry, in a Debian 13 root'
-    [libcxx]='clang++ 22 with libc++: unit tests, simulations and integration tests; needs micromamba'
-    [newest-gcc]='g++ 16: unit tests, simulations and integration tests; needs micromamba'
+    [libcxx]='clang++ 22 with libc++: unit tests, simulations and the short set; needs micromamba'
+    [newest-gcc]='g++ 16: unit tests, simulations and the short set; needs micromamba'
+    [musl]='musl, linked statically: unit tests, asynchronous calls and the test nodes; needs micromamba'
     [aarch64]='64-bit ARM under qemu: unit tests and the test nodes'
     [arm32]='32-bit ARM under qemu: unit tests and the test nodes'
-    [musl]='musl, linked statically: unit tests, asynchronous calls and the test nodes; needs micromamba'
     [macos]='compiles and links for macOS on ARM; needs micromamba'
     [freebsd]='compiles and links for FreeBSD; needs micromamba'
-    [packages]='the Debian packages, the vcpkg port and the Conan recipe'
-    [seeds]='ten minutes of fresh schedules; one seed must give one schedule under g++ and clang++'
-    [mutants]='a seventh of the mutants, another on each day of the week'
-    [docs]='the tests of the documents, and the tests that read one'
     [model]='explores and proves the models of fencing tokens, readers and permits'
-    [tsan]='long: ThreadSanitizer with g++'
-    [posix]='long: all tests with g++ and the POSIX calls instead of those of Linux'
-    [long]='long: tests that take minutes each, all mutants, and other slow checks'
-    [main]='g++: all tests except those of the model, the documents and MySQL; with micromamba, some on Redis 6.2, Redis 8.8 and Valkey 9.1'
-    [mysql]='the fence for MySQL and MariaDB, on MariaDB; MYSQL_SERVER names another server program'
-    [network]='resets, lost packets and stalls between hosts in network namespaces; needs root'
+    [tsan]='ThreadSanitizer with g++'
+    [posix]='all tests with g++ and the POSIX calls instead of those of Linux'
+    [long]='tests that take minutes each, and other slow checks'
+    [seeds]='fresh schedules'
+    [fuzz]='libFuzzer on each target'
+    [chaos]='fresh faults on real nodes and clients; REDLOCK_CHAOS_SEED repeats an earlier run'
+    [mutants]='a seventh of the mutants'
     [asan]='AddressSanitizer on the unit tests and TLS'
     [suites]='g++: simulations, memory, the command, the documents, frozen programs, the last release, find_package'
     [tests]='g++: unit tests, simulations and integration tests'
-    [chaos]='fault injection on real nodes and clients; REDLOCK_CHAOS_SEED repeats an earlier run'
+    [short]='the same, with the short set of integration tests'
 )
-# The groups in tools/packages.txt that each part needs.
+# The groups in tools/packages.txt that each part needs, if it does not need the usual ones.
+usual_needs='build run test headers servers main'
 declare -A needs=(
     [format]='format'
     [shell]='shell'
     [python]='python'
     [tidy]='build test headers tidy'
     [site]='docs'
+    [asan]='build run test headers servers sanitize'
     [asan-ubsan]='build run test headers servers sanitize'
     [tsan-clang]='build run test headers servers sanitize'
+    [sim]='build run test sanitize'
     [fuzz]='build test sanitize'
     [bare]='root'
     [matrix]='root build test tidy'
-    [libcxx]='build run test servers'
-    [newest-gcc]='build run test servers'
+    [libcxx]='build run test'
+    [newest-gcc]='build run test'
     [aarch64]='build run test aarch64'
     [arm32]='build run test arm32'
     [musl]='build run test'
@@ -65,20 +83,39 @@ declare -A needs=(
     [freebsd]='build test'
     [packages]='build packages lintian'
     [seeds]='build test main'
-    [mutants]='build run test headers servers main'
-    [docs]='build run test headers servers main'
     [model]='build main'
-    [tsan]='build run test headers servers'
-    [posix]='build run test headers servers main'
-    [long]='build run test headers servers main root'
-    [main]='build run test headers servers main'
+    [long]="$usual_needs root"
     [mysql]='build run test headers tidy mysql'
     [network]='build run test network'
-    [asan]='build run test headers servers sanitize'
-    [suites]='build run test headers servers main'
     [tests]='build run test'
+    [short]='build run test'
     [chaos]='build run test'
 )
+
+real_time_suites='integration tls async asio testing'
+# To fit its time, the gate runs each suite under one sanitizer. --all runs each under both.
+asan_suites='unit tls'
+tsan_suites='integration async asio testing'
+
+# The labels of the tests that these parts run in the plain g++ build.
+declare -A part_labels=(
+    [docs]='docs mutants'
+    [manual]='manual'
+    [runner]='runner'
+    [bench]='bench'
+    [unit]='unit memory pretended'
+    [sim]='sim sim-slow fuzz'
+    [main]="$real_time_suites integration-slow metrics unsanitized"
+    [command]='command'
+    [examples]='examples'
+    [consumer]='consumer header header-slow'
+    [compat]='compat'
+    [faults]='chaos'
+    [mysql]='mysql'
+)
+
+# shellcheck source=tests/runner/reads.sh
+. tests/runner/reads.sh
 
 leg_format() {
     # Other versions of clang-format format differently.
@@ -131,16 +168,16 @@ has_our_clang_tidy() {
 leg_tidy() {
     has_our_clang_tidy || return 0
     configure dev-clang
-    # Each benchmark includes the whole library and takes half a minute to check.
-    local folders=(examples tools) options=()
-    if [[ $long == yes ]]; then folders+=(bench); fi
-    if [[ $gate == yes ]]; then
-        build_targets dev-clang redlock_tidy_plugin
-        options=(--quick)
-    fi
-    { printf '%s\0' build/dev-clang/tests/header/all_headers.cpp && new_tests &&
+    build_targets dev-clang redlock_tidy_plugin
+    # The tests and the benchmarks take most of the time in depth, because each file includes the whole library.
+    local folders=(examples tools) depth=() depth_of_tests=(--quick) status=0
+    if [[ $gate == yes ]]; then depth=(--quick); fi
+    if [[ $long == yes ]]; then folders+=(bench) depth_of_tests=(); fi
+    { printf '%s\0' build/dev-clang/tests/header/all_headers.cpp &&
         find "${folders[@]}" -name '*.cpp' -not -path 'bench/compare/*' -print0; } |
-        xargs -0 tests/tidy.py "${options[@]}" build/dev-clang
+        xargs -0 tests/tidy.py "${depth[@]}" build/dev-clang || status=1
+    new_tests | xargs -0 -r tests/tidy.py "${depth_of_tests[@]}" build/dev-clang
+    return "$status"
 }
 
 # Lists the test sources that were added after this commit. clang-tidy checks no other tests.
@@ -165,38 +202,46 @@ leg_model() {
     [[ $? -eq 77 ]] && skip 'a model, because a tool is missing' # 77 only if CI is not set
 }
 
-leg_seeds() {
-    build release-clang redlock_simulator
-    build ci redlock_simulator
-    local same=(--seed "$((RANDOM * 100000))" --schedules 2000) pids=() pid status=0 job
-    rm -f build/seeds-*.log
-    simulate ci g++ "${same[@]}" || status=1
-    simulate release-clang clang++ "${same[@]}" || status=1
-    diff build/seeds-{g++,clang++}.log || { echo "g++ and clang++ differ with ${same[*]}" >>build/leg-reasons && status=1; }
-    for ((job = 0; job < jobs; ++job)); do
-        simulate release-clang "$job" --seed fresh --seconds 600 &
+leg_compile() {
+    build ci all
+    python3 -B tests/runner/results.py unknown build/ci "${part_labels[*]} model long opentelemetry" | note_skips
+}
+
+# in_plain_build <part> [target...]: builds the targets, and runs the part's labels.
+in_plain_build() {
+    configure ci
+    [[ $# -eq 1 ]] || build_targets ci "${@:2}"
+    run_tests ci "${part_labels[$1]}"
+}
+leg_docs() { in_plain_build docs; }
+leg_manual() { in_plain_build manual redlock_manual; }
+leg_runner() { in_plain_build runner; }
+leg_bench() { in_plain_build bench bench/all; }
+leg_unit() { in_plain_build unit redlock_{unit,memory}_tests tests/platforms/all; }
+leg_command() { in_plain_build command redlock_command tests/command/all; }
+leg_examples() { in_plain_build examples redlock_command examples/all tests/testing_examples/all; }
+leg_consumer() { in_plain_build consumer redlock_{command,compiled,header_tests}; }
+leg_compat() { in_plain_build compat redlock_compat; }
+leg_faults() { in_plain_build faults tests/chaos/all; }
+
+leg_sim() {
+    in_plain_build sim redlock_sim_tests redlock_simulator redlock_fuzz
+    local preset=asan-ubsan-clang each pids=()
+    has_clang_sanitizers || preset='release-clang'
+    build "$preset" redlock_simulator redlock_fuzz
+    run_tests "$preset" fuzz
+    for each in ci "$preset"; do
+        "build/$each/tests/sim/redlock_simulator" --family all --seed 100000 --schedules 2000 >"build/$each/same.log" 2>&1 &
         pids+=("$!")
     done
-    for pid in "${pids[@]}"; do wait "$pid" || status=1; done
-    tail -n 200 build/seeds-*.log
-    grep -hE '^--family .* violates |assertion failed|^it happened in|^too many' build/seeds-*.log |
-        sort -u >>build/leg-reasons || true
-    return "$status"
+    wait "${pids[0]}" && wait "${pids[1]}" && diff build/{ci,"$preset"}/same.log && return
+    wait "${pids[1]}" || true
+    tail -n 100 build/{ci,"$preset"}/same.log
+    echo 'g++ and clang++ must pass the same schedules with the same digests' >>build/leg-reasons
+    return 1
 }
 
-# simulate <preset> <name of the log> <argument>...
-simulate() { "build/$1/tests/sim/redlock_simulator" --family all "${@:3}" >"build/seeds-$2.log" 2>&1; }
-
-leg_mutants() {
-    python3 -B tests/mutants/run.py --day "$(date -u -d "$today" +%u)" --jobs "$(compilers_that_fit)" 2>>build/leg-reasons
-}
-
-leg_docs() {
-    build ci redlock_manual
-    run_tests ci 'docs manual'
-}
-
-leg_bare() { noting_skips tests/roots/bare.sh 13 --ccache examples tests packages; }
+leg_bare() { noting_skips tests/roots/bare.sh 13 --ccache examples short packages; }
 
 leg_matrix() {
     noting_skips tests/matrix/run.sh "$jobs"
@@ -214,6 +259,7 @@ tidy_opentelemetry() {
 on_platform() {
     local options=()
     [[ $setup == yes ]] || options=(--no-setup)
+    [[ -z ${is_in_background:-} ]] || options+=(--build-only)
     noting_skips tests/platforms/run.sh "$1" "${options[@]}"
 }
 leg_libcxx() { on_platform libcxx; }
@@ -227,10 +273,6 @@ leg_freebsd() { on_platform freebsd; }
 # The part "bare" builds the default packages, optimised and with g++.
 leg_packages() { CXX=clang++ noting_skips tests/packages/make.sh shared; }
 
-# To fit its time, the gate runs each suite under one sanitizer. --all runs each under both.
-asan_suites='unit tls'
-tsan_suites='integration async asio testing'
-
 leg_asan() {
     local preset=asan-clang
     has_clang_sanitizers || preset=asan-ubsan
@@ -242,10 +284,10 @@ leg_asan_ubsan() {
     local preset=asan-ubsan-clang
     has_clang_sanitizers || preset=asan-ubsan
     sanitize "$preset" "$asan_suites $tsan_suites"
-    # The part "fuzz" runs a simulator with both sanitizers.
+    # The part "sim" runs the simulators with both sanitizers.
     if [[ $long == yes ]]; then
         build "$preset" redlock_suites
-        run_tests "$preset" 'sim sim-slow metrics fuzz'
+        run_tests "$preset" 'sim sim-slow metrics'
     fi
 }
 
@@ -277,49 +319,6 @@ sanitize() {
     without_address_randomness run_tests "$1" "${2/integration/integration integration-slow}" "${@:3}"
 }
 
-# Runs one fuzz target per processor at a time.
-leg_fuzz() {
-    if ! has_clang_fuzzer; then
-        skip 'clang++ has no libFuzzer here'
-        return 0
-    fi
-    build fuzz redlock_fuzz
-    local program status=0 running=0
-    for program in build/fuzz/tests/fuzz/redlock_fuzz_*; do
-        if [[ $running -ge $jobs ]]; then
-            wait -n || status=1
-            running=$((running - 1))
-        fi
-        fuzz "$program" "${program##*redlock_fuzz_}" &
-        running=$((running + 1))
-    done
-    while [[ $running -gt 0 ]]; do
-        wait -n || status=1
-        running=$((running - 1))
-    done
-    return "$status"
-}
-
-# Runs one target until an input violates a property. The inputs that libFuzzer adds to the corpus stay in
-# build/ for the next run, and a failing input is saved next to them.
-fuzz() {
-    local program=$1 target=$2 status=0
-    mkdir -p "build/fuzz/corpus/$target"
-    "$program" -max_total_time="$fuzz_seconds" -timeout=60 -rss_limit_mb=2048 -print_final_stats=1 \
-        -artifact_prefix="build/fuzz/found-$target-" \
-        "build/fuzz/corpus/$target" "tests/fuzz/corpus/$target" >"build/fuzz/$target.log" 2>&1 || status=1
-    if [[ $status -ne 0 ]]; then
-        grep -v '^#[0-9]' -- "build/fuzz/$target.log" | tail -n 60
-        {
-            printf 'fuzz.%s: ' "$target"
-            grep -a -m 1 -E '^(NOT SO|==[0-9]+== ?ERROR)' -- "build/fuzz/$target.log" | cut -c 1-300 || true
-            grep -a '^Base64' -- "build/fuzz/$target.log" | cut -c 1-2000 || true # the input
-        } >>build/leg-reasons
-    fi
-    printf '%-10s %s\n' "$target" "$(grep -E '(INITED|DONE)' "build/fuzz/$target.log" | tail -n 1)"
-    return "$status"
-}
-
 leg_long() {
     # Build file by file, because a unity build can hide a missing include.
     build dev redlock_suites redlock_internal_headers
@@ -330,18 +329,14 @@ leg_long() {
     build tsan redlock_integration_tests
     without_address_randomness run_tests_in build/tsan long -R 'integration[.]StressLong'
     noting_skips tests/roots/bare.sh 12
+    noting_skips tests/roots/bare.sh 13 tests
 }
 
-# Every label but model, long, docs, manual and mysql.
-main_labels='unit sim sim-slow integration integration-slow tls async asio testing metrics opentelemetry memory fuzz'
-main_labels+=' unsanitized pretended header header-slow consumer compat command mutants runner chaos examples bench'
-
 leg_main() {
-    build ci all
+    build ci redlock_main
     local status=0
     test_other_servers || status=1
-    python3 -B tests/runner/results.py unknown build/ci "$main_labels model long docs manual mysql" | note_skips
-    run_tests ci "$main_labels"
+    run_tests ci "${part_labels[main]}"
     return "$status"
 }
 
@@ -375,8 +370,7 @@ test_other_servers() {
 }
 
 leg_mysql() {
-    build ci redlock_mysql_tests
-    run_tests ci mysql
+    in_plain_build mysql redlock_mysql_tests
     # The part "tidy" belongs to the gate, which does not install the client's headers.
     has_our_clang_tidy || return 0
     configure dev-clang
@@ -397,25 +391,22 @@ leg_network() {
 # The sanitizers' builds run the other suites.
 leg_suites() {
     build ci redlock_gate
-    run_tests ci 'sim unsanitized memory metrics command docs header mutants runner gate'
+    run_tests ci 'sim unsanitized memory metrics command docs header mutants gate'
 }
 
 leg_posix() {
     build posix all
-    run_tests posix "$main_labels"
+    run_tests posix "$(xargs <<<"${part_labels[*]/mysql/}")"
 }
 
-leg_tests() {
+# first_suites <short set: ON or OFF> [ctest argument...]
+first_suites() {
     # The rest of the project may need packages that are not installed.
-    configure ci -DREDLOCK_BUILD_TOOLS=OFF
+    configure ci -DREDLOCK_BUILD_TOOLS=OFF "-DREDLOCK_SHORT_SET=$1"
     build_targets ci redlock_unit_tests redlock_sim_tests redlock_integration_tests
     local progress=()
     if [[ -t 1 ]]; then progress=(--progress); fi # one line instead of a thousand
-    run_tests ci 'unit sim integration' -E '_deep_' "${progress[@]}"
+    run_tests ci 'unit sim integration' "${@:2}" "${progress[@]}"
 }
-
-leg_chaos() {
-    configure ci -DREDLOCK_BUILD_TOOLS=OFF
-    build_targets ci redlock_chaos
-    build/ci/tests/chaos/redlock_chaos --seconds "$chaos_seconds"
-}
+leg_tests() { first_suites OFF -E '_deep_'; }
+leg_short() { first_suites ON; }

@@ -1,50 +1,76 @@
-# shellcheck shell=bash
+# shellcheck shell=bash disable=SC2154  # legs.sh and reads.sh have the tables
 # SPDX-License-Identifier: Apache-2.0
-# Remembers which parts of tests/run.sh --all have passed, and on which state of the files. Checkouts share the record.
+# Remembers which parts of tests/run.sh have passed, and on which state of the files that they read. Checkouts share the
+# record.
 
 record=${XDG_CACHE_HOME:-${HOME:-/root}/.cache}/redlock/passed
-documents='^(docs/.*[.](md|svg)|[^/]*[.]md|.*/(README|RESULTS)[.]md)$'
+read_by_all=$(echo tests/run.sh tests/runner/{allowed_skips.txt,build.sh,legs.sh,record.sh,results.py,skips.sh})
 
 # If git refuses the checkout, as it does for another user, all files count.
 project_files() {
-    [[ -e .git ]] && git ls-files -z --cached --others --exclude-standard 2>/dev/null && return
-    find . \( -path ./build -o -name .git -o -name __pycache__ \) -prune -o -type f -printf '%P\0'
+    [[ -e .git ]] && git ls-files -z --cached --others --exclude-standard 2>/dev/null | tr '\0' '\n' && return
+    find . \( -path ./build -o -name .git -o -name __pycache__ \) -prune -o -type f -printf '%P\n'
+}
+
+# Converts the patterns of reads.sh, one on each line.
+as_regexes() { sed '/^$/d; s/[.]/[.]/g; s/[*]/.*/g; s,.*,^&(/|$),'; }
+
+# Prints the project's files that the given ones include, and the sources that go with those headers.
+includes_of() {
+    grep -H '^ *#include "' -- "$@" |
+        sed -E 's|^(.*)/[^/:]*: *#include "([^"]*)".*|\1/\2\ntests/\2|' | sort -u |
+        sed -E 'p; s|[.]hpp$|.cpp|p; s|[.]cpp$|_parts.cpp|' | xargs -r -d '\n' realpath -eq --relative-base=. -- | grep -v '^/'
+}
+
+# files_of <part>: prints the files that it reads.
+files_of() {
+    local words files count=0
+    words=$(tr -s ' ' '\n' <<<"$read_by_all ${reads[$1]:-*}")
+    mapfile -t files < <(project_files | grep -Ef <(grep -v '^!' <<<"$words" | as_regexes) |
+        grep -vEf <(sed -n 's/^!//p' <<<"$words" | as_regexes) | LC_ALL=C sort -u)
+    while [[ $count -ne ${#files[@]} ]]; do
+        count=${#files[@]}
+        mapfile -t files < <({ printf '%s\n' "${files[@]}" && includes_of "${files[@]}" 2>/dev/null; } | LC_ALL=C sort -u)
+    done
+    printf '%s\n' "${files[@]}"
 }
 
 contents_of() {
-    local file
     sha256sum -- "$@"
-    for file in "$@"; do [[ ! -x $file ]] || echo "$file"; done
+    find "${@/#/./}" -maxdepth 0 -perm -u+x
 }
 change_times_of() { stat -c '%z %n' -- "$@"; }
 
-# hashes_of <function>: hashes what it prints for everything but the documents, and then for the documents.
-hashes_of() {
-    local file code=() pages=()
-    while IFS= read -r -d '' file; do
-        [[ -f $file ]] || continue # git still lists a file that was deleted
-        if [[ $file =~ $documents ]]; then pages+=("$file"); else code+=("$file"); fi
-    done < <(project_files | LC_ALL=C sort -zu)
-    echo "$("$1" "${code[@]}" | sha256sum | cut -c 1-20) $("$1" tests/run.sh "${pages[@]}" | sha256sum | cut -c 1-20)"
+# hash_of <function> <part>: hashes what the function prints for the part's files.
+hash_of() {
+    local file files=()
+    while IFS= read -r file; do
+        [[ ! -f $file ]] || files+=("$file") # git still lists a file that was deleted
+    done < <(files_of "$2")
+    "$1" "${files[@]}" | sha256sum | cut -c 1-20
 }
 
-# entry_of <part> <hashes> <run>: prints the file that says that the part has passed.
-entry_of() {
-    local entry=$record/${2% *}/$3-$1
-    if [[ " ${legs_of_documents[*]:-} " == *" $1 "* ]]; then entry+=-${2#* }; fi
-    if [[ " ${legs_of_the_day[*]:-} " == *" $1 "* ]]; then entry+=-$today; fi
-    echo "$entry"
+# entry_of <part> <run> <hash>: prints the file that says that the part has passed.
+entry_of() { echo "$record/$1-$3/$2"; }
+
+# open_rounds <part> <hash>: prints the rounds of the search that it has not passed, beginning with today's.
+open_rounds() {
+    local round today
+    today=$(date -u +%u)
+    for round in $(seq "$today" 7) $(seq 1 "$((today - 1))"); do
+        [[ -e $(entry_of "$1" "round$round" "$2") ]] || echo "$round"
+    done
 }
-today=$(date -u +%F)
 
-# finding_of <part> <hashes>: prints the file that keeps the failure of a part of the day. Another day tries other
-# seeds and mutants, so its pass must not hide that.
-finding_of() { echo "$record/${2% *}/failed-$1"; }
-
-# Prints the checkout's commit, or nothing if it has uncommitted changes.
-clean_commit() {
-    local changes
-    if [[ -e .git ]] && changes=$(git status --porcelain 2>/dev/null) && [[ -z $changes ]]; then
-        git rev-parse -q --verify HEAD || true
-    fi
+# Prints what a release still needs on these files.
+lacking() {
+    local leg count
+    for leg in "${all_legs[@]}"; do
+        [[ -e $(entry_of "$leg" all "$(hash_of contents_of "$leg")") ]] || echo "--all: $leg has not passed"
+    done
+    for leg in "${search_legs[@]}"; do
+        count=$(open_rounds "$leg" "$(hash_of contents_of "$leg")" | wc -l)
+        [[ $count -eq 0 ]] || echo "--search: $leg lacks $count of 7 rounds"
+    done
+    open_findings
 }

@@ -1,4 +1,4 @@
-# shellcheck shell=bash
+# shellcheck shell=bash disable=SC2154  # tests/run.sh names the running part's file
 # SPDX-License-Identifier: Apache-2.0
 # Compares what a part of tests/run.sh has skipped with allowed_skips.txt.
 
@@ -8,8 +8,8 @@ skip() { echo "skipped: $1" | note_skips; }
 # noting_skips <command...>: for a script that prints "skipped: <reason>" itself.
 noting_skips() {
     local status=0
-    "$@" | tee build/leg-output || status=$?
-    { grep '^skipped: ' build/leg-output || true; } | note_skips
+    "$@" | tee "$skips_file.output" || status=$?
+    { grep '^skipped: ' "$skips_file.output" || true; } | note_skips
     return "$status"
 }
 

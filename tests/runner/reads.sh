@@ -1,0 +1,64 @@
+# shellcheck shell=bash disable=SC2034,SC2154  # record.sh reads the table; legs.sh has the lists of suites
+# SPDX-License-Identifier: Apache-2.0
+# What each part of tests/run.sh reads. A part runs again only if one of those files has changed, or a file that one of
+# them includes. A part that is not listed here reads everything.
+#
+# A word is a file or a folder. "*" matches any text, also "/", and "!" in front excludes.
+
+code='include src cmake *CMakeLists.txt CMakePresets.json'
+library="$code !*README.md"
+installed="$library LICENSE tools/command"
+
+# folders_of <suite>...
+folders_of() { echo "$library tests/support tests/shims" "${@/#/tests/}"; }
+
+short_set="tests/integration/short_set.txt docs/operate/access.md
+    $(sed -n 's|^[a-z]|tests/integration/&|p' tests/integration/short_set.txt)"
+platform='tests/platforms/*.sh tests/roots/parts.sh'
+cross_built="$(folders_of unit header) $platform examples/hello.cpp examples/testing/googletest.cpp"
+
+# shellcheck disable=SC2086  # lists of words
+declare -A reads=(
+    [format]='*.hpp *.cpp *.clang-format'
+    [shell]='*.sh *.bash .ci/run'
+    [python]='*.py .flake8'
+    [tidy]="$library *.hpp *.cpp *.clang-tidy tests/tidy.py"
+    [site]='*.md docs include'
+    [compile]="$library *.hpp *.cpp *.map"
+    [unit]="$(folders_of unit memory) tests/platforms/*pp"
+    [sim]=$(folders_of sim fuzz)
+    [main]=$(folders_of $real_time_suites metrics host)' examples/metrics'
+    [asan-ubsan]=$(folders_of $asan_suites $tsan_suites)
+    [tsan-clang]=$(folders_of $asan_suites $tsan_suites)
+    [command]="$(folders_of command) tools/command examples/metrics/rules.yml"
+    [examples]="$(folders_of examples) examples tools/command tools/progress.sh"
+    [consumer]="$installed tests/consumer tests/header tests/compat/release_* tests/compat/with_node.sh tests/support/*.sh
+        tools/single_header.py examples/quickstart.cpp"
+    [compat]="$(folders_of compat) tools/release.sh"
+    [faults]=$(folders_of chaos)
+    [network]="$(folders_of network) tools/command"
+    [mysql]="$(folders_of mysql) *.clang-tidy tests/tidy.py"
+    [bench]="$(folders_of) bench"
+    [runner]='tests/runner tests/network/run.sh tests/integration/short_set.txt tools/release.sh'
+    [model]='!*.md tests/model'
+    [packages]="$installed CHANGELOG.md packaging tools tests/packages tests/consumer/project
+        tests/runner/search.sh"
+    [bare]="$(folders_of unit sim roots header packages) $short_set $installed examples packaging tools"
+    [matrix]="$(folders_of unit sim memory tls async asio testing opentelemetry header consumer matrix) $short_set
+        tests/roots/parts.sh tests/compat/release_* tests/compat/with_node.sh tests/docs/blocks.py docs/guide/traces.md
+        examples/testing *.clang-tidy tests/tidy.py"
+    [libcxx]="$(folders_of unit sim async testing) $short_set $platform"
+    [newest-gcc]="$(folders_of unit sim async testing) $short_set $platform"
+    [musl]="$(folders_of unit async testing) $platform"
+    [aarch64]="$(folders_of unit testing) $platform"
+    [arm32]="$(folders_of unit testing) $platform"
+    [macos]=$cross_built
+    [freebsd]=$cross_built
+    # The other parts run these tests too, but only this one runs again if a document changes.
+    [manual]="*.md $code tools/command examples tests/support tests/shims tests/command tests/consumer tests/examples/*.py
+        tests/sim/timelines* $(echo tests/integration/{readme_errors,rights,native_release,cluster}_test.cpp)"
+    [seeds]="$(folders_of sim) !*_test.cpp tests/runner/search.sh"
+    [fuzz]="$(folders_of fuzz sim) !*_test.cpp tests/runner/search.sh"
+    [chaos]="$(folders_of chaos) tests/runner/search.sh"
+    [mutants]="$(folders_of mutants sim) tests/*_test.cpp tests/runner/search.sh"
+)
