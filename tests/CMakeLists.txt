@@ -49,8 +49,7 @@ function(redlock_test_parts name)
   redlock_unity(${name})
 endfunction()
 
-redlock_test_parts(redlock_scripted_world unit/memory_node.cpp unit/scripted_world.cpp unit/scripted_redlock.cpp
-                   unit/hand_driven.cpp)
+redlock_test_parts(redlock_scripted_world unit/scripted_world.cpp unit/scripted_redlock.cpp unit/hand_driven.cpp)
 target_compile_options(redlock_scripted_world PRIVATE -O0)
 redlock_test_parts(redlock_simulation sim/run.cpp sim/deep/run.cpp)
 

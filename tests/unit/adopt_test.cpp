@@ -63,7 +63,7 @@ TEST(Adopt, R4_fails_if_the_validity_ends_during_the_round) {
     EXPECT_EQ(lock.error().code(), errc::too_slow);
 }
 
-std::uint64_t counter_at(const World& world, std::size_t node) {
+std::uint64_t counter_at(World& world, std::size_t node) {
     return std::stoull(world.get(node, detail::fence_key("name")).value_or("0"));
 }
 

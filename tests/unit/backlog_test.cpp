@@ -121,9 +121,9 @@ TEST(Backlog, R19_a_node_with_too_many_pending_releases_is_sent_no_more_acquires
     World world{3};
     auto locks = connected_to(world, options);
     std::optional early = locks.try_lock("early", 1h).value();
-    world[sick]->says = [](const Request& request) -> std::optional<ScriptedReply> {
+    world[sick]->says = [](const Request& request) -> std::optional<ModelReply> {
         if (kind_of(request) != "release") return std::nullopt;
-        return ScriptedReply::error("NOREPLICAS not enough");
+        return ModelReply::error("NOREPLICAS not enough");
     };
     for (int i = 0; i < 100; ++i) {
         ASSERT_TRUE(locks.try_lock(std::to_string(i), 1h));
@@ -141,7 +141,7 @@ TEST(Backlog, R19_a_node_with_too_many_pending_releases_is_sent_no_more_acquires
     }
     early.reset();
     world.let_arrive();
-    EXPECT_TRUE(world[sick]->memory.lock_keys(world.clock.now().time_since_epoch()).empty());
+    EXPECT_EQ(world.count_locks(sick), 0U);
     EXPECT_GT(world.handed_to(sick, "acquire").size(), 20U)
         << "the node must get acquires again once it accepts releases";
 }
@@ -253,7 +253,7 @@ std::size_t left_behind(void (World::*fail)(std::size_t)) {
     std::vector<ScriptedRedlock::lock_type> held;
     for (std::size_t i = 0; i < count; ++i) held.push_back(locks.try_lock(std::to_string(i), 1h).value());
     world.let_arrive();
-    EXPECT_EQ(world[sick]->memory.lock_keys(world.clock.now().time_since_epoch()).size(), count);
+    EXPECT_EQ(world.count_locks(sick), count);
     (world.*fail)(sick);
     held.clear();
     world.resume(sick);
@@ -262,7 +262,7 @@ std::size_t left_behind(void (World::*fail)(std::size_t)) {
         EXPECT_TRUE(locks.try_lock("other", 10s));
     }
     world.let_arrive();
-    return world[sick]->memory.lock_keys(world.clock.now().time_since_epoch()).size();
+    return world.count_locks(sick);
 }
 
 TEST(PendingReleases, R20_all_of_them_reach_a_node_that_was_down) {
@@ -361,7 +361,7 @@ TEST(PendingReleases, R20_a_release_that_a_loading_node_refused_is_repeated) {
     ASSERT_TRUE(lock);
     world.let_arrive();
     world[sick]->says = [](const Request&) {
-        return ScriptedReply::error("LOADING Redis is loading the dataset in memory");
+        return ModelReply::error("LOADING Redis is loading the dataset in memory");
     };
     ASSERT_TRUE(lock->unlock());
     world.let_arrive();
@@ -415,7 +415,7 @@ TEST(PendingReleases, R17_a_node_that_refuses_a_release_again_and_again_votes_on
     ASSERT_TRUE(lock);
     world.let_arrive();
     world[0]->says = [](const Request&) {
-        return ScriptedReply::error("LOADING Redis is loading the dataset in memory");
+        return ModelReply::error("LOADING Redis is loading the dataset in memory");
     };
     world[1]->round_trip = 1500ms;
     world[sick]->round_trip = 1500ms;

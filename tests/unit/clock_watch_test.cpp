@@ -138,7 +138,8 @@ TEST(ClockWatch, R35_a_reconnect_keeps_what_is_known_of_the_clock) {
 
 class ClockJumps : public testing::Test {
    protected:
-    void jump(std::size_t node, microseconds by) { world[node]->memory.time_us += by.count(); }
+    // A jump past the end of a key deletes it, and the node then denies.
+    void jump(std::size_t node, microseconds by) { world[node]->clock_ahead += by; }
     // Advances the clock far enough that TIME is sent with the next request.
     void pass_time() { world.clock.advance(2s); }
 
@@ -149,16 +150,16 @@ TEST_F(ClockJumps, R35_a_node_that_jumped_does_not_count_in_extensions_of_older_
     auto locks = connected_to(world);
     auto lock = locks.try_lock("name", 60s).value();
     static_cast<void>(lock.nodes());
-    jump(0, 61s);
-    jump(1, -61s);
+    jump(0, 31s);
+    jump(1, -31s);
     pass_time();
     const auto extended = lock.extend(60s);
     ASSERT_FALSE(extended);
     EXPECT_EQ(extended.error(), errc::unknown);
     const auto& nodes = extended.error().nodes();
     EXPECT_EQ(nodes[0].vote, Vote::refused);
-    EXPECT_EQ(nodes[0].detail, "its clock has jumped by +61.0 s");
-    EXPECT_EQ(nodes[1].detail, "its clock has jumped by -61.0 s");
+    EXPECT_EQ(nodes[0].detail, "its clock has jumped by +31.0 s");
+    EXPECT_EQ(nodes[1].detail, "its clock has jumped by -31.0 s");
     EXPECT_TRUE(lock.owns_lock()) << "the old deadline must still apply";
 
     ASSERT_TRUE(lock.unlock());
@@ -172,7 +173,7 @@ TEST_F(ClockJumps, R35_a_node_counts_again_once_the_others_have_extended_the_lea
     auto lock = locks.try_lock("name", 60s).value();
     static_cast<void>(lock.nodes());
     for (std::size_t node = 0; node < 3; ++node) {
-        jump(node, 61s);
+        jump(node, 31s);
         pass_time();
         EXPECT_TRUE(lock.extend(60s)) << "two of three are a quorum";
         static_cast<void>(lock.nodes());
@@ -227,13 +228,13 @@ TEST_F(ClockJumps, R35_is_noticed_over_a_reconnect_and_on_a_node_that_had_not_vo
     world.resume(2);
     world.cut(1);
     static_cast<void>(lock.nodes());  // the client finds out here
-    for (std::size_t i = 1; i < 3; ++i) jump(i, 61s);
+    for (std::size_t i = 1; i < 3; ++i) jump(i, 31s);
     world.put(2, "name", lock.token().str(), 60s);
     pass_time();
     const auto extended = lock.extend(60s);
     ASSERT_FALSE(extended);
-    EXPECT_EQ(extended.error().nodes()[1].detail, "its clock has jumped by +61.0 s");
-    EXPECT_EQ(extended.error().nodes()[2].detail, "its clock has jumped by +61.0 s");
+    EXPECT_EQ(extended.error().nodes()[1].detail, "its clock has jumped by +31.0 s");
+    EXPECT_EQ(extended.error().nodes()[2].detail, "its clock has jumped by +31.0 s");
 }
 
 TEST_F(ClockJumps, R35_the_wall_clock_of_the_client_does_not_matter) {

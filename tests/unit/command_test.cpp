@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "redlock/detail/protocol/command.hpp"
-#include "unit/memory_node.hpp"
+#include "unit/scripted_world.hpp"
 
 namespace redlock::detail {
 namespace {

@@ -27,10 +27,10 @@ struct DeadConnection : testing::Test {
     void reset_at(const std::string& kind, int times = 1) {
         for (std::size_t i = 0; i < world.size(); ++i) {
             world[i]->says = [this, i, kind,
-                              times](const Request& request) mutable -> std::optional<ScriptedReply> {
+                              times](const Request& request) mutable -> std::optional<ModelReply> {
                 if (kind_of(request) != kind || times-- <= 0) return std::nullopt;
                 world.cut(i);
-                return ScriptedReply::error("nobody reads this");
+                return ModelReply::error("nobody reads this");
             };
         }
     }

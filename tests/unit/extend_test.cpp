@@ -22,10 +22,7 @@ TEST(Extend, R10_the_new_validity_counts_from_before_the_send) {
     ASSERT_TRUE(lock->extend(20s));
     EXPECT_EQ(lock->expires_at(), before + validity_of(20s));
     world.let_arrive();
-    for (std::size_t i = 0; i < 5; ++i) {
-        const auto left = world[i]->memory.time_to_live("name", world.clock.now().time_since_epoch());
-        EXPECT_GT(left, 19s);
-    }
+    for (std::size_t i = 0; i < 5; ++i) EXPECT_GT(world.execute(i, {"PTTL", "name"}).integer, 19'000);
 }
 
 TEST(Extend, R10_one_script_goes_to_all_nodes_and_a_quorum_is_enough) {
@@ -40,13 +37,11 @@ TEST(Extend, R10_one_script_goes_to_all_nodes_and_a_quorum_is_enough) {
 
 // A bug in other libraries: extend reports success if the key is missing or belongs to someone else.
 TEST(Extend, R10_only_an_explicit_yes_counts) {
-    const ScriptedReply no_answers[] = {
-        ScriptedReply::nil(),       ScriptedReply::ok(),
-        ScriptedReply::number(0),   ScriptedReply::number(-1),
-        ScriptedReply::number(2),   ScriptedReply::list({1}),
-        ScriptedReply::error("no"), {ScriptedReply::Kind::text, 0, "1", {}},
+    const ModelReply no_answers[] = {
+        ModelReply{},          ModelReply::ok(),         ModelReply::number(0),   ModelReply::number(-1),
+        ModelReply::number(2), ModelReply::numbers({1}), ModelReply::error("no"), ModelReply::words("1"),
     };
-    for (const ScriptedReply& answer : no_answers) {
+    for (const ModelReply& answer : no_answers) {
         World world{3};
         auto locks = connected_to(world);
         auto lock = locks.try_lock("name", 10s);

@@ -11,7 +11,7 @@
 namespace redlock::test {
 namespace {
 
-std::string fence_at(const World& world, std::size_t node) {
+std::string fence_at(World& world, std::size_t node) {
     return world.get(node, detail::fence_key("name")).value_or("");
 }
 
@@ -93,9 +93,9 @@ TEST(Fencing, without_a_quorum_for_the_second_round_the_attempt_fails_and_is_und
     const std::int64_t ahead = world.clock.wall_us() + 1'000'000'000;
     for (std::size_t i = 0; i < 3; ++i) {
         set_fence(world, i, ahead + static_cast<std::int64_t>(i) * 100);
-        world[i]->says = [](const Request& request) -> std::optional<ScriptedReply> {
+        world[i]->says = [](const Request& request) -> std::optional<ModelReply> {
             if (kind_of(request) != "commit") return std::nullopt;
-            return ScriptedReply::number(0);
+            return ModelReply::number(0);
         };
     }
     const auto lock = locks.try_lock("name", 10s);
@@ -114,9 +114,9 @@ TEST(Fencing, when_nodes_die_in_the_second_round_the_reason_is_not_contended) {
     world.refuse(4);
     for (std::size_t i = 0; i < 3; ++i) {
         set_fence(world, i, ahead + static_cast<std::int64_t>(i) * 100);
-        world[i]->says = [](const Request& request) -> std::optional<ScriptedReply> {
+        world[i]->says = [](const Request& request) -> std::optional<ModelReply> {
             if (kind_of(request) != "commit") return std::nullopt;
-            return ScriptedReply::error("LOADING Redis is loading the dataset in memory");
+            return ModelReply::error("LOADING Redis is loading the dataset in memory");
         };
     }
     const auto lock = locks.try_lock("name", 10s);

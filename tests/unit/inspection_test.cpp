@@ -26,13 +26,12 @@ constexpr std::int64_t foreign_counter = -1;
 
 // Sets a node's answer for one resource: the holder's digest, the PTTL and the counter.
 void says(const World::LockedNode& node, std::string holder, std::int64_t ttl_ms, std::int64_t counter = 0) {
-    ScriptedReply text{ScriptedReply::Kind::text, 0, std::move(holder), {}};
-    const ScriptedReply seen{ScriptedReply::Kind::array,
-                             0,
-                             {},
-                             {text, ScriptedReply::number(ttl_ms), ScriptedReply::number(counter)}};
-    node->says = [seen](const Request& request) -> std::optional<ScriptedReply> {
-        if (kind_of(request) != "an unknown script") return std::nullopt;
+    const ModelReply seen{.kind = ModelReply::Kind::array,
+                          .text = std::move(holder),
+                          .elements = {ttl_ms, counter},
+                          .has_text = true};
+    node->says = [seen](const Request& request) -> std::optional<ModelReply> {
+        if (kind_of(request) != "peek") return std::nullopt;
         return seen;
     };
 }

@@ -220,8 +220,8 @@ TEST(PendingReleases, R34_the_release_of_a_late_grant_is_kept_for_a_ttl_from_the
         auto lock = locks.try_lock("name", 1s);
         ASSERT_TRUE(lock);
         world.clock.advance(5s);
-        world[far]->says = [](const Request& request) -> std::optional<ScriptedReply> {
-            return kind_of(request) == "release" ? std::optional{ScriptedReply::error("BUSY it is")}
+        world[far]->says = [](const Request& request) -> std::optional<ModelReply> {
+            return kind_of(request) == "release" ? std::optional{ModelReply::error("BUSY it is")}
                                                  : std::nullopt;
         };
         world.resume(far);
@@ -272,9 +272,9 @@ TEST(PendingReleases, R34_a_release_that_a_node_refuses_for_now_is_repeated_with
         HandDriven client{world};
         const auto lease = client.lock("name", {.ttl = 60s});
         ASSERT_TRUE(lease);
-        world[far]->says = [&](const Request& request) -> std::optional<ScriptedReply> {
+        world[far]->says = [&](const Request& request) -> std::optional<ModelReply> {
             if (kind_of(request) != "release") return std::nullopt;
-            return ScriptedReply::error(error);
+            return ModelReply::error(error);
         };
         const auto unlock = client.start_unlock(lease);
         client.pass(5s);
@@ -295,9 +295,9 @@ TEST(PendingReleases, R34_only_one_release_is_retried_while_a_node_refuses_them)
     HandDriven client{world};
     std::vector<HandDriven::LeasePtr> leases;
     for (int i = 0; i < 20; ++i) leases.push_back(client.lock(std::to_string(i), {.ttl = 60s}));
-    world[far]->says = [](const Request& request) -> std::optional<ScriptedReply> {
+    world[far]->says = [](const Request& request) -> std::optional<ModelReply> {
         if (kind_of(request) != "release") return std::nullopt;
-        return ScriptedReply::error("NOREPLICAS not enough");
+        return ModelReply::error("NOREPLICAS not enough");
     };
     std::vector<HandDriven::StartedPtr<Result<void>>> unlocks;
     for (const auto& lease : leases) unlocks.push_back(client.start_unlock(lease));
@@ -305,7 +305,7 @@ TEST(PendingReleases, R34_only_one_release_is_retried_while_a_node_refuses_them)
     EXPECT_LE(world.handed_to(far, "release").size(), 20U + 14U);
     world[far]->says = {};
     client.pass(3s);
-    EXPECT_TRUE(world[far]->memory.lock_keys(world.clock.now().time_since_epoch()).empty());
+    EXPECT_EQ(world.count_locks(far), 0U);
 }
 
 TEST(PendingReleases, R19_requests_that_wait_for_a_connection_are_limited_in_bytes) {

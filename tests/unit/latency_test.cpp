@@ -18,7 +18,7 @@ TEST(Latency, only_nodes_that_answered_have_one) {
     auto locks = connected_to(world);
     world[0]->round_trip = 2ms;
     world[1]->round_trip = 3ms;
-    world[1]->says = [](const Request&) { return ScriptedReply::error("OOM no memory"); };
+    world[1]->says = [](const Request&) { return ModelReply::error("OOM no memory"); };
     world.hang(2);
     world[3]->round_trip = 20ms;
     world.refuse(4);  // the client finds out only during the round
@@ -61,9 +61,9 @@ TEST(Latency, a_node_asked_only_in_the_first_round_keeps_that_latency) {
     world[1]->round_trip = 4ms;
     world.refuse(2);
     world.put(0, "{name}:redlock-fence", "9000000000000000");
-    world[1]->says = [](const Request& request) -> std::optional<ScriptedReply> {
+    world[1]->says = [](const Request& request) -> std::optional<ModelReply> {
         if (kind_of(request) != "commit") return std::nullopt;
-        return ScriptedReply::error("OOM no memory");
+        return ModelReply::error("OOM no memory");
     };
     const auto lock = locks.try_lock("name", 10s);
     ASSERT_FALSE(lock);

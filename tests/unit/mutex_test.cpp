@@ -76,8 +76,8 @@ TEST(Mutex, keeps_its_place_in_the_queues_for_as_long_as_it_waits) {
     auto locks = connected_to(world, options);
     hold_elsewhere(world, "name", 30s);
     for (std::size_t i = 0; i < 3; ++i) {
-        world[i]->says = [](const Request& request) -> std::optional<ScriptedReply> {
-            if (kind_of(request) == "enlist" || kind_of(request) == "delist") return ScriptedReply::number(1);
+        world[i]->says = [](const Request& request) -> std::optional<ModelReply> {
+            if (kind_of(request) == "enlist" || kind_of(request) == "delist") return ModelReply::number(1);
             return std::nullopt;
         };
     }

@@ -22,9 +22,9 @@ HandDriven::LeasePtr hold_renewed(HandDriven& client, const std::string& name,
 
 struct WatchedNodes : testing::Test {
     void refuse_requests(std::size_t node, const std::string& kind) {
-        world[node]->says = [kind](const Request& request) -> std::optional<ScriptedReply> {
+        world[node]->says = [kind](const Request& request) -> std::optional<ModelReply> {
             if (!kind.empty() && kind_of(request) != kind) return std::nullopt;
-            return ScriptedReply::error("BUSY");
+            return ModelReply::error("BUSY");
         };
     }
 
@@ -32,9 +32,9 @@ struct WatchedNodes : testing::Test {
     void make_flaky(std::size_t node) {
         client.pass(1500ms);  // the first question loads its script
         world.erase(node, "name");
-        world[node]->says = [count = 0](const Request& request) mutable -> std::optional<ScriptedReply> {
+        world[node]->says = [count = 0](const Request& request) mutable -> std::optional<ModelReply> {
             if (kind_of(request) == "watch" && ++count % 2 == 0) return std::nullopt;
-            return ScriptedReply::error("BUSY");
+            return ModelReply::error("BUSY");
         };
     }
 
@@ -108,10 +108,10 @@ TEST(NodesWithoutRunId, R64_are_suspected_after_a_return_that_closely_follows_an
     HandDriven client{world};
     hold_renewed(client, "old");
     hold_renewed(client, "young");
-    world[2]->says = [&, count = 0](const Request& request) mutable -> std::optional<ScriptedReply> {
+    world[2]->says = [&, count = 0](const Request& request) mutable -> std::optional<ModelReply> {
         if (kind_of(request) != "watch" || ++count == 2 || count > 3) return std::nullopt;
         if (count == 3) world.erase(2, "young");
-        return ScriptedReply::error("LOADING");
+        return ModelReply::error("LOADING");
     };
     client.pass(2800ms);
     ASSERT_EQ(world.count_holding("young"), 2U);

@@ -32,7 +32,7 @@ std::size_t count_of(const std::vector<Handed>& handed, const std::string& comma
 
 TEST(Scripts, R23_are_called_by_SHA_and_resent_in_place_if_unknown) {
     World world{3};
-    for (std::size_t i = 0; i < 3; ++i) world[i]->memory.flush_scripts();
+    for (std::size_t i = 0; i < 3; ++i) world[i]->redis.forget_scripts();
     auto locks = connect_to(world, Options{});
     {
         auto lock = locks.try_lock("name", 10s);
@@ -61,7 +61,7 @@ TEST(Scripts, R23_are_resent_after_a_restart_too) {
 TEST(Scripts, R23_a_node_that_always_answers_NOSCRIPT_is_asked_only_twice) {
     World world{3};
     auto locks = connected_to(world, Options{});
-    world[0]->says = [](const Request&) { return ScriptedReply::error("NOSCRIPT No matching script."); };
+    world[0]->says = [](const Request&) { return ModelReply::error("NOSCRIPT No matching script."); };
     world.forget_handed();
     const NodeReport report = report_of(locks, world, 0);
     EXPECT_EQ(report.vote, Vote::refused);
@@ -73,10 +73,10 @@ TEST(Scripts, R23_a_node_that_always_answers_NOSCRIPT_is_asked_only_twice) {
 TEST(Scripts, R23_an_abandoned_attempt_is_not_resent) {
     World world{3};
     auto locks = connected_to(world, Options{});
-    world[0]->says = [](const Request& request) -> std::optional<ScriptedReply> {
+    world[0]->says = [](const Request& request) -> std::optional<ModelReply> {
         if (request[0] != "EVALSHA" || kind_of(request) != "acquire") return std::nullopt;
         // The node still knows the release script.
-        return ScriptedReply::error("NOSCRIPT No matching script.");
+        return ModelReply::error("NOSCRIPT No matching script.");
     };
     world[0]->round_trip = 20ms;
     world.put(1, "name", "another");
@@ -98,7 +98,7 @@ TEST(Scripts, R23_an_extension_that_was_decided_without_the_node_is_not_resent) 
     ASSERT_TRUE(lock);
     ASSERT_TRUE(lock->extend(10s)) << "this call loads the script on the nodes";
     world.let_arrive();
-    world[0]->memory.flush_scripts();
+    world[0]->redis.forget_scripts();
     world[0]->round_trip = 20ms;
     world.forget_handed();
     ASSERT_TRUE(lock->extend(20s));
@@ -400,7 +400,7 @@ TEST(Role, R29_an_error_that_contradicts_what_the_node_said_ends_the_connection)
     for (const std::string& error : errors) {
         World world{3};
         auto locks = connected_to(world);
-        world[0]->says = [&](const Request&) { return ScriptedReply::error(error); };
+        world[0]->says = [&](const Request&) { return ModelReply::error(error); };
         ASSERT_EQ(report_of(locks, world, 0).vote, Vote::refused) << error;
         EXPECT_GE(world[0]->drops, 1U) << error;
         world[0]->says = {};
@@ -416,7 +416,7 @@ TEST(Role, R29_other_errors_end_no_connection) {
                               "NOPERM no permissions to access the 'evaluation' key"}) {
         World world{3};
         auto locks = connected_to(world);
-        world[0]->says = [&](const Request&) { return ScriptedReply::error(error); };
+        world[0]->says = [&](const Request&) { return ModelReply::error(error); };
         ASSERT_EQ(report_of(locks, world, 0).vote, Vote::refused) << error;
         EXPECT_EQ(world[0]->drops, 0U) << error;
     }
@@ -429,9 +429,9 @@ TEST(Role, R29_a_release_refused_with_READONLY_is_resent_on_the_next_connection)
     auto lock = locks.try_lock("name", 10s);
     ASSERT_TRUE(lock);
     world.let_arrive();
-    world[0]->says = [](const Request& request) -> std::optional<ScriptedReply> {
+    world[0]->says = [](const Request& request) -> std::optional<ModelReply> {
         if (kind_of(request) != "release") return std::nullopt;
-        return ScriptedReply::error("READONLY You can't write against a read only replica.");
+        return ModelReply::error("READONLY You can't write against a read only replica.");
     };
     ASSERT_TRUE(lock->unlock());
     for (int i = 0; i < 3; ++i) {
@@ -482,9 +482,9 @@ TEST(Rights, R29_a_node_that_turns_out_to_allow_only_EVAL_gets_the_script_text) 
     for (const char* error : {"NOPERM this user has no permissions to run the 'evalsha' command",
                               "ERR unknown command 'EVALSHA', with args beginning with: '1'"}) {
         World world{3};
-        world[0]->says = [&](const Request& request) -> std::optional<ScriptedReply> {
+        world[0]->says = [&](const Request& request) -> std::optional<ModelReply> {
             if (request[0] != "EVALSHA") return std::nullopt;
-            return ScriptedReply::error(error);
+            return ModelReply::error(error);
         };
         auto locks = connect_to(world, Options{});
         for (int i = 0; i < 3; ++i) {
@@ -552,9 +552,7 @@ TEST(Quorum, R24_a_server_that_voted_on_the_acquire_has_one_vote_on_its_commit) 
     const auto call = client.start_lock("name", {.ttl = 10s, .wait = 0ms});
     client.pass(5ms);  // node 2 has granted
     world[2]->info = world[0]->info;
-    world[2]->says = [&](const Request& request) {
-        return std::optional{world[0]->memory.execute(request, world.clock.now().time_since_epoch())};
-    };
+    world[2]->says = [&](const Request& request) { return std::optional{world.execute(0, request)}; };
     world[2]->connect_time = 3ms;
     world.cut(2);
     client.pass(100ms);
@@ -648,7 +646,7 @@ TEST(Errors, R26_every_error_is_a_refusal_with_the_nodes_own_text) {
     for (const std::string& error : errors) {
         World world{3};
         auto locks = connected_to(world);
-        world[0]->says = [&](const Request&) { return ScriptedReply::error(error); };
+        world[0]->says = [&](const Request&) { return ModelReply::error(error); };
         const NodeReport report = report_of(locks, world, 0);
         EXPECT_EQ(report.vote, Vote::refused);
         EXPECT_EQ(report.detail, error);
@@ -659,7 +657,7 @@ TEST(Errors, R26_every_error_is_a_refusal_with_the_nodes_own_text) {
 TEST(Errors, R26_the_message_says_what_each_node_said) {
     World world{3};
     auto locks = connected_to(world);
-    world[0]->says = [](const Request&) { return ScriptedReply::error("OOM no memory"); };
+    world[0]->says = [](const Request&) { return ModelReply::error("OOM no memory"); };
     world.refuse(1);
     world.hang(2);
     const auto lock = locks.try_lock("orders/42", 10s);
@@ -706,7 +704,7 @@ TEST(Errors, holder_remaining_is_empty_for_a_key_without_a_ttl_and_the_node_says
     auto locks = connected_to(world, Options{});
     world.put(0, "name", "another", 7s);
     world.put(1, "name", "another", 9s);
-    world[1]->memory.persist("name");
+    world.execute(1, {"PERSIST", "name"});
     const auto lock = locks.try_lock("name", 10s);
     ASSERT_FALSE(lock);
     EXPECT_EQ(lock.error().code(), errc::contended);

@@ -30,11 +30,9 @@ class ClockOffset : public ::testing::Test {
     }
 
     static void set_ours(World& nodes, std::chrono::microseconds ahead) {
-        nodes.clock.set_wall_us(MemoryNode{}.time_us + ahead.count());
+        nodes.clock.set_wall_us(wall_us_at_zero + ahead.count());
     }
-    void set_node(std::size_t i, std::chrono::microseconds ahead) {
-        world_[i]->memory.time_us = MemoryNode{}.time_us + ahead.count();
-    }
+    void set_node(std::size_t i, std::chrono::microseconds ahead) { world_[i]->clock_ahead = ahead; }
     static void lock_once(ScriptedRedlock& locks) {
         EXPECT_TRUE(locks.try_lock("name", 30s).value().unlock());
     }

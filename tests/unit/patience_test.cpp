@@ -103,7 +103,7 @@ TEST_F(Patient, R54_a_far_node_takes_the_place_of_a_near_one) {
     auto locks = connected_to(world, options);
     world.put(0, "name", "a leftover");
     EXPECT_TRUE(got(locks.try_lock("name", 10s)));
-    world[0]->says = [](const Request&) { return ScriptedReply::error("OOM the memory is full"); };
+    world[0]->says = [](const Request&) { return ModelReply::error("OOM the memory is full"); };
     EXPECT_TRUE(got(locks.try_lock("other", 10s)));
     world.refuse(0);
     EXPECT_TRUE(got(locks.try_lock("third", 10s)));

@@ -137,9 +137,7 @@ TEST(Renewer, R15_a_lock_that_expires_says_what_the_nodes_answered) {
         HandDriven client{world, options};
         const auto lease = renewed_lease(client);
         world.refuse(1);
-        world[2]->says = [](const Request& /*any*/) {
-            return ScriptedReply::error("MISCONF the disk is full");
-        };
+        world[2]->says = [](const Request& /*any*/) { return ModelReply::error("MISCONF the disk is full"); };
         client.pass(400ms);
         ASSERT_TRUE(eventually(patience, [&] { return !lines->text().empty(); }));
     }

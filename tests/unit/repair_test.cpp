@@ -34,7 +34,7 @@ struct Repairing : testing::Test {
         return extension->task.take();
     }
 
-    [[nodiscard]] std::int64_t counter(std::size_t node) const {
+    [[nodiscard]] std::int64_t counter(std::size_t node) {
         return std::stoll(world.get(node, detail::fence_key("name")).value_or("0"));
     }
     void set_counter(std::size_t node, std::int64_t value) {
@@ -70,7 +70,7 @@ struct Repairing : testing::Test {
 
 using Repair = Repairing<3>;
 using RepairOfFive = Repairing<5>;
-using ReplyOrNone = std::optional<ScriptedReply>;
+using ReplyOrNone = std::optional<ModelReply>;
 
 TEST_F(Repair, R52_a_raise_brings_the_key_back_and_keeps_the_fencing_token) {
     acquire();
@@ -118,8 +118,8 @@ TEST_F(Repair, R52_a_raise_whose_reply_is_lost_is_repeated_with_the_same_number)
     acquire();
     lose_to_rival(2);
     at_first_raise(1, [&](const Request& raise) -> ReplyOrNone {
-        set_counter(1, std::stoll(raise.back()));
-        return ScriptedReply::nil();
+        world.execute(1, raise);
+        return ModelReply{};
     });
     ASSERT_TRUE(extend());
     EXPECT_FALSE(world.get(2, "name")) << "no quorum has confirmed the raise";
@@ -156,7 +156,7 @@ TEST_F(RepairOfFive, R52_a_raise_is_above_what_a_late_acquire_drew) {
     set_counter(4, drawn - 1);
     world[4]->round_trip = 5ms;
     acquire();
-    world[4]->says = [](const Request& /*any*/) { return ScriptedReply::error("BUSY"); };
+    world[4]->says = [](const Request& /*any*/) { return ModelReply::error("BUSY"); };
     lose_to_rival(3);
     ASSERT_TRUE(extend());
     EXPECT_EQ(counter(4), drawn);
@@ -227,7 +227,7 @@ TEST_F(Repair, R12_a_put_back_prolongs_a_key_that_has_missed_the_extension) {
     acquire();
     client.pass(9s);
     world[2]->says = [](const Request& request) -> ReplyOrNone {
-        return kind_of(request) == "extend" ? ReplyOrNone{ScriptedReply::error("BUSY")} : std::nullopt;
+        return kind_of(request) == "extend" ? ReplyOrNone{ModelReply::error("BUSY")} : std::nullopt;
     };
     ASSERT_TRUE(extend());
     client.pass(2s);

@@ -25,8 +25,8 @@ Options with_rivals(std::chrono::milliseconds pass_limit = 0ms, double poll_shar
 }
 
 // The reply to a release that has notified a writer of another process.
-ScriptedReply notified(std::chrono::milliseconds head_start) {
-    return ScriptedReply::list(
+ModelReply notified(std::chrono::milliseconds head_start) {
+    return ModelReply::numbers(
         {1, 0xabc, 0, static_cast<std::int64_t>(detail::waiter_number(1, head_start)), 1});
 }
 
@@ -40,8 +40,8 @@ class Rivals : public testing::Test {
         world.hears = true;
         for (std::size_t i = 0; i < 3; ++i) {
             world[i]->round_trip = round_trip;
-            world[i]->says = [this, i](const Request& request) -> std::optional<ScriptedReply> {
-                if (kind_of(request) == "enlist" && ahead > 0) return ScriptedReply::list({1, 0, ahead, 7});
+            world[i]->says = [this, i](const Request& request) -> std::optional<ModelReply> {
+                if (kind_of(request) == "enlist" && ahead > 0) return ModelReply::numbers({1, 0, ahead, 7});
                 if (kind_of(request) != "release" || !has_rival || world.get(i, "name") != token_of(request))
                     return std::nullopt;
                 world.erase(i, "name");
@@ -304,9 +304,9 @@ TEST(Waiting, R8_a_call_that_yields_to_those_it_has_notified_ends_within_its_wai
         auto locks = connected_to(world, with_rivals());
         for (std::size_t i = 0; i < 3; ++i) {
             world[i]->round_trip = 40ms;
-            world[i]->says = [](const Request& request) -> std::optional<ScriptedReply> {
+            world[i]->says = [](const Request& request) -> std::optional<ModelReply> {
                 if (kind_of(request) == "release") return notified(1s);
-                if (kind_of(request) == "enlist") return ScriptedReply::number(1);
+                if (kind_of(request) == "enlist") return ModelReply::number(1);
                 return std::nullopt;
             };
         }
@@ -329,7 +329,7 @@ TEST(Waiting, R8_a_waiter_lets_others_go_first_no_longer_than_its_wait) {
     ASSERT_TRUE(held);
     for (std::size_t i = 0; i < 3; ++i) {
         world[i]->connect_time = 500ms;
-        world[i]->says = [](const Request& request) -> std::optional<ScriptedReply> {
+        world[i]->says = [](const Request& request) -> std::optional<ModelReply> {
             if (kind_of(request) == "release") return notified(1s);
             return std::nullopt;
         };

@@ -9,6 +9,7 @@
 #include <mutex>
 #include <optional>
 #include <span>
+#include <stdexcept>
 #include <string>
 #include <string_view>
 #include <thread>
@@ -17,10 +18,44 @@
 
 namespace redlock::test {
 
+Request words_of(std::string_view bytes) {
+    std::vector<std::string_view> words;
+    if (!detail::take_request(bytes, words) || !bytes.empty()) throw std::invalid_argument{"not one request"};
+    return {words.begin(), words.end()};
+}
+
+std::string kind_of(const Request& request) {
+    if (request.at(0) == "SET") return "acquire";
+    if (!request.at(0).starts_with("EVAL")) return request.at(0);
+    const bool has_arguments = request.size() > 3 + std::stoul(request.at(2));
+    const std::pair<const detail::Script*, const char*> known[] = {
+        {&detail::acquire_script, has_arguments ? "acquire" : "probe"},
+        {&detail::fenced_acquire_script, "acquire"},
+        {&detail::adopt_script, "adopt"},
+        {&detail::commit_script, "commit"},
+        {&detail::extend_script, "extend"},
+        {&detail::put_back_script, "put_back"},
+        {&detail::release_script, "release"},
+        {&detail::enlist_script, "enlist"},
+        {&detail::delist_script, "delist"},
+        {&detail::watch_script, "watch"},
+        {&detail::peek_script, "peek"},
+    };
+    for (const auto& [script, name] : known) {
+        if (request.at(1) == sha1_of(*script) || request.at(1) == text_of(*script)) return name;
+    }
+    return "another script";
+}
+
+std::string token_of(const Request& request) {
+    return request.at(request.at(0) == "SET" ? 2 : 3 + std::stoul(request.at(2)));
+}
+
 World::World(std::size_t count) : nodes_(count), driver_{std::this_thread::get_id()} {
     for (std::size_t i = 0; i < count; ++i) {
         nodes_[i].info.run_id = std::string(39, 'r') + static_cast<char>('a' + i);
         nodes_[i].info.uptime = 24h;
+        nodes_[i].redis.learn_scripts();  // as a login does
     }
 }
 
@@ -74,7 +109,7 @@ void World::cut(std::size_t i, OnTheirWay fate) {
 void World::restart_empty(std::size_t i) {
     cut(i);
     const std::lock_guard lock{mutex_};
-    nodes_.at(i).memory.forget_all();
+    nodes_.at(i).redis = {};
     nodes_.at(i).info.run_id.back() = static_cast<char>(nodes_.at(i).info.run_id.back() + 10);
     nodes_.at(i).info.uptime = 0s;
 }
@@ -106,27 +141,38 @@ void World::forget_handed() {
     handed_.clear();
 }
 
-std::optional<std::string> World::get(std::size_t node, const std::string& key) const {
-    const std::lock_guard lock{mutex_};
-    return nodes_.at(node).memory.get(key, clock.now().time_since_epoch());
+std::optional<std::string> World::get(std::size_t node, const std::string& key) {
+    const ModelReply reply = execute(node, {"GET", key});
+    if (reply.kind == ModelReply::Kind::nil) return std::nullopt;
+    return reply.text;
 }
 
-std::size_t World::count_holding(const std::string& key) const {
+std::size_t World::count_holding(const std::string& key) {
     std::size_t count = 0;
     for (std::size_t i = 0; i < size(); ++i) count += get(i, key) ? 1 : 0;
     return count;
 }
 
-void World::put(std::size_t node, const std::string& key, const std::string& value,
-                std::chrono::milliseconds ttl) {
+std::size_t World::count_locks(std::size_t node) {
     const std::lock_guard lock{mutex_};
-    nodes_.at(node).memory.set(key, value, ttl, clock.now().time_since_epoch());
+    const auto& entries = nodes_.at(node).redis.entries_at(wall_us_of(node));
+    const auto is_lock = [](const auto& pair) { return !detail::ModelStore::is_counter(pair.second); };
+    return static_cast<std::size_t>(std::count_if(entries.begin(), entries.end(), is_lock));
 }
 
-void World::erase(std::size_t node, const std::string& key) {
+ModelReply World::execute(std::size_t node, const Request& request) {
     const std::lock_guard lock{mutex_};
-    nodes_.at(node).memory.erase(key);
+    const std::vector<std::string_view> words{request.begin(), request.end()};
+    return nodes_.at(node).redis.execute(words, wall_us_of(node));
 }
+
+void World::put(std::size_t node, const std::string& key, const std::string& value,
+                std::chrono::milliseconds ttl) {
+    const ModelReply reply = execute(node, {"SET", key, value, "PX", std::to_string(ttl.count())});
+    if (reply.kind == ModelReply::Kind::error) throw std::invalid_argument{reply.text};
+}
+
+void World::erase(std::size_t node, const std::string& key) { execute(node, {"DEL", key}); }
 
 void World::let_arrive() {
     const std::lock_guard lock{mutex_};
@@ -145,6 +191,10 @@ void World::let_arrive() {
 void World::serving(std::size_t node, Serving how) {
     const std::lock_guard lock{mutex_};
     nodes_.at(node).serving = how;
+}
+
+std::int64_t World::wall_us_of(std::size_t node) const {
+    return wall_us_at_zero + (clock.now().time_since_epoch() + nodes_.at(node).clock_ahead) / 1us;
 }
 
 void World::schedule(ManualClock::time_point at, Event event) {
@@ -220,12 +270,12 @@ void World::arrive(Event event) {
         parked_.push_back(std::move(event));
         return;
     }
-    std::optional<ScriptedReply> reply;
+    std::optional<ModelReply> reply;
     if (node.says && kind_of(event.request) != "TIME") reply = node.says(event.request);
     if (node.hides_time && kind_of(event.request) == "TIME") {
-        reply = ScriptedReply::error("NOPERM this user has no permissions to run the 'time' command");
+        reply = ModelReply::error("NOPERM this user has no permissions to run the 'time' command");
     }
-    if (!reply) reply = node.memory.execute(event.request, clock.now().time_since_epoch());
+    if (!reply) reply = execute(event.node, event.request);
     if (event.connection != node.connection) return;
     schedule(clock.now() + node.round_trip / 2,
              Event{Event::Kind::reply, event.node, event.connection, {}, *std::move(reply)});
@@ -362,15 +412,17 @@ void ScriptedTransport::tell(const World::Event& event, detail::TransportEvents&
         case World::Event::Kind::reply: break;
         case World::Event::Kind::arrival: return;
     }
+    using Kind = ModelReply::Kind;
+    const ModelReply& reply = event.reply;
+    std::deque<std::string> texts;
     std::vector<detail::Reply> elements;
-    for (const ScriptedReply& element : event.reply.elements) elements.push_back(plain(element));
-    detail::Reply reply = plain(event.reply);
-    reply.elements = elements;
-    events.on_reply(event.node, reply);
-}
-
-detail::Reply ScriptedTransport::plain(const ScriptedReply& reply) {
-    return {reply.kind, reply.integer, reply.text, {}};
+    if (reply.has_text) elements.push_back({Kind::text, 0, reply.text, {}});
+    for (const std::int64_t number : reply.elements) {
+        elements.push_back(reply.are_texts
+                               ? detail::Reply{Kind::text, 0, texts.emplace_back(std::to_string(number)), {}}
+                               : detail::Reply{Kind::integer, number, {}, {}});
+    }
+    events.on_reply(event.node, {reply.kind, reply.integer, reply.text, elements});
 }
 
 Options plain_options() {

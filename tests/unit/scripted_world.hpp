@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Runs the algorithm without sockets: a Transport over in-memory nodes, and a clock that advances only when a
-// thread waits or the test advances it.
+// thread waits or the test advances it. Each node is a ModelRedis.
 #pragma once
 
 #include <algorithm>
@@ -24,15 +24,31 @@
 
 #include "redlock/detail/base/clock_base.hpp"
 #include "redlock/detail/nodes/transport.hpp"
+#include "redlock/detail/testing/model_redis.hpp"
 #include "redlock/mutex.hpp"
 #include "redlock/redlock.hpp"
 #include "support/got.hpp"
-#include "unit/memory_node.hpp"
 
 namespace redlock::test {
 
 using namespace std::chrono_literals;
 using Nanoseconds = std::chrono::nanoseconds;
+using detail::ModelReply;
+
+// {"SET", "name", "token", "NX", "PX", "10000"}
+using Request = std::vector<std::string>;
+
+// Splits one whole RESP request into its arguments.
+[[nodiscard]] Request words_of(std::string_view bytes);
+
+// Returns the kind of a request: "acquire", "probe", the name of another script, or else its first argument.
+[[nodiscard]] std::string kind_of(const Request& request);
+
+// Returns the token in one of our requests.
+[[nodiscard]] std::string token_of(const Request& request);
+
+// What a wall clock that is right shows at time 0.
+inline constexpr std::int64_t wall_us_at_zero = 1'700'000'000'000'000;
 
 // All copies share one time. It starts at one hour, so that earlier time points exist.
 class ManualClock {
@@ -56,7 +72,7 @@ class ManualClock {
    private:
     struct Shared {
         std::atomic<std::int64_t> now_ns{3'600'000'000'000};
-        std::atomic<std::int64_t> wall_us{1'700'000'000'000'000};
+        std::atomic<std::int64_t> wall_us{wall_us_at_zero};
     };
     std::shared_ptr<Shared> shared_ = std::make_shared<Shared>();
 };
@@ -88,8 +104,9 @@ class World {
         Nanoseconds connect_time{0};
         detail::NodeInfo info{};
         // Overrides the node's reply, unless it returns nullopt.
-        std::function<std::optional<ScriptedReply>(const Request&)> says{};
-        MemoryNode memory{};
+        std::function<std::optional<ModelReply>(const Request&)> says{};
+        detail::ModelRedis redis{};
+        std::chrono::microseconds clock_ahead{0};  // its keys expire by that clock
 
         // The World maintains the remaining fields.
         Serving serving = Serving::yes;
@@ -158,8 +175,12 @@ class World {
     [[nodiscard]] std::vector<Handed> handed(const std::string& kind) const;
     [[nodiscard]] std::vector<Handed> handed_to(std::size_t node, const std::string& kind = {}) const;
     void forget_handed();
-    [[nodiscard]] std::optional<std::string> get(std::size_t node, const std::string& key) const;
-    [[nodiscard]] std::size_t count_holding(const std::string& key) const;
+    [[nodiscard]] std::optional<std::string> get(std::size_t node, const std::string& key);
+    [[nodiscard]] std::size_t count_holding(const std::string& key);
+    // Returns the number of keys, without the fencing counters.
+    [[nodiscard]] std::size_t count_locks(std::size_t node);
+    // Runs a command now, as another client would. It bypasses says() and handed().
+    ModelReply execute(std::size_t node, const Request& request);
     // Sets a key as another holder would.
     void put(std::size_t node, const std::string& key, const std::string& value,
              std::chrono::milliseconds ttl = 10s);
@@ -176,10 +197,13 @@ class World {
         std::size_t node = 0;
         std::uint64_t connection = 0;
         Request request{};
-        ScriptedReply reply{};
+        ModelReply reply{};
     };
 
     void serving(std::size_t node, Serving how);
+
+    // Call with the mutex held.
+    [[nodiscard]] std::int64_t wall_us_of(std::size_t node) const;
 
     // A request or a reply never overtakes an earlier one of its connection.
     void schedule(ManualClock::time_point at, Event event);
@@ -250,7 +274,6 @@ class ScriptedTransport : public detail::TransportBase {
 
    private:
     void tell(const World::Event& event, detail::TransportEvents& events);
-    static detail::Reply plain(const ScriptedReply& reply);
 
     World& world_;
     std::vector<std::string> names_;

@@ -137,7 +137,7 @@ TEST(OwnClock, a_lease_ends_before_its_keys_if_the_clock_rounds_up) {
     EXPECT_EQ(lock->remaining(), -(clock.now() - lock->expires_at()));
     EXPECT_LT(lock->remaining(), 3050ms - CoarseClock::tick);
 
-    while (world.count_holding("name") > 0) world.clock.advance(10ms);
+    while (world.count_holding("name") > 0) world.clock.advance(100us);
     EXPECT_FALSE(lock->owns_lock());
 }
 

@@ -160,7 +160,7 @@ TEST(TieBreak, a_stop_ends_it) {
     auto locks = connected_to(world);
     split_votes(world, 10s);
     std::stop_source stop;
-    world[0]->says = [&](const Request& request) -> std::optional<ScriptedReply> {
+    world[0]->says = [&](const Request& request) -> std::optional<ModelReply> {
         if (kind_of(request) == "probe") world.before_telling = [&] { stop.request_stop(); };
         return std::nullopt;
     };

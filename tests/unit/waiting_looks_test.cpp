@@ -104,9 +104,9 @@ TEST(WaitingLooks, waiters_retry_in_queue_order_when_a_lease_expires) {
         nodes.hold("another", 200ms);
         for (std::size_t i = 0; i < 3; ++i) {
             nodes.world[i]->round_trip = round;
-            nodes.world[i]->says = [rank](const Request& request) -> std::optional<ScriptedReply> {
+            nodes.world[i]->says = [rank](const Request& request) -> std::optional<ModelReply> {
                 if (kind_of(request) != "enlist") return std::nullopt;
-                return ScriptedReply::list({1, 200, rank, 7});
+                return ModelReply::numbers({1, 200, rank, 7});
             };
         }
         const auto waiter = nodes.client.start_lock("name", {.wait = 10s});

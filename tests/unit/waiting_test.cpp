@@ -17,7 +17,7 @@
 namespace redlock::test {
 namespace {
 
-using Answer = std::optional<ScriptedReply>;
+using Answer = std::optional<ModelReply>;
 
 void occupy(World& world, std::chrono::milliseconds ttl = 1h) {
     for (std::size_t i = 0; i < world.size(); ++i) world.put(i, "name", "another", ttl);
@@ -38,12 +38,12 @@ TEST(Waiting, a_wait_that_times_out_reports_why_it_could_not_join_the_queue) {
     for (const std::size_t i : {0U, 1U}) {
         world[i]->says = [](const Request& request) -> Answer {
             if (kind_of(request) != "enlist") return std::nullopt;
-            return ScriptedReply::error("FOREIGN the queue of resource 1 is not one of ours");
+            return ModelReply::error("FOREIGN the queue of resource 1 is not one of ours");
         };
     }
     world[2]->says = [](const Request& request) -> Answer {
         if (kind_of(request) != "enlist") return std::nullopt;
-        return ScriptedReply::number(1);
+        return ModelReply::number(1);
     };
     const auto lock = locks.lock("name", {.ttl = 10s, .wait = 1s});
     ASSERT_FALSE(lock);
@@ -63,7 +63,7 @@ TEST(Waiting, a_waiter_that_joins_late_gets_the_earlier_reason) {
         world[0]->round_trip = 20ms;
         world[0]->says = [&](const Request& request) -> Answer {
             if (kind_of(request) != "enlist") return std::nullopt;
-            return ScriptedReply::error(foreign);
+            return ModelReply::error(foreign);
         };
         const auto lock = locks.lock("name", {.ttl = 10s, .wait = wait});
         ASSERT_FALSE(lock);
@@ -86,8 +86,8 @@ TEST(Waiting, a_waiter_that_finds_it_free_on_joining_tries_at_once_even_with_an_
         for (std::size_t i = 0; i < count; ++i) {
             world[i]->says = [&](const Request& request) -> Answer {
                 if (kind_of(request) == "enlist") is_free = true;
-                if (kind_of(request) == "enlist") return ScriptedReply::number(0);
-                if (kind_of(request) == "acquire" && is_free) return ScriptedReply::ok();
+                if (kind_of(request) == "enlist") return ModelReply::number(0);
+                if (kind_of(request) == "acquire" && is_free) return ModelReply::ok();
                 return std::nullopt;
             };
         }
@@ -110,8 +110,8 @@ TEST(Waiting, R8_a_lock_that_seems_free_but_cannot_be_acquired_follows_the_retry
     world.put(4, "name", "another", 1h);
     for (std::size_t i = 0; i < 5; ++i) {
         world[i]->says = [i](const Request& request) -> Answer {
-            if (kind_of(request) == "enlist") return ScriptedReply::number(i < 3 ? 0 : 1);
-            if (kind_of(request) == "acquire" && i == 2) return ScriptedReply::error("LOADING it is");
+            if (kind_of(request) == "enlist") return ModelReply::number(i < 3 ? 0 : 1);
+            if (kind_of(request) == "acquire" && i == 2) return ModelReply::error("LOADING it is");
             return std::nullopt;
         };
     }
@@ -133,7 +133,7 @@ TEST(Waiting, R8_a_waiter_that_loses_to_quick_holders_does_not_back_off) {
     for (std::size_t i = 0; i < 3; ++i) {
         world.put(i, "name", "another", 1h);
         world[i]->says = [](const Request& request) -> Answer {
-            if (kind_of(request) == "enlist") return ScriptedReply::number(0);
+            if (kind_of(request) == "enlist") return ModelReply::number(0);
             return std::nullopt;
         };
     }
@@ -151,7 +151,7 @@ TEST(Waiting, a_waiter_that_rejoins_a_queue_has_a_new_name_there) {
     occupy(world);
     for (std::size_t i = 0; i < 3; ++i) {
         world[i]->says = [](const Request& request) -> Answer {
-            if (kind_of(request) == "enlist" || kind_of(request) == "delist") return ScriptedReply::number(1);
+            if (kind_of(request) == "enlist" || kind_of(request) == "delist") return ModelReply::number(1);
             return std::nullopt;
         };
     }
@@ -179,9 +179,9 @@ TEST(Waiting, R23_a_leaving_waiter_is_removed_even_if_the_script_was_unknown_and
         world[i]->says = [i](const Request& request) -> Answer {
             const std::string kind = kind_of(request);
             if (i == 0 && kind == "delist" && request[0] == "EVALSHA") {
-                return ScriptedReply::error("NOSCRIPT No matching script.");
+                return ModelReply::error("NOSCRIPT No matching script.");
             }
-            if (kind == "enlist" || kind == "delist") return ScriptedReply::number(1);
+            if (kind == "enlist" || kind == "delist") return ModelReply::number(1);
             return std::nullopt;
         };
     }
@@ -240,9 +240,9 @@ TEST(Waiting, R8_a_holder_with_a_huge_ttl_is_polled_at_the_usual_rate) {
     auto locks = connected_to(world, options);
     for (std::size_t i = 0; i < 3; ++i) {
         world[i]->says = [](const Request& request) -> Answer {
-            if (kind_of(request) == "acquire") return ScriptedReply::list({0, 1, 9'999'999'999'000});
-            if (kind_of(request) == "enlist") return ScriptedReply::list({1, 9'999'999'999'000, 0, 7});
-            return ScriptedReply::number(1);
+            if (kind_of(request) == "acquire") return ModelReply::numbers({0, 1, 9'999'999'999'000});
+            if (kind_of(request) == "enlist") return ModelReply::numbers({1, 9'999'999'999'000, 0, 7});
+            return ModelReply::number(1);
         };
     }
     const auto lock = locks.lock("name", {.ttl = 10s, .wait = 20s});
@@ -258,7 +258,7 @@ TEST(Waiting, R8_a_waiter_that_is_not_notified_tries_once_more_before_its_wait_e
     occupy(world, 990ms);
     for (std::size_t i = 0; i < 3; ++i) {
         world[i]->says = [](const Request& request) -> Answer {
-            if (kind_of(request) == "enlist" || kind_of(request) == "delist") return ScriptedReply::number(1);
+            if (kind_of(request) == "enlist" || kind_of(request) == "delist") return ModelReply::number(1);
             return std::nullopt;
         };
     }
