@@ -244,6 +244,25 @@ TEST_F(ModelAgainstRedis, agrees_on_readers_and_permits) {
     EXPECT_GT(notice_count_, 100U);
 }
 
+// After each random request, a writer and a reader ask whether they hold the key.
+TEST_F(ModelAgainstRedis, agrees_on_who_holds_a_watched_key) {
+    RequestSource source{13, /*has_readers=*/true};
+    const detail::Claim writing{{"red"}};
+    detail::Claim reading = writing;
+    reading.modes = "1";
+    const auto holds = [&](const detail::Claim& claim) {
+        return runs(detail::watch_command(claim, Token::parse("ours"))) && got_ == "1" ? 1 : 0;
+    };
+    int writes = 0;
+    int reads = 0;
+    for (int i = 0; i < 100'000 && std::min(writes, reads) < 20 && !HasFailure(); ++i) {
+        compare(source.next(), client_);
+        writes += holds(writing);
+        reads += holds(reading);
+    }
+    EXPECT_GE(std::min(writes, reads), 20);
+}
+
 // Each request finds the server full. If it is refused, it runs again with room, so that there are locks.
 TEST_F(ModelAgainstRedis, agrees_on_what_a_full_node_refuses) {
     RequestSource source{12, /*has_readers=*/true};
