@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # Tests the promises to users of earlier releases: their programs still work, and their clients work alongside
 # new ones. tests/consumer builds release_0_2.cpp with every other way of linking, release_0_3.cpp with the shared
-# library, the module and the single header, and release_0_4.cpp with the shared library.
+# library, the module and the single header, and the later ones with the shared library.
 
 # compat_test(<name> <second label> <command>...)
 function(compat_test name label)
@@ -10,12 +10,15 @@ function(compat_test name label)
                                                  SKIP_RETURN_CODE 77)
 endfunction()
 
-# compat_program(<name> <library>...)
-function(compat_program name)
+# compat_program(<name> <second label> <library>...)
+function(compat_program name label)
   redlock_program(redlock_compat_${name} COMPILED ${name}.cpp)
   target_compile_options(redlock_compat_${name} PRIVATE -O0 -g0)
   target_link_libraries(redlock_compat_${name} PRIVATE ${ARGN})
   add_dependencies(redlock_compat redlock_compat_${name})
+  if(label STREQUAL "gate")
+    add_dependencies(redlock_compat_gate redlock_compat_${name})
+  endif()
 endfunction()
 
 # frozen_program(<name> <second label> <library>...)
@@ -26,14 +29,16 @@ function(frozen_program name label)
       return()
     endif()
   endforeach()
-  compat_program(${name} ${ARGN})
+  compat_program(${name} ${label} ${ARGN})
   compat_test(${name} ${label} "${CMAKE_CURRENT_SOURCE_DIR}/with_node.sh" $<TARGET_FILE:redlock_compat_${name}>)
 endfunction()
 
 add_custom_target(redlock_compat)
+add_custom_target(redlock_compat_gate) # what the tests with the label "gate" need
 add_dependencies(redlock_compat redlock_clock_shim)
-compat_program(client)
-compat_program(far_nodes redlock_test_support)
+add_dependencies(redlock_compat_gate redlock_clock_shim)
+compat_program(client gate)
+compat_program(far_nodes compat redlock_test_support)
 
 foreach(name IN ITEMS release_0_2_components release_0_3_components)
   frozen_program(${name} gate redlock::asio redlock::prometheus redlock::tls)
@@ -53,7 +58,11 @@ foreach(release IN LISTS releases)
   set(name ${CMAKE_MATCH_1}_${CMAKE_MATCH_2})
   set(commit ${CMAKE_MATCH_3})
   set(format ${CMAKE_MATCH_4})
-  frozen_program(release_${name} gate)
+  if(name STREQUAL "0_4") # the gate has no time to compile it
+    frozen_program(release_${name} compat)
+  else()
+    frozen_program(release_${name} gate)
+  endif()
 
   set(label compat)
   if(release STREQUAL newest)

@@ -12,7 +12,7 @@ import select
 import statistics
 import sys
 
-from fleet_test import OLD_CLIENT, FleetCase, answer, ask, main, needs_format_3, send, uris_of, wait_until
+from fleet_test import FleetCase, answer, ask, main, needs_format_3, send, uris_of, wait_until
 
 FAR_NODES = sys.argv[6]
 NAMES = (f"orders/{number}" for number in itertools.count(100))
@@ -44,7 +44,7 @@ class FairnessCase(FleetCase):
 
     def old_client(self, *flags, uris=None):
         """Its clock is right, because the clocks order the queue."""
-        return self.start(OLD_CLIENT, uris or self.uris, *flags)
+        return super().old_client(*flags, uris=uris, hours_ahead=0)
 
     def show(self, figures):
         print(f"{self.id().removeprefix('__main__.')}: {figures}", flush=True)

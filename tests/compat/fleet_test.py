@@ -11,6 +11,7 @@ import concurrent.futures
 import os
 import select
 import shutil
+import signal
 import socket
 import struct
 import subprocess
@@ -36,6 +37,7 @@ def only_if(applies):
 
 
 needs_format_3 = only_if(FORMAT >= 3)  # readers, permits, marks and lists
+needs_format_5 = only_if(FORMAT >= 5)  # writes leading zeros, and head starts in waiters' numbers
 
 # These are the rights that each release documents, and those that docs/reference/upgrading.md adds.
 RIGHTS = ("on >secret ~orders/* ~{orders/* &redlock:* +set +get +del +exists +pttl +pexpire +time +eval +evalsha "
@@ -119,17 +121,21 @@ class FleetCase(unittest.TestCase):
         for node in self.nodes:
             self.assertEqual(query(node, "ACL", "SETUSER", "locks", *rights.split()), "+OK")
 
+    def start_client(self, program, flags, uris, hours_ahead):
+        clock = tempfile.mkdtemp(dir=self.folder) if hours_ahead else None
+        if clock:
+            set_clock(clock, hours_ahead)
+        return self.start(program, uris or self.uris, *flags, clock=clock)
+
     def old_client(self, *flags, uris=None, hours_ahead=1):
         """Its clock is wrong, so only a shared counter keeps the fencing tokens in order."""
-        clock = tempfile.mkdtemp(dir=self.folder)
-        set_clock(clock, hours_ahead)
-        return self.start(OLD_CLIENT, uris or self.uris, *flags, clock=clock)
+        return self.start_client(OLD_CLIENT, flags, uris, hours_ahead)
 
-    def new_client(self, *flags, uris=None):
+    def new_client(self, *flags, uris=None, hours_ahead=0):
         if IS_FORMAT_1:
             self.set_rights(MIGRATION_RIGHTS)
             flags += ("migrated",)
-        return self.start(NEW_CLIENT, uris or self.uris, *flags)
+        return self.start_client(NEW_CLIENT, flags, uris, hours_ahead)
 
     def both_orders(self):
         """Returns the functions that start a client of each release, in both orders."""
@@ -150,7 +156,7 @@ class FleetCase(unittest.TestCase):
         wait_until(lambda: query(self.nodes[0], "ZCARD", QUEUE) == f":{place}")
 
     def force_raise(self, holder):
-        """Makes a current client raise its ceiling, and returns that. All nodes then have it with a leading zero."""
+        """Makes a client of format 5 raise its ceiling, and returns that. All nodes have it with a leading zero."""
         wait_until(lambda: all(query(node, "EXISTS", NAME) == ":1" for node in self.nodes))
         first, last = self.nodes[0], self.nodes[-1]
         query(last, "SET", COUNTER, str(int(query(last, "GET", COUNTER)) + 1000))
@@ -185,7 +191,9 @@ class Fleet(FleetCase):
         for node, other in zip(self.nodes, self.nodes[1:] + self.nodes[:1]):
             before = int(query(node, "GET", COUNTER))
             query(node, "DEL", NAME)
-            wait_until(lambda: ask(rival, "try").startswith("contended") and int(query(node, "GET", COUNTER)) > before)
+            # A process of 0.5 whose attempts keep getting in the way only probes, so each attempt needs a new one.
+            wait_until(lambda: ask(self.old_client(), "try").startswith("contended")
+                       and int(query(node, "GET", COUNTER)) > before)
             wait_until(lambda: ask(holder, "extend") == "" and query(node, "GET", NAME) == query(other, "GET", NAME))
         self.assertGreater(int(ask(rival, "adopt", ask(holder, "detach"))), token)
         self.assertEqual(ask(rival, "extend"), "")
@@ -251,14 +259,16 @@ class Fleet(FleetCase):
         self.assertEqual(query(self.nodes[0], "ZCARD", QUEUE), ":1")
 
 
-class LeadingZero(FleetCase):
-    """An old client finds the counters as a raise leaves them. If its clock is behind, it has to count on from them.
-    Otherwise it takes the fast paths."""
+class NewLeadingZero(FleetCase):
+    """The other client finds the counters as a raise leaves them. If its clock is behind, it has to count on from
+    them. Otherwise it takes the fast paths."""
+
+    raising_client, other_client = FleetCase.new_client, FleetCase.old_client
 
     def setUp(self):
         super().setUp()
         self.start_nodes(3)
-        self.holder = self.new_client()
+        self.holder = self.raising_client(hours_ahead=0)
         int(ask(self.holder, "wait"))
         self.ceiling = self.force_raise(self.holder)
         wait_until(lambda: time.time() * 10**6 > self.ceiling)
@@ -269,14 +279,14 @@ class LeadingZero(FleetCase):
 
     def take_over(self, command, hours_ahead):
         self.release(self.holder)
-        old = self.old_client(hours_ahead=hours_ahead)
-        token = int(ask(old, command))
+        other = self.other_client(hours_ahead=hours_ahead)
+        token = int(ask(other, command))
         wait_until(lambda: all(query(node, "GET", COUNTER) == str(token) for node in self.nodes))
-        self.assertEqual(ask(old, "extend"), "")
-        return old, token
+        self.assertEqual(ask(other, "extend"), "")
+        return other, token
 
     def test_it_inspects_the_counter(self):
-        self.assertEqual(ask(self.old_client(), "counter"), str(self.ceiling))
+        self.assertEqual(ask(self.other_client(), "counter"), str(self.ceiling))
 
     def test_a_writer_counts_on(self):
         self.assertEqual(self.take_over("wait", -1)[1], self.ceiling + 1)
@@ -285,29 +295,65 @@ class LeadingZero(FleetCase):
         self.assertGreater(self.take_over("wait", 0)[1], self.ceiling)
 
     def test_an_adopter_counts_on(self):
-        old = self.old_client(hours_ahead=-1)
-        self.assertEqual(int(ask(old, "adopt", ask(self.holder, "detach"))), self.ceiling + 1)
-        self.assertEqual(ask(old, "extend"), "")
+        other = self.other_client(hours_ahead=-1)
+        self.assertEqual(int(ask(other, "adopt", ask(self.holder, "detach"))), self.ceiling + 1)
+        self.assertEqual(ask(other, "extend"), "")
 
     def test_an_extension_compares_the_number(self):
-        old, token = self.take_over("wait", -1)
+        other, token = self.take_over("wait", -1)
         for counter, result in (token, "^$"), (token + 1, "^lost"):
             for node in self.nodes:
                 query(node, "SET", COUNTER, f"0{counter}")
-            self.assertRegex(ask(old, "extend"), result)
+            self.assertRegex(ask(other, "extend"), result)
 
     @needs_format_3
     def test_a_reader_counts_on(self):
         self.assertEqual(self.take_over("read", -1)[1], self.ceiling + 1)
 
     @needs_format_3
-    def test_readers_share_a_floor_that_has_the_zero(self):
-        old, token = self.take_over("read", 0)
-        self.assertRegex(query(self.nodes[0], "GET", NAME), f"^redlock:readers 0{self.ceiling} ")
-        self.assertEqual(ask(old, "readers"), "1")
+    def test_readers_share_the_floor(self):
+        other, token = self.take_over("read", 0)
+        zero = "0" if FORMAT < 5 else ""  # earlier readers copy the counter's text
+        self.assertRegex(query(self.nodes[0], "GET", NAME), f"^redlock:readers {zero}{self.ceiling} ")
+        self.assertEqual(ask(other, "readers"), "1")
         self.assertEqual(int(ask(self.holder, "read")), token)
-        self.assertEqual(ask(old, "unlock"), "")
+        self.assertEqual(ask(other, "unlock"), "")
         self.release(self.holder)
+
+
+@needs_format_5
+class OldLeadingZero(NewLeadingZero):
+    raising_client, other_client = FleetCase.old_client, FleetCase.new_client
+
+
+@needs_format_5
+class WaitersNumbers(FleetCase):
+    """A waiter's number says how long a head start it needs. The client whose release notifies it leaves it that."""
+
+    def check(self, starts_holder, starts_waiter):
+        self.start_nodes(1)
+        node, holder, waiter = self.nodes[0], starts_holder(hours_ahead=0), starts_waiter("never_polls", hours_ahead=0)
+        token = int(ask(holder, "wait"))
+        self.enqueue(waiter)
+        waiter.send_signal(signal.SIGSTOP)
+        member = query(node, "EVAL", "return redis.call('ZRANGE', KEYS[1], 0, 0)[1]", "1", QUEUE)
+        channel, number = member.split()
+        head_start_ms, serial = divmod(int(number), 10**12)
+        self.assertIn(head_start_ms, range(5, 1001))
+        # Its own head start is too short to tell from a busy machine.
+        self.assertEqual(query(node, "ZREM", QUEUE, member), ":1")
+        query(node, "ZADD", QUEUE, str(time.time_ns() // 1000), f"{channel} {300 * 10**12 + serial}")
+        query(node, "PEXPIRE", QUEUE, "60000")
+        began = time.monotonic()
+        self.assertEqual(ask(holder, "unlock"), "")
+        self.assertGreater(int(ask(holder, "wait")), token)
+        self.assertGreater(time.monotonic() - began, 0.29)
+
+    def test_a_new_holder_yields_to_an_old_waiter(self):
+        self.check(self.new_client, self.old_client)
+
+    def test_an_old_holder_yields_to_a_new_waiter(self):
+        self.check(self.old_client, self.new_client)
 
 
 @needs_format_3

@@ -254,7 +254,7 @@ wrong_component)
 wrong_version)
     expect_refused 9
     expect_refused "0.$((${minor_version#0.} + 1))"
-    for earlier in 0.1 0.2 0.2.0 0.3 0.3.0 0.4 0.4.0; do
+    for earlier in 0.1 0.2 0.2.0 0.3 0.3.0 0.4 0.4.0 0.5 0.5.0; do
         configure -DREDLOCK_FROM=find_package -DCMAKE_PREFIX_PATH="$REDLOCK_PREFIX" -DREDLOCK_WANTED=$earlier
     done
     ;;
@@ -406,7 +406,7 @@ pkg_config)
     programs=(consumer)
     if [[ ${SHARED:-} == ON ]]; then
         # The shared library must also export what later releases added.
-        for name in release_0_3 release_0_4; do
+        for name in release_0_3 release_0_4 release_0_5; do
             "${compile[@]}" "-std=${STANDARDS%%,*}" "${flags[@]}" -c "$here/../compat/$name.cpp" -o "$scratch/$name.o"
             "$CXX" "$scratch/$name.o" "${libraries[@]}" -o "$scratch/$name"
             programs+=("$name")
