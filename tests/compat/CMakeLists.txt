@@ -58,11 +58,7 @@ foreach(release IN LISTS releases)
   set(name ${CMAKE_MATCH_1}_${CMAKE_MATCH_2})
   set(commit ${CMAKE_MATCH_3})
   set(format ${CMAKE_MATCH_4})
-  if(name STREQUAL "0_4") # the gate has no time to compile it
-    frozen_program(release_${name} compat)
-  else()
-    frozen_program(release_${name} gate)
-  endif()
+  frozen_program(release_${name} gate)
 
   set(label compat)
   if(release STREQUAL newest)
