@@ -2,6 +2,7 @@
 #include "memory/system_calls.hpp"
 
 #include <sys/ptrace.h>
+#include <sys/socket.h>
 #include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -18,7 +19,7 @@ constexpr int cannot_trace = 77;
 
 // Returns nothing for the calls that only some systems need: a clock without a vDSO, and the portable way to
 // notice a fork.
-[[nodiscard]] std::string name_of(std::uint64_t call) {
+[[nodiscard]] std::string name_of(std::uint64_t call, std::uint64_t fourth_argument) {
     switch (call) {
         case SYS_clock_gettime: return {};
 #ifdef REDLOCK_POSIX
@@ -29,7 +30,8 @@ constexpr int cannot_trace = 77;
 #endif
         case SYS_ppoll: return "poll";
         case SYS_sendto: return "send";
-        case SYS_recvfrom: return "recv";
+        case SYS_recvfrom: return (fourth_argument & MSG_PEEK) != 0 ? "peek" : "recv";
+        case SYS_futex: return "futex";
         case SYS_getrandom: return "getrandom";
         default: return std::to_string(call);
     }
@@ -64,10 +66,11 @@ std::vector<SystemCalls> system_calls_between_marks(const std::function<void()>&
         __ptrace_syscall_info info{};
         ::ptrace(PTRACE_GET_SYSCALL_INFO, child, sizeof info, &info);
         if (info.op != PTRACE_SYSCALL_INFO_ENTRY) continue;
-        const std::uint64_t call = info.entry.nr;  // NOLINT(*-union-access)
-        if (call == SYS_getppid) {
+        const auto& entry = info.entry;  // NOLINT(*-union-access)
+        if (entry.nr == SYS_getppid) {
             spans.emplace_back();
-        } else if (const std::string name = name_of(call); !spans.empty() && !name.empty()) {
+        } else if (const std::string name = name_of(entry.nr, entry.args[3]);
+                   !spans.empty() && !name.empty()) {
             ++spans.back()[name];
         }
     }
