@@ -127,7 +127,7 @@ TEST(AsyncExecutor, R18_work_that_it_waits_for_may_destroy_the_redlock) {
 TEST(AsyncExecutor, R15_a_blocking_executor_does_not_delay_renewals) {
     Cluster cluster{1};
     auto locks = connect_to(cluster);
-    const auto renewed = locks.lock("renewed", {.ttl = 1s, .wait = patience, .renew = true}).value();
+    const auto renewed = locks.lock("renewed", {.ttl = 3s, .wait = patience, .renew = true}).value();
     const AsyncOptions at_once = inline_executor();
     std::atomic<bool> is_done{false};
     const auto work = [&]() -> Task<> {

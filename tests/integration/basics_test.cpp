@@ -56,7 +56,7 @@ TEST_P(Basics, a_lock_that_nobody_extends_expires_and_another_gets_it) {
     options.drift_floor = 0ms;
     auto ours = connect_to(cluster, options);
     auto theirs = connect_to(cluster, options);
-    auto lock = ours.try_lock("name", 300ms);
+    auto lock = ours.lock("name", {.ttl = 300ms, .wait = patience});
     ASSERT_TRUE(lock) << lock.error().message();
     const auto next = theirs.lock("name", {.ttl = 60s, .wait = 30s});
     ASSERT_TRUE(next) << next.error().message();

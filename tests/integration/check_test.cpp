@@ -144,7 +144,7 @@ TEST(Check, Finds_nodes_that_are_not_independent_masters) {
     tcp.tcp = true;
     Cluster cluster{2, tcp};
     ServerOptions clustered = tcp;
-    clustered.arguments = {"--cluster-enabled", "yes"};
+    clustered.is_cluster_member = true;
     RedisServer member{clustered};
     cluster[1].query({"REPLICAOF", "127.0.0.1", "1"});
     const CheckReport report =
@@ -166,21 +166,22 @@ TEST(Check, Hung_nodes_delay_it_no_longer_than_its_time_limit) {
     Cluster cluster{5, durable};
     Options options = patient();
     options.connect_timeout = 1s;
-    options.node_timeout = 200ms;
+    options.node_timeout = 800ms;
     Redlock locks{cluster.uris(), options};
     warm_up(locks);
     cluster.pause_first(2);
     const auto report = locks.check().value();
     for (const std::size_t i : {0U, 1U}) {
         EXPECT_EQ(found(report, Code::no_answer, i).severity, Severity::error) << report;
-        EXPECT_THAT(found(report, Code::no_answer, i).what, ContainsRegex("no answer within 1[0-9]{3} ms"));
+        EXPECT_THAT(found(report, Code::no_answer, i).what,
+                    ContainsRegex("no answer within [12][0-9]{3} ms"));
     }
     for (const std::size_t i : {2U, 3U, 4U}) EXPECT_TRUE(report.nodes[i].has_answered) << report;
     // Now the nodes hang before the client has connected.
     const CheckReport fresh = check_of(cluster.uris(), options);
     for (const std::size_t i : {0U, 1U}) EXPECT_FALSE(fresh.nodes[i].has_answered) << fresh;
     for (const std::size_t i : {2U, 3U, 4U}) EXPECT_TRUE(fresh.nodes[i].has_answered) << fresh;
-    EXPECT_TRUE(got(locks.try_lock("name", 60s)));
+    EXPECT_TRUE(got(locks.lock("name", {.wait = patience})));
     cluster.resume_all();
 }
 
@@ -213,7 +214,7 @@ TEST(Check, A_node_that_hangs_midway_does_not_affect_the_others) {
     });
     Options options = patient();
     options.backlog = 16;
-    options.node_timeout = 200ms;
+    options.node_timeout = 800ms;
     options.connect_timeout = 20s;
     Redlock locks{{cluster[0].uri(), cluster[1].uri(), node.uri()}, options};
     warm_up(locks);

@@ -117,7 +117,7 @@ TEST(ConnectionBackoff, R22_a_timeout_counts_for_as_long_as_it_took) {
 
 TEST(ConnectionBackoff, R22_a_connect_right_after_a_timeout_is_not_promising) {
     const FakeNode node = scripted_node([](const Request& /*request*/) { return Answer{}; });
-    DrivenTransport driven{{node.uri()}, {.connect_timeout = 500ms}};
+    DrivenTransport driven{{node.uri()}, {.connect_timeout = 1s}};
     ASSERT_EQ(driven.connect(), Sent::connecting);
     ASSERT_TRUE(driven.poll_until([&] { return driven.downs.size() == 1; }));
     ASSERT_TRUE(eventually(patience, [&] { return driven.connect() == Sent::connecting; }));

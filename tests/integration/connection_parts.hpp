@@ -20,6 +20,9 @@ namespace redlock::test {
 
 using namespace std::chrono_literals;
 
+// Each sentinel and each address gets only a share of this, and that share must outlast a stall.
+inline constexpr std::chrono::seconds time_to_connect{3};
+
 // One transport and all its events.
 class DrivenTransport final : private redlock::detail::TransportEvents {
    public:
@@ -28,7 +31,8 @@ class DrivenTransport final : private redlock::detail::TransportEvents {
         std::string text;
     };
 
-    explicit DrivenTransport(const std::vector<std::string>& uris, const Options& options = {})
+    explicit DrivenTransport(const std::vector<std::string>& uris,
+                             const Options& options = {.connect_timeout = time_to_connect})
         : transport_{endpoints(uris), options} {}
 
     hiredis::Transport& transport() { return transport_; }
@@ -98,17 +102,11 @@ class DrivenTransport final : private redlock::detail::TransportEvents {
 
 // Sets a backoff so long that a test can tell whether there was one.
 [[nodiscard]] inline Options waits_long() {
-    Options options;
-    options.reconnect_min = options.reconnect_max = 1h;
-    return options;
+    return {.connect_timeout = time_to_connect, .reconnect_min = 1h, .reconnect_max = 1h};
 }
 
 // Sets the shortest backoff.
-[[nodiscard]] inline Options tries_often() {
-    Options options;
-    options.reconnect_min = options.reconnect_max = 1ms;
-    return options;
-}
+[[nodiscard]] inline Options tries_often() { return {.reconnect_min = 1ms, .reconnect_max = 1ms}; }
 
 [[nodiscard]] inline bool says(const Request& request, std::string_view first, std::string_view second = {}) {
     return !request.empty() && request[0] == first &&

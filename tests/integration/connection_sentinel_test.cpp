@@ -83,10 +83,8 @@ TEST(Sentinel, if_none_is_usable_the_reason_says_why) {
     FakeSentinel ignorant{{}};
     FakeSentinel guarded{{.port = 1, .password = "secret"}};
     FakeSentinel hung{{.is_silent = true}};
-    Options options = waits_long();
-    options.connect_timeout = 200ms;
     const auto fault_with = [&](const std::string& uri) {
-        DrivenTransport driven{{uri}, options};
+        DrivenTransport driven{{uri}, waits_long()};
         EXPECT_FALSE(driven.comes_up()) << uri;
         return driven.downs.empty() ? "" : driven.downs[0].text;
     };
@@ -308,7 +306,7 @@ TEST(Sentinel, R25_a_release_is_sent_at_once_though_the_sentinels_are_hung) {
     options.restart_quarantine = 0ms;
     options.fencing = options.notify = options.ask_nodes = false;
     auto locks = std::make_unique<Redlock>(Endpoints{sentinel_uri({sentinel.place()})}, options);
-    auto lock = locks->try_lock("name", 1h);
+    auto lock = locks->lock("name", {.ttl = 1h, .wait = patience});
     ASSERT_TRUE(lock) << lock.error().message();
     sentinel.say({.is_silent = true});
     const std::size_t before = master.count("EVAL");

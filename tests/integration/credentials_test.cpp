@@ -153,7 +153,7 @@ TEST(CredentialsTrouble, a_hung_callback_affects_only_its_node_and_is_called_onc
     Cluster cluster = guarded(3);
     Vault vault{"first-secret"};
     Options options = vault.options();
-    options.connect_timeout = 500ms;  // no other connect takes that long
+    options.connect_timeout = 1s;  // no other connect takes that long
     options.reconnect_min = options.reconnect_max = 1ms;
     vault.close(Endpoint{cluster[2].uri()}.display());
     Redlock locks{cluster.uris(), options};
@@ -162,7 +162,7 @@ TEST(CredentialsTrouble, a_hung_callback_affects_only_its_node_and_is_called_onc
         auto lock = locks.try_lock("name", 60s);
         EXPECT_TRUE(lock) << lock.error().message();
         if (lock) detail = lock->nodes()[2].detail;
-        return detail == "no credentials within 500 ms";
+        return detail == "no credentials within 1000 ms";
     })) << detail;
     // While the callable hangs, several waits come and go. Each opens a connection for notices.
     for (int i = 0; i < 3; ++i) {
@@ -272,7 +272,7 @@ TEST(CredentialsTrouble, a_call_may_outlive_its_redlock) {
         options.connect_timeout = 50ms;
         Redlock locks{cluster.uris(), options};
         EXPECT_FALSE(got(locks.try_lock("name", 60s)));
-        EXPECT_EQ(vault.running(), 1);
+        EXPECT_TRUE(eventually(patience, [&] { return vault.running() == 1; }));
     }
     EXPECT_GT(vault.owners(), 1) << "the running call must keep the callback alive";
     vault.open();

@@ -146,7 +146,7 @@ TEST(Majority, if_killed_while_a_lock_is_held_the_destructor_returns_quickly_and
     Cluster cluster{3};
     std::optional<Redlock> locks = connect_to(cluster, brisk());
     warm_up(*locks);
-    std::optional<Lock> lock = locks->try_lock("name", 60s).value();
+    std::optional<Lock> lock = locks->lock("name", {.ttl = 60s, .wait = patience}).value();
     cluster.kill_first(3);
     const auto extended = lock->extend(60s);
     ASSERT_FALSE(extended);

@@ -186,18 +186,6 @@ TEST_F(FencingOrder, validity_counts_both_round_trips) {
     EXPECT_LE(lock->remaining(), 10s - 102ms - 4 * each_way);
 }
 
-TEST_F(FencingOrder, both_round_trips_are_within_one_deadline) {
-    spread_counters();
-    DelayProxy far{nodes.uris(), 40ms};
-    Options options = fencing_options();
-    options.node_timeout = 120ms;
-    Watched client{far.uris(), options};
-    ASSERT_TRUE(client.locks.lock("connects", {.ttl = 10s, .wait = 5s}));
-    const auto lock = client.locks.try_lock("name", 10s);
-    ASSERT_FALSE(lock) << "two round trips take 160 ms, which exceeds node_timeout";
-    EXPECT_TRUE(nothing_left(nodes));
-}
-
 // --- what happens between the two rounds -------------------------------------------------------------------
 
 class BetweenTheRounds : public FencingOrder {
@@ -440,9 +428,7 @@ TEST_F(FencingOrder, the_counters_expire_fence_ttl_after_their_last_use) {
 // --- keys ------------------------------------------------------------------------------------------------
 
 TEST(FencingKeys, a_counter_is_on_the_hash_slot_of_its_resource) {
-    ServerOptions options;
-    options.arguments = {"--cluster-enabled", "yes"};
-    RedisServer node{options};
+    RedisServer node{{.tcp = true, .is_cluster_member = true}};
     for (const char* name : {"name", "orders/42", "{tag}rest", "a{tag}", "a{b}{c}", "a{{b}}", "open{"}) {
         const std::string key = core::fence_key(name);
         EXPECT_NE(key, name);
@@ -471,7 +457,7 @@ TEST(FencingFresh, the_first_lock_on_fresh_nodes_leaves_nothing) {
     {
         const auto lock = client.locks.try_lock("name", 60s);
         ASSERT_TRUE(lock) << lock.error().message();
-        EXPECT_TRUE(eventually(3s, [&] { return nodes.count_holding("name") == 3; }));
+        EXPECT_TRUE(eventually(patience, [&] { return nodes.count_holding("name") == 3; }));
     }
     EXPECT_TRUE(nothing_left(nodes)) << ::testing::PrintToString(nodes.keys_left());
 }

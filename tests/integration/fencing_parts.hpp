@@ -88,11 +88,7 @@ namespace redlock::test {
 void teach(Cluster& nodes);
 
 /// Long timeouts, since these tests check numbers and not times.
-[[nodiscard]] inline Options fencing_options() {
-    Options options;
-    options.node_timeout = 1s;
-    return options;
-}
+[[nodiscard]] inline Options fencing_options() { return {.node_timeout = 5s}; }
 
 struct Watched {
     std::shared_ptr<SentRequests> sent = std::make_shared<SentRequests>();

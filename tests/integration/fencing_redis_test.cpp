@@ -612,7 +612,7 @@ TEST_F(FencedRedis, a_read_has_the_limits_of_Lua) {
 }
 
 TEST(FenceSideKey, R50_is_in_the_hash_slot_of_its_fence) {
-    RedisServer member{{.arguments = {"--cluster-enabled", "yes"}}};
+    RedisServer member{{.tcp = true, .is_cluster_member = true}};
     const auto slot_of = [&](const std::string& key) {
         return member.query({"CLUSTER", "KEYSLOT", key}).number();
     };

@@ -23,16 +23,17 @@ using namespace std::chrono_literals;
 // Gives every node time to answer, however busy the machine is.
 [[nodiscard]] inline Options patient() {
     Options options;
-    options.node_timeout = 5s;
+    options.node_timeout = options.connect_timeout = 5s;
     options.reconnect_max = 50ms;
     options.retry = {.base = 2ms, .cap = 50ms};
     return options;
 }
 
-// Short timeouts, for tests that have to wait for a quorum that does not answer.
+// Only for tests that wait for nodes that hang. A stall can fail any call that has no `wait`.
 [[nodiscard]] inline Options brisk() {
     Options options = patient();
     options.node_timeout = 300ms;
+    options.connect_timeout = 1s;
     return options;
 }
 

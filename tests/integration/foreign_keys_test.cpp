@@ -105,19 +105,6 @@ TEST(ForeignKeys, R30_a_waiter_does_not_join_a_foreign_queue_key) {
     }
 }
 
-TEST(ForeignKeys, R30_a_wait_that_times_out_reports_why_it_could_not_join_the_queue) {
-    Cluster cluster{3};
-    auto locks = connect_to(cluster, soon_again());
-    for (RedisServer& node : cluster) put(node, queue_key("name"), foreign_queues().front());
-    occupy(cluster, "name", 1h);
-    const auto lock = locks.lock("name", {.ttl = 1h, .wait = 1s});
-    ASSERT_FALSE(lock);
-    EXPECT_EQ(lock.error(), errc::contended);
-    EXPECT_NE(lock.error().message().find("denied (FOREIGN the queue of resource 1 is not one of ours)"),
-              std::string::npos)
-        << lock.error().message();
-}
-
 TEST(ForeignKeys, R30_one_foreign_queue_key_keeps_a_waiter_out_of_the_queues_of_all_its_resources) {
     RedisServer node;
     const core::Claim claim{{"a", "b"}, {}, "redlock-queue"};

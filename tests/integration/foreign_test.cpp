@@ -78,7 +78,7 @@ TEST(Names, may_hold_any_bytes_and_be_large) {
 TEST(Names, R24_two_uris_of_one_server_have_one_vote) {
     RedisServer server{{.tcp = true}};
     RedisServer other;
-    Redlock locks{{server.uri(), server.tcp_uri(), other.uri()}, brisk()};
+    Redlock locks{{server.uri(), server.tcp_uri(), other.uri()}, patient()};
     {
         auto lock = locks.try_lock("name", 60s);
         ASSERT_TRUE(lock) << lock.error().message();

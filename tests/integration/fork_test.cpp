@@ -226,7 +226,7 @@ TEST(Fork, the_child_may_destroy_a_mutex_that_a_thread_of_the_parent_waits_for) 
 TEST(Fork, the_child_may_destroy_what_it_inherited_while_a_thread_of_the_library_ran_in_the_parent) {
     Cluster cluster{3};
     auto locks = std::make_unique<Redlock>(connect_to(cluster));
-    std::optional<Lock> lock = locks->lock("name", {.ttl = 600ms, .renew = true}).value();
+    std::optional<Lock> lock = locks->lock("name", {.ttl = 60s, .renew = true}).value();
     const auto lost = lock->lost();
     for (int i = 0; i < 10; ++i) {
         const auto destroyed = in_child([&] {

@@ -201,11 +201,11 @@ TEST_F(Granting, R55_a_reader_behind_a_writer_learns_that_the_nodes_are_unreacha
 }
 
 TEST_F(Granting, R54_far_nodes_serve_first_readers_and_confirm_their_destructors) {
-    const DelayProxy far{cluster.uris(), 40ms};
+    const DelayProxy far{cluster.uris(), 160ms};
     const auto recorder = std::make_shared<Releases>();
     Redlock locks{far.uris(), {.connect_timeout = 10s, .observer = recorder}};
     Burst burst;
-    for (int i = 0; i < 5; ++i) spawn(burst.call(locks, shared("catalog"), {.ttl = 60s, .wait = 300ms}));
+    for (int i = 0; i < 5; ++i) spawn(burst.call(locks, shared("catalog"), {.ttl = 60s, .wait = 1200ms}));
     while (burst.ended < 5) locks.run_for(1ms);
     ASSERT_EQ(burst.held.size(), 5U);
     burst.held.clear();

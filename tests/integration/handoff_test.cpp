@@ -34,7 +34,7 @@ void write_whole(const std::string& path, const std::string& text) {
 }
 
 // The other process runs this same program, and finds its task in a directory that the environment names. It
-// adopts the lock, reports the result, extends the lock, and unlocks it when the test asks for that.
+// adopts the lock, extends it, reports the result, and unlocks it when the test asks for that.
 class Peer : public testing::Environment {
    public:
     void SetUp() override {
@@ -47,16 +47,15 @@ class Peer : public testing::Environment {
         std::istringstream uris{read_all(directory + "uris")};
         const std::vector<std::string> nodes{std::istream_iterator<std::string>{uris}, {}};
         Redlock locks{nodes, holding_options()};
-        auto lock = locks.adopt(Handoff::parse(read_all(directory + "handoff")), 2s);
+        auto lock = locks.adopt(Handoff::parse(read_all(directory + "handoff")), 2min);
         if (!lock) {
             write_whole(directory + "adopted", lock.error().message());
             return false;
         }
+        lock->extend(10min).value();
         write_whole(directory + "adopted", "fence " + std::to_string(lock->fencing_token()));
-        const bool was_asked_to_unlock = eventually(patience, [&] {
-            if (lock->remaining() < 1500ms) lock->extend(2s).value();
-            return std::filesystem::exists(directory + "unlock");
-        });
+        const bool was_asked_to_unlock =
+            eventually(patience, [&] { return std::filesystem::exists(directory + "unlock"); });
         return was_asked_to_unlock && lock->owns_lock() && lock->unlock();
     }
 };
@@ -97,16 +96,18 @@ class PeerProcess {
 
 TEST(HandoffTest, Another_process_takes_over_and_nobody_gets_the_lock_in_between) {
     Nodes nodes{3};
-    auto lock = nodes.hold_everywhere({.ttl = 10s, .renew = true});
+    auto lock = nodes.hold_everywhere({.ttl = 60s, .renew = true});
     Contender contender{nodes.cluster.uris(), "name", [] { return true; }};
     const Handoff handoff = lock.detach();
     EXPECT_FALSE(lock.owns_lock());
-    EXPECT_GT(handoff.remaining, 5s);
+    EXPECT_GT(handoff.remaining, 30s);
     PeerProcess other{nodes.cluster.uris(), handoff.str()};
     EXPECT_EQ(other.adopted(), "fence " + std::to_string(handoff.fencing_tokens.at(0)));
-    // This lasts well beyond the ttl of the adoption, so the other process must have extended the lock.
-    EXPECT_TRUE(never_within(2500ms, [&] { return contender.is_in(); }));
-    EXPECT_GT(contender.attempts(), 100U);
+    const unsigned before = contender.attempts();
+    EXPECT_TRUE(
+        eventually(patience, [&] { return contender.is_in() || contender.attempts() > before + 20; }));
+    EXPECT_FALSE(contender.is_in());
+    EXPECT_TRUE(eventually(patience, [&] { return nodes.cluster[0].pttl("name") > 5min; }));
     for (const auto& value : nodes.cluster.values("name")) EXPECT_EQ(value, handoff.token.str());
     EXPECT_TRUE(other.unlock());
     EXPECT_TRUE(eventually(patience, [&] { return contender.is_in(); }));
@@ -125,7 +126,7 @@ TEST(HandoffTest, Another_process_learns_that_the_lock_is_gone) {
 
 TEST(HandoffTest, Detach_stops_renewal_and_unlocks_nothing) {
     Nodes nodes{3};
-    auto lock = nodes.hold_everywhere({.ttl = 500ms, .renew = true});
+    auto lock = nodes.hold_everywhere(renewing);
     const Handoff handoff = lock.detach();
     EXPECT_FALSE(lock.owns_lock());
     EXPECT_EQ(lock.unlock().error(), errc::lost);
@@ -139,18 +140,18 @@ TEST(HandoffTest, Detach_stops_renewal_and_unlocks_nothing) {
 TEST(HandoffTest, A_renewal_still_in_progress_does_not_cut_the_next_holder_short) {
     Cluster cluster{3};
     DelayProxy proxy{cluster.uris(), 0ms};
-    Redlock far{proxy.uris(), holding_options()};
+    Redlock far{proxy.uris(), holding_options(1s)};
     Redlock near{cluster.uris(), holding_options()};
-    auto lock = far.try_lock("name", 5s).value();
-    ASSERT_TRUE(lock.extend(5s));
+    auto lock = far.lock("name", {.ttl = 20s, .wait = patience}).value();
+    ASSERT_TRUE(lock.extend(20s));
     for (std::size_t i = 0; i < 3; ++i) proxy.hang(i, Direction::to_node);
-    EXPECT_EQ(lock.extend(5s).error(), errc::unknown);
-    auto adopted = near.adopt(lock.detach(), 30s);
+    EXPECT_EQ(lock.extend(20s).error(), errc::unknown);
+    auto adopted = near.adopt(lock.detach(), 10min);
     ASSERT_TRUE(adopted);
     for (std::size_t i = 0; i < 3; ++i) proxy.resume(i);
     const auto quorum_ends_early = [&] {
         std::size_t early = 0;
-        for (auto& node : cluster) early += node.pttl("name").value_or(0ms) < adopted->remaining() ? 1 : 0;
+        for (auto& node : cluster) early += node.pttl("name").value_or(0ms) < 5min ? 1 : 0;
         return early >= 2;
     };
     EXPECT_TRUE(never_within(300ms, quorum_ends_early));
@@ -172,10 +173,11 @@ TEST(HandoffTest, Several_resources_are_handed_over_as_one) {
 
 TEST(HandoffTest, An_adopted_lock_is_watched_like_any_other) {
     Nodes nodes{3};
-    auto lock = nodes.locks.try_lock("name", 10s).value();
-    auto adopted = nodes.locks.adopt(lock.detach(), 300ms).value();
-    EXPECT_LE(adopted.remaining(), 300ms);
+    auto lock = nodes.locks.try_lock("name", 1h).value();
+    auto adopted = nodes.locks.adopt(lock.detach(), 60s).value();
+    EXPECT_LE(adopted.remaining(), 60s);
     const auto lost = adopted.lost();
+    static_cast<void>(adopted.extend(50ms));
     EXPECT_TRUE(eventually(patience, [&] { return lost.stop_requested(); }));
     EXPECT_FALSE(adopted.owns_lock());
 }
@@ -194,8 +196,8 @@ TEST(HandoffTest, A_wrong_token_is_lost_and_disturbs_nobody) {
 }
 
 TEST(HandoffTest, The_outcome_is_unknown_if_too_few_nodes_answer) {
-    Nodes nodes{3};
-    auto lock = nodes.hold_everywhere({.ttl = 60s});
+    Nodes nodes{3, holding_options(1s)};
+    auto lock = nodes.hold_everywhere({.ttl = 60s, .wait = patience});
     const Handoff handoff = lock.detach();
     nodes.cluster.pause_first(2);
     EXPECT_EQ(nodes.locks.adopt(handoff, 60s).error(), errc::unknown);
@@ -212,20 +214,12 @@ TEST(HandoffTest, The_outcome_is_unknown_if_too_few_nodes_answer) {
 
 TEST(HandoffTest, An_adopted_lock_can_be_renewed) {
     Nodes nodes{3};
-    const Handoff handoff = nodes.hold_everywhere({.ttl = 500ms}).detach();
-    auto adopted = nodes.locks.adopt(handoff, {.ttl = 500ms, .renew = true}).value();
-    const auto is_lost = [&] { return !adopted.owns_lock(); };
-    EXPECT_TRUE(never_within(1500ms, is_lost));
-    EXPECT_TRUE(adopted.unlock());
-}
-
-TEST(HandoffTest, A_lock_adopted_by_token_alone_can_be_renewed) {
-    Nodes nodes{3};
-    const Token token = nodes.hold_everywhere({.ttl = 500ms}).detach().token;
-    auto adopted = nodes.locks.adopt("name", token, {.ttl = 500ms, .renew = true}).value();
-    const auto is_lost = [&] { return !adopted.owns_lock(); };
-    EXPECT_TRUE(never_within(1500ms, is_lost));
-    EXPECT_TRUE(adopted.unlock());
+    const auto handed = [&](const char* name) { return nodes.locks.try_lock(name, 60s).value().detach(); };
+    const Lock adopted = nodes.locks.adopt(handed("a"), renewing).value();
+    const Lock by_token = nodes.locks.adopt("b", handed("b").token, renewing).value();
+    const auto since = LeaseClock::now();
+    EXPECT_TRUE(is_renewed(adopted, since));
+    EXPECT_TRUE(is_renewed(by_token, since));
 }
 
 TEST(HandoffTest, Adopting_by_token_alone_gives_a_larger_fencing_token) {

@@ -36,7 +36,7 @@ void await_renewal(const Lock& lock, std::chrono::microseconds left) {
 TEST(HoldingExtend, R33_two_threads_that_extend_during_renewal_get_the_ttl_they_asked_for) {
     Nodes nodes{3};
     Outcome outcome;
-    for (int n = 0; n < 300; ++n) {
+    for (int n = 0; n < 3000 && outcome.successes < 300; ++n) {
         auto lock = nodes.locks.lock("name " + std::to_string(n), {.ttl = 30ms, .renew = true});
         if (!lock) continue;
         std::barrier together{2};
@@ -50,7 +50,7 @@ TEST(HoldingExtend, R33_two_threads_that_extend_during_renewal_get_the_ttl_they_
         other.join();
         EXPECT_LT(lock->remaining(), 60s);
     }
-    EXPECT_GT(outcome.successes, 100U);
+    EXPECT_GE(outcome.successes, 300U);
     EXPECT_EQ(outcome.broken_promises, 0U);
 }
 

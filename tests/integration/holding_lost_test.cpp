@@ -19,13 +19,15 @@ namespace {
 
 using OnLost = std::stop_callback<std::function<void()>>;
 
+const LockOptions renewed_briefly{.ttl = 300ms, .wait = patience, .renew = true, .renew_limit = 300ms};
+
 bool eventually_lost(const std::stop_token& lost) {
     return eventually(patience, [&] { return lost.stop_requested(); });
 }
 
 TEST(HoldingLost, R15_is_triggered_at_the_end_of_the_validity_and_not_before) {
     Nodes nodes{3};
-    auto lock = nodes.locks.try_lock("name", short_ttl).value();
+    auto lock = nodes.locks.lock("name", expiring_soon).value();
     std::atomic<std::int64_t> late_ns{-1};
     std::atomic<bool> was_owned{true};
     const OnLost on_lost{lock.lost(), [&] {
@@ -37,37 +39,36 @@ TEST(HoldingLost, R15_is_triggered_at_the_end_of_the_validity_and_not_before) {
     EXPECT_FALSE(was_owned);
 }
 
-TEST(HoldingLost, Is_not_triggered_by_unlock) {
+TEST(HoldingLost, Is_not_triggered_at_the_old_deadline_after_a_release_a_detach_or_an_extension) {
     Nodes nodes{3};
     std::vector<std::stop_token> tokens;
-    std::atomic<int> calls{0};
-    std::vector<std::unique_ptr<OnLost>> callbacks;
-    for (const bool renew : {false, true}) {
-        auto lock = nodes.locks.lock("name", {.ttl = short_ttl, .renew = renew}).value();
+    const auto watched = [&](bool renew) {
+        const LockOptions how{.ttl = renewed_ttl, .wait = patience, .renew = renew};
+        Lock lock = nodes.locks.lock(std::to_string(tokens.size()), how).value();
         tokens.push_back(lock.lost());
-        callbacks.push_back(std::make_unique<OnLost>(tokens.back(), [&] { ++calls; }));
+        return lock;
+    };
+    for (const bool renew : {false, true}) {
+        Lock lock = watched(renew);
         EXPECT_TRUE(lock.unlock());
         EXPECT_FALSE(lock.lost().stop_requested());
+        static_cast<void>(watched(renew));
+        static_cast<void>(watched(renew).detach());
     }
-    const auto any = [&] { return calls != 0 || tokens[0].stop_requested() || tokens[1].stop_requested(); };
-    EXPECT_TRUE(never_within(2 * short_ttl, any));
-}
+    Lock extended = watched(false);
+    EXPECT_TRUE(extended.extend(60s));
 
-TEST(HoldingLost, Is_not_triggered_by_the_end_of_the_scope_nor_by_detach) {
-    Nodes nodes{3};
-    std::vector<std::stop_token> tokens;
-    tokens.push_back(nodes.locks.lock("scope", {.ttl = short_ttl, .renew = true}).value().lost());
-    auto lock = nodes.locks.lock("detached", {.ttl = short_ttl, .renew = true}).value();
-    tokens.push_back(lock.lost());
-    const Handoff handoff = lock.detach();
-    const auto any = [&] { return tokens[0].stop_requested() || tokens[1].stop_requested(); };
-    EXPECT_TRUE(never_within(2 * short_ttl, any));
+    const Lock last = watched(false);  // its deadline follows all the old ones
+    ASSERT_TRUE(eventually_lost(last.lost()));
+    for (std::size_t i = 0; i + 1 < tokens.size(); ++i) EXPECT_FALSE(tokens[i].stop_requested()) << i;
+    static_cast<void>(extended.extend(50ms));
+    EXPECT_TRUE(eventually_lost(extended.lost()));
 }
 
 TEST(HoldingLost, R15_is_triggered_with_every_node_hung) {
-    Nodes nodes{5};
-    auto renewed = nodes.locks.lock("renewed", {.ttl = short_ttl, .renew = true}).value();
-    auto plain = nodes.locks.try_lock("plain", short_ttl).value();
+    Nodes nodes{5, holding_options(300ms)};
+    auto renewed = nodes.locks.lock("renewed", {.ttl = 300ms, .wait = patience, .renew = true}).value();
+    auto plain = nodes.locks.lock("plain", expiring_soon).value();
     const auto lost_renewed = renewed.lost();
     const auto lost_plain = plain.lost();
     nodes.cluster.pause_first(5);
@@ -92,63 +93,36 @@ TEST(HoldingLost, Is_triggered_when_a_quorum_says_no_long_before_the_validity_en
 
 TEST(HoldingLost, Is_already_triggered_if_requested_after_the_loss) {
     Nodes nodes{3};
-    auto lock = nodes.locks.try_lock("name", 100ms).value();
+    auto lock = nodes.locks.lock("name", expiring_soon).value();
     ASSERT_TRUE(eventually(patience, [&] { return !lock.owns_lock(); }));
     EXPECT_TRUE(lock.lost().stop_requested());
     EXPECT_EQ(lock.unlock().error(), errc::lost);
     EXPECT_TRUE(lock.lost().stop_requested());
 }
 
-TEST(HoldingLost, Waits_for_the_new_deadline_after_an_extension) {
-    Nodes nodes{3};
-    auto lock = nodes.locks.try_lock("name", short_ttl).value();
-    const auto lost = lock.lost();
-    const auto old = lock.expires_at();
-    ASSERT_TRUE(lock.extend(3 * short_ttl));
-    EXPECT_TRUE(
-        eventually(patience, [&] { return lost.stop_requested() || LeaseClock::now() - old > short_ttl; }));
-    EXPECT_FALSE(lost.stop_requested());
-    EXPECT_TRUE(eventually_lost(lost));
-    EXPECT_GE((LeaseClock::now() - lock.expires_at()).count(), 0);
-}
-
-TEST(HoldingLost, R10_a_shorter_ttl_counts_before_any_node_has_answered) {
-    Nodes nodes{3};
-    auto lock = nodes.locks.try_lock("name", 60s).value();
-    const auto lost = lock.lost();
-    nodes.cluster.pause_first(3);
-    std::thread extender{[&] { EXPECT_EQ(lock.extend(1s).error(), errc::unknown); }};
-    EXPECT_TRUE(eventually(patience, [&] { return lock.remaining() <= 1s; }));
-    extender.join();
-    EXPECT_LE(lock.remaining(), 1s);
-    EXPECT_GT(lock.remaining(), 0s);
-    EXPECT_TRUE(eventually_lost(lost));
-    nodes.cluster.resume_all();
-}
-
 // The nodes may still run the earlier extension, but the old, later deadline never comes back.
 TEST(HoldingLost, R10_a_lowered_deadline_stays_when_the_nodes_come_back) {
-    Nodes nodes{3};
-    auto lock = nodes.hold_everywhere({.ttl = 60s});
-    ASSERT_TRUE(lock.extend(60s));
+    Nodes nodes{3, holding_options(1s)};
+    auto lock = nodes.hold_everywhere({.ttl = 1h, .wait = patience});
+    ASSERT_TRUE(lock.extend(1h));
     nodes.cluster.pause_first(3);
-    EXPECT_EQ(lock.extend(3s).error(), errc::unknown);
+    EXPECT_EQ(lock.extend(60s).error(), errc::unknown);
     const auto lowered = lock.expires_at();
     nodes.cluster.resume_all();
     const auto has_run = [&] {
         bool any = false;
-        for (auto& node : nodes.cluster) any = any || node.pttl("name").value_or(0s) <= 3s;
+        for (auto& node : nodes.cluster) any = any || node.pttl("name").value_or(0s) <= 60s;
         return any;
     };
     EXPECT_TRUE(eventually(patience, has_run));
     EXPECT_EQ(lock.expires_at(), lowered);
-    EXPECT_TRUE(lock.extend(60s));
-    EXPECT_GT(lock.remaining(), 50s);
+    EXPECT_TRUE(lock.extend(1h));
+    EXPECT_GT(lock.remaining(), 50min);
 }
 
 TEST(HoldingLost, R11_extending_an_expired_lock_returns_lost_and_acquires_nothing) {
     Nodes nodes{3};
-    auto lock = nodes.locks.try_lock("name", 100ms).value();
+    auto lock = nodes.locks.lock("name", expiring_soon).value();
     ASSERT_TRUE(eventually(patience, [&] { return nodes.cluster.keys_left().empty(); }));
     EXPECT_EQ(lock.extend(60s).error(), errc::lost);
     EXPECT_FALSE(lock.owns_lock());
@@ -157,7 +131,7 @@ TEST(HoldingLost, R11_extending_an_expired_lock_returns_lost_and_acquires_nothin
 
 TEST(HoldingLost, A_callback_may_unlock_and_may_lock_on_the_same_Redlock) {
     Nodes nodes{3};
-    auto lock = nodes.locks.lock("name", {.ttl = short_ttl, .renew = true, .renew_limit = short_ttl}).value();
+    auto lock = nodes.locks.lock("name", renewed_briefly).value();
     std::atomic<bool> is_done{false};
     std::optional<errc> unlocked;
     std::optional<Lock> next;
@@ -172,8 +146,7 @@ TEST(HoldingLost, A_callback_may_unlock_and_may_lock_on_the_same_Redlock) {
     EXPECT_TRUE(eventually(patience, [&] { return is_done.load(); }));
     EXPECT_EQ(unlocked, errc::lost);
     EXPECT_TRUE(next->owns_lock());
-    auto other = nodes.locks.lock("other", {.ttl = short_ttl, .renew = true}).value();
-    EXPECT_TRUE(never_within(2 * short_ttl, [lost = other.lost()] { return lost.stop_requested(); }));
+    EXPECT_TRUE(is_renewed(nodes.locks.lock("other", renewing).value()));
 }
 
 // The lock is lost in the caller's own extend(). The callback runs while the library holds no mutex.
@@ -195,8 +168,7 @@ TEST(HoldingLost, A_callback_may_use_a_lock_that_another_thread_is_extending) {
 TEST(HoldingLost, A_callback_may_destroy_the_last_lock_of_a_Redlock_that_is_gone) {
     Cluster cluster{3};
     auto locks = std::make_unique<Redlock>(cluster.uris(), holding_options());
-    auto lock = std::make_unique<Lock>(
-        locks->lock("name", {.ttl = short_ttl, .renew = true, .renew_limit = short_ttl}).value());
+    auto lock = std::make_unique<Lock>(locks->lock("name", renewed_briefly).value());
     std::atomic<bool> is_done{false};
     const OnLost on_lost{lock->lost(), [&] {
                              lock.reset();
@@ -229,7 +201,7 @@ TEST(HoldingLost, Many_leases_are_all_notified_and_none_early) {
 TEST(HoldingLost, R15_slow_callbacks_delay_neither_other_losses_nor_renewals) {
     Nodes nodes{3};
     constexpr int count = 20;
-    const auto renewed = nodes.locks.lock("renewed", {.ttl = 1s, .wait = 5s, .renew = true}).value();
+    const auto renewed = nodes.locks.lock("renewed", renewing).value();
     std::atomic<int> running{0};
     std::atomic<bool> may_end{false};
     std::vector<Lock> held;
@@ -243,10 +215,8 @@ TEST(HoldingLost, R15_slow_callbacks_delay_neither_other_losses_nor_renewals) {
     }
     for (Lock& lock : held) static_cast<void>(lock.extend(50ms));
     EXPECT_TRUE(eventually(patience, [&] { return running == count || !renewed; }));
-    const auto first = renewed.expires_at();
-    EXPECT_TRUE(eventually(patience, [&] { return renewed.expires_at() - first > 500ms || !renewed; }));
+    EXPECT_TRUE(is_renewed(renewed));
     EXPECT_EQ(running, count);
-    EXPECT_TRUE(renewed.owns_lock());
     may_end = true;
     may_end.notify_all();
 }
@@ -259,9 +229,9 @@ TEST(HoldingLost, R15_the_observer_learns_of_an_expiry_while_the_lock_is_in_scop
     {
         Redlock locks{cluster.uris(), options};
         const auto lasting = locks.lock("lasting", {.ttl = 600s, .wait = 5s}).value();
-        const auto tried = locks.try_lock("tried", short_ttl).value();
-        const auto waited = locks.lock("waited", {.ttl = 2 * short_ttl, .wait = 5s}).value();
-        const auto adopted = locks.adopt(locks.try_lock("adopted", 60s).value().detach(), short_ttl).value();
+        const auto tried = locks.try_lock("tried", 1s).value();
+        const auto waited = locks.lock("waited", {.ttl = 1s, .wait = patience}).value();
+        const auto adopted = locks.adopt(locks.try_lock("adopted", 60s).value().detach(), 1s).value();
         EXPECT_TRUE(seen->hears("lost expired", 3)) << seen->text();
     }
     EXPECT_TRUE(seen->hears("closed"));

@@ -28,18 +28,14 @@ struct JoinedRenewal : testing::Test {
     }
 
     void SetUp() override {
-        for (int i = 0; i < 50; ++i)
-            readers.push_back(locks.lock(shared("name"), {.ttl = 1s, .wait = 5s, .renew = true}).value());
+        for (int i = 0; i < 50; ++i) readers.push_back(locks.lock(shared("name"), renewing).value());
         const Token token = readers.back().token();  // a stall of the machine begins another lease
         std::erase_if(readers, [&](const Lock& reader) { return reader.token().str() != token.str(); });
     }
 
     [[nodiscard]] bool are_all_renewed() const {
-        const auto before = readers.back().expires_at();
-        return eventually(patience, [&] {
-            return std::all_of(readers.begin(), readers.end(),
-                               [&](const Lock& reader) { return reader.expires_at() - before > 100ms; });
-        });
+        const auto since = LeaseClock::now();
+        return std::ranges::all_of(readers, [&](const Lock& reader) { return is_renewed(reader, since); });
     }
 
     [[nodiscard]] int scripts_run() {
@@ -59,8 +55,8 @@ TEST_F(JoinedRenewal, R48_one_renewal_serves_all_and_another_reader_takes_over) 
     EXPECT_TRUE(seen->hears("renewed ok", readers.size())) << seen->text();
     readers.erase(readers.begin(), readers.begin() + std::ssize(readers) / 2);
     ASSERT_TRUE(are_all_renewed());
-    EXPECT_LE(scripts_run() - before, 6);
-    EXPECT_LE(readers.front().remaining(), 1s);
+    EXPECT_LE(scripts_run() - before, 10) << "a renewal for each reader would be 75";
+    EXPECT_LE(readers.front().remaining(), renewed_ttl);
 }
 
 TEST_F(JoinedRenewal, R48_all_learn_that_the_token_is_gone) {

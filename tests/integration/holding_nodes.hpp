@@ -21,21 +21,29 @@ namespace redlock::test {
 
 using namespace std::chrono_literals;
 
-// The ttl of most leases here. It outlasts a stall of the machine, but a test can wait for it to expire.
-constexpr auto short_ttl = 300ms;
+// For a lease that may expire at any moment. A stall can fail an attempt, so the call waits.
+inline const LockOptions expiring_soon{.ttl = 300ms, .wait = patience};
 
-// Sets a node_timeout that a stalled machine does not reach, and quick reconnects.
-[[nodiscard]] inline Options holding_options() {
-    Options options;
-    options.node_timeout = 400ms;
-    options.reconnect_max = 20ms;
-    return options;
+// For a lease that must last. Its renewal is due after a third of the ttl, and may be late by the rest.
+constexpr auto renewed_ttl = 2s;
+inline const LockOptions renewing{.ttl = renewed_ttl, .wait = patience, .renew = true};
+
+// Returns true once a renewal that began after `since` has succeeded, or false if the lock is lost.
+[[nodiscard]] inline bool is_renewed(const Lock& lock, LeaseClock::time_point since = LeaseClock::now()) {
+    const auto has_ended = [&] { return lock.expires_at() - since > renewed_ttl || !lock.owns_lock(); };
+    return eventually(patience, has_ended) && lock.owns_lock();
+}
+
+// Sets quick reconnects. A stall does not reach the default; a test that waits for hung nodes passes less.
+[[nodiscard]] inline Options holding_options(std::chrono::milliseconds node_timeout = 5s) {
+    return {.node_timeout = node_timeout, .reconnect_max = 20ms};
 }
 
 // Nodes, and a client that uses them.
 struct Nodes {
-    explicit Nodes(std::size_t count, const ServerOptions& options = {})
-        : cluster{count, options}, locks{cluster.uris(), holding_options()} {}
+    explicit Nodes(std::size_t count, const Options& client = holding_options(),
+                   const ServerOptions& server = {})
+        : cluster{count, server}, locks{cluster.uris(), client} {}
 
     // Locks, and waits until every node has the key; lock() itself returns when a quorum has granted.
     [[nodiscard]] Lock hold_everywhere(const LockOptions& how) {

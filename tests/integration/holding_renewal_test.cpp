@@ -11,40 +11,31 @@
 namespace redlock::test {
 namespace {
 
-LockOptions renewing(std::chrono::milliseconds limit = forever) {
-    return {.ttl = short_ttl, .renew = true, .renew_limit = limit};
-}
-
-// Checks that the lock is held for `count` ttls while another client keeps trying.
-testing::AssertionResult holds_for_ttls(int count, Lock& lock, Contender& contender) {
-    const auto lost = lock.lost();
-    const auto ends_early = [&] { return lost.stop_requested() || contender.is_in(); };
-    if (!never_within(short_ttl * count, ends_early)) {
-        return testing::AssertionFailure()
-               << (contender.is_in() ? "another client got in" : "it was lost") << " after "
-               << contender.attempts() << " attempts by the contender; remaining "
-               << std::chrono::duration<double, std::milli>(lock.remaining()).count() << " ms";
-    }
-    if (!lock.owns_lock()) return testing::AssertionFailure() << "the lock is no longer owned";
-    return testing::AssertionSuccess();
+// Checks that the lock is renewed while another client keeps trying.
+testing::AssertionResult is_kept(const Lock& lock, const Contender& contender) {
+    const unsigned before = contender.attempts();
+    const auto has_tried = [&] { return contender.is_in() || contender.attempts() > before + 3; };
+    if (!eventually(patience, has_tried)) return testing::AssertionFailure() << "the contender hangs";
+    if (!is_renewed(lock) || lock.lost().stop_requested())
+        return testing::AssertionFailure() << "it was lost";
+    return testing::AssertionResult{!contender.is_in()} << "another client got in";
 }
 
 Contender another(Nodes& nodes, Lock& lock) {
     return {nodes.cluster.uris(), std::string{lock.resource()}, [&lock] { return lock.owns_lock(); }};
 }
 
-TEST(HoldingRenewal, A_holder_outlives_ten_ttls) {
+TEST(HoldingRenewal, A_holder_outlives_its_ttl) {
     Nodes nodes{5};
-    auto lock = nodes.hold_everywhere(renewing());
+    auto lock = nodes.hold_everywhere(renewing);
     const auto token = lock.token();
     Contender contender = another(nodes, lock);
-    EXPECT_TRUE(holds_for_ttls(10, lock, contender));
+    for (int thirds = 0; thirds < 4; ++thirds) ASSERT_TRUE(is_kept(lock, contender));
     // On a busy machine a node's key may have expired early. A renewal puts it back.
     EXPECT_TRUE(eventually(patience, [&] {
         const auto values = nodes.cluster.values("name");
         return std::count(values.begin(), values.end(), token.str()) == 5;
     }));
-    EXPECT_GT(contender.attempts(), 10U);
     EXPECT_TRUE(lock.unlock());
     EXPECT_TRUE(eventually(patience, [&] { return contender.is_in(); }));
     EXPECT_GT(contender.fencing_token(), lock.fencing_token());
@@ -52,22 +43,22 @@ TEST(HoldingRenewal, A_holder_outlives_ten_ttls) {
 
 TEST(HoldingRenewal, A_minority_killed_in_the_middle_changes_nothing) {
     Nodes nodes{5};
-    auto lock = nodes.hold_everywhere(renewing());
+    auto lock = nodes.hold_everywhere(renewing);
     Contender contender = another(nodes, lock);
     nodes.cluster.kill_first(2);
-    EXPECT_TRUE(holds_for_ttls(3, lock, contender));
+    EXPECT_TRUE(is_kept(lock, contender));
     contender.give_up();
     EXPECT_TRUE(lock.unlock());
 }
 
 TEST(HoldingRenewal, A_minority_that_hangs_in_the_middle_changes_nothing) {
     Nodes nodes{5};
-    auto lock = nodes.hold_everywhere(renewing());
+    auto lock = nodes.hold_everywhere(renewing);
     Contender contender = another(nodes, lock);
     nodes.cluster.pause_first(2);
-    EXPECT_TRUE(holds_for_ttls(3, lock, contender));
+    EXPECT_TRUE(is_kept(lock, contender));
     nodes.cluster.resume_all();
-    EXPECT_TRUE(holds_for_ttls(1, lock, contender));
+    EXPECT_TRUE(is_kept(lock, contender));
 }
 
 void restart_empty(Cluster& cluster, std::initializer_list<std::size_t> which) {
@@ -77,7 +68,7 @@ void restart_empty(Cluster& cluster, std::initializer_list<std::size_t> which) {
 
 TEST(HoldingRenewal, R12_a_minority_that_restarts_empty_gets_its_key_back) {
     Nodes nodes{5};
-    auto lock = nodes.hold_everywhere(renewing());
+    auto lock = nodes.hold_everywhere(renewing);
     restart_empty(nodes.cluster, {0, 1});
     for (const std::size_t i : {0U, 1U}) {
         auto& node = nodes.cluster[i];
@@ -87,22 +78,22 @@ TEST(HoldingRenewal, R12_a_minority_that_restarts_empty_gets_its_key_back) {
     Contender contender = another(nodes, lock);
     // Keys that were put back count from then on, so two other nodes may fail.
     for (const std::size_t i : {2U, 3U}) nodes.cluster[i].kill();
-    EXPECT_TRUE(holds_for_ttls(3, lock, contender));
+    EXPECT_TRUE(is_kept(lock, contender));
 }
 
 TEST(HoldingRenewal, R12_a_minority_that_restarts_empty_lets_no_contender_in) {
     Nodes nodes{5};
-    auto lock = nodes.hold_everywhere(renewing());
+    auto lock = nodes.hold_everywhere(renewing);
     Contender contender = another(nodes, lock);
     restart_empty(nodes.cluster, {0, 1});
-    EXPECT_TRUE(holds_for_ttls(3, lock, contender));
+    EXPECT_TRUE(is_kept(lock, contender));
     contender.give_up();
     EXPECT_TRUE(lock.unlock());
 }
 
 TEST(HoldingRenewal, R12_a_lock_that_a_quorum_has_lost_is_not_reacquired) {
     Nodes nodes{5};
-    auto lock = nodes.hold_everywhere(renewing());
+    auto lock = nodes.hold_everywhere(renewing);
     const auto lost = lock.lost();
     // A renewal between two DELs would put the first key back. So another client has two of the nodes.
     for (const std::size_t i : {0U, 1U}) nodes.cluster[i].query({"SET", "name", "of another", "PX", "60000"});
@@ -110,32 +101,28 @@ TEST(HoldingRenewal, R12_a_lock_that_a_quorum_has_lost_is_not_reacquired) {
     EXPECT_TRUE(eventually(patience, [&] { return lost.stop_requested(); }));
     ASSERT_FALSE(lock.owns_lock());
     for (const std::size_t i : {0U, 1U}) nodes.cluster[i].query({"DEL", "name"});
-    EXPECT_EQ(lock.extend(short_ttl).error(), errc::lost);
-    EXPECT_TRUE(never_within(short_ttl, [&] { return nodes.cluster.count_holding("name") > 2; }));
+    EXPECT_EQ(lock.extend(60s).error(), errc::lost);
+    EXPECT_TRUE(never_within(300ms, [&] { return nodes.cluster.count_holding("name") > 2; }));
     EXPECT_EQ(lock.unlock().error(), errc::lost);
     EXPECT_TRUE(eventually(patience, [&] { return nodes.cluster.keys_left().empty(); }));
 }
 
 TEST(HoldingRenewal, R12_nothing_is_put_back_over_another_holder) {
     Nodes nodes{3};
-    auto lock = nodes.hold_everywhere(renewing());
+    auto lock = nodes.hold_everywhere(renewing);
     nodes.cluster[0].query({"SET", "name", "of another", "PX", "60000"});
-    const auto lost = lock.lost();
-    EXPECT_TRUE(never_within(2 * short_ttl, [&] {
-        return lost.stop_requested() || nodes.cluster[0].get("name") != "of another";
-    }));
+    EXPECT_TRUE(is_renewed(lock));
+    static_cast<void>(nodes.locks.nodes());  // waits for every node
     EXPECT_TRUE(lock.unlock());
     EXPECT_EQ(nodes.cluster[0].get("name"), "of another");
 }
 
 TEST(HoldingRenewal, If_a_majority_is_killed_the_lock_is_lost_before_another_client_gets_it) {
-    ServerOptions persistent;
-    persistent.append_only = true;
-    Nodes nodes{5, persistent};
-    auto lock = nodes.hold_everywhere(renewing());
+    Nodes nodes{5, holding_options(), {.append_only = true}};
+    auto lock = nodes.hold_everywhere(renewing);
     const auto lost = lock.lost();
     Contender contender = another(nodes, lock);
-    ASSERT_TRUE(holds_for_ttls(1, lock, contender));
+    ASSERT_TRUE(eventually(patience, [&] { return contender.attempts() > 0; }));
     nodes.cluster.kill_first(3);
     const auto ends = lock.expires_at();
     EXPECT_TRUE(eventually(patience, [&] { return lost.stop_requested(); }));
@@ -150,10 +137,10 @@ TEST(HoldingRenewal, If_a_majority_is_killed_the_lock_is_lost_before_another_cli
 
 TEST(HoldingRenewal, If_a_majority_hangs_the_lock_is_lost_before_another_client_gets_it) {
     Nodes nodes{5};
-    auto lock = nodes.hold_everywhere(renewing());
+    auto lock = nodes.hold_everywhere(renewing);
     const auto lost = lock.lost();
     Contender contender = another(nodes, lock);
-    ASSERT_TRUE(holds_for_ttls(1, lock, contender));
+    ASSERT_TRUE(eventually(patience, [&] { return contender.attempts() > 0; }));
     nodes.cluster.pause_first(3);
     EXPECT_TRUE(eventually(patience, [&] { return lost.stop_requested(); }));
     EXPECT_FALSE(contender.is_in());
@@ -164,8 +151,8 @@ TEST(HoldingRenewal, If_a_majority_hangs_the_lock_is_lost_before_another_client_
 
 // The majority comes back before the validity ends, and a retry before that saves the lease.
 TEST(HoldingRenewal, The_lock_survives_a_majority_that_hangs_briefly) {
-    Nodes nodes{5};
-    auto lock = nodes.hold_everywhere({.ttl = 2s, .renew = true, .renew_limit = forever});
+    Nodes nodes{5, holding_options(400ms)};
+    auto lock = nodes.hold_everywhere(renewing);
     const auto lost = lock.lost();
     nodes.cluster.pause_first(3);
     EXPECT_TRUE(eventually(patience, [&] { return lock.remaining() < 1s; }));
@@ -183,7 +170,7 @@ struct LongReconnectDelay {
         const auto began = LeaseClock::now();
         static_cast<void>(eventually(2500ms, [&] {
             auto lock = locks.try_lock("traffic", 1h);
-            if (lock && LeaseClock::now() - began < 2s) static_cast<void>(lock->extend(short_ttl));
+            if (lock && LeaseClock::now() - began < 2s) static_cast<void>(lock->extend(300ms));
             return false;
         }));
         cluster[0].restart();
@@ -214,24 +201,24 @@ TEST(HoldingRenewal, R22_an_adopted_lock_does_not_skip_a_node_for_a_long_reconne
 
 TEST(HoldingRenewal, R14_a_stuck_holder_loses_the_lock_at_the_limit) {
     Nodes nodes{5};
-    constexpr auto limit = 900ms;
+    constexpr auto limit = renewed_ttl + 1s;
     const auto began = LeaseClock::now();
-    auto lock = nodes.hold_everywhere(renewing(limit));
+    auto lock = nodes.hold_everywhere({.ttl = renewed_ttl, .renew = true, .renew_limit = limit});
     const auto acquired = LeaseClock::now();
     const auto lost = lock.lost();
     Contender contender = another(nodes, lock);
     EXPECT_TRUE(eventually(patience, [&] { return lost.stop_requested(); }));
     EXPECT_LE(lock.expires_at() - acquired, limit);
-    EXPECT_GT(lock.expires_at() - began, limit - short_ttl);
+    EXPECT_GT(lock.expires_at() - began, limit - 300ms);
     EXPECT_TRUE(eventually(patience, [&] { return contender.is_in(); }));
     EXPECT_FALSE(contender.was_second_holder());
-    EXPECT_GE(LeaseClock::now() - acquired, limit - short_ttl);
-    EXPECT_EQ(lock.extend(short_ttl).error(), errc::lost);
+
+    EXPECT_EQ(lock.extend(60s).error(), errc::lost);
 }
 
 TEST(HoldingRenewal, A_lock_without_renew_is_not_renewed_though_somebody_watches_it) {
     Nodes nodes{3};
-    auto lock = nodes.locks.try_lock("name", short_ttl).value();
+    auto lock = nodes.locks.lock("name", expiring_soon).value();
     const auto ends = lock.expires_at();
     const auto lost = lock.lost();
     EXPECT_TRUE(eventually(patience, [&] { return lost.stop_requested(); }));

@@ -88,8 +88,7 @@ TEST_P(HoldingResources, Extend_and_unlock_treat_them_as_one) {
 }
 
 TEST_P(HoldingResources, Renewal_holds_all_and_puts_back_what_one_node_lost) {
-    auto lock = locks.lock({"a", "b"}, {.ttl = short_ttl, .renew = true}).value();
-    const auto lost = lock.lost();
+    auto lock = locks.lock({"a", "b"}, renewing).value();
     const auto is_everywhere = [&] {
         static_cast<void>(locks.inspect("another"));
         return cluster.count_holding("a") == 3 && cluster.count_holding("b") == 3;
@@ -97,7 +96,7 @@ TEST_P(HoldingResources, Renewal_holds_all_and_puts_back_what_one_node_lost) {
     ASSERT_TRUE(eventually(patience, is_everywhere));
     cluster[2].query({"DEL", "b"});
     EXPECT_TRUE(eventually(patience, is_everywhere));
-    EXPECT_TRUE(never_within(600ms, [&] { return lost.stop_requested(); }));
+    EXPECT_TRUE(is_renewed(lock));
     EXPECT_TRUE(lock.unlock());
     EXPECT_TRUE(none_left());
 }

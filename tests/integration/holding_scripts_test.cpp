@@ -21,7 +21,7 @@ TEST(HoldingScripts, R6_the_first_lock_reaches_every_node) {
         Redlock locks{cluster.uris(), holding_options()};
         const auto lock = locks.try_lock(name, 60s);
         ASSERT_TRUE(lock);
-        ASSERT_TRUE(eventually(3s, [&] { return cluster.count_holding(name) == cluster.size(); }))
+        ASSERT_TRUE(eventually(patience, [&] { return cluster.count_holding(name) == cluster.size(); }))
             << "on " << cluster.count_holding(name) << " nodes only, in round " << i;
     }
 }
@@ -49,19 +49,26 @@ struct FarMinority {
 
 TEST(HoldingScripts, R23_a_slower_node_is_renewed_too) {
     FarMinority nodes;
-    const auto lock = nodes.locks->lock("name", {.ttl = short_ttl, .renew = true});
+    const auto lock = nodes.locks->lock("name", renewing);
     ASSERT_TRUE(lock);
     ASSERT_TRUE(eventually(patience, [&] { return nodes.cluster.count_holding("name") == 5; }));
-    EXPECT_TRUE(never_within(3 * short_ttl, [&] { return nodes.cluster.count_holding("name") != 5; }));
+    for (const std::size_t i : FarMinority::far) {  // a put-back would come only after the key has expired
+        auto left = 0ms + renewed_ttl;
+        EXPECT_TRUE(eventually(patience, [&] {
+            const auto before = std::exchange(left, nodes.cluster[i].pttl("name").value_or(0ms));
+            return left > before || left == 0ms;
+        }));
+        EXPECT_GT(left, 0ms);
+    }
 }
 
 TEST(HoldingScripts, R12_a_slower_node_gets_its_key_back) {
     FarMinority nodes;
-    const auto lock = nodes.locks->lock("name", {.ttl = short_ttl, .renew = true});
+    const auto lock = nodes.locks->lock("name", renewing);
     ASSERT_TRUE(lock);
     ASSERT_TRUE(eventually(patience, [&] { return nodes.cluster.count_holding("name") == 5; }));
     auto& node = nodes.cluster[FarMinority::far[0]];
-    for (int i = 0; i < 3; ++i) {
+    for (int i = 0; i < 2; ++i) {
         node.query({"DEL", "name"});
         ASSERT_TRUE(eventually(patience, [&] { return node.get("name") == lock->token().str(); }));
     }

@@ -101,7 +101,7 @@ TEST(HoldingUnlock, R13_unlock_racing_with_extend_in_another_thread_leaves_no_ke
         std::thread extender{[&] {
             while (lock.extend(30s)) ++extensions;
         }};
-        static_cast<void>(eventually(patience, [&] { return extensions == i % 3; }));
+        static_cast<void>(eventually(patience, [&] { return extensions >= i % 3; }));
         const auto unlocked = lock.unlock();
         EXPECT_TRUE(unlocked) << unlocked.error().message();
         extender.join();
@@ -114,11 +114,10 @@ TEST(HoldingUnlock, A_lock_is_still_renewed_after_its_Redlock_is_destroyed) {
     Cluster cluster{3};
     auto locks = std::make_unique<Redlock>(cluster.uris(), holding_options());
     std::vector<Lock> held;
-    for (const auto* name : {"a", "b"})
-        held.push_back(locks->lock(name, {.ttl = short_ttl, .renew = true}).value());
+    for (const auto* name : {"a", "b"}) held.push_back(locks->lock(name, renewing).value());
     locks.reset();
-    const auto is_lost = [&] { return !held[0].owns_lock() || !held[1].owns_lock(); };
-    EXPECT_TRUE(never_within(3 * short_ttl, is_lost));
+    const auto since = LeaseClock::now();
+    for (const Lock& lock : held) EXPECT_TRUE(is_renewed(lock, since));
     EXPECT_TRUE(held[0].extend(10s));
     held.pop_back();
     EXPECT_TRUE(eventually(patience, [&] { return cluster.count_holding("b") == 0; }));
@@ -133,7 +132,7 @@ TEST(HoldingUnlock, Cycles_with_renewal_leave_no_traffic_and_nothing_in_memory) 
     const auto cycles = [&] {
         for (int i = 0; i < 707; ++i) {
             const auto name = "name/" + std::to_string(i % 7);
-            auto lock = nodes.locks.lock(name, {.ttl = short_ttl, .wait = 10s, .renew = true}).value();
+            auto lock = nodes.locks.lock(name, renewing).value();
             if (i % 2 == 0) lock.unlock().value();
         }
         static_cast<void>(nodes.locks.inspect("name"));  // waits for all that was sent
@@ -148,7 +147,7 @@ TEST(HoldingUnlock, Cycles_with_renewal_leave_no_traffic_and_nothing_in_memory) 
     const auto scripts = nodes.cluster.command_stat("evalsha");
     EXPECT_GT(scripts, 0U);
     EXPECT_TRUE(
-        never_within(2 * short_ttl, [&] { return nodes.cluster.command_stat("evalsha") != scripts; }));
+        never_within(renewed_ttl / 2, [&] { return nodes.cluster.command_stat("evalsha") != scripts; }));
     EXPECT_TRUE(nodes.cluster.keys_left().empty());
 }
 
@@ -157,14 +156,13 @@ TEST(HoldingUnlock, All_leases_are_renewed_by_one_thread) {
     std::vector<Lock> held;
     const auto hold = [&] {
         const auto name = "name/" + std::to_string(held.size());
-        held.push_back(nodes.locks.lock(name, {.ttl = 1s, .renew = true}).value());
+        held.push_back(nodes.locks.lock(name, renewing).value());
     };
     const auto before = threads_of_this_process();
     for (int i = 0; i < 100; ++i) hold();
     EXPECT_LE(threads_of_this_process(), before + 1);
-    EXPECT_TRUE(never_within(1500ms, [&] {
-        return std::any_of(held.begin(), held.end(), [](const Lock& lock) { return !lock.owns_lock(); });
-    }));
+    const auto since = LeaseClock::now();
+    for (const Lock& lock : held) EXPECT_TRUE(is_renewed(lock, since));
 }
 
 TEST(HoldingUnlock, R18_leftover_keys_are_released_when_a_Redlock_is_destroyed) {

@@ -110,9 +110,11 @@ TEST_F(InspectTest, The_remaining_time_is_how_long_a_quorum_keeps_the_key) {
 
 TEST_F(InspectTest, A_minority_that_is_down_or_hung_is_reported_and_the_rest_decides) {
     auto lock = nodes.hold_everywhere({.ttl = 60s});
+    Redlock hasty{cluster().uris(), holding_options(1s)};
+    static_cast<void>(hasty.nodes());  // connects
     cluster()[0].kill();
     cluster()[1].pause();
-    const auto seen = inspect();
+    const auto seen = hasty.inspect("name").value();
     EXPECT_EQ(seen.state, State::held);
     EXPECT_EQ(seen.nodes[0].report.vote, Vote::unreachable);
     EXPECT_EQ(seen.nodes[1].report.vote, Vote::timeout);

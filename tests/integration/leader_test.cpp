@@ -68,26 +68,25 @@ class Candidate {
     std::jthread thread_;
 };
 
+bool comes_to_see(const Candidate& candidate, const std::string& name) {
+    return eventually(patience, [&] {
+        const auto leader = candidate.leader();
+        return leader && *leader == name;
+    });
+}
+
 TEST(LeaderElectionOnNodes, another_takes_over_when_the_leader_resigns) {
     Cluster cluster{3};
     Leaders leaders;
     Candidate first{cluster, "first", leaders, {.ttl = 10s}};
     ASSERT_TRUE(eventually(patience, [&] { return first.is_leader(); }));
     Candidate second{cluster, "second", leaders, {.ttl = 10s}};
-    const auto leader = second.leader();
-    ASSERT_TRUE(leader) << leader.error().message();
-    EXPECT_EQ(*leader, "first");
+    EXPECT_TRUE(comes_to_see(second, "first"));
     first.resign();
     EXPECT_TRUE(eventually(patience, [&] { return second.is_leader(); }));
-    EXPECT_TRUE(eventually(patience, [&] {
-        const auto now = first.leader();
-        return now && *now == "second";
-    }));
+    EXPECT_TRUE(comes_to_see(first, "second"));
     second.resign();
-    EXPECT_TRUE(eventually(patience, [&] {
-        const auto now = first.leader();
-        return now && now->empty();
-    }));
+    EXPECT_TRUE(comes_to_see(first, ""));
 }
 
 TEST(LeaderElectionOnNodes, each_leads_for_a_term) {

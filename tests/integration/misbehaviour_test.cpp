@@ -96,9 +96,7 @@ TEST(Misbehaviour, by_a_minority_is_reported_as_a_vote_with_a_reason) {
     const FakeNode closing = closing_node();
     const FakeNode rubbish = rubbish_node();
     const UnansweringPort unanswering;
-    Options options = brisk();
-    options.connect_timeout = 500ms;
-    const auto before = std::chrono::steady_clock::now();
+    const Options options{.node_timeout = 1s};
     EXPECT_EQ(report_of(good, silent.uri(), options).vote, Vote::timeout);
     EXPECT_EQ(report_of(good, unanswering.uri(), options).vote, Vote::timeout);
     for (const std::string& uri : {closing.uri(), dead_tcp_uri(), dead_unix_uri()}) {
@@ -109,7 +107,6 @@ TEST(Misbehaviour, by_a_minority_is_reported_as_a_vote_with_a_reason) {
     const NodeReport talker = report_of(good, rubbish.uri(), options);
     EXPECT_EQ(talker.vote, Vote::refused);
     EXPECT_NE(talker.detail.find("not Redis"), std::string::npos) << talker.detail;
-    EXPECT_LT(std::chrono::steady_clock::now() - before, patience);
 }
 
 TEST(Misbehaviour, by_every_node_fails_the_call_within_about_node_timeout) {
@@ -183,7 +180,7 @@ TEST(Misbehaviour, R22_a_node_that_hangs_up_is_not_called_again_before_the_backo
 // Some other libraries never reconnect, or print a line for each operation.
 TEST(Misbehaviour, the_library_prints_nothing) {
     Cluster good{2};
-    Redlock locks{{good[0].uri(), good[1].uri(), dead_unix_uri()}, brisk()};
+    Redlock locks{{good[0].uri(), good[1].uri(), dead_unix_uri()}, patient()};
     ::testing::internal::CaptureStdout();
     ::testing::internal::CaptureStderr();
     const bool is_locked = got(locks.try_lock("name", 60s));

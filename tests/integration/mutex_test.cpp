@@ -185,7 +185,7 @@ TEST_F(MutexTest, Lock_gives_up_after_the_wait_given_to_the_constructor) {
         const auto held = others.try_lock("name", 30s);
         EXPECT_THROW(hasty.lock(), Error);
     }
-    hasty.lock();
+    ASSERT_TRUE(hasty.try_lock_for(patience));
     std::thread other{[&] { EXPECT_THROW(hasty.lock(), Error); }};
     other.join();
     hasty.unlock();
@@ -209,7 +209,7 @@ TEST_F(MutexTest, A_stop_ends_the_wait_for_another_client) {
 
 TEST_F(MutexTest, A_stop_ends_the_wait_for_a_thread_of_the_same_process) {
     std::stop_source stop;
-    Mutex stoppable{locks, "name", {.ttl = 30s, .wait = 3s, .stop = stop.get_token()}};
+    Mutex stoppable{locks, "name", {.ttl = 30s, .wait = patience, .stop = stop.get_token()}};
     stoppable.lock();
     std::thread waiter{[&] {
         try {
@@ -225,20 +225,21 @@ TEST_F(MutexTest, A_stop_ends_the_wait_for_a_thread_of_the_same_process) {
 }
 
 TEST_F(MutexTest, Unlock_is_quiet_if_the_nodes_are_unreachable) {
-    mutex.lock();
+    Redlock hasty{cluster.uris(), holding_options(300ms)};
+    Mutex cut_off{hasty, "name", {.ttl = 30s}};
+    ASSERT_TRUE(cut_off.try_lock_for(patience));
     cluster.pause_first(3);
-    mutex.unlock();
-    EXPECT_FALSE(mutex.try_lock());
+    cut_off.unlock();
+    EXPECT_FALSE(cut_off.try_lock());
     cluster.resume_all();
-    EXPECT_TRUE(mutex.try_lock_for(20s));
-    mutex.unlock();
+    EXPECT_TRUE(cut_off.try_lock_for(patience));
+    cut_off.unlock();
 }
 
 TEST_F(MutexTest, Holds_several_resources_and_renews_them) {
-    Mutex both{locks, {"a", "b"}, {.ttl = short_ttl, .renew = true}};
+    Mutex both{locks, {"a", "b"}, renewing};
     const std::lock_guard guard{both};
-    const auto is_lost = [&] { return !both.held().owns_lock(); };
-    EXPECT_TRUE(never_within(900ms, is_lost));
+    EXPECT_TRUE(is_renewed(both.held()));
     EXPECT_EQ(others.try_lock("b", 30s).error(), errc::contended);
 }
 

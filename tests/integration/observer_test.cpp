@@ -18,7 +18,7 @@
 namespace redlock::test {
 namespace {
 
-Options observed_by(const std::shared_ptr<Observer>& observer, Options options = brisk()) {
+Options observed_by(const std::shared_ptr<Observer>& observer, Options options = patient()) {
     options.observer = observer;
     return options;
 }
@@ -40,7 +40,7 @@ TEST(ObserverOnNodes, is_notified_of_a_node_that_dies_and_comes_back) {
 TEST(ObserverOnNodes, a_hung_node_is_down_even_if_the_client_only_renews) {
     Cluster cluster{3};
     const auto seen = std::make_shared<Recorder>();
-    Redlock locks = connect_to(cluster, observed_by(seen));
+    Redlock locks = connect_to(cluster, observed_by(seen, brisk()));
     warm_up(locks);
     const auto lock = locks.lock("name", {.ttl = 2s, .wait = 20s, .renew = true});
     ASSERT_TRUE(got(lock));
@@ -53,7 +53,7 @@ TEST(ObserverOnNodes, a_hung_node_is_down_even_if_the_client_only_renews) {
 TEST(ObserverOnNodes, one_attempt_that_times_out_reports_the_nodes_down) {
     Cluster cluster{3};
     const auto seen = std::make_shared<Recorder>();
-    Redlock locks = connect_to(cluster, observed_by(seen));
+    Redlock locks = connect_to(cluster, observed_by(seen, brisk()));
     warm_up(locks);
     cluster.pause_first(3);
     EXPECT_FALSE(got(locks.try_lock("name", 10s)));
@@ -64,7 +64,7 @@ TEST(ObserverOnNodes, one_attempt_that_times_out_reports_the_nodes_down) {
 TEST(ObserverOnNodes, a_node_that_refuses_is_down_unless_one_bad_key_is_the_cause) {
     Cluster cluster{1};
     const auto seen = std::make_shared<Recorder>();
-    Redlock locks = connect_to(cluster, observed_by(seen, patient()));
+    Redlock locks = connect_to(cluster, observed_by(seen));
     cluster[0].query({"SET", "{bad}:redlock-fence", "no number"});
     EXPECT_FALSE(got(locks.try_lock("bad", 10s)));
     cluster[0].query({"CONFIG", "SET", "maxmemory", "1"});
@@ -112,7 +112,7 @@ TEST(ObserverOnNodes, is_notified_of_waiting_and_of_the_notice) {
     Cluster cluster{3};
     const auto seen = std::make_shared<Recorder>();
     Redlock holder = connect_to(cluster);
-    Redlock locks = connect_to(cluster, observed_by(seen, patient()));
+    Redlock locks = connect_to(cluster, observed_by(seen));
     auto held = holder.lock("name", {.ttl = 60s, .wait = 30s});
     ASSERT_TRUE(held) << held.error().message();
     std::thread waiter{[&] { EXPECT_TRUE(got(locks.lock("name", {.ttl = 60s, .wait = 60s}))); }};
@@ -128,7 +128,7 @@ TEST(ObserverOnNodes, is_notified_of_waiting_and_of_the_notice) {
 TEST(ObserverOnNodes, learns_who_passes_a_lock_on) {
     Cluster cluster{3};
     const auto seen = std::make_shared<Recorder>();
-    Options options = observed_by(seen, patient());
+    Options options = observed_by(seen);
     options.pass_limit = 1min;
     Redlock locks = connect_to(cluster, options);
     auto held = locks.lock("name", {.ttl = 60s, .wait = 30s});

@@ -50,7 +50,7 @@ TEST(AskNodes, R29_if_off_the_login_sends_only_AUTH_and_SELECT) {
 
 TEST(AskNodes, R29_if_on_a_restrictive_proxy_is_unusable_and_the_error_says_why) {
     const FakeNode node = strict_proxy();
-    Redlock locks{{node.uri()}, brisk()};
+    Redlock locks{{node.uri()}, patient()};
     const auto lock = locks.try_lock("name", 60s);
     ASSERT_FALSE(lock);
     EXPECT_EQ(lock.error().nodes()[0].vote, Vote::unreachable);
@@ -246,7 +246,7 @@ TEST(Proxies, twemproxy_works_only_with_ask_nodes_off) {
     ASSERT_TRUE(proxy.starts()) << proxy.log();
     hold_extend_and_wait(proxy, unasking());
     EXPECT_TRUE(is_clean(cluster));
-    const auto lock = Redlock{{proxy.uri()}, brisk()}.try_lock("name", 60s);
+    const auto lock = Redlock{{proxy.uri()}, patient()}.try_lock("name", 60s);
     ASSERT_FALSE(lock) << "twemproxy hangs up on INFO";
     EXPECT_EQ(lock.error().code(), errc::unreachable);
 }
@@ -284,7 +284,7 @@ TEST(Proxies, haproxy_without_its_server) {
     if (!proxy.is_installed()) GTEST_SKIP() << "haproxy is not installed";
     ASSERT_TRUE(proxy.starts()) << proxy.log();
     for (const bool asks : {true, false}) {
-        Options options = brisk();
+        Options options = patient();
         options.ask_nodes = asks;
         const auto lock = Redlock{{proxy.uri()}, options}.try_lock("name", 60s);
         ASSERT_FALSE(lock);

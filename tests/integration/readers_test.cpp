@@ -82,7 +82,7 @@ TEST_F(Readers, R45_the_resource_lasts_as_long_as_its_longest_reader) {
 
 TEST_F(Readers, R45_a_reader_that_crashed_expires_while_others_go_on) {
     auto staying = a.try_lock(shared("name"), 1h).value();
-    static_cast<void>(b.try_lock(shared("name"), 300ms).value().detach());
+    static_cast<void>(b.lock(shared("name"), {.ttl = 300ms, .wait = patience}).value().detach());
     ASSERT_TRUE(eventually(patience, [&] { return a.inspect("name")->readers == 1; }));
     ASSERT_TRUE(staying.unlock());
     EXPECT_TRUE(is_clean(cluster));

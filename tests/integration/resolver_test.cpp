@@ -324,11 +324,11 @@ TEST(Addresses, R22_a_silent_address_gets_only_its_share_of_the_timeout) {
     FakeNode second = agreeable_node({}, Family::tcp);
     const FakeNode first = first_beside(second, {});
     Options options = waits_long();
-    options.connect_timeout = 1s;
+    options.connect_timeout = 2s;
     DrivenTransport driven{{uri_of_two(second)}, options};
     const auto before = std::chrono::steady_clock::now();
     EXPECT_TRUE(driven.comes_up());
-    EXPECT_GE(std::chrono::steady_clock::now() - before, 400ms)
+    EXPECT_GE(std::chrono::steady_clock::now() - before, 800ms)
         << "the silent address must get half of connect_timeout, minus the lookup";
     EXPECT_TRUE(driven.downs.empty());
 }
@@ -369,7 +369,7 @@ TEST(Addresses, R29_addresses_take_turns_if_several_have_failed) {
     const FakeNode second = first_beside(primary, agreeable());
     const FakeNode third{agreeable(), Address::loopback(primary.port(), 3)};
     const std::string uri = "redis://3-2-1.redlock.test:" + std::to_string(primary.port());
-    DrivenTransport driven{{uri}, tries_often()};
+    DrivenTransport driven{{uri}, {.connect_timeout = time_to_connect, .reconnect_max = 10ms}};
     for (std::size_t turn = 1; turn <= 2; ++turn) {
         for (const FakeNode* node : {&third, &second, &primary}) {
             ASSERT_TRUE(
@@ -382,7 +382,7 @@ TEST(Addresses, R29_addresses_take_turns_if_several_have_failed) {
 
 TEST(Addresses, R29_the_most_informative_reason_is_reported) {
     Options options = waits_long();
-    options.connect_timeout = 200ms;
+    options.connect_timeout = 1s;
     const auto reason_with = [&](FakeNode::Behaviour one, FakeNode::Behaviour other) {
         FakeNode second{std::move(one), Address::loopback(0)};
         const FakeNode first = first_beside(second, std::move(other));

@@ -4,10 +4,12 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include <chrono>
 #include <cstddef>
 #include <cstdint>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "../../tools/command/reports/lua.hpp"
@@ -117,11 +119,13 @@ TEST_P(UndeclaredKeys, waiters_poll_and_unlock_works) {
     for (const auto& pair : pairs) {
         Lock lock = holder.lock(pair[0], for_long).value();
         const std::uint64_t before = server_.command_stat("zadd");
+        const auto began = std::chrono::steady_clock::now();
         auto waiting = wait_in_thread(rival, pair[1]);
         // A waiter that expects a notice soon joins the queue only once a second.
-        const auto enough = before + 15 + static_cast<std::uint64_t>(patience / 1s);
-        EXPECT_TRUE(eventually(patience, [&] { return server_.command_stat("zadd") > enough; }))
-            << lock.resource();
+        EXPECT_TRUE(eventually(patience, [&] {
+            const std::uint64_t joins = server_.command_stat("zadd") - before;
+            return std::cmp_greater(joins, 10 + (std::chrono::steady_clock::now() - began) / 1s);
+        })) << lock.resource();
         EXPECT_TRUE(lock.unlock());
         EXPECT_TRUE(soon_locks_and_unlocks(waiting));
     }

@@ -151,14 +151,14 @@ Answer echo_of(const Request& request, const std::string& code) {
 void use(Said& said, Redlock& locks) {
     said.add(locks.try_lock(secret_name, 10s));
     said.add(locks.try_lock({secret_name, "other-" + secret_name}, 10s));
-    said.add(locks.lock(secret_name, {.ttl = 10s, .wait = 50ms}));
+    said.add(locks.lock(secret_name, {.ttl = 10s, .wait = 5ms}));
     said.add(locks.adopt(secret_name, Token::parse("Tk5-Ew8c-Bv3a-Ix7"), 10s));
     if (const auto inspection = locks.inspect(secret_name)) {
         said.add(*inspection);
     } else {
         said.add(inspection.error());
     }
-    Mutex mutex{locks, secret_name, {.ttl = 10s, .wait = 20ms}};
+    Mutex mutex{locks, secret_name, {.ttl = 10s, .wait = 5ms}};
     try {
         mutex.lock();
     } catch (const Error& error) {

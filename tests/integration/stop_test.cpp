@@ -49,8 +49,8 @@ class TimeToStop : public ::testing::Test {
         return {.ttl = ttl, .wait = patience, .renew = true, .renew_limit = limit};
     }
 
-    [[nodiscard]] Redlock observed_by(const std::shared_ptr<Observer>& observer) const {
-        Options options = brisk();
+    [[nodiscard]] Redlock observed_by(const std::shared_ptr<Observer>& observer,
+                                      Options options = brisk()) const {
         options.observer = observer;
         return connect_to(cluster_, options);
     }
@@ -104,7 +104,7 @@ TEST_F(TimeToStop, a_healthy_lock_is_told_only_before_its_renew_limit) {
 }
 
 TEST_F(TimeToStop, each_margin_has_its_token_which_follows_extensions_and_ignores_unlock) {
-    Lock lock = locks_.lock("name", {.ttl = 10min, .wait = patience}).value();
+    Lock lock = observed_by(seen_, patient()).lock("name", {.ttl = 10min}).value();
     EXPECT_TRUE(fires(lock.expiring(1h)));
     const std::stop_token late = lock.expiring(1s);
     const std::stop_token early = lock.expiring(1min);
@@ -116,7 +116,7 @@ TEST_F(TimeToStop, each_margin_has_its_token_which_follows_extensions_and_ignore
 }
 
 TEST_F(TimeToStop, a_revoked_lock_is_told_at_once) {
-    Lock lock = locks_.lock("name", {.ttl = 10min, .wait = patience}).value();
+    Lock lock = observed_by(seen_, patient()).lock("name", {.ttl = 10min}).value();
     const std::stop_token expiring = lock.expiring(margin);
     Redlock other = connect_to(cluster_);
     ASSERT_TRUE(other.adopt("name", lock.token(), 1min).value().unlock());

@@ -107,9 +107,8 @@ TEST(WaitingSplit, the_next_node_takes_over_if_the_arbiter_hangs_or_is_dead) {
         for (int i = 0; i < 4; ++i) {
             const std::string name = "name " + std::to_string(i);
             for (std::size_t n = 0; n < 2; ++n) cluster[n].query({"SET", name, "theirs", "PX", "400"});
-            auto lock = locks.lock(name, {.ttl = 1h, .wait = 60s});
+            const auto lock = locks.lock(name, {.ttl = 1h, .wait = 60s});
             ASSERT_TRUE(lock) << lock.error().message();
-            EXPECT_TRUE(lock->unlock());
         }
     }
 }

@@ -353,16 +353,16 @@ TEST_F(Wills, far_nodes_need_no_setting) {
 }
 
 TEST_F(Wills, a_hung_node_delays_only_the_first_execution) {
-    Redlock quick{cluster_.uris(), {.node_timeout = 1s}};
+    Redlock quick{cluster_.uris(), {.node_timeout = 1s, .quorum_timeout = patience}};
     warm_up(quick);
-    std::array<WillFolder, 2> folders;
+    const std::array<WillFolder, 6> folders;
     for (const WillFolder& folder : folders)
         Mortal{holds_one, cluster_.uris(), folder.path(), folder.path()}.process.kill();
     cluster_[2].pause();
     EXPECT_EQ(outcome_of(execute_wills(quick, folders[0].path())), "1");
     const auto began = std::chrono::steady_clock::now();
-    EXPECT_EQ(outcome_of(execute_wills(quick, folders[1].path())), "1");
-    EXPECT_LT(std::chrono::steady_clock::now() - began, 1s);
+    for (std::size_t i = 1; i < 6; ++i) EXPECT_EQ(outcome_of(execute_wills(quick, folders[i].path())), "1");
+    EXPECT_LT(std::chrono::steady_clock::now() - began, 5s) << "each has waited for a node_timeout";
     cluster_[2].resume();
     EXPECT_TRUE(is_clean(cluster_));
 }

@@ -28,7 +28,7 @@ std::string ServerTls::lines(std::uint16_t port) const {
 
 RedisServer::RedisServer(ServerOptions options, Launch launch)
     : options_(std::move(options)),
-      client_(Address::unix_path(socket_path()), client_options(options_, std::chrono::milliseconds{2000})) {
+      client_(Address::unix_path(socket_path()), client_options(options_, patience)) {
     choose_ports();
     start();
     if (launch == Launch::and_wait) wait_until_ready();

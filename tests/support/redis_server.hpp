@@ -42,7 +42,7 @@ struct ServerOptions {
     std::vector<std::string> arguments{};  // extra arguments: {"--maxmemory", "1mb"}
     std::optional<ServerTls> tls{};        // also listen with TLS, on another free port
     std::chrono::milliseconds start_timeout{20'000};
-    bool is_cluster_member = false;  // cluster-enabled; see RedisCluster
+    bool is_cluster_member = false;  // needs `tcp` or `tls`, or all members would share one bus port
 };
 
 enum class Data { keep, discard };
@@ -104,7 +104,7 @@ class RedisServer {
     // Waits until the server answers PING. Throws, with its log, if it has exited or is not ready in time.
     void wait_until_ready();
 
-    // --- inspection (blocking; throws ClientError after two seconds without a reply) ---------------------
+    // --- inspection (blocking; throws ClientError after `patience` without a reply) ----------------------
 
     Reply query(const std::vector<std::string>& arguments) { return client_.query(arguments); }
 

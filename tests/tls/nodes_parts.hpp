@@ -75,7 +75,7 @@ class TlsTest : public testing::Test {
         return lock ? "" : lock.error().nodes().front().detail;
     }
     static std::string reason(const std::string& uri, std::shared_ptr<const Tls> tls) {
-        Options options = brisk();
+        Options options = patient();
         options.tls = std::move(tls);
         return reason(uri, options);
     }

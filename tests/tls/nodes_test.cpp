@@ -241,7 +241,7 @@ TEST_F(TlsNodes, the_error_points_out_a_wrong_scheme) {
     both.tcp = true;
     RedisServer server{both};
     const std::string plain = with_plain_scheme(server.tls_uri());
-    const std::string to_tls = reason(plain, brisk());
+    const std::string to_tls = reason(plain, patient());
     EXPECT_NE(to_tls.find("does it want TLS, rediss://?"), std::string::npos) << to_tls;
 
     Options soon = brisk();  // Redis waits for the end of the line
@@ -263,7 +263,7 @@ TEST_F(TlsNodes, a_server_that_answers_in_tls_or_not_at_all) {
         return FakeNode{std::move(behaviour), Family::tcp};
     };
     const FakeNode alert = says({"\x15\x03\x01\x00\x02\x02\x0a", 7});
-    EXPECT_EQ(reason(alert.uri(), brisk()), "it wants TLS: rediss://");
+    EXPECT_EQ(reason(alert.uri(), patient()), "it wants TLS: rediss://");
     EXPECT_EQ(reason(with_tls_scheme(says("-ERR what is that\r\n").uri()), tls()),
               "it does not speak TLS: a plain server?");
     EXPECT_EQ(reason(with_tls_scheme(says({"\x15\x03\x03\x00\x02\x02\x28", 7}).uri()), tls()),
@@ -297,7 +297,7 @@ TEST_F(TlsNodes, a_hung_handshake_costs_the_node_its_vote) {
     Redlock locks{{cluster[0].tls_uri(), hung, cluster[1].tls_uri()}, options};
     auto lock = locks.lock("a", {.ttl = 60s, .wait = 10s});
     ASSERT_TRUE(lock) << lock.error().message();
-    EXPECT_GT(silent.bytes_received(), 0U);  // it is in the handshake
+    EXPECT_TRUE(eventually(patience, [&] { return silent.bytes_received() > 0; }));  // it is in the handshake
     EXPECT_TRUE(lock->unlock());
 }
 

@@ -101,7 +101,7 @@ TEST_F(TlsSentinels, a_tls_error_is_reported_as_the_reason) {
     RedisServer server{with_tls()};  // passes for a sentinel until it gets a command
     const std::string place = server.tls_uri().substr(9);
     // The server's alert may be lost, because it closes the connection with our question unread.
-    EXPECT_THAT(finding("redis+sentinel://" + place + "/main", tls(), 300ms).what,
+    EXPECT_THAT(finding("redis+sentinel://" + place + "/main", tls()).what,
                 AnyOf(HasSubstr("it wants TLS: rediss://"), HasSubstr("does it want TLS, rediss://?")));
 
     write_file(path("other"), CertificateAuthority{}.certificate());
