@@ -16,8 +16,8 @@
 #
 # --all and --long skip each part that has passed on the files that it reads, so you can stop and continue them.
 #
-# Ends with ctest's summary, or with the time of each part. The exit status is 1 if a part has failed, or has skipped
-# something that tests/runner/allowed_skips.txt does not list.
+# The exit status is 1 if a part has failed, or has skipped something that tests/runner/allowed_skips.txt does not list.
+# It is also 1 for --search while a finding is open, and for --status if it lists something. A wrong option gives 2.
 set -euo pipefail
 
 cd -- "$(dirname -- "${BASH_SOURCE[0]}")/.."
@@ -113,7 +113,7 @@ while [[ $# -gt 0 ]]; do
     --no-setup) setup=no ;;
     --fuzz)
         if [[ ! ${2:-} =~ ^[1-9][0-9]*$ ]]; then
-            printf -- '--fuzz needs a number of seconds\n' >&2
+            printf -- '--fuzz needs a number of seconds, not "%s"\n' "${2:-}" >&2
             exit 2
         fi
         fuzz_seconds=$2 counts=no
@@ -131,7 +131,7 @@ while [[ $# -gt 0 ]]; do
         ;;
     --leg)
         if [[ -z ${2:-} || -z ${about[$2]:-} ]]; then
-            printf 'unknown part "%s"; --help lists the parts\n' "${2:-}" >&2
+            printf -- '--leg needs a part that --help lists, not "%s"\n' "${2:-}" >&2
             exit 2
         fi
         legs+=("$2")
@@ -166,7 +166,7 @@ elif [[ $gate == yes ]]; then
 else
     legs=(tests)
     counts=no
-    echo 'The first run takes about ten minutes on two cores, mostly for installing and compiling.'
+    echo 'The first run takes about seven minutes on two cores, mostly for installing and compiling.'
 fi
 
 # --- what has passed before -----------------------------------------------------------------------------
@@ -261,7 +261,8 @@ for index in "${!legs[@]}"; do
         continue
     fi
     if [[ $counts == yes && $(wc -l <build/skipped) -eq $gaps_before ]]; then record_leg "$leg"; fi
-    if [[ $((index + 1)) -lt ${#legs[@]} ]]; then printf -- '--- %s passed in %d s\n' "$leg" "$((SECONDS - began))"; fi
+    # The gate and the run without options end with ctest's summary.
+    [[ $leg == @(suites|tests) ]] || printf -- '--- %s passed in %d s\n' "$leg" "$((SECONDS - began))"
 done
 
 if [[ $is_whole == yes && ${#times[@]} -gt 0 ]]; then

@@ -23,7 +23,7 @@ commit
 
 runs one 0 --gate
 ONE=false runs 'one two rest' 1
-runs '' 1 --status && said 'one has not passed'
+runs '' 1 --status && said 'still needs one'
 runs one 0 && said 'in all'
 runs '' 0 --status
 runs '' 0

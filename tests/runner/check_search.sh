@@ -27,7 +27,7 @@ touch code
 commit
 
 for lacking in 7 6 5 4 3 2 1; do
-    runs '' 1 --status && said "mutants lacks $lacking of 7 rounds"
+    runs '' 1 --status && said "$lacking of 7 rounds of mutants"
     runs '' 0 --search
 done
 [[ $(sort build/days | xargs) == '1 2 3 4 5 6 7' ]] || fail "the rounds were $(xargs <build/days)"
@@ -44,4 +44,4 @@ echo '# none' >tests/findings.txt
 runs '' 0 --status
 
 echo more >>code
-runs '' 1 --status && said 'seeds lacks 7 of 7 rounds'
+runs '' 1 --status && said '7 of 7 rounds of seeds'

@@ -66,11 +66,11 @@ open_rounds() {
 lacking() {
     local leg count
     for leg in "${all_legs[@]}"; do
-        [[ -e $(entry_of "$leg" all "$(hash_of contents_of "$leg")") ]] || echo "--all: $leg has not passed"
+        [[ -e $(entry_of "$leg" all "$(hash_of contents_of "$leg")") ]] || echo "tests/run.sh --all still needs $leg"
     done
     for leg in "${search_legs[@]}"; do
         count=$(open_rounds "$leg" "$(hash_of contents_of "$leg")" | wc -l)
-        [[ $count -eq 0 ]] || echo "--search: $leg lacks $count of 7 rounds"
+        [[ $count -eq 0 ]] || echo "tests/run.sh --search still needs $count of 7 rounds of $leg"
     done
     open_findings
 }
