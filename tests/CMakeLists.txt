@@ -109,6 +109,7 @@ function(redlock_suite label timeout_s slots)
     set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS integration/short_set.txt)
     file(STRINGS integration/short_set.txt sources REGEX "^[a-z]")
     list(TRANSFORM sources PREPEND integration/)
+    unset(arg_TOGETHER) # the short set has none of those tests
   endif()
   if(NOT sources)
     return()

@@ -255,7 +255,7 @@ for index in "${!legs[@]}"; do
     times+=("$leg" "$((SECONDS - began))")
     if [[ $status -ne 0 ]]; then
         failed+=("$leg")
-        [[ $counts == no ]] || rm -f -- "${entries[$leg]}"
+        [[ $counts == no ]] || rm -f -- "${entries[$leg]}" "${entries[$leg]%/*}/all"
         { sed 's/^/  /' build/leg-reasons && failed_tests; } >>build/failures || true
         printf -- '--- %s FAILED after %d s\n' "$leg" "$((SECONDS - began))"
         continue

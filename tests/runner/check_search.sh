@@ -20,7 +20,7 @@ END
 cat >tests/mutants/run.py <<'END'
 import os, sys
 print(sys.argv[2], file=open("build/days", "a"))
-sys.exit(os.environ.get("MISSED"))
+sys.exit("MISSED" in os.environ and "[1/1, 9 s] " + os.environ["MISSED"] or 0)
 END
 chmod +x "$simulator"
 touch code
@@ -33,6 +33,7 @@ done
 [[ $(sort build/days | xargs) == '1 2 3 4 5 6 7' ]] || fail "the rounds were $(xargs <build/days)"
 runs '' 0 --status
 
+printf '# no newline' >tests/findings.txt
 SAYS='--family plain --seed 9 violates exclusion' MISSED='late: A.test DOES NOT CATCH IT' runs '' 1 --search
 SAYS='a crash' runs '' 1 --leg seeds
 runs '' 1 --search # it passes, and the findings stay

@@ -5,8 +5,8 @@
 # The function leg_<name> (with _ for -) runs a part, and fails if it does. reads.sh says which files a part reads.
 gate_legs=(format shell python asan tsan-clang tidy suites)
 # The parts that mostly wait come early, and those that run in the background meanwhile come last.
-all_legs=(format shell python site compile docs runner bench faults network compat main command examples manual mysql unit sim
-    consumer asan-ubsan tsan-clang packages bare matrix model tidy macos freebsd libcxx newest-gcc musl aarch64 arm32)
+all_legs=(format shell python site compile docs runner bench faults network compat main command examples manual unit sim
+    consumer asan-ubsan tsan-clang packages bare matrix model tidy mysql macos freebsd libcxx newest-gcc musl aarch64 arm32)
 long_legs=(tsan posix long)
 search_legs=(seeds fuzz chaos mutants)
 # These only compute and have no deadlines, and the others often leave a processor idle.
@@ -89,7 +89,7 @@ declare -A needs=(
     [network]='build run test network'
     [tests]='build run test'
     [short]='build run test'
-    [chaos]='build run test'
+    [chaos]='build run test headers'
 )
 
 real_time_suites='integration tls async asio testing'

@@ -59,6 +59,7 @@ declare -A reads=(
         tests/sim/timelines* $(echo tests/integration/{readme_errors,rights,native_release,cluster}_test.cpp)"
     [seeds]="$(folders_of sim) !*_test.cpp tests/runner/search.sh"
     [fuzz]="$(folders_of fuzz sim) !*_test.cpp tests/runner/search.sh"
-    [chaos]="$(folders_of chaos) tests/runner/search.sh"
+    [chaos]="$(folders_of chaos) tests/runner/search.sh
+        $(echo tests/integration/{fast_paths,fencing_faults,fencing_stress,cluster_chaos}_test.cpp)"
     [mutants]="$(folders_of mutants sim) tests/*_test.cpp tests/runner/search.sh"
 )

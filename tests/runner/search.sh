@@ -8,11 +8,12 @@ findings=tests/findings.txt
 
 open_findings() { [[ ! -e $findings ]] || sed -n 's/^[^#[:space:]]/open finding: &/p' "$findings"; }
 
-# found <part>: keeps each line of its input as a finding.
+# found <part>: keeps each line of its input as a finding, at once, because the run may be interrupted.
 found() {
     local line commit
     commit=$(git describe --always --dirty --exclude '*' 2>/dev/null) || commit=unknown
     while IFS= read -r line; do
+        [[ -z $(tail -c 1 -- "$findings" 2>/dev/null) ]] || echo >>"$findings" # its last line lacks the newline
         printf '%s %s %s: %s\n' "$(date -u +%F)" "$commit" "$1" "$line" | tee -a "$findings" >>build/leg-reasons
     done
 }
@@ -38,12 +39,14 @@ leg_seeds() {
 try_fresh_schedules() {
     local log=build/seeds-$1.log amount=(--family all --schedules "$((schedules_per_round / jobs + 1))") status=0
     [[ $1 != large ]] || amount=(--family large --schedules "$large_schedules_per_round")
-    build/release-clang/tests/sim/redlock_simulator --seed fresh "${amount[@]}" >"$log" 2>&1 || status=$?
+    local told='assertion failed|^it happened in|^too many' violation='^--family .* violates '
+    # The simulator prints a violation again after it has shrunk the schedule.
+    stdbuf -oL build/release-clang/tests/sim/redlock_simulator --seed fresh "${amount[@]}" 2>&1 | tee -- "$log" |
+        sed -u -n -E "/$told/p; 0,/$violation/{/$violation/p}" | found seeds || status=$?
     tail -n 200 -- "$log"
     [[ $status -ne 0 ]] || return 0
     # A crash names no schedule, but the log begins with the first seed.
-    { grep -E '^--family .* violates |assertion failed|^it happened in|^too many' -- "$log" || echo "exit status $status"; } |
-        sort -u | paste -s -d ' ' | sed "s/\$/ (${amount[*]}, $(head -n 1 -- "$log"))/" | found seeds
+    grep -qE "$told|$violation" -- "$log" || echo "exit status $status (${amount[*]}, $(head -n 1 -- "$log"))" | found seeds
     return 1
 }
 
@@ -77,14 +80,28 @@ fuzz() {
 leg_chaos() {
     configure ci -DREDLOCK_BUILD_TOOLS=OFF
     build_targets ci redlock_chaos
-    build/ci/tests/chaos/redlock_chaos --seconds "$chaos_seconds" 2>&1 | tee build/chaos.log && return
-    [[ $? -eq 130 ]] || sed -n '1p; $p' build/chaos.log | paste -s -d ' ' | found chaos
+    try_fresh_faults build/ci/tests/chaos/redlock_chaos --seconds "$chaos_seconds"
+    [[ $counts == yes ]] || return 0
+    # These integration tests draw from a seed too.
+    build_targets ci redlock_integration_tests
+    try_fresh_faults build/ci/tests/redlock_integration_tests --gtest_brief=1 \
+        '--gtest_filter=FastPaths.*:FencingFaults.*:FencingStress.*:ClusterChaos.*:ClusterGrowth.*'
+}
+
+# try_fresh_faults <command...>
+try_fresh_faults() {
+    local seed=$((RANDOM * 32768 + RANDOM))
+    local seeds=("REDLOCK_CHAOS_SEED=${REDLOCK_CHAOS_SEED:-$seed}" "REDLOCK_STRESS_SEED=${REDLOCK_STRESS_SEED:-$seed}")
+    env "${seeds[@]}" "$@" 2>&1 | tee build/chaos.log && return
+    [[ $? -eq 130 ]] || echo "${seeds[*]} $*: $(tail -n 1 build/chaos.log)" | found chaos
     return 1
 }
 
 leg_mutants() {
-    python3 -B tests/mutants/run.py --day "$round" --jobs "$(compilers_that_fit)" 2>build/mutants.log && return
-    cat build/mutants.log >>build/leg-reasons
-    grep -E 'DOES NOT CATCH IT|does not pass on the unchanged library' build/mutants.log | found mutants
+    echo 'build/mutants.log shows the progress'
+    python3 -B tests/mutants/run.py --day "$round" --jobs "$(compilers_that_fit)" 2>&1 | tee build/mutants.log |
+        sed -u -n -E 's/^\[.*\] (.*DOES NOT CATCH IT.*)/\1/p; /does not pass on the unchanged library/p' | found mutants &&
+        tail -n 1 build/mutants.log && return
+    tail -n 20 build/mutants.log >>build/leg-reasons
     return 1
 }
