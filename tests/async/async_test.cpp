@@ -675,7 +675,7 @@ TEST(AsyncMany, locks_that_are_dropped_together_leave_no_key) {
 TEST(AsyncMany, R18_dropped_locks_do_not_prolong_the_destructor_if_a_quorum_hangs) {
     Cluster cluster{3};
     Options options = patient();
-    options.node_timeout = 500ms;
+    options.node_timeout = 1s;
     options.backlog = 64;  // 16 releases at a time
     std::optional<Redlock> locks{connect_to(cluster, options)};
     std::vector<Result<Lock>> held;
@@ -684,8 +684,8 @@ TEST(AsyncMany, R18_dropped_locks_do_not_prolong_the_destructor_if_a_quorum_hang
     held.clear();
     const auto before = std::chrono::steady_clock::now();
     locks.reset();
-    EXPECT_LT((std::chrono::steady_clock::now() - before) / options.node_timeout, 10)
-        << "one node_timeout for each 16 releases would be 19";
+    EXPECT_LT((std::chrono::steady_clock::now() - before) / options.node_timeout, 4)
+        << "it should take 1, and takes 5 if each timeout prolongs it";
     cluster.resume_all();
 }
 
